@@ -131,12 +131,13 @@ static int run_verify(struct import_run *r, const json_t *changes, json_t *total
 /* ---- the import ---- */
 
 static int run_import(struct import_run *r, json_t *totals) {
-  const bool counts = lacks_keys(r) || isatty(STDERR_FILENO);
+  const bool may_refuse = lacks_keys(r) && !import_minio_lacks_kms(r);
+  const bool counts = may_refuse || isatty(STDERR_FILENO);
   struct copy_progress whole = {0}, sum;
   struct sentence s = {""};
   int status = counts ? import_walk(r, COPY_COUNT, true, NULL, &whole) : CMD_OK;
   if (status == CMD_OK) status = keys_check(r, &whole);
-  if (status == CMD_OK && lacks_keys(r) && r->report.findings)
+  if (status == CMD_OK && may_refuse && r->report.findings)
     status = import_report_error(r, CMD_FAILED,
                                  "nothing is copied, because what cannot be read may be encrypted");
   if (status == CMD_OK) status = import_target_open(r);
@@ -219,7 +220,7 @@ int cmd_import(const struct cmd_args *a) {
   if (status == CMD_OK && import_found_open(&r.found) < 0)
     status = import_report_error(&r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(&r);
-  json_t *all[] = {r.profile,        r.status,        r.s3, r.cluster, r.base, r.ended,
+  json_t *all[] = {r.profile,        r.status,        r.s3, r.cluster, r.base, r.ended, r.usage,
                    r.report.buckets, r.report.changes};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   import_found_close(&r.found);

@@ -194,6 +194,7 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
     import_note(&r->found, CATALOG_BUCKETS, w->bucket,
                 "its policy, lifecycle and other settings wait for a run without failures, "
                 "or for --force");
+  if (err == 0 && !w->quiet) import_minio_count_check(r, w->bucket, w->copy.progress.keys);
   if (!w->quiet) import_report_bucket(r, w->bucket, mode, &w->copy.progress);
   return CMD_OK;
 }

@@ -13,6 +13,7 @@
 #include "server/import/merge.h"
 
 #define ADVICE_IMPORT "`kofn help import` says how it is used"
+#define CALL _cleanup_(remote_call_reset) struct remote_call
 
 struct import_run {
   const struct cmd_args *a;
@@ -29,6 +30,7 @@ struct import_run {
 
   struct import_found found;
   bool of_minio, knows_users;
+  json_t *usage; /* what MinIO's scanner has counted, or NULL */
   json_t *ended; /* the set of the buckets whose walk has reached its end */
 
   struct {
@@ -49,6 +51,17 @@ _must_check_ int import_profile_read(struct import_run *r);
 
 /* source.c: connects to the source, and fills r->found. */
 _must_check_ int import_source_read(struct import_run *r);
+
+/* minio.c: sends a GET, and returns its status, or 0 if no answer has come that lasts. */
+int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call);
+/* Returns true only if the source is known to have no keys for SSE-S3 and SSE-KMS. */
+bool import_minio_lacks_kms(struct import_run *r);
+/* Sets r->usage. */
+void import_minio_usage_read(struct import_run *r);
+/* Notes in r->found if MinIO has counted more keys than the bucket's whole list has shown. */
+void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t listed);
+/* Names in r->found the policies that keep MinIO from exporting its users. */
+void import_minio_policies_name(struct import_run *r);
 
 /* target.c: asks kofn about itself. */
 _must_check_ int import_target_ask(struct import_run *r);
@@ -95,6 +108,10 @@ void import_bar_clear(struct import_run *r);
 static inline const char *import_env(const char *name) {
   const char *text = getenv(name);
   return text && text[0] ? text : NULL;
+}
+
+static inline struct slice answer_of(const struct remote_call *call) {
+  return slice_of(call->answer.data, call->answer.len);
 }
 
 static inline const char *text_or_null(const json_t *o, const char *name) {

@@ -20,8 +20,6 @@
 /* MinIO names this owner in every list, also through a proxy that hides its Server header. */
 #define MINIO_OWNER "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
 
-#define CALL _cleanup_(remote_call_reset) struct remote_call
-
 static int source_open(struct import_run *r, uint64_t patience_ms) {
   const struct remote_config config = {.url = text_of(r->profile, "url"),
                                        .region = text_or_null(r->profile, "region"),
@@ -42,10 +40,6 @@ static int source_failed(struct import_run *r, const char *what, const struct re
   return import_report_error(r, CMD_FAILED, "cannot %s%s at %s: %s%s", what ? "read " : "reach",
                              what ? what : " the source", text_of(r->profile, "url"), call->words,
                              call->err == ERR_REFUSED ? " (see --from-cacert)" : "");
-}
-
-static struct slice answer_of(const struct remote_call *call) {
-  return slice_of(call->answer.data, call->answer.len);
 }
 
 /* ---- which buckets ---- */
@@ -192,18 +186,11 @@ static int bucket_read(struct import_run *r, const char *name, const struct zip 
 
 /* ---- MinIO's exports ---- */
 
-/* A refusal leaves the call's answer empty. A 500 counts as one, because it lasts: some releases
- * cannot read their own policies back if one has NotAction. */
+/* A refusal leaves the call's answer empty. */
 static int export_ask(struct import_run *r, const char *key, struct remote_call *call) {
-  for (int tries = 0; tries < 2; tries++) {
-    remote_call_reset(call);
-    *call = (struct remote_call){SLICE_LIT("minio"), slice_str(key), .once = tries == 0,
-                                 .answer_bytes_max = EXPORT_BYTES_MAX};
-    if (remote_read_now(r->source, call)) return CMD_OK;
-    call->answer.len = 0;
-    if (call->err == 0 && (call->status == 500 || !remote_call_may_pass(call))) return CMD_OK;
-  }
-  return source_failed(r, key, call);
+  if (!import_minio_ask(r, key, call)) return source_failed(r, key, call);
+  if (!remote_call_ok(call)) call->answer.len = 0;
+  return CMD_OK;
 }
 
 /* Only root's own key pair shows that MinIO still has it. */
@@ -219,11 +206,23 @@ static void root_keys_spare(struct import_run *r) {
   }
 }
 
+static void users_leave(struct import_run *r, const struct remote_call *call) {
+  if (call->status != 500 || !strstr(call->words, "policies.json")) {
+    import_leave(&r->found, CATALOG_USERS, "*", "MinIO does not export its users: %s", call->words);
+    return;
+  }
+  import_leave(&r->found, CATALOG_USERS, "*",
+               "MinIO exports no users while it cannot read one of its policies back, as happens "
+               "with NotAction; write that policy with Action there, and run the command again");
+  import_minio_policies_name(r);
+}
+
+/* If the export fails half way, MinIO still answers 200. The buckets do not wait for the users. */
 static int users_read(struct import_run *r) {
   CALL call = {0};
   if (export_ask(r, "admin/v3/export-iam", &call) != CMD_OK) return CMD_FAILED;
   if (call.answer.len == 0) {
-    import_leave(&r->found, CATALOG_USERS, "*", "MinIO does not export its users: %s", call.words);
+    users_leave(r, &call);
     return CMD_OK;
   }
   const bool temporary = json_object_get(r->profile, "token");
@@ -232,9 +231,12 @@ static int users_read(struct import_run *r) {
                                     text_of(r->profile, "secret_key"));
   r->knows_users = err == 0;
   root_keys_spare(r);
-  if (err == 0) return CMD_OK;
+  if (err == ERR_CORRUPT)
+    import_leave(&r->found, CATALOG_USERS, "*",
+                 "MinIO's export of its users is cut short or malformed; MinIO's log may say why");
+  if (err == 0 || err == ERR_CORRUPT) return CMD_OK;
   return import_report_error(r, CMD_FAILED, "cannot read MinIO's export of its users: %s",
-                             err == ERR_CORRUPT ? "it is cut short or malformed" : err_words(err));
+                             err_words(err));
 }
 
 static int buckets_read(struct import_run *r, const json_t *names) {
@@ -278,6 +280,7 @@ int import_source_read(struct import_run *r) {
   if (status == CMD_OK) status = buckets_list(r, names);
   if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
+  if (status == CMD_OK && r->of_minio) import_minio_usage_read(r);
   if (status == CMD_OK)
     status = r->a->objects_only ? buckets_name(r, names) : buckets_read(r, names);
   if (status == CMD_OK && r->found.err < 0)

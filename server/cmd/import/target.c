@@ -42,7 +42,7 @@ static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_m
 }
 
 static bool s3_accepts(struct import_run *r, const json_t *pair, char words[REMOTE_WORDS_BYTES]) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  CALL call = {0};
   struct remote_writable *s3;
   if (s3_open(r, pair, PATIENCE_PROBE_MS, words, &s3) < 0) return false;
   remote_call_param(&call, "max-buckets", SLICE_LIT("1"));

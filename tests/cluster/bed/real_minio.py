@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import shutil
+import ssl
 import subprocess
 import types
 import urllib.parse
@@ -18,23 +19,29 @@ ROOT = "operator-root", "a secret for this test"
 needed = pytest.mark.skipif(not (shutil.which("minio") and shutil.which("mc")), reason="minio and mc are not in PATH")
 
 
-def request(port, pair, method, target, body=b"", headers=None):
+def request(port, pair, method, target, body=b"", headers=None, ca_file=None, region="us-east-1"):
     """Sends a signed request to a store on this machine, and returns its status and body."""
     path, _, query = target.partition("?")
     params = urllib.parse.parse_qsl(query, keep_blank_values=True)
     store = types.SimpleNamespace(hosts=[types.SimpleNamespace(address="127.0.0.1", s3_port=port)],
                                   access_key=pair[0], secret_key=pair[1])
-    signed = Signed(store, method, path, params, headers=headers).sign(UNSIGNED)
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+    signed = Signed(store, method, path, params, headers=headers)
+    signed.region = region
+    signed.sign(UNSIGNED)
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60) if not ca_file else \
+        http.client.HTTPSConnection("127.0.0.1", port, timeout=60, context=ssl.create_default_context(cafile=ca_file))
+    with contextlib.closing(connection):
         connection.request(method, path + "?" * bool(params) + urllib.parse.urlencode(params), body, signed.headers)
         answer = connection.getresponse()
         return answer.status, answer.read()
 
 
 class Minio:
+    """It serves HTTPS if `ca_file` has signed a pair in work/.minio/certs."""
     url = f"http://127.0.0.1:{PORT}"
 
-    def __init__(self, work, env):
+    def __init__(self, work, ca_file, env):
+        self.options = {"ca_file": ca_file, "region": env.get("MINIO_SITE_REGION", "us-east-1")}
         self.env = {"PATH": os.environ["PATH"], "HOME": str(work), "MINIO_CI_CD": "1", "MINIO_UPDATE": "off",
                     "MINIO_BROWSER": "off", "MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1],
                     "MC_HOST_m": f"http://{':'.join(ROOT)}@127.0.0.1:{PORT}", **env}
@@ -44,23 +51,23 @@ class Minio:
         assert done.returncode == 0, done
         return done.stdout
 
-    def ask(self, method, target, body=b""):
-        status, answer = request(PORT, ROOT, method, target, body)
+    def ask(self, method, target, body=b"", headers=None):
+        status, answer = request(PORT, ROOT, method, target, body, headers, **self.options)
         assert status < 300, (target, status, answer)
         return answer
 
     def is_up(self):
         with contextlib.suppress(OSError):
-            return request(PORT, ROOT, "GET", "/")[0] == 200
+            return request(PORT, ROOT, "GET", "/", **self.options)[0] == 200
         return False
 
 
 @contextlib.contextmanager
-def started(work, **env):
+def started(work, ca_file=None, **env):
     links = json.loads(subprocess.check_output(["ip", "-json", "link"]))
     assert not [link for link in links if "UP" in link["flags"] and link["ifname"] != "lo"], "MinIO needs a namespace"
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    minio = Minio(work, env)
+    minio = Minio(work, ca_file, env)
     server = subprocess.Popen(["minio", "server", "--quiet", "--address", f"127.0.0.1:{PORT}", work / "data"],
                               env=minio.env)
     try:

@@ -17,6 +17,7 @@ import zipfile
 
 import pytest
 
+import madmin
 import real_minio
 from cluster import BINARY
 from evaluation import ALL, ROWS, Row, fill, on, without
@@ -342,3 +343,51 @@ def test_from_minio(work):
         minio.ask("PUT", "/minio/admin/v3/add-canned-policy?name=p", policy(*NOT_ACTION.policies[0]).encode())
         assert importer.findings([*importer.last, "--bucket", "empty"]) == [("left", "*", None)]
         assert "union" in kofn(c, "user", "list")
+
+
+def certify(work):
+    """Gives MinIO a certificate, and returns the file of the CA that has signed it."""
+    certs, ca = work / ".minio/certs", work / "ca.pem"
+    certs.mkdir(parents=True)
+    new = ["openssl", "req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
+    subprocess.run([*new, "-subj", "/CN=ca", "-addext", "keyUsage=keyCertSign", "-keyout", work / "ca.key", "-out", ca],
+                   check=True)
+    subprocess.run([*new, "-subj", "/CN=minio", "-addext", "subjectAltName=IP:127.0.0.1", "-CA", ca, "-CAkey",
+                    work / "ca.key", "-keyout", certs / "private.key", "-out", certs / "public.crt"], check=True)
+    return ca
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_what_minio_withholds(work):
+    """This MinIO has a CA and a region of its own, and no KMS."""
+    ca, key = certify(work), os.urandom(32)
+    customer = {f"x-amz-server-side-encryption-customer-{name}": value for name, value in (
+        ("algorithm", "AES256"), ("key", base64.b64encode(key).decode()),
+        ("key-md5", base64.b64encode(hashlib.md5(key).digest()).decode()))}
+    with real_minio.started(work, ca, MINIO_SITE_REGION="eu-1", MINIO_SCANNER_SPEED="fastest") as minio, \
+            running("1 host") as c:
+        admin, large = "/minio/admin/v3/", os.urandom(2 * MIB)
+        for path, body in (("docs", b""), ("docs/a", large), ("docs/a/b", b"hidden"), ("docs/a-b/c", b"listed")):
+            minio.ask("PUT", f"/{path}", body)
+        minio.ask("PUT", "/docs/customer", b"secret", customer)
+        minio.ask("PUT", f"{admin}add-user?accessKey=anna",
+                  madmin.encrypt(ROOT[1], {"secretKey": SECRET, "status": "enabled"}))
+        minio.ask("PUT", f"{admin}add-canned-policy?name=p", policy(*NOT_ACTION.policies[0]).encode())
+        minio.ask("PUT", f"{admin}set-user-or-group-policy?policyName=p,readonly&userOrGroup=anna&isGroup=false")
+
+        importer, url = Importer(c, work), Minio.url.replace("http", "https")
+        assert "--from-cacert" in importer.run(["import", "--from", url], ends=1)
+        words = ["import", "--from", url, "--from-cacert", ca]
+        assert importer.findings(words) == [("unsupported", "docs", "customer"), ("left", "*", None),
+                                            ("left", "p", None)]
+        assert c.get("docs", "a").body == large
+
+        minio.ask("PUT", f"{admin}add-canned-policy?name=p", policy(ALL).encode())
+        eventually("MinIO counts", lambda: json.loads(minio.ask("GET", f"{admin}datausageinfo"))["objectsCount"] == 4,
+                   timeout=120)
+        said = importer.run(words, ends=1)
+        assert "created user anna" in said and "MinIO has counted 4 keys, but lists 3" in said
+        (search,) = re.findall(r"^find /mnt/drive.*\n.*$", PAGE.read_text(), re.M)
+        found = subprocess.check_output(search.replace("/mnt/drive", "data"), shell=True, cwd=work)
+        assert found == b"data/docs/a/b/\n"

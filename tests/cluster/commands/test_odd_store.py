@@ -9,7 +9,7 @@ import pytest
 
 import sites
 from cluster import Cluster
-from odd_store import SSE, Bucket, Version, odd_store
+from odd_store import SSE, Bucket, Handler, Version, odd_store
 from program import kofn
 from scratch import scratch
 from wire import eventually, expect
@@ -67,6 +67,7 @@ def test_import_loses_nothing(c, odd, name, options):
         bucket.add(Version(key, None, time=1e9 + 1))
         bucket.add(Version(key, [os.urandom(n * 150_000)], {"x-amz-meta-n": str(n)}, {"n": "a b"}, time=1e9 + 2))
     bucket.add(Version("parts", [os.urandom(size) for size in (1_500_000, 300_000, 1)], {SSE: "AES256"}))
+    bucket.add(Version("no-sum", [b"put there as a file"], etag="0" * 32 + "-1"))
     assert run(c, odd, name) == []
     odd.moody = False
     assert_imported(c, name, bucket.versions)
@@ -101,6 +102,14 @@ def test_a_key_with_more_versions_than_a_window(c, odd):
     assert run(c, odd, "long", "--verify", ends=1) == [("differs", "key"), ("extra", "key")]
     assert run(c, odd, "long", "--delete") == []
     assert_imported(c, "long", bucket.versions)
+
+
+def test_buckets_do_not_wait_for_a_broken_export(c, odd, monkeypatch):
+    monkeypatch.setattr(Handler, "server_version", "MinIO")
+    odd.buckets.setdefault("minio", Bucket()).add(Version("admin/v3/export-iam", [b"PK\3\4<Error>"]))
+    versions = [odd.buckets.setdefault("rest", Bucket()).add(Version("key", [b"x"]))]
+    assert run(c, odd, "rest", ends=1) == []
+    assert_imported(c, "rest", versions)
 
 
 def test_replication_writes_each_version_once(c, odd):

@@ -1,0 +1,76 @@
+/* minio.c: asks MinIO's admin API, above all for what its exports and lists do not say.
+ *
+ * Those answers are only a help. If the key lacks the right to them, the run does without. */
+#include "server/cmd/import/run.h"
+#include "server/minio/admin/envelope.h"
+
+#define ANSWER_BYTES_MAX (64u << 20)
+#define QUICK_TRIES 2 /* The first may meet a connection that MinIO has closed. */
+
+/* A 500 lasts here, so only other failures are worth the remote's patience. */
+int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call) {
+  call->bucket = SLICE_LIT("minio");
+  call->key = slice_str(key);
+  call->answer_bytes_max = ANSWER_BYTES_MAX;
+  for (unsigned tries = 0; tries <= QUICK_TRIES; tries++) {
+    call->once = tries < QUICK_TRIES;
+    remote_read_now(r->source, call);
+    if (call->err == 0 && (call->status == 500 || !remote_call_may_pass(call))) return call->status;
+  }
+  return 0;
+}
+
+bool import_minio_lacks_kms(struct import_run *r) {
+  CALL call = {0};
+  return r->of_minio && import_minio_ask(r, "admin/v3/kms/key/status", &call) == 501 &&
+         call.answer.len && memmem(call.answer.data, call.answer.len, "KMS", strlen("KMS"));
+}
+
+/* ---- keys that the lists hide ---- */
+
+void import_minio_usage_read(struct import_run *r) {
+  CALL call = {0};
+  if (import_minio_ask(r, "admin/v3/datausageinfo", &call) == 200)
+    r->usage = json_loadb((const char *)call.answer.data, call.answer.len, 0, NULL);
+}
+
+/* No list shows a/b while there is a key a, whatever its prefix. The scanner of a MinIO with one
+ * drive counts it all the same. But that count may be hours old, so a surplus proves nothing. */
+void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t listed) {
+  const json_t *usage = json_object_get(json_object_get(r->usage, "bucketsUsageInfo"), bucket);
+  const long long counted = number_of(usage, "objectsCount");
+  if (counted > (long long)listed)
+    import_note(&r->found, CATALOG_BUCKETS, bucket,
+                "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
+                "lately, they are hidden, as a/b is behind a key a, and stay behind; the manual's "
+                "page on the import says how to find them",
+                counted, (unsigned long long)listed);
+}
+
+/* ---- policies that break the export ---- */
+
+static json_t *attachments_read(struct import_run *r) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
+  struct envelope_key key;
+  CALL call = {0};
+  if (import_minio_ask(r, "admin/v3/idp/builtin/policy-entities", &call) != 200 ||
+      envelope_head(answer_of(&call), &key) < 0 ||
+      envelope_derive(&key, slice_str(text_of(r->profile, "secret_key"))) < 0 ||
+      envelope_open(&key, answer_of(&call), &text) < 0)
+    return NULL;
+  return json_loadb((const char *)text.data, text.len, 0, NULL);
+}
+
+/* Its list of policies fails for the same reason, so only those that are attached can be named. */
+void import_minio_policies_name(struct import_run *r) {
+  _cleanup_(catalog_unrefp) json_t *attachments = attachments_read(r);
+  const json_t *one;
+  size_t i;
+  json_array_foreach(json_object_get(attachments, "policyMappings"), i, one) {
+    CALL call = {0};
+    remote_call_param(&call, "name", slice_str(text_of(one, "policy")));
+    if (import_minio_ask(r, "admin/v3/info-canned-policy", &call) == 500)
+      import_leave(&r->found, CATALOG_POLICIES, text_of(one, "policy"),
+                   "MinIO cannot read it back, and therefore exports no users");
+  }
+}
