@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import pathlib
+import resource
 import shutil
 import statistics
 import subprocess
@@ -88,6 +89,12 @@ def copy(minio: stores.Minio, target: subjects.Kofn, tool: str, program: str, bu
                   "mc mirror": [program, "--quiet", "mirror", f"old/{bucket}", f"new/{bucket}"]}[tool], env)
 
 
+def cpu_seconds(minio: stores.Minio, target: subjects.Kofn) -> list[float]:
+    """Returns what MinIO, kofn and the tools that have ended have used so far."""
+    tools = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return [subjects.cpu_s([minio.processes[0].pid]), subjects.cpu_s(target.pids()), tools.ru_utime + tools.ru_stime]
+
+
 def load(plan: dict[str, str], url: str, method: str, size: int, count: int) -> float:
     """Sends one request for each key, and returns the seconds."""
     got = json.loads(subprocess.check_output([
@@ -104,10 +111,13 @@ def rows_of(plan: dict[str, str], minio: stores.Minio, bucket: str, size: int, c
     stores.request(minio.user, "PUT", url)
     load(plan, f"{url}/k", "PUT", size, count)
     runs: dict[str, list[tuple[float, int, str]]] = {tool: [] for tool in TOOLS if tool in plan}
+    cpu: dict[str, list[list[float]]] = {tool: [] for tool in runs}
     for n in range(int(plan["rounds"])):
         for tool in list(runs)[::-1 if n % 2 else 1]:
             with new_kofn(minio.dir, pathlib.Path(plan["kofn import"])) as target:
+                before = cpu_seconds(minio, target)
                 runs[tool].append(copy(minio, target, tool, plan[tool], bucket))
+                cpu[tool].append([now - then for now, then in zip(cpu_seconds(minio, target), before, strict=True)])
                 if len(target.cluster.list_keys(bucket)) != count:
                     raise RuntimeError(f"{tool} has left objects behind")
     seconds = {tool: statistics.median(run[0] for run in got) for tool, got in runs.items()}
@@ -115,7 +125,8 @@ def rows_of(plan: dict[str, str], minio: stores.Minio, bucket: str, size: int, c
     what = f"{count:,} of {size // MIB} MiB" if size >= MIB else f"{count:,} of {size // KIB} KiB"
     return [[what, tool, f"{took:.1f}", f"{size * count / MIB / took:.0f}", f"{count / took:.0f}",
              f"{took / seconds['kofn import']:.2f}",
-             f"{max(run[1] for run in runs[tool]) / 1e6:.0f}" if tool in runs else ""]
+             f"{max(run[1] for run in runs[tool]) / 1e6:.0f}" if tool in runs else "",
+             " + ".join(f"{statistics.median(side):.1f}" for side in zip(*cpu.get(tool, []), strict=True))]
             for tool, took in seconds.items()]
 
 
@@ -149,8 +160,9 @@ def beside_others(bench: "Bench") -> Table:
     rows = json.loads(subprocess.check_output(
         compare.isolated(sys.executable, "-B", os.path.abspath(__file__), json.dumps(plan))))
     shutil.rmtree(directory)
-    rows += [["", tool, "skipped: it is not installed", "", "", "", ""] for tool in TOOLS if tool not in plan]
-    return title, ["objects", "by", "seconds", "MiB/s", "objects/s", "time beside kofn import", "peak MB"], rows
+    rows += [["", tool, "skipped: it is not installed", "", "", "", "", ""] for tool in TOOLS if tool not in plan]
+    return title, ["objects", "by", "seconds", "MiB/s", "objects/s", "time beside kofn import", "peak MB",
+                   "CPU-s of MinIO + kofn + the tool"], rows
 
 
 # ---- memory ----
