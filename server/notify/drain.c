@@ -279,6 +279,10 @@ bool drain_serves(const struct drain *d) {
   return lease_held(&d->lease) && (drain_is_old(d) || !list_empty(&d->window));
 }
 
+bool drain_is_elsewhere(const struct drain *d) {
+  return !lease_held(&d->lease) && (!d->list.whole || !list_empty(&d->window));
+}
+
 bool drain_holds(const struct drain *d, struct slice bucket, struct slice key) {
   struct drain_entry like;
   if (!d->list.whole) return true;

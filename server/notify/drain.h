@@ -19,6 +19,9 @@ void drain_done(struct drain_entry *e);
 void drain_retry(struct drain_entry *e, uint64_t pause_ms);
 void drain_yield(struct drain *d, bool yields);
 bool drain_serves(const struct drain *d);
+/* Returns whether entries may wait for another host. Only that host learns which of them are done,
+ * so it has to serve the feed too. */
+bool drain_is_elsewhere(const struct drain *d);
 
 /* Reads the body of the POST. ERR_NO_SUCH_KEY means that it was delivered since it was listed. */
 _must_check_ int drain_read(const struct drain_entry *e, doc_read_cb cb, void *arg);

@@ -38,7 +38,7 @@ struct sender {
   char authorization[sizeof "Bearer " + CONFIG_SECRET_BYTES_MAX];
   struct feed *feed;
   struct drain *drain;
-  struct env_timer tick; /* It runs only after a failure, and for the stop. */
+  struct env_timer tick;
 
   bool feed_first;
   unsigned posts;    /* in progress */
@@ -66,7 +66,7 @@ static bool sender_serves(const struct sender *s) {
 static void sender_weigh_lease(struct sender *s) {
   const bool yields =
       sender_serves(s) ? s->failures >= SENDER_YIELD_FAILURES : sender_now(s) < s->resume_ms;
-  feed_yield(s->feed, yields);
+  feed_yield(s->feed, yields || drain_is_elsewhere(s->drain));
   drain_yield(s->drain, yields);
 }
 
@@ -95,7 +95,6 @@ static void sender_failed(struct sender *s, bool refused_again, const char *word
   /* POSTs that fail together count once, and an event that is refused again tells nothing new. */
   if (s->failures == 0 || (!refused_again && sender_now(s) >= s->resume_ms)) s->failures++;
   s->resume_ms = sender_now(s) + sender_pause_ms(s, s->failures);
-  if (!s->tick.armed) env_timer_start(s->o->env, &s->tick, SENDER_TICK_MS);
   log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "events wait for webhook %s: %s",
               s->hook->name, words);
 }
@@ -186,7 +185,7 @@ static void sender_free(struct sender *s) {
 
 static void sender_tick(struct env_timer *t) {
   struct sender *s = container_of(t, struct sender, tick);
-  if (s->stop_ms || s->failures) env_timer_start(s->o->env, t, SENDER_TICK_MS);
+  env_timer_start(s->o->env, t, SENDER_TICK_MS);
   if (!s->stop_ms) {
     sender_weigh_lease(s);
     sender_advance(s);
@@ -230,6 +229,7 @@ int sender_start(struct env_uv *env, struct object_layer *o, const struct config
     sender_free(s);
     return err;
   }
+  env_timer_start(o->env, &s->tick, SENDER_TICK_MS);
   *ret_sender = s;
   return 0;
 }

@@ -2,9 +2,11 @@
 
 Until the last host is upgraded nothing enters the feed, so a host can go back.
 """
+import signal
+
 import release
-from upgrading import install, level, start, wait_for_todays_level
-from webhooks import Receiver, add_webhooks, configured, notifying
+from upgrading import install, level, start, stop, wait_for_todays_level
+from webhooks import OK, Receiver, add_webhooks, configured, metric, notifying
 from wire import eventually, expect
 
 
@@ -18,15 +20,27 @@ def change(c, answers):
                     expect(c.request("DELETE", target, host=host), 204)]
 
 
+def outlast_a_refusal(c, r):
+    """The old queue never runs empty, and passes to another host. The first comes back, and has the feed's lease."""
+    first = eventually("a host sends", lambda: [h for h in c.hosts if metric(h, "sending")])[0]
+    stop(c, first, signal.SIGTERM)
+    eventually("another sends", lambda: any(metric(h, "sending") for h in c.hosts if h is not first))
+    start(c, first)
+    expect(c.put("events", "last", b"x"), 200)
+    eventually("its event", lambda: any(e.key == "last" for e in r.taken))
+
+
 def main():
     release.build()
     r = Receiver()
+    r.answer = lambda event: b"HTTP/1.1 400 No\r\nContent-Length: 0\r\n\r\n" if event.key == "refused" else OK
     hook = f'name: hook, url: "{r.url}", pause_max: 1s'
     answers: list = []
     with configured("3 hosts", hook, binary=release.BINARY) as c:
         c.start()
         eventually("the release's level", lambda: all(level(h) == release.LEVEL for h in c.hosts))
         notifying(c, "events", versioned=True)
+        expect(c.put("events", "refused", b"x"), 200)
         n1, n2, n3 = c.hosts
         # The release would refuse a drive that has an entry of the feed.
         for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n1, release.BINARY), (n1, release.TODAY),
@@ -39,6 +53,7 @@ def main():
         change(c, answers)
         came = [e.request_id for e in r.listen().wait("events", len(answers))]
         assert came == [a.headers["x-amz-request-id"] for a in answers], came
+        outlast_a_refusal(c, r)
 
 
 if __name__ == "__main__":
