@@ -7,7 +7,7 @@ the work has made a few calls. Without root or loop devices there are only kills
 Violations: a cluster that does not become whole; an object that is lost, wrong or back from the dead when another host
 goes as soon as the status says "whole"; a row, chunk or queue entry that is left when all objects are deleted.
 
-That it can fail: with `--break-sync` the hosts do not sync chunk files, and a healed chunk is lost in a cut.
+That it can fail: with `--break-sync` the hosts do not sync chunks, and a healed chunk is lost in a cut.
 """
 import collections
 import contextlib
@@ -32,6 +32,7 @@ ROUNDS, ROUNDS_SHORT = 120, 6
 WORKS = ("heal", "purge", "check", "heal", "compact")
 FILE_SYSTEMS = ("ext4", "xfs", "ext4")
 WRITES = tuple(name for name in CLASSES if name not in ("reply", "other"))
+CHUNK_WRITES = ("chunk write", "chunk sync", "directory sync", "append", "segment sync")
 CALL_WAIT_S = 10
 
 
@@ -64,7 +65,7 @@ class Bed:
         self.delete_half()
         self.store.fill(f"k{self.rng.randrange(3)}-", 60, SIZES)
         self.store.complete(*self.store.begin("parts", SIZES[-1:]))
-        yield self.rng.choice(((WRITES, 150), (("chunk write", "chunk sync", "directory sync"), 40)))
+        yield self.rng.choice(((WRITES, 80), (CHUNK_WRITES, 20)))
         self.start([host])
 
     @contextlib.contextmanager
@@ -83,7 +84,7 @@ class Bed:
             index.write(bytes(8192))
             os.fsync(index.fileno())
         self.delete_half()
-        yield WRITES, 100
+        yield WRITES, 50
         self.start([host])
 
     @contextlib.contextmanager
@@ -163,7 +164,7 @@ def run(arguments, directory):
         bed = Bed(c, make_disks(c, stack), random.Random(arguments.seed))
         stack.enter_context(c)
         for control in bed.controls.values():
-            control.skip(("chunk sync", "write-back") if arguments.break_sync else ())
+            control.skip(("chunk sync", "segment sync", "write-back") if arguments.break_sync else ())
         bed.start(c.hosts)
         bed.settle()
         c.make_bucket(B)
@@ -180,7 +181,7 @@ def run(arguments, directory):
 
 def more(parser):
     parser.add_argument("--rounds", type=int, help="that many instead")
-    parser.add_argument("--break-sync", action="store_true", help="must fail: chunk files are not synced")
+    parser.add_argument("--break-sync", action="store_true", help="must fail: chunks are not synced")
 
 
 if __name__ == "__main__":
