@@ -84,6 +84,7 @@ class Sites:
 
     def backlog(self, size: int, keys: int) -> tuple[float, float]:
         """Returns objects a second, and the share of the line's bytes that are those of objects."""
+        self.command("replicate", "wait")
         before, received = self.copied(), self.network.traffic(2)[0]
         os.kill(self.far.pids()[0], signal.SIGSTOP)
         self.turn.send(self.near, "PUT", size, min(keys, 16), f"backlog{size}-", keys)
