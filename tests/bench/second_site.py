@@ -3,6 +3,9 @@
 Each has three drives in memory. A backlog builds up while the target is stopped, so that no client competes with its
 copy. --slower N makes the line N times slower and longer. Only this build of kofn takes a turn.
 """
+import base64
+import contextlib
+import http.client
 import json
 import os
 import signal
@@ -14,7 +17,7 @@ from typing import TYPE_CHECKING
 import model_net
 import stores
 import subjects
-from hardware_turn import BYTES_S, KOFN, PER_S, Kofn, Turn, checked
+from hardware_turn import BYTES_S, KOFN, PER_S, Kofn, Turn
 from page import MIB
 
 if TYPE_CHECKING:
@@ -23,7 +26,7 @@ if TYPE_CHECKING:
 TITLE = "Replication to a second site"
 LOADS = ["copy-idle", "copy-large", "copy-small", "copy-clients"]
 MBIT, ROUND_TRIP_MS = 100, 50
-SMALL, CLIENTS, CLIENT_BYTES_S = 4096, 8, 25 * 4096
+SMALL, PUTS_S = 4096, 200
 ARRIVAL_SECONDS_MAX = 300
 why_not = model_net.why_not
 
@@ -31,7 +34,7 @@ why_not = model_net.why_not
 def notes(bench: "Bench") -> list[str]:
     return [f"Two hosts, each 2+1 in memory, share this machine and a modelled line of {MBIT / bench.args.slower:,g} "
             f"Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. Rates count from the first tenth "
-            f"of a backlog to its end. The p99 is that of {CLIENTS} clients that PUT 4 KiB at a steady pace."]
+            f"of a backlog to its end. The p99 is that of {PUTS_S / bench.args.slower:g} PUTs of 4 KiB a second."]
 
 
 class Sites:
@@ -49,7 +52,8 @@ class Sites:
         site.cluster.server = "allow_plain_basic: true"
         site.cluster.write_config(host)
         # A command proves its user only on loopback. The host has a network namespace of its own.
-        host.config.write_text(host.config.read_text().replace(f'admin_listen: "{host.address}', 'admin_listen: "0.0.0.0'))
+        admin = f"{host.address}:{host.admin_port}"
+        host.config.write_text(host.config.read_text().replace(admin, f"0.0.0.0:{host.admin_port}"))
         return site
 
     def command(self, *words: str) -> None:
@@ -98,16 +102,29 @@ class Sites:
         first = next(s for s in samples if s[2] >= last[2] / 10)
         return keys * (1 - first[2] / last[2]) / (last[0] - first[0]), keys * size / last[2]
 
+    def paced(self, bucket: str, prefix: str) -> list[float]:
+        """Returns the milliseconds of each PUT. The load generator can pace only bytes, which would hide them."""
+        host, took = self.near.cluster.hosts[0], []
+        headers = {"Authorization": "Basic " + base64.b64encode(self.near.user.encode()).decode()}
+        pause, first = self.turn.args.slower / PUTS_S, time.monotonic()
+        with contextlib.closing(http.client.HTTPConnection(host.address, host.s3_port, timeout=60)) as connection:
+            for n in range(max(2, round(self.turn.bench.seconds / pause))):
+                time.sleep(max(0, first + n * pause - time.monotonic()))
+                begin = time.monotonic()
+                connection.request("PUT", f"/{bucket}/{prefix}{n}", bytes(SMALL), headers)
+                answer = connection.getresponse()
+                if answer.read() or answer.status != 200:
+                    raise RuntimeError(f"a PUT got {answer.status}")
+                took.append(1000 * (time.monotonic() - begin))
+        return took
+
     def clients(self) -> None:
-        p99: dict[str, list[float]] = {"alone": [], subjects.BUCKET: []}
-        for n in range(2 * self.turn.bench.rounds):
-            bucket = list(p99)[(n + n // 2) % 2]
-            load = self.turn.bench.load(self.near, "PUT", SMALL, CLIENTS, self.turn.bench.seconds, f"clients{n}-", 100_000,
-                                        rate=int(CLIENT_BYTES_S / self.turn.args.slower), sign=True,
-                                        urls=[f"{self.near.cluster.hosts[0].s3}/{bucket}/"])
-            p99[bucket].append(checked(load.run())["p99_ms"])
+        took: dict[str, list[float]] = {"alone": [], subjects.BUCKET: []}
+        for n in range(4):
+            bucket = list(took)[(n + n // 2) % 2]
             self.command("replicate", "wait")
-        alone, copying = map(statistics.median, p99.values())
+            took[bucket] += self.paced(bucket, f"clients{n}-")
+        alone, copying = (statistics.quantiles(times, n=100, method="inclusive")[-1] for times in took.values())
         self.turn.record("clients' p99, against a bucket without a target", copying / alone, "times",
                          counts={"ms without": alone, "ms with": copying})
 

@@ -221,7 +221,8 @@ def second_site(new_machine, backup, backup_address):
     saved = main.sh("tar -cC /etc kofn | base64")
     then = main.sh("date +%s.%N").strip()
     main.sh(f"""{OBJECTS}/first -T /etc/passwd; kofn user rm alice
-                {OBJECTS}/second?versionId=$({OBJECTS}/second -I | sed -n 's/x-amz-version-id: \\(\\w*\\).*/\\1/p') -X DELETE
+                id=$({OBJECTS}/second -I | sed -n 's/x-amz-version-id: \\(\\w*\\).*/\\1/p')
+                {OBJECTS}/second?versionId=$id -X DELETE
                 kofn replicate wait; systemctl poweroff""")
 
     main = new_main()

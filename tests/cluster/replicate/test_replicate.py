@@ -39,11 +39,11 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
             {"to": "far/filtered", "prefix": "in/kept/", "priority": 1},
             {"to": "far/filtered", "tags": {"copy": "yes please"}, "priority": 2}]},
         "both": VERSIONED | to("far/both"), "guarded": to("far/guarded") | {"policy": NOBODY},
-        "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED, "ruled": {"owner": "bob"},
-        "slow": to("crawl/slow"), "busy": VERSIONED | to("far/busy"),
+        "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED,
+        "ruled": {"owner": "bob"}, "slow": to("crawl/slow"), "busy": VERSIONED | to("far/busy"),
         "tagged": VERSIONED | {"replication": [{"to": "open/tagged", "tags": {"copy": "yes"}}]}}
-FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED, "guarded": {},
-       "slow": {}, "busy": VERSIONED, "tagged": VERSIONED,
+FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
+       "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED,
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
 
 
@@ -88,7 +88,8 @@ def test_refusals(c):
             (rule("photos"), "InvalidRequest", "REMOTE/BUCKET"), (rule("far/B"), "InvalidRequest", "called B"),
             (rule("far/catalogs"), "InvalidRequest", "copies of the catalog"),
             (rule("far/b12", more="<DeleteReplication><Status>Enabled</Status></DeleteReplication>"), "NotImplemented",
-             "never passed on"), (rule("far/b12", more="<Colour/>"), "MalformedXML", "Colour"), ("", "MalformedXML", "")):
+             "never passed on"), (rule("far/b12", more="<Colour/>"), "MalformedXML", "Colour"),
+            ("", "MalformedXML", "")):
         answer = set_rules(c, "ruled", body)
         assert answer.code() == code and words in answer.body.decode(), answer
     assert b"not among the users" in expect(set_rules(c, "ruled", rule("far/b12"), user="bob"), 403).body
@@ -138,9 +139,11 @@ def test_copy_is_exact(two, c):
 
 def test_what_is_passed_on(two, c):
     """Filters, buckets without versions, two targets, two directions, and a policy that denies all reads."""
-    for key, tags in (("in/a", ""), ("in/kept/b", ""), ("out", "copy=no"), ("tagged", "copy=yes%20please"), ("late", "")):
+    for key, tags in (("in/a", ""), ("in/kept/b", ""), ("out", "copy=no"), ("tagged", "copy=yes%20please"),
+                      ("late", "")):
         expect(c.put("filtered", key, key, headers={"x-amz-tagging": tags}), 200)
-    two.ours.put_object_tagging(Bucket="filtered", Key="late", Tagging={"TagSet": [{"Key": "copy", "Value": "yes please"}]})
+    two.ours.put_object_tagging(Bucket="filtered", Key="late",
+                                Tagging={"TagSet": [{"Key": "copy", "Value": "yes please"}]})
     for site, bucket, key in ((c, "plain", "gone"), (c, "plain", "stays"), (c, "guarded", "k"), (c, "both", "ours"),
                               (two.far, "both", "theirs")):
         expect(site.put(bucket, key, key), 200)
@@ -163,7 +166,8 @@ def test_a_version_that_comes_too_late_is_counted(two, c):
     old = expect(c.put("tagged", "k", "old"), 200).headers["x-amz-version-id"]
     expect(c.put("tagged", "k", "new", headers={"x-amz-tagging": "copy=yes"}), 200)
     wait(c, "tagged")
-    two.ours.put_object_tagging(Bucket="tagged", Key="k", VersionId=old, Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
+    two.ours.put_object_tagging(Bucket="tagged", Key="k", VersionId=old,
+                                Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
     assert "1 not copied" in wait(c, "tagged", ends=1)
     assert old in c.hosts[0].log_text() and old in kofn(c, "replicate", "verify", "tagged", ends=1)
 
@@ -252,5 +256,6 @@ def test_catalog_is_copied_encrypted(two, c, work):
     with running("1 host") as empty:
         assert "no remote `far`" in kofn(empty, "catalog", "plan", work / "copy", "--key-file", work / "key", ends=2)
     kofn(c, "catalog", "plan", work / "copy", "--key-file", work / "key")
-    shown = kofn("config", "print", c.hosts[0].config) + kofn(c, "replicate", "status", "--json") + c.hosts[0].log_text()
+    shown = kofn("config", "print", c.hosts[0].config) + kofn(c, "replicate", "status", "--json")
+    shown += c.hosts[0].log_text()
     assert CATALOG_KEY not in shown and two.far.secret_key not in shown

@@ -108,7 +108,8 @@ def test_two_clusters():
 
 def test_long_outage():
     """The feed gives way to a comparison, which also finds new tags and a DELETE. Its host dies before that."""
-    with running("1 host") as far, near_site(sites.remote("far", far, queue_max=5), [far.hosts[0].s3_port]) as (c, link):
+    with running("1 host") as far, \
+            near_site(sites.remote("far", far, queue_max=5), [far.hosts[0].s3_port]) as (c, link):
         c.make_bucket(B)
         kofn(c, "replicate", "add", B, "far")
         for key in ("tagged", "deleted"):
@@ -120,7 +121,8 @@ def test_long_outage():
             for n in range(40):
                 expect(c.put(B, f"new-{n}", str(n)), 200)
             expect(c.delete(B, "deleted"), 204)
-            sites.client_of(c).put_object_tagging(Bucket=B, Key="tagged", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+            sites.client_of(c).put_object_tagging(Bucket=B, Key="tagged",
+                                                  Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
             assert other.admin_json("/admin/v1/replication")["remotes"][0]["waiting"] < 20
             assert "not all is copied" in kofn(other, "replicate", "wait", "--timeout", "1s", ends=1)
             victim.kill()
