@@ -177,6 +177,11 @@ def show_that_it_notices(put, w, with_chunk=True):
     reply, count = put.reply(), 0
     refused(altered(put, reply, None), w, "the answer taken out", with_chunk)
     drives = {d: put.calls(d, with_chunk) for d in put.drives}
+    # A PUT that confirms its row writes it again, and that record would stand in for a missing one.
+    ends = {f"{d}/index/log": calls["log sync"] for d, calls in drives.items()}
+    put = copy.copy(put)
+    put.events = [e for e in put.events
+                  if e.call not in WRITES | SYNCS or e.path() not in ends or not before(ends[e.path()], e)]
     for drive, calls in drives.items():
         steps = list(calls.items())
         for i, (name, event) in enumerate(steps):

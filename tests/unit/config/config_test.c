@@ -25,7 +25,8 @@ Test(config, no_yaml_and_no_document) {
   cr_assert_str_eq(refusal("server: {}\n---\nserver: {}\n"),
                    "kofn.yaml:2: a second YAML document begins here; one is allowed");
   cr_assert_str_eq(refusal("hosts: &h\n  - id: n1\n    drives: *h\n"),
-                   "kofn.yaml:2: hosts[0].drives[0].id: unknown field (known: name, path, size)");
+                   "kofn.yaml:2: hosts[0].drives[0].id: unknown field "
+                   "(known: name, path, index_path, size)");
   cr_assert_str_eq(refusal("server: {}\n"), "kofn.yaml:1: hosts: is missing (a list of 1 to 128)");
   cr_assert_str_eq(refusal("server: {}\nhosts: []\n"),
                    "kofn.yaml:2: hosts: is empty (a list of 1 to 128)");
