@@ -100,7 +100,7 @@ static const struct {
     M(NO_DIR_SYNC, "no_dir_sync", "power", "chunk directories are not synced"),
     M(NO_SEGMENT_SYNC, "no_segment_sync", "power", "segments are not synced"),
     M(NO_SEGMENT_NAME, "no_segment_name", "power", "a new segment's directory is not synced"),
-    M(FULL_SEGMENT_UNSYNCED, "full_segment_unsynced", "power",
+    M(FULL_SEGMENT_UNSYNCED, "full_segment_unsynced", "power segments",
       "a batch syncs only the last of its segments"),
     M(GATHERED_AFTER_SYNC, "gathered_after_sync", "power",
       "gathered entries are written after the sync"),

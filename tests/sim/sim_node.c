@@ -336,7 +336,7 @@ static void drive_after_crash(struct sim_drive *d) {
 
 void drive_start(struct sim_drive *d) {
   struct drive_options opt = {.reserve_bytes = 1u << 20,
-                              .segment_bytes = 40u << 10,
+                              .segment_bytes = (strstr(sim_bias, "segments") ? 4u : 40u) << 10,
                               .direct_writes = d->sim->seed % 3 == 0,
                               .trash_delay_ms = d->sim->trash_delay_ms,
                               .marks_max = d->sim->marks_max,

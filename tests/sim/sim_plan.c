@@ -22,6 +22,10 @@ static void plan_network(struct sim *s) {
   s->trash_delay_ms = trash_delays[sim_below(s, ARRAY_LEN(trash_delays))];
   s->inline_max = sim_chance(s, 0.5) ? 16384 : 1024;
   s->append_max = s->seed & 2 ? PEER_SEGMENT_BYTES_MAX : 0;
+  if (biased("segments")) {
+    s->inline_max = 0;
+    s->append_max = PEER_SEGMENT_BYTES_MAX;
+  }
   if (biased("thin")) s->marks_max = 1 + s->seed % 2;
   s->drives[0].disk->no_holes = s->seed % 5 == 0;
 }
