@@ -129,7 +129,7 @@ static void exported(void *arg, json_t *report) {
 static void record_was_read(void *arg, int err, struct slice text, const char *etag) {
   struct catalog_copy *c = arg;
   struct catalog_order order = {CATALOG_EXPORT, .secrets = true};
-  struct catalog_job *job;
+  struct catalog_job *job = NULL;
   snprintf(c->etag, sizeof c->etag, "%s", err == 0 ? etag : "");
   if (err == 0) err = s3_progress_decode(text, &c->record);
   if (err == 0 || err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT)

@@ -12,6 +12,7 @@
 
 #define TURN_MS 250
 #define RETRY_MS 1000
+#define PACED_AGE_MS (2 * TARGET_RACE_MS)
 #define YIELD_AFTER_MS 30000 /* Perhaps only this host has lost its way to the remote. */
 
 /* One change of the feed. */
@@ -219,8 +220,14 @@ static void shipper_advance(struct env_timer *turn) {
   }
   if (!s->serves || shipper_rests(s)) return;
   for (const struct feed_change *c;
-       s->job_count < s->site.config->connections && (c = feed_take(s->feed));)
+       s->job_count < s->site.config->connections && (c = feed_take(s->feed));) {
+    /* The feed gives changes in batches, which would hold up this loop's clients all at once. */
+    const bool paced = c->time_ms + PACED_AGE_MS > env_date_ms(env_of(s));
     job_start(s, c);
+    if (!paced) continue;
+    env_timer_start(env_of(s), turn, 1);
+    return;
+  }
 }
 
 static void shipper_ready(void *arg) {
