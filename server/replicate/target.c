@@ -104,8 +104,8 @@ static void record_refuse(struct target *t, struct slice key, uint64_t time_ms, 
   t->record.dirty = true;
 }
 
-/* What happened between two sets of rules is not known, so every change of them owes a look. A PUT
- * that began before the change is in no feed, and may end after that look, so another follows. */
+/* A host that lacks the new rules records no change, so every set of them owes a look. Another one
+ * follows, for a write of such a host that was stalled until after the first. */
 static void record_follow_rules(struct target *t) {
   const struct s3_replication *rules = t->settings->replication;
   struct s3_progress *p = &t->record.is;
@@ -119,7 +119,6 @@ static void record_follow_rules(struct target *t) {
   if (first) p->since_ms = rules->written_ms;
   p->rules_ms = MAX(rules->written_ms, 1);
   t->record.dirty = t->site->has_new_rules = true;
-  if (first && !existing) return;
   p->repeat_ms = wall_of(t) + REPEAT_AFTER_MS;
   s3_progress_owe(p, rules->written_ms, existing ? 0 : p->since_ms, wall_of(t) + RULES_SPREAD_MS);
   t->walk.again = true;

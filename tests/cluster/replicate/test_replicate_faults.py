@@ -133,6 +133,24 @@ def test_long_outage():
         assert_equal(sites.walk(sites.client_of(c), B, exact=False), theirs)
 
 
+def test_writes_while_a_rule_spreads():
+    """A host that does not know the rule yet records no change. The rule is not for existing objects."""
+    with running("1 host") as far, near_site(sites.remote("far", far), [far.hosts[0].s3_port]) as (c, _), \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        for site in (c, far):
+            site.make_bucket(B)
+        s3, keys = sites.client_of(c, 1), []
+        s3.put_object(Bucket=B, Key="old")
+        ruled = pool.submit(sites.set_rules, c, B, sites.rule(f"far/{B}"))
+        while not ruled.done():
+            keys.append(f"{len(keys):04}")
+            s3.put_object(Bucket=B, Key=keys[-1])
+        expect(ruled.result(), 200)
+        kofn(c, "replicate", "wait", "--timeout", "200s")
+        promised = {key for key in keys if s3.head_object(Bucket=B, Key=key).get("ReplicationStatus")}
+        assert promised and promised <= set(far.list_keys(B)) and "old" not in far.list_keys(B)
+
+
 @real_minio.needed
 @pytest.mark.unshare("--net")
 def test_minio(work):
