@@ -88,8 +88,12 @@ def steps_of(run: Figures, load: str, product: str) -> list[Figures]:
     return [s for s in run["steps"] if (s["load"], s["product"]) == (load, product)]
 
 
+def measured(run: Figures) -> list[str]:
+    return [p for p in run["programs"] if p == KOFN or any(s["product"] == p for s in run["steps"])]
+
+
 def figures(run: Figures) -> Table:
-    products, rows = list(run["programs"]), []
+    products, rows = measured(run), []
     for load, step in {s["load"]: s for s in run["steps"]}.items():
         values = [[s["value"] for s in steps_of(run, load, product)] for product in products]
         ours, *theirs = medians = [statistics.median(v) if v else None for v in values]
@@ -116,7 +120,7 @@ def notes(result: Figures, run: Figures) -> Iterator[str]:
         rounds = f"the median of {run['rounds']} rounds" if run["rounds"] > 1 else "from one round"
         yield f"The machine has {hardware_words(result)}. Each figure is {rounds}."
         yield from run["notes"]
-    if version := run["programs"].get(MINIO, {}).get("version"):
+    if MINIO in measured(run) and (version := run["programs"][MINIO].get("version")):
         yield f"{MINIO} is of version {version}."
     for title, why in run["skipped"].items():
         yield f"{title} was skipped: {why}."
