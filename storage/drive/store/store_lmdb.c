@@ -464,10 +464,13 @@ static void lmdb_disk_sample(struct store_lmdb *s, const struct store_space *chu
   s->disk_full = apart && s->disk_free < 2 * s->ahead_bytes;
 }
 
-/* Free pages do not count, because a long value may find no run of them. */
+/* Free pages do not count, because a long value may find no run of them. Nor does the last eighth
+ * of the limit: records overstate what they will take, and would call an index full too early. */
 static uint64_t lmdb_room(struct store *tree) {
   struct store_lmdb *s = lmdb_of(tree);
-  return MIN(s->map_left, s->ahead_left + s->disk_free);
+  const uint64_t total = s->index_total, logged_max = s->limit_bytes / 8 * 7;
+  const uint64_t used = total - MIN(s->index_free, total) + s->index_written;
+  return MIN(MIN(s->map_left, s->ahead_left + s->disk_free), logged_max - MIN(used, logged_max));
 }
 
 static int front_space(struct store *store, struct store_space *ret_space) {
