@@ -13,7 +13,8 @@ from program import kofn
 from wire import eventually, expect
 
 DEAD = ("n1/d1", "n1/d2", "n1/d3")
-FOREIGN = {"x-kofn-import-time": "2021-03-01T12:00:00Z", "x-kofn-import-version-id": "theirs"}
+THEIRS = "6f1c2a9e-3b7d-4e58-9a10-5c2d8e7f4b36"
+FOREIGN = {"x-kofn-import-time": "2021-03-01T12:00:00Z", "x-kofn-import-version-id": THEIRS}
 
 
 def doomed_key(c, prefix, bucket=B):
@@ -61,7 +62,7 @@ def test_more_than_m_drives_die():
         paths = list(store.bodies)
         lost = [p for p, a in zip(paths, each(lambda p: store.ask("GET", p), paths), strict=True) if a.status != 200]
         found = listed(c, "lost")
-        assert in_parts in lost and imported in found and ", version theirs)" in kofn(c, "lost", "list")
+        assert in_parts in lost and imported in found and f", version {THEIRS})" in kofn(c, "lost", "list")
         if not LONG:  # One byte, or a short manifest, needs just its first chunk, but cannot be read yet.
             lost = [p for p in lost if p in found or (p != in_parts and len(store.bodies[p]) > 1)]
         assert len(lost) > 5 and found == sorted([*lost, upload.id]), set(found) ^ set(lost)
