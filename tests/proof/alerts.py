@@ -17,8 +17,10 @@ import time
 import urllib.parse
 
 import clock_fault
-import sites
 import suite
+
+# isort: split
+import sites  # suite has put its folder on the path.
 from cluster import Cluster, free_ports
 from wire import eventually, expect
 
