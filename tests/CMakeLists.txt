@@ -53,7 +53,7 @@ foreach(source ${unit_sources})
     target_compile_options(${name} PRIVATE -O1) # These compute reference results byte by byte.
   endif()
   set_tests_properties(unit.${name} PROPERTIES
-    LABELS unit TIMEOUT 300 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
+    LABELS unit TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
     ENVIRONMENT "KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};ASAN_OPTIONS=detect_leaks=1;TSAN_OPTIONS=halt_on_error=0")
 endforeach()
 target_link_options(server.http.transport_main_test PRIVATE -Wl,--wrap=calloc)

@@ -53,6 +53,7 @@ static void test_back_pressure(void) {
     req.timeout_ms = 60000;
     units_fill(&req, (uint32_t[]){PEER_UNIT_BYTES_MAX});
     ask(&client, &calls[i], 2, &req);
+    run_for(&client, 1); /* Under a sanitizer, filling them all would count as silence. */
   }
   for (uint64_t end = uv_hrtime() + WAIT_NS; toy_get(&toy->counts.in_flight) < UNITS_THAT_FIT;) {
     CHECK(uv_hrtime() < end);
