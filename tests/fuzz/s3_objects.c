@@ -33,6 +33,7 @@ struct object_get {
   struct row row;
   uint8_t *row_bytes;
   struct sink *sink;
+  struct slice part; /* The sink reads it until its write has ended. */
   uint64_t left;
   int err;
   bool writing, found, sent_any, cancelled, reads;
@@ -387,10 +388,10 @@ static void get_turn(struct object_get *g) {
   }
   if (!g->reads) return;
   if (g->err == 0 && g->left > 0) {
-    struct slice part = slice_of(bytes, 1 + fuzz_below(&world.rand, (size_t)g->left));
-    g->left -= part.len;
+    g->part = slice_of(bytes, 1 + fuzz_below(&world.rand, (size_t)g->left));
+    g->left -= g->part.len;
     g->writing = g->sent_any = true;
-    g->sink->ops->write(g->sink, &part, 1, get_written, g);
+    g->sink->ops->write(g->sink, &g->part, 1, get_written, g);
     return;
   }
   const struct object_get_ops *ops = g->ops;
