@@ -503,6 +503,7 @@ static int open_check(void *arg, struct drive *d) {
 static int open_locked(const struct drive_options *opt, const struct drive_identity *id,
                        struct drive **ret_drive, struct drive_error *e) {
   struct store *store;
+  store_lmdb_compact_drop(opt->path);
   int err = store_lmdb_open(opt->path, opt->index_map_bytes, false, &store);
   if (err == -EACCES) return dir_explain(opt->path, err, e);
   if (err == WAL_SYNC_FAILED) err = ERR_DRIVE_FAILED;
@@ -601,12 +602,22 @@ int drive_dirs_renew(const struct drive_options *opt, struct drive_error *ret_er
   return index_work(opt, dirs_make, "making the directories of chunks", ret_error);
 }
 
+/* Gives back the blocks that were allocated beyond the file's end, which the new index needs. A
+ * damaged file may refuse that, and is kept all the same. */
+static void index_trim(int fd, off_t size) {
+  int file = openat(fd, "index/data.mdb", O_WRONLY | O_CLOEXEC);
+  if (file < 0) return;
+  (void)!ftruncate(file, size);
+  close(file);
+}
+
 /* Keeps the larger of two damaged indexes, because an interrupted renewal leaves an empty one. */
 static int index_set_aside(int fd) {
   struct stat now, kept;
   if (fstatat(fd, "index/data.mdb", &now, 0) != 0) return errno == ENOENT ? 0 : -errno;
   const char *aside = index_is_linked(fd) ? "index/" DAMAGED_FILE : DAMAGED_FILE;
   if (fstatat(fd, aside, &kept, 0) == 0 && kept.st_size > now.st_size) return 0;
+  index_trim(fd, now.st_size);
   return renameat(fd, "index/data.mdb", fd, aside) == 0 ? 0 : -errno;
 }
 

@@ -74,11 +74,21 @@ void s3_events_sign_in(struct s3_events *e, const char *what, const struct http_
   log_write(&(struct log_event){LOG_WARN, what, "sign-in failed", fields, ARRAY_LEN(fields)});
 }
 
-static struct slice drives_away(const struct object_layer *o, char out[DRIVES_TEXT_BYTES]) {
+static bool drive_is_away(const struct object_layer *o, unsigned d) {
+  return !o->peers[d]->up || o->peers[d]->suspect;
+}
+
+static bool drive_is_full(const struct object_layer *o, unsigned d) {
+  return o->full_ms[d] != 0;
+}
+
+static struct slice drives_text(const struct object_layer *o,
+                                bool (*named)(const struct object_layer *o, unsigned d),
+                                char out[DRIVES_TEXT_BYTES]) {
   size_t len = 0;
   out[0] = 0;
   for (unsigned d = 0; d < o->map->drive_count && len < DRIVES_TEXT_BYTES; d++) {
-    if (o->map->drives[d].gone || (o->peers[d]->up && !o->peers[d]->suspect)) continue;
+    if (o->map->drives[d].gone || !named(o, d)) continue;
     len += (size_t)snprintf(out + len, DRIVES_TEXT_BYTES - len, "%s%s", len ? "," : "",
                             o->map->drives[d].name);
   }
@@ -93,7 +103,7 @@ static bool broke_late(const struct s3_outcome *o) {
 
 void s3_events_error(struct s3_events *e, const struct s3_outcome *o) {
   const struct s3_op *op = o->op;
-  char drives[DRIVES_TEXT_BYTES], skipped[NUMBER_BYTES] = "";
+  char away[DRIVES_TEXT_BYTES], full[DRIVES_TEXT_BYTES], skipped[NUMBER_BYTES] = "";
   struct request_line l;
   if (op->log.sign_in_failed && o->status < 500) {
     s3_events_sign_in(e, "s3", o->req, op->auth.access_key, op->identity != NULL, o->error_code);
@@ -109,7 +119,10 @@ void s3_events_error(struct s3_events *e, const struct s3_outcome *o) {
   else
     line_begin(&l, LOG_DEBUG, "request refused", o);
   line_add(&l, "cause", slice_str(op->log.cause ? err_words(op->log.cause) : o->words));
-  if (failed && !at_will) line_add(&l, "drives_away", drives_away(o->s3->objects, drives));
+  if (failed && !at_will) {
+    line_add(&l, "drives_away", drives_text(o->s3->objects, drive_is_away, away));
+    line_add(&l, "drives_full", drives_text(o->s3->objects, drive_is_full, full));
+  }
   line_add(&l, "skipped", slice_str(skipped));
   line_add(&l, "key", op->key);
   log_write(&l.event);

@@ -229,5 +229,7 @@ _must_check_ int store_lmdb_open(const char *path, uint64_t index_map_bytes, boo
 _must_check_ int store_lmdb_check(const char *path, uint64_t index_map_bytes);
 /* Rewrites the index without its free pages. No store may have it open. */
 _must_check_ int store_lmdb_compact(const char *path, uint64_t index_map_bytes);
+/* Removes the copy that an interrupted compaction has left. */
+void store_lmdb_compact_drop(const char *path);
 
 #endif

@@ -8,6 +8,8 @@
 #include "storage/drive/store/store_files.h"
 #include "storage/drive/store/wal.h"
 
+#define COMPACTED_FILE "data.new" /* until it replaces data.mdb */
+
 struct offline_call {
   struct store *store;
   int fd, err;
@@ -68,7 +70,7 @@ int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
   int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return -errno;
   btrfs_write_in_place(dir);
-  int fd = openat(dir_fd, "data.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  int fd = openat(dir_fd, COMPACTED_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   int err = fd < 0 ? -errno : store_lmdb_open(path, index_map_bytes, false, &store);
   if (store) {
     struct offline_call call = {.store = store, .fd = fd};
@@ -76,10 +78,16 @@ int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
     store->ops->close(store);
   }
   if (err == 0 && fsync(fd) != 0) err = -errno;
-  if (err == 0 && renameat(dir_fd, "data.new", dir_fd, "data.mdb") != 0) err = -errno;
+  if (err == 0 && renameat(dir_fd, COMPACTED_FILE, dir_fd, "data.mdb") != 0) err = -errno;
   if (err == 0 && fsync(dir_fd) != 0) err = ERR_DRIVE_FAILED;
-  if (err < 0) (void)unlinkat(dir_fd, "data.new", 0);
+  if (err < 0) (void)unlinkat(dir_fd, COMPACTED_FILE, 0);
   if (fd >= 0) close(fd);
   close(dir_fd);
   return err;
+}
+
+void store_lmdb_compact_drop(const char *path) {
+  char copy[PATH_MAX];
+  index_file_path(path, COMPACTED_FILE, copy);
+  (void)unlink(copy);
 }

@@ -72,10 +72,23 @@ def test_indexes():
                 store.delete(doomed)
             whole(c)
             assert (drive / "index.damaged").exists() and "gets a new index" in host.log_text()
+            kept = (drive / "index.damaged").stat()
+            assert kept.st_blocks * 512 < kept.st_size + (1 << 20), "it keeps the space that was allocated ahead"
             eventually("only the chunks of living objects",
                        lambda: all(len(remains.chunk_files(h.drives[0])) == 6 for h in c.hosts))
             assert remains.chunk_files(drive) == good
         store.check_without(c.hosts[2])
+
+
+def test_interrupted_compaction():
+    """A start removes the half-made index that a compaction has left"""
+    with stored() as (c, store):
+        store.fill("k", 5, SIZES)
+        copy = c.hosts[0].drives[0] / "index" / "data.new"
+        with away(c, c.hosts[0]):
+            copy.write_bytes(bytes(8192))
+        whole(c)
+        assert not copy.exists()
 
 
 def test_directories():

@@ -5,6 +5,7 @@ What lies on the drives is read from the files themselves (remains.py), before a
 import base64
 import hashlib
 import random
+import re
 import socket
 import threading
 import urllib.parse
@@ -272,6 +273,8 @@ def test_full_drives():
             eventually("no host is ready for writes", lambda: not any(h.ready() for h in c.hosts))
             for key, body in (("small", SMALL_BODY), ("big", BIG_BODY), ("new", BIG_BODY)):
                 expect(c.put(BUCKET, key, body), 507, "InsufficientStorage")
+            eventually("the log names the full drives",
+                       lambda: any(re.search(r"drives_full=n./d1,n./d1", h.log_text()) for h in c.hosts))
             early = 0
             for _ in range(20):  # each of a host's loops learns it from a PUT of its own, and believes it for a second
                 with Wire(c.hosts[0].s3_port) as w:
