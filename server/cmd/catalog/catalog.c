@@ -170,11 +170,30 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
   return CMD_FAILED;
 }
 
+/* Takes out what would expire, announce or refuse the versions while an import brings them. */
+static void catalog_hold_back(json_t *catalog) {
+  static const struct {
+    enum catalog_section section;
+    const char *field;
+  } held[] = {{CATALOG_BUCKETS, "lifecycle"},
+              {CATALOG_BUCKETS, "transition_minimum"},
+              {CATALOG_BUCKETS, "notifications"},
+              {CATALOG_BUCKETS, "quota"},
+              {CATALOG_USERS, "quota"}};
+  const char *name;
+  json_t *entry;
+  for (size_t i = 0; i < ARRAY_LEN(held); i++)
+    json_object_foreach(catalog_entries(catalog, held[i].section), name, entry) {
+      json_object_del(entry, held[i].field);
+    }
+}
+
 int cmd_catalog_change(const struct cmd_args *a) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
   int err = catalog_file_read_sealed(a->words[0], a->key_file, &parsed);
   if (err == ERR_INVALID) return problems_refuse(a, parsed.problems);
+  if (err == 0 && a->before_import) catalog_hold_back(parsed.catalog);
   if (err == 0) err = catalog_write(parsed.catalog, true, &text);
   put_u8(&text, 0);
   if (err < 0 || text.failed) {

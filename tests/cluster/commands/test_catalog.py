@@ -55,6 +55,16 @@ def test_a_fault_changes_nothing(c):
         assert c.hosts[0].request_admin("POST", f"/admin/v1/catalog/{path}", body)[0] == 400
 
 
+def test_before_an_import(c):
+    """What would act on the versions while they arrive is left out, and nothing else."""
+    def fields(*options):
+        changes = json.loads(run(c, "plan", EVERYTHING, "--json", *options).stdout)["changes"]
+        return {(change["kind"], change["name"], field["field"]) for change in changes for field in change["fields"]}
+    held = {(kind, field) for kind, _, field in fields() ^ fields("--before-import")}
+    assert held == {("bucket", "lifecycle"), ("bucket", "transition_minimum"), ("bucket", "notifications"),
+                    ("bucket", "quota"), ("user", "quota")}
+
+
 def test_apply_makes_it_so(c):
     said = run(c, "apply", EVERYTHING)
     assert "12 created, 1 changed" in said
