@@ -139,6 +139,9 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   op->running.get = NULL;
   if (err == 0) {
     enum s3_error unfit = s3_import_may_change(op, row);
+    struct foreign foreign;
+    /* An import follows its source. The key that has sent a replica may be stolen with that. */
+    l->bypass |= op->import.on && row_foreign(row, &foreign) && !foreign.replica;
     l->version = (struct object_version){.is_null = !row->keep, .op_id = row->op_id};
     row_version_id(row, l->version.id);
     if (!unfit && !s3_lock_is_possible(row))
@@ -166,7 +169,7 @@ static void lock_begin(struct s3_op *op) {
 static void lock_may_bypass(void *arg, int err) {
   struct s3_op *op = arg;
   struct lock_op *l = op->state;
-  l->bypass = err == 0 || op->import.on;
+  l->bypass = err == 0;
   /* The answer only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);
