@@ -44,6 +44,7 @@ struct job {
   bool fresh;          /* The job has listed the key itself. */
   bool failed, silent; /* It has reported COPY_FAILED, and a store has not answered. */
   bool of_change;      /* It was started for a change of one version. */
+  bool null_is_kept;   /* The target may have a "null" version that no other can replace. */
   bool has_finding;
   bool was_present; /* The target has had the last version that was sent. */
   bool wrote;       /* since key.c has last cleared it */

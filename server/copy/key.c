@@ -118,6 +118,13 @@ static void key_notice_versioning(struct key *k) {
           .versioned = true;
 }
 
+static bool target_keeps_null(const struct key *k) {
+  const struct history *target = &k->sides[TARGET];
+  const struct version *null = history_find(target, SLICE_LIT("null"));
+  return k->job.copy->replica && traits_of(k->job.copy, TARGET)->locks &&
+         (null ? !null->marker : target->count >= HISTORY_WINDOW);
+}
+
 /* A kofn says if it has a version already. So a small object without older versions is sent without
  * asking for the target's list, which saves one round trip of two. */
 static bool may_send_unasked(const struct key *k) {
@@ -125,7 +132,8 @@ static bool may_send_unasked(const struct key *k) {
   const struct history *source = &k->sides[SOURCE];
   return copy->replica && copy->mode == COPY_WRITE && k->rules.exact && !k->job.was_present &&
          (k->rules.by_id || !traits_of(copy, SOURCE)->versioned) && source->counted &&
-         source->count == 1 && source->bytes <= SMALL_BYTES_MAX;
+         source->count == 1 && source->bytes <= SMALL_BYTES_MAX &&
+         !(k->rules.by_id && version_is_null(history_newest(source)));
 }
 
 static bool phase_list(struct key *k) {
@@ -149,6 +157,7 @@ static bool phase_list(struct key *k) {
     return false;
   }
   key_count(k);
+  k->job.null_is_kept = target_keeps_null(k);
   k->place = k->bytes_before = 0;
   k->aligning = k->names_client = false;
   k->phase = ETAGS;

@@ -1,7 +1,10 @@
 /* write.c: see write.h. */
 #include "server/copy/write.h"
 
+#include <inttypes.h>
 #include <stdio.h>
+
+#include "server/copy/format/align.h"
 
 static bool is_kms(const struct job *job) {
   return slice_starts_with(job_fact(job, SOURCE, FACT_SSE), SLICE_LIT("aws:kms"));
@@ -52,14 +55,21 @@ void write_describe(const struct job *job, struct remote_call *call) {
     remote_call_header(call, FACT_KMS_KEY, key);
 }
 
+static void write_version_id(const struct job *job, struct remote_call *call) {
+  const struct version *v = job->version[SOURCE];
+  char renamed[sizeof ALIGN_NULL_PREFIX + 20];
+  snprintf(renamed, sizeof renamed, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
+  remote_call_header(call, "x-kofn-import-version-id",
+                     job->null_is_kept && version_is_null(v) ? slice_str(renamed) : v->id);
+}
+
 void write_identify(const struct job *job, struct remote_call *call, bool with_etag) {
   const struct store_traits *target = traits_of(job->copy, TARGET);
   const struct slice etag = job_fact(job, SOURCE, "etag");
   job_mark_import(job, call);
   call->once = !target->exact && target->versioned; /* A repetition would be another version. */
   if (!target->exact) return;
-  if (job->version[SOURCE] && !newest_only(job->copy))
-    remote_call_header(call, "x-kofn-import-version-id", job->version[SOURCE]->id);
+  if (job->version[SOURCE] && !newest_only(job->copy)) write_version_id(job, call);
   if (with_etag && etag.len) remote_call_header(call, "x-kofn-import-etag", etag);
 }
 

@@ -5,7 +5,9 @@
 
 bool align_fits(const struct align_rules *rules, const struct version *original,
                 const struct version *copy) {
-  if (rules->by_id && !slice_eq(original->id, copy->id)) return false;
+  const bool renamed =
+      version_is_null(original) && slice_starts_with(copy->id, SLICE_LIT(ALIGN_NULL_PREFIX));
+  if (rules->by_id && !renamed && !slice_eq(original->id, copy->id)) return false;
   if (rules->by_id && !version_is_null(original)) return true;
   if (original->marker != copy->marker || original->size != copy->size) return false;
   const bool same_etag = slice_eq(original->etag, copy->etag);

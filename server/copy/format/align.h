@@ -10,6 +10,8 @@
 #include "server/copy/format/page.h"
 
 #define ALIGN_VERSIONS_MAX 256
+/* Object lock lets no "null" version replace another. A later one gets this id, with its time. */
+#define ALIGN_NULL_PREFIX "null-"
 
 struct align_rules {
   bool exact;    /* The target keeps times and ETags. */
