@@ -33,6 +33,10 @@ static void round_end(void *arg, int err) {
   const uint64_t every_ms = c->site->config->catalog_every_ms;
   const bool failed = err < 0 || c->record.error[0];
   c->due_ms = env_now_ms(c->site->o->env) + (failed ? MIN(every_ms, RETRY_MS) : every_ms);
+  if (!failed && !c->stopping) c->through_ms = c->began_wall_ms;
+  if (!failed) c->refused_ms = 0;
+  if (c->sealed.len) c->overtaken = failed;
+  if (err == ERR_PRECONDITION || err == ERR_CONFLICT) c->due_ms = 0;
   c->busy = false;
   s3_progress_free(&c->record);
   remote_call_reset(&c->call);
@@ -84,6 +88,7 @@ static void put_answered(struct remote_call *call) {
     call->done = put_answered;
     site_make_bucket(c->site, call, c->site->config->catalog_bucket, false, c->body);
   } else {
+    if (!ok && !remote_call_may_pass(call)) c->refused_ms = c->began_wall_ms;
     round_record(c, ok ? "" : call->words);
   }
 }
@@ -99,8 +104,8 @@ static void seal_run(struct env_work *w) {
   for (size_t i = 0; i < ARRAY_LEN(parts); i++)
     hmac_sha256(slice_of(memcpy(key, sum, sizeof key), sizeof key), parts[i], sum);
   c->hash = load_be64(sum);
-  c->work_err =
-      c->hash == c->record.rules_ms ? 0 : catalog_seal(text, parts[0], &c->salt, &c->sealed);
+  const bool copied = c->hash == c->record.rules_ms && !c->overtaken;
+  c->work_err = copied ? 0 : catalog_seal(text, parts[0], &c->salt, &c->sealed);
 }
 
 static void seal_done(struct env_work *w) {
@@ -142,12 +147,18 @@ static void record_was_read(void *arg, int err, struct slice text, const char *e
 
 void catalog_copy_turn(struct catalog_copy *c) {
   struct object_layer *o = c->site->o;
-  if (!c->site->config->catalog_bucket || c->busy) return;
+  if (!c->site->config->catalog_bucket || c->busy || c->stopping) return;
   if (env_now_ms(o->env) < c->due_ms && !c->site->has_new_rules) return;
   c->made_bucket = c->site->has_new_rules = false;
   c->began_wall_ms = env_date_ms(o->env);
   c->busy = doc_read_start(o, &replicate_set, slice_str(catalog_copy_key(c->site->config).text),
                            record_was_read, c) == 0;
+}
+
+void catalog_copy_hurry(struct catalog_copy *c, uint64_t since_ms) {
+  if (c->through_ms >= since_ms) return;
+  if (c->began_wall_ms < since_ms) c->due_ms = 0;
+  catalog_copy_turn(c);
 }
 
 bool catalog_copy_stop(struct catalog_copy *c) {

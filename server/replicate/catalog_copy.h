@@ -3,7 +3,8 @@
  *   export with secrets -> as last time? -> seal -> PUT CLUSTER/TIME.catalog -> the record
  *
  * Every copy has a name of its own. Neither a thief's changes nor the empty catalog of a cluster
- * that is being rebuilt can therefore replace a good one. */
+ * that is being rebuilt can therefore replace a good one. The host that serves the remote runs the
+ * regular rounds, and any host one that an operator waits for. */
 #ifndef KOFN_SERVER_REPLICATE_CATALOG_COPY_H
 #define KOFN_SERVER_REPLICATE_CATALOG_COPY_H
 
@@ -25,7 +26,11 @@ struct catalog_copy {
   struct site *site;
   struct catalog_jobs *jobs;
 
+  uint64_t through_ms; /* when the last round of this host began that has succeeded */
+  uint64_t refused_ms; /* when the last one since then began that the remote has refused, or 0 */
+
   bool busy, stopping, made_bucket;
+  bool overtaken; /* Another host's record may stand for a copy that is not the last by its name. */
   uint64_t due_ms, began_wall_ms, hash;
   struct s3_progress record;
   char etag[ETAG_BYTES_MAX + 1], name[CATALOG_COPY_NAME_BYTES], body[SITE_BODY_BYTES];
@@ -39,6 +44,9 @@ struct catalog_copy {
 
 /* Begins a round if one is due, or if a bucket has got new rules. */
 void catalog_copy_turn(struct catalog_copy *c);
+/* Begins a round unless one that began at this time of the wall clock or later has succeeded. The
+ * caller repeats the call until `through_ms` says so. */
+void catalog_copy_hurry(struct catalog_copy *c, uint64_t since_ms);
 /* Returns false while a round still runs. */
 bool catalog_copy_stop(struct catalog_copy *c);
 

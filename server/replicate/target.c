@@ -396,6 +396,9 @@ static void probe_answered(struct remote_call *call) {
   probe_set_health(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_AWAY : TARGET_BROKEN);
   if (!ok) t->probe.due_ms = now_of(t) + pause_double(&t->probe.pause_ms, PROBE_PAUSE_MS_MAX);
   if (!ok || !was_good) record_set_error(t, ok ? "" : call->words);
+  const uint64_t refused_ms = ok || silent ? 0 : wall_of(t);
+  t->record.dirty |= t->record.is.refused_ms != refused_ms;
+  t->record.is.refused_ms = refused_ms;
   tasks_judge(t);
 }
 

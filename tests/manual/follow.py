@@ -35,6 +35,14 @@ BOOT = """mount -t tmpfs -o size=2g none "$1"; cd "$1"; mkdir empty
             mount -t overlay -o lowerdir=$lower,upperdir=upper/$dir,workdir=work/$dir none /$dir
           done
           rm -rf /etc/kofn /etc/hosts; echo "$3" >/etc/hosts; hostname "$2"; echo up; exec cat"""
+WEBHOOK = """import http.server
+class Hook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        print(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_response(204)
+        self.end_headers()
+http.server.HTTPServer(("127.0.0.1", 8000), Hook).serve_forever()
+"""
 
 done = set()  # the examples that were run, or named as skipped
 
@@ -208,15 +216,16 @@ def second_site(new_machine, backup, backup_address):
         return m
 
     main = new_main()
-    main.sh(f"""systemctl start kofn; kofn bucket create photos --versioning; kofn user add alice >/dev/null
+    rules = "lifecycle: {expire_days: 9}, notifications: {webhook: hook, events: s3:ObjectCreated:*}"
+    main.sh(f"""echo 'webhooks: [{{name: hook, url: "http://127.0.0.1:8000"}}]' >>/etc/kofn/kofn.yaml
+                systemctl start kofn; kofn user add alice >/dev/null
+                echo 'buckets: {{photos: {{versioning: enabled, {rules}}}}}' | kofn catalog apply -
                 {PUT}; {OBJECTS}/second -T /etc/hosts""")
     backup.sh("apt install -y ./kofn.deb curl; sed -i s/127.0.0.1:9000/0.0.0.0:9000/ /etc/kofn/kofn.yaml\n"
               "systemctl start kofn")
     prepare, start, look, rebuild = take("recover/site.md")
     backup.sh(prepare)
     assert "2 versions" in main.sh(start)
-    main.wait(f"""({look} fetch $(kofn replicate status | grep -o 'catalogs/.*') >copy) &&
-                  kofn catalog plan copy --key-file /etc/kofn/catalog.key | grep 'Nothing to change'""")
     copy = main.sh(look).split()[-1]
     saved = main.sh("tar -cC /etc kofn | base64")
     then = main.sh("date +%s.%N").strip()
@@ -227,9 +236,14 @@ def second_site(new_machine, backup, backup_address):
 
     main = new_main()
     main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
+    main.sh("cat >hook.py; python3 -u hook.py >events 2>/dev/null &", typed=WEBHOOK)
     main.sh(look + rebuild.replace("COPY", copy).replace("2h ago", f"@{then}"))  # The bucket is not two hours old.
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
     main.sh("kofn bucket info photos | grep 'object lock: *off'")
+    main.sh("kofn catalog plan site.catalog --key-file /etc/kofn/catalog.key | grep 'Nothing to change'")
+    main.sh(f"{OBJECTS}/third -T /etc/hosts")
+    main.wait("grep -q third events")
+    assert main.sh("cat events").count("eventName") == 1
     backup.sh(READ)
 
 

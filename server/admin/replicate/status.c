@@ -4,6 +4,7 @@
 
 #include "server/admin/replicate/handlers.h"
 #include "server/replicate/report.h"
+#include "server/xml/read.h"
 
 #define LAG_WARNING_S 900
 #define WARNINGS_MAX 5
@@ -24,23 +25,26 @@ static json_t *target_json(const struct target_report *t) {
         keys, json_pack("{s:o, s:o}", "key", replication_key(slice_of(k->key, k->key_len)), "why",
                         admin_text(k->why)));
   }
-  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "bucket",
+  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "bucket",
                    t->of->bucket.name, "to", t->to->name, "prefix", replication_key(t->to->prefix),
                    "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
-                   (json_int_t)t->through_ms, "compared", (json_int_t)t->progress->compared,
-                   "refused", (json_int_t)t->refused, "refused_keys", keys, "error",
-                   admin_text(t->error));
+                   (json_int_t)t->through_ms, "refused_ms", (json_int_t)t->progress->refused_ms,
+                   "compared", (json_int_t)t->progress->compared, "refused", (json_int_t)t->refused,
+                   "refused_keys", keys, "error", admin_text(t->error));
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i) {
   const struct config_remote *remote = &r->s3.config->remotes[i];
   const struct s3_progress *p = report_catalog(r, i);
+  const struct catalog_copy *own = &r->remotes[i].catalog;
   char copy[CATALOG_COPY_NAME_BYTES] = "";
   if (p->since_ms) catalog_copy_name(r->s3.objects, p->since_ms, copy);
-  json_t *catalog = remote->catalog_bucket
-                        ? json_pack("{s:s, s:s, s:o}", "bucket", remote->catalog_bucket, "copy",
-                                    copy, "error", admin_text(p->error))
-                        : json_null();
+  json_t *catalog =
+      remote->catalog_bucket
+          ? json_pack("{s:s, s:s, s:I, s:I, s:o}", "bucket", remote->catalog_bucket, "copy", copy,
+                      "through_ms", (json_int_t)own->through_ms, "refused_ms",
+                      (json_int_t)own->refused_ms, "error", admin_text(p->error))
+          : json_null();
   return json_pack("{s:s, s:s, s:I, s:o}", "name", remote->name, "url", remote->url, "waiting",
                    (json_int_t)r->watch.board->remotes[i].waiting, "catalog", catalog);
 }
@@ -63,7 +67,24 @@ static void status_answer(struct watch_wait *wait, int err) {
   free(op);
 }
 
+/* Heeds the parameter catalog_since, and returns false if it is no number. */
+static bool catalogs_hurry(struct replicator *r, const struct http_request *req) {
+  uint8_t text[24];
+  size_t len;
+  uint64_t since_ms;
+  const int err = admin_param(req, "catalog_since", text, sizeof text, &len);
+  if (err < 0 || xml_number(slice_of(text, len), INT64_MAX, &since_ms) < 0)
+    return err == ERR_NOT_FOUND;
+  for (unsigned i = 0; r && i < r->remote_count; i++)
+    catalog_copy_hurry(&r->remotes[i].catalog, since_ms);
+  return true;
+}
+
 void admin_replication_status(struct worker *w, struct http_request *req) {
+  if (!catalogs_hurry(w->replicator, req)) {
+    replication_refuse(req, 400, admin_text("the parameter catalog_since is a time like asked_ms"));
+    return;
+  }
   struct status_op *op = calloc(1, sizeof *op);
   size_t len;
   const int err =

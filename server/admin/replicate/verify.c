@@ -23,6 +23,7 @@ struct verify {
   struct s3_settings *settings;
   unsigned index;
   uint64_t since_ms, through_ms;
+  struct remote_call probe;
   struct copy copy;
   struct env_timer forget;
   json_t *findings;
@@ -37,10 +38,12 @@ static struct env *env_of(const struct verify *v) {
 static void verify_cancel(struct replicator_guest *guest) {
   struct verify *v = container_of(guest, struct verify, guest);
   v->forgotten = true;
+  remote_cancel(&v->probe);
   if (v->running) copy_cancel(&v->copy);
   if (v->running || v->req) return;
   env_timer_stop(env_of(v), &v->forget);
   list_remove(&guest->link);
+  remote_call_reset(&v->probe);
   copy_close(&v->copy);
   s3_settings_unref(v->settings);
   json_decref(v->findings);
@@ -76,6 +79,15 @@ static void verify_ended(void *arg, int err) {
   if (v->forgotten) verify_cancel(&v->guest);
 }
 
+/* A bucket that is its own target would pass the comparison, but fails the probe. */
+static void verify_probed(struct remote_call *call) {
+  struct verify *v = container_of(call, struct verify, probe);
+  const bool ok = remote_call_ok(call);
+  if (!ok) verify_found(&v->copy, &(struct copy_finding){COPY_FAILED, .words = call->words});
+  const int err = ok ? copy_walk(&v->copy, verify_ended, v) : ERR_UNAVAILABLE;
+  if (err < 0) verify_ended(v, err);
+}
+
 static void verify_answer(struct verify *v, struct http_request *req) {
   const struct copy_progress *p = &v->copy.progress;
   admin_answer_json(
@@ -91,7 +103,7 @@ static void verify_answer(struct verify *v, struct http_request *req) {
 }
 
 static int verify_begin(struct verify *v, const struct target_report *t) {
-  const struct site *site = replicator_site(v->replicator, v->to.remote);
+  struct site *site = replicator_site(v->replicator, v->to.remote);
   if (!site) return ERR_NOT_FOUND;
   v->settings = t->of->settings;
   v->settings->refs++;
@@ -108,9 +120,10 @@ static int verify_begin(struct verify *v, const struct target_report *t) {
                           .replica = true,
                           .wanted = verify_wants,
                           .found = verify_found};
-  int err = copy_open(&v->copy);
-  if (err == 0) err = copy_walk(&v->copy, verify_ended, v);
+  const int err = copy_open(&v->copy);
   v->running = err == 0;
+  v->probe.done = verify_probed;
+  if (v->running) site_ask_versioning(site, &v->probe, v->to.bucket, &t->of->bucket);
   return err;
 }
 

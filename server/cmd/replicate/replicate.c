@@ -91,15 +91,18 @@ int cmd_replicate_remove(const struct cmd_args *a) {
 
 /* ---- status and wait ---- */
 
-static int status_ask(const struct cmd_args *a, json_t **ret_doc) {
+/* Without a bucket, a time other than 0 has the host copy the catalog unless it has since. */
+static int status_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
   struct path p = {ROUTE};
+  if (since_ms && !a->word_count)
+    snprintf(p.text, sizeof p.text, ROUTE "?catalog_since=%lld", since_ms);
   path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
   return ask(a, "GET", &p, ret_doc);
 }
 
 /* Like status_ask, but refuses if there is no target. */
-static int targets_ask(const struct cmd_args *a, json_t **ret_doc) {
-  const int result = status_ask(a, ret_doc);
+static int targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
+  const int result = status_ask(a, since_ms, ret_doc);
   const json_t *target;
   size_t i;
   json_array_foreach(json_object_get(*ret_doc, "targets"), i, target) {
@@ -156,7 +159,7 @@ static void remote_print(const json_t *remote) {
 
 int cmd_replicate_status(const struct cmd_args *a) {
   _cleanup_(json_freep) json_t *doc = NULL;
-  const int result = a->word_count ? targets_ask(a, &doc) : status_ask(a, &doc);
+  const int result = a->word_count ? targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
   const json_t *item;
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
@@ -168,8 +171,21 @@ int cmd_replicate_status(const struct cmd_args *a) {
   return CMD_OK;
 }
 
-static bool target_is_behind(const json_t *t, long long began_ms) {
-  return strcmp(text_of(t, "state"), "disabled") != 0 && number_of(t, "through_ms") < began_ms;
+/* How far the copies are that `wait` waits for. */
+struct standing {
+  bool behind;
+  const char *hopeless; /* why some will not arrive, or NULL */
+};
+
+/* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
+static void standing_add(struct standing *s, const json_t *copy, long long began_ms) {
+  const long long refused_ms = number_of(copy, "refused_ms");
+  if (!json_is_object(copy) || strcmp(text_of(copy, "state"), "disabled") == 0) return;
+  if (refused_ms >= began_ms)
+    s->hopeless = "the remote refuses a bucket";
+  else if (refused_ms || number_of(copy, "through_ms") < began_ms)
+    s->behind = true;
+  if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
@@ -180,27 +196,29 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     return cmd_misused("replicate", "--timeout wants a time such as 90s or 2h, not `%s`",
                        a->timeout);
   for (long long began_ms = 0;; usleep(ANSWER_POLL_US)) {
-    const int result = targets_ask(a, &doc);
+    const int result = targets_ask(a, began_ms, &doc);
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
-    const json_t *targets = json_object_get(doc, "targets"), *t;
-    bool behind = false, refused = false;
+    const json_t *targets = json_object_get(doc, "targets"), *item;
+    const json_t *remotes = a->word_count ? NULL : json_object_get(doc, "remotes");
+    struct standing s = {false};
     size_t i;
     if (!began_ms) began_ms = number_of(doc, "asked_ms");
-    json_array_foreach(targets, i, t) {
-      behind |= target_is_behind(t, began_ms);
-      refused |= number_of(t, "refused") > 0;
+    json_array_foreach(targets, i, item) standing_add(&s, item, began_ms);
+    json_array_foreach(remotes, i, item) {
+      standing_add(&s, json_object_get(item, "catalog"), began_ms);
     }
-    const bool over = !behind || ms >= timeout_ms;
+    const bool over = !s.behind || ms >= timeout_ms;
     if (!over && ms < line_ms) continue;
-    json_array_foreach(targets, i, t) target_print(t);
+    json_array_foreach(targets, i, item) target_print(item);
+    json_array_foreach(remotes, i, item) remote_print(item);
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;
     if (!over) continue;
-    if (behind || refused)
-      advice_print("`kofn replicate status` says how it goes on", "kofn: %s",
-                   behind ? "not all is copied yet" : "some objects cannot be copied");
-    return behind || refused ? CMD_FAILED : CMD_OK;
+    if (!s.behind && !s.hopeless) return CMD_OK;
+    advice_print("`kofn replicate status` says how it goes on", "kofn: %s",
+                 s.behind ? "not all is copied yet" : s.hopeless);
+    return CMD_FAILED;
   }
 }
 
@@ -254,7 +272,7 @@ int cmd_replicate_verify(const struct cmd_args *a) {
   _cleanup_(json_freep) json_t *doc = NULL;
   const json_t *t;
   size_t i;
-  int result = targets_ask(a, &doc);
+  int result = targets_ask(a, 0, &doc);
   if (result != CMD_OK) return result;
   json_array_foreach(json_object_get(doc, "targets"), i, t) {
     if (strcmp(text_of(t, "state"), "disabled") == 0) continue;

@@ -23,8 +23,9 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
   if (bytes.len == 0) return ERR_CORRUPT;
   struct byte_reader r = byte_reader_of(bytes);
   struct s3_progress p = {0};
-  uint64_t *const numbers[] = {&p.rules_ms,      &p.since_ms, &p.owed_ms, &p.owed_from_ms,
-                               &p.owed_until_ms, &p.compared, &p.unnamed, &p.repeat_ms};
+  uint64_t *const numbers[] = {&p.rules_ms,     &p.since_ms,      &p.owed_ms,
+                               &p.owed_from_ms, &p.owed_until_ms, &p.compared,
+                               &p.unnamed,      &p.repeat_ms,     &p.refused_ms};
   if (get_u8(&r) != FORMAT) return ERR_CORRUPT;
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(&r);
   p.owes_deletes = get_u8(&r);
@@ -48,8 +49,9 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
 }
 
 void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
-  const uint64_t numbers[] = {p->rules_ms,      p->since_ms, p->owed_ms, p->owed_from_ms,
-                              p->owed_until_ms, p->compared, p->unnamed, p->repeat_ms};
+  const uint64_t numbers[] = {p->rules_ms,     p->since_ms,      p->owed_ms,
+                              p->owed_from_ms, p->owed_until_ms, p->compared,
+                              p->unnamed,      p->repeat_ms,     p->refused_ms};
   put_u8(w, FORMAT);
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
   put_u8(w, p->owes_deletes);

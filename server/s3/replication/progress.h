@@ -25,10 +25,11 @@ struct s3_progress {
   /* Versions of this span may be missing until the bucket is compared. `owed_ms` is when the first
    * of them became due, and 0 if no comparison is owed. */
   uint64_t owed_ms, owed_from_ms, owed_until_ms;
-  uint64_t repeat_ms; /* when the bucket is to be compared once more, or 0 */
-  bool owes_deletes;  /* Keys may have been deleted in that span, from a bucket without versions. */
-  uint64_t compared;  /* versions that the running comparison has dealt with */
-  uint64_t unnamed;   /* refusals that have found no room in `named` */
+  uint64_t repeat_ms;  /* when the bucket is to be compared once more, or 0 */
+  uint64_t refused_ms; /* when the remote last refused the bucket, or 0 if it no longer does */
+  bool owes_deletes; /* Keys may have been deleted in that span, from a bucket without versions. */
+  uint64_t compared; /* versions that the running comparison has dealt with */
+  uint64_t unnamed;  /* refusals that have found no room in `named` */
   unsigned named_count;
   struct s3_refused_key *named;
   char error[S3_PROGRESS_WORDS_BYTES]; /* why nothing arrives, or "" */

@@ -12,6 +12,7 @@ import pytest
 
 import sites
 from cluster import Cluster
+from heal_bed import metric
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets, walk
@@ -25,6 +26,7 @@ VERSIONED, LOCKED = {"versioning": "enabled"}, {"object_lock": True}
 CLIENT_KEY = {"x-amz-server-side-encryption-customer-" + name: value for name, value in (
     ("algorithm", "AES256"), ("key", base64.b64encode(bytes(32)).decode()),
     ("key-md5", base64.b64encode(hashlib.md5(bytes(32)).digest()).decode()))}
+IMPORT = {"x-kofn-import-time": "2026-01-01T00:00:00.000Z"}
 NOBODY = {"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject*",
                          "Resource": "arn:aws:s3:::guarded/*"}]}
 
@@ -41,9 +43,12 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         "both": VERSIONED | to("far/both"), "guarded": to("far/guarded") | {"policy": NOBODY},
         "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED,
         "ruled": {"owner": "bob"}, "slow": to("crawl/slow"), "busy": VERSIONED | to("far/busy"),
+        "own": {}, "paused": {"versioning": "suspended"} | to("far/kept"), "governed": LOCKED | to("far/kept"),
         "tagged": VERSIONED | {"replication": [{"to": "open/tagged", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
-       "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED,
+       "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "papers": {},
+       "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
+                                                                    "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
 
 
@@ -101,6 +106,15 @@ def test_refusals(c):
         assert said in kofn(c, "replicate", "add", *words, ends=2)
     assert "ruled has no target" in wait(c, "ruled", ends=2)
     assert "has no target far/ruled" in kofn(c, "replicate", "rm", "ruled", "far", ends=2)
+
+
+def test_a_bucket_is_no_copy_of_itself(c):
+    expect(c.put("own", "k", "x"), 200)
+    expect(set_rules(c, "own", rule("itself/own")), 200)
+    assert "its own copy" in kofn(c, "replicate", "verify", "own", ends=1)
+    said = wait(c, "own", ends=1)
+    assert "its own copy" in said and "the remote refuses" in said
+    kofn(c, "replicate", "rm", "own", "itself")
 
 
 def test_rules_come_back_as_boto3_sent_them(c):
@@ -194,9 +208,33 @@ def test_a_thief_deletes_nothing_there(two, c):
     wait(c, "kept")
     expect(c.request("DELETE", f"/kept/k?versionId={version}"), 204)
     wait(c, "kept")
-    for headers in ({}, {"x-kofn-import-time": "2026-01-01T00:00:00.000Z"}):
+    for headers in ({}, IMPORT):
         assert two.far.request("DELETE", f"/kept/k?versionId={version}", headers=headers).status >= 400
     assert two.far.get("kept", "k").body == b"precious"
+
+
+def test_a_thief_lifts_no_retention_there(two, c):
+    version = two.ours.put_object(Bucket="governed", Key="g", ObjectLockMode="GOVERNANCE",
+                                  ObjectLockRetainUntilDate=LATER)["VersionId"]
+    wait(c, "governed")
+    expect(two.far.request("PUT", f"/kept/g?retention&versionId={version}", "<Retention/>", headers=IMPORT), 403)
+
+
+def test_null_versions_arrive_and_stay(two, c):
+    """Here each one replaces the one before. There the first is locked, so the later ones need ids of their own."""
+    for body in ("precious", None, "later"):
+        expect(c.put("paused", "n", body) if body else c.delete("paused", "n"), 200 if body else 204)
+        wait(c, "paused")
+        kofn(c, "replicate", "verify", "paused", "--deep")
+    two.ours.put_object_tagging(Bucket="paused", Key="n", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    wait(c, "paused")
+    later, marker, first = theirs = walk(two.theirs, "kept")["n"]
+    assert marker["marker"] and first["VersionId"] == "null" and (later["tags"], first["tags"]) == ({"a": "b"}, {})
+    for version in (first, later):
+        expect(two.far.request("DELETE", f"/kept/n?versionId={version['VersionId']}", headers=IMPORT), 403)
+    for method, body in (("PUT", "stolen"), ("DELETE", b"")):
+        expect(two.far.request(method, "/kept/n", body, headers=IMPORT | {"x-kofn-import-version-id": "null"}), 403)
+    assert walk(two.theirs, "kept")["n"] == theirs and two.far.get("kept", "n").body == b"later"
 
 
 def test_refused_objects_hold_up_no_other(two, c):
@@ -259,3 +297,36 @@ def test_catalog_is_copied_encrypted(two, c, work):
     shown = kofn("config", "print", c.hosts[0].config) + kofn(c, "replicate", "status", "--json")
     shown += c.hosts[0].log_text()
     assert CATALOG_KEY not in shown and two.far.secret_key not in shown
+
+
+def test_wait_has_the_catalog_copied(two, work):
+    """At most one of the hosts that are asked runs the regular rounds, and none of those is due."""
+    (work / "key").write_text(CATALOG_KEY)
+    with Cluster(work / "main") as c:
+        sites.add_remotes(c, sites.remote("far", two.far, catalog_bucket="vault", catalog_key=CATALOG_KEY,
+                                          catalog_every="1h"))
+        c.start().make_bucket("papers")
+        kofn(c, "replicate", "add", "papers", "far")
+        said = kofn(c, "replicate", "wait", "--timeout", "60s", ends=1)
+        assert "AccessDenied" in said and "the remote refuses" in said
+        expect(two.far.request("DELETE", "/vault?policy"), 204)
+        for host in c.hosts[:2]:
+            kofn(c, "user", "add", f"of-{host.id}")
+            kofn(host, "replicate", "wait", "--timeout", "60s")
+            (work / "copy").write_bytes(two.far.get("vault", two.far.list_keys("vault")[-1]).body)
+            assert "Nothing to" in kofn(c, "catalog", "plan", work / "copy", "--prune", "--key-file", work / "key")
+        assert c.stop() == [0, 0, 0]
+
+
+def test_slow_copies_leave_the_buffers_to_clients(work):
+    """If the copies waited for the line with stripe buffers in their hands, they would hold all that there are."""
+    with Cluster(work / "small", **CLUSTERS["1 host"], server="buffer_bytes: 1MiB\nworkers: 1") as c, \
+            running("1 host") as far:
+        sites.add_remotes(c, sites.remote("far", far, bandwidth="16KiB"))
+        c.start().make_bucket("films")
+        for n in range(8):
+            expect(c.put("films", f"large{n}", bytes(2 << 20)), 200)
+        kofn(c, "replicate", "add", "films", "far")
+        eventually("all are on their way", lambda: metric(far.hosts[0], "kofn_s3_requests_in_flight") == 8)
+        expect(c.put("films", "of a client", bytes(2 << 20)), 200)
+        assert c.stop() == [0]
