@@ -14,8 +14,8 @@
  * POOL_REMOVED, and a name that returns is a new pool. A pool without a `write_quorum` keeps its W.
  * One that may be unsafe only because it was, and lists no `drives`, keeps those of its drives that
  * remain, and gains only what it lacks to have N.
- * The system pool keeps its N, which only waves change. Returns ERR_CONFIG with a message for what
- * cluster_map_build refuses, and for what cannot change. */
+ * The system pool keeps its N, which only tranches change. Returns ERR_CONFIG with a message for
+ * what cluster_map_build refuses, and for what cannot change. */
 _must_check_ int cluster_map_merge(const struct cluster_map *current, const struct config *wanted,
                                    struct cluster_map **ret_map, struct config_error *ret_error);
 /* Returns a copy of the map of `s` that borrows its strings, or NULL. A pool without a

@@ -111,11 +111,11 @@ enum sim_mutant {
   MUTANT_NO_TRACE, /* a drive that has synced says that it has no trace of an older upload */
   MUTANT_UNDECIDED_IS_WHOLE,      /* the poll takes undecided rows for whole ones */
   MUTANT_MOVE_WITHOUT_SYNC,       /* a slot's new drive votes before it has the rows */
-  MUTANT_NO_WAVE,                 /* INSTALL retires no wave */
+  MUTANT_NO_TRANCHE,              /* INSTALL retires no tranche */
   MUTANT_FENCE_ON_R,              /* R others fence a former drive that lives */
   MUTANT_FENCE_WITH_NEWCOMER,     /* the new drive counts among the W that fence the former one */
   MUTANT_ARRIVING_LISTS,          /* a list counts a drive in a slot where it has not arrived */
-  MUTANT_SHED_EARLY,              /* a wave ends before its new drives have the chunks */
+  MUTANT_SHED_EARLY,              /* a tranche ends before its new drives have the chunks */
   MUTANT_SHED_KEEPS_ENDS,         /* a former drive keeps the ends that it was told of */
   MUTANT_END_IN_GONE_HOME,        /* an upload's end is copied into a home that is gone */
   MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
@@ -134,8 +134,8 @@ enum sim_mutant {
   MUTANT_WITNESS_IS_BASE,         /* the rows in a witness's promise are classified */
   MUTANT_WITNESS_UNHEARD,         /* a reader does not count a witness's row as a vote */
   MUTANT_WITNESS_MENDS,           /* a witness answers healers and purgers */
-  MUTANT_OLD_N_IN_NEW_WAVE,       /* an operation takes the new wave, and keeps its quorums */
-  MUTANT_DROP_KEEPS_WAVE,         /* a dropped slot's drive takes writes after it has shed */
+  MUTANT_OLD_N_IN_NEW_TRANCHE,    /* an operation takes the new tranche, and keeps its quorums */
+  MUTANT_DROP_KEEPS_TRANCHE,      /* a dropped slot's drive takes writes after it has shed */
   MUTANT_DROPPED_STAYS_QUEUED,    /* the heal queues go on naming a dropped slot */
   MUTANT_ROT_STOPS_DROP,          /* an unreadable row and a drop wait for each other */
   MUTANT_USAGE_DROPS_UNFLAGGED,   /* a row that was never counted is taken off the counters */

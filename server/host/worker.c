@@ -22,9 +22,9 @@
 #define WORKER_MEET_MS 500      /* Clients wait no longer than this for a host that is silent. */
 #define WORKER_BUCKETS_MS 10000 /* and no longer than this for the buckets of a single host */
 #define WORKER_REFRESH_MS 500
-#define EPOCH_GRACE_MS 3500 /* a little longer than any loop waits for its next PONG */
-#define WAVE_GRACE_MS 500   /* for a layout to reach every loop */
-#define WAVE_ROWS 10000
+#define EPOCH_GRACE_MS 3500  /* a little longer than any loop waits for its next PONG */
+#define TRANCHE_GRACE_MS 500 /* for a layout to reach every loop */
+#define TRANCHE_ROWS 10000
 
 enum worker_phase {
   PHASE_SERVING,
@@ -151,10 +151,10 @@ static int worker_open_servers(struct worker *w) {
       s->repair.bandwidth_bytes,
       s->repair.scrub_every_ms,
       EPOCH_GRACE_MS,
-      .wave_grace_ms = WAVE_GRACE_MS,
+      .tranche_grace_ms = TRANCHE_GRACE_MS,
       .bucket_grace_ms = BUCKET_CACHE_FRESH_MS + BUCKET_CACHE_FRESH_MS / 4,
       .replace_after_ms = s->cluster.replace_after_ms,
-      .wave_rows = WAVE_ROWS,
+      .tranche_rows = TRANCHE_ROWS,
       .first_sizes = cluster_first_sizes(w->host->cluster)};
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)

@@ -135,7 +135,7 @@ int members_adopt(struct cluster *c, const struct placement *p) {
   if (resized)
     log_info("cluster", "the pool system keeps %u copies of buckets and users",
              p->n[MAP_POOL_SYSTEM]);
-  log_debug("cluster", "layout %u, wave %u: %u slots are left to move", p->number, p->wave,
+  log_debug("cluster", "layout %u, wave %u: %u slots are left to move", p->number, p->tranche,
             layout_slots_left(p));
   if (!had->hosts[had->self].gone) say_if_gone(c->map);
   return 0;

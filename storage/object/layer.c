@@ -136,7 +136,7 @@ static void place_epochs(const struct object_layer *o, const struct placement *p
     const struct peer *peer = place->peers[i];
     bool holds =
         i < p->n[place->pool] && o->peers[drives[i]] == peer && placement_is_open(p, place->pool);
-    ret_epochs[i] = holds ? epoch_in_wave((uint32_t)object_layer_epoch(o, peer), p->wave) : 0;
+    ret_epochs[i] = holds ? epoch_in_tranche((uint32_t)object_layer_epoch(o, peer), p->tranche) : 0;
     if (!(arriving >> i & 1) || key_place_is_witness(place, i)) continue;
     if (place->resizing && MUTANT(ODD_WITNESS)) continue;
     ret_epochs[i] |= EPOCH_ARRIVING | place->resizing;
@@ -220,7 +220,7 @@ void object_layer_epochs(const struct object_layer *o, const struct key_place *p
                          uint64_t ret_epochs[MAP_SLOTS_MAX]) {
   const struct placement *p = o->placement;
   const bool same = p->n[place->pool] == place->n && place_resizing(p, place) == place->resizing;
-  if (same || MUTANT(OLD_N_IN_NEW_WAVE))
+  if (same || MUTANT(OLD_N_IN_NEW_TRANCHE))
     place_epochs(o, p, place, ret_epochs);
   else
     memmove(ret_epochs, place->epochs, place->n * sizeof *ret_epochs);

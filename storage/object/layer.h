@@ -182,11 +182,11 @@ static inline unsigned object_layer_quorum(const struct object_layer *o, unsigne
 }
 
 static inline uint64_t object_layer_epoch(const struct object_layer *o, const struct peer *peer) {
-  return epoch_in_wave(peer->epoch ? peer->epoch : o->placement->epoch, o->placement->wave);
+  return epoch_in_tranche(peer->epoch ? peer->epoch : o->placement->epoch, o->placement->tranche);
 }
 /* Takes the epochs for a round that counts no earlier reply. A drive that has lost its slot since
  * the place was made gets one that it refuses. A place with another N keeps its epochs, because
- * its quorums belong to their wave. */
+ * its quorums belong to their tranche. */
 void object_layer_epochs(const struct object_layer *o, const struct key_place *place,
                          uint64_t ret_epochs[MAP_SLOTS_MAX]);
 

@@ -278,7 +278,7 @@ static void assign_pool(struct assign *a) {
     if (a->table[at] == NO_DRIVE) slot_set(a, at, neediest(a, at));
   }
   while (pass_along(a, 0)) continue;
-  /* A round takes one slot of each partition, as a wave does, which keeps the waves few. */
+  /* A round takes one slot of each partition, as a tranche does, which keeps the tranches few. */
   for (bool again = true; again;) {
     again = false;
     for (unsigned first = 0; first < a->total; first += a->n) again |= hand_over(a, first);

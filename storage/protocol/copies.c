@@ -123,9 +123,9 @@ int copies_end(const struct cluster_map *map, struct placement *next) {
     const size_t n = --next->n[pool];
     uint16_t *table = next->slots[pool];
     /* A leaving slot may have taken writes. Its drive must refuse them before it evicts. */
-    if (!MUTANT(DROP_KEEPS_WAVE)) next->wave++;
+    if (!MUTANT(DROP_KEEPS_TRANCHE)) next->tranche++;
     for (unsigned part = 0; part < next->partitions; part++) {
-      next->drives[next->moves[pool][part].former].left = next->wave;
+      next->drives[next->moves[pool][part].former].left = next->tranche;
       memmove(table + part * n, table + part * (n + 1), n * sizeof *table);
     }
   }

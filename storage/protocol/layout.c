@@ -1,6 +1,6 @@
 /* layout.c: see layout.h.
  *
- *   format u8 | partitions u16 | number u32 | wave u32 | members u32 + bytes
+ *   format u8 | partitions u16 | number u32 | tranche u32 | members u32 + bytes
  *   drive count u16, struct placed_drive | pools open u8 | pool count u8
  *   each pool: N u8 | table | u8, target | u8, for each partition slot + 1 u8 and former u16
  *   only while the system pool changes its N: copies u8 | resize u8
@@ -63,7 +63,7 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
   put_u8(w, LAYOUT_FORMAT);
   put_u16(w, (uint16_t)p->partitions);
   put_u32(w, p->number);
-  put_u32(w, p->wave);
+  put_u32(w, p->tranche);
   put_u32(w, (uint32_t)p->members_len);
   put_bytes(w, slice_of(p->members, p->members_len));
   put_u16(w, count);
@@ -131,7 +131,7 @@ static int pool_get(struct byte_reader *r, struct placement *p, unsigned pool) {
   return 0;
 }
 
-/* A wave that changes N does so in every partition, and moves no other pool. */
+/* A tranche that changes N does so in every partition, and moves no other pool. */
 static int copies_get(struct byte_reader *r, struct placement *p) {
   const unsigned n = p->n[MAP_POOL_SYSTEM];
   p->copies = get_u8(r);
@@ -154,7 +154,7 @@ static int layout_read(struct byte_reader *r, struct placement *p) {
   p->epoch = PLACEMENT_EPOCH_FIRST;
   p->partitions = get_u16(r);
   p->number = get_u32(r);
-  p->wave = get_u32(r);
+  p->tranche = get_u32(r);
   struct slice members = get_bytes(r, get_u32(r));
   unsigned count = get_u16(r);
   if (r->failed || !partitions_valid(p->partitions) || count > MAP_DRIVES_MAX) return ERR_CORRUPT;

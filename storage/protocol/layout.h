@@ -1,8 +1,8 @@
 /* layout.h: the placements that follow the first one (docs/moves.md).
  *
  * A layout is a placement with a number. It has the members, the table that holds now, and the
- * target that the table moves towards. A wave moves at most one slot of each partition. Each change
- * is a compare-and-swap of one register, so a number has one layout, and the higher number wins.
+ * target that the table moves towards. A tranche moves at most one slot of each partition. Each
+ * change is a compare-and-swap of one register, so a number has one layout, and the highest wins.
  *
  * A drive that stays in a partition has the same slot in the table and in the target. */
 #ifndef KOFN_STORAGE_PROTOCOL_LAYOUT_H

@@ -107,8 +107,8 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *ret_tally);
 #define BANDWIDTH_AUTO UINT64_MAX
 #define BANDWIDTH_UNSET (UINT64_MAX - 1)
 
-/* Each of these is the number of a wave (docs/moves.md). */
-struct drive_waves {
+/* Each of these is the number of a tranche (docs/moves.md). */
+struct drive_tranches {
   uint32_t low;     /* the drive refuses older ones */
   uint32_t arrived; /* it has the rows of all slots that it has got up to this one */
   uint32_t evicted; /* it has no rows of the slots that it has lost up to this one */
@@ -127,7 +127,7 @@ struct peer_state {
   uint64_t healed_per_hour;         /* its recent rate, in entries */
   uint64_t bandwidth;
   uint64_t client_ops;       /* as in struct peer_look */
-  uint32_t arrived, evicted; /* as in struct drive_waves */
+  uint32_t arrived, evicted; /* as in struct drive_tranches */
   uint32_t home_changes;     /* changes when it hears that a bucket moves */
   struct scrub_state scrub;
   struct slice tallies; /* They follow what peer_state_put writes, ordered by partition. */

@@ -52,16 +52,16 @@ struct drive_serial {
   uint64_t number, boot_nonce;
 };
 
-/* Above the drive's epoch, req.epoch holds this bit and the sender's wave (docs/moves.md). The bit
- * says that the drive may serve the request only if it has arrived in that wave. */
+/* Above the drive's epoch, req.epoch holds this bit and the sender's tranche (docs/moves.md). The
+ * bit says that the drive may serve the request only if it has arrived in that tranche. */
 #define EPOCH_ARRIVING (1ull << 32)
-#define EPOCH_LEAVING (~0ull << 32) /* It asks for an arrival in a wave that never comes. */
-#define EPOCH_WAVE_SHIFT 33
-static inline uint32_t epoch_wave(uint64_t epoch) {
-  return (uint32_t)(epoch >> EPOCH_WAVE_SHIFT);
+#define EPOCH_LEAVING (~0ull << 32) /* It asks for an arrival in a tranche that never comes. */
+#define EPOCH_TRANCHE_SHIFT 33
+static inline uint32_t epoch_tranche(uint64_t epoch) {
+  return (uint32_t)(epoch >> EPOCH_TRANCHE_SHIFT);
 }
-static inline uint64_t epoch_in_wave(uint32_t epoch, uint32_t wave) {
-  return (uint64_t)wave << EPOCH_WAVE_SHIFT | epoch;
+static inline uint64_t epoch_in_tranche(uint32_t epoch, uint32_t tranche) {
+  return (uint64_t)tranche << EPOCH_TRANCHE_SHIFT | epoch;
 }
 
 /* Drives store these values, for each home of a bucket. */
@@ -264,8 +264,8 @@ enum maintain_op {
   MAINTAIN_SCRUB_START, /* begins a scrub */
   MAINTAIN_SCRUB_NOTE,  /* records the scrub's progress */
   MAINTAIN_BANDWIDTH,   /* overrides repair.bandwidth until the drive's next start */
-  MAINTAIN_ARRIVE,      /* is MAINTAIN_JOIN for the new slots of the wave in `epoch` */
-  MAINTAIN_EVICTED,     /* records that it has nothing of the slots that it lost up to that wave */
+  MAINTAIN_ARRIVE,      /* is MAINTAIN_JOIN for the new slots of the tranche in `epoch` */
+  MAINTAIN_EVICTED,     /* records that nothing is left of the slots lost up to that tranche */
   MAINTAIN_WRITE_OFF, /* see STANDING_WRITTEN_OFF; it holds until the drive votes or starts again */
 };
 
@@ -372,7 +372,7 @@ struct survey_reply {
 struct install_reply {
   uint64_t opened; /* the new epoch; the rest answers an INSTALL that retires */
   struct version highest;
-  bool intact; /* the drive has kept the rows of the slots that this wave takes */
+  bool intact; /* the drive has kept the rows of the slots that this tranche takes */
 };
 
 struct maintain_reply {

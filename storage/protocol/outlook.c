@@ -1,4 +1,4 @@
-/* outlook.c: plays the moves of each partition in the order that the waves will take. */
+/* outlook.c: plays the moves of each partition in the order that the tranches will take. */
 #include "storage/protocol/outlook.h"
 
 #include <limits.h>
@@ -81,7 +81,7 @@ static struct outlook outlook_moves(const struct cluster_map *map, const struct 
   return o;
 }
 
-/* Lowers `s` to what the system pool survives in a wave that changes its N. */
+/* Lowers `s` to what the system pool survives in a tranche that changes its N. */
 static void survived_in_resize(struct survived *s, const struct cluster_map *map,
                                const struct placement *p, const bool *absent) {
   struct map_pool mp = map->pools[MAP_POOL_SYSTEM];

@@ -21,10 +21,10 @@ extern unsigned partition_count;
 struct slot_move {
   bool runs;
   uint8_t slot;
-  uint16_t former; /* the drive that had it, and serves its chunks until the wave is over */
+  uint16_t former; /* the drive that had it, and serves its chunks until the tranche is over */
 };
 
-/* What a wave does to the number of the system pool's copies (copies.h). Layouts store these
+/* What a tranche does to the number of the system pool's copies (copies.h). Layouts store these
  * values. */
 enum resize { RESIZE_NONE, RESIZE_GAIN, RESIZE_DROP, RESIZES };
 
@@ -38,8 +38,8 @@ enum placed_status {
 
 struct placed_drive {
   uint32_t size_mib; /* as the last plan knew it, or 0 */
-  uint32_t left;     /* the last finished wave that took slots from it */
-  bool arriving;     /* it is not known to vote in the slots that this wave gives it */
+  uint32_t left;     /* the last finished tranche that took slots from it */
+  bool arriving;     /* it is not known to vote in the slots that this tranche gives it */
   uint8_t status;    /* enum placed_status */
 };
 
@@ -51,13 +51,13 @@ struct placement {
   uint16_t *slots[MAP_POOLS_MAX]; /* [partition * n + slot] = drive index */
 
   /* The rest is zero in the table of the first start. layout.h explains it. */
-  uint32_t number, wave;
+  uint32_t number, tranche;
   unsigned pools_open;    /* Later pools wait until all their drives vote. */
   uint32_t pools_removed; /* a bit for each; such a table stays as it was, and binds no drive */
   uint16_t *target[MAP_POOLS_MAX];        /* like `slots`, or NULL where nothing is left to move */
-  struct slot_move *moves[MAP_POOLS_MAX]; /* by partition, or NULL where no wave runs */
+  struct slot_move *moves[MAP_POOLS_MAX]; /* by partition, or NULL where no tranche runs */
   unsigned copies;                        /* the N that the system pool is on its way to, or 0 */
-  enum resize resize;                     /* of the wave that runs */
+  enum resize resize;                     /* of the tranche that runs */
   struct placed_drive drives[MAP_DRIVES_MAX];
   uint8_t *members; /* the encoded cluster map, or NULL while that of the first start holds */
   size_t members_len;
@@ -116,13 +116,13 @@ static inline bool placement_is_open(const struct placement *p, unsigned pool) {
   return !placement_is_opening(p, pool) && !placement_is_removed(p, pool);
 }
 
-/* Returns the bit of the slot that the running wave takes away, or 0. */
+/* Returns the bit of the slot that the running tranche takes away, or 0. */
 static inline uint32_t placement_leaving(const struct placement *p, unsigned pool) {
   const bool drops = pool == MAP_POOL_SYSTEM && p->resize == RESIZE_DROP;
   return drops ? (uint32_t)((1ull << p->n[pool]) >> 1) : 0;
 }
 
-/* Returns the slots whose drives copy rows and chunks in the running wave. */
+/* Returns the slots whose drives copy rows and chunks in the running tranche. */
 static inline uint32_t placement_filling(const struct placement *p, unsigned pool,
                                          unsigned partition) {
   const struct slot_move *m = placement_move(p, pool, partition);
@@ -130,7 +130,7 @@ static inline uint32_t placement_filling(const struct placement *p, unsigned poo
   return !m ? 0 : leaving ? leaving - 1 : 1u << m->slot;
 }
 
-/* Returns the slots that have a chunk at a drive which the end of the wave takes out of reach. */
+/* Returns the slots that have a chunk at a drive which is out of reach after the tranche. */
 static inline uint32_t placement_moving(const struct placement *p, unsigned pool,
                                         unsigned partition) {
   const struct slot_move *m = placement_move(p, pool, partition);

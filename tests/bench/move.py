@@ -26,18 +26,18 @@ def apply(subject: Kofn, text: str) -> None:
 
 
 def voteless_seconds(subject: Kofn) -> list[float]:
-    """Waits for the moves. Returns for each wave how long the layout had a slot without its vote. That is an upper
+    """Waits for the moves. Returns for each tranche how long the layout had a slot without its vote. That is an upper
     bound: the new drive votes before the layout says so."""
-    waves: dict[int, float] = {}
+    tranches: dict[int, float] = {}
     began = last = time.monotonic()
     while (said := moves(subject))["slots_left"]:
         now = time.monotonic()
         assert now < began + WAIT_SECONDS_MAX, said
         if said["slots_without_vote"]:
-            waves[said["wave"]] = waves.get(said["wave"], 0) + now - last
+            tranches[said["wave"]] = tranches.get(said["wave"], 0) + now - last
         last = now
         time.sleep(0.05)
-    return list(waves.values())
+    return list(tranches.values())
 
 
 def under_load(bench: "Bench", subject: Kofn, method: str, text: str, words: str) -> Rows:
@@ -48,13 +48,13 @@ def under_load(bench: "Bench", subject: Kofn, method: str, text: str, words: str
         watch, rounds = thread.submit(voteless_seconds, subject), [bench.step(subject, method, SMALL, 16)]
         while not watch.done() and time.monotonic() < began + LOAD_SECONDS_MAX:
             rounds.append(bench.step(subject, method, SMALL, 16))
-    waves, ratios = watch.result(), [r["p99_ms"] / usual for r in rounds]
+    tranches, ratios = watch.result(), [r["p99_ms"] / usual for r in rounds]
     return [[f"{words}: p99 of a {method} of 4 KiB beside the usual, in the median and the worst round",
              f"{statistics.median(ratios):.2f}, {max(ratios):.2f}"],
             [f"{words}: requests that failed", f"{sum(r['errors'] for r in rounds)} of "
              f"{sum(r['requests'] for r in rounds):,}"],
-            [f"{words}: seconds without a vote, in the median and the worst of {len(waves)} waves",
-             f"{statistics.median(waves):.1f}, {max(waves):.1f}"],
+            [f"{words}: seconds without a vote, in the median and the worst of {len(tranches)} tranches",
+             f"{statistics.median(tranches):.1f}, {max(tranches):.1f}"],
             [f"{words}: seconds in all", f"{time.monotonic() - began:.0f}"]]
 
 

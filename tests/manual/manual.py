@@ -17,7 +17,7 @@ import rooms
 import routes
 
 ROOT = blocks.DOCS.parent
-PROTOCOL_WORDS = re.compile(r"\b(?:slots?|waves?|vot(?:es?|ing)|(?<!in a )rows?|level \d|epochs?|tombstones?)\b")
+PROTOCOL_WORDS = re.compile(r"\b(?:slots?|tranches?|vot(?:es?|ing)|(?<!in a )rows?|level \d|epochs?|tombstones?)\b")
 COMMIT = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b")
 
 

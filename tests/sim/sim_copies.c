@@ -73,9 +73,9 @@ static void begin_with(unsigned copies) {
   resize(copies);
 }
 
-/* Returns the next wave, by whose slots the hosts are named now. In a drop, the first key loses a
- * drive that keeps no slot at all. It is not that of the mover, so that its host can be deaf. */
-static struct placement *wave_towards(unsigned copies) {
+/* Returns the next tranche, by whose slots the hosts are named now. In a drop, the first key loses
+ * a drive that keeps no slot at all. It is not that of the mover, so that its host can be deaf. */
+static struct placement *tranche_towards(unsigned copies) {
   static struct cluster_map map;
   struct sim *s = play.s;
   enum drive_part parts[MAP_DRIVES_MAX] = {PART_NONE};
@@ -87,22 +87,22 @@ static struct placement *wave_towards(unsigned copies) {
   for (unsigned d = 0; d < s->drive_count; d++) parts[d] = PART_TAKES;
   copies_aim(next, copies);
   SIM_CHECK(copies_begin(&map, next, parts));
-  next->wave++;
+  next->tranche++;
   name_hosts_by(next);
   return next;
 }
 
-static void start(struct placement *wave) {
-  moves_propose(&play.s->hosts[0], wave);
+static void start(struct placement *tranche) {
+  moves_propose(&play.s->hosts[0], tranche);
   pass(4000);
 }
 
-/* B leaves, and one host never hears that the wave has ended. A goes on serving that wave. */
+/* B leaves, and one host never hears that the tranche has ended. A goes on serving that tranche. */
 static void drop_without_telling(unsigned deaf) {
   struct sim *s = play.s;
   begin_with(2);
   ask(OP_PUT, A);
-  moves_propose(&s->hosts[0], wave_towards(1));
+  moves_propose(&s->hosts[0], tranche_towards(1));
   while (s->placement->n[MAP_POOL_SYSTEM] == 2 && sim_next(s)) continue;
   host(deaf == C && host(C) == s->hosts ? D : deaf)->deaf = true;
   fail(PEER_INSTALL, A);
@@ -115,11 +115,11 @@ static void drop_without_telling(unsigned deaf) {
 static void gain_behind_a_reader(void) {
   begin_with(2);
   ask(OP_PUT, A);
-  struct placement *wave = wave_towards(3);
+  struct placement *tranche = tranche_towards(3);
   const unsigned stale = host(A) == play.s->hosts ? B : A;
   host(stale)->deaf = true;
   fail(PEER_INSTALL, stale);
-  start(wave);
+  start(tranche);
   fail(PEER_ACCEPT, stale);
   fail(PEER_REPAIR, stale);
   ask(OP_PUT, C);
@@ -130,10 +130,10 @@ static void gain_behind_a_reader(void) {
 static void drop_behind_a_reader(void) {
   begin_with(2);
   ask(OP_PUT, A);
-  struct placement *wave = wave_towards(1);
+  struct placement *tranche = tranche_towards(1);
   host(B)->deaf = true;
   fail(PEER_INSTALL, B);
-  start(wave);
+  start(tranche);
   ask(OP_PUT, A);
   fail(PEER_READ, A);
   ask(OP_GET, B);
@@ -143,9 +143,9 @@ static void drop_behind_a_reader(void) {
 static void ack_of_leaving_slot(void) {
   begin_with(3);
   ask(OP_PUT, A);
-  struct placement *wave = wave_towards(2);
+  struct placement *tranche = tranche_towards(2);
   gate(GATE_FAIL, PEER_WORK, A, ALL);
-  start(wave);
+  start(tranche);
   fail(PEER_ACCEPT, B);
   fail(PEER_REPAIR, B);
   ask(OP_PUT, A);
@@ -194,9 +194,9 @@ static void put_sleeps_through_gains(void) {
 static void one_copy_gains_a_second(void) {
   begin_with(1);
   ask(OP_PUT, A);
-  struct placement *wave = wave_towards(2);
+  struct placement *tranche = tranche_towards(2);
   fail(PEER_WORK, ALL);
-  start(wave);
+  start(tranche);
   SIM_CHECK(play.s->failed || play.s->placement->drives[drive(B)->index].arriving);
   fail(PEER_COMMIT, ALL);
   expect(run(prepare(OP_PUT, 0, "v1"), C)->err == 0, "writes wait for the second copy");
@@ -207,9 +207,9 @@ static void one_copy_gains_a_second(void) {
 static void purge_behind_a_copy(void) {
   begin_with(1);
   ask(OP_PUT, A);
-  struct placement *wave = wave_towards(2);
+  struct placement *tranche = tranche_towards(2);
   gate(GATE_HOLD_REPLY, PEER_WORK, B, A);
-  start(wave);
+  start(tranche);
   ungate(1);
   ask(OP_DELETE, A);
   put_other_key();
@@ -221,15 +221,16 @@ static void purge_behind_a_copy(void) {
 /* Only the leaving drive has the chunk, and one that has changed its slot for that drive's. */
 static void chunks_under_old_numbers(void) {
   begin_with(3);
-  struct placement *wave = wave_towards(2);
-  const struct slot_move *move = placement_move(
-      wave, MAP_POOL_SYSTEM, placement_partition(&play.s->bucket.uuid, slice_str(play.s->keys[0])));
+  struct placement *tranche = tranche_towards(2);
+  const struct slot_move *move =
+      placement_move(tranche, MAP_POOL_SYSTEM,
+                     placement_partition(&play.s->bucket.uuid, slice_str(play.s->keys[0])));
   const unsigned changed = 1u << move->slot, other = (A | B) & ~changed;
   fail(PEER_FETCH, ALL);
   fail(PEER_STAGE, other);
   ask(OP_PUT, A);
   ungate(1);
-  start(wave);
+  start(tranche);
   pass(2 * play.s->trash_delay_ms);
   ungate(1);
   fail(PEER_FETCH, C);
@@ -246,14 +247,14 @@ static void rot_first_key(unsigned name) {
 /* The others propose the row again. A cannot copy that until it has dropped the unreadable one. */
 static void rot_in_drop(void) {
   begin_with(3);
-  struct placement *wave = wave_towards(2);
+  struct placement *tranche = tranche_towards(2);
   fail(PEER_COMMIT, ALL);
   fail(PEER_ACCEPT, C);
   ask(OP_PUT, A);
   rot_first_key(A);
   ungate(2);
   pass(PURGE_MS);
-  start(wave);
+  start(tranche);
   pass(PURGE_MS);
   expect(!layout_slots_left(play.s->placement), "an unreadable row holds up the drop");
 }
@@ -261,7 +262,7 @@ static void rot_in_drop(void) {
 /* A cannot read the row, and B lacks it. The leaving drive is only silent. */
 static void rot_beside_silent_leaver(void) {
   begin_with(3);
-  struct placement *wave = wave_towards(2);
+  struct placement *tranche = tranche_towards(2);
   fail(PEER_REPAIR, B);
   fail(PEER_ACCEPT, B);
   ask(OP_PUT, A);
@@ -269,7 +270,7 @@ static void rot_beside_silent_leaver(void) {
   ungate(2);
   fail(PEER_LOOK, ALL);
   fail(PEER_INSTALL, C);
-  start(wave);
+  start(tranche);
   pass(PURGE_MS);
 }
 

@@ -10,7 +10,8 @@ static void adopt_fire(struct sim_event *e) {
   struct sim *s = h->sim;
   struct sim_gateway *gw = h->gateway;
   if (!gw || gw->dead || gw->o.placement == h->placement) return;
-  SIM_TRACE(s, "n%u adopts number %u, wave %u", h->index, h->placement->number, h->placement->wave);
+  SIM_TRACE(s, "n%u adopts number %u, tranche %u", h->index, h->placement->number,
+            h->placement->tranche);
   SIM_CHECK(object_layer_adopt(&gw->o, copies_map(s, h->placement), h->placement) == 0);
   runner_wake(gw->maintenance);
   for (unsigned i = 0; i < s->host_count; i++)
@@ -31,7 +32,7 @@ static void layout_record(struct sim *s, struct placement *p, struct slice bytes
     s->placements[p->number] = p;
     if (p->number > s->placement->number) s->placement = p;
     if (s->resizes)
-      SIM_TRACE(s, "number %u: wave %u, %u copies, resize %u towards %u", p->number, p->wave,
+      SIM_TRACE(s, "number %u: tranche %u, %u copies, resize %u towards %u", p->number, p->tranche,
                 p->n[MAP_POOL_SYSTEM], p->resize, p->copies);
     const uint16_t *slots = placement_slots(
         p, s->bucket.pool, placement_partition(&s->bucket.uuid, slice_str(s->keys[0])));

@@ -369,11 +369,11 @@ static void plan_restore(struct sim *s, const uint64_t *bursts, unsigned burst_c
   }
 }
 
-/* Plans come just before the operations, so that these meet every step of a wave. */
+/* Plans come just before the operations, so that these meet every step of a tranche. */
 static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
   const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
-  s->maintenance.wave_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
-  s->maintenance.wave_rows = 10000;
+  s->maintenance.tranche_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
+  s->maintenance.tranche_rows = 10000;
   if (pool->w > pool->d && !s->rehomes && s->copies_min != 1 && sim_chance(s, 0.15))
     s->maintenance.replace_after_ms = 3000;
   if (sim_chance(s, 0.25)) s->hosts[sim_between(s, 1, s->host_count - 1)].deaf = true;

@@ -305,7 +305,7 @@ static void read_with_fewer(struct sim *s) {
     broken = 0;
   }
   spare = MIN(spare, pool->n - pool->r);
-  /* A wave that waits for a lost drive keeps a copy out of the reads. */
+  /* A tranche that waits for a lost drive keeps a copy out of the reads. */
   broken += s->bucket.pool == MAP_POOL_SYSTEM && s->placement->resize;
   if (broken >= spare) return;
   unsigned away = (spare - broken) / s->layout->drives_per_host;

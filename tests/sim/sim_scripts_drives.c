@@ -167,19 +167,19 @@ static void list_before_arrival(void) {
   ask(OP_LIST, B);
 }
 
-/* A newer row of the key may need the wave's end to be decided, and this one must wait for it. */
+/* A newer row of the key may be decided only after the tranche, and this one must wait for it. */
 static void undecided_row_moves(void) {
   fail(PEER_COMMIT, ALL);
   play.gates[0].spares_system = true;
   ask(OP_PUT, A);
   move_to(D);
   pass(PURGE_MS);
-  expect(!play.s->placement->moves[play.s->bucket.pool], "a wave waits for a row to be decided");
+  expect(!play.s->placement->moves[play.s->bucket.pool], "a tranche waits for a row to be decided");
   expect(drive(D)->disk->tables[STORE_UNDECIDED].count, "a heal has flagged an undecided row");
 }
 
-/* 2+1: only B has the row. D doubts it, and must assume that A has a chunk while the wave runs. */
-static void dead_row_in_wave(void) {
+/* 2+1: only B has the row. D doubts it, and must assume that A has a chunk during the tranche. */
+static void dead_row_in_tranche(void) {
   fail(PEER_STAGE, C);
   fail(PEER_ACCEPT, A);
   ask(OP_PUT, B);
@@ -249,13 +249,13 @@ static void register_goes_back(void) {
   expect(tell_second_home(A, BUCKET_ACTIVE, 4) < 0, "an emptied home answers again");
 }
 
-/* D has emptied a home when a wave brings it the end of an upload there. */
+/* D has emptied a home when a tranche brings it the end of an upload there. */
 static void end_comes_late(void) {
   uint8_t key[KEY_BYTES_MAX];
   const struct id128 upload = {{1}}, home = home_uuid(&play.s->bucket.uuid, 1);
   const struct peer_request end = {.verb = PEER_REPAIR,
                                    .repair = {.op = REPAIR_UPLOAD, .upload_is_over = true},
-                                   .epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, 1),
+                                   .epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, 1),
                                    .bucket = space_uuid(&home, SPACE_UPLOADS),
                                    .key = slice_of(key, upload_key(SLICE_LIT("k0"), &upload, key))};
   SIM_CHECK(tell_second_home(D, BUCKET_MOVED, 1) == 0 && apply(D, &end) == 0);
@@ -335,14 +335,14 @@ static void vote_without_chunk(void) {
 }
 
 /* 2+1: two chunks are damaged in one stripe. */
-static void lost_in_wave(void) {
+static void lost_in_tranche(void) {
   ask(OP_PUT, A);
   for (unsigned name = A; name <= B; name++)
     container_of(drive(name)->disk->files.next, struct disk_file, link)->data[CHUNK_HEADER_BYTES] ^=
         1;
   move_to(D);
   pass(20000);
-  expect(!layout_slots_left(play.s->placement), "a lost object holds up the wave");
+  expect(!layout_slots_left(play.s->placement), "a lost object holds up the tranche");
   ask(OP_DELETE, C);
 }
 
@@ -406,7 +406,7 @@ static void survivor_is_away(void) {
 }
 
 /* Two holders are lost while the slot of the third moves, and the buckets cannot be listed. */
-static void loss_in_wave(void) {
+static void loss_in_tranche(void) {
   make_bucket();
   name_hosts();
   ask(OP_PUT, A);
@@ -441,7 +441,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),
     SCRIPT(undecided_row_moves, "2+1 of 5", 60000),
-    SCRIPT(dead_row_in_wave, "2+1 of 5", 60000),
+    SCRIPT(dead_row_in_tranche, "2+1 of 5", 60000),
     SCRIPT(rotten_twice, "2+2", 1000),
     SCRIPT(upload_end_moves, "1+2 of 4", 1000),
     SCRIPT(told_end_is_shed, "1+2 of 4", 1000),
@@ -457,10 +457,10 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(source_stumbles, "1+2", 60000),
     SCRIPT(rotten_source, "1+2", 60000),
     SCRIPT(vote_without_chunk, "1+2 of 4", 60000),
-    SCRIPT(lost_in_wave, "2+1 of 5", 60000),
+    SCRIPT(lost_in_tranche, "2+1 of 5", 60000),
     SCRIPT(two_of_three_lost, "1+2", 60000),
     SCRIPT(survivor_is_away, "1+2", 60000),
-    SCRIPT(loss_in_wave, "1+2 of 4, twice", 60000),
+    SCRIPT(loss_in_tranche, "1+2 of 4, twice", 60000),
     SCRIPT(former_drive_is_last, "1+2 of 4", 60000),
     {0},
 };

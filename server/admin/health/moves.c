@@ -151,12 +151,12 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
     json_array_append_new(warnings, admin_words("buckets and users have %u of the %u copies that "
                                                 "the pools call for; run `kofn cluster apply`",
                                                 copies, due));
-  /* The count changes when the wave is over. */
+  /* The count changes when the tranche is over. */
   const unsigned whole = copies - (m->p->resize == RESIZE_GAIN);
   return json_pack("{s:i, s:i, s:I, s:I, s:i, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "copies",
                    (int)whole, "copies_target", (int)(m->p->copies ? m->p->copies : copies),
-                   "layout", (json_int_t)m->p->number, "wave", (json_int_t)m->p->wave, "slots_left",
-                   (int)layout_slots_left(m->p), "slots_moving", (int)m->running,
+                   "layout", (json_int_t)m->p->number, "wave", (json_int_t)m->p->tranche,
+                   "slots_left", (int)layout_slots_left(m->p), "slots_moving", (int)m->running,
                    "slots_without_vote", (int)m->arriving, "drives_receiving", (int)receivers,
                    "chunks_left", (json_int_t)m->chunks, "waits", waits_json(w, m), "warnings",
                    warnings, "stranded", admin_stranded(m->c));
@@ -172,7 +172,7 @@ double admin_moves_undone(const struct moves *m, const struct space *space) {
   double chunks = 0;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++)
     chunks += m->running_in[pool] * slot_chunks(space, pool);
-  /* The queues say what is left only once the batch has its rows. */
+  /* The queues say what is left only once the tranche has its rows. */
   return m->arriving || chunks <= (double)m->chunks ? 1 : (double)m->chunks / chunks;
 }
 

@@ -31,10 +31,10 @@ int incarnation_load(struct drive *d, struct store_txn *txn) {
   inc->epoch = get_u32(&r);
   inc->level = get_u8(&r);
   inc->standing = get_u8(&r);
-  inc->waves.low = get_u32(&r);
-  inc->waves.arrived = get_u32(&r);
-  inc->waves.evicted = get_u32(&r);
-  inc->waves.joined = get_u32(&r);
+  inc->tranches.low = get_u32(&r);
+  inc->tranches.arrived = get_u32(&r);
+  inc->tranches.evicted = get_u32(&r);
+  inc->tranches.joined = get_u32(&r);
   atomic_store(&d->boot_serial, inc->serial);
   atomic_store(&d->published.serial, inc->serial);
   /* A new index does not know its last serial, so it takes one from the clock. That is above what
@@ -51,10 +51,10 @@ int incarnation_store(struct drive *d) {
   store_be32(value + 12, inc->epoch);
   value[16] = inc->level;
   value[17] = inc->standing;
-  store_be32(value + 18, inc->waves.low);
-  store_be32(value + 22, inc->waves.arrived);
-  store_be32(value + 26, inc->waves.evicted);
-  store_be32(value + 30, inc->waves.joined);
+  store_be32(value + 18, inc->tranches.low);
+  store_be32(value + 22, inc->tranches.arrived);
+  store_be32(value + 26, inc->tranches.evicted);
+  store_be32(value + 30, inc->tranches.joined);
   return batch_put(d, STORE_SYS, SLICE_LIT(SYS_INCARNATION), slice_of(value, sizeof value));
 }
 
@@ -64,9 +64,9 @@ void incarnation_publish(struct drive *d) {
   bool jumped = d->batch.incarnation.serial - inc->serial >= SERIAL_JUMP;
   *inc = d->batch.incarnation;
   atomic_store(&d->published.epochs, (uint64_t)inc->epoch_low << 32 | inc->epoch);
-  atomic_store(&d->published.wave_low, inc->waves.low);
-  atomic_store(&d->published.arrived, inc->waves.arrived);
-  atomic_store(&d->published.evicted, inc->waves.evicted);
+  atomic_store(&d->published.tranche_low, inc->tranches.low);
+  atomic_store(&d->published.arrived, inc->tranches.arrived);
+  atomic_store(&d->published.evicted, inc->tranches.evicted);
   atomic_store(&d->published.level, inc->level);
   atomic_store(&d->published.standing, inc->standing);
   atomic_store(&d->published.serial, inc->serial);
@@ -80,9 +80,9 @@ struct drive_incarnation incarnation_published(struct drive *d) {
   uint64_t epochs = atomic_load(&d->published.epochs);
   return (struct drive_incarnation){.epoch_low = (uint32_t)(epochs >> 32),
                                     .epoch = (uint32_t)epochs,
-                                    .waves = {.low = atomic_load(&d->published.wave_low),
-                                              .arrived = atomic_load(&d->published.arrived),
-                                              .evicted = atomic_load(&d->published.evicted)},
+                                    .tranches = {.low = atomic_load(&d->published.tranche_low),
+                                                 .arrived = atomic_load(&d->published.arrived),
+                                                 .evicted = atomic_load(&d->published.evicted)},
                                     .level = atomic_load(&d->published.level),
                                     .standing = atomic_load(&d->published.standing)};
 }
@@ -132,11 +132,12 @@ int incarnation_admits(const struct drive_incarnation *inc, struct drive *d,
   bool votes = !atomic_load(&d->lost_serial) && inc->standing == STANDING_VOTES;
   if ((traits & VERB_VOTES) && !votes && !MUTANT(VOTES_WHILE_SYNCING)) return ERR_NO_VOTE;
   if (!(traits & VERB_FENCED) && !((traits & VERB_PLACED) && req->epoch)) return 0;
-  uint32_t epoch = (uint32_t)req->epoch, wave = epoch_wave(req->epoch);
-  if ((req->epoch & EPOCH_ARRIVING) && inc->waves.arrived < wave && !MUTANT(MOVE_WITHOUT_SYNC))
+  uint32_t epoch = (uint32_t)req->epoch, tranche = epoch_tranche(req->epoch);
+  if ((req->epoch & EPOCH_ARRIVING) && inc->tranches.arrived < tranche &&
+      !MUTANT(MOVE_WITHOUT_SYNC))
     return ERR_NO_VOTE;
   bool open = !(traits & VERB_FENCED) || (epoch >= inc->epoch_low && epoch <= inc->epoch);
-  if (open && wave >= inc->waves.low) return 0;
+  if (open && tranche >= inc->tranches.low) return 0;
   reply->epoch = inc->epoch;
   return ERR_STALE_EPOCH;
 }

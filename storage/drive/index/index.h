@@ -267,7 +267,7 @@ struct journal {
   uint8_t key[JOURNAL_KEY_BYTES];
   uint64_t id, first, next;
   struct id128 target; /* the home that is filled */
-  uint32_t wave;       /* the newest that a copy has named; it skips the slots of that wave */
+  uint32_t tranche;    /* the newest that a copy has named; it skips the slots of that tranche */
   size_t scan_len;
   uint8_t scan[WORK_CURSOR_BYTES_MAX]; /* Rows before this cursor have been copied. */
 };

@@ -54,7 +54,7 @@ int journal_get(struct drive *d, const struct id128 *space, struct journal *j) {
   j->first = get_u64(&r);
   j->next = get_u64(&r);
   j->target = get_id(&r);
-  j->wave = get_u32(&r);
+  j->tranche = get_u32(&r);
   if (r.failed || byte_reader_left(&r) > sizeof j->scan || j->next - j->first > JOURNAL_ENTRIES_MAX)
     return ERR_NOT_FOUND;
   journal_set_scan(j, get_bytes(&r, byte_reader_left(&r)));
@@ -67,7 +67,7 @@ int journal_put(struct drive *d, const struct journal *j) {
   store_be64(value + 8, j->first);
   store_be64(value + 16, j->next);
   memcpy(value + 24, j->target.bytes, sizeof j->target.bytes);
-  store_be32(value + 40, j->wave);
+  store_be32(value + 40, j->tranche);
   memcpy(value + HEAD_FIXED_BYTES, j->scan, j->scan_len);
   return batch_put(d, STORE_SYS, head_key(j), slice_of(value, HEAD_FIXED_BYTES + j->scan_len));
 }

@@ -24,7 +24,7 @@ struct drive_incarnation {
   uint32_t epoch_low, epoch; /* it serves requests of these epochs and of those between them */
   uint8_t level;             /* enum cluster_level */
   uint8_t standing;          /* enum drive_standing */
-  struct drive_waves waves;
+  struct drive_tranches tranches;
 };
 
 struct heal_tallies {
@@ -102,7 +102,7 @@ struct drive {
   /* The last commit of `incarnation`, for other threads. */
   struct {
     _Atomic uint64_t serial, epochs;
-    _Atomic uint32_t wave_low, arrived, evicted;
+    _Atomic uint32_t tranche_low, arrived, evicted;
     _Atomic uint8_t level, standing;
   } published;
   _Atomic uint64_t boot_serial; /* a higher serial of an earlier boot proves a loss */

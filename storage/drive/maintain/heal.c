@@ -192,8 +192,8 @@ static int heal_record(struct drive *d, const struct peer_request *req) {
 int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   const struct drive_incarnation *inc = &d->batch.incarnation;
   bool votes = inc->standing == STANDING_VOTES;
-  bool syncs =
-      inc->standing == STANDING_SYNCING || (votes && inc->waves.arrived < epoch_wave(req->epoch));
+  bool syncs = inc->standing == STANDING_SYNCING ||
+               (votes && inc->tranches.arrived < epoch_tranche(req->epoch));
   if (heal_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
   if (req->repair.op == REPAIR_FEED) return feed_copy(d, req);
   if (req->repair.op == REPAIR_EVICT) return evict_key(d, req);

@@ -14,10 +14,10 @@ int drive_install(struct drive *d, const struct peer_request *req, struct peer_r
     reply->install.opened = ++inc->epoch;
     return 0;
   }
-  uint32_t epoch = (uint32_t)req->epoch, wave = epoch_wave(req->epoch);
+  uint32_t epoch = (uint32_t)req->epoch, tranche = epoch_tranche(req->epoch);
   if (epoch <= inc->epoch && !MUTANT(NO_EPOCH)) inc->epoch_low = MAX(inc->epoch_low, epoch);
-  if (!MUTANT(NO_WAVE)) inc->waves.low = MAX(inc->waves.low, wave);
-  reply->install.intact = inc->waves.joined < wave || MUTANT(CLONE_OF_LOST);
+  if (!MUTANT(NO_TRANCHE)) inc->tranches.low = MAX(inc->tranches.low, tranche);
+  reply->install.intact = inc->tranches.joined < tranche || MUTANT(CLONE_OF_LOST);
   reply->install.highest = d->batch.counters.highest;
   return 0;
 }
@@ -71,11 +71,11 @@ static int rejoin_wipe(struct drive *d) {
 /* Makes the drive a voter of its slots. The floor replaces every promise that their earlier holder
  * may have given. */
 static int votes_begin(struct drive *d, const struct peer_request *req, unsigned scrub_flags) {
-  struct drive_waves *waves = &d->batch.incarnation.waves;
+  struct drive_tranches *tranches = &d->batch.incarnation.tranches;
   struct version joined = req->maintain.vote.floor;
   struct slice v;
-  waves->arrived = MAX(waves->arrived, epoch_wave(req->epoch));
-  if (!MUTANT(NO_WAVE)) waves->low = MAX(waves->low, waves->arrived);
+  tranches->arrived = MAX(tranches->arrived, epoch_tranche(req->epoch));
+  if (!MUTANT(NO_TRANCHE)) tranches->low = MAX(tranches->low, tranches->arrived);
   if (store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_JOINED), &v) == 0) {
     struct byte_reader r = byte_reader_of(v);
     struct version earlier = get_version(&r);
@@ -93,7 +93,7 @@ static int votes_begin(struct drive *d, const struct peer_request *req, unsigned
 static int rejoin_finish(struct drive *d, const struct peer_request *req) {
   if (d->batch.incarnation.standing != STANDING_SYNCING) return ERR_NO_VOTE;
   d->batch.incarnation.standing = STANDING_VOTES;
-  d->batch.incarnation.waves.joined = epoch_wave(req->epoch);
+  d->batch.incarnation.tranches.joined = epoch_tranche(req->epoch);
   return votes_begin(d, req, SCRUB_CHUNKS | SCRUB_OWED);
 }
 
@@ -123,7 +123,7 @@ int drive_maintain(struct drive *d, const struct peer_request *req, struct peer_
       if (inc->standing != STANDING_VOTES) return ERR_NO_VOTE;
       return votes_begin(d, req, req->maintain.vote.owes_compare ? SCRUB_OWED : 0);
     case MAINTAIN_EVICTED:
-      inc->waves.evicted = MAX(inc->waves.evicted, epoch_wave(req->epoch));
+      inc->tranches.evicted = MAX(inc->tranches.evicted, epoch_tranche(req->epoch));
       d->batch.dirty = true;
       return 0;
     case MAINTAIN_SCRUB_START:

@@ -16,7 +16,7 @@ static int journal_begin(struct drive *d, const struct peer_request *req, struct
   j->id = d->store->ops->random(d->store);
   j->first = j->next = j->scan_len = 0;
   j->target = req->watch.filled_home;
-  j->wave = epoch_wave(req->epoch);
+  j->tranche = epoch_tranche(req->epoch);
   int err = drive_format_raise(d, LEVEL_HOLDERS); /* Older releases keep no journal. */
   if (err == 0) err = journal_drop(d, &req->bucket);
   return err < 0 ? err : journal_put(d, j);
@@ -34,7 +34,7 @@ static int journal_advance(struct drive *d, const struct peer_request *req, stru
   while (err == 0 && j->first < read)
     err = batch_del(d, STORE_SYS, journal_entry_key(j, j->first++));
   journal_set_scan(j, scan);
-  j->wave = epoch_wave(req->epoch);
+  j->tranche = epoch_tranche(req->epoch);
   return err < 0 ? err : journal_put(d, j);
 }
 
@@ -65,7 +65,7 @@ static int journal_watch(struct drive *d, const struct peer_request *req,
   struct journal j;
   int err = journal_get(d, &req->bucket, &j);
   if (err == 0 && !id128_eq(&j.target, &req->watch.filled_home)) err = ERR_NOT_FOUND;
-  if (err == 0 && epoch_wave(req->epoch) < j.wave) return ERR_TICKET;
+  if (err == 0 && epoch_tranche(req->epoch) < j.tranche) return ERR_TICKET;
   if (err == 0 && !req->watch.page.cursor.len && MUTANT(JOURNAL_GAP)) j.first = j.next;
   if (err == ERR_NOT_FOUND)
     err = req->watch.page.cursor.len ? ERR_TICKET : journal_begin(d, req, &j);

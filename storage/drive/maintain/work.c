@@ -317,8 +317,8 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .healed_per_hour = heal_rate_per_hour(d),
       .bandwidth = atomic_load(d->bandwidth),
       .client_ops = atomic_load(&d->stats.client_ops),
-      .arrived = inc.waves.arrived,
-      .evicted = inc.waves.evicted,
+      .arrived = inc.tranches.arrived,
+      .evicted = inc.tranches.evicted,
       .home_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->home_changes),
       .scrub = scrub_get(txn)};
   if (s.standing != STANDING_VOTES && atomic_load(&d->written_off))

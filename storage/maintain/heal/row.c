@@ -28,7 +28,7 @@ struct row_heal {
   unsigned scrub_flags;
   struct key_place place;
   unsigned slot, tries;
-  bool fills;                /* the running wave waits for this drive's chunks */
+  bool fills;                /* the running tranche waits for this drive's chunks */
   uint32_t leaving;          /* the slot that a drop takes away, which answers no LOOK */
   uint32_t copied;           /* the slots that had all rows of that drop when the heal began */
   uint32_t formers;          /* the moving slots whose former drives have yet to be asked */
@@ -119,7 +119,7 @@ static void heal_end(void *arg);
 
 /* ---- the start ---- */
 
-static void heal_note_wave(struct row_heal *h) {
+static void heal_note_tranche(struct row_heal *h) {
   const struct placement *p = h->runner->o->placement;
   const struct state_poll *c = h->runner->poll;
   const uint32_t filling = placement_filling(p, h->place.pool, h->place.partition);
@@ -127,7 +127,7 @@ static void heal_note_wave(struct row_heal *h) {
   h->leaving = placement_leaving(p, h->place.pool);
   slots_foreach(i, h->leaving && !MUTANT(ROT_STOPS_DROP) ? filling : 0) {
     const unsigned d = h->place.peers[i]->drive;
-    if (state_poll_votes(c, d) && c->drives[d].state.arrived >= p->wave) h->copied |= 1u << i;
+    if (state_poll_votes(c, d) && c->drives[d].state.arrived >= p->tranche) h->copied |= 1u << i;
   }
 }
 
@@ -151,7 +151,7 @@ bool row_heal_start(struct walk *w, const struct peer_work *e, enum heal_role ro
   h->scrub_flags = scrub_flags;
   h->place = place;
   h->slot = (unsigned)slot;
-  heal_note_wave(h);
+  heal_note_tranche(h);
   list_push_back(&r->row_heals, &h->link);
   const uint32_t dropped = role == ROLE_CHUNK ? e->missing & ~slots_all(place.n) : 0;
   h->result = dropped != 0;
@@ -391,7 +391,7 @@ static void heal_queued(void *arg) {
   heal_end(h);
 }
 
-/* A wave must not wait until a row is decided, because that may in turn need the wave's end. */
+/* A tranche must not wait until a row is decided, because that may in turn wait for its end. */
 static void heal_undecided(struct row_heal *h) {
   h->undecided = h->role == ROLE_CHUNK && h->has_row && row_has_data(&h->row) && h->fills;
   if (!h->undecided)
@@ -544,7 +544,7 @@ static void heal_announce(struct row_heal *h) {
 
 /* ---- what cannot be healed now ---- */
 
-/* A wave waits for a chunk only while the slot's former drive may have it. */
+/* A tranche waits for a chunk only while the slot's former drive may have it. */
 static void heal_set_aside(struct row_heal *h, enum heal_reason reason) {
   if (reason == HEAL_UNDECIDED) heal_task_of(h->walk->local)->met_undecided = true;
   h->reason = reason;

@@ -2,11 +2,11 @@
  *
  *   rejoin:  the newest layout -> INSTALL opens an epoch -> pause -> INSTALL retires the older ones
  *              -> the drive forgets its rows -> it copies those of R others -> it votes
- *   arrive:  pause -> INSTALL retires the older waves -> it copies the rows of the slots' former
+ *   arrive:  pause -> INSTALL retires the older tranches -> it copies the rows of the slots' former
  *              drive, or else those of R others -> it votes in the new slots
  *
- * In a wave that changes the N of the system pool, no drive has a former one to copy. A gained slot
- * copies R others. In a drop, every drive that stays copies a majority, itself included.
+ * In a tranche that changes the N of the system pool, no drive has a former one to copy. A gained
+ * slot copies R others. In a drop, every drive that stays copies a majority, itself included.
  *
  * Fewer than R are enough where a person has written off all the rest.
  *
@@ -28,8 +28,8 @@
 
 struct sync_task {
   struct task task;
-  uint32_t wave_awaited; /* the gateways have had their time to hear of this wave */
-  uint32_t wave_spoiled; /* the former drive of this wave has an unreadable row */
+  uint32_t tranche_awaited; /* the gateways have had their time to hear of this tranche */
+  uint32_t tranche_spoiled; /* the former drive of this tranche has an unreadable row */
 };
 
 struct sync {
@@ -42,14 +42,14 @@ struct sync {
   bool named; /* the buckets were looked for without a quorum */
   unsigned self;
   bool rejoins;
-  int former;     /* the drive whose slots this wave gives it, or -1 */
+  int former;     /* the drive whose slots this tranche gives it, or -1 */
   bool may_scrub; /* it stays in a drop, and has not been scrubbed lately */
   bool former_answered;
   bool misses_one;               /* a drive in use has not answered, and is not given up */
   bool clones;                   /* the former drive is the only source */
   bool owes;                     /* the former drive owes a compare, which this one inherits */
   bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
-  bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this wave */
+  bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this tranche */
   bool written_off[MAP_DRIVES_MAX];
   unsigned source, page_retries;
   struct version highest;
@@ -125,7 +125,7 @@ static bool sync_has_all_survivors(const struct sync *s) {
   return any;
 }
 
-/* R - 1 others and a former drive that has not heard of the wave could still answer old reads. */
+/* R - 1 others and a former drive that has not heard of the tranche could answer old reads. */
 static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   const struct placement *p = s->placement;
   const struct object_layer *o = s->walk.local->runner->o;
@@ -207,7 +207,7 @@ static void sync_read_poll(struct sync *s, const struct state_poll *c) {
   for (unsigned d = 0; d < s->walk.round.count; d++) {
     s->sources[d] = state_poll_votes(c, d);
     s->written_off[d] = state_poll_written_off(c, d);
-    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->wave;
+    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->tranche;
   }
   for (unsigned pool = 0; pool < p->pool_count && !p->resize; pool++)
     for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
@@ -221,7 +221,7 @@ static void sync_consider(struct task *task, const struct peer_state *state) {
   const struct placement *p = r->o->placement;
   const struct placed_drive *placed = &p->drives[local->peer->drive];
   bool rejoins = state->standing != STANDING_VOTES || state->level < LEVEL_REPAIR;
-  if (!rejoins && (!placed->arriving || state->arrived >= p->wave)) return;
+  if (!rejoins && (!placed->arriving || state->arrived >= p->tranche)) return;
   struct sync *s = walk_new(task, sizeof *s + partition_count);
   if (!s) return;
   s->kept = container_of(task, struct sync_task, task);
@@ -232,16 +232,17 @@ static void sync_consider(struct task *task, const struct peer_state *state) {
   s->former = -1;
   s->may_scrub = !rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
                  state->scrub.started_ms + r->o->purge_after_ms < state->wall_ms;
-  s->walk.req.epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, p->wave);
+  s->walk.req.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, p->tranche);
   sync_read_poll(s, r->poll);
   if (state->level < LEVEL_REPAIR) {
     walk_maintain(&s->walk, (struct maintain_request){.op = MAINTAIN_LEVEL}, sync_levelled);
   } else if (!rejoins && s->former < 0 && !p->resize) {
     sync_vote(s);
   } else if (!rejoins) {
-    round_sleep(&s->walk.round, s->kept->wave_awaited == p->wave ? 0 : r->options.wave_grace_ms,
+    round_sleep(&s->walk.round,
+                s->kept->tranche_awaited == p->tranche ? 0 : r->options.tranche_grace_ms,
                 sync_retire);
-    s->kept->wave_awaited = p->wave;
+    s->kept->tranche_awaited = p->tranche;
   } else if (sync_has_sources(s) && layout_confirm_start(r->o, sync_confirmed, s) < 0) {
     sync_confirmed(s, -ENOMEM);
   }
@@ -250,12 +251,12 @@ static void sync_consider(struct task *task, const struct peer_state *state) {
 /* ---- the fence: the sources refuse older rounds ---- */
 
 /* Sends each source the epoch that it has answered with, which is 0 at first. */
-static void sync_install(struct sync *s, uint32_t wave, void (*done)(void *)) {
+static void sync_install(struct sync *s, uint32_t tranche, void (*done)(void *)) {
   struct round *rd = &s->walk.round;
   for (unsigned d = 0; d < rd->count; d++) {
     struct peer_request req = {
         .verb = PEER_INSTALL,
-        .epoch = epoch_in_wave((uint32_t)round_reply(rd, d)->install.opened, wave)};
+        .epoch = epoch_in_tranche((uint32_t)round_reply(rd, d)->install.opened, tranche)};
     if (s->sources[d]) round_ask(rd, d, rd->runner->o->peers[d], &req);
   }
   round_wait(rd, done);
@@ -268,12 +269,12 @@ static bool sync_installed(struct sync *s) {
                      s->placement->drives[d].status == PLACED_IN;
   }
   s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
-  s->clones = s->former_answered && s->kept->wave_spoiled != s->placement->wave &&
+  s->clones = s->former_answered && s->kept->tranche_spoiled != s->placement->tranche &&
               round_reply(&s->walk.round, (unsigned)s->former)->install.intact;
   return sync_has_sources(s);
 }
 
-/* A drive that has lost its index has forgotten which waves it has retired. If the register is
+/* A drive that has lost its index has forgotten which tranches it has retired. If the register is
  * among what is lost, the layout that the remaining hosts have told each other stands for it. */
 static void sync_confirmed(void *arg, int err) {
   struct sync *s = arg;
@@ -302,7 +303,7 @@ static void sync_opened(void *arg) {
 
 static void sync_retire(void *arg) {
   struct sync *s = arg;
-  sync_install(s, s->placement->wave, sync_retired);
+  sync_install(s, s->placement->tranche, sync_retired);
 }
 
 static void sync_retired(void *arg) {
@@ -312,7 +313,7 @@ static void sync_retired(void *arg) {
   for (unsigned d = 0; d < rd->count; d++)
     if (s->clones ? (int)d == s->former : s->sources[d])
       version_raise(&s->highest, &round_reply(rd, d)->install.highest);
-  /* The list of buckets may need the very slots that a wave of the system pool moves. */
+  /* The list of buckets may need the very slots that a tranche of the system pool moves. */
   bool system = !s->rejoins && s->placement->moves[MAP_POOL_SYSTEM];
   if (system || !bucket_pools_load(&s->pools, rd->runner->o, sync_loaded, s)) sync_loaded(s, 0);
 }
@@ -452,7 +453,7 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   if (e->type == RECORD_UPLOAD) return walk_repair(w, e, req);
   if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
     s->sources[w->source->drive] = false;
-    if (s->clones) s->kept->wave_spoiled = s->placement->wave;
+    if (s->clones) s->kept->tranche_spoiled = s->placement->tranche;
     if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return false;
     s->sources[w->source->drive] = true;
     return walk_repair(
@@ -490,7 +491,7 @@ static void sync_vote(struct sync *s) {
       .vote = {.floor = s->highest, .owes_compare = s->owes || (!s->clones && s->former >= 0)}};
   /* A drive that stays in a drop has all its promises. */
   if (!s->rejoins && s->placement->resize == RESIZE_DROP) maintain.vote.floor = (struct version){0};
-  if (sync_has_sources(s)) walk_maintain_wave(&s->walk, s->walk.req.epoch, maintain, sync_voted);
+  if (sync_has_sources(s)) walk_maintain_tranche(&s->walk, s->walk.req.epoch, maintain, sync_voted);
 }
 
 static void sync_voted(void *arg) {
@@ -500,7 +501,7 @@ static void sync_voted(void *arg) {
     log_info("heal", "%s has all rows and votes again; its chunks follow", s->walk.local->name);
   else
     log_info("move", "%s votes in its slots of wave %u; their chunks follow", s->walk.local->name,
-             s->placement->wave);
+             s->placement->tranche);
   sync_end(s, NULL);
 }
 

@@ -141,10 +141,11 @@ static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice curs
   const struct work_request page = {.list = WORK_HOME,
                                     .slots = slice_of(m->filter, partition_count),
                                     .limit = m->paced ? MIRROR_PAGE : PEER_LIST_ENTRIES_MAX};
-  w->req = (struct peer_request){
-      .verb = verb,
-      .epoch = epoch_in_wave((uint32_t)object_layer_epoch(r->o, w->source), m->placement->wave),
-      .bucket = m->from.uuid};
+  w->req =
+      (struct peer_request){.verb = verb,
+                            .epoch = epoch_in_tranche((uint32_t)object_layer_epoch(r->o, w->source),
+                                                      m->placement->tranche),
+                            .bucket = m->from.uuid};
   if (verb == PEER_WORK)
     w->req.work = page;
   else

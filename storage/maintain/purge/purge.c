@@ -195,7 +195,7 @@ static void purge_page_done(struct walk *w) {
   walk_end(w, MIN(w->local->runner->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX));
 }
 
-/* A former drive that has lost its index has no rows for the chunks that the wave still needs. */
+/* A former drive that has lost its index has no rows for the chunks that the tranche needs. */
 static struct maintain_request purge_gc_request(const struct local_drive *local) {
   const struct placement *p = local->runner->o->placement;
   struct maintain_request gc = {.op = MAINTAIN_GC};

@@ -15,7 +15,7 @@ struct evict {
   struct walk walk;
   const struct placement *placement;
   struct bucket_pools pools;
-  uint64_t left; /* the wave, as an epoch */
+  uint64_t left; /* the tranche, as an epoch */
 };
 
 static void evict_end(struct evict *ev, bool done) {
@@ -40,7 +40,8 @@ static void evict_page_done(struct walk *w) {
   else if (w->cursor_len || rows_done)
     walk_page(w);
   else
-    walk_maintain_wave(w, ev->left, (struct maintain_request){.op = MAINTAIN_EVICTED}, evict_noted);
+    walk_maintain_tranche(w, ev->left, (struct maintain_request){.op = MAINTAIN_EVICTED},
+                          evict_noted);
 }
 
 static bool evict_keeps(const struct evict *ev, unsigned pool, unsigned part) {
@@ -90,21 +91,21 @@ static void evict_consider(struct task *task, const struct peer_state *state) {
   const struct runner *r = task->runner;
   const struct placement *p = r->o->placement;
   const struct placed_drive *placed = &p->drives[task->local->peer->drive];
-  if ((placed->arriving && state->arrived < p->wave) || state->evicted >= placed->left) return;
+  if ((placed->arriving && state->arrived < p->tranche) || state->evicted >= placed->left) return;
   struct evict *ev = walk_new(task, sizeof *ev);
   if (!ev) return;
   struct walk *w = &ev->walk;
   ev->placement = placement_hold(p);
-  ev->left = epoch_in_wave(0, placed->left);
+  ev->left = epoch_in_tranche(0, placed->left);
   w->req.work.list = WORK_ALL;
-  w->req.epoch = epoch_in_wave(0, ev->placement->wave);
+  w->req.epoch = epoch_in_tranche(0, ev->placement->tranche);
   w->width = EVICT_WIDTH;
   w->entry = evict_entry;
   w->page_done = evict_page_done;
   /* The end of a drop has a new number, and the gateways need their time to hear of it. */
-  const uint64_t known_ms = env_now_ms(r->o->env) - r->wave_seen_ms;
-  if (known_ms < r->options.wave_grace_ms)
-    round_sleep(&w->round, r->options.wave_grace_ms - known_ms, evict_install);
+  const uint64_t known_ms = env_now_ms(r->o->env) - r->tranche_seen_ms;
+  if (known_ms < r->options.tranche_grace_ms)
+    round_sleep(&w->round, r->options.tranche_grace_ms - known_ms, evict_install);
   else
     evict_install(ev);
 }

@@ -3,7 +3,7 @@
  *   all drives vote -> their sizes -> assign the slots, on a CPU thread -> layout 1
  *
  * The first table cannot depend on sizes, because a host without drives must be able to compute it
- * again. So the mover does once what an apply of the unchanged file would, and ordinary waves
+ * again. So the mover does once what an apply of the unchanged file would, and ordinary tranches
  * follow. With drives of one size there is nothing to do. */
 #include "config/base/err.h"
 #include "config/base/log.h"

@@ -1,10 +1,10 @@
 /* rebalance.c: takes the layout a step towards its target (docs/moves.md).
  *
- *   all are ready -> a wave begins -> its drives have arrived -> they have the chunks -> it ends
+ *   all are ready -> a tranche begins -> its drives have arrived -> they have the chunks -> it ends
  *
- * A wave is a batch of slots that move together, at most one of each partition. The mover, which is
- * the host of the first drive that votes, does this. Each step is a compare-and-swap, so two movers
- * do no harm, and a new one needs nothing but the layout. */
+ * A tranche is a set of slots that move together, at most one of each partition. The mover, which
+ * is the host of the first drive that votes, does this. Each step is a compare-and-swap, so two
+ * movers do no harm, and a new one needs nothing but the layout. */
 #include "storage/maintain/rebalance/rebalance.h"
 
 #include <stdlib.h>
@@ -17,19 +17,19 @@
 #include "storage/protocol/copies.h"
 #include "storage/protocol/slots.h"
 
-#define WAVE_SHARE 128 /* Smaller waves would spend their time on skipping the other rows. */
+#define TRANCHE_SHARE 128 /* Smaller tranches would spend their time on skipping the other rows. */
 #define UNDECIDED_MS_MAX 30000
 _Static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
 
 struct rebalance {
   struct task task;
   bool confirmed; /* this host knows that its layout is the one in the register */
-  uint32_t wave;
+  uint32_t tranche;
   uint64_t absent_ms[MAP_DRIVES_MAX]; /* since when, or 0 */
   bool said_away[MAP_DRIVES_MAX];
   /* Each mask has a bit for each pool. */
   struct rebalance_partition {
-    uint16_t settled; /* its move of that wave has had all its chunks */
+    uint16_t settled; /* its move of that tranche has had all its chunks */
     uint16_t lacking; /* during a step: it lacks some now */
     uint16_t stuck;   /* during a step: it has a chunk that cannot be healed */
   } partitions[];
@@ -64,10 +64,10 @@ static bool rebalance_statuses(struct rebalance *b, struct placement *next) {
   return changed;
 }
 
-/* ---- a wave that runs ---- */
+/* ---- a tranche that runs ---- */
 
-/* Returns whether a drive's tally counts chunks that the wave must wait for. */
-static bool wave_awaits(const struct placement *p, unsigned drive, const struct heal_tally *t) {
+/* Returns whether a drive's tally counts chunks that the tranche must wait for. */
+static bool tranche_awaits(const struct placement *p, unsigned drive, const struct heal_tally *t) {
   const struct slot_move *m = placement_move(p, t->pool, t->partition);
   const int slot = placement_slot_of(p, t->pool, t->partition, drive);
   if (!m || slot < 0 || !((placement_filling(p, t->pool, t->partition) & t->missing) >> slot & 1))
@@ -80,19 +80,19 @@ static bool wave_awaits(const struct placement *p, unsigned drive, const struct 
 
 /* Returns whether each moved slot has had all its chunks at some time. Under load, the queues are
  * never all empty at once. */
-static bool wave_is_settled(struct rebalance *b, const struct placement *p) {
+static bool tranche_is_settled(struct rebalance *b, const struct placement *p) {
   const struct runner *r = b->task.runner;
   const struct state_poll *c = r->poll;
   struct rebalance_partition *parts = b->partitions;
   struct heal_tally t;
   bool all = true;
   for (unsigned part = 0; part < partition_count; part++)
-    parts[part] = (struct rebalance_partition){b->wave == p->wave ? parts[part].settled : 0};
-  b->wave = p->wave;
+    parts[part] = (struct rebalance_partition){b->tranche == p->tranche ? parts[part].settled : 0};
+  b->tranche = p->tranche;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader tallies = byte_reader_of(c->drives[d].state.tallies);
     while (state_poll_votes(c, d) && heal_tally_next(&tallies, &t)) {
-      if (wave_awaits(p, d, &t)) parts[t.partition].lacking |= 1u << t.pool;
+      if (tranche_awaits(p, d, &t)) parts[t.partition].lacking |= 1u << t.pool;
     }
   }
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
@@ -112,31 +112,31 @@ static bool wave_is_settled(struct rebalance *b, const struct placement *p) {
   return all;
 }
 
-static bool wave_advance(struct rebalance *b, struct placement *next) {
+static bool tranche_advance(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
   const struct state_poll *c = r->poll;
   bool changed = false;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     if (!next->drives[d].arriving || !state_poll_votes(c, d) ||
-        c->drives[d].state.arrived < next->wave)
+        c->drives[d].state.arrived < next->tranche)
       continue;
     next->drives[d].arriving = false;
     changed = true;
   }
-  if (!wave_is_settled(b, next)) return changed;
+  if (!tranche_is_settled(b, next)) return changed;
   if (next->resize) return copies_end(c->map, next) == 0;
   for (unsigned pool = 0; pool < next->pool_count; pool++) {
     for (unsigned part = 0; next->moves[pool] && part < partition_count; part++)
       if (next->moves[pool][part].runs)
-        next->drives[next->moves[pool][part].former].left = next->wave;
+        next->drives[next->moves[pool][part].former].left = next->tranche;
     free(TAKE(next->moves[pool]));
   }
   return true;
 }
 
-/* ---- the next wave ---- */
+/* ---- the next tranche ---- */
 
-struct wave {
+struct tranche {
   struct rebalance *b;
   struct placement *next;
   unsigned held[MAP_DRIVES_MAX]; /* slots outside the system pool */
@@ -148,9 +148,9 @@ struct wave {
   } gets[MAP_DRIVES_MAX];
 };
 
-/* A wave takes a vote from its partitions for a moment, so it waits for any drive that may come
+/* A tranche takes a vote from its partitions for a moment, so it waits for any drive that may come
  * back. */
-static bool wave_may_begin(const struct runner *r, const struct placement *p) {
+static bool tranche_may_begin(const struct runner *r, const struct placement *p) {
   const struct state_poll *c = r->poll;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct placed_drive *placed = &p->drives[d];
@@ -161,7 +161,8 @@ static bool wave_may_begin(const struct runner *r, const struct placement *p) {
   return true;
 }
 
-static bool wave_is_safe(const struct wave *w, unsigned pool, unsigned part, unsigned former) {
+static bool tranche_is_safe(const struct tranche *w, unsigned pool, unsigned part,
+                            unsigned former) {
   const struct state_poll *c = w->b->task.runner->poll;
   const struct map_pool *mp = &c->map->pools[pool];
   const unsigned quorum = object_layer_quorum(c->o, pool);
@@ -182,7 +183,7 @@ static bool wave_is_safe(const struct wave *w, unsigned pool, unsigned part, uns
          (quorum > mp->d || !undecided);
 }
 
-static bool wave_has_room(const struct wave *w, unsigned pool, unsigned former, unsigned to) {
+static bool tranche_has_room(const struct tranche *w, unsigned pool, unsigned former, unsigned to) {
   const struct state_poll *c = w->b->task.runner->poll;
   const struct peer_state *state = &c->drives[to].state;
   if (!state_poll_votes(c, to) || state->full || state->index_full) return false;
@@ -191,10 +192,10 @@ static bool wave_has_room(const struct wave *w, unsigned pool, unsigned former, 
       pool != MAP_POOL_SYSTEM && state_poll_votes(c, former) ? c->drives[former].state.rows : 0;
   return w->gets[to].former == former &&
          rows * w->gets[to].slots <=
-             MAX(w->b->task.runner->options.wave_rows, rows / WAVE_SHARE) * w->held[former];
+             MAX(w->b->task.runner->options.tranche_rows, rows / TRANCHE_SHARE) * w->held[former];
 }
 
-static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
+static bool tranche_add(struct tranche *w, unsigned pool, unsigned part) {
   struct placement *p = w->next;
   unsigned n = p->n[pool];
   uint16_t *slots = p->slots[pool] + (size_t)part * n;
@@ -208,8 +209,8 @@ static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
       (uint32_t)(p->drives[slots[i]].status == PLACED_DESTROYED && slots[i] != target[i]) << i;
   int slot =
       layout_next_slot(w->b->task.runner->o->map, slots, target, n, destroyed ? destroyed : absent);
-  if (slot < 0 || !wave_has_room(w, pool, slots[slot], target[slot]) ||
-      !wave_is_safe(w, pool, part, slots[slot]))
+  if (slot < 0 || !tranche_has_room(w, pool, slots[slot], target[slot]) ||
+      !tranche_is_safe(w, pool, part, slots[slot]))
     return false;
   if (!p->moves[pool]) p->moves[pool] = calloc(partition_count, sizeof(struct slot_move));
   if (!p->moves[pool]) return false;
@@ -221,7 +222,7 @@ static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
   return true;
 }
 
-static bool wave_resize(const struct runner *r, struct placement *next) {
+static bool tranche_resize(const struct runner *r, struct placement *next) {
   const struct state_poll *c = r->poll;
   enum drive_part parts[MAP_DRIVES_MAX] = {PART_NONE};
   for (unsigned d = 0; d < c->map->drive_count; d++) {
@@ -232,10 +233,10 @@ static bool wave_resize(const struct runner *r, struct placement *next) {
   return next->copies && copies_begin(c->map, next, parts);
 }
 
-/* A wave moves the system pool or the others, because these need its list of buckets. */
-static bool wave_begin(struct rebalance *b, struct placement *next) {
+/* A tranche moves the system pool or the others, because these need its list of buckets. */
+static bool tranche_begin(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
-  struct wave w = {.b = b, .next = next};
+  struct tranche w = {.b = b, .next = next};
   struct heal_tally t;
   bool any = false, reached = false;
   for (unsigned part = 0; part < partition_count; part++) b->partitions[part].stuck = 0;
@@ -249,19 +250,20 @@ static bool wave_begin(struct rebalance *b, struct placement *next) {
       w.held[next->slots[pool][i]] += !placement_is_removed(next, pool);
   for (unsigned pool = 0; pool < next->pools_open && !next->moves[MAP_POOL_SYSTEM]; pool++) {
     /* Slots leave absent drives before N changes, and that changes before any object moves. */
-    if (pool == MAP_POOL_SYSTEM + 1 && wave_resize(r, next)) {
+    if (pool == MAP_POOL_SYSTEM + 1 && tranche_resize(r, next)) {
       any = true;
       break;
     }
     if (!next->target[pool]) continue;
-    for (unsigned part = 0; part < partition_count; part++) any = wave_add(&w, pool, part) || any;
+    for (unsigned part = 0; part < partition_count; part++)
+      any = tranche_add(&w, pool, part) || any;
     if (memcmp(next->slots[pool], next->target[pool],
                sizeof(uint16_t) * partition_count * next->n[pool]) != 0)
       continue;
     free(TAKE(next->target[pool]));
     reached = true;
   }
-  next->wave += any;
+  next->tranche += any;
   return any || reached;
 }
 
@@ -287,9 +289,9 @@ static bool rebalance_step(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
   if (rebalance_statuses(b, next)) return true;
   for (unsigned pool = 0; pool < next->pool_count; pool++)
-    if (next->moves[pool]) return wave_advance(b, next);
-  return wave_may_begin(r, next) &&
-         (pool_open_next(r, next) || (r->pace.bandwidth && wave_begin(b, next)));
+    if (next->moves[pool]) return tranche_advance(b, next);
+  return tranche_may_begin(r, next) &&
+         (pool_open_next(r, next) || (r->pace.bandwidth && tranche_begin(b, next)));
 }
 
 static void rebalance_done(void *arg, int err) {

@@ -183,8 +183,8 @@ static enum removal_verdict removal_judge_hosts(struct removal *r) {
   return verdict;
 }
 
-/* A wave cannot be cancelled, so a pool whose slots are moving must stay until it has ended. */
-static enum removal_verdict removal_judge_waves(struct removal *r) {
+/* A tranche cannot be cancelled, so a pool whose slots are moving must stay until it has ended. */
+static enum removal_verdict removal_judge_tranches(struct removal *r) {
   const struct state_poll *c = r->poll;
   for (unsigned i = 0; i < c->map->pool_count; i++) {
     if (!removal_takes(r, i) || !c->placement->moves[i]) continue;
@@ -205,7 +205,7 @@ void removal_start(struct removal *r) {
   snprintf(r->why, sizeof r->why,
            "the removal of a pool is not confirmed; `kofn status` says whether it has to be "
            "applied again");
-  enum removal_verdict verdict = removal_judge_waves(r);
+  enum removal_verdict verdict = removal_judge_tranches(r);
   if (verdict == REMOVAL_SAFE) verdict = removal_judge_hosts(r);
   if (verdict == REMOVAL_SAFE)
     bucket_list_any(r->poll->o, (struct slice){0}, REMOVAL_PAGE, removal_listed, r);

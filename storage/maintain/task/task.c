@@ -132,8 +132,8 @@ static void runner_polled(void *arg, struct state_poll *c) {
     if (r->o->peers[d]->local && state->bandwidth != BANDWIDTH_UNSET) bandwidth = state->bandwidth;
   }
   pace_set(r, bandwidth);
-  if (r->wave_seen != c->placement->wave) r->wave_seen_ms = env_now_ms(r->o->env);
-  r->wave_seen = c->placement->wave;
+  if (r->tranche_seen != c->placement->tranche) r->tranche_seen_ms = env_now_ms(r->o->env);
+  r->tranche_seen = c->placement->tranche;
   r->woken = r->woken || c->placement != r->o->placement;
   /* After a wake, this poll may be older than the change that has caused it. */
   bool acts = !r->woken && !r->stopping && object_layer_level(r->o) >= LEVEL_REPAIR;

@@ -68,9 +68,9 @@ struct runner_options {
   uint64_t scrub_every_ms; /* 0: only when asked or owed */
   /* Gateways get this long to hear of a new epoch. One that has not fails a request and learns. */
   uint64_t epoch_grace_ms;
-  uint64_t wave_grace_ms;   /* the same for a wave, which hosts tell each other at once */
-  uint64_t bucket_grace_ms; /* the same for the pause of a bucket, which gateways cache */
-  uint64_t wave_rows; /* A wave gives a drive about so many rows, or a sixteenth of the giver's. */
+  uint64_t tranche_grace_ms; /* the same for a tranche, which hosts tell each other at once */
+  uint64_t bucket_grace_ms;  /* the same for the pause of a bucket, which gateways cache */
+  uint64_t tranche_rows;     /* about what a tranche gives a drive; more if the giver is large */
   uint64_t replace_after_ms; /* 0: the slots of an absent drive stay */
   /* NULL unless this process has founded the cluster. Then it has the bytes that the file gives for
    * each drive, or 0, and outlives the runner. */
@@ -87,7 +87,7 @@ struct runner {
   bool stopping;
   unsigned local_count;
   struct local_drive *local[MAP_DRIVES_MAX];
-  uint64_t wave_seen_ms; /* when a poll first showed the present wave */
+  uint64_t tranche_seen_ms; /* when a poll first showed the present tranche */
 
   /* The rest is private to task.c. */
   const struct task_type *const *types;
@@ -98,7 +98,7 @@ struct runner {
   void (*stopped)(void *arg);
   void *stopped_arg;
   unsigned drives_seen; /* of the map */
-  uint32_t layout_seen, wave_seen;
+  uint32_t layout_seen, tranche_seen;
 };
 
 /* `types` ends with NULL and outlives the runner. The tasks are considered in its order. */

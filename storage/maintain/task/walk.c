@@ -116,8 +116,8 @@ bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request 
   return true;
 }
 
-void walk_maintain_wave(struct walk *w, uint64_t epoch, struct maintain_request maintain,
-                        void (*done)(void *walk)) {
+void walk_maintain_tranche(struct walk *w, uint64_t epoch, struct maintain_request maintain,
+                           void (*done)(void *walk)) {
   struct peer_request req = {.verb = PEER_MAINTAIN, .epoch = epoch, .maintain = maintain};
   round_ask(&w->round, 0, w->local->peer, &req);
   round_wait(&w->round, done);

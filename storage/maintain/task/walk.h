@@ -47,12 +47,12 @@ void walk_page(struct walk *w);
 void walk_entry_done(struct walk *w, int result);
 /* Sends REPAIR for an entry to the local drive. It works as walk.entry does. */
 bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req);
-/* Sends MAINTAIN to the local drive, as call 0, and waits. `epoch` names the wave. */
-void walk_maintain_wave(struct walk *w, uint64_t epoch, struct maintain_request maintain,
-                        void (*done)(void *walk));
+/* Sends MAINTAIN to the local drive, as call 0, and waits. `epoch` names the tranche. */
+void walk_maintain_tranche(struct walk *w, uint64_t epoch, struct maintain_request maintain,
+                           void (*done)(void *walk));
 static inline void walk_maintain(struct walk *w, struct maintain_request maintain,
                                  void (*done)(void *walk)) {
-  walk_maintain_wave(w, 0, maintain, done);
+  walk_maintain_tranche(w, 0, maintain, done);
 }
 /* Finds the entry's drives. Returns the slot of the local drive, or ERR_NOT_FOUND. */
 int walk_key_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place);

@@ -13,7 +13,7 @@
 #define VERB_FENCED 4u  /* a drive refuses a retired epoch */
 #define VERB_SERIAL 8u  /* its ack has the drive's serial */
 #define VERB_CLIENT 16u /* it counts as a client's load, if its origin is a client */
-#define VERB_PLACED 32u /* if it names an epoch at all, a drive refuses a retired wave */
+#define VERB_PLACED 32u /* if it names an epoch at all, a drive refuses a retired tranche */
 #define VERB_KEY 64u    /* it needs a key */
 #define VERB_ROW 128u   /* it needs a row */
 #define VERB_CHUNK 256u /* it needs units, and a profile that has its slot */

@@ -87,7 +87,7 @@ Test(golden, requests_of_a_key) {
   REQUEST("read-by-name", PEER_READ, AT_KEY, .read = {.by_op = true, .by_name = true, .op_id = ID});
   REQUEST("read-background", PEER_READ, AT_KEY, .origin = ORIGIN_BACKGROUND);
   REQUEST("read-arriving", PEER_READ, .key = KEY,
-          .epoch = 5ull << EPOCH_WAVE_SHIFT | EPOCH_ARRIVING | 6);
+          .epoch = 5ull << EPOCH_TRANCHE_SHIFT | EPOCH_ARRIVING | 6);
   REQUEST("stage", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 9});
   REQUEST("stage-background", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 0},
           .origin = ORIGIN_BACKGROUND);
@@ -152,7 +152,7 @@ Test(golden, requests_of_repair) {
 
 Test(golden, requests_of_a_drive) {
   REQUEST("install-open", PEER_INSTALL);
-  REQUEST("install-retire", PEER_INSTALL, .epoch = 5ull << EPOCH_WAVE_SHIFT | 6);
+  REQUEST("install-retire", PEER_INSTALL, .epoch = 5ull << EPOCH_TRANCHE_SHIFT | 6);
   REQUEST("tend-level", PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL);
   REQUEST("tend-tidy", PEER_MAINTAIN, .maintain = {.op = MAINTAIN_GC, .keeps_chunks = true});
   REQUEST("tend-wipe", PEER_MAINTAIN, .maintain.op = MAINTAIN_WIPE);
@@ -167,7 +167,7 @@ Test(golden, requests_of_a_drive) {
           .maintain = {.op = MAINTAIN_BANDWIDTH, .bytes_per_second = LARGE});
   REQUEST("tend-arrive", PEER_MAINTAIN,
           .maintain = {.op = MAINTAIN_ARRIVE, .vote = {.floor = VER, .owes_compare = true}});
-  REQUEST("tend-shed", PEER_MAINTAIN, .epoch = 5ull << EPOCH_WAVE_SHIFT,
+  REQUEST("tend-shed", PEER_MAINTAIN, .epoch = 5ull << EPOCH_TRANCHE_SHIFT,
           .maintain.op = MAINTAIN_EVICTED);
   REQUEST("tend-write-off", PEER_MAINTAIN, .maintain.op = MAINTAIN_WRITE_OFF);
   REQUEST("watch", PEER_WATCH, AT_BUCKET,

@@ -1,4 +1,4 @@
-/* copies_test.c: the system pool reaches its N one wave at a time, spread as at a first start. */
+/* copies_test.c: the system pool reaches its N tranche by tranche, spread as at a first start. */
 #include "storage/protocol/copies.h"
 
 #include <criterion/criterion.h>
@@ -45,7 +45,7 @@ static int stored_again(void) {
   return err;
 }
 
-static void take_wave(void) {
+static void take_tranche(void) {
   const unsigned n = p->n[0], left = layout_slots_left(p);
   cr_assert(copies_begin(&map, p, parts));
   cr_assert_eq(layout_slots_left(p), left);
@@ -65,7 +65,7 @@ Test(copies, are_spread_over_the_hosts_in_both_directions) {
   for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
     copies_aim(p, steps[i].copies);
     const struct outlook planned = outlook_of(&map, p, 0, absent);
-    while (p->copies) take_wave();
+    while (p->copies) take_tranche();
     cr_assert_eq(p->n[0], steps[i].copies);
     if (p->target[0]) free(TAKE(p->slots[0]));
     if (p->target[0]) p->slots[0] = TAKE(p->target[0]);
@@ -85,7 +85,7 @@ Test(copies, absent_and_removed_drives_leave_from_any_slot) {
   map.drives[3].removed = true;
   map.pools[0].drive_count = 3;
   copies_aim(p, 3);
-  while (p->copies) take_wave();
+  while (p->copies) take_tranche();
   layout_drives_used(p, used);
   cr_assert(!used[3] && !used[4] && !layout_slots_left(p));
 }
@@ -103,7 +103,7 @@ Test(copies, wait_for_enough_drives) {
   cr_assert_eq(layout_slots_left(p), 0);
 }
 
-Test(copies, a_wave_that_leaves_a_partition_out_is_corrupt) {
+Test(copies, a_tranche_that_leaves_a_partition_out_is_corrupt) {
   begin(4, 1, 3);
   copies_aim(p, 4);
   cr_assert(copies_begin(&map, p, parts));
