@@ -55,7 +55,7 @@ uint64_t stripe_sealed_len(const struct profile *p, uint64_t size) {
   return (size / full * p->unit_bytes + (r ? stripe_sealed_unit_len(p, r) : 0)) * p->k;
 }
 
-/* Drives spread blobs by the bytes before these, and the last byte tells homes apart. */
+/* Drives spread blobs by the bytes before these, and the last byte tells instances apart. */
 #define ID_K_AT 12
 #define ID_UNIT_AT 13
 

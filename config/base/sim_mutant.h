@@ -117,11 +117,11 @@ enum sim_mutant {
   MUTANT_ARRIVING_LISTS,          /* a list counts a drive in a slot where it has not arrived */
   MUTANT_SHED_EARLY,              /* a tranche ends before its new drives have the chunks */
   MUTANT_SHED_KEEPS_ENDS,         /* a former drive keeps the ends that it was told of */
-  MUTANT_END_IN_GONE_HOME,        /* an upload's end is copied into a home that is gone */
+  MUTANT_END_IN_GONE_INSTANCE,    /* an upload's end is copied into an instance that is gone */
   MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
   MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
   MUTANT_ROT_OUTLIVES_PUT,        /* W unreadable rows stay below a newer write */
-  MUTANT_HOME_REVIVED,            /* a newer state revives a home that was dropped */
+  MUTANT_INSTANCE_REVIVED,        /* a newer state revives an instance that was dropped */
   MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */
   MUTANT_LOSS_UNASKED,            /* an empty drive is written off without a person's word */
   MUTANT_AWAY_IS_LOST,            /* a drive that is only away counts as written off */
@@ -153,9 +153,9 @@ enum sim_mutant {
   MUTANT_ONE_READER,              /* a mirror reads one drive of each partition */
   MUTANT_SILENT_READER,           /* a drive that had nothing more once need not say so again */
   MUTANT_IMPORT_UNCHOSEN,         /* a mirror copies rows that are only accepted */
-  MUTANT_SWITCH_UNDECIDED,        /* a bucket changes its home while a row is undecided */
-  MUTANT_NO_FREEZE,               /* a frozen home takes writes */
-  MUTANT_OLD_HOME_ANSWERS,        /* the old home answers reads after the switch */
+  MUTANT_SWITCH_UNDECIDED,        /* a bucket changes its instance while a row is undecided */
+  MUTANT_NO_FREEZE,               /* a frozen instance takes writes */
+  MUTANT_OLD_INSTANCE_ANSWERS,    /* the old instance answers reads after the switch */
   MUTANT_PURGE_IN_MOVE,           /* tombstones are purged while a bucket moves */
   MUTANT_FEED_SUPERSEDED_UNNOTED, /* a vote for a superseded row leaves no entry */
   MUTANT_FEED_CONFIRM_UNNOTED,    /* an entry does not hear of its confirmation */

@@ -1,15 +1,15 @@
 /* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move.
  *
- *   report:  one register or a page of them -> their settings -> measure their homes -> answer
- *   move:    the register -> its homes -> measure -> poll -> does it fit? -> order -> report */
+ *   report:  one register or a page of them -> their settings -> measure their instances -> answer
+ *   move:    the register -> its instances -> measure -> poll -> does it fit? -> order -> report */
 #include <stdlib.h>
 
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
 #include "server/s3/meta/settings_document.h"
-#include "storage/maintain/lost/homes.h"
+#include "storage/maintain/lost/instances.h"
 #include "storage/object/bucket/move.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/outlook.h"
 
 #define PAGE USAGE_BUCKETS_MAX
@@ -33,7 +33,7 @@ struct buckets_op {
       bool known, on;
     } of[PAGE];
   } locks;
-  struct measured homes[2 * PAGE]; /* each bucket's own, followed by its copy if it has one */
+  struct measured instances[2 * PAGE]; /* each bucket's own, followed by its copy if it has one */
 };
 
 static void op_has_bucket(void *arg, int err, const struct bucket_row *row);
@@ -59,7 +59,7 @@ static void op_fail(struct buckets_op *op, int err) {
         op, 409,
         admin_words(
             "a bucket can begin %d moves, and this one has; copy its objects into a new bucket",
-            HOMES_MAX));
+            INSTANCES_MAX));
   else
     op_refuse(op, err == ERR_BUCKET_DELETING ? 409 : 503, admin_text(err_words(err)));
 }
@@ -81,7 +81,7 @@ static void order_send(struct buckets_op *op) {
 static json_t *order_refusal(const struct buckets_op *op, const struct state_poll *c) {
   const unsigned pool = op->order.pool;
   const uint64_t reserve = op->worker->host->config->drive.reserve_bytes;
-  const double slot_bytes = weight_per_slot(op->o, pool, &op->homes[0].used);
+  const double slot_bytes = weight_per_slot(op->o, pool, &op->instances[0].used);
   unsigned slots[MAP_DRIVES_MAX] = {0};
   for (size_t i = 0; i < (size_t)c->placement->partitions * c->placement->n[pool]; i++)
     slots[c->placement->slots[pool][i]]++;
@@ -113,7 +113,7 @@ static void order_has_poll(void *arg, struct state_poll *c) {
 
 static void order_measured(void *arg) {
   struct buckets_op *op = arg;
-  if (!op->homes[0].known) {
+  if (!op->instances[0].known) {
     op_refuse(op, 503,
               admin_words("the bucket's size is not known, because drives are away or still "
                           "counting; `kofn bucket move --force` does not need it"));
@@ -123,8 +123,8 @@ static void order_measured(void *arg) {
   if (err < 0) op_fail(op, err);
 }
 
-/* An order from an outdated register could drop or fill the home that has the objects. */
-static void order_has_homes(void *arg, bool outdated, int err) {
+/* An order from an outdated register could drop or fill the instance that has the objects. */
+static void order_has_instances(void *arg, bool outdated, int err) {
   struct buckets_op *op = arg;
   const struct bucket_info *b = &op->rows[0].info;
   if (outdated)
@@ -202,11 +202,11 @@ static void report_measured(void *arg) {
                                            [VERSIONING_SUSPENDED] = "suspended"};
   struct buckets_op *op = arg;
   const struct map_pool *pools = op->o->map->pools;
-  const struct measured *home = op->homes;
+  const struct measured *instance = op->instances;
   json_t *list = json_array();
   for (const struct bucket_row *row = op->rows; row < op->rows + op->count; row++) {
     const struct bucket_info *b = &row->info;
-    const struct measured *own = home++, *copy = is_copied(b) ? home++ : NULL;
+    const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
     const struct lock_read *lock = &op->locks.of[row - op->rows];
     json_array_append_new(
         list, json_pack("{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b}", "name",
@@ -256,12 +256,12 @@ static void report_begin(struct buckets_op *op) {
 static void op_measure(struct buckets_op *op, void (*measured)(void *arg)) {
   unsigned count = 0;
   for (unsigned i = 0; i < op->count; i++) {
-    const struct bucket_info *b = &op->rows[i].info, other = bucket_other_home(b);
-    op->homes[count++] = (struct measured){.uuid = b->uuid, .pool = b->pool};
+    const struct bucket_info *b = &op->rows[i].info, other = bucket_other_instance(b);
+    op->instances[count++] = (struct measured){.uuid = b->uuid, .pool = b->pool};
     if (is_copied(b))
-      op->homes[count++] = (struct measured){.uuid = other.uuid, .pool = other.pool};
+      op->instances[count++] = (struct measured){.uuid = other.uuid, .pool = other.pool};
   }
-  int err = measure_start(op->o, op->homes, count, measured, op);
+  int err = measure_start(op->o, op->instances, count, measured, op);
   if (err < 0) op_fail(op, err);
 }
 
@@ -276,7 +276,7 @@ static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
   if (!op->order.pending)
     report_begin(op);
   else
-    err = homes_check_start(op->o, &row->info, false, order_has_homes, op);
+    err = instances_check_start(op->o, &row->info, false, order_has_instances, op);
   if (err < 0) op_fail(op, err);
 }
 

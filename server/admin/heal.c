@@ -31,7 +31,7 @@ static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, 
                          bool truncated);
 static void heal_finish(struct heal_op *op);
 
-/* Returns NULL unless the uuid, in hex, is a space in some home of a known bucket. */
+/* Returns NULL unless the uuid, in hex, is a space in some instance of a known bucket. */
 static const char *heal_bucket_name(const struct heal_op *op, const char *hex) {
   char identity[ID128_HEX_LEN + 1];
   struct id128 uuid;

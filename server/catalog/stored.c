@@ -140,9 +140,9 @@ static void quota_put(json_t *quotas, const char *of, const struct quota_amount 
   put(quotas, of, quota, err);
 }
 
-/* Names a bucket whatever home it has. */
+/* Names a bucket, whichever instance of it serves. */
 static void uuid_text(const struct id128 *uuid, char out[ID128_HEX_LEN + 1]) {
-  const struct id128 first = home_uuid(uuid, 0);
+  const struct id128 first = instance_uuid(uuid, 0);
   id128_hex(&first, out);
 }
 

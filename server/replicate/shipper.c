@@ -8,7 +8,7 @@
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define TURN_MS 250
 #define RETRY_MS 1000

@@ -6,7 +6,7 @@
 #include "codec/sum/digest.h"
 #include "server/s3/meta/import.h"
 #include "server/xml/write.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define ANSWER_ELEMENTS_MAX 256
 

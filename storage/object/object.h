@@ -22,18 +22,19 @@ _Static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_
 
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
-/* The steps of a move to another pool (docs/homes.md). Registers store these values. */
+/* The steps of a move to another pool (docs/instances.md). Registers store these values. */
 enum move_phase {
   MOVE_NONE,
-  MOVE_COPYING,  /* The other home is the new one. */
+  MOVE_COPYING,  /* The other instance is the new one. */
   MOVE_PAUSED,   /* It has nearly everything, and writes wait. */
-  MOVE_SWITCHED, /* The other home is the old one now. Writes still wait. */
-  MOVE_CLEARING, /* The other home is old or cancelled, and not every drive knows yet. */
+  MOVE_SWITCHED, /* The other instance is the old one now. Writes still wait. */
+  MOVE_CLEARING, /* The other instance is old or cancelled, and not every drive knows yet. */
 };
 
 struct bucket_move {
   uint8_t phase;
-  uint8_t home, pool; /* of the other home; they stay after the move, so no home is used twice */
+  /* These two are of the other instance. They stay after the move, so no number is used twice. */
+  uint8_t instance, pool;
 };
 
 /* A bucket as the object layer needs it. */
@@ -134,8 +135,8 @@ struct object_put_args {
   char *proof;
   /* Only storage/object/upload sets this, for a part or a manifest. */
   const struct put_upload *upload;
-  /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/homes.md). The
-   * row is borrowed until the callback. */
+  /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/instances.md).
+   * The row is borrowed until the callback. */
   const struct row *import;
   struct slice note; /* for the feed (storage/protocol/feed/note.h), or empty; it is copied */
   /* The PUT writes the foreign version that ATTR_FOREIGN among `attrs` describes. With

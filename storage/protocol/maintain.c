@@ -163,7 +163,7 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u64(w, s->client_ops);
   put_u32(w, s->arrived);
   put_u32(w, s->evicted);
-  put_u32(w, s->home_changes);
+  put_u32(w, s->instance_changes);
   scrub_state_put(w, &s->scrub);
 }
 
@@ -187,7 +187,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.client_ops = get_u64(&r);
   s.arrived = get_u32(&r);
   s.evicted = get_u32(&r);
-  s.home_changes = get_u32(&r);
+  s.instance_changes = get_u32(&r);
   s.scrub = scrub_state_get(&r);
   s.tallies = slice_of(r.at, byte_reader_left(&r));
   while (heal_tally_next(&r, &tally)) continue;

@@ -13,7 +13,7 @@
 /* A cursor among the rows is this byte, a bucket's uuid and a position in it, which may be
  * empty. */
 #define WORK_CURSOR_ROWS 2
-/* A WATCH with a `filled_home` asks the drive to keep the mover's progress.
+/* A WATCH with a `filled_instance` asks the drive to keep the mover's progress.
  * Its cursors then go on with the position of the mover's scan, which the drive only stores. */
 #define WATCH_CURSOR_BYTES 16
 #define WATCH_CURSOR_BYTES_MAX (WATCH_CURSOR_BYTES + WORK_CURSOR_BYTES_MAX)
@@ -128,7 +128,7 @@ struct peer_state {
   uint64_t bandwidth;
   uint64_t client_ops;       /* as in struct peer_look */
   uint32_t arrived, evicted; /* as in struct drive_tranches */
-  uint32_t home_changes;     /* changes when it hears that a bucket moves */
+  uint32_t instance_changes; /* changes when it hears that a bucket moves */
   struct scrub_state scrub;
   struct slice tallies; /* They follow what peer_state_put writes, ordered by partition. */
 };

@@ -64,7 +64,7 @@ static inline uint64_t epoch_in_tranche(uint32_t epoch, uint32_t tranche) {
   return (uint64_t)tranche << EPOCH_TRANCHE_SHIFT | epoch;
 }
 
-/* Drives store these values, for each home of a bucket. */
+/* Drives store these values, for each instance of a bucket. */
 enum bucket_state {
   BUCKET_ACTIVE = 1,
   BUCKET_DELETING,
@@ -97,7 +97,7 @@ struct peer_unit {
 enum request_origin {
   ORIGIN_CLIENT,
   ORIGIN_BACKGROUND,
-  ORIGIN_IMPORT, /* An ACCEPT brings a chosen row from the other home of a bucket that moves. */
+  ORIGIN_IMPORT, /* An ACCEPT brings a chosen row from the other instance of a bucket that moves. */
 };
 
 /* ---- the requests of gateways ---- */
@@ -183,7 +183,7 @@ enum work_list {
   WORK_HEAL,         /* entries of the heal queue of `pool` */
   WORK_PURGE,        /* records that have waited long enough to be purged */
   WORK_ALL,          /* all bucket states, rows and reminders of uploads */
-  WORK_HOME,         /* the rows and reminders of the home `bucket` */
+  WORK_INSTANCE,     /* the rows and reminders of the instance `bucket` */
   WORK_STATES,       /* one page of bucket states */
   WORK_ENDS,         /* the ends and traces of uploads, each by the prefix of its parts */
   WORK_FEED,         /* the entries and gaps of the feed */
@@ -204,12 +204,12 @@ struct work_request {
   struct slice buckets;      /* WORK_USAGE reports on these uuids, which stand in byte order */
 };
 
-/* WATCH returns the rows of the home `bucket` that were flagged since the page's cursor. Without a
- * cursor it begins or resumes. */
+/* WATCH returns the rows of the instance `bucket` that were flagged since the page's cursor.
+ * Without a cursor it begins or resumes. */
 struct watch_request {
-  struct work_request page; /* of WORK_HOME */
-  struct id128 filled_home; /* unless it is zero, the drive keeps the mover's progress */
-  struct version frozen;    /* These two are for the questions of struct watch_reply. */
+  struct work_request page;     /* of WORK_INSTANCE */
+  struct id128 filled_instance; /* unless it is zero, the drive keeps the mover's progress */
+  struct version frozen;        /* These two are for the questions of struct watch_reply. */
   uint64_t undecided_ms;
 };
 
@@ -381,8 +381,8 @@ struct maintain_reply {
 
 struct watch_reply {
   bool more;
-  bool undecided; /* a row of the home has been undecided for `undecided_ms` or longer */
-  bool frozen;    /* the home is FROZEN, at the request's `frozen` or higher */
+  bool undecided; /* a row of the instance has been undecided for `undecided_ms` or longer */
+  bool frozen;    /* the instance is FROZEN, at the request's `frozen` or higher */
 };
 
 struct peer_reply {

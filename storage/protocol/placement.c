@@ -259,10 +259,10 @@ unsigned partition_of(const struct id128 *bucket, struct slice key, unsigned cou
 }
 
 /* What belongs to an object's upload stands on the object's drives. A key has the same partition
- * in every home. */
+ * in every instance. */
 unsigned placement_partition(const struct id128 *bucket, struct slice key) {
   enum key_space space = space_of(bucket);
-  struct id128 upload, objects = bucket_identity(bucket), first = home_uuid(bucket, 0);
+  struct id128 upload, objects = bucket_identity(bucket), first = instance_uuid(bucket, 0);
   struct slice object_key;
   unsigned partition, number;
   if (space == SPACE_UPLOADS && upload_key_parse(key, &object_key, &upload) == 0)

@@ -1,7 +1,7 @@
 /* upload_key.h: where the uploads of a bucket and their parts stand in the index (docs/protocol.md
  * 6).
  *
- * The last byte of a bucket's uuid names one of three separate spaces (home.h), whose keys
+ * The last byte of a bucket's uuid names one of three separate spaces (instance.h), whose keys
  * lie on the same drives as the object that they are for:
  *
  *   objects   K
@@ -9,7 +9,7 @@
  *   parts     PPPP UPLOAD NNNNN    one row for each part; PPPP is the partition of K in hex
  *
  * With f3 as that byte it names the registers of the bucket's versions, which are documents of the
- * system pool (doc.h) and serve every home.
+ * system pool (doc.h) and serve every instance.
  *
  * UPLOAD has 32 hex digits. The first 12 are its start in milliseconds, which orders the uploads of
  * a key. The last 8 are zero. With a manifest's CRC32C in their place, it is that manifest's
@@ -18,7 +18,7 @@
 #ifndef KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 #define KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/row.h"
 #include "storage/protocol/version.h"
 

@@ -9,7 +9,7 @@
 #include "codec/codec.h"
 #include "codec/unseal.h"
 #include "codec/unseal_range.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 
 struct blob {
@@ -144,7 +144,7 @@ static int recoded_read(struct blob *b, rescue_sink sink, void *arg) {
 
 static int blob_key(struct blob *b, const struct id128 *bucket, const struct object_key *key,
                     unsigned part) {
-  const struct id128 id = home_blob(bucket, &b->row->data_id);
+  const struct id128 id = instance_blob(bucket, &b->row->data_id);
   if (!b->row->sealed) return cipher_begin(&b->cipher, key->bytes, &id);
   if (!row_may_be_sealed(b->row)) return rescue_lose(b->reader, "its data are not sealed");
   const struct seal_blob place = stripe_seal_blob(&id, part);

@@ -10,7 +10,7 @@
 #include "storage/protocol/upload_key.h"
 #include "storage/rescue/versions.h"
 
-/* Without its register, nothing says which home of a bucket counts, so each stands for itself. */
+/* Without its register, nothing says which instance of a bucket counts, so each stands alone. */
 static bool bucket_stands_for(const struct rescue_bucket *bucket, const struct id128 *uuid) {
   return bucket->name[0] == '_' ? id128_eq(&bucket->uuid, uuid)
                                 : bucket_is_same(&bucket->uuid, uuid);
@@ -53,7 +53,7 @@ static int buckets_add(struct rescue_buckets *b, struct rescue_bucket bucket) {
   return 0;
 }
 
-/* The newest row of a register comes first, and names the home. */
+/* The newest row of a register comes first, and names the instance. */
 static int register_found(void *arg, const struct rescue_version *v) {
   struct rescue_bucket bucket;
   if (v->row.kind != ROW_PUT || !bucket_name_fits(v->key) ||

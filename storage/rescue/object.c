@@ -54,7 +54,7 @@ static int parts_walk(struct rescue_reader *r, const struct rescue_version *v, u
 static int part_list_add(void *arg, const struct rescue_version *v) {
   struct part_list *list = arg;
   struct upload_part part = {.size = v->row.size,
-                             .data_id = home_blob(&v->bucket, &v->row.data_id),
+                             .data_id = instance_blob(&v->bucket, &v->row.data_id),
                              .op_id = v->row.op_id};
   struct slice etag = v->row.etag;
   const size_t note_at = 2 * MD5_LEN + ID128_HEX_LEN;
@@ -94,7 +94,7 @@ static bool manifest_fits(const struct byte_writer *manifest, const struct rescu
                           const struct object_key *key) {
   struct slice bytes = slice_of(manifest->data, manifest->len);
   if (bytes.len != v->row.manifest_len) return false;
-  const struct id128 logical = home_blob(&v->bucket, &v->row.data_id);
+  const struct id128 logical = instance_blob(&v->bucket, &v->row.data_id);
   struct id128 id = manifest_data_id(&logical, bytes), digest = manifest_digest(bytes);
   return id128_eq(&id, &logical) && (!key || !key->sealed || id128_eq(&digest, &key->manifest));
 }
@@ -129,7 +129,7 @@ int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
   for (unsigned i = 0; i < count && err == 0; i++) {
     struct row part = {.kind = ROW_PUT,
                        .sealed = key && key->sealed,
-                       .data_id = home_blob(&v->bucket, &parts[i].data_id),
+                       .data_id = instance_blob(&v->bucket, &parts[i].data_id),
                        .profile = v->row.profile,
                        .size = parts[i].size};
     err = parts_walk(r, v, parts[i].number, part_digests, &part);

@@ -15,7 +15,7 @@ from wire import eventually, running
 
 
 def move_and_limit(c):
-    """Level 2 also stores quotas, and buckets that live in their second home. Returns the probes."""
+    """Level 2 also stores quotas, and buckets that live in their second instance. Returns the probes."""
     c.make_bucket("moved", headers={"x-kofn-pool": "rs"})
     c.put_whole("moved", "key", b"m" * 200_000)
     eventually("the count", lambda: all(b["holds"] for b in c.hosts[0].admin_json("/admin/v1/buckets")["buckets"]))

@@ -402,9 +402,9 @@ enum nemesis_kind {
   NEMESIS_INDEX, /* the host stops, and the drive comes back without its index */
   NEMESIS_SNAPSHOT,
   NEMESIS_KINDS,
-  NEMESIS_PLAN,   /* no fault, and planned apart from them */
-  NEMESIS_REHOME, /* the same */
-  NEMESIS_LEVEL,  /* the same: a host hears of the newest level */
+  NEMESIS_PLAN,    /* no fault, and planned apart from them */
+  NEMESIS_MIGRATE, /* the same */
+  NEMESIS_LEVEL,   /* the same: a host hears of the newest level */
   NEMESIS_PULL,
 };
 struct sim_nemesis {
@@ -446,8 +446,8 @@ struct sim {
   struct list gateways, sessions;
   unsigned gateway_count;
   struct bucket_info bucket;
-  bool rehomes; /* The bucket changes its pool. */
-  struct bucket_info last_home;
+  bool migrates; /* The bucket changes its pool. */
+  struct bucket_info last_instance;
   struct version bucket_ver;
   /* In some seeds the bucket is a real one, and is deleted while others write into it. */
   bool bucket_real, bucket_touched;
@@ -621,10 +621,10 @@ void copies_take_keys(struct sim *s);
 void copies_plan_seed(struct sim *s);
 void copies_close(struct sim_gateway *gw);
 
-/* sim_rehome.c */
-void rehome_open(struct sim *s);
-void rehome_order(struct sim_host *h);
-void rehome_settle(struct sim *s);
+/* sim_migrate.c */
+void migrate_open(struct sim *s);
+void migrate_order(struct sim_host *h);
+void migrate_settle(struct sim *s);
 /* Returns the bucket as the next request knows it. */
 const struct bucket_info *client_bucket(struct sim *s);
 

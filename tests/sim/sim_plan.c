@@ -271,8 +271,8 @@ static void nemesis_fire(struct sim_event *e) {
     case NEMESIS_PLAN:
       moves_plan(h);
       return;
-    case NEMESIS_REHOME:
-      rehome_order(h);
+    case NEMESIS_MIGRATE:
+      migrate_order(h);
       return;
     case NEMESIS_LEVEL:
       SIM_TRACE(s, "n%u hears of the newest level", h->index);
@@ -374,7 +374,7 @@ static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_cou
   const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
   s->maintenance.tranche_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
   s->maintenance.tranche_rows = 10000;
-  if (pool->w > pool->d && !s->rehomes && s->copies_min != 1 && sim_chance(s, 0.15))
+  if (pool->w > pool->d && !s->migrates && s->copies_min != 1 && sim_chance(s, 0.15))
     s->maintenance.replace_after_ms = 3000;
   if (sim_chance(s, 0.25)) s->hosts[sim_between(s, 1, s->host_count - 1)].deaf = true;
   for (unsigned b = 0; b < burst_count; b++) {
@@ -385,13 +385,13 @@ static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_cou
   }
 }
 
-static void plan_rehomes(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
+static void plan_migrates(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
   s->maintenance.bucket_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
   for (unsigned b = 1; b < burst_count; b++) {
     uint64_t ahead =
         sim_below(s, MIN(sim_chance(s, 0.8) ? 150 * s->delay_us : UINT64_MAX, 1400 * SIM_MS));
     if (b == 1 || sim_chance(s, 0.6))
-      plan_nemesis(s, NEMESIS_REHOME, bursts[b] - ahead, (unsigned)sim_below(s, s->host_count), 0);
+      plan_nemesis(s, NEMESIS_MIGRATE, bursts[b] - ahead, (unsigned)sim_below(s, s->host_count), 0);
   }
 }
 
@@ -468,8 +468,8 @@ void plan_seed(struct sim *s) {
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
   plan_faults(s, bursts, burst_count);
   if (s->moves) plan_moves(s, bursts, burst_count);
-  if (s->rehomes)
-    plan_rehomes(s, bursts, burst_count);
+  if (s->migrates)
+    plan_migrates(s, bursts, burst_count);
   else if (!s->versioned && !documents &&
            (sim_chance(s, s->resizes ? 0.8 : 0.15) || biased("bucket")))
     plan_bucket(s, bursts, burst_count);

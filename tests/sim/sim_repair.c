@@ -50,7 +50,7 @@ static void rows_each(struct sim_drive *d,
 }
 
 static bool row_is_held(const struct sim_drive *d, const struct peer_work *e) {
-  if (e->pool != MAP_POOL_SYSTEM && home_of(&e->bucket) != home_of(&d->sim->bucket.uuid))
+  if (e->pool != MAP_POOL_SYSTEM && instance_of(&e->bucket) != instance_of(&d->sim->bucket.uuid))
     return false;
   return placement_slot_of(d->sim->placement, e->pool, placement_partition(&e->bucket, e->key),
                            d->index) >= 0;
@@ -87,7 +87,7 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
   if (!e->chosen || row_decode(e->row, &e->bucket, e->key, &row) < 0 || row_is_purged(&row)) return;
   if (!row_is_held(d, e)) return;
   /* The end of an upload moves only with its reminder, so a stray part waits for the purge. */
-  if ((s->moves || s->rehomes) && space_of(&e->bucket) == SPACE_PARTS &&
+  if ((s->moves || s->migrates) && space_of(&e->bucket) == SPACE_PARTS &&
       !upload_is_needed(d, e->key, false))
     return;
   const struct placement *p = s->placement;
@@ -179,7 +179,7 @@ static void row_check_purged(struct sim_drive *d, const struct peer_work *e, voi
   enum key_space space = space_of(&e->bucket);
   struct row row;
   if (!row_is_held(d, e))
-    left->what = "a row of a slot or home that has moved";
+    left->what = "a row of a slot or instance that has moved";
   else if (!e->row.len || row_decode(e->row, &e->bucket, e->key, &row) < 0)
     left->what = "an unreadable row";
   else if (row_is_purged(&row))

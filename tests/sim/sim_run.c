@@ -116,8 +116,8 @@ static struct sim_layout *layout_pick(struct sim *s) {
   s->pulls = sim_bias[0] ? strstr(sim_bias, "pull") != NULL : sim_chance(s, 0.2);
   if (s->pulls) return sim_layout_at(pulled[sim_below(s, ARRAY_LEN(pulled))]);
   s->moves = sim_bias[0] ? strstr(sim_bias, "move") != NULL : sim_chance(s, 0.15);
-  s->rehomes = sim_bias[0] ? strstr(sim_bias, "rehome") != NULL : sim_chance(s, 0.1);
-  if (s->rehomes) return sim_layout_at((unsigned)sim_between(s, 13, 16));
+  s->migrates = sim_bias[0] ? strstr(sim_bias, "rehome") != NULL : sim_chance(s, 0.1);
+  if (s->migrates) return sim_layout_at((unsigned)sim_between(s, 13, 16));
   if (s->moves) return sim_layout_at(roomy[sim_below(s, ARRAY_LEN(roomy))]);
   return sim_layout_at(often[sim_below(s, ARRAY_LEN(often))]);
 }
@@ -161,7 +161,7 @@ static void sim_open(struct sim *s) {
             (unsigned long long)s->seed, s->layout->name, s->loss, (unsigned long long)s->delay_us,
             s->key_count, s->op_count, s->nemesis_count);
   for (unsigned i = 0; i < s->host_count; i++) host_start(&s->hosts[i]);
-  if (s->rehomes) rehome_open(s);
+  if (s->migrates) migrate_open(s);
 }
 
 /* ---- the end of the faults ---- */
@@ -384,7 +384,7 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
   if (!s->failed) calm_down(s);
   if (!s->failed) settle_down(s);
   if (!s->failed) moves_settle(s);
-  if (!s->failed && s->rehomes) rehome_settle(s);
+  if (!s->failed && s->migrates) migrate_settle(s);
   if (!s->failed) repair_check_whole(s);
   list_foreach(it, &s->gateways) container_of(it, struct sim_gateway, link)->o.layout_chosen = NULL;
   if (!s->failed) repair_check_purged(s);

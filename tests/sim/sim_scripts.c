@@ -433,9 +433,9 @@ static void deleting_is_forgotten(void) {
 }
 
 static void move_bucket(void) {
-  play.s->rehomes = play.s->calm = true; /* Clients know the newest home. */
-  rehome_open(play.s);
-  rehome_order(host(A));
+  play.s->migrates = play.s->calm = true; /* Clients know the newest instance. */
+  migrate_open(play.s);
+  migrate_order(host(A));
 }
 
 /* The copy begins while A has a row that the sweep will discard. */
@@ -444,20 +444,20 @@ static void dead_row_in_move(void) {
   ask(OP_PUT, A);
   ungate(1);
   move_bucket();
-  rehome_settle(play.s);
+  migrate_settle(play.s);
   pass(PURGE_MS);
   expect(ask(OP_GET, A)->err == ERR_NO_SUCH_KEY, "a write that was discarded is back");
 }
 
-static void read_of_old_home(void) {
+static void read_of_old_instance(void) {
   struct sim *s = play.s;
   ask(OP_PUT, A);
   move_bucket();
   pass(PURGE_MS);
   ask(OP_PUT, A);
   struct bucket_info present = s->bucket;
-  s->bucket = s->last_home;
-  expect(ask(OP_GET, A)->err == ERR_UNAVAILABLE, "a read of the old home misses a later write");
+  s->bucket = s->last_instance;
+  expect(ask(OP_GET, A)->err == ERR_UNAVAILABLE, "a read of the old instance misses a later write");
   s->bucket = present;
 }
 
@@ -490,7 +490,7 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(undecodable_row_waits, "2+1", 60000),
     SCRIPT(dead_object_keeps_parts, "1+2", 60000),
     SCRIPT(dead_row_in_move, "1+2 to 2+2", 1000),
-    SCRIPT(read_of_old_home, "1+2 to 2+2", 1000),
+    SCRIPT(read_of_old_instance, "1+2 to 2+2", 1000),
     SCRIPT(quota_race, "2+1", 60000),
     {0},
 };

@@ -233,32 +233,33 @@ static int apply(unsigned name, const struct peer_request *req) {
   return reply.err;
 }
 
-static int tell_second_home(unsigned name, enum bucket_state state, uint64_t hlc) {
+static int tell_second_instance(unsigned name, enum bucket_state state, uint64_t hlc) {
   return apply(name, &(struct peer_request){.verb = PEER_BUCKET,
                                             .epoch = PLACEMENT_EPOCH_FIRST,
-                                            .bucket = home_uuid(&play.s->bucket.uuid, 1),
+                                            .bucket = instance_uuid(&play.s->bucket.uuid, 1),
                                             .set_bucket.state = state,
                                             .ver = {hlc, 1}});
 }
 
 /* A register that has lost writes sends old states under new versions. */
 static void register_goes_back(void) {
-  SIM_CHECK(tell_second_home(A, BUCKET_ACTIVE, 1) == 0);
-  expect(tell_second_home(A, BUCKET_FILLING, 2) < 0, "a home that has served is filled again");
-  SIM_CHECK(tell_second_home(A, BUCKET_MOVED, 3) == 0);
-  expect(tell_second_home(A, BUCKET_ACTIVE, 4) < 0, "an emptied home answers again");
+  SIM_CHECK(tell_second_instance(A, BUCKET_ACTIVE, 1) == 0);
+  expect(tell_second_instance(A, BUCKET_FILLING, 2) < 0,
+         "an instance that has served is filled again");
+  SIM_CHECK(tell_second_instance(A, BUCKET_MOVED, 3) == 0);
+  expect(tell_second_instance(A, BUCKET_ACTIVE, 4) < 0, "an emptied instance answers again");
 }
 
-/* D has emptied a home when a tranche brings it the end of an upload there. */
+/* D has emptied an instance when a tranche brings it the end of an upload there. */
 static void end_comes_late(void) {
   uint8_t key[KEY_BYTES_MAX];
-  const struct id128 upload = {{1}}, home = home_uuid(&play.s->bucket.uuid, 1);
+  const struct id128 upload = {{1}}, instance = instance_uuid(&play.s->bucket.uuid, 1);
   const struct peer_request end = {.verb = PEER_REPAIR,
                                    .repair = {.op = REPAIR_UPLOAD, .upload_is_over = true},
                                    .epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, 1),
-                                   .bucket = space_uuid(&home, SPACE_UPLOADS),
+                                   .bucket = space_uuid(&instance, SPACE_UPLOADS),
                                    .key = slice_of(key, upload_key(SLICE_LIT("k0"), &upload, key))};
-  SIM_CHECK(tell_second_home(D, BUCKET_MOVED, 1) == 0 && apply(D, &end) == 0);
+  SIM_CHECK(tell_second_instance(D, BUCKET_MOVED, 1) == 0 && apply(D, &end) == 0);
 }
 
 static void keep_chunks_in_index(void) {

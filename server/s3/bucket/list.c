@@ -9,7 +9,7 @@
 
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/request/answer.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define TOKEN_MAC_LEN 16
 #define TOKEN_BYTES_MAX (TOKEN_MAC_LEN + OBJECT_KEY_BYTES_MAX)

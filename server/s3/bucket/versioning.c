@@ -6,7 +6,7 @@
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "server/xml/read.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define VERSIONING_BODY_BYTES_MAX 4096
 #define VERSIONING_ELEMENTS_MAX 64

@@ -5,7 +5,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define WORD_LEN ID128_HEX_LEN
 #define SALT_AT (sizeof S3_SSE_SEALED - 1)

@@ -16,7 +16,7 @@
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/loop/wall_clock.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define KILL_ROUNDS_MAX 6
 

@@ -10,7 +10,7 @@
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
 #include "storage/object/quorum/stamp.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/upload_key.h"
 
 bool s3_register_raced(int err) {

@@ -18,7 +18,7 @@
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/slow_answer.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 struct copy_op {
   struct s3_copy_source source;

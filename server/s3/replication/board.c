@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 /* A version gets its time a moment before the drives enter it into the feed. */
 #define ACCEPT_MS 1000

@@ -10,7 +10,7 @@
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define DAY_MS 86400000u
 #define STOP_WAIT_MS 3000 /* A host that stops begins no PUT after this time. */

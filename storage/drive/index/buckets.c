@@ -2,14 +2,14 @@
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
 
-struct id128 bucket_home(const struct id128 *bucket) {
+struct id128 bucket_instance(const struct id128 *bucket) {
   return space_of(bucket) == SPACE_OBJECTS ? *bucket : space_uuid(bucket, SPACE_OBJECTS);
 }
 
 int bucket_state_get(struct store_txn *txn, const struct id128 *space, struct version *ret_ver) {
-  struct id128 home = space_uuid(space, SPACE_OBJECTS);
+  struct id128 instance = space_uuid(space, SPACE_OBJECTS);
   struct slice v;
-  int err = store_get(txn, STORE_BUCKET, slice_of(home.bytes, 16), &v);
+  int err = store_get(txn, STORE_BUCKET, slice_of(instance.bytes, 16), &v);
   if (err < 0) return err == ERR_NOT_FOUND ? BUCKET_ACTIVE : err;
   if (v.len < 17) return ERR_CORRUPT;
   if (ret_ver) *ret_ver = (struct version){load_be64(v.data + 1), load_be64(v.data + 9)};

@@ -102,15 +102,15 @@ _must_check_ int incarnation_admits(const struct drive_incarnation *inc, struct 
 /* ---- buckets.c ---- */
 
 /* Returns the bucket whose state applies. Uploads and parts follow the bucket of their object. */
-struct id128 bucket_home(const struct id128 *bucket);
-/* Returns the enum bucket_state of a space's home, or an error. `ret_ver` may be NULL. */
+struct id128 bucket_instance(const struct id128 *bucket);
+/* Returns the enum bucket_state of a space's instance, or an error. `ret_ver` may be NULL. */
 _must_check_ int bucket_state_get(struct store_txn *txn, const struct id128 *space,
                                   struct version *ret_ver);
-/* Returns true while the bucket migrates from or to this home. The purge must leave it alone. */
+/* Returns true while the bucket migrates from or to this instance. The purge must skip it. */
 bool bucket_migrates(struct store_txn *txn, const struct id128 *space);
-/* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the home takes no new objects. */
+/* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the instance takes no new objects. */
 _must_check_ int bucket_check(struct store_txn *txn, const struct id128 *bucket);
-/* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the home is gone for good. */
+/* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the instance is gone for good. */
 _must_check_ int bucket_check_exists(struct store_txn *txn, const struct id128 *bucket);
 
 /* ---- rows.c ---- */
@@ -266,7 +266,7 @@ _must_check_ int purge_exhume(struct drive *d, const struct index_key *prefix);
 struct journal {
   uint8_t key[JOURNAL_KEY_BYTES];
   uint64_t id, first, next;
-  struct id128 target; /* the home that is filled */
+  struct id128 target; /* the instance that is filled */
   uint32_t tranche;    /* the newest that a copy has named; it skips the slots of that tranche */
   size_t scan_len;
   uint8_t scan[WORK_CURSOR_BYTES_MAX]; /* Rows before this cursor have been copied. */
@@ -275,8 +275,8 @@ _must_check_ int journal_get(struct drive *d, const struct id128 *space, struct 
 _must_check_ int journal_put(struct drive *d, const struct journal *j);
 struct slice journal_entry_key(struct journal *j, uint64_t number);
 void journal_set_scan(struct journal *j, struct slice scan);
-/* Drops the journal of a home, or of all homes if that is NULL. */
-_must_check_ int journal_drop(struct drive *d, const struct id128 *home);
+/* Drops the journal of an instance, or of all instances if that is NULL. */
+_must_check_ int journal_drop(struct drive *d, const struct id128 *instance);
 /* Enters a row that is being flagged. With a zero version it enters the reminder of an upload. */
 void journal_note(struct drive *d, const struct key_ref *ref, const struct version *ver);
 /* These concern the journal in memory. */

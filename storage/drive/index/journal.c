@@ -1,5 +1,5 @@
 /* journal.c: records the rows that a migrating bucket gains after its copy has begun, and how far
- * the copy has come (docs/homes.md). WATCH reads it.
+ * the copy has come (docs/instances.md). WATCH reads it.
  *
  *   "watch" uuid          struct journal
  *   "watch" uuid number   an entry, for each number from `first` to below `next`
@@ -43,10 +43,10 @@ void journal_set_scan(struct journal *j, struct slice scan) {
 
 /* Returns ERR_NOT_FOUND for a damaged record too. It fills j->key in any case. */
 int journal_get(struct drive *d, const struct id128 *space, struct journal *j) {
-  const struct id128 home = bucket_home(space);
+  const struct id128 instance = bucket_instance(space);
   struct slice v;
   memcpy(j->key, SYS_WATCH, NAME_BYTES);
-  memcpy(j->key + NAME_BYTES, home.bytes, sizeof home.bytes);
+  memcpy(j->key + NAME_BYTES, instance.bytes, sizeof instance.bytes);
   int err = store_get(d->batch.txn, STORE_SYS, head_key(j), &v);
   if (err < 0) return err;
   struct byte_reader r = byte_reader_of(v);
@@ -72,11 +72,11 @@ int journal_put(struct drive *d, const struct journal *j) {
   return batch_put(d, STORE_SYS, head_key(j), slice_of(value, HEAD_FIXED_BYTES + j->scan_len));
 }
 
-int journal_drop(struct drive *d, const struct id128 *home) {
-  struct index_key prefix = {.len = home ? HEAD_KEY_BYTES : NAME_BYTES};
+int journal_drop(struct drive *d, const struct id128 *instance) {
+  struct index_key prefix = {.len = instance ? HEAD_KEY_BYTES : NAME_BYTES};
   struct slice v;
   memcpy(prefix.bytes, SYS_WATCH, NAME_BYTES);
-  if (home) memcpy(prefix.bytes + NAME_BYTES, home->bytes, sizeof home->bytes);
+  if (instance) memcpy(prefix.bytes + NAME_BYTES, instance->bytes, sizeof instance->bytes);
   struct index_key at = prefix;
   int err;
   while ((err = keys_seek(d->batch.txn, STORE_SYS, &at, &v)) == 0 && at.len >= prefix.len &&
@@ -92,8 +92,8 @@ static void journal_append(struct drive *d, const struct key_ref *ref, const str
   int err = journal_get(d, &ref->bucket, &j);
   if (err == ERR_NOT_FOUND) return;
   if (err == 0 && j.next - j.first == JOURNAL_ENTRIES_MAX) {
-    const struct id128 home = bucket_home(&ref->bucket);
-    err = journal_drop(d, &home);
+    const struct id128 instance = bucket_instance(&ref->bucket);
+    err = journal_drop(d, &instance);
   } else if (err == 0) {
     struct byte_writer entry = {.max = 2 * KEY_REF_BYTES_MAX};
     entry_put(&entry, ref, ver);
@@ -114,8 +114,8 @@ void watch_end(struct drive *d) {
 
 bool watch_covers(const struct drive *d, const struct id128 *space) {
   if (id128_is_zero(&d->watch.bucket)) return false;
-  struct id128 home = bucket_home(space);
-  return id128_eq(&home, &d->watch.bucket);
+  struct id128 instance = bucket_instance(space);
+  return id128_eq(&instance, &d->watch.bucket);
 }
 
 void journal_note(struct drive *d, const struct key_ref *ref, const struct version *ver) {

@@ -110,7 +110,7 @@ struct drive {
   _Atomic uint32_t tickets[PARTITIONS_USUAL]; /* Further partitions share them. */
   _Atomic uint64_t *bandwidth, own_bandwidth; /* the latter where no host keeps one */
   _Atomic bool written_off;
-  _Atomic uint32_t home_changes;
+  _Atomic uint32_t instance_changes;
   atomic_bool buckets_deleted;             /* a deleted bucket may have something left here */
   _Atomic(struct alias_wish *) alias_wish; /* alias.c, or NULL */
   struct {

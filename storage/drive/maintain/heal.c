@@ -182,9 +182,9 @@ static int heal_upload(struct drive *d, const struct peer_request *req) {
   return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);
 }
 
-/* The drive may have emptied a bucket or home that is gone, and would not look at it again. */
+/* The drive may have emptied a bucket or instance that is gone, and would not look at it again. */
 static int heal_record(struct drive *d, const struct peer_request *req) {
-  int err = MUTANT(END_IN_GONE_HOME) ? 0 : bucket_check_exists(d->batch.txn, &req->bucket);
+  int err = MUTANT(END_IN_GONE_INSTANCE) ? 0 : bucket_check_exists(d->batch.txn, &req->bucket);
   if (err < 0) return err == ERR_BUCKET_DELETING || err == ERR_BUCKET_MOVING ? 0 : err;
   return req->repair.op == REPAIR_BLANK ? heal_blank(d, req) : heal_upload(d, req);
 }

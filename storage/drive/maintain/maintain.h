@@ -38,7 +38,7 @@ _must_check_ int gc_step(struct drive *d, bool keeps_chunks, struct maintain_rep
 _must_check_ int evict_key(struct drive *d, const struct peer_request *req);
 /* Returns whether the request's filter lets the partition through. */
 bool work_wants(const struct work_request *work, unsigned partition);
-/* Reads up to a page of a journal, and appends it as entries of WORK_HOME. */
+/* Reads up to a page of a journal, and appends it as entries of WORK_INSTANCE. */
 _must_check_ int work_put_journal(struct drive *d, const struct peer_request *req,
                                   struct byte_reader *journal, struct byte_writer *body);
 

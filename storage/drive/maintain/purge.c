@@ -131,7 +131,7 @@ static int purge_upload(struct drive *d, const struct peer_request *req) {
   return err < 0 ? err : batch_del(d, STORE_PURGE, index_key_slice(&u.prefix));
 }
 
-/* Nothing of a migrating bucket may be purged. Its new home queues a surveyed upload for later. */
+/* Nothing of a migrating bucket is purged. Its new instance queues a surveyed upload for later. */
 static int survey_migrating(struct drive *d, const struct peer_request *req) {
   struct key_ref reg = key_ref_of(req);
   struct upload_view u;

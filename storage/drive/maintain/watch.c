@@ -15,7 +15,7 @@ static uint64_t journal_ticket(const struct drive *d, const struct journal *j) {
 static int journal_begin(struct drive *d, const struct peer_request *req, struct journal *j) {
   j->id = d->store->ops->random(d->store);
   j->first = j->next = j->scan_len = 0;
-  j->target = req->watch.filled_home;
+  j->target = req->watch.filled_instance;
   j->tranche = epoch_tranche(req->epoch);
   int err = drive_format_raise(d, LEVEL_HOLDERS); /* Older releases keep no journal. */
   if (err == 0) err = journal_drop(d, &req->bucket);
@@ -64,7 +64,7 @@ static int journal_watch(struct drive *d, const struct peer_request *req,
                          struct byte_writer *body) {
   struct journal j;
   int err = journal_get(d, &req->bucket, &j);
-  if (err == 0 && !id128_eq(&j.target, &req->watch.filled_home)) err = ERR_NOT_FOUND;
+  if (err == 0 && !id128_eq(&j.target, &req->watch.filled_instance)) err = ERR_NOT_FOUND;
   if (err == 0 && epoch_tranche(req->epoch) < j.tranche) return ERR_TICKET;
   if (err == 0 && !req->watch.page.cursor.len && MUTANT(JOURNAL_GAP)) j.first = j.next;
   if (err == ERR_NOT_FOUND)
@@ -124,8 +124,8 @@ static int watch_undecided(struct drive *d, const struct peer_request *req) {
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v)) {
     if (key_ref_decode(v, &ref) < 0) continue;
-    const struct id128 home = bucket_home(&ref.bucket);
-    if (id128_eq(&home, &req->bucket) && work_wants(&req->watch.page, ref.partition) &&
+    const struct id128 instance = bucket_instance(&ref.bucket);
+    if (id128_eq(&instance, &req->bucket) && work_wants(&req->watch.page, ref.partition) &&
         now - ref.number >= req->watch.undecided_ms)
       break;
   }
@@ -143,7 +143,7 @@ int drive_watch(struct drive *d, const struct peer_request *req, struct peer_rep
   reply->watch.undecided = err > 0;
   reply->watch.frozen = state == BUCKET_FROZEN && version_cmp(&since, &req->watch.frozen) >= 0;
 
-  const bool keeps = !id128_is_zero(&req->watch.filled_home);
+  const bool keeps = !id128_is_zero(&req->watch.filled_instance);
   err = keeps ? journal_watch(d, req, &body) : watch_page(d, req, &body);
   reply->watch.more = err > 0;
   return reply_take(reply, &body, MIN(err, 0));

@@ -41,8 +41,8 @@ bool work_wants(const struct work_request *work, unsigned partition) {
 }
 
 static bool page_covers(const struct work_page *p, const struct id128 *space) {
-  struct id128 home = bucket_home(space);
-  return p->work->list != WORK_HOME || id128_eq(&home, &p->req->bucket);
+  struct id128 instance = bucket_instance(space);
+  return p->work->list != WORK_INSTANCE || id128_eq(&instance, &p->req->bucket);
 }
 
 static void page_add_row(struct work_page *p, struct peer_work *e,
@@ -59,7 +59,7 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
     e->doubted = !at.chosen && row_is_doubted(p->txn, &e->bucket, e->key, &e->ver);
     e->op_id = peek.op_id;
     e->type = (peek.keep ? RECORD_KEEP : 0) | (peek.kind == ROW_KILLED ? RECORD_MARK : 0);
-    if (p->work->list == WORK_ALL || p->work->list == WORK_HOME) e->row = at.value;
+    if (p->work->list == WORK_ALL || p->work->list == WORK_INSTANCE) e->row = at.value;
   } else {
     e->doubted = at.value.len == ROW_FIXED_BYTES;
   }
@@ -237,7 +237,7 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
   if (work->list == WORK_ENDS) err = page_spaces(&p, from, page_bucket_ends);
   if (work->list == WORK_ALL)
     err = page_all(&p, work->cursor.len ? work->cursor.data[0] : STORE_BUCKET, from);
-  if (work->list == WORK_HOME)
+  if (work->list == WORK_INSTANCE)
     err = page_all(&p, work->cursor.len ? work->cursor.data[0] : STORE_ROWS, from);
   if (work->list == WORK_STATES)
     err = page_table(&p, STORE_BUCKET, slice_of(&work->first_bucket, sizeof work->first_bucket),
@@ -319,7 +319,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .client_ops = atomic_load(&d->stats.client_ops),
       .arrived = inc.tranches.arrived,
       .evicted = inc.tranches.evicted,
-      .home_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->home_changes),
+      .instance_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->instance_changes),
       .scrub = scrub_get(txn)};
   if (s.standing != STANDING_VOTES && atomic_load(&d->written_off))
     s.standing = STANDING_WRITTEN_OFF;

@@ -148,15 +148,15 @@ int drive_discard(struct drive *d, const struct peer_request *req, struct peer_r
 
 /* ---- BUCKET ---- */
 
-/* Only a register that has lost writes would revive a home, or fill one that has served. */
+/* Only a register that has lost writes would revive an instance, or fill one that has served. */
 static bool bucket_goes_back(enum bucket_state from, enum bucket_state to) {
-  if (to == from || to == BUCKET_DELETED || MUTANT(OLD_HOME_ANSWERS)) return false;
-  return (from == BUCKET_MOVED && !MUTANT(HOME_REVIVED)) || to == BUCKET_FILLING;
+  if (to == from || to == BUCKET_DELETED || MUTANT(OLD_INSTANCE_ANSWERS)) return false;
+  return (from == BUCKET_MOVED && !MUTANT(INSTANCE_REVIVED)) || to == BUCKET_FILLING;
 }
 
 int drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   const enum bucket_state state = req->set_bucket.state;
-  struct id128 bucket = bucket_home(&req->bucket);
+  struct id128 bucket = bucket_instance(&req->bucket);
   struct slice key = slice_of(bucket.bytes, 16), v;
   if (state < BUCKET_ACTIVE || state > BUCKET_MOVED) return ERR_INVALID;
   int err = store_get(d->batch.txn, STORE_BUCKET, key, &v);
@@ -176,15 +176,15 @@ int drive_bucket(struct drive *d, const struct peer_request *req, struct peer_re
   if (!leaves && watch_covers(d, &bucket)) watch_end(d);
   err = leaves ? 0 : journal_drop(d, &bucket);
   if (err < 0) return err;
-  if (state >= BUCKET_FILLING) atomic_fetch_add(&d->home_changes, 1);
+  if (state >= BUCKET_FILLING) atomic_fetch_add(&d->instance_changes, 1);
   if (state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);
   uint8_t value[18] = {(uint8_t)state, [17] = req->pool};
   store_be64(value + 1, req->ver.hlc);
   store_be64(value + 9, req->ver.nonce);
-  /* Earlier releases read the state of a first home, so only a later one names its pool. */
-  err = batch_put(d, STORE_BUCKET, key, slice_of(value, home_of(&bucket) ? 18 : 17));
-  if (err < 0 || state != BUCKET_DELETED || home_of(&bucket) == 0) return err;
-  /* The registers of its versions go with the first home. */
+  /* Earlier releases read the state of a first instance, so only a later one names its pool. */
+  err = batch_put(d, STORE_BUCKET, key, slice_of(value, instance_of(&bucket) ? 18 : 17));
+  if (err < 0 || state != BUCKET_DELETED || instance_of(&bucket) == 0) return err;
+  /* The registers of its versions go with the first instance. */
   struct id128 first = bucket_identity(&bucket);
   return batch_put(d, STORE_BUCKET, slice_of(first.bytes, 16), slice_of(value, 17));
 }

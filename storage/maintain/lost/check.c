@@ -121,7 +121,7 @@ static void blob_look(struct loss_check *q, const struct upload_part *part) {
     b->row = (struct row){.ver = version_of_id(&part->op_id),
                           .keep = true,
                           .op_id = part->op_id,
-                          .data_id = home_blob(&space, &part->data_id)};
+                          .data_id = instance_blob(&space, &part->data_id)};
   }
   b->place = object_layer_place(q->poll->o, q->bucket->pool, &space, b->key);
   for (unsigned i = 0; i < b->place.n; i++)

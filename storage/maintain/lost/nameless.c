@@ -10,12 +10,12 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define NAMELESS_PAGE 8
 #define NAMELESS_ENOUGH 1000
 #define NAMELESS_BYTES_MAX (16u << 20)
-#define IDENTITY_BYTES (sizeof(struct id128) - 1) /* The last byte names a home and a space. */
+#define IDENTITY_BYTES (sizeof(struct id128) - 1) /* The last byte names an instance and a space. */
 
 struct reader {
   struct peer_call call;

@@ -18,11 +18,11 @@
 #include "config/base/hex.h"
 #include "config/base/log.h"
 #include "storage/maintain/lost/check.h"
-#include "storage/maintain/lost/homes.h"
+#include "storage/maintain/lost/instances.h"
 #include "storage/maintain/lost/label.h"
 #include "storage/maintain/lost/settings.h"
 #include "storage/object/bucket/settings.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 
 #define SCAN_PAGE_ROWS 64
@@ -358,7 +358,7 @@ static bool bucket_check_next(struct scan *s) {
     at->cursor_len = sizeof identity;
     memcpy(at->cursor, &identity, at->cursor_len);
     s->settings = (struct settings_check){s->o, b, forgets, bucket_settings_checked};
-    if (buckets_can_move && homes_check_start(s->o, b, repairs, bucket_record_checked, s) == 0)
+    if (buckets_can_move && instances_check_start(s->o, b, repairs, bucket_record_checked, s) == 0)
       return true;
     if (!checks_settings(s)) continue;
     settings_check_start(&s->settings);

@@ -1,6 +1,6 @@
-/* import.c: copies one chosen row into the other home of its bucket (see mirror.h).
+/* import.c: copies one chosen row into the other instance of its bucket (see mirror.h).
  *
- *   LOOK at the new home -> LOOK at the old one -> read the blob into a PUT -> queue who lacks it
+ *   LOOK at the new instance -> LOOK at the old one -> PUT the blob -> queue who lacks it
  *
  * The blob is copied as it is stored, so an encrypted one needs no key. Every mover makes the same
  * row and chunks of it, so an import may be repeated. */
@@ -12,7 +12,7 @@
 #include "storage/maintain/migrate/mirror.h"
 #include "storage/object/get/stream.h"
 #include "storage/object/pipe.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define IMPORT_ROW_COST_BYTES 512 /* what a look counts for in the budget */
 /* Copies run side by side up to this weight. A blob weighs its bytes, up to those of a window. */
@@ -28,7 +28,7 @@ struct import {
   struct key_place from, to;
   struct round round;
   struct row row, copy;
-  uint32_t healthy; /* in the old home */
+  uint32_t healthy; /* in the old instance */
   bool waits, copies, copied;
   struct pipe pipe;
   struct get_stream *stream;
@@ -99,7 +99,7 @@ static void import_acked(void *arg);
 bool import_start(struct mirror *m, const struct peer_work *e) {
   struct runner *r = m->walk.local->runner;
   const struct map_pool *pools = r->o->map->pools;
-  struct id128 space = home_uuid(&e->bucket, home_of(&m->to.uuid));
+  struct id128 space = instance_uuid(&e->bucket, instance_of(&m->to.uuid));
   const struct id128 digest = entry_digest(e);
   if (id128_eq(copied_entry(m, &digest), &digest)) return false;
   struct import *i = calloc(1, sizeof *i);
@@ -128,7 +128,7 @@ void imports_cancel(struct mirror *m) {
   }
 }
 
-/* In a home that is being filled, the survey of an upload only leaves the reminder to purge it. */
+/* While an instance is filled, the survey of an upload only leaves the reminder to purge it. */
 static void import_look(void *arg) {
   struct import *i = arg;
   bool reminder = i->entry.type == RECORD_UPLOAD;
@@ -139,7 +139,7 @@ static void import_look(void *arg) {
 }
 
 /* Returns false if a chosen row has made this one needless. Otherwise it gives the slots that have
- * the row and its chunk. In the new home they must have flagged it, and know of no damage. */
+ * the row and its chunk. In the new instance they must have flagged it, and know of no damage. */
 static bool import_is_needed(struct import *i, const struct key_place *place, uint32_t *ret_whole) {
   *ret_whole = 0;
   for (unsigned s = 0; s < place->n; s++) {
@@ -212,7 +212,7 @@ static uint64_t import_pause_ms(struct pipe *p, uint64_t bytes) {
 static void import_copy(struct import *i) {
   static const struct pipe_ops ops = {import_open, import_closed, import_pause_ms};
   struct object_layer *o = i->round.runner->o;
-  struct id128 logical = home_blob(&i->from.bucket, &i->row.data_id);
+  struct id128 logical = instance_blob(&i->from.bucket, &i->row.data_id);
   struct bucket_info space = {.uuid = i->to.bucket, .pool = i->to.pool};
   struct object_put_args args = {.bucket = &space,
                                  .key = i->entry.key,
@@ -223,7 +223,7 @@ static void import_copy(struct import *i) {
   i->waits = false;
   i->copies = true;
   i->copy = i->row;
-  i->copy.data_id = home_blob(&i->to.bucket, &logical);
+  i->copy.data_id = instance_blob(&i->to.bucket, &logical);
   pipe_init(&i->pipe, o->env, &ops);
   i->pipe.body.length = row_blob_len(&i->row);
   int err =
@@ -278,7 +278,7 @@ static void import_closed(struct pipe *p) {
     import_end(i, import_unwritten(i->write_err));
 }
 
-/* ---- the queue of the new home ---- */
+/* ---- the queue of the new instance ---- */
 
 /* An import is flagged at once, so no sweep would make up for a COMMIT that is lost. */
 static void import_queue(struct import *i) {

@@ -1,4 +1,4 @@
-/* migrate.c: takes buckets through the phases of their move to another pool (docs/homes.md).
+/* migrate.c: takes buckets through the phases of their move to another pool (docs/instances.md).
  *
  *   read the register -> tell the drives its states -> copy, or change the register -> rest
  *
@@ -20,7 +20,7 @@
 
 #define MIGRATE_REST_MS 1000
 #define MIGRATE_HURRY_MS 50
-/* After so long a pause, writes go on in the old home, and the mover tries again later. */
+/* After so long a pause, writes go on in the old instance, and the mover tries again later. */
 #define MIGRATE_PAUSE_MS_MAX 5000
 #define MIGRATE_BACKOFF_MS_MAX 120000u
 #define MIGRATE_SEARCH_MS 300000 /* for an order that no drive has heard of */
@@ -50,7 +50,7 @@ struct migration {
   const struct placement *placement; /* of the last push */
   bool other_has_quorum, other_has_all;
   bool all_know;      /* A drive that has missed the last push may still be FROZEN. */
-  bool quota_follows; /* The owner's quota measures the present home. */
+  bool quota_follows; /* The owner's quota measures the present instance. */
 };
 
 static void migration_read(void *arg);
@@ -110,7 +110,7 @@ static void migration_written(void *arg, const struct object_put_result *result)
   if (info->move.phase == MOVE_PAUSED) mig->paused_ms = migration_now(mig);
   if (info->move.phase == MOVE_NONE)
     log_info("move", "bucket %s is in pool %s", info->name, r->o->map->pools[info->pool].name);
-  /* Reads that have just looked the old home up get a moment to reach it. */
+  /* Reads that have just looked the old instance up get a moment to reach it. */
   round_sleep(&mig->round, info->move.phase == MOVE_SWITCHED ? r->options.bucket_grace_ms / 4 : 0,
               migration_read);
 }
@@ -119,7 +119,7 @@ static void migration_write(struct migration *mig, enum move_phase phase, const 
   struct bucket_row *next = &mig->write.row;
   bool stays = phase == mig->row.info.move.phase;
   *next = mig->row;
-  if (phase == MOVE_SWITCHED && !stays) next->info = bucket_other_home(&mig->row.info);
+  if (phase == MOVE_SWITCHED && !stays) next->info = bucket_other_instance(&mig->row.info);
   next->info.move.phase = (uint8_t)phase;
   snprintf(next->move_waits, sizeof next->move_waits, "%s", waits);
   if ((stays && strcmp(waits, mig->row.move_waits) == 0) ||
@@ -137,12 +137,12 @@ static void migration_say_waits(struct migration *mig) {
 /* ---- the states on the drives ---- */
 
 /* Every drive is told, because a drive that syncs copies the states of all buckets. */
-static void migration_push(struct migration *mig, const struct bucket_info *home,
+static void migration_push(struct migration *mig, const struct bucket_info *instance,
                            enum bucket_state state, void (*done)(void *)) {
   const struct object_layer *o = mig->round.runner->o;
   struct peer_request req = {.verb = PEER_BUCKET,
-                             .pool = (uint8_t)home->pool,
-                             .bucket = home->uuid,
+                             .pool = (uint8_t)instance->pool,
+                             .bucket = instance->uuid,
                              .set_bucket.state = state,
                              .ver = mig->row.ver};
   placement_free(mig->placement);
@@ -166,7 +166,7 @@ static bool migration_pushed(const struct migration *mig, unsigned pool, bool *r
                            object_layer_quorum(mig->round.runner->o, pool));
 }
 
-/* Returns whether a drive has refused to take the home back to an earlier state. */
+/* Returns whether a drive has refused to take the instance back to an earlier state. */
 static bool migration_is_outdated(const struct migration *mig) {
   for (unsigned d = 0; d < mig->round.count; d++)
     if (mig->round.runner->o->used[d] && round_reply(&mig->round, d)->err == ERR_BUCKET_MOVING)
@@ -212,7 +212,7 @@ static void migration_told_other(void *arg) {
   const struct bucket_info *info = &mig->row.info;
   mig->other_has_quorum = migration_pushed(mig, info->move.pool, &mig->other_has_all);
   if (migration_is_outdated(mig)) migration_write(mig, info->move.phase, MOVE_WAITS_MEND);
-  /* The new home takes no write while the old one can still answer a read. */
+  /* The new instance takes no write while the old one can still answer a read. */
   else if (info->move.phase == MOVE_SWITCHED && !mig->other_has_quorum)
     migration_write(mig, MOVE_SWITCHED, "too few drives of the old pool answer");
   else
@@ -220,8 +220,8 @@ static void migration_told_other(void *arg) {
 }
 
 static void migration_tell(struct migration *mig) {
-  bool copies = mig->row.info.move.phase <= MOVE_PAUSED || MUTANT(OLD_HOME_ANSWERS);
-  const struct bucket_info other = bucket_other_home(&mig->row.info);
+  bool copies = mig->row.info.move.phase <= MOVE_PAUSED || MUTANT(OLD_INSTANCE_ANSWERS);
+  const struct bucket_info other = bucket_other_instance(&mig->row.info);
   migration_push(mig, &other, copies ? BUCKET_FILLING : BUCKET_MOVED, migration_told_other);
 }
 
@@ -273,7 +273,7 @@ static void migration_copy(struct migration *mig) {
   }
   /* Restart the copy when the bandwidth changes, since its imports sleep by the old one. */
   if (m && m->runs && r->pace.bandwidth != mig->bandwidth) mirror_stop(m);
-  /* A copy that lacks a drive would give up protection that the old home has. */
+  /* A copy that lacks a drive would give up protection that the old instance has. */
   bool whole = pool_votes(r, mig->row.info.move.pool);
   mig->quota_follows = false;
   if (m && m->caught_up && whole && now >= mig->pause_at_ms) {
@@ -314,7 +314,7 @@ static void migration_step(void *arg, int err, const struct bucket_row *row) {
   enum move_phase phase = mig->row.info.move.phase;
   /* An apply may have missed an order that was given while it closed the other pool. */
   const uint8_t standing = r->o->map->pools[mig->row.info.move.pool].standing;
-  struct id128 other = bucket_other_home(&mig->row.info).uuid;
+  struct id128 other = bucket_other_instance(&mig->row.info).uuid;
   bool outdated = mig->mirror && (phase > MOVE_PAUSED || !id128_eq(&other, &mig->mirror->to.uuid));
   if (err == ERR_NO_SUCH_BUCKET || phase == MOVE_NONE || r->stopping || !mig->all->leader ||
       mig->round.count != r->o->map->drive_count)
@@ -392,7 +392,7 @@ static void migrate_consider(struct task *task, const struct peer_state *unused)
   for (unsigned i = 0; i < r->local_count; i++)
     if (r->local[i]->peer == first) all->leader = r->local[i];
   for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (c->drives[d].heard) changes += c->drives[d].state.home_changes;
+    if (c->drives[d].heard) changes += c->drives[d].state.instance_changes;
   all->stale |= !all->leader || changes != all->changes || now >= all->search_at_ms;
   all->changes = changes;
   if (!all->leader) all->settled = false;

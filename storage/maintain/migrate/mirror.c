@@ -138,7 +138,7 @@ static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice curs
   m->paced = verb == PEER_WORK;
   w->width = m->paced && r->pace.clients ? MIRROR_WIDTH_BUSY : MIRROR_WIDTH;
   w->source = r->o->peers[m->drive];
-  const struct work_request page = {.list = WORK_HOME,
+  const struct work_request page = {.list = WORK_INSTANCE,
                                     .slots = slice_of(m->filter, partition_count),
                                     .limit = m->paced ? MIRROR_PAGE : PEER_LIST_ENTRIES_MAX};
   w->req =
@@ -151,7 +151,7 @@ static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice curs
   else
     w->req.watch = (struct watch_request){
         .page = page,
-        .filled_home = m->drives[m->drive].keeps ? m->to.uuid : (struct id128){{0}},
+        .filled_instance = m->drives[m->drive].keeps ? m->to.uuid : (struct id128){{0}},
         .frozen = m->frozen,
         .undecided_ms = version_is_zero(&m->frozen) ? MIRROR_UNDECIDED_MS : 0};
   memcpy(w->cursor, cursor.data, cursor.len);
@@ -286,7 +286,7 @@ struct mirror *mirror_new(struct task *task, const struct bucket_info *bucket,
   if (!m) return NULL;
   m->walk.entry = mirror_entry;
   m->from = *bucket;
-  m->to = bucket_other_home(bucket);
+  m->to = bucket_other_instance(bucket);
   m->ended = ended;
   m->arg = arg;
   list_init(&m->imports);

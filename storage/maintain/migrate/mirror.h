@@ -1,8 +1,8 @@
-/* mirror.h: copies the chosen rows of a bucket into its other home (docs/homes.md).
+/* mirror.h: copies the chosen rows of a bucket into its other instance (docs/instances.md).
  *
- * A home is one whole copy of a bucket, in one pool. mirror.c finds the rows, and import.c copies
- * one. Each drive keeps how far it has been read, so a new mirror goes on where the last one has
- * stopped. */
+ * An instance is one whole copy of a bucket, in one pool. mirror.c finds the rows, and import.c
+ * copies one. Each drive keeps how far it has been read, so a new mirror goes on where the last one
+ * has stopped. */
 #ifndef KOFN_STORAGE_MAINTAIN_MIGRATE_MIRROR_H
 #define KOFN_STORAGE_MAINTAIN_MIGRATE_MIRROR_H
 
@@ -43,13 +43,13 @@ struct mirror *mirror_new(struct task *task, const struct bucket_info *bucket,
 /* Frees a mirror that does not run. NULL is allowed. */
 void mirror_free(struct mirror *m);
 /* Copies until little is left. With `frozen`, the version of the state FROZEN on W drives, it
- * succeeds only if the other home has everything that is chosen or ever can be. */
+ * succeeds only if the other instance has everything that is chosen or ever can be. */
 void mirror_run(struct mirror *m, const struct version *frozen);
 /* Makes the run fail soon. */
 void mirror_stop(struct mirror *m);
 
-/* Works as walk.entry does. Success means that W drives of the other home have the row with their
- * chunks, or that a chosen row has made it needless. */
+/* Works as walk.entry does. Success means that W drives of the other instance have the row with
+ * their chunks, or that a chosen row has made it needless. */
 bool import_start(struct mirror *m, const struct peer_work *e);
 void imports_cancel(struct mirror *m);
 

@@ -7,7 +7,7 @@
 #include "config/base/err.h"
 #include "storage/maintain/state/poll.h"
 #include "storage/object/bucket/row.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define NAMES_PAGE 1000
 #define NAMES_BYTES_MAX (64u << 20)
@@ -35,7 +35,7 @@ static void names_add(struct bucket_names *n, const struct bucket_info *info, st
   put_bytes(&n->sorted, slice_of(&seen, sizeof seen));
 }
 
-/* Only the newest register of a bucket stays, because an older one may name a former home. */
+/* Only the newest register of a bucket stays, because an older one may name a former instance. */
 static void names_finish(struct bucket_names *n, int err) {
   struct sighting *all = (void *)n->sorted.data;
   size_t count = n->sorted.len / sizeof *all, kept = 0;

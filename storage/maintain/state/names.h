@@ -24,7 +24,7 @@ void bucket_names_load(struct bucket_names *n, struct object_layer *o,
                        void (*done)(struct bucket_names *n, int err));
 /* Returns NULL for a uuid that no bucket has. */
 const struct bucket_info *bucket_names_find(const struct bucket_names *n, const struct id128 *uuid);
-/* Returns the bucket that has this space in any of its homes, or NULL. */
+/* Returns the bucket that has this space in any of its instances, or NULL. */
 const struct bucket_info *bucket_names_find_any(const struct bucket_names *n,
                                                 const struct id128 *space);
 /* Returns the buckets in the order of their uuids, and NULL after the last. */

@@ -23,7 +23,7 @@ static void pools_add(struct bucket_pools *p, const struct bucket_info *b) {
   struct bucket_pool one = {b->uuid, (uint8_t)b->pool};
   put_bytes(&p->sorted, slice_of(&one, sizeof one));
   if (b->move.phase == MOVE_NONE) return;
-  one = (struct bucket_pool){home_uuid(&one.uuid, b->move.home), b->move.pool};
+  one = (struct bucket_pool){instance_uuid(&one.uuid, b->move.instance), b->move.pool};
   put_bytes(&p->sorted, slice_of(&one, sizeof one));
 }
 
@@ -56,9 +56,10 @@ void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names,
 }
 
 static const struct bucket_pool *pools_find(const struct bucket_pools *p,
-                                            const struct id128 *home) {
+                                            const struct id128 *instance) {
   const size_t size = sizeof(struct bucket_pool);
-  return p->sorted.len ? bsearch(home, p->sorted.data, p->sorted.len / size, size, by_uuid) : NULL;
+  return p->sorted.len ? bsearch(instance, p->sorted.data, p->sorted.len / size, size, by_uuid)
+                       : NULL;
 }
 
 bool bucket_pools_learn(struct bucket_pools *p, const struct peer_work *state) {
@@ -86,14 +87,14 @@ static bool pool_by_code(const struct cluster_map *map, struct peer_work *e) {
 }
 
 bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e) {
-  struct id128 home = space_uuid(&e->bucket, SPACE_OBJECTS);
-  bool of_kofn = space_of(&e->bucket) == SPACE_OBJECTS && !id128_eq(&home, &e->bucket);
+  struct id128 instance = space_uuid(&e->bucket, SPACE_OBJECTS);
+  bool of_kofn = space_of(&e->bucket) == SPACE_OBJECTS && !id128_eq(&instance, &e->bucket);
   if (e->pool != WORK_POOL_UNKNOWN) return true;
   if (of_kofn || p->count <= 2) {
     e->pool = of_kofn ? MAP_POOL_SYSTEM : MAP_POOL_SYSTEM + 1;
     return true;
   }
-  const struct bucket_pool *found = pools_find(p, &home);
+  const struct bucket_pool *found = pools_find(p, &instance);
   if (found) e->pool = found->pool;
   return found || pool_by_code(p->o->map, e);
 }

@@ -18,8 +18,8 @@ bool bucket_pools_load(struct bucket_pools *p, struct object_layer *o,
 /* Goes on after a load has failed, with the buckets that were found without a quorum. It calls
  * `done` at once. */
 void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names, int err);
-/* Adds the home of a drive's bucket state, which a register may have lost. Returns false without
- * memory. */
+/* Adds the instance of a drive's bucket state, which a register may have lost. Returns false
+ * without memory. */
 bool bucket_pools_learn(struct bucket_pools *p, const struct peer_work *state);
 /* Fills e->pool. Returns false for a row of a bucket that is gone, or newer than the list. */
 bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e);

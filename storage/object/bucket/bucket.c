@@ -61,7 +61,7 @@ static void lookup_again(struct env_timer *timer) {
     lookup_report(l, ERR_SLOW_DOWN, NULL);
 }
 
-/* Around the switch of its home a bucket is not cached, so that reads follow the switch at once. */
+/* A bucket is not cached around the switch to its new instance, so that reads follow at once. */
 static void lookup_paused(struct bucket_lookup *l, const struct bucket_info *info) {
   bucket_cache_drop(l->o->buckets, slice_str(l->name));
   l->soon.fire = lookup_again;

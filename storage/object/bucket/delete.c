@@ -28,7 +28,7 @@
 #include "storage/object/bucket/uploads.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quorum/key_read.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define BUCKET_DELETE_TRIES 6
 #define BUCKET_BACKOFF_MS 40

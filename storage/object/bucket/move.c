@@ -8,7 +8,7 @@
 #include "config/base/err.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/quorum/key_read.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define ORDER_TRIES 4
 
@@ -34,10 +34,10 @@ static void order_pushed(void *arg, int err, const bool *have) {
   order_end(arg, 0);
 }
 
-/* A drive that learns of a new home says so in its STATE, and the mover looks at once. */
+/* A drive that learns of a new instance says so in its STATE, and the mover looks at once. */
 static void order_announce(struct order *c) {
   struct bucket_row other = c->write.row;
-  other.info = bucket_other_home(&other.info);
+  other.info = bucket_other_instance(&other.info);
   other.info.state = BUCKET_FILLING;
   if (other.info.move.phase != MOVE_COPYING ||
       bucket_push_start(c->o, &other, 1, order_pushed, c) < 0)
@@ -65,8 +65,8 @@ static int order_apply(struct bucket_row *row, unsigned pool) {
     move->phase = MOVE_CLEARING;
   } else {
     if (move->phase != MOVE_NONE) return ERR_BUCKET_MOVING;
-    unsigned last = MAX(move->home, home_of(&row->info.uuid));
-    if (last == HOMES_MAX) return ERR_TOO_LARGE;
+    unsigned last = MAX(move->instance, instance_of(&row->info.uuid));
+    if (last == INSTANCES_MAX) return ERR_TOO_LARGE;
     *move = (struct bucket_move){MOVE_COPYING, (uint8_t)(last + 1), (uint8_t)pool};
   }
   snprintf(row->move_waits, sizeof row->move_waits, "%s", copies ? "" : MOVE_WAITS_TURN);

@@ -1,4 +1,4 @@
-/* move.h: orders the move of a bucket to another pool, and reads how far it is (docs/homes.md).
+/* move.h: orders the move of a bucket to another pool, and reads how far it is (docs/instances.md).
  *
  * The order only changes the bucket's register. storage/maintain/migrate/migrate.c carries it
  * out. */
@@ -20,8 +20,8 @@ _must_check_ int bucket_move_read(struct object_layer *o, struct slice name, buc
 
 /* Orders the bucket into an open pool, at LEVEL_REPAIR. Its present pool cancels a move that still
  * copies, and an order that holds already succeeds. ERR_BUCKET_MOVING means that another move must
- * end first, and ERR_TOO_LARGE that the bucket has had HOMES_MAX of them. Besides those of a read,
- * the other errors are ERR_BUCKET_DELETING, ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
+ * end first, and ERR_TOO_LARGE that the bucket has had INSTANCES_MAX of them. Besides those of a
+ * read, the other errors are ERR_BUCKET_DELETING, ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
 _must_check_ int bucket_move_order(struct object_layer *o, struct slice name, unsigned pool,
                                    bucket_move_cb cb, void *arg);
 

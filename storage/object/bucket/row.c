@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 const struct id128 bucket_system_uuid = {
     {'k', 'o', 'f', 'n', ' ', 'b', 'u', 'c', 'k', 'e', 't', ' ', 'n', 'a', 'm', 'e'}};
@@ -21,11 +21,11 @@ struct bucket_info bucket_system(void) {
       .name = "", .uuid = bucket_system_uuid, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
 }
 
-struct bucket_info bucket_other_home(const struct bucket_info *info) {
+struct bucket_info bucket_other_instance(const struct bucket_info *info) {
   struct bucket_info other = *info;
-  other.uuid = home_uuid(&info->uuid, info->move.home);
+  other.uuid = instance_uuid(&info->uuid, info->move.instance);
   other.pool = info->move.pool;
-  other.move.home = (uint8_t)home_of(&info->uuid);
+  other.move.instance = (uint8_t)instance_of(&info->uuid);
   other.move.pool = (uint8_t)info->pool;
   return other;
 }
@@ -76,7 +76,7 @@ static bool parse_move(const struct cluster_map *map, const struct row *row, str
   struct bucket_move *move = &b->info.move;
   if (waits.len) memcpy(b->move_waits, waits.data, MIN(waits.len, BUCKET_WAITS_BYTES_MAX));
   if (text.data && hex_decode(text, (uint8_t *)move, sizeof *move) < 0) return false;
-  return move->phase <= MOVE_CLEARING && move->home <= HOMES_MAX &&
+  return move->phase <= MOVE_CLEARING && move->instance <= INSTANCES_MAX &&
          (!map || move->pool < map->pool_count);
 }
 

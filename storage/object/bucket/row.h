@@ -42,8 +42,8 @@ struct bucket_write {
 _must_check_ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t kind,
                                     const char *if_match, object_put_cb cb, void *arg);
 
-/* Returns the bucket with its two homes swapped. */
-struct bucket_info bucket_other_home(const struct bucket_info *info);
+/* Returns the bucket with its two instances swapped. */
+struct bucket_info bucket_other_instance(const struct bucket_info *info);
 /* Returns the system pool in the form of a bucket. */
 struct bucket_info bucket_system(void);
 /* Returns false for a name that no bucket can have. */

@@ -14,7 +14,7 @@
 #include "storage/object/bucket_cache.h"
 #include "storage/object/memory_io.h"
 #include "storage/object/quorum/key_read.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define SETTINGS_CHANGE_TRIES 6
 #define SETTINGS_BACKOFF_MS 40

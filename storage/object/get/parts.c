@@ -144,7 +144,7 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
   const struct upload_part *part = &s->parts[at];
   struct row row = {.kind = ROW_PUT,
                     .sealed = s->cipher_key.sealed,
-                    .data_id = home_blob(&s->place.bucket, &part->data_id),
+                    .data_id = instance_blob(&s->place.bucket, &part->data_id),
                     .profile = s->profile,
                     .size = part->size};
   struct get_stream_args args = {.place = &s->place,

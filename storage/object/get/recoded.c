@@ -8,7 +8,7 @@
 #include "codec/unseal.h"
 #include "codec/unseal_range.h"
 #include "config/base/err.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define OPEN_COST_PART 4 /* AES is that much quicker than the hashes that env_work counts in */
 
@@ -126,7 +126,7 @@ int recoded_start(struct object_layer *o, const struct get_stream_args *args,
                   struct recoded **ret_recoded) {
   static const struct sink_ops ops = {write_begin};
   const struct row *row = args->row;
-  const struct id128 id = home_blob(&args->place->bucket, &row->data_id);
+  const struct id128 id = instance_blob(&args->place->bucket, &row->data_id);
   const struct seal_blob blob = stripe_seal_blob(&id, args->part);
   struct recoded *r = malloc(sizeof *r);
   if (!r) return -ENOMEM;

@@ -7,7 +7,7 @@
 
 #include "config/base/err.h"
 #include "storage/object/get/recoded.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 
 #define WINDOWS_MAX 2
@@ -219,7 +219,7 @@ static int stream_key(struct get_stream *s, const struct get_stream_args *args) 
   const struct object_key *key = args->cipher_key;
   if (key->sealed) return stripe_reader_unseal(s->reader, key->bytes, args->part, args->row->size);
   s->ciphered = true;
-  const struct id128 id = home_blob(&args->place->bucket, &args->row->data_id);
+  const struct id128 id = instance_blob(&args->place->bucket, &args->row->data_id);
   return cipher_begin(&s->cipher, key->bytes, &id);
 }
 

@@ -8,13 +8,13 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define CODE_PARITY_CHEAPER 16 /* One parity chunk with CRCs is that much quicker than a hash. */
 
 static int put_cipher_begin(struct object_put *put) {
   struct put_code *c = &put->code;
-  const struct id128 id = home_blob(&put->place.bucket, &put->data_id);
+  const struct id128 id = instance_blob(&put->place.bucket, &put->data_id);
   if (!c->key.sealed) return cipher_begin(&c->cipher, c->key.bytes, &id);
   const struct seal_blob blob = stripe_seal_blob(&id, put->args.upload.number);
   return seal_begin(&c->seal, c->key.bytes, &blob);

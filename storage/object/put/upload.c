@@ -17,7 +17,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/put/put.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 static void put_upload_take_name(struct object_put *put, const struct version *ver) {
   put->name.given = true;
@@ -43,7 +43,7 @@ void put_upload_begin(struct object_put *put) {
     return;
   }
   put->in_parts = true;
-  put->data_id = home_blob(&put->place.bucket, &u->data_id);
+  put->data_id = instance_blob(&put->place.bucket, &u->data_id);
   put->name.again = !version_is_zero(&u->first);
   put->conditional = put->conditional || put->name.again;
   if (put->name.again) put_upload_take_name(put, &u->first);
@@ -52,7 +52,7 @@ void put_upload_begin(struct object_put *put) {
 void put_upload_etag(struct object_put *put) {
   struct slice note = put->args.upload.note;
   size_t len = strlen(put->etag);
-  const struct id128 logical = home_blob(&put->place.bucket, &put->data_id);
+  const struct id128 logical = instance_blob(&put->place.bucket, &put->data_id);
   id128_hex(&logical, put->etag + len);
   len += ID128_HEX_LEN;
   if (note.len) memcpy(put->etag + len, note.data, MIN(note.len, ETAG_BYTES_MAX - len));

@@ -19,7 +19,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/quorum/stripe_load.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 
 #define HEDGE_MS_MIN 50
@@ -591,7 +591,7 @@ int stripe_reader_open(struct object_layer *o, const struct key_place *place, co
 
 int stripe_reader_unseal(struct stripe_reader *r, const uint8_t key[CIPHER_KEY_LEN], unsigned part,
                          uint64_t size) {
-  const struct id128 id = home_blob(&r->place.bucket, &r->data_id);
+  const struct id128 id = instance_blob(&r->place.bucket, &r->data_id);
   const struct seal_blob blob = stripe_seal_blob(&id, part);
   assert(stripe_sealed_len(&r->geometry.profile, size) == r->geometry.size);
   r->sealed_size = size;

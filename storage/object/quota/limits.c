@@ -169,7 +169,7 @@ static void change_listed(void *arg, int err, const struct bucket_info *buckets,
     const struct bucket_limit *old = limits_find(c->old, &b->uuid);
     struct quota_amount most = change_applied(c, &b->uuid, old ? old->most : QUOTA_UNLIMITED);
     if (!c->names_all && !quota_is_set(&most)) continue;
-    c->adds = c->adds || !old || !limit_names_home(old, b);
+    c->adds = c->adds || !old || !limit_names_instance(old, b);
     put_id(&c->text, &b->uuid);
     put_u8(&c->text, (uint8_t)b->pool);
     amount_put(&c->text, &most);
@@ -182,13 +182,13 @@ static void change_listed(void *arg, int err, const struct bucket_info *buckets,
     change_write(c);
 }
 
-/* Returns whether the caller's list has every home that the document names. If not, the document
- * may be newer than the list. */
+/* Returns whether the caller's list has every instance that the document names. If not, the
+ * document may be newer than the list. */
 static bool change_list_suffices(const struct change *c) {
   unsigned found = 0;
   for (unsigned i = 0; i < c->batch.bucket_count; i++) {
     const struct bucket_limit *old = limits_find(c->old, &c->batch.buckets[i].uuid);
-    found += old && limit_names_home(old, &c->batch.buckets[i]);
+    found += old && limit_names_instance(old, &c->batch.buckets[i]);
   }
   return c->listed && found == c->old->count;
 }

@@ -4,13 +4,13 @@
  * While the owner has a quota, the document names all the owner's buckets, so that adding them up
  * needs no list. The first write into a new bucket enters it.
  *
- * It names each bucket by the home in which its use is measured. After a move, the first write
- * enters the new home, and so does the mover before it drops the old one. */
+ * It names each bucket by the instance in which its use is measured. After a move, the first write
+ * enters the new instance, and so does the mover before it drops the old one. */
 #ifndef KOFN_STORAGE_OBJECT_QUOTA_LIMITS_H
 #define KOFN_STORAGE_OBJECT_QUOTA_LIMITS_H
 
 #include "storage/object/allowance.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 
 #define QUOTA_NONE UINT64_MAX
 #define QUOTA_UNLIMITED ((struct quota_amount){{QUOTA_NONE, QUOTA_NONE}})
@@ -40,11 +40,11 @@ static inline bool quota_is_set(const struct quota_amount *most) {
   return most->of[QUOTA_BYTES] != QUOTA_NONE || most->of[QUOTA_OBJECTS] != QUOTA_NONE;
 }
 
-static inline bool limit_names_home(const struct bucket_limit *l, const struct bucket_info *b) {
-  return home_of(&l->uuid) == home_of(&b->uuid) && l->pool == b->pool;
+static inline bool limit_names_instance(const struct bucket_limit *l, const struct bucket_info *b) {
+  return instance_of(&l->uuid) == instance_of(&b->uuid) && l->pool == b->pool;
 }
 
-/* Returns NULL if the document names no home of the bucket. */
+/* Returns NULL if the document names no instance of the bucket. */
 const struct bucket_limit *limits_find(const struct limits *limits, const struct id128 *uuid);
 
 /* Parses a count, a size or "none". Unlike a size in the configuration, this is typed into forms

@@ -179,8 +179,8 @@ static int allowance_open(struct quota *q, const struct bucket_info *bucket, str
   if (!a) a = *allowance = malloc(sizeof *a);
   if (!a) return ERR_SLOW_DOWN;
   *a = (struct allowance){.wake = wake, .began_ms = began_ms};
-  /* If the homes still differ after entering, the write has the old one, and drives refuse it. */
-  if (named && (limit_names_home(named, bucket) || w->entered_ms > began_ms)) {
+  /* If the instances differ after entering, the write has the old one, and drives refuse it. */
+  if (named && (limit_names_instance(named, bucket) || w->entered_ms > began_ms)) {
     owner_hold(w, &uuid, &named->most, a, &a->of_bucket);
     owner_hold(w, &(struct id128){{0}}, &w->limits->most, a, &a->of_owner);
     return a->err < 0 ? a->err : 1;

@@ -173,7 +173,7 @@ static const struct verb {
            {VALUE(watch.page.limit, small)},
            {VALUE(watch.page.cursor, from)},
            {VALUE(watch.page.slots, prefix)},
-           {VALUE(watch.filled_home, id)},
+           {VALUE(watch.filled_instance, id)},
            {VALUE(watch.frozen, ver)},
            {VALUE(watch.undecided_ms, large)}),
     FIELDS(STALE,

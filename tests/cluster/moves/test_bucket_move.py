@@ -80,7 +80,7 @@ def test_everything():
             where = c.hosts[0].admin_json(f"/admin/v1/where?bucket={V}&key={pool}-parts")
             assert (where["pool"], len(where["slots"])) == (pool, slots), where
         eventually("the old chunks are gone", lambda: not blobs(c) & old)
-        assert answers(store, before) == before, "something has gone with the old home"
+        assert answers(store, before) == before, "something has gone with the old instance"
         for path in locked:
             expect(store.ask("DELETE", path), 403)
         whole(c)

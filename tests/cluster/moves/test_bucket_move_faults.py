@@ -13,7 +13,7 @@ from wire import eventually
 
 
 def test_crashes():
-    """All hosts are killed while the bucket is copied, and two of them at the switch; rescues see one home"""
+    """All hosts are killed while the bucket is copied, and two of them at the switch; rescues see one instance"""
     with pooled(settings="trash_delay: 10m") as (c, store):
         paths = store.fill("k", 100, SIZES)
         for size in SIZES:

@@ -52,7 +52,7 @@ def test_other_drives():
 
 
 def test_missed_states():
-    """A drive that was away is told the states of both homes while the copy runs, and not only after it"""
+    """A drive that was away is told the states of both instances while the copy runs, and not only after it"""
     def states(host):
         return [len(remains.index_of(d)["bkt"]) for d in host.drives]
     with pooled() as (c, store):

@@ -131,7 +131,7 @@ Test(golden, requests_of_repair) {
       .work = {.list = WORK_HEAL, .missing_min = 2, .slots = SLOTS, .cursor = CURSOR, .limit = 77});
   REQUEST("work-purge", PEER_WORK, .work.list = WORK_PURGE);
   REQUEST("work-all", PEER_WORK, .work.list = WORK_ALL);
-  REQUEST("work-home", PEER_WORK, AT_BUCKET, .work.list = WORK_HOME);
+  REQUEST("work-home", PEER_WORK, AT_BUCKET, .work.list = WORK_INSTANCE);
   REQUEST("work-states", PEER_WORK, .work = {.list = WORK_STATES, .first_bucket = ID});
   REQUEST("work-ends", PEER_WORK, .work.list = WORK_ENDS);
   REQUEST("work-usage", PEER_WORK,
@@ -171,8 +171,8 @@ Test(golden, requests_of_a_drive) {
           .maintain.op = MAINTAIN_EVICTED);
   REQUEST("tend-write-off", PEER_MAINTAIN, .maintain.op = MAINTAIN_WRITE_OFF);
   REQUEST("watch", PEER_WATCH, AT_BUCKET,
-          .watch = {.page = {.list = WORK_HOME, .slots = SLOTS, .cursor = CURSOR, .limit = 77},
-                    .filled_home = ID,
+          .watch = {.page = {.list = WORK_INSTANCE, .slots = SLOTS, .cursor = CURSOR, .limit = 77},
+                    .filled_instance = ID,
                     .frozen = VER,
                     .undecided_ms = LARGE});
   REQUEST("feed-list", PEER_FEED_LIST, .key = SLICE_LIT("hook"),

@@ -153,11 +153,11 @@ static struct version floor_of(const struct fake_drive *d, const struct peer_req
 
 /* Uploads and their parts obey the state of their bucket. */
 static bool bucket_refuses(struct fake_drive *d, const struct id128 *bucket) {
-  struct id128 home =
+  struct id128 instance =
       space_of(bucket) == SPACE_OBJECTS ? *bucket : space_uuid(bucket, SPACE_OBJECTS);
   list_foreach(it, &d->buckets) {
     struct fake_bucket *b = container_of(it, struct fake_bucket, link);
-    if (id128_eq(&b->bucket, &home)) return b->state != BUCKET_ACTIVE;
+    if (id128_eq(&b->bucket, &instance)) return b->state != BUCKET_ACTIVE;
   }
   return false;
 }

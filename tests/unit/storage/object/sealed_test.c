@@ -5,7 +5,7 @@
 #include "codec/sum/crc32c.h"
 #include "storage/object/get/stream.h"
 #include "storage/object/put/put.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 #include "tests/unit/storage/object/fake_drive_pages.h"
 #include "tests/unit/storage/object/put_bed.h"
@@ -178,7 +178,7 @@ Test(sealed, a_unit_opens_only_at_its_place) {
   end();
 }
 
-/* ---- in another home, and another shape ---- */
+/* ---- in another instance, and another shape ---- */
 
 /* Stores the sealed bytes anew as a move does, in a cluster of k+2 with this unit. */
 static void recode(unsigned k, uint32_t unit, size_t len) {
@@ -192,10 +192,10 @@ static void recode(unsigned k, uint32_t unit, size_t len) {
   fake_cluster_close(cluster);
   cluster = fake_cluster_open(&bed, k + 2, 1, k, 2, "cauchy", unit);
   cluster->bucket.uuid = bucket_identity(&cluster->bucket.uuid);
-  cluster->bucket.uuid = home_uuid(&cluster->bucket.uuid, 5);
+  cluster->bucket.uuid = instance_uuid(&cluster->bucket.uuid, 5);
   put_run_open(&r, cluster, KEY, blob.data, blob.len);
   put_run_start(&r);
-  r.put->data_id = data_id = home_blob(&cluster->bucket.uuid, &data_id);
+  r.put->data_id = data_id = instance_blob(&cluster->bucket.uuid, &data_id);
   cr_assert_eq(put_run_wait(&r), 0);
   fake_run(&bed);
   byte_writer_free(&blob);

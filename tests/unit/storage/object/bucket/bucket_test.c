@@ -90,7 +90,8 @@ Test(bucket, an_old_entry_lets_the_quotas_be_read_beside_it, .init = setup, .fin
   o->allowances = NULL;
 }
 
-Test(bucket, every_bucket_begins_in_the_home_that_releases_know, .init = setup, .fini = teardown) {
+Test(bucket, every_bucket_begins_in_the_instance_that_releases_know, .init = setup,
+     .fini = teardown) {
   for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
     struct answer made = create(&cluster->objects, name);
     cr_assert(made.err == 0 && made.info.uuid.bytes[sizeof made.info.uuid - 1] == 0);

@@ -7,7 +7,7 @@
 #include "codec/sum/crc32c.h"
 #include "storage/object/get/manifest.h"
 #include "storage/object/quorum/flow.h"
-#include "storage/protocol/home.h"
+#include "storage/protocol/instance.h"
 #include "storage/protocol/upload_key.h"
 #include "tests/unit/storage/object/get_bed.h"
 
@@ -50,7 +50,8 @@ static void manifest_store(struct get_bed *b) {
 
 /* Gives the data drives `count` stripes of one part, from `offset` of the object on. */
 static void stripes_store(struct get_bed *b, uint64_t offset, unsigned count) {
-  const struct id128 id = home_blob(&b->c->bucket.uuid, &parts[offset / OBJECT_BYTES_MAX].data_id);
+  const struct id128 id =
+      instance_blob(&b->c->bucket.uuid, &parts[offset / OBJECT_BYTES_MAX].data_id);
   uint64_t first = offset % OBJECT_BYTES_MAX / STRIPE;
   for (unsigned slot = 0; slot < 4; slot++) {
     struct fake_blob *blob = malloc(sizeof *blob);

@@ -1,13 +1,13 @@
-/* sim_rehome.c: orders that move the bucket to the other pool, or cancel that, while everything
- * else goes on. See sim.h. Clients do not wait for a pause, and some still mean the last home, so
- * the drives alone must keep them from harm. */
+/* sim_migrate.c: orders that move the bucket to the other pool, or cancel that, while everything
+ * else goes on. See sim.h. Clients do not wait for a pause, and some still mean the last instance,
+ * so the drives alone must keep them from harm. */
 #include "storage/object/bucket/move.h"
 #include "tests/sim/sim.h"
 
-#define REHOME_TICKS_MAX 900
+#define MIGRATE_TICKS_MAX 900
 
 /* The register must be there before the first fault, so it is written straight to its drives. */
-void rehome_open(struct sim *s) {
+void migrate_open(struct sim *s) {
   const struct map_pool *pools = s->layout->map->pools;
   char uuid[ID128_HEX_LEN + 1];
   id128_hex(&s->bucket.uuid, uuid);
@@ -42,11 +42,11 @@ void rehome_open(struct sim *s) {
     SIM_CHECK(drive_batch_commit(d->drive) == 0);
   }
   free(bytes);
-  s->last_home = s->bucket;
+  s->last_instance = s->bucket;
 }
 
 /* Takes the newest register that a disk has flagged. */
-static void rehome_look(struct sim *s) {
+static void migrate_look(struct sim *s) {
   static struct object_layer parser;
   struct slice name = SLICE_LIT("bucket");
   parser.map = s->layout->map;
@@ -61,9 +61,9 @@ static void rehome_look(struct sim *s) {
           version_cmp(&row.ver, &s->bucket_ver) <= 0)
         continue;
       SIM_CHECK(bucket_row_parse(&parser, name, &row, &found) == 0);
-      SIM_TRACE(s, "the bucket is in home %u, phase %u: %s", home_of(&found.info.uuid),
+      SIM_TRACE(s, "the bucket is in instance %u, phase %u: %s", instance_of(&found.info.uuid),
                 found.info.move.phase, found.move_waits);
-      if (found.info.pool != s->bucket.pool) s->last_home = s->bucket;
+      if (found.info.pool != s->bucket.pool) s->last_instance = s->bucket;
       s->bucket = found.info;
       s->bucket_ver = row.ver;
     }
@@ -71,9 +71,9 @@ static void rehome_look(struct sim *s) {
 }
 
 const struct bucket_info *client_bucket(struct sim *s) {
-  if (!s->rehomes) return &s->bucket;
-  rehome_look(s);
-  return !s->calm && sim_chance(s, 0.2) ? &s->last_home : &s->bucket;
+  if (!s->migrates) return &s->bucket;
+  migrate_look(s);
+  return !s->calm && sim_chance(s, 0.2) ? &s->last_instance : &s->bucket;
 }
 
 static void ordered(void *arg, int err, const struct bucket_row *row) {
@@ -83,22 +83,22 @@ static void ordered(void *arg, int err, const struct bucket_row *row) {
     runner_wake(s->hosts[0].gateway->maintenance);
 }
 
-void rehome_order(struct sim_host *h) {
+void migrate_order(struct sim_host *h) {
   struct sim *s = h->sim;
-  rehome_look(s);
+  migrate_look(s);
   unsigned pool = !s->script && sim_chance(s, 0.15) ? s->bucket.pool : 3 - s->bucket.pool;
   if (h->gateway)
     SIM_CHECK(bucket_move_order(&h->gateway->o, slice_str(s->bucket.name), pool, ordered, s) == 0);
 }
 
 /* Only a drive that is out for good can keep the move from ending, and then not the writes. */
-void rehome_settle(struct sim *s) {
+void migrate_settle(struct sim *s) {
   for (unsigned ticks = 0; !s->failed; ticks++) {
-    rehome_look(s);
+    migrate_look(s);
     unsigned phase = s->bucket.move.phase;
     bool waits = phase == MOVE_CLEARING || (phase == MOVE_COPYING && ticks > 12);
     if (phase == MOVE_NONE || (waits && !repair_can_finish(s))) break;
-    if (ticks > REHOME_TICKS_MAX) sim_fail(s, "the move of the bucket stays in phase %u", phase);
+    if (ticks > MIGRATE_TICKS_MAX) sim_fail(s, "the move of the bucket stays in phase %u", phase);
     if (ticks % 16 == 15 && repair_can_finish(s)) repair_scrub_rotten(s, false);
     sim_run_until(s, s->now_us + 1000 * SIM_MS);
   }
