@@ -287,7 +287,7 @@ void pool_set_copies(struct map_pool *p, unsigned copies) {
 unsigned cluster_map_copies_due(const struct cluster_map *map) {
   unsigned m_max = 0;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++)
-    if (map->pools[i].standing != POOL_REMOVED) m_max = MAX(m_max, map->pools[i].profile.m);
+    if (map->pools[i].state != POOL_REMOVED) m_max = MAX(m_max, map->pools[i].profile.m);
   return MIN(MIN(2 * m_max + 1, map->pools[MAP_POOL_SYSTEM].drive_count), (unsigned)MAP_SLOTS_MAX);
 }
 

@@ -81,11 +81,11 @@ static inline const char *drive_first_name(const struct map_drive *d) {
 }
 
 /* Layouts store these values. */
-enum pool_standing {
+enum pool_state {
   POOL_IN_USE,
   POOL_CLOSED,  /* It takes no new bucket, because an apply is about to remove it. */
   POOL_REMOVED, /* It keeps its number and its code, and has no drives. */
-  POOL_STANDINGS
+  POOL_STATES
 };
 
 struct map_pool {
@@ -93,7 +93,7 @@ struct map_pool {
   struct profile profile;
   unsigned n, d, q, w, r; /* docs/protocol.md 1 */
   unsigned w_first;       /* the W that the pool was made with, which decides rows of level 2 */
-  uint8_t standing;       /* enum pool_standing */
+  uint8_t state;          /* enum pool_state */
   uint16_t drives[MAP_DRIVES_MAX];
   unsigned drive_count;
 };
@@ -113,7 +113,7 @@ struct cluster_map {
 };
 
 static inline bool pool_is_removed(const struct cluster_map *map, unsigned pool) {
-  return map->pools[pool].standing == POOL_REMOVED;
+  return map->pools[pool].state == POOL_REMOVED;
 }
 
 /* Builds the map, which borrows strings from `s`; `s` must outlive it. Returns ERR_CONFIG with a

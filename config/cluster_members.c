@@ -124,7 +124,7 @@ static int merge_pool(struct merge *m, unsigned in_file) {
     count += !has[m->number[given->drives[i]]];
     has[m->number[given->drives[i]]] = true;
   }
-  p->standing = POOL_IN_USE;
+  p->state = POOL_IN_USE;
   p->drive_count = 0;
   for (unsigned d = 0; d < map->drive_count; d++)
     if (has[d]) p->drives[p->drive_count++] = (uint16_t)d;
@@ -152,7 +152,7 @@ static int merge_all(struct merge *m) {
   *map = *m->current;
   for (struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++) {
     if (cluster_map_find_pool(m->file, slice_str(p->name)) >= 0) continue;
-    p->standing = POOL_REMOVED;
+    p->state = POOL_REMOVED;
     p->drive_count = 0;
   }
   for (unsigned d = 0; d < map->drive_count; d++) map->drives[d].removed = true;

@@ -28,7 +28,7 @@ bool cluster_map_follows(const struct cluster_map *later, const struct cluster_m
 
 /* Returns true if only releases of LEVEL_HOLDERS can decode the pool. */
 static inline bool pool_is_changed(const struct map_pool *p) {
-  return p->w != p->w_first || p->standing != POOL_IN_USE;
+  return p->w != p->w_first || p->state != POOL_IN_USE;
 }
 
 /* Encodes all but `self` and `gone` into bytes that the caller frees. */

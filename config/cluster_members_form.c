@@ -4,7 +4,7 @@
  *   drives u16; each: host u16, name after the slash, path, removed u8, admission u16
  *   default pool u8
  *   pools u8; each: name, technique, k, m, first W u8, unit u32, drives u16; each: u16
- *   only if a pool has changed, for each pool: W u8, standing u8
+ *   only if a pool has changed, for each pool: W u8, state u8
  *
  * Releases before LEVEL_HOLDERS refuse bytes with that last line. */
 #include <errno.h>
@@ -26,7 +26,7 @@ static bool has_changes(const struct cluster_map *map) {
 static void changes_put(struct byte_writer *w, const struct cluster_map *map) {
   for (unsigned i = 0; i < map->pool_count; i++) {
     put_u8(w, (uint8_t)map->pools[i].w);
-    put_u8(w, map->pools[i].standing);
+    put_u8(w, map->pools[i].state);
   }
 }
 
@@ -83,7 +83,7 @@ static bool pool_complete(const struct cluster_map *map, struct map_pool *p) {
       return false;
   const unsigned w = p->w;
   if (p->profile.technique >= TECHNIQUE_COUNT || p->w_first == 0 ||
-      (p->standing == POOL_REMOVED ? p->drive_count > 0 : p->drive_count < drives_min) ||
+      (p->state == POOL_REMOVED ? p->drive_count > 0 : p->drive_count < drives_min) ||
       pool_set_quorums(p, p->w_first) < 0)
     return false;
   p->w = w;
@@ -93,8 +93,8 @@ static bool pool_complete(const struct cluster_map *map, struct map_pool *p) {
 /* Fills in what follows from the stored members, and frees the map if they make no sense. */
 static int map_complete(struct cluster_map *map, bool ok, struct cluster_map **ret_map) {
   ok = ok && partitions_valid(map->partitions) && map->pool_default > MAP_POOL_SYSTEM &&
-       map->pool_default < map->pool_count && !map->pools[MAP_POOL_SYSTEM].standing &&
-       !map->pools[map->pool_default].standing;
+       map->pool_default < map->pool_count && !map->pools[MAP_POOL_SYSTEM].state &&
+       !map->pools[map->pool_default].state;
   for (unsigned i = 0; ok && i < map->pool_count; i++) ok = pool_complete(map, &map->pools[i]);
   for (unsigned d = 0; ok && d < map->drive_count; d++)
     map->hosts[map->drives[d].host].drive_count++;
@@ -169,7 +169,7 @@ int cluster_map_decode(struct slice bytes, struct cluster_map **ret_map) {
   const bool changed = byte_reader_left(&r) > 0;
   for (struct map_pool *p = map->pools; changed && p < map->pools + map->pool_count; p++) {
     p->w = get_u8(&r);
-    p->standing = (uint8_t)below(&r, get_u8(&r), POOL_STANDINGS);
+    p->state = (uint8_t)below(&r, get_u8(&r), POOL_STATES);
   }
   return map_complete(map, !r.failed && !byte_reader_left(&r) && changed == has_changes(map),
                       ret_map);

@@ -144,7 +144,7 @@ static json_t *order_aim(struct buckets_op *op, const char *name) {
         "the versions");
   if (strcmp(name, op->o->map->pools[MAP_POOL_SYSTEM].name) == 0)
     return admin_words("that pool holds kofn's own records only; `kofn status` names the others");
-  if (pool < 0 || op->o->map->pools[pool].standing != POOL_IN_USE)
+  if (pool < 0 || op->o->map->pools[pool].state != POOL_IN_USE)
     return admin_words(
         "no such pool `%.64s`; `kofn status` names them, and `kofn cluster apply` adds one", name);
   if (!placement_is_open(op->o->placement, (unsigned)pool))

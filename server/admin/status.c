@@ -169,7 +169,7 @@ static json_t *status_host(struct worker *w, const struct health *health,
 
 /* Returns what the operator could do for the pool, or "". */
 static json_t *status_advice(const struct object_layer *o, const struct map_pool *p) {
-  if (p->standing == POOL_CLOSED)
+  if (p->state == POOL_CLOSED)
     return json_string(
         "this pool takes no buckets and no writes, because an apply has begun to remove it; if "
         "that "

@@ -55,9 +55,9 @@ static void attach_run(void *arg) {
   if (c->err == 0) c->err = aliases_boot(d, txn);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_CLEAN, 0);
   if (c->err == 0) c->err = heal_recount(d, txn);
-  if (c->err == 0 && c->trusted && d->batch.incarnation.standing == STANDING_LOST &&
+  if (c->err == 0 && c->trusted && d->batch.incarnation.vote_state == VOTE_STATE_LOST &&
       d->counters.rows)
-    d->batch.incarnation.standing = STANDING_VOTES;
+    d->batch.incarnation.vote_state = VOTE_STATE_VOTING;
   if (c->err == 0 && c->checked)
     c->err = scrub_start(d, SCRUB_RUNS | SCRUB_CHUNKS | SCRUB_HURRIES | SCRUB_OWED);
   if (c->err == 0) c->err = incarnation_store(d);

@@ -147,7 +147,7 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *t) {
 
 void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u8(w, s->level);
-  put_u8(w, s->standing);
+  put_u8(w, s->vote_state);
   put_u8(w, s->full);
   put_u8(w, s->index_full);
   put_u8(w, s->has_garbage);
@@ -171,7 +171,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   struct byte_reader r = byte_reader_of(body);
   struct heal_tally tally;
   struct peer_state s = {.level = get_u8(&r)};
-  s.standing = get_u8(&r);
+  s.vote_state = get_u8(&r);
   s.full = get_bool(&r);
   s.index_full = get_bool(&r);
   s.has_garbage = get_bool(&r);
@@ -191,7 +191,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.scrub = scrub_state_get(&r);
   s.tallies = slice_of(r.at, byte_reader_left(&r));
   while (heal_tally_next(&r, &tally)) continue;
-  if (r.failed || s.standing > STANDING_WRITTEN_OFF) return ERR_PROTOCOL;
+  if (r.failed || s.vote_state > VOTE_STATE_WRITTEN_OFF) return ERR_PROTOCOL;
   *ret_state = s;
   return 0;
 }

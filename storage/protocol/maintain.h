@@ -70,11 +70,11 @@ _must_check_ int peer_work_next(struct byte_reader *r, struct peer_work *ret_ent
 /* ---- STATE ---- */
 
 /* Drives store these values, except the last. */
-enum drive_standing {
-  STANDING_VOTES,
-  STANDING_LOST,
-  STANDING_SYNCING,
-  STANDING_WRITTEN_OFF, /* it has no vote, and a person has given up what it had */
+enum vote_state {
+  VOTE_STATE_VOTING,
+  VOTE_STATE_LOST,
+  VOTE_STATE_SYNCING,
+  VOTE_STATE_WRITTEN_OFF, /* it has no vote, and a person has given up what it had */
 };
 
 #define SCRUB_RUNS 1u
@@ -116,7 +116,7 @@ struct drive_tranches {
 };
 
 struct peer_state {
-  uint8_t level, standing;
+  uint8_t level, vote_state;
   bool full, index_full;
   bool has_garbage; /* MAINTAIN_GC may find work */
   uint64_t wall_ms;

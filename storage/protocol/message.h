@@ -266,7 +266,7 @@ enum maintain_op {
   MAINTAIN_BANDWIDTH,   /* overrides repair.bandwidth until the drive's next start */
   MAINTAIN_ARRIVE,      /* is MAINTAIN_JOIN for the new slots of the tranche in `epoch` */
   MAINTAIN_EVICTED,     /* records that nothing is left of the slots lost up to that tranche */
-  MAINTAIN_WRITE_OFF, /* see STANDING_WRITTEN_OFF; it holds until the drive votes or starts again */
+  MAINTAIN_WRITE_OFF,   /* sets VOTE_STATE_WRITTEN_OFF until the drive votes or starts again */
 };
 
 struct maintain_request {

@@ -244,7 +244,7 @@ static int ground_take(struct catalog_job *job) {
                                         object_layer_level(o)};
   env_random(o->env, &job->ground.seed, sizeof job->ground.seed);
   for (unsigned i = 0; i < o->map->pool_count; i++) {
-    if (i == MAP_POOL_SYSTEM || o->map->pools[i].standing != POOL_IN_USE) continue;
+    if (i == MAP_POOL_SYSTEM || o->map->pools[i].state != POOL_IN_USE) continue;
     json_t *open = json_boolean(placement_is_open(o->placement, i));
     if (json_object_set_new(job->pools, o->map->pools[i].name, open) < 0) return -ENOMEM;
   }

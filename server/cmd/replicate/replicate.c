@@ -172,13 +172,13 @@ int cmd_replicate_status(const struct cmd_args *a) {
 }
 
 /* How far the copies are that `wait` waits for. */
-struct standing {
+struct state {
   bool behind;
   const char *hopeless; /* why some will not arrive, or NULL */
 };
 
 /* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
-static void standing_add(struct standing *s, const json_t *copy, long long began_ms) {
+static void standing_add(struct state *s, const json_t *copy, long long began_ms) {
   const long long refused_ms = number_of(copy, "refused_ms");
   if (!json_is_object(copy) || strcmp(text_of(copy, "state"), "disabled") == 0) return;
   if (refused_ms >= began_ms)
@@ -201,7 +201,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
     const json_t *targets = json_object_get(doc, "targets"), *item;
     const json_t *remotes = a->word_count ? NULL : json_object_get(doc, "remotes");
-    struct standing s = {false};
+    struct state s = {false};
     size_t i;
     if (!began_ms) began_ms = number_of(doc, "asked_ms");
     json_array_foreach(targets, i, item) standing_add(&s, item, began_ms);

@@ -14,7 +14,7 @@
 #define EPOCH_AFTER_LOSS_MIN (1u << 30)
 
 int incarnation_format_lost(struct store_txn *txn) {
-  const uint8_t value[INCARNATION_BYTES] = {[16] = LEVEL_FIRST, [17] = STANDING_SYNCING};
+  const uint8_t value[INCARNATION_BYTES] = {[16] = LEVEL_FIRST, [17] = VOTE_STATE_SYNCING};
   return store_put(txn, STORE_SYS, SLICE_LIT(SYS_INCARNATION), slice_of(value, sizeof value));
 }
 
@@ -30,7 +30,7 @@ int incarnation_load(struct drive *d, struct store_txn *txn) {
   inc->epoch_low = get_u32(&r);
   inc->epoch = get_u32(&r);
   inc->level = get_u8(&r);
-  inc->standing = get_u8(&r);
+  inc->vote_state = get_u8(&r);
   inc->tranches.low = get_u32(&r);
   inc->tranches.arrived = get_u32(&r);
   inc->tranches.evicted = get_u32(&r);
@@ -40,7 +40,7 @@ int incarnation_load(struct drive *d, struct store_txn *txn) {
   /* A new index does not know its last serial, so it takes one from the clock. That is above what
    * a host that was away remembers, which would otherwise force a second rejoin. */
   if (inc->serial == 0) atomic_store(&d->lost_serial, d->wall_ms() << 16);
-  return r.failed || inc->standing > STANDING_SYNCING ? ERR_CORRUPT : 0;
+  return r.failed || inc->vote_state > VOTE_STATE_SYNCING ? ERR_CORRUPT : 0;
 }
 
 int incarnation_store(struct drive *d) {
@@ -50,7 +50,7 @@ int incarnation_store(struct drive *d) {
   store_be32(value + 8, inc->epoch_low);
   store_be32(value + 12, inc->epoch);
   value[16] = inc->level;
-  value[17] = inc->standing;
+  value[17] = inc->vote_state;
   store_be32(value + 18, inc->tranches.low);
   store_be32(value + 22, inc->tranches.arrived);
   store_be32(value + 26, inc->tranches.evicted);
@@ -68,9 +68,9 @@ void incarnation_publish(struct drive *d) {
   atomic_store(&d->published.arrived, inc->tranches.arrived);
   atomic_store(&d->published.evicted, inc->tranches.evicted);
   atomic_store(&d->published.level, inc->level);
-  atomic_store(&d->published.standing, inc->standing);
+  atomic_store(&d->published.vote_state, inc->vote_state);
   atomic_store(&d->published.serial, inc->serial);
-  if (inc->standing == STANDING_VOTES) atomic_store(&d->written_off, false);
+  if (inc->vote_state == VOTE_STATE_VOTING) atomic_store(&d->written_off, false);
   if (jumped) atomic_store(&d->boot_serial, inc->serial);
   if (jumped && lost < inc->serial) atomic_compare_exchange_strong(&d->lost_serial, &lost, 0);
   if (d->committed) d->committed(d->committed_arg, d);
@@ -84,12 +84,12 @@ struct drive_incarnation incarnation_published(struct drive *d) {
                                                  .arrived = atomic_load(&d->published.arrived),
                                                  .evicted = atomic_load(&d->published.evicted)},
                                     .level = atomic_load(&d->published.level),
-                                    .standing = atomic_load(&d->published.standing)};
+                                    .vote_state = atomic_load(&d->published.vote_state)};
 }
 
 bool drive_votes(const struct drive *d) {
   return !drive_failed(d) && !atomic_load(&d->lost_serial) &&
-         atomic_load(&d->published.standing) == STANDING_VOTES;
+         atomic_load(&d->published.vote_state) == VOTE_STATE_VOTING;
 }
 
 uint32_t drive_epoch(const struct drive *d) {
@@ -118,7 +118,7 @@ void incarnation_note_loss(struct drive *d) {
   struct drive_incarnation *inc = &d->batch.incarnation;
   uint64_t lost = atomic_load(&d->lost_serial);
   if (!lost) return;
-  inc->standing = STANDING_LOST;
+  inc->vote_state = VOTE_STATE_LOST;
   inc->serial = MAX(inc->serial, lost) + SERIAL_JUMP;
   /* The drive has forgotten which epochs it has retired, so it leaves them all behind. */
   inc->epoch = EPOCH_AFTER_LOSS_MIN + (uint32_t)(d->store->ops->random(d->store) >> 34);
@@ -129,7 +129,7 @@ void incarnation_note_loss(struct drive *d) {
 int incarnation_admits(const struct drive_incarnation *inc, struct drive *d,
                        const struct peer_request *req, struct peer_reply *reply) {
   unsigned traits = peer_verb_traits(req->verb);
-  bool votes = !atomic_load(&d->lost_serial) && inc->standing == STANDING_VOTES;
+  bool votes = !atomic_load(&d->lost_serial) && inc->vote_state == VOTE_STATE_VOTING;
   if ((traits & VERB_VOTES) && !votes && !MUTANT(VOTES_WHILE_SYNCING)) return ERR_NO_VOTE;
   if (!(traits & VERB_FENCED) && !((traits & VERB_PLACED) && req->epoch)) return 0;
   uint32_t epoch = (uint32_t)req->epoch, tranche = epoch_tranche(req->epoch);

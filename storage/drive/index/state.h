@@ -23,7 +23,7 @@ struct drive_incarnation {
   uint64_t serial;           /* counts the transactions */
   uint32_t epoch_low, epoch; /* it serves requests of these epochs and of those between them */
   uint8_t level;             /* enum cluster_level */
-  uint8_t standing;          /* enum drive_standing */
+  uint8_t vote_state;        /* enum vote_state */
   struct drive_tranches tranches;
 };
 
@@ -103,7 +103,7 @@ struct drive {
   struct {
     _Atomic uint64_t serial, epochs;
     _Atomic uint32_t tranche_low, arrived, evicted;
-    _Atomic uint8_t level, standing;
+    _Atomic uint8_t level, vote_state;
   } published;
   _Atomic uint64_t boot_serial; /* a higher serial of an earlier boot proves a loss */
   _Atomic uint64_t lost_serial; /* such a serial, until a transaction records the loss; or 0 */

@@ -109,7 +109,7 @@ static bool sweep_file(void *arg, const struct chunk_name *name) {
 
 /* A lost drive frees nothing in a segment before it has read them all. */
 int sweep_at_start(struct drive *d, bool checked) {
-  const bool lost = d->batch.incarnation.standing == STANDING_LOST;
+  const bool lost = d->batch.incarnation.vote_state == VOTE_STATE_LOST;
   struct sweep s = {.d = d, .txn = d->batch.txn, .lost = lost && !MUTANT(SWEEP_EMPTY_INDEX)};
   d->sweep_owed = !lost && !checked;
   if (d->sweep_owed) return 0;
@@ -161,7 +161,7 @@ static bool sweep_file_beside(void *arg, const struct chunk_name *name) {
   struct drive *d = s->d;
   if (d->store->rotates) sweep_give_way(s);
   const bool written = sweep_is_written(d, name);
-  if (*s->stop || drive_failed(d) || d->lost_serial || d->published.standing == STANDING_LOST)
+  if (*s->stop || drive_failed(d) || d->lost_serial || d->published.vote_state == VOTE_STATE_LOST)
     return false;
   if (written) return true;
   s->name = name;

@@ -56,8 +56,8 @@ static int heal_chunk(struct drive *d, const struct peer_request *req, const str
   if (err == 0) err = row_chunk_state(d->batch.txn, row, req->slot, &state);
   /* A slot that comes back may find its old chunk in the trash, where no scrub has verified it.
    * Queue it, so that the heal verifies it while the former drive still has a copy. */
-  bool unread =
-      heal_copies(req) && d->batch.incarnation.standing == STANDING_VOTES && !MUTANT(TRASH_TRUSTED);
+  bool unread = heal_copies(req) && d->batch.incarnation.vote_state == VOTE_STATE_VOTING &&
+                !MUTANT(TRASH_TRUSTED);
   if (state != CHUNK_WHOLE || unread ||
       (req->repair.op == REPAIR_ROW && (req->repair.missing & own)))
     *ret_missing |= own;
@@ -191,8 +191,8 @@ static int heal_record(struct drive *d, const struct peer_request *req) {
 
 int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   const struct drive_incarnation *inc = &d->batch.incarnation;
-  bool votes = inc->standing == STANDING_VOTES;
-  bool syncs = inc->standing == STANDING_SYNCING ||
+  bool votes = inc->vote_state == VOTE_STATE_VOTING;
+  bool syncs = inc->vote_state == VOTE_STATE_SYNCING ||
                (votes && inc->tranches.arrived < epoch_tranche(req->epoch));
   if (heal_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
   if (req->repair.op == REPAIR_FEED) return feed_copy(d, req);

@@ -53,8 +53,8 @@ static int rejoin_wipe(struct drive *d) {
                                             STORE_PURGE, STORE_ALIAS};
   struct drive_batch *b = &d->batch;
   int err = 0;
-  if (b->incarnation.standing != STANDING_LOST) return 0;
-  b->incarnation.standing = STANDING_SYNCING;
+  if (b->incarnation.vote_state != VOTE_STATE_LOST) return 0;
+  b->incarnation.vote_state = VOTE_STATE_SYNCING;
   b->dirty = b->tallied = b->counters_changed = true;
   if (MUTANT(SYNC_KEEPS_ROWS)) return 0;
   b->counters.rows = 0;
@@ -91,17 +91,17 @@ static int votes_begin(struct drive *d, const struct peer_request *req, unsigned
 }
 
 static int rejoin_finish(struct drive *d, const struct peer_request *req) {
-  if (d->batch.incarnation.standing != STANDING_SYNCING) return ERR_NO_VOTE;
-  d->batch.incarnation.standing = STANDING_VOTES;
+  if (d->batch.incarnation.vote_state != VOTE_STATE_SYNCING) return ERR_NO_VOTE;
+  d->batch.incarnation.vote_state = VOTE_STATE_VOTING;
   d->batch.incarnation.tranches.joined = epoch_tranche(req->epoch);
   return votes_begin(d, req, SCRUB_CHUNKS | SCRUB_OWED);
 }
 
 /* The rows of a restored drive may be the last ones, and a rejoin would wipe them. */
 static int rejoin_write_off(struct drive *d) {
-  const unsigned standing = d->batch.incarnation.standing;
-  if (standing == STANDING_LOST && d->batch.counters.rows) return ERR_CONFLICT;
-  atomic_store(&d->written_off, standing != STANDING_VOTES);
+  const unsigned vote_state = d->batch.incarnation.vote_state;
+  if (vote_state == VOTE_STATE_LOST && d->batch.counters.rows) return ERR_CONFLICT;
+  atomic_store(&d->written_off, vote_state != VOTE_STATE_VOTING);
   return 0;
 }
 
@@ -111,7 +111,7 @@ int drive_maintain(struct drive *d, const struct peer_request *req, struct peer_
     case MAINTAIN_LEVEL:
       return level_raise(d);
     case MAINTAIN_GC:
-      if (inc->standing != STANDING_VOTES || inc->level < LEVEL_REPAIR) return ERR_NO_VOTE;
+      if (inc->vote_state != VOTE_STATE_VOTING || inc->level < LEVEL_REPAIR) return ERR_NO_VOTE;
       return gc_step(d, req->maintain.keeps_chunks, &reply->maintain);
     case MAINTAIN_WIPE:
       return rejoin_wipe(d);
@@ -120,7 +120,7 @@ int drive_maintain(struct drive *d, const struct peer_request *req, struct peer_
     case MAINTAIN_WRITE_OFF:
       return rejoin_write_off(d);
     case MAINTAIN_ARRIVE:
-      if (inc->standing != STANDING_VOTES) return ERR_NO_VOTE;
+      if (inc->vote_state != VOTE_STATE_VOTING) return ERR_NO_VOTE;
       return votes_begin(d, req, req->maintain.vote.owes_compare ? SCRUB_OWED : 0);
     case MAINTAIN_EVICTED:
       inc->tranches.evicted = MAX(inc->tranches.evicted, epoch_tranche(req->epoch));

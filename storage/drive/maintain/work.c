@@ -305,7 +305,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
   struct drive_incarnation inc = incarnation_published(d);
   struct peer_state s = {
       .level = inc.level,
-      .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : inc.standing,
+      .vote_state = atomic_load(&d->lost_serial) ? VOTE_STATE_LOST : inc.vote_state,
       .full = drive_below_reserve(d),
       .index_full = drive_index_full(d),
       .has_garbage = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
@@ -321,8 +321,8 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .evicted = inc.tranches.evicted,
       .instance_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->instance_changes),
       .scrub = scrub_get(txn)};
-  if (s.standing != STANDING_VOTES && atomic_load(&d->written_off))
-    s.standing = STANDING_WRITTEN_OFF;
+  if (s.vote_state != VOTE_STATE_VOTING && atomic_load(&d->written_off))
+    s.vote_state = VOTE_STATE_WRITTEN_OFF;
   struct store_space space;
   if (d->store->ops->space(d->store, &space) == 0) {
     s.free_bytes = space.free_bytes;

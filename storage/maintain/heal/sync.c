@@ -220,7 +220,7 @@ static void sync_consider(struct task *task, const struct peer_state *state) {
   struct runner *r = local->runner;
   const struct placement *p = r->o->placement;
   const struct placed_drive *placed = &p->drives[local->peer->drive];
-  bool rejoins = state->standing != STANDING_VOTES || state->level < LEVEL_REPAIR;
+  bool rejoins = state->vote_state != VOTE_STATE_VOTING || state->level < LEVEL_REPAIR;
   if (!rejoins && (!placed->arriving || state->arrived >= p->tranche)) return;
   struct sync *s = walk_new(task, sizeof *s + partition_count);
   if (!s) return;

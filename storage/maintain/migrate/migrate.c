@@ -313,7 +313,7 @@ static void migration_step(void *arg, int err, const struct bucket_row *row) {
   if (err == 0) mig->row = *row;
   enum move_phase phase = mig->row.info.move.phase;
   /* An apply may have missed an order that was given while it closed the other pool. */
-  const uint8_t standing = r->o->map->pools[mig->row.info.move.pool].standing;
+  const uint8_t state = r->o->map->pools[mig->row.info.move.pool].state;
   struct id128 other = bucket_other_instance(&mig->row.info).uuid;
   bool outdated = mig->mirror && (phase > MOVE_PAUSED || !id128_eq(&other, &mig->mirror->to.uuid));
   if (err == ERR_NO_SUCH_BUCKET || phase == MOVE_NONE || r->stopping || !mig->all->leader ||
@@ -321,9 +321,9 @@ static void migration_step(void *arg, int err, const struct bucket_row *row) {
     migration_end(mig);
   else if (err < 0 || (outdated && !migration_let_go(mig)) || r->poll->map != r->o->map)
     migration_rest(mig);
-  else if (phase <= MOVE_PAUSED && standing == POOL_REMOVED)
+  else if (phase <= MOVE_PAUSED && state == POOL_REMOVED)
     migration_write(mig, MOVE_CLEARING, "");
-  else if (phase == MOVE_COPYING && standing == POOL_CLOSED)
+  else if (phase == MOVE_COPYING && state == POOL_CLOSED)
     migration_write(mig, phase, "an apply has closed the new pool; see `kofn status`");
   else if (phase == MOVE_COPYING)
     migration_copy(mig);

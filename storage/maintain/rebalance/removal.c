@@ -18,12 +18,12 @@ static bool removal_takes(const struct removal *r, unsigned pool) {
   return pool < now->pool_count && pool_is_removed(r->wanted, pool) && !pool_is_removed(now, pool);
 }
 
-/* Counts the pools to remove that have this standing now. */
-static unsigned removal_count(const struct removal *r, enum pool_standing standing) {
+/* Counts the pools to remove that are in this state now. */
+static unsigned removal_count(const struct removal *r, enum pool_state state) {
   const struct cluster_map *now = r->poll->map;
   unsigned count = 0;
   for (unsigned i = 0; i < now->pool_count; i++)
-    count += removal_takes(r, i) && now->pools[i].standing == standing;
+    count += removal_takes(r, i) && now->pools[i].state == state;
   return count;
 }
 
@@ -34,9 +34,8 @@ static void removal_marked(void *arg, int err) {
   r->done(r, err == 0 ? r->verdict : REMOVAL_LATER);
 }
 
-/* Stores the present members with another standing of the pools, and then gives the verdict. */
-static void removal_mark(struct removal *r, enum pool_standing standing,
-                         enum removal_verdict verdict) {
+/* Stores the present members with another state of the pools, and then gives the verdict. */
+static void removal_mark(struct removal *r, enum pool_state state, enum removal_verdict verdict) {
   const struct state_poll *c = r->poll;
   struct cluster_map *map = cluster_map_new();
   struct placement *next = layout_next(c->placement);
@@ -44,7 +43,7 @@ static void removal_mark(struct removal *r, enum pool_standing standing,
   if (err == 0) {
     *map = *c->map;
     for (unsigned i = 0; i < map->pool_count; i++)
-      if (removal_takes(r, i)) map->pools[i].standing = (uint8_t)standing;
+      if (removal_takes(r, i)) map->pools[i].state = (uint8_t)state;
     free(TAKE(next->members));
     err = cluster_map_encode(map, &next->members, &next->members_len);
   }

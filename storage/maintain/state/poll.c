@@ -49,7 +49,7 @@ static void poll_heard(struct peer_call *call) {
   }
   d->heard = call->reply.err == 0 && peer_state_get(reply_body(call), &d->state) == 0;
   /* A drive that says it votes counts as silent while requests do not reach it. */
-  if (!call->peer->local && !call->peer->up && d->state.standing == STANDING_VOTES)
+  if (!call->peer->local && !call->peer->up && d->state.vote_state == VOTE_STATE_VOTING)
     d->heard = false;
   if (!d->first_wall_ms) d->first_wall_ms = d->state.wall_ms;
   d->undecided =

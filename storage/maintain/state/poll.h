@@ -55,13 +55,13 @@ void state_poll_close(struct state_poll *c);
 
 static inline bool state_poll_votes(const struct state_poll *c, unsigned drive) {
   return drive < c->map->drive_count && c->drives[drive].heard &&
-         c->drives[drive].state.standing == STANDING_VOTES;
+         c->drives[drive].state.vote_state == VOTE_STATE_VOTING;
 }
 
 /* Returns true if the drive has no vote, but still has the rows from before its loss. */
 static inline bool state_poll_restored(const struct state_poll *c, unsigned drive) {
   const struct polled_drive *d = &c->drives[drive];
-  return d->heard && d->state.standing == STANDING_LOST && d->state.rows;
+  return d->heard && d->state.vote_state == VOTE_STATE_LOST && d->state.rows;
 }
 
 /* Returns true if a person has given up what the drive had (docs/repair.md). */
@@ -69,7 +69,7 @@ static inline bool state_poll_written_off(const struct state_poll *c, unsigned d
   const struct polled_drive *d = &c->drives[drive];
   if (state_poll_votes(c, drive) || state_poll_restored(c, drive)) return false;
   if (!d->heard && MUTANT(AWAY_IS_LOST)) return true;
-  return (d->heard && (d->state.standing == STANDING_WRITTEN_OFF || MUTANT(LOSS_UNASKED))) ||
+  return (d->heard && (d->state.vote_state == VOTE_STATE_WRITTEN_OFF || MUTANT(LOSS_UNASKED))) ||
          c->placement->drives[drive].status == PLACED_DESTROYED;
 }
 

@@ -54,7 +54,7 @@ struct task *task_of(const struct local_drive *local, const struct task_type *ty
 }
 
 static bool task_may_run(const struct task *t, const struct peer_state *state) {
-  const bool votes = state->standing == STANDING_VOTES && state->level >= LEVEL_REPAIR;
+  const bool votes = state->vote_state == VOTE_STATE_VOTING && state->level >= LEVEL_REPAIR;
   list_foreach(it, &t->local->tasks) {
     const struct task *other = container_of(it, struct task, link);
     const bool counts = other == t || (other->type->exclusive && t->type->exclusive);

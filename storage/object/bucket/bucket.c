@@ -82,7 +82,7 @@ static void lookup_read(void *arg, int err, const struct row *row) {
     return;
   }
   if (err == 0 && bucket.info.state == BUCKET_ACTIVE &&
-      l->o->map->pools[bucket.info.pool].standing == POOL_CLOSED) {
+      l->o->map->pools[bucket.info.pool].state == POOL_CLOSED) {
     lookup_paused(l, &bucket.info); /* The apply may have missed it, so it must stay empty. */
     return;
   }
@@ -181,10 +181,10 @@ static void create_undone(void *arg, int err, const struct bucket_info *info) {
 static void create_confirm(struct env_timer *timer) {
   struct bucket_create *c = container_of(timer, struct bucket_create, soon);
   struct object_layer *o = c->o;
-  const uint8_t standing = o->map->pools[c->other.pool].standing;
-  if (standing == POOL_REMOVED)
+  const uint8_t state = o->map->pools[c->other.pool].state;
+  if (state == POOL_REMOVED)
     bucket_delete_same(o, &c->other, create_undone, c);
-  else if (standing == POOL_IN_USE)
+  else if (state == POOL_IN_USE)
     create_report(c, 0, &c->other);
   else if (++c->holds < BUCKET_HOLDS_MAX)
     env_timer_start(o->env, &c->soon, BUCKET_HOLD_MS);
@@ -248,10 +248,10 @@ static void create_read(void *arg, int err, const struct row *row) {
     return;
   }
   c->other = bucket.info;
-  const uint8_t standing = c->o->map->pools[bucket.info.pool].standing;
-  if (standing == POOL_REMOVED)
+  const uint8_t state = c->o->map->pools[bucket.info.pool].state;
+  if (state == POOL_REMOVED)
     bucket_delete_same(c->o, &c->other, create_cleared, c);
-  else if (standing == POOL_CLOSED)
+  else if (state == POOL_CLOSED)
     create_report(c, ERR_UNAVAILABLE, NULL); /* That creation may yet be undone. */
   else if (bucket.info.state == BUCKET_DELETING)
     bucket_delete_resume(c->o, name, create_cleared, c);
@@ -293,7 +293,7 @@ void bucket_create(struct object_layer *o, struct slice name, unsigned pool, str
   bool fits = bucket_name_fits(name) && owner.len < sizeof info->owner &&
               location.len < sizeof info->location && pool < o->map->pool_count &&
               pool != MAP_POOL_SYSTEM;
-  c->err = !fits ? ERR_INVALID : o->map->pools[pool].standing == POOL_IN_USE ? 0 : ERR_UNAVAILABLE;
+  c->err = !fits ? ERR_INVALID : o->map->pools[pool].state == POOL_IN_USE ? 0 : ERR_UNAVAILABLE;
   if (fits) {
     bucket_name_copy(info->name, name);
     if (owner.len) memcpy(info->owner, owner.data, owner.len);

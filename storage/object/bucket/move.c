@@ -84,7 +84,7 @@ static void order_read(void *arg, int err, const struct row *row) {
   c->write.row = found;
   if (found.revived) bucket_revive(c->o, &found);
   if (c->pool >= 0) err = order_apply(&c->write.row, (unsigned)c->pool);
-  if (err > 0 && c->o->map->pools[c->pool].standing != POOL_IN_USE) err = ERR_CONFLICT;
+  if (err > 0 && c->o->map->pools[c->pool].state != POOL_IN_USE) err = ERR_CONFLICT;
   if (err < 0 || c->pool < 0)
     order_end(c, err);
   else if (err == 0)

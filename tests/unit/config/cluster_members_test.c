@@ -141,7 +141,7 @@ Test(members, a_changed_w_is_appended_to_the_released_form_and_checked) {
   cr_assert_arr_eq(changed, plain, plain_len);
   cr_assert_eq(cluster_map_decode(slice_of(changed, len - 1), &decoded), ERR_CORRUPT);
   static const uint8_t wrong[][2] = {{0, 0}, {3, 0},           {5, 0},
-                                     {7, 0}, {4, POOL_CLOSED}, {4, POOL_STANDINGS}};
+                                     {7, 0}, {4, POOL_CLOSED}, {4, POOL_STATES}};
   for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
     memcpy(changed + len - 2, wrong[i], 2);
     cr_assert_eq(cluster_map_decode(slice_of(changed, len), &decoded), ERR_CORRUPT, "row %zu", i);
