@@ -115,8 +115,8 @@ enum sim_mutant {
   MUTANT_FENCE_ON_R,              /* R others fence a former drive that lives */
   MUTANT_FENCE_WITH_NEWCOMER,     /* the new drive counts among the W that fence the former one */
   MUTANT_ARRIVING_LISTS,          /* a list counts a drive in a slot where it has not arrived */
-  MUTANT_SHED_EARLY,              /* a tranche ends before its new drives have the chunks */
-  MUTANT_SHED_KEEPS_ENDS,         /* a former drive keeps the ends that it was told of */
+  MUTANT_EVICT_EARLY,             /* a tranche ends before its new drives have the chunks */
+  MUTANT_EVICT_KEEPS_ENDS,        /* a former drive keeps the ends that it was told of */
   MUTANT_END_IN_GONE_INSTANCE,    /* an upload's end is copied into an instance that is gone */
   MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
   MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
@@ -125,7 +125,7 @@ enum sim_mutant {
   MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */
   MUTANT_LOSS_UNASKED,            /* an empty drive is written off without a person's word */
   MUTANT_AWAY_IS_LOST,            /* a drive that is only away counts as written off */
-  MUTANT_NO_SHED,                 /* a drive keeps the rows of slots that it has given away */
+  MUTANT_NO_EVICT,                /* a drive keeps the rows of slots that it has given away */
   MUTANT_RESIZE_UNCOPIED,         /* the system pool changes its N without copying rows */
   MUTANT_GAIN_ON_OLD_R,           /* a gained slot copies the R of the old N */
   MUTANT_DROP_ON_R,               /* R drives fence the old N in a drop */
@@ -133,9 +133,9 @@ enum sim_mutant {
   MUTANT_WITNESS_IS_READ,         /* a witness counts among the R of a read */
   MUTANT_WITNESS_IS_BASE,         /* the rows in a witness's promise are classified */
   MUTANT_WITNESS_UNHEARD,         /* a reader does not count a witness's row as a vote */
-  MUTANT_WITNESS_MENDS,           /* a witness answers healers and purgers */
+  MUTANT_WITNESS_HEALS,           /* a witness answers healers and purgers */
   MUTANT_OLD_N_IN_NEW_TRANCHE,    /* an operation takes the new tranche, and keeps its quorums */
-  MUTANT_DROP_KEEPS_TRANCHE,      /* a dropped slot's drive takes writes after it has shed */
+  MUTANT_DROP_KEEPS_TRANCHE,      /* a dropped slot's drive takes writes after it has evicted */
   MUTANT_DROPPED_STAYS_QUEUED,    /* the heal queues go on naming a dropped slot */
   MUTANT_ROT_STOPS_DROP,          /* an unreadable row and a drop wait for each other */
   MUTANT_USAGE_DROPS_UNFLAGGED,   /* a row that was never counted is taken off the counters */

@@ -52,7 +52,7 @@ void chunk_server_greeted(struct chunk_server *s, unsigned host) {
   hello_stir(s->policy);
 }
 
-/* Tenures grow with the cluster and seldom change, so most PONGs leave them out. */
+/* The list of incarnations grows with the cluster and seldom changes, so most PONGs omit it. */
 static void pong_shorten(struct chunk_conn *c, struct hello *h) {
   uint32_t crc = crc32c(0, h->incarnations, h->incarnation_count * sizeof *h->incarnations);
   crc = crc32c(crc, h->moves, h->move_count * sizeof *h->moves);

@@ -58,7 +58,7 @@ struct hello {
   uint8_t level, level_max; /* enum cluster_level: of the cluster, and the newest that it knows */
   /* The last transaction that it remembers of each drive of the map. A PONG has none. */
   unsigned heard_count;
-  /* Tenures and moves are indexed like the map's drives and hosts. */
+  /* Incarnations and moves are indexed like the map's drives and hosts. */
   unsigned incarnation_count, move_count;
   uint32_t layout_number;
   char release[CONFIG_NAME_BYTES_MAX + 1]; /* as `kofn version` prints it. A PONG has none. */

@@ -171,7 +171,7 @@ static void witness_promises(void) {
   put_if("v1", B);
 }
 
-static void write_after_shed(void) {
+static void write_after_eviction(void) {
   drop_without_telling(C);
   ask(OP_PUT, host(C)->deaf ? C : D);
 }
@@ -280,7 +280,7 @@ const struct sim_script scripts_of_copies[] = {
     SCRIPT(ack_of_leaving_slot, "1+2 of 4", 60000),
     SCRIPT(witness_is_read, "1+2 of 4", 60000),
     SCRIPT(witness_promises, "1+2 of 4", 60000),
-    SCRIPT(write_after_shed, "1+2 of 4", 60000),
+    SCRIPT(write_after_eviction, "1+2 of 4", 60000),
     SCRIPT(put_sleeps_through_gains, "1+0 of 4", 60000),
     SCRIPT(one_copy_gains_a_second, "1+0 of 4", 60000),
     SCRIPT(purge_behind_a_copy, "1+0 of 4", 1000),

@@ -29,7 +29,7 @@ static void only_flag_is_lost(void) {
          "no queue in reach names the drive that lacks a chunk");
 }
 
-static void census_before_commit(void) {
+static void poll_before_commit(void) {
   fail(PEER_ACCEPT, C);
   fail(PEER_COMMIT, ALL);
   ask(OP_PUT, A);
@@ -464,7 +464,7 @@ static void read_of_old_instance(void) {
 const struct sim_script scripts_of_keys[] = {
     SCRIPT(gateway_dies_before_straggler, "1+2", 1000),
     SCRIPT(only_flag_is_lost, "1+2", 1000),
-    SCRIPT(census_before_commit, "1+2", 1000),
+    SCRIPT(poll_before_commit, "1+2", 1000),
     SCRIPT(two_damaged_chunks, "2+1", 1000),
     SCRIPT(repair_after_purge, "1+2", 1000),
     SCRIPT(repair_after_survey, "1+2", 1000),

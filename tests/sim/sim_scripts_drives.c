@@ -216,7 +216,7 @@ static void upload_end_moves(void) {
 }
 
 /* A has the end without a reminder, as after a DISCARD with OVER. */
-static void told_end_is_shed(void) {
+static void told_end_is_evicted(void) {
   play.s->page_entries = 1;
   end_upload();
   disk_lose_table(drive(A)->disk, STORE_PURGE);
@@ -445,7 +445,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(dead_row_in_tranche, "2+1 of 5", 60000),
     SCRIPT(rotten_twice, "2+2", 1000),
     SCRIPT(upload_end_moves, "1+2 of 4", 1000),
-    SCRIPT(told_end_is_shed, "1+2 of 4", 1000),
+    SCRIPT(told_end_is_evicted, "1+2 of 4", 1000),
     SCRIPT(end_comes_late, "1+2 of 4", 1000),
     SCRIPT(slot_returns_to_rot, "1+2 of 4", 1000),
     SCRIPT(rot_beside_silent_former, "1+2 of 4", 1000),

@@ -30,9 +30,9 @@ enum store_table {
   STORE_DROP,      /* key prefix -> key with superseded rows to drop */
   STORE_TRASH,     /* deadline, data_id, index, generation -> key that named it */
   /* An index of drive format 1 gets the rest when it is opened. */
-  STORE_PURGE, /* row key, upload or bucket -> a record that waits for the purge */
-  STORE_ASIDE, /* data_id, index -> nothing: a chunk that no row of the drive's new life names */
-  STORE_USAGE, /* bucket uuid, partition -> struct usage */
+  STORE_PURGE,     /* row key, upload or bucket -> a record that waits for the purge */
+  STORE_ASIDE,     /* data_id, index -> nothing: a chunk that no row of this incarnation names */
+  STORE_USAGE,     /* bucket uuid, partition -> struct usage */
   STORE_USAGE_LOG, /* number -> changes that STORE_USAGE does not have yet */
   STORE_EXTENT,    /* segment, offset -> span of a live entry (segments.c) */
   STORE_ALIAS,     /* key, name, version -> nothing: finds rows in a long history (alias.c) */

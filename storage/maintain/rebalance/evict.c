@@ -33,7 +33,7 @@ static void evict_noted(void *arg) {
 static void evict_page_done(struct walk *w) {
   struct evict *ev = container_of(w, struct evict, walk);
   /* A drive that was only told of an upload's end has no row and no reminder that names it. */
-  bool rows_done = !w->cursor_len && w->req.work.list == WORK_ALL && !MUTANT(SHED_KEEPS_ENDS);
+  bool rows_done = !w->cursor_len && w->req.work.list == WORK_ALL && !MUTANT(EVICT_KEEPS_ENDS);
   if (rows_done) w->req.work.list = WORK_ENDS;
   if (w->err < 0 || w->failed)
     evict_end(ev, false);
@@ -46,7 +46,7 @@ static void evict_page_done(struct walk *w) {
 
 static bool evict_keeps(const struct evict *ev, unsigned pool, unsigned part) {
   unsigned self = ev->walk.local->peer->drive;
-  if (pool >= ev->placement->pool_count || MUTANT(NO_SHED)) return true;
+  if (pool >= ev->placement->pool_count || MUTANT(NO_EVICT)) return true;
   const struct slot_move *move = placement_move(ev->placement, pool, part);
   return placement_slot_of(ev->placement, pool, part, self) >= 0 || (move && move->former == self);
 }

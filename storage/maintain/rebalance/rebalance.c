@@ -72,7 +72,7 @@ static bool tranche_awaits(const struct placement *p, unsigned drive, const stru
   const int slot = placement_slot_of(p, t->pool, t->partition, drive);
   if (!m || slot < 0 || !((placement_filling(p, t->pool, t->partition) & t->missing) >> slot & 1))
     return false;
-  if (t->not_at_former || MUTANT(SHED_EARLY)) return false;
+  if (t->not_at_former || MUTANT(EVICT_EARLY)) return false;
   /* With the former drive, no chunk goes out of reach that a new N could still get. */
   const bool hopeless = p->resize == RESIZE_GAIN || p->drives[m->former].status == PLACED_DESTROYED;
   return !hopeless || (p->resize && !t->aside);

@@ -59,7 +59,7 @@ void round_ask_slots(struct round *rd, const struct key_place *place, struct sli
     req.slot = (uint8_t)i;
     req.epoch = place->epochs[i];
     /* Make a witness refuse, since it may lack chosen rows and may still have purged ones. */
-    if (key_place_is_witness(place, i) && req.verb != PEER_HEALED && !MUTANT(WITNESS_MENDS))
+    if (key_place_is_witness(place, i) && req.verb != PEER_HEALED && !MUTANT(WITNESS_HEALS))
       req.epoch |= place->resizing;
     round_ask(rd, i, place->peers[i], &req);
   }

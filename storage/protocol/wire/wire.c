@@ -155,7 +155,7 @@ static const struct verb {
     FIELDS({REPLY_VALUE(install.opened, ver.nonce), IF_OPENS},
            {REPLY_VALUE(install.highest, ver), IF_RETIRES},
            {REPLY_BIT(install.intact, 0x04)})},
-  [PEER_MAINTAIN] = {"TEND", VERB_WRITES,
+  [PEER_MAINTAIN] = {"MAINTAIN", VERB_WRITES,
     FIELDS({VALUE(maintain.op, mode)},
            {BIT(maintain.keeps_chunks, small, 1), IF_MODE(MAINTAIN_GC)},
            {VALUE(maintain.vote.floor, ver), IF_MODE(MAINTAIN_JOIN)},
