@@ -53,7 +53,7 @@ _must_check_ int drive_format(const char *path, const struct drive_identity *ide
 
 struct drive_options {
   const char *path;
-  const char *index_path; /* or NULL; see index_place.h */
+  const char *index_path; /* or NULL; see index_location.h */
   uint64_t index_map_bytes, reserve_bytes, trash_delay_ms;
   unsigned marks_max; /* A reply with more marks is thinned. Zero means PEER_KILLED_MAX. */
   bool direct_writes; /* see file_allow_direct in store.h */

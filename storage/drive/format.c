@@ -3,7 +3,7 @@
  *   drive.id       the identity: lines of text with a CRC; written last, by rename
  *   drive.id.new   marks an unfinished format
  *   lock           flock'ed by the process that has it open; holds its pid
- *   index/         LMDB and its log; it may be a link (index_place.h)
+ *   index/         LMDB and its log; it may be a link (index_location.h)
  *   data/00..1f/   chunk files
  *
  * drive.id.new is created first. It distinguishes an interrupted format from a lost drive.id;
@@ -27,7 +27,7 @@
 #include "config/base/hex.h"
 #include "config/base/next_step.h"
 #include "storage/drive/index/warmer.h"
-#include "storage/drive/index_place.h"
+#include "storage/drive/index_location.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/store/rotation.h"
 #include "storage/drive/store/store_files.h"
@@ -539,7 +539,7 @@ int drive_open(const struct drive_options *opt, struct drive **ret_drive,
   if (err == 0 && unlinkat(fd, ID_FILE_NEW, 0) == 0 && fsync(fd) != 0)
     err = say(ret_error, ERR_DRIVE_FAILED, "%s: syncing the directory: %s", opt->path,
               err_words(-errno));
-  if (err == 0) err = index_place_settle(fd, opt, &id.drive_id, ret_error);
+  if (err == 0) err = index_location_settle(fd, opt, &id.drive_id, ret_error);
   close(fd);
   if (err == 0) err = open_locked(opt, &id, ret_drive, ret_error);
   if (err < 0 && lock_fd >= 0) close(lock_fd);
@@ -568,7 +568,7 @@ static int index_work(const struct drive_options *opt, int (*work)(const char *,
   if (fd < 0) return fd;
   struct drive_identity id;
   int lock_fd = lock_take(fd, opt->path, e), err = MIN(lock_fd, 0);
-  if (err == 0 && id_read(fd, &id) == 0) err = index_place_settle(fd, opt, &id.drive_id, e);
+  if (err == 0 && id_read(fd, &id) == 0) err = index_location_settle(fd, opt, &id.drive_id, e);
   close(fd);
   if (err < 0) {
     if (lock_fd >= 0) close(lock_fd);

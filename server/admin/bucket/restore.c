@@ -161,7 +161,7 @@ static void key_note(struct page_key *k, enum restore_outcome outcome, const cha
   if (outcome == RESTORE_UNCHANGED) return;
   s3_version_text(&then->name, id);
   json_array_append_new(
-      k->op->changes, json_pack("{s:o, s:s, s:s*, s:I, s:s*}", "key", key_json(k->order.place.key),
+      k->op->changes, json_pack("{s:o, s:s, s:s*, s:I, s:s*}", "key", key_json(k->order.scope.key),
                                 "outcome", names[outcome], "version", existed ? id : NULL, "bytes",
                                 (json_int_t)then->size, "why", why));
 }
@@ -197,7 +197,7 @@ static void key_start(struct page_key *k) {
 static void page_answer(struct restore_op *op) {
   char next[2 * OBJECT_KEY_BYTES_MAX + 1] = "";
   if (op->started && (op->more || op->started < op->count)) {
-    const struct slice last = op->keys[op->started - 1].order.place.key;
+    const struct slice last = op->keys[op->started - 1].order.scope.key;
     hex_encode(last.data, last.len, next);
   }
   op_answer(op, 200,
@@ -231,11 +231,11 @@ static struct restore_version version_of_item(const struct object_version_item *
 
 /* A key's versions come newest first, so the first one that is old enough is what it held. */
 static void page_take(struct restore_op *op, const struct object_version_item *item) {
-  if (!op->count || !slice_eq(op->keys[op->count - 1].order.place.key, item->key)) {
+  if (!op->count || !slice_eq(op->keys[op->count - 1].order.scope.key, item->key)) {
     struct page_key *k = &op->keys[op->count++];
     memcpy(k->bytes, item->key.data, item->key.len);
     k->op = op;
-    k->order.place = (struct restore_place){op->s3, &op->bucket, op->settings,
+    k->order.scope = (struct restore_scope){op->s3, &op->bucket, op->settings,
                                             slice_of(k->bytes, item->key.len)};
   }
   struct restore_order *o = &op->keys[op->count - 1].order;

@@ -54,8 +54,8 @@ static int key_write_start(struct restore_key *k) {
   if (!key_deletes(k)) return rewrite_start(&k->then, &unchanged, key_written, k, &k->rewrite);
   struct object_put *put;
   const struct object_put_args marker = {
-      .bucket = o->place.bucket, .key = o->place.key, .kind = ROW_TOMB, .conditions = unchanged};
-  return s3_change_put(restore_change(&o->place, S3_EVENT_DELETE), &marker, key_written, k, &put);
+      .bucket = o->scope.bucket, .key = o->scope.key, .kind = ROW_TOMB, .conditions = unchanged};
+  return s3_change_put(restore_change(&o->scope, S3_EVENT_DELETE), &marker, key_written, k, &put);
 }
 
 static void key_write(struct restore_key *k) {
@@ -88,7 +88,7 @@ static void key_has_then(struct restore_source *s, int err) {
     key_write(k);
     return;
   }
-  k->newest = (struct restore_source){&o->place, o->newest.name, false, key_has_newest};
+  k->newest = (struct restore_source){&o->scope, o->newest.name, false, key_has_newest};
   if (err == 0) err = restore_source_read(&k->newest);
   if (err < 0) key_end(k, err);
 }
@@ -100,7 +100,7 @@ static void key_begin(struct env_timer *timer) {
     key_write(k);
     return;
   }
-  k->then = (struct restore_source){&o->place, o->then.name, !o->dry_run, key_has_then};
+  k->then = (struct restore_source){&o->scope, o->then.name, !o->dry_run, key_has_then};
   int err = restore_source_read(&k->then);
   if (err < 0) key_end(k, err);
 }
@@ -110,7 +110,7 @@ int restore_key_start(const struct restore_order *order, restore_key_cb cb, void
   struct restore_key *k = malloc(sizeof *k);
   if (!k) return -ENOMEM;
   *k = (struct restore_key){order, cb, arg, .soon.fire = key_begin};
-  env_timer_start(order->place.s3->objects->env, &k->soon, 0);
+  env_timer_start(order->scope.s3->objects->env, &k->soon, 0);
   *ret_key = k;
   return 0;
 }

@@ -13,7 +13,7 @@ struct restore_version {
 };
 
 struct restore_order {
-  struct restore_place place;
+  struct restore_scope scope;
   struct restore_version then, newest; /* At least one of them is an object. */
   bool dry_run;
   bool late; /* The newest was written after the restore had begun. */

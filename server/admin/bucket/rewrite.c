@@ -15,7 +15,7 @@
 
 struct rewrite {
   const struct restore_source *source;
-  const struct restore_place *place;
+  const struct restore_scope *scope;
   struct write_conditions conditions;
   object_put_cb cb;
   void *arg;
@@ -52,21 +52,21 @@ static void rewrite_report(struct rewrite *r) {
 
 /* The server's key is the old version's, but the salt, and so the object's key, is new. */
 static void rewrite_encrypt(struct rewrite *r) {
-  const struct restore_place *p = r->place;
+  const struct restore_scope *scope = r->scope;
   const struct s3_sse *sse = &r->source->sse;
   struct id128 salt;
-  env_random(p->s3->objects->env, &salt, sizeof salt);
+  env_random(scope->s3->objects->env, &salt, sizeof salt);
   struct slice text = s3_sse_encode(sse, salt.bytes, r->sse_text);
-  if (object_layer_level(p->s3->objects) >= LEVEL_REPAIR)
-    text = s3_seal_begin(sse, &p->bucket->uuid, p->key, &salt, r->sse_text);
-  s3_seal_key(sse, &p->bucket->uuid, p->key, text, &r->cipher);
+  if (object_layer_level(scope->s3->objects) >= LEVEL_REPAIR)
+    text = s3_seal_begin(sse, &scope->bucket->uuid, scope->key, &salt, r->sse_text);
+  s3_seal_key(sse, &scope->bucket->uuid, scope->key, text, &r->cipher);
   r->attrs[r->attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), text};
 }
 
 /* Appends the bucket's default retention, which begins now, if it has one. */
 static int rewrite_retain(struct rewrite *r, struct attr *attrs, unsigned *count) {
   struct s3_lock lock = {S3_LOCK_NONE};
-  int err = s3_lock_default(&lock, &r->place->settings->lock, wall_clock_retain_ms());
+  int err = s3_lock_default(&lock, &r->scope->settings->lock, wall_clock_retain_ms());
   if (err == 0 && lock.mode != S3_LOCK_NONE)
     attrs[(*count)++] = (struct attr){SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&lock, r->lock_text)};
   return err;
@@ -82,8 +82,8 @@ static enum s3_error copy_found(void *arg, struct object_get *get, const struct 
     r->result.err = ERR_NO_SUCH_VERSION;
     return S3E_INTERNAL;
   }
-  put->bucket = r->place->bucket;
-  put->key = r->place->key;
+  put->bucket = r->scope->bucket;
+  put->key = r->scope->key;
   if (r->sse_text[0]) {
     object_get_cipher(get, &s->cipher);
     put->cipher_key = &r->cipher;
@@ -125,16 +125,16 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
 }
 
 static int copy_start(struct rewrite *r) {
-  const struct s3_copy_args args = {.source = r->place->bucket,
-                                    .source_key = r->place->key,
+  const struct s3_copy_args args = {.source = r->scope->bucket,
+                                    .source_key = r->scope->key,
                                     .version = &r->source->version,
                                     .part = r->source->parts ? &r->upload.part : NULL,
-                                    .change = restore_change(r->place, S3_EVENT_COPY),
+                                    .change = restore_change(r->scope, S3_EVENT_COPY),
                                     .found = copy_found,
                                     .ended = copy_ended,
                                     .done = copy_done,
                                     .arg = r};
-  return s3_copy_start(r->place->s3, &args, &r->copy);
+  return s3_copy_start(r->scope->s3, &args, &r->copy);
 }
 
 /* ---- an object in parts ---- */
@@ -144,8 +144,9 @@ static void upload_aborted(void *arg, int err) {
 }
 
 static void upload_give_up(struct rewrite *r) {
-  const struct restore_place *p = r->place;
-  if (upload_abort_start(p->s3->objects, p->bucket, p->key, &r->upload.id, upload_aborted, r) < 0)
+  const struct restore_scope *scope = r->scope;
+  if (upload_abort_start(scope->s3->objects, scope->bucket, scope->key, &r->upload.id,
+                         upload_aborted, r) < 0)
     rewrite_report(r);
 }
 
@@ -197,12 +198,12 @@ static void upload_completed(void *arg, const struct upload_complete_result *res
 }
 
 static int upload_next(struct rewrite *r) {
-  const struct restore_place *p = r->place;
+  const struct restore_scope *scope = r->scope;
   if (r->cancelled) return ERR_CANCELLED;
   if (r->upload.at == r->source->part_count) {
-    const struct upload_complete_args args = {p->bucket, p->key, &r->upload.id, r->conditions,
-                                              .choose = upload_choose};
-    return s3_change_complete(restore_change(p, S3_EVENT_COPY), &args, upload_completed, r);
+    const struct upload_complete_args args = {scope->bucket, scope->key, &r->upload.id,
+                                              r->conditions, .choose = upload_choose};
+    return s3_change_complete(restore_change(scope, S3_EVENT_COPY), &args, upload_completed, r);
   }
   const struct upload_part *part = &r->source->parts[r->upload.at];
   const size_t note_len = r->upload.long_sum < CHECKSUM_KINDS
@@ -231,13 +232,13 @@ static void upload_created(void *arg, int err, const struct id128 *upload) {
 }
 
 static int upload_begin(struct rewrite *r) {
-  const struct restore_place *p = r->place;
+  const struct restore_scope *scope = r->scope;
   for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++)
     for (unsigned i = 0; i < r->attr_count; i++)
       if (checksum_text_len(kind) > PART_NOTE_HEAD_BYTES_MAX &&
           slice_eq(r->attrs[i].name, slice_str(checksum_header(kind))))
         r->upload.long_sum = kind;
-  return upload_create_start(p->s3->objects, p->bucket, p->key, r->attrs, r->attr_count,
+  return upload_create_start(scope->s3->objects, scope->bucket, scope->key, r->attrs, r->attr_count,
                              upload_created, r);
 }
 
@@ -247,7 +248,7 @@ int rewrite_start(const struct restore_source *source, const struct write_condit
                   object_put_cb cb, void *arg, struct rewrite **ret_rewrite) {
   struct rewrite *r = malloc(sizeof *r);
   if (!r) return -ENOMEM;
-  *r = (struct rewrite){source, source->place, *conditions, cb, arg};
+  *r = (struct rewrite){source, source->scope, *conditions, cb, arg};
   r->upload.long_sum = CHECKSUM_KINDS;
   r->attr_count = source->attrs.count;
   memcpy(r->attrs, source->attrs.attrs, r->attr_count * sizeof *r->attrs);

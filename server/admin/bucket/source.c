@@ -24,7 +24,7 @@ static int source_take_attrs(struct restore_source *s, const struct row *row) {
   int err = attr_set_of_row(&s->attrs, row, ATTR_FOREIGN);
   attr_set_drop(&s->attrs, SLICE_LIT(S3_LOCK_ATTR));
   attr_set_drop(&s->attrs, SLICE_LIT(S3_SSE_ATTR));
-  if (acl.data && s3_acl_allowed(s->place->settings, acl) != S3E_NONE)
+  if (acl.data && s3_acl_allowed(s->scope->settings, acl) != S3E_NONE)
     attr_set_drop(&s->attrs, SLICE_LIT(S3_ACL_ATTR));
   for (unsigned i = 0; err == 0 && i < s->attrs.count; i++)
     likeness_add(s, s->attrs.attrs[i].name, s->attrs.attrs[i].value);
@@ -38,15 +38,15 @@ static int source_take_attrs(struct restore_source *s, const struct row *row) {
 /* Finds the key to the bytes, or returns why there is none. */
 static const char *source_unlock(struct restore_source *s, const struct row *row) {
   static const struct s3_sse no_client_key;
-  const struct restore_place *p = s->place;
+  const struct restore_scope *scope = s->scope;
   const struct slice text = row_attr_find(row, S3_SSE_ATTR);
   const char *words = NULL;
   if (s3_sse_is_client(text))
     return "it is encrypted with a client's key (SSE-C); copy that version with the key";
-  if (s3_sse_open(p->s3->config, text, &no_client_key, &s->sse, &words) != S3E_NONE)
+  if (s3_sse_open(scope->s3->config, text, &no_client_key, &s->sse, &words) != S3E_NONE)
     return "its key is not among this host's encryption.keys";
   if (s->sse.kind == S3_SSE_NONE && !row->sealed) return NULL;
-  if (s3_seal_open(&s->sse, &p->bucket->uuid, p->key, row, &s->cipher) < 0)
+  if (s3_seal_open(&s->sse, &scope->bucket->uuid, scope->key, row, &s->cipher) < 0)
     return "its stored attributes fail authentication";
   object_get_cipher(s->get, &s->cipher);
   return NULL;
@@ -84,17 +84,17 @@ static void source_known(void *arg, struct object_get *get, int err, const struc
 }
 
 static void source_found(void *arg, struct object_get *get, int err, const struct row *row) {
-  const struct restore_place *p = ((struct restore_source *)arg)->place;
-  s3_version_now(p->s3, p->bucket, p->key, get, err, row, source_known, arg);
+  const struct restore_scope *scope = ((struct restore_source *)arg)->scope;
+  s3_version_now(scope->s3, scope->bucket, scope->key, get, err, row, source_known, arg);
 }
 
 static void source_never_read(void *arg, int err, bool sent_any) {}
 
 int restore_source_read(struct restore_source *s) {
   static const struct object_get_ops ops = {source_found, source_never_read};
-  const struct restore_place *p = s->place;
-  return object_get_version_start(p->s3->objects, p->bucket, p->key, &s->version, s->wants_parts,
-                                  &ops, s, &s->get);
+  const struct restore_scope *scope = s->scope;
+  return object_get_version_start(scope->s3->objects, scope->bucket, scope->key, &s->version,
+                                  s->wants_parts, &ops, s, &s->get);
 }
 
 void restore_source_clear(struct restore_source *s) {

@@ -8,21 +8,22 @@
 #include "storage/protocol/attr_set.h"
 
 /* The key that is being restored. All that it points to outlives the work on it. */
-struct restore_place {
+struct restore_scope {
   struct s3 *s3;
   const struct bucket_info *bucket;
   const struct s3_settings *settings;
   struct slice key;
 };
 
-static inline struct s3_change restore_change(const struct restore_place *p,
+static inline struct s3_change restore_change(const struct restore_scope *scope,
                                               enum s3_event_type type) {
-  return (struct s3_change){p->s3, NULL, p->bucket, p->settings, p->key, type, "kofn:restore"};
+  return (struct s3_change){scope->s3,  NULL, scope->bucket, scope->settings,
+                            scope->key, type, "kofn:restore"};
 }
 
 struct restore_source {
   /* The caller sets these, and zeroes the rest. */
-  const struct restore_place *place;
+  const struct restore_scope *scope;
   struct object_version version;
   bool wants_parts;
   void (*done)(struct restore_source *s, int err);

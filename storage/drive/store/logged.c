@@ -354,7 +354,7 @@ static int commit_direct(struct logged_txn *t) {
 
 /* Finds the position of the next record. A ring that holds nothing begins anew, so that the log of
  * a quiet drive stays short. */
-static bool ring_place(struct logged *l, uint32_t span, uint64_t *ret_position) {
+static bool ring_find_position(struct logged *l, uint32_t span, uint64_t *ret_position) {
   const uint64_t capacity = l->wal.capacity, lap_end = DIV_UP(l->head, capacity) * capacity;
   uint64_t position = l->head + span > lap_end ? lap_end : l->head, tail = lap_end;
   pthread_mutex_lock(&l->mutex);
@@ -404,7 +404,7 @@ static int commit_logged(struct logged_txn *t) {
   struct logged *l = t->logged;
   const uint32_t body_bytes = record_finish(t);
   uint64_t position;
-  if (!ring_place(l, wal_span(body_bytes), &position)) return txn_go_direct(t);
+  if (!ring_find_position(l, wal_span(body_bytes), &position)) return txn_go_direct(t);
   store_abort(TAKE(t->snapshot)); /* It would keep a checkpoint from using freed pages. */
   const struct wal_mark at = {l->next.salt, l->next.number, (uint32_t)(position % l->wal.capacity)};
   int err = wal_append(&l->wal, &at, l->record, body_bytes);

@@ -1,11 +1,11 @@
-/* index_place.c: moves an index between its drive and an index_path (see index_place.h).
+/* index_location.c: moves an index between its drive and an index_path (see index_location.h).
  *
  *   copy and sync the files -> `index.next` leads to the copy -> `index` becomes `index.last`
  *     -> `index.next` becomes `index` -> `index.last` goes
  *
  * After a crash between the two renames, the next call does the second. After any other it begins
  * again. An index outside the drive is never deleted, because a copy of the drive has its link. */
-#include "storage/drive/index_place.h"
+#include "storage/drive/index_location.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -24,15 +24,15 @@
 #define INDEX "index"
 #define INDEX_NEXT "index.next"
 #define INDEX_LAST "index.last"
-#define PLACE_BYTES (PATH_MAX + ID128_HEX_LEN + 2)
+#define LOCATION_BYTES (PATH_MAX + ID128_HEX_LEN + 2)
 #define COPY_BYTES (1u << 30)
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 
 struct move {
   int dir_fd;
   const struct drive_options *opt;
-  char link[PLACE_BYTES];   /* what `index` leads to, or "" */
-  char wanted[PLACE_BYTES]; /* the directory for the copy */
+  char link[LOCATION_BYTES];   /* what `index` leads to, or "" */
+  char wanted[LOCATION_BYTES]; /* the directory for the copy */
 };
 
 static bool has_entry(int dir_fd, const char *name) {
@@ -153,8 +153,8 @@ static int refuse_move(const struct move *m, int err, struct drive_error *e) {
   return ERR_CONFIG;
 }
 
-int index_place_settle(int dir_fd, const struct drive_options *opt, const struct id128 *drive_id,
-                       struct drive_error *ret_error) {
+int index_location_settle(int dir_fd, const struct drive_options *opt, const struct id128 *drive_id,
+                          struct drive_error *ret_error) {
   struct move m = {dir_fd, opt};
   struct stat have, want;
   char id[ID128_HEX_LEN + 1], real[PATH_MAX];
