@@ -13,6 +13,7 @@
 #define TURN_MS 250
 #define RETRY_MS 1000
 #define PACED_AGE_MS (2 * TARGET_RACE_MS)
+#define PACE_DIVISOR 64
 #define YIELD_AFTER_MS 30000 /* Perhaps only this host has lost its way to the remote. */
 
 /* One change of the feed. */
@@ -203,6 +204,15 @@ static bool shipper_rests(const struct shipper *s) {
   return !list_empty(&s->targets);
 }
 
+/* The feed gives changes in batches, which would hold up this loop's clients all at once. A pause
+ * follows each start. It shrinks as the changes age, and so settles at the pace of the writes. */
+static uint64_t shipper_pause_ms(const struct shipper *s, const struct feed_change *c) {
+  const uint64_t wall_ms = env_date_ms(env_of(s));
+  const uint64_t age_ms = wall_ms - MIN(wall_ms, c->time_ms);
+  if (age_ms < TARGET_RACE_MS) return 0; /* Its host's clock is ahead, and its age unknown. */
+  return (PACED_AGE_MS - MIN(age_ms, PACED_AGE_MS)) / PACE_DIVISOR;
+}
+
 static void shipper_advance(struct env_timer *turn) {
   struct shipper *s = container_of(turn, struct shipper, turn);
   const uint64_t now_ms = env_now_ms(env_of(s));
@@ -219,15 +229,13 @@ static void shipper_advance(struct env_timer *turn) {
     shipper_yield(s);
   }
   if (!s->serves || shipper_rests(s)) return;
-  for (const struct feed_change *c;
-       s->job_count < s->site.config->connections && (c = feed_take(s->feed));) {
-    /* The feed gives changes in batches, which would hold up this loop's clients all at once. */
-    const bool paced = c->time_ms + PACED_AGE_MS > env_date_ms(env_of(s));
+  for (const struct feed_change *c; now_ms >= s->paused_until_ms &&
+                                    s->job_count < s->site.config->connections &&
+                                    (c = feed_take(s->feed));) {
+    s->paused_until_ms = now_ms + shipper_pause_ms(s, c);
     job_start(s, c);
-    if (!paced) continue;
-    env_timer_start(env_of(s), turn, 1);
-    return;
   }
+  if (now_ms < s->paused_until_ms) env_timer_start(env_of(s), turn, s->paused_until_ms - now_ms);
 }
 
 static void shipper_ready(void *arg) {

@@ -18,7 +18,7 @@ struct shipper {
   struct env_timer turn;
   unsigned job_count, removals;
   bool serves, stopping;
-  uint64_t tidied_ms, away_since_ms;
+  uint64_t tidied_ms, away_since_ms, paused_until_ms;
 };
 
 _must_check_ int shipper_start(struct shipper *s, const struct watch *watch);
