@@ -48,10 +48,15 @@ def why_not() -> str | None:
     return f"there is no {', no '.join(lacking)}" if lacking else None
 
 
-def open_port(pid: int) -> int:
+def enter(pid: int) -> None:
+    """Moves the calling thread into the network of that process."""
     with open(f"/proc/{pid}/ns/net") as namespace:
         if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET):
             raise OSError(ctypes.get_errno(), "setns")
+
+
+def open_port(pid: int) -> int:
+    enter(pid)
     port = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
     fcntl.ioctl(port, TUNSETIFF, struct.pack("16sH22x", DEVICE.encode(), TUN_FLAGS))
     fcntl.ioctl(port, TUNSETOFFLOAD, CHECKSUMS_AND_TSO)

@@ -1,9 +1,11 @@
 """second_site.py: the part `replicate`: one host copies to another over a modelled line of 100 Mbit/s and 50 ms.
 
-Each has three drives in memory. A backlog builds up while the target is stopped, so that no client competes with its
-copy. --slower N makes the line N times slower and longer. Only this build of kofn takes a turn.
+Each has three drives in memory and half of the cores. The clients belong to the source, and the line to the target.
+A backlog builds up while the target is stopped, so that no client competes with its copy. --slower N makes the line N
+times slower and longer. Only this build of kofn takes a turn.
 """
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -12,6 +14,7 @@ import signal
 import statistics
 import subprocess
 import time
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import model_net
@@ -28,13 +31,28 @@ LOADS = ["copy-idle", "copy-large", "copy-small", "copy-clients"]
 MBIT, ROUND_TRIP_MS = 100, 50
 SMALL, PUTS_S = 4096, 200
 ARRIVAL_SECONDS_MAX = 300
+CORES = sorted(os.sched_getaffinity(0))
+NEAR_CORES, FAR_CORES = CORES[:max(1, len(CORES) // 2)], CORES[len(CORES) // 2:]
 why_not = model_net.why_not
 
 
 def notes(bench: "Bench") -> list[str]:
-    return [f"Two hosts, each 2+1 in memory, share this machine and a modelled line of {MBIT / bench.args.slower:,g} "
-            f"Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. Rates count from the first tenth "
-            f"of a backlog to its end. The p99 is that of {PUTS_S / bench.args.slower:g} PUTs of 4 KiB a second."]
+    return [f"Two hosts, each 2+1 in memory, are joined by a modelled line of {MBIT / bench.args.slower:,g} "
+            f"Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. The source and its client run on "
+            "one half of the cores, and the target and the line on the other, with and without replication. Rates "
+            "count from the first tenth of a backlog to its end. The p99 is that of "
+            f"{PUTS_S / bench.args.slower:g} PUTs of 4 KiB a second, from a client at the source's site."]
+
+
+@contextlib.contextmanager
+def running_on(cores: list[int]) -> Iterator[None]:
+    """The processes that begin meanwhile stay on these cores."""
+    before = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, cores)
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, before)
 
 
 class Sites:
@@ -65,7 +83,8 @@ class Sites:
         far, config = self.far.cluster, self.near.cluster.hosts[0].config
         remote = {"name": "far", "url": far.hosts[0].s3, "access_key": far.access_key, "secret_key": far.secret_key}
         config.write_text(f"{config.read_text()}remotes: [{json.dumps(remote)}]\n")
-        self.far.start()
+        with running_on(FAR_CORES):
+            self.far.start()
         self.near.start().cluster.make_bucket("alone")
         self.command("replicate", "add", subjects.BUCKET, "far")
         self.command("replicate", "wait")
@@ -104,6 +123,7 @@ class Sites:
 
     def paced(self, bucket: str, prefix: str) -> list[float]:
         """Returns the milliseconds of each PUT. The load generator can pace only bytes, which would hide them."""
+        model_net.enter(self.network.pids[1])  # The switch would make the client wait for the target's cores.
         host, took = self.near.cluster.hosts[0], []
         headers = {"Authorization": "Basic " + base64.b64encode(self.near.user.encode()).decode()}
         pause, first = self.turn.args.slower / PUTS_S, time.monotonic()
@@ -123,7 +143,8 @@ class Sites:
         for n in range(4):
             bucket = list(took)[(n + n // 2) % 2]
             self.command("replicate", "wait")
-            took[bucket] += self.paced(bucket, f"clients{n}-")
+            with concurrent.futures.ThreadPoolExecutor(1) as thread:
+                took[bucket] += thread.submit(self.paced, bucket, f"clients{n}-").result()
         alone, copying = (statistics.quantiles(times, n=100, method="inclusive")[-1] for times in took.values())
         self.turn.record("clients' p99, against a bucket without a target", copying / alone, "times",
                          counts={"ms without": alone, "ms with": copying})
@@ -150,7 +171,8 @@ def take(turn: Turn) -> None:
     memory.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200g", "tmpfs", memory], check=True)
     try:
-        with model_net.Network(2, ROUND_TRIP_MS * slower, MBIT / slower) as network:
+        with running_on(FAR_CORES), model_net.Network(2, ROUND_TRIP_MS * slower, MBIT / slower) as network, \
+                running_on(NEAR_CORES):
             sites = Sites(turn, network)
             try:
                 sites.start()
