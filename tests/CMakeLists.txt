@@ -115,6 +115,7 @@ add_test(NAME sim.moves COMMAND $<TARGET_FILE:kofn-sim> --seeds 300 --bias move)
 add_test(NAME sim.copies COMMAND $<TARGET_FILE:kofn-sim> --seeds 100 --bias copies)
 add_test(NAME sim.thin COMMAND $<TARGET_FILE:kofn-sim> --seeds 550 --bias "version kill thin")
 add_test(NAME sim.foreign COMMAND $<TARGET_FILE:kofn-sim> --seeds 200 --bias foreign)
+add_test(NAME sim.beneath COMMAND $<TARGET_FILE:kofn-sim> --seeds 150 --bias beneath)
 add_test(NAME sim.feed_foreign COMMAND $<TARGET_FILE:kofn-sim> --seeds 60 --bias "feed foreign")
 add_test(NAME sim.feed COMMAND $<TARGET_FILE:kofn-sim> --seeds 100 --from 1300 --bias "feed pull")
 add_test(NAME sim.windows COMMAND $<TARGET_FILE:kofn-sim> --seeds 60 --from 950 --bias windows)
@@ -128,7 +129,7 @@ add_test(NAME sim.slow_survivors COMMAND $<TARGET_FILE:kofn-sim> --seed 7039747)
 add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant accept_below_promise)
 set_tests_properties(sim.feed sim.feed_foreign
   sim.short sim.races sim.moves sim.copies sim.scripts sim.twice sim.late_rejoin sim.slow_survivors
-  sim.foreign sim.thin sim.windows sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
+  sim.beneath sim.foreign sim.thin sim.windows sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 
 add_executable(kofn-scale bench/kofn-scale.c)

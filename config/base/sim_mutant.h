@@ -168,6 +168,10 @@ enum sim_mutant {
   MUTANT_FEED_GAP_UNNOTED,        /* a drive drops entries without a gap */
   MUTANT_FOREIGN_UNLOOKED,        /* an import looks for its version only in what the key holds */
   MUTANT_FOREIGN_TWIN_CONFIRMED,  /* a dead attempt at a foreign version rolls forward */
+  MUTANT_BENEATH_ANYWHERE,        /* a version beneath another ignores the rows below that */
+  MUTANT_BENEATH_UNNOTICED,       /* a recovery trusts its earlier look for a twin */
+  MUTANT_BENEATH_FENCED,          /* the feed takes its place for its promise */
+  MUTANT_BENEATH_AT_W,            /* its place is chosen without the silent drives */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

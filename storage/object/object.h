@@ -69,9 +69,10 @@ enum write_condition {
   CONDITION_MTIME,
   CONDITION_NONE_MATCH,
   /* These stop the write or the deletion of a foreign version. */
-  CONDITION_FOREIGN_THERE,   /* it has come before, or there is nothing to delete */
-  CONDITION_FOREIGN_KILLED,  /* it has come before, and a client has deleted it here */
-  CONDITION_FOREIGN_WRITTEN, /* it would hide, replace or delete what a client has written here */
+  CONDITION_FOREIGN_THERE,    /* it has come before, or there is nothing to delete */
+  CONDITION_FOREIGN_KILLED,   /* it has come before, and a client has deleted it here */
+  CONDITION_FOREIGN_WRITTEN,  /* it would hide, replace or delete what a client has written here */
+  CONDITION_FOREIGN_NO_PLACE, /* it cannot stand beneath the version that it names */
 };
 
 /* Returns the first condition that is false for `row`, or CONDITION_NONE. A delete marker has no
@@ -142,6 +143,10 @@ struct object_put_args {
   /* The PUT writes the foreign version that ATTR_FOREIGN among `attrs` describes. With
    * CONDITION_FOREIGN_THERE the result names the version that is there. */
   bool foreign;
+  /* If not NULL, the foreign version goes directly beneath the one with this version_id_name, or
+   * beneath "null" if that is zero. It needs all N drives, and fails with ERR_NO_SUCH_VERSION if
+   * the other version is missing. The name is copied. */
+  const struct id128 *beneath;
 };
 
 struct object_put_result {

@@ -103,9 +103,12 @@ enum request_origin {
 /* ---- the requests of gateways ---- */
 
 struct read_request {
-  bool wants_inline;  /* the reply adds the newest row's inline chunk */
-  bool by_op;         /* the reply has only the rows of the version `op_id` */
-  bool by_name;       /* with by_op: `op_id` is a version_id_name, and may be a foreign version's */
+  bool wants_inline; /* the reply adds the newest row's inline chunk */
+  bool by_op;        /* the reply has only the rows of the version `op_id` */
+  bool by_name;      /* with by_op: `op_id` is a version_id_name, and may be a foreign version's */
+  /* With by_op: that version is to be written beneath `ver`. The reply has only the highest row or
+   * mark that it must stand above (docs/foreign.md). */
+  bool beneath;
   struct id128 op_id; /* zero: the "null" version */
 };
 

@@ -338,6 +338,10 @@ struct sim_op {
   /* foreign versions */
   unsigned foreign; /* the number in the id that it writes, or that a page ended with; or 0 */
   bool twinned;     /* Another operation sends the same version. */
+  bool sinks;       /* It goes beneath a version of its key, if there is one. */
+  const struct sim_version *upper; /* that version */
+  struct id128 upper_name;
+  struct hist_op own_hist; /* Such a write is no part of the key's history. */
   struct attr foreign_attr;
   uint8_t foreign_bytes[FOREIGN_BYTES_MAX];
   bool foreign_seen[SIM_OPS_MAX + 1];
@@ -352,8 +356,9 @@ struct sim_version {
   uint64_t gone;     /* a client was told that it is gone */
   bool others;       /* more than one was to kill it */
   bool null;         /* written while versioning was suspended */
-  unsigned foreign;  /* This and the next are as in its operation. */
+  unsigned foreign;  /* This and the next two are as in its operation. */
   bool twinned;
+  const struct sim_version *upper;
 };
 
 struct sim_value {
@@ -665,7 +670,11 @@ struct sim_layout *sim_layout_at(unsigned i); /* NULL: no such */
  */
 /* sim_foreign.c */
 /* Makes some writes foreign. Returns a second write of the same version, to be started, or NULL. */
-struct sim_op *foreign_plan(struct sim_op *op);
+struct sim_op *foreign_plan(struct sim_op *op, bool beneath);
+/* Chooses the version that the write goes beneath. Returns false if it goes on top. */
+bool foreign_sink(struct sim_op *op);
+/* Returns the version whose stamps say where this one stands among those written on top. */
+const struct sim_version *foreign_rank(const struct sim_version *v);
 /* The value lives in the operation. */
 struct attr foreign_attr(struct sim_op *op, unsigned number);
 void foreign_write(struct sim_op *op, struct object_put_args *args);

@@ -26,7 +26,7 @@ static bool written_since(const struct sim *s, const struct sim_version *v, uint
     if (w->key != v->key || !w->inv || w->inv == v->inv || is_gone(s, w, inv)) continue;
     if (w->kind == OP_KILL && (w->null || id128_eq(&w->marker, &v->id))) return true;
     if ((w->kind == OP_PUT || w->kind == OP_DELETE) && w->hist &&
-        (!w->hist->ret || w->hist->ret > v->inv))
+        (!w->hist->ret || w->hist->ret > foreign_rank(v)->inv))
       return true;
   }
   return false;

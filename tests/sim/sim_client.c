@@ -177,7 +177,10 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
   if (!op->dead && op->hist) {
     const bool there = r->err == ERR_PRECONDITION && r->unmet == CONDITION_FOREIGN_THERE;
     if (there && !op->twinned) sim_fail(s, "op%u: a new foreign version is there already", op->id);
-    op->hist->out = there ? OUT_NOTHING : outcome_of(r->err);
+    const bool stays_out = there || (op->upper && r->unmet == CONDITION_FOREIGN_NO_PLACE);
+    if (r->err == ERR_NO_SUCH_VERSION && !(op->upper && op->upper->kill_inv))
+      sim_fail(s, "op%u: the version to go beneath is not there", op->id);
+    op->hist->out = stays_out ? OUT_NOTHING : outcome_of(r->err);
     if (op->hist->out != OUT_MAYBE) op->hist->ret = ++s->stamp;
     if (r->err == 0) s->acked++;
     if (r->err == 0) consumers_owe(op, true);
@@ -186,7 +189,7 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
       sim_fail(s, "op%u: PUT acknowledged with size %llu", op->id, (unsigned long long)r->size);
     if (r->err == 0 && op->kind == OP_PUT && s->bucket_gone && op->inv > s->bucket_gone)
       sim_fail(s, "op%u: a PUT is acknowledged in a bucket that was deleted before", op->id);
-    if (r->err == ERR_PRECONDITION && op->hist->cond == COND_NONE && !there)
+    if (r->err == ERR_PRECONDITION && op->hist->cond == COND_NONE && !stays_out)
       sim_fail(s, "op%u: a PUT without conditions got 412", op->id);
   }
   sim_note(s, (uint64_t)(int64_t)r->err ^ (uint64_t)op->id << 40);
@@ -207,7 +210,7 @@ static void write_start(struct sim_op *op) {
   struct object_put_args args = {.bucket = &bucket,
                                  .key = slice_str(s->keys[op->key]),
                                  .kind = op->kind == OP_PUT ? ROW_PUT : ROW_TOMB};
-  op->hist = client_hist(op, op->key);
+  op->hist = foreign_sink(op) ? &op->own_hist : client_hist(op, op->key);
   if (!op->hist) {
     op->running = false;
     op->ended = true;

@@ -2,7 +2,8 @@
  *
  * sim_versions.c reads, kills and pages them by their foreign ids, and holds them to all its rules.
  * Some are sent twice, at once or much later and through any gateway, and no list may show one id
- * twice. Those are never killed, because a replica may then come again. */
+ * twice. Those are never killed, because a replica may then come again. With the bias
+ * `beneath`, half of the writes go beneath any version that has been acknowledged. */
 #include "tests/sim/sim.h"
 
 #define ID_BYTES 16
@@ -17,20 +18,43 @@ struct id128 foreign_name(unsigned number) {
   return version_id_name(id_of(number, text));
 }
 
-struct sim_op *foreign_plan(struct sim_op *op) {
+struct sim_op *foreign_plan(struct sim_op *op, bool beneath) {
   struct sim *s = op->sim;
-  if ((op->kind != OP_PUT && op->kind != OP_DELETE) || op->in_parts || sim_chance(s, 0.2))
+  if ((op->kind != OP_PUT && op->kind != OP_DELETE) || (op->in_parts && !beneath) ||
+      sim_chance(s, 0.2))
     return NULL;
   op->foreign = op->id + 1;
   op->null = false;
+  op->sinks = beneath && sim_chance(s, 0.5);
   op->cond_etag[0] = 0;
   struct sim_op *twin = sim_chance(s, 0.5) ? client_op(s, op->kind, op->key) : NULL;
   if (!twin) return NULL;
   op->twinned = twin->twinned = true;
   twin->foreign = op->foreign;
+  twin->sinks = beneath && sim_chance(s, 0.5);
   twin->value = op->value;
   memcpy(twin->etag, op->etag, sizeof twin->etag);
   return twin;
+}
+
+bool foreign_sink(struct sim_op *op) {
+  struct sim *s = op->sim;
+  unsigned count = 0;
+  for (unsigned i = 0; i < s->version_count && op->sinks; i++) {
+    const struct sim_version *v = &s->versions[i];
+    if (v->key == op->key && v->ret && !v->null && sim_below(s, ++count) == 0) op->upper = v;
+  }
+  if (!op->upper) return false;
+  op->upper_name = op->upper->foreign ? foreign_name(op->upper->foreign) : op->upper->id;
+  op->own_hist = (struct hist_op){.inv = op->inv, .kind = op->kind, .op = op->id};
+  SIM_TRACE(s, "op%u writes id-%u beneath id-%u (v%u)", op->id, op->foreign, op->upper->foreign,
+            op->upper->value);
+  return true;
+}
+
+const struct sim_version *foreign_rank(const struct sim_version *v) {
+  while (v->upper) v = v->upper;
+  return v;
 }
 
 struct attr foreign_attr(struct sim_op *op, unsigned number) {
@@ -44,6 +68,7 @@ void foreign_write(struct sim_op *op, struct object_put_args *args) {
   args->attrs = &op->foreign_attr;
   args->attr_count = 1;
   args->foreign = true;
+  args->beneath = op->upper ? &op->upper_name : NULL;
 }
 
 unsigned foreign_listed(struct sim_op *op, const struct object_version_item *item) {

@@ -9,6 +9,10 @@ static bool biased(const char *what) {
   return strstr(sim_bias, what) != NULL;
 }
 
+static bool plans_foreign(void) {
+  return biased("foreign") || biased("beneath");
+}
+
 static void plan_network(struct sim *s) {
   static const uint64_t trash_delays[] = {60000, 60000, 2000, 0};
   static const double losses[] = {0, 0, 0, 0.005, 0.03, 0.1};
@@ -129,7 +133,8 @@ static void plan_op(struct sim *s, uint64_t at_us) {
   op->range = sim_chance(s, 0.3);
   if ((kind == OP_LIST || kind == OP_LISTV) && sim_chance(s, 0.3)) op->list_limit = 1;
   sim_after(s, &op->start, NULL, at_us - s->now_us, op_fire);
-  struct sim_op *twin = s->versioned && biased("foreign") ? foreign_plan(op) : NULL;
+  struct sim_op *twin =
+      s->versioned && plans_foreign() ? foreign_plan(op, biased("beneath")) : NULL;
   if (!twin) return;
   const uint64_t later_us = sim_below(s, (sim_chance(s, 0.5) ? 20 : 8000) * SIM_MS);
   sim_after(s, &twin->start, NULL, at_us + later_us - s->now_us, op_fire);
@@ -441,7 +446,7 @@ void plan_seed(struct sim *s) {
   if (s->seed % 5 == 0 || biased("pages")) s->page_entries = 1 + (unsigned)(s->seed / 5 % 3);
   const bool documents = s->bucket.pool == MAP_POOL_SYSTEM;
   if (s->resizes) copies_plan_seed(s);
-  if (!documents && (sim_chance(s, 0.25) || biased("version") || biased("foreign"))) {
+  if (!documents && (sim_chance(s, 0.25) || biased("version") || plans_foreign())) {
     s->versioned = true;
     s->kills = sim_chance(s, 0.7) || biased("kill");
     s->suspends = sim_chance(s, 0.3) || biased("null");
@@ -462,7 +467,7 @@ void plan_seed(struct sim *s) {
     plan_pulls(s, bursts[burst_count - 1]);
     return;
   }
-  if ((sim_chance(s, 0.15) && !biased("foreign")) || biased("level"))
+  if ((sim_chance(s, 0.15) && !plans_foreign()) || biased("level"))
     plan_level(s, bursts, burst_count);
   if (sim_chance(s, 0.4) || biased("clock"))
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);

@@ -29,6 +29,8 @@ void rival_told(struct sim_op *op, int err, const struct upload_complete_result 
   struct sim *s = op->sim;
   if (op->dead || err == ERR_UNKNOWN_OUTCOME) {
     owner->unsure = true;
+  } else if (err == ERR_PRECONDITION && owner->foreign) {
+    return; /* Its twin is there, or it has found no place. */
   } else if (err == ERR_PRECONDITION || (done && done->no_object)) {
     if (write->cond == COND_NONE)
       sim_fail(s, "op%u: a complete without conditions got 412", op->id);

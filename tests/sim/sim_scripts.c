@@ -202,6 +202,25 @@ static void version_below_a_kill(void) {
   expect(get_without(A)->err == 0, "the version below a killed one is not found");
 }
 
+/* Only C has the first attempt, on top. A second one beneath the older version would not tell a
+ * list without B that the first is dead. */
+static void twin_on_a_silent_drive(void) {
+  play.s->versioned = true;
+  play.s->bucket.versioning = VERSIONING_ENABLED;
+  ask(OP_PUT, A);
+  struct sim_op *first = prepare(OP_DELETE, 0, ""), *second = prepare(OP_DELETE, 0, "");
+  first->foreign = second->foreign = first->id + 1;
+  first->twinned = second->twinned = second->sinks = true;
+  fail(PEER_ACCEPT, A | B);
+  (void)run(first, A);
+  ungate(1);
+  fail(ANY_VERB, C);
+  (void)run(second, A);
+  ungate(1);
+  fail(ANY_VERB, B);
+  expect(ask(OP_LISTV, A)->err == 0, "the versions cannot be listed");
+}
+
 /* Only A has this version, and its ACCEPT to B is on its way. */
 static void version_hangs(void) {
   play.s->versioned = true;
@@ -471,6 +490,7 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(accepts_after_tidy, "1+2", 60000),
     SCRIPT(clock_runs_ahead, "1+2", 8000),
     SCRIPT(version_below_a_kill, "1+2", 60000),
+    SCRIPT(twin_on_a_silent_drive, "1+2", 60000),
     SCRIPT(accept_of_revived_row, "1+2", 60000),
     SCRIPT(accept_without_promise, "1+2", 60000),
     SCRIPT(clock_goes_back_in_put, "2+4", 60000),

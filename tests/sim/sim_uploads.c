@@ -17,7 +17,8 @@ static void upload_op_end(struct sim_op *op, int err, const struct upload_comple
   }
   struct object_put_result r = {.err = err};
   if (err < 0 && op->unsure) r.err = ERR_UNKNOWN_OUTCOME;
-  if (done) {
+  if (done) r.unmet = done->unmet;
+  if (done && r.unmet != CONDITION_FOREIGN_THERE) { /* Otherwise it names its twin. */
     r.op_id = done->op_id;
     r.keep = done->keep;
     r.size = done->size;
@@ -45,6 +46,7 @@ static int choose(void *arg, const struct row *row, const struct upload_part *pa
     choice->chosen[i] = i;
   }
   choice->count = count;
+  if (op->foreign) choice->attrs[choice->attr_count++] = foreign_attr(op, op->foreign);
   snprintf(choice->etag, sizeof choice->etag, "%s", op->etag);
   return 0;
 }
@@ -82,7 +84,9 @@ int upload_complete_by(struct sim_op *op, struct sim_op *owner, upload_complete_
   struct upload_complete_args args = {.bucket = client_bucket(s),
                                       .key = slice_str(s->keys[op->key]),
                                       .upload = &owner->upload,
+                                      .beneath = owner->upper ? &owner->upper_name : NULL,
                                       .choose = choose};
+  if (owner->foreign) op->cond_etag[0] = 0; /* A rival has copied it before. */
   if (op->cond_etag[0] == '!')
     args.conditions.if_none_match_any = true;
   else if (op->cond_etag[0] == '*')

@@ -34,7 +34,8 @@ void version_written(struct sim_op *op, const struct object_put_result *r) {
                             .ret = r->err == 0 ? op->hist->ret : 0,
                             .null = !r->keep,
                             .foreign = op->foreign,
-                            .twinned = op->twinned};
+                            .twinned = op->twinned,
+                            .upper = op->upper};
 }
 
 /* Whether the operation writes or deletes the "null" version of the key; when it was over (0: it
@@ -141,6 +142,26 @@ static unsigned seen_at(const struct sim_op *op, const struct id128 *id) {
   return i;
 }
 
+/* A version stands between the one that it has named and all that stood below that before. */
+static void versions_judge_beneath(struct sim_op *op, const struct sim_version *v, unsigned at) {
+  struct sim *s = op->sim;
+  const unsigned upper = seen_at(op, &v->upper->id);
+  if (upper == op->seen_count) return;
+  if (upper > at)
+    sim_fail(s, "op%u LISTV: id-%u stands above the one it named", op->id, v->foreign);
+  for (unsigned i = upper + 1; i < at; i++) {
+    const struct sim_version *other = version_by_id(s, op->key, &op->seen[i]);
+    if (other && other->ret && other->ret < v->inv)
+      sim_fail(s, "op%u LISTV: id-%u is not directly beneath the one it named", op->id, v->foreign);
+  }
+}
+
+/* Returns whether `later` must stand above `v`. */
+static bool version_follows(const struct sim_version *later, const struct sim_version *v) {
+  const struct sim_version *rank = foreign_rank(v);
+  return v->ret && (v->upper == later || foreign_rank(later)->inv > rank->ret);
+}
+
 static void versions_judge(struct sim_op *op) {
   struct sim *s = op->sim;
   if (op->pages == 0 && op->latest_count != (op->seen_count > 0))
@@ -155,9 +176,10 @@ static void versions_judge(struct sim_op *op) {
       continue;
     }
     version_present(op, v);
+    if (v->upper && !op->null_paged) versions_judge_beneath(op, v, at);
     for (unsigned j = 0; j < s->version_count && !op->null_paged; j++) {
       const struct sim_version *later = &s->versions[j];
-      if (later->key != op->key || !v->ret || later->inv < v->ret || !later->ret) continue;
+      if (later->key != op->key || !later->ret || !version_follows(later, v)) continue;
       unsigned where = seen_at(op, &later->id);
       if (where < op->seen_count && where > at)
         sim_fail(s, "op%u LISTV: v%u stands above v%u, which came later", op->id, v->value,
@@ -335,7 +357,7 @@ void version_current(struct sim_op *op, unsigned value) {
   for (unsigned i = 0; i < s->version_count; i++) {
     const struct sim_version *v = &s->versions[i];
     if (v->key != op->key || !version_lives(op, v, now)) continue;
-    if (got && got->ret && v->inv > got->ret)
+    if (got && version_follows(v, got))
       sim_fail(s, "op%u %s: v%u although v%u came later and lives", op->id, op_name(op->kind),
                value, v->value);
     if (value || v->value == 0) continue;
@@ -343,7 +365,8 @@ void version_current(struct sim_op *op, unsigned value) {
     for (unsigned j = 0; j < s->op_count; j++) {
       const struct sim_op *d = s->ops[j];
       hidden = hidden || (d->kind == OP_DELETE && d->key == op->key && d->hist &&
-                          d->hist->out != OUT_NOTHING && (!d->hist->ret || d->hist->ret > v->inv));
+                          d->hist->out != OUT_NOTHING &&
+                          (!d->hist->ret || d->hist->ret > foreign_rank(v)->inv));
     }
     if (!hidden)
       sim_fail(s, "op%u %s: nothing although v%u lives", op->id, op_name(op->kind), v->value);

@@ -14,6 +14,7 @@
 #define HEADER_ID HEADER_PREFIX "version-id"
 #define HEADER_ETAG HEADER_PREFIX "etag"
 #define HEADER_REPLICA HEADER_PREFIX "replica"
+#define HEADER_BENEATH HEADER_PREFIX "beneath"
 #define SHOWN(text) (int)MIN((text).len, (size_t)64), (const char *)(text).data
 
 static const char *const operations[] = {"PutObject",
@@ -52,6 +53,12 @@ static enum s3_error header_read(struct s3_op *op, const struct http_header *h) 
     i->version.null = slice_eq(h->value, SLICE_LIT("null"));
     i->version.id = i->version.null ? (struct slice){0} : h->value;
     if (!version_id_valid(h->value)) wanted = "1 to 200 printable ASCII characters without a space";
+  } else if (slice_eq(h->name, SLICE_LIT(HEADER_BENEATH))) {
+    i->beneath = &i->beneath_name;
+    if (!version_id_valid(h->value))
+      wanted = "1 to 200 printable ASCII characters without a space";
+    else if (!slice_eq(h->value, SLICE_LIT("null")))
+      i->beneath_name = version_id_name(h->value);
   } else if (slice_eq(h->name, SLICE_LIT(HEADER_ETAG))) {
     i->etag = s3_etag_bare(h->value);
     if (!etag_valid(i->etag)) wanted = "1 to 128 printable ASCII characters without a space";
@@ -83,6 +90,8 @@ enum s3_error s3_import_read(struct s3_op *op) {
                      SHOWN(first));
   if (!op->import.on)
     return s3_refuse(op, S3E_INVALID_REQUEST, "%.*s needs " HEADER_TIME ".", SHOWN(first));
+  if (op->import.beneath && !op->import.version.id.len && !op->import.version.null)
+    return s3_refuse(op, S3E_INVALID_REQUEST, HEADER_BENEATH " needs " HEADER_ID ".");
   return S3E_NONE;
 }
 
@@ -96,11 +105,11 @@ enum s3_error s3_import_check(struct s3_op *op) {
   if (!s3_import_is_open(op))
     return s3_refuse(op, S3E_NOT_IMPLEMENTED,
                      "Versions can be imported when all hosts run a release that can do it.");
-  if (v->id.len && op->bucket.versioning == VERSIONING_OFF)
-    return s3_refuse(op, S3E_INVALID_REQUEST,
-                     "Bucket %s keeps no versions, so it cannot take " HEADER_ID
-                     ". Enable its versioning first.",
-                     op->bucket_name);
+  if ((v->id.len || op->import.beneath) && op->bucket.versioning == VERSIONING_OFF)
+    return s3_refuse(
+        op, S3E_INVALID_REQUEST,
+        "Bucket %s keeps no versions, so it cannot take %s. Enable its versioning first.",
+        op->bucket_name, v->id.len ? HEADER_ID : HEADER_BENEATH);
   v->guarded = v->null && op->settings->lock.on;
   return S3E_NONE;
 }
@@ -119,6 +128,7 @@ enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
   args->attrs = op->write.attrs;
   args->attr_count = op->write.attr_count;
   args->foreign = true;
+  args->beneath = op->import.beneath;
   if (op->import.etag.data && args->kind == ROW_PUT) args->etag = op->import.etag;
   return S3E_NONE;
 }
@@ -126,7 +136,8 @@ enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
 int s3_import_result(struct s3_op *op, int err, enum write_condition unmet) {
   static const char *const results[] = {[CONDITION_FOREIGN_THERE] = "present",
                                         [CONDITION_FOREIGN_KILLED] = "client-deleted",
-                                        [CONDITION_FOREIGN_WRITTEN] = "client-wrote"};
+                                        [CONDITION_FOREIGN_WRITTEN] = "client-wrote",
+                                        [CONDITION_FOREIGN_NO_PLACE] = "no-place"};
   const char *result = err == 0 ? "written" : err == ERR_PRECONDITION ? results[unmet] : NULL;
   if (op->import.on && result) http_header_add(op->req, HEADER_PREFIX "result", result);
   return err == ERR_PRECONDITION && unmet == CONDITION_FOREIGN_THERE ? 0 : err;
@@ -136,12 +147,18 @@ enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition un
                               enum s3_error usual) {
   /* The sender has set no condition that could have lost, and may simply try again. */
   if (op->import.on && err == ERR_CONFLICT) return S3E_SLOW_DOWN;
+  if (op->import.beneath && err == ERR_NO_SUCH_VERSION) {
+    op->refusal = "The version that " HEADER_BENEATH " names is not here.";
+    return S3E_NO_SUCH_VERSION;
+  }
   if (op->import.version.guarded && err == ERR_REFUSED) {
     op->refusal = "The key has another null version, and object lock forbids replacing it.";
     return S3E_ACCESS_DENIED;
   }
   if (err != ERR_PRECONDITION || unmet < CONDITION_FOREIGN_KILLED) return usual;
   if (unmet == CONDITION_FOREIGN_KILLED) op->refusal = "A client has deleted this version here.";
+  if (unmet == CONDITION_FOREIGN_NO_PLACE)
+    op->refusal = "The version cannot stand beneath that one now.";
   return S3E_IMPORT_CONFLICT;
 }
 

@@ -48,7 +48,9 @@ struct s3_op_write {
 struct s3_op_import {
   bool on;
   struct foreign version;
-  struct slice etag; /* data == NULL: the bytes give it */
+  struct slice etag;           /* data == NULL: the bytes give it */
+  const struct id128 *beneath; /* as in object_put_args; it points to the next member */
+  struct id128 beneath_name;
   uint8_t attr[FOREIGN_BYTES_MAX];
 };
 

@@ -201,6 +201,7 @@ static void complete_listed(struct s3_op *op, struct slice body) {
                                       .key = op->key,
                                       .upload = &c->id,
                                       .conditions = c->conditions,
+                                      .beneath = op->import.beneath,
                                       .choose = complete_choose};
   if (!s3_slow_begin(op) || s3_change_complete(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &args,
                                                complete_done, op) < 0)

@@ -37,6 +37,11 @@ static int rows_named(const struct peer_request *req, const struct key_row *at,
   return named || (!foreign.id.len && id128_eq(&row.op_id, &req->read.op_id));
 }
 
+static int rows_asked(const struct peer_request *req, const struct key_row *at,
+                      const struct row_peek *peek, bool *ret_withdrawn) {
+  return req->read.by_name ? rows_named(req, at, ret_withdrawn) : rows_wanted(req, peek);
+}
+
 static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, bool chosen,
                             bool withdrawn) {
   struct peer_killed killed = {peek->op_id, peek->keep, chosen, withdrawn};
@@ -64,8 +69,7 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
     err = row_peek_sound(at->value, &run->req->bucket, run->req->key, &peek);
   if (err < 0) return MUTANT(CORRUPT_IS_ABSENT) ? 0 : err;
   bool withdrawn = false;
-  const int wanted =
-      run->req->read.by_name ? rows_named(run->req, at, &withdrawn) : rows_wanted(run->req, &peek);
+  const int wanted = run->req->read.beneath ? 1 : rows_asked(run->req, at, &peek, &withdrawn);
   if (wanted <= 0) return wanted;
   if (peek.kind == ROW_KILLED) {
     rows_add_killed(run, &peek, at->chosen, withdrawn);
@@ -132,6 +136,42 @@ static int rows_of_version(struct rows_run *run, const struct index_key *prefix)
   return MIN(err, 0);
 }
 
+/* Adds the highest row from `ver` up that is in the way of a new version beneath `ver`. That is a
+ * row of the same version, or one of a version that lists show further down. */
+static int rows_in_the_way(struct rows_run *run, const struct index_key *prefix) {
+  const struct peer_request *req = run->req;
+  struct named_rows it;
+  struct key_row at;
+  struct row_peek peek;
+  bool withdrawn;
+  int err = named_rows_open(run->txn, prefix, req->read.op_id, &it); /* Zero is ALIAS_NULL. */
+  named_rows_add(&it, ALIAS_MOVED);
+  while (err == 0 && (err = named_rows_next(&it, &at)) > 0) {
+    err = 0;
+    if (version_cmp(&at.ver, &req->ver) < 0) break;
+    err = row_peek_sound(at.value, &req->bucket, req->key, &peek);
+    if (err < 0) break;
+    const struct version named = version_of_id(&peek.op_id);
+    err = version_cmp(&named, &req->ver) < 0 ? 1 : rows_asked(req, &at, &peek, &withdrawn);
+  }
+  if (err > 0) err = rows_add(run, &at);
+  named_rows_close(&it);
+  return err;
+}
+
+static int rows_beneath(struct rows_run *run, const struct index_key *prefix) {
+  struct key_rows it;
+  struct key_row at = {0};
+  int err = rows_in_the_way(run, prefix);
+  if (err < 0 || run->rows->count || run->rows->killed_count) return err;
+  err = key_rows_from(run->txn, prefix, &run->req->ver, &it);
+  if (err == 0) err = key_rows_next(&it, &at);
+  if (err > 0 && version_cmp(&at.ver, &run->req->ver) == 0) err = key_rows_next(&it, &at);
+  if (err > 0) err = rows_add(run, &at);
+  key_rows_close(&it);
+  return err;
+}
+
 /* Starts a reply again that has too many marks, and keeps only its first. */
 static int rows_thinned(struct rows_run *run, const struct index_key *prefix) {
   struct named_rows it;
@@ -159,6 +199,7 @@ static int rows_collect(struct rows_run *run) {
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   err = promised_get(run->txn, &prefix, &rows->promised);
   if (err < 0) return err;
+  if (req->read.beneath) return rows_beneath(run, &prefix);
   if (req->read.by_op) return rows_of_version(run, &prefix);
 
   struct key_rows it;

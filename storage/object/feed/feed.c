@@ -247,9 +247,9 @@ static bool look_found(struct feed_scan *s, const struct feed_found *found) {
     return true;
   }
   if (found->verdict == FEED_UNCHOSEN) {
-    const uint64_t ver_ms = found->ver.hlc >> VERSION_HLC_SHIFT;
-    if (ver_ms + f->o->purge_after_ms < env_wall_ms(f->o->env))
-      feed_acks_fence(&f->acks, &found->ver);
+    const struct version fence = feed_found_fence(found);
+    if ((fence.hlc >> VERSION_HLC_SHIFT) + f->o->purge_after_ms < env_wall_ms(f->o->env))
+      feed_acks_fence(&f->acks, &fence);
     return true;
   }
   if (!it) {

@@ -58,6 +58,7 @@ static struct votes votes_count(const struct feed_scan *s, const struct feed_fou
   const struct map_pool *p = &s->map->pools[pool];
   const uint16_t *slots = placement_slots(s->placement, pool, partition);
   const uint32_t arriving = placement_arriving(s->placement, pool, partition);
+  const struct version fence = MUTANT(BENEATH_FENCED) ? f->ver : feed_found_fence(f);
   struct votes v = {.n = s->placement->n[pool], .q = p->q, .r = p->r};
   for (unsigned i = 0; i < v.n; i++) {
     const struct feed_scan_drive *d = &s->drives[slots[i]];
@@ -67,7 +68,7 @@ static struct votes votes_count(const struct feed_scan *s, const struct feed_fou
       if (!MUTANT(FEED_SILENCE_DISPROVES)) v.doubted |= bit;
       continue;
     }
-    if (version_cmp(&d->page.floor, &f->ver) < 0) v.unfenced |= bit;
+    if (version_cmp(&d->page.floor, &fence) < 0) v.unfenced |= bit;
     if (f->drives[slots[i]])
       votes_add(&v, bit, &d->next, &f->ver);
     else if (d->page.has_gaps)

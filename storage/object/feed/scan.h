@@ -27,6 +27,14 @@ struct feed_found {
   const bool *drives;      /* those that have it */
 };
 
+/* Returns the floor that keeps the change from gaining votes. A version that goes beneath another
+ * is fenced at its promise, which is its id. */
+static inline struct version feed_found_fence(const struct feed_found *found) {
+  struct version fence = version_of_id(&found->id);
+  version_raise(&fence, &found->ver);
+  return fence;
+}
+
 struct feed_scan_drive;
 
 /* The owner zeroes this and sets the members up to `done`. It must not free it while `running`. */

@@ -129,6 +129,8 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
   }
   if (!put->accept.mtime_ms && !put->foreign.on) put->accept.mtime_ms = env_date_ms(put->env);
   if (put->note.len) feed_note_time(put->note.bytes, env_date_ms(put->env));
+  const struct id128 stamp = version_as_id(&put->beneath.promised);
+  if (put->note.len && put->beneath.on) feed_note_stamp(put->note.bytes, &stamp);
   /* No drive has seen an earlier op_id. */
   if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);
   uint8_t *bytes = NULL;
@@ -146,6 +148,8 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
   }
   put->accept.round.upload = put->args.upload.register_key;
   put->accept.round.to_segment = put->shape.appended;
+  put->accept.round.ask.below = put->beneath.on;
+  put->accept.round.ask.promised = put->beneath.promised;
   put->accept.round.imports = put->args.import != NULL;
   put->state = PUT_ACCEPT;
   put->accept.waited = false;
@@ -201,7 +205,8 @@ static bool put_accept_lost(struct object_put *put) {
     return true;
   }
   put->accept.maybe = true;
-  bool may_recover = put->recover.rounds < PUT_RECOVER_ROUNDS && !a->imports;
+  /* Recovery goes by what the key holds, which says nothing of a row beneath that. */
+  bool may_recover = put->recover.rounds < PUT_RECOVER_ROUNDS && !a->imports && !put->beneath.on;
   if (a->promised && may_recover) {
     put_recover_begin(put, 0);
     return true;

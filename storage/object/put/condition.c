@@ -137,7 +137,8 @@ void put_promise_begin(struct object_put *put, enum put_state state) {
                                         .place = &put->place,
                                         .key = put->args.key,
                                         .done = put_promised,
-                                        .admits = true};
+                                        .admits = true,
+                                        .needs_all = put_needs_all(put)};
   /* If the clock has been put back, the promise could fall below our row and would say nothing of
    * it. A new proposal must also stand above the place that its op_id names. */
   if (state == PUT_RECOVER && !MUTANT(RECOVER_BELOW))
@@ -215,7 +216,9 @@ bool put_promise_step(struct object_put *put) {
   if (put->name.given && put_upload_look(put, base)) return true;
   if (put->foreign.on && put_foreign_looks(put)) return put->state != PUT_PROMISE;
   int err = put_condition(put, base);
-  if (err == 0) {
+  if (err == 0 && put->beneath.on) {
+    put_beneath_begin(put);
+  } else if (err == 0) {
     put->result.over_marker = base->verdict != VERDICT_ABSENT && base->row.kind == ROW_TOMB;
     put_propose(put);
   } else if ((base->verdict == VERDICT_UNDETERMINED && !MUTANT(UNSETTLED_412)) ||

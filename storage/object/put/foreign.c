@@ -15,6 +15,9 @@ int put_foreign_begin(struct object_put *put) {
             foreign_decode(put->args.attrs[i].value, &f->version);
   if (!f->on || (f->version.id.len && put->args.bucket.versioning == VERSIONING_OFF))
     return ERR_INVALID;
+  const bool has_id = f->version.id.len || f->version.null;
+  if (put->beneath.on && (!has_id || put->args.bucket.versioning == VERSIONING_OFF))
+    return ERR_INVALID;
   put->conditional = true;
   put->accept.mtime_ms = f->version.mtime_ms;
   return 0;
@@ -57,10 +60,6 @@ static bool foreign_may_be_below(const struct object_put *put, const struct clas
   return base->verdict == VERDICT_ABSENT ? base->buried > 0 : !foreign_is(put, &base->row);
 }
 
-static struct id128 base_op_id(const struct classification *base) {
-  return base->verdict == VERDICT_ABSENT ? (struct id128){{0}} : base->row.op_id;
-}
-
 /* ---- under the promises ---- */
 
 static void foreign_null_looked(void *arg, int err, const struct row *row) {
@@ -94,8 +93,6 @@ bool put_foreign_looks(struct object_put *put) {
   if (f->look) return true;
   if (f->looked_round == put->promise.rounds || !foreign_may_be_below(put, base)) return false;
   f->looked_round = put->promise.rounds;
-  f->base = base_op_id(base);
-  f->buried = base->buried;
   if (key_read_promised_start(&put->promise.round, &f->version.name, foreign_looked, put,
                               &f->look) < 0)
     put_fail(put, ERR_UNAVAILABLE);
@@ -104,17 +101,15 @@ bool put_foreign_looks(struct object_put *put) {
 
 int put_foreign_condition(struct object_put *put, const struct classification *base) {
   struct put_foreign *f = &put->foreign;
-  const struct id128 holds = base_op_id(base);
   const bool absent = base->verdict == VERDICT_ABSENT;
   enum write_condition unmet = CONDITION_NONE;
   if (foreign_only_deletes(put) ? absent || base->row.kind == ROW_TOMB
                                 : !absent && foreign_is(put, &base->row)) {
     unmet = CONDITION_FOREIGN_THERE;
-    f->there = holds;
+    f->there = absent ? (struct id128){{0}} : base->row.op_id;
   } else if (foreign_may_be_below(put, base)) {
-    /* A recovery does not look again, so it can go on only if the key is as it was. */
-    if (!f->looked_round || !id128_eq(&f->base, &holds) || f->buried != base->buried)
-      return ERR_CONFLICT;
+    /* A recovery does not look again, and a twin may have gone beneath the base meanwhile. */
+    if (f->looked_round != put->promise.rounds && !MUTANT(BENEATH_UNNOTICED)) return ERR_CONFLICT;
     unmet = f->found;
   }
   if (unmet == CONDITION_NONE && foreign_hides_client(put, base)) unmet = CONDITION_FOREIGN_WRITTEN;

@@ -16,6 +16,7 @@ static void put_free(struct object_put *put) {
   put_quota_end(put);
   key_read_close(put->name.look);
   key_read_close(put->foreign.look);
+  put_beneath_stop(put);
   gather_close(put->query.gather);
   promise_close(&put->promise.round);
   env_timer_stop(put->env, &put->timer);
@@ -133,6 +134,7 @@ void put_fail(struct object_put *put, int err) {
   put_turn_leave(put);
   key_read_close(TAKE(put->name.look));
   key_read_close(TAKE(put->foreign.look));
+  put_beneath_stop(put);
   gather_close(TAKE(put->query.gather));
   promise_close(&put->promise.round);
   put_body_stop(put);
@@ -168,7 +170,11 @@ static int put_check_args(struct object_put *put) {
   free(bytes);
   if (put->args.body && put->body.length > 0 && put_room_is_gone(put)) return ERR_NO_SPACE;
   for (unsigned i = 0; i < put->place.n; i++) up += put->place.peers[i]->up;
-  return up >= put->place.w ? 0 : ERR_UNAVAILABLE;
+  if (up < put->place.w) return ERR_UNAVAILABLE;
+  if (up == put->place.n || !put_needs_all(put)) return 0;
+  /* The drive may stay away for long, so the sender is not asked to try again at once. */
+  put->result.unmet = CONDITION_FOREIGN_NO_PLACE;
+  return ERR_PRECONDITION;
 }
 
 static void put_body_begin(struct object_put *put) {
@@ -279,6 +285,8 @@ static bool put_step(struct object_put *put) {
       return put_promise_step(put);
     case PUT_SETTLE:
       return put_settle_step(put);
+    case PUT_PLACE:
+      return put_beneath_step(put);
     case PUT_LOOK:
       return false;
     case PUT_NAME:
@@ -339,6 +347,8 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
     put->args.has_etag = true;
   }
   put->body.length = args->body ? args->body->length : 0;
+  put->beneath.on = args->foreign && args->beneath;
+  if (put->beneath.on) put->beneath.name = *args->beneath;
   int err = args->foreign ? put_foreign_begin(put) : 0;
   return err < 0 ? err : put_note_set(put, args->note);
 }

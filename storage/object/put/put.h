@@ -9,11 +9,12 @@
  *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
  *   foreign.c    what is different for a version of another store
+ *   beneath.c    the place of such a version beneath a newer one
  *   quota.c      whether the quotas have room: before the body, and again before the ACCEPT
  *   note.c       the note for the feed, which may be renewed after the body
  *   accept.c     the row, ACCEPT, COMMIT, the answer
  *
- *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE] -> ACCEPT -> [RECOVER] -> DONE
+ *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE | PLACE] -> ACCEPT -> [RECOVER] -> DONE
  *     (conditional only)                                        FAIL from anywhere before DONE
  *
  * Callbacks record in struct object_put, and put_advance alone decides. A PUT holds at most two
@@ -26,6 +27,7 @@
 #include "codec/md5/md5.h"
 #include "codec/sum/cipher.h"
 #include "codec/sum/digest.h"
+#include "storage/object/put/between.h"
 #include "storage/object/put/note.h"
 #include "storage/object/quorum/accept.h"
 #include "storage/object/quorum/flow.h"
@@ -49,6 +51,7 @@ enum put_state {
   PUT_RECHECK, /* after a wait: as CHECK */
   PUT_PROMISE,
   PUT_SETTLE, /* the condition is false on a base that is not yet chosen */
+  PUT_PLACE,  /* The version goes beneath a newer one, and its place is looked for. */
   /* Only the PUT of a manifest has the next two states. */
   PUT_LOOK, /* versioned: does its version stand below the base? */
   PUT_NAME, /* its version is being written down */
@@ -250,11 +253,19 @@ struct put_foreign {
   struct foreign version;
   unsigned looked_round; /* as in struct put_promise; 0: none */
   struct key_read *look;
-  struct id128 base; /* what the key held at that look, below so many killed versions */
-  unsigned buried;
   enum write_condition found;
   bool null_taken;    /* A guarded version would replace another foreign one. */
   struct id128 there; /* the op_id, with CONDITION_FOREIGN_THERE */
+};
+
+/* PUT_PLACE. */
+struct put_beneath {
+  bool on;
+  struct id128 name; /* of the newer version, as in struct object_put_args */
+  struct key_read *look;
+  struct dated_version upper; /* where lists show that version */
+  struct gather *gather;      /* of the rows below it */
+  struct version promised;
 };
 
 struct put_accept {
@@ -316,6 +327,7 @@ struct object_put {
   struct put_settle settle;
   struct put_name name;
   struct put_foreign foreign;
+  struct put_beneath beneath;
   struct put_accept accept;
   struct put_recover recover;
   struct put_fail fail;
@@ -439,6 +451,14 @@ bool put_keeps(const struct object_put *put);
 bool put_foreign_looks(struct object_put *put);
 /* Returns 0 if the version may be proposed on this base, or the error to answer with. */
 _must_check_ int put_foreign_condition(struct object_put *put, const struct classification *base);
+
+/* beneath.c */
+/* Returns whether all N drives must promise. */
+bool put_needs_all(const struct object_put *put);
+/* Enters PUT_PLACE, with the promises still held. */
+void put_beneath_begin(struct object_put *put);
+bool put_beneath_step(struct object_put *put);
+void put_beneath_stop(struct object_put *put);
 
 /* upload.c */
 void put_upload_begin(struct object_put *put);

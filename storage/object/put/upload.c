@@ -46,6 +46,7 @@ void put_upload_begin(struct object_put *put) {
   put->data_id = instance_blob(&put->place.bucket, &u->data_id);
   put->name.again = !version_is_zero(&u->first);
   put->conditional = put->conditional || put->name.again;
+  put->beneath.on = put->beneath.on && !put->name.again; /* The name is its place. */
   if (put->name.again) put_upload_take_name(put, &u->first);
 }
 

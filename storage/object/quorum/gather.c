@@ -99,6 +99,7 @@ static void gather_ask(struct gather *g, unsigned slot) {
   if (g->args.by_op) {
     gc->call.req.read.by_op = true;
     gc->call.req.read.by_name = g->args.by_name;
+    gc->call.req.read.beneath = g->args.beneath;
     gc->call.req.read.op_id = g->args.op_id;
   }
   g->pending |= 1u << slot;

@@ -21,13 +21,13 @@ struct gather_args {
   const struct key_place *place; /* copied */
   struct slice key;              /* copied */
   enum peer_verb verb;           /* PEER_READ or PEER_PROMISE */
-  struct version ver;            /* PROMISE */
+  struct version ver;            /* PROMISE, or READ with `beneath` */
   uint32_t ask;                  /* slots asked at once; not 0 */
   uint32_t spare;                /* asked by itself: one after each failure, all after hedge_ms */
   uint32_t hedge_ms;             /* 0: no hedge */
   uint32_t want_inline;          /* slots that are asked for their inline chunk */
-  bool by_op;   /* READ: only of the version op_id; a zero one: the "null" version */
-  bool by_name; /* with by_op, as in struct read_request */
+  bool by_op;            /* READ: only of the version op_id; a zero one: the "null" version */
+  bool by_name, beneath; /* with by_op, as in struct read_request */
   struct id128 op_id;
   gather_step step;
   void *arg;

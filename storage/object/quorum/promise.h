@@ -30,6 +30,7 @@ struct promise {
   void (*done)(struct promise *p, int err);
   bool thorough;       /* hears all drives that answer within OBJECT_SUSPECT_MS, not only Q */
   bool admits;         /* is for a client's write, and needs W drives */
+  bool needs_all;      /* needs all N */
   struct version seen; /* the promise goes above it; raised by every refusal */
 
   struct version ver;

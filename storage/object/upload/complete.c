@@ -329,6 +329,7 @@ static void complete_propose(struct upload_complete *c) {
                                  .conditions = c->args.conditions,
                                  .etag = slice_str(c->choice.etag),
                                  .note = slice_of(c->note.data, c->note.len),
+                                 .beneath = c->args.beneath,
                                  .upload = &upload};
   for (unsigned i = 0; i < args.attr_count; i++)
     args.foreign = args.foreign || slice_eq(args.attrs[i].name, SLICE_LIT(ATTR_FOREIGN));

@@ -80,6 +80,7 @@ struct upload_complete_args {
   const struct id128 *upload;
   struct write_conditions conditions; /* borrowed until the callback */
   struct slice note;                  /* as in object_put_args */
+  const struct id128 *beneath;        /* likewise, but borrowed until the callback */
   /* Chooses the parts, given the register's `row`. It runs later, on the loop, and returns 0 or an
    * error that ends the complete without a change. If another request completes the upload too, it
    * runs again with that request's parts, to see whether the choice is the same. */

@@ -57,7 +57,7 @@ enum { FORM_ACK = 1, FORM_STALE = 2, FORM_EPOCH = 4 };
 #define ORIGIN {VALUE(origin, mode)}
 #define READ_FIELDS \
   ORIGIN, {BIT(read.wants_inline, flags, 0x01)}, {BIT(read.by_op, flags, 0x08)}, \
-  {BIT(read.by_name, flags, 0x02)}, {VALUE(read.op_id, id)}
+  {BIT(read.by_name, flags, 0x02)}, {BIT(read.beneath, flags, 0x04)}, {VALUE(read.op_id, id)}
 #define CHUNK_FIELDS \
   {VALUE(chunk.data_id, id)}, {VALUE(chunk.profile, profile)}, {VALUE(chunk.unit_first, unit)}
 #define KEYS_FIELDS {VALUE(keys.cursor, from)}, {VALUE(keys.limit, small)}

@@ -33,6 +33,10 @@ def foreign(name=None, day=1, more=None):
     return {"x-kofn-import-time": stamp(day), **({"x-kofn-import-version-id": name} if name else {}), **(more or {})}
 
 
+def beneath(name):
+    return REPLICA | {"x-kofn-import-beneath": name}
+
+
 def at(name):
     return "versionId=" + urllib.parse.quote(name, safe="")
 
@@ -44,7 +48,7 @@ def ask(c, method, path, body=None, headers=None, status=200, code=None, **kw):
 
 def send(c, path, name=None, day=1, body=b"x", more=None, result="written"):
     """Writes a foreign version, or a marker if there is no body."""
-    status = 412 if result.startswith("client") else 200 if body is not None else 204
+    status = 412 if result not in ("written", "present") else 200 if body is not None else 204
     answer = ask(c, "DELETE" if body is None else "PUT", path, body, foreign(name, day, more), status,
                  "ImportConflict" if status == 412 else None)
     assert answer.headers["x-kofn-import-result"] == result
@@ -110,7 +114,7 @@ def c(hook):
             if name == "told":
                 notifying(c, "events", versioned=True)
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            list(pool.map(make, ("ids", "pages", "again", "locked", "parts", "aged", "told", "moved")))
+            list(pool.map(make, ("ids", "pages", "again", "locked", "parts", "aged", "told", "moved", "late")))
         yield c
 
 
@@ -264,6 +268,30 @@ def test_parts(c):
     expect(upload(IDS[1], {}), 412, "ImportConflict")
 
 
+def test_beneath(c):
+    """A version, a marker, "null" and an upload each take their place directly beneath the version that they name"""
+    send(c, "/late/k", "a", 1, b"a")
+    ask(c, "PUT", f"/late/k?tagging&{at('a')}", TAGS)
+    top = ask(c, "PUT", "/late/k", b"top").headers["x-amz-version-id"]
+    ask(c, "PUT", "/late/k?tagging", TAGS)
+    for result in ("written", "present"):
+        send(c, "/late/k", "b", 2, b"b", beneath(top), result)
+    send(c, "/late/k", "e", 5, None, beneath(top))
+    send(c, "/late/k", "null", 4, b"null", beneath("e"))
+    u = Upload(c, "late", "k", foreign())
+    u.put(1, b"c", foreign())
+    assert expect(u.complete(headers=foreign("c", 3, beneath("null"))), 200).headers["x-amz-version-id"] == "c"
+    send(c, "/late/k", "null", 1, b"other", beneath("b"), "no-place")
+    order = [top, "e", "null", "c", "b", "a"]
+    assert names(c, "late") == order and ask(c, "GET", "/late/k").body == b"top"
+    assert [names(c, "late", behind(name) + "&max-keys=1") for name in order[:-1]] == [[name] for name in order[1:]]
+    ask(c, "DELETE", f"/late/k?{at(top)}", status=204)
+    ask(c, "GET", "/late/k", status=404)
+    for name, below in itertools.pairwise(order[1:]):
+        ask(c, "DELETE", f"/late/k?{at(name)}", status=204)
+        assert ask(c, "GET", "/late/k").body.decode() == below
+
+
 def test_locks(c):
     """Locks come as they are and hold; the import may change them, but cannot shorten COMPLIANCE"""
     def lock(mode, year):
@@ -353,6 +381,10 @@ def test_unsigned(c):
     ("/ids/bad", foreign(more={"x-kofn-import-replica": "yes"}), 400, "replica must be"),
     ("/ids/bad", foreign(more={"x-kofn-import-owner": "a"}), 501, "x-kofn-import-owner"),
     ("/ids/bad", foreign(more={"x-amz-copy-source": "/ids/k"}), 400, "CopyObject does not take"),
+    ("/ids/bad", foreign("a", more=beneath("a b")), 400, "beneath must be"),
+    ("/ids/bad", foreign(more=beneath("a")), 400, "needs x-kofn-import-version-id"),
+    ("/ids/bad", foreign("a", more=beneath("b")), 404, "NoSuchVersion"),
+    ("/plain/bad", foreign("null", more=beneath("a")), 400, "cannot take x-kofn-import-beneath"),
     ("/plain/bad", foreign(IDS[0]), 400, "Enable its versioning")])
 def test_refused(c, path, headers, status, words):
     """A header that cannot be obeyed is refused by name"""
@@ -391,6 +423,7 @@ def test_heal_move_rescue(c):
     is_filled(c, "moved")
     c.hosts[2].kill()
     c.wait_sight(c.hosts[0], [c.hosts[2]], up=False)
+    assert c.put("moved", "k", b"", headers=foreign("a", more=beneath(IDS[0]))).status == 412
     eventually("a write", lambda: c.put("moved", "late", b"late", headers=foreign(IDS[0])).status == 200)
     c.hosts[2].start()
     c.wait_ready()

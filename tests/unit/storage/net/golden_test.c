@@ -85,6 +85,7 @@ Test(golden, requests_of_a_key) {
   REQUEST("read-inline", PEER_READ, AT_KEY, .read.wants_inline = true);
   REQUEST("read-by-op", PEER_READ, AT_KEY, .read = {.by_op = true, .op_id = ID});
   REQUEST("read-by-name", PEER_READ, AT_KEY, .read = {.by_op = true, .by_name = true, .op_id = ID});
+  REQUEST("read-beneath", PEER_READ, AT_KEY, .ver = VER, .read = {.by_op = true, .beneath = true});
   REQUEST("read-background", PEER_READ, AT_KEY, .origin = ORIGIN_BACKGROUND);
   REQUEST("read-arriving", PEER_READ, .key = KEY,
           .epoch = 5ull << EPOCH_TRANCHE_SHIFT | EPOCH_ARRIVING | 6);

@@ -541,6 +541,47 @@ Test(versions, a_foreign_id_is_found_without_a_walk_and_outlives_its_row) {
   }
 }
 
+/* Returns the row or mark that a version of this name must stand above to go beneath `upper`. */
+static uint64_t read_beneath(uint64_t upper, const char *id) {
+  struct peer_request req = bed_request(PEER_READ, "k");
+  struct peer_reply reply;
+  struct peer_rows rows;
+  req.ver = bed_ver(upper);
+  req.read = (struct read_request){.by_op = true, .by_name = id != NULL, .beneath = true};
+  if (id) req.read.op_id = version_id_name(slice_str(id));
+  drive_read(bed.drive, &req, &reply);
+  cr_assert_eq(reply.err, 0);
+  cr_assert_eq(peer_rows_decode(slice_of(reply.body, reply.body_len), &req.bucket, req.key, &rows),
+               0);
+  cr_assert_leq(rows.count + rows.killed_count, 1);
+  struct version found = rows.count ? rows.rows[0].row.ver : (struct version){0};
+  if (rows.killed_count) {
+    const struct peer_killed mark = peer_killed_at(&rows, 0);
+    found = version_of_id(&mark.op_id);
+  }
+  free(reply.body);
+  for (uint64_t v = 1; v <= 20; v++) {
+    const struct version ver = bed_ver(v);
+    if (version_cmp(&ver, &found) == 0) return v;
+  }
+  return 0;
+}
+
+Test(versions, a_version_beneath_another_learns_what_it_must_stand_above) {
+  for (uint64_t v = 2; v <= 8; v += 2) put(KEEP, v);
+  cr_assert_eq(read_beneath(2, "new"), 0);
+  cr_assert_eq(read_beneath(6, "new"), 4);
+  kill_version(4);
+  cr_assert_eq(read_beneath(6, "new"), 4);
+  accept_foreign(ROW_PUT, 9, false);
+  put(0, 10);
+  cr_assert_eq(read_beneath(6, "id-9"), 9, "an earlier attempt");
+  cr_assert_eq(read_beneath(6, NULL), 10, "another null version");
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, 11, 6, 0).err, 0);
+  cr_assert_eq(read_beneath(6, "new"), 4, "the upper version may have been proposed again");
+  cr_assert_eq(read_beneath(8, "new"), 11, "a lower one may not");
+}
+
 Test(versions, null_and_moved_rows_are_found_in_a_long_history) {
   put(0, 1);
   for (uint64_t v = 2; v <= 8; v++) put(KEEP, v);
