@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "server/copy/describe.h"
+#include "server/copy/late.h"
 #include "server/copy/layout.h"
 #include "server/copy/pump.h"
 #include "server/copy/send.h"
@@ -61,8 +62,10 @@ static void missing_described(struct job *job) {
 }
 
 void check_missing(struct job *job) {
-  if (job->copy->replica && job->copy->mode == COPY_WRITE && !job->of_change)
-    job_end_step(job, STEP_DONE); /* The target may let its old versions expire. */
+  job->is_late = late_is_possible(job->copy);
+  /* Another store may have let its old versions expire. */
+  if (job->is_late || (job->copy->replica && job->copy->mode == COPY_WRITE && !job->of_change))
+    job_end_step(job, STEP_DONE);
   else if (job->version[SOURCE]->marker)
     missing_described(job);
   else

@@ -69,8 +69,8 @@ struct copy {
   unsigned keys_max; /* that copy_walk works on at once; 0: the default */
 
   /* Versions are marked REPLICA, the source's own replicas are skipped, ACLs are left out, no lock
-   * is shortened, and what only the target has is no finding. Without this the target must be a
-   * kofn. */
+   * is shortened, and what only the target has is no finding. A kofn also gets the versions that
+   * it lacks beneath newer ones. Without this the target must be a kofn. */
   bool replica;
   /* Imported versions that the source no longer has are deleted. With `replica` no version is ever
    * deleted by its id: a key that is gone from a source without versioning gets a plain DELETE. */

@@ -72,7 +72,8 @@ enum outcome job_outcome(struct job *job, const struct ask *ask) {
   const struct remote_call *call = &ask->call;
   const bool whole = call->err == 0;
   ask_words(ask, job->words);
-  if (code_in(call, " ImportConflict ")) {
+  /* What keeps a version from going beneath another usually passes. */
+  if (code_in(call, " ImportConflict ") && !job->beneath.len) {
     const bool deleted =
         slice_eq(remote_call_answer(call, "x-kofn-import-result"), SLICE_LIT("client-deleted"));
     job_report(job, COPY_CONFLICT, "a client has %s at the target",
@@ -131,6 +132,7 @@ void job_clear(struct job *job) {
     job->facts[side] = (struct byte_writer){NULL};
     layout_free(&job->layout[side]);
   }
+  job->beneath = (struct slice){0};
   byte_writer_free(&job->bytes);
   remote_call_reset(&job->ask.call);
 }

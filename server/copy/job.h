@@ -39,6 +39,7 @@ struct job {
   const struct version *version[2];
   struct byte_writer facts[2];
   struct layout layout[2];
+  struct slice beneath;     /* the id of the newer version that it goes beneath, or empty */
   struct byte_writer bytes; /* of a small object, or a document that is being sent */
 
   bool fresh;          /* The job has listed the key itself. */
@@ -46,6 +47,8 @@ struct job {
   bool of_change;      /* It was started for a change of one version. */
   bool null_is_kept;   /* The target may have a "null" version that no other can replace. */
   bool has_finding;
+  bool is_late;     /* A step has found its version missing, and leaves it to late.c. */
+  bool is_written;  /* since late.c has last cleared it */
   bool was_present; /* The target has had the last version that was sent. */
   bool wrote;       /* since key.c has last cleared it */
   uint64_t bytes_done, bytes_shown;

@@ -3,17 +3,20 @@
  *   wait for the key -> survey -> list both sides -> align -> each version of the source,
  *   oldest first: check or send -> each version of the target: is it gone from the source?
  *
- * A version is sent only after all older ones, and never beneath a newer one. Whenever the outcome
- * of a write is in doubt, the job begins again with fresh lists, so nothing is written twice. */
+ * A version is sent only after all older ones. If a replica at a kofn lacks one beneath a newer
+ * one, late.c fills all such gaps first. Whenever the outcome of a write is in doubt, the job
+ * begins again with fresh lists, so nothing is written twice. */
 #include "server/copy/key.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/copy/check.h"
 #include "server/copy/describe.h"
 #include "server/copy/format/align.h"
 #include "server/copy/history.h"
+#include "server/copy/late.h"
 #include "server/copy/send.h"
 #include "server/copy/survey.h"
 
@@ -21,7 +24,7 @@
 #define SUSPICIONS_MAX 3
 #define PAUSE_FIRST_MS 25
 
-enum phase { SURVEY, LIST, ETAGS, ALIGN, VERSIONS, EXTRAS, END };
+enum phase { SURVEY, LIST, ETAGS, ALIGN, VERSIONS, LATE, EXTRAS, END };
 
 struct key {
   struct job job;
@@ -36,7 +39,8 @@ struct key {
   struct history sides[2];
   struct align_rules rules;
   struct align align;
-  bool in_step, unasked;
+  struct late late;
+  bool in_step, unasked, had_late;
   bool aligning, names_client;
   uint64_t place;        /* how many versions of the source have been looked at */
   uint64_t bytes_before; /* of those before the one at hand */
@@ -70,6 +74,7 @@ static void key_begin_again(struct key *k) {
   for (enum side side = SOURCE; side <= TARGET; side++)
     history_begin(&k->sides[side], job->copy, side, job->key);
   job->fresh = true;
+  k->had_late = false;
   k->phase = LIST;
 }
 
@@ -252,6 +257,11 @@ static bool version_is_there(struct key *k, const struct version *v) {
   if (!peer && k->rules.by_id) peer = history_find(target, v->id);
   const bool unlisted = target->count > k->align.count || k->sides[SOURCE].window_count > 0;
   if (k->changed_id.len && !newest_only(job->copy) && !slice_eq(v->id, k->changed_id)) return false;
+  if (peer && !v->peer && peer->imported && late_is_possible(job->copy) &&
+      !align_fits(&k->rules, v, peer)) { /* The target has an earlier "null" version. */
+    check_missing(job);
+    return true;
+  }
   job->version[TARGET] = peer;
   if (peer && k->rules.by_id && listed_difference(v, peer)) {
     job_report(job, COPY_DIFFERS, "the two differ in %s", listed_difference(v, peer));
@@ -329,6 +339,18 @@ static bool phase_versions(struct key *k) {
   return !k->in_step;
 }
 
+static bool phase_late(struct key *k) {
+  struct job *job = &k->job;
+  const enum late_state state = late_advance(&k->late);
+  if (state == LATE_DONE) k->phase = VERSIONS;
+  if (state == LATE_STALE) {
+    snprintf(job->words, sizeof job->words, "its versions keep changing at the source");
+    job_end_step(job, STEP_AGAIN);
+  }
+  k->in_step = state == LATE_IN_STEP || state == LATE_STALE;
+  return state == LATE_DONE;
+}
+
 static bool key_has_extras(const struct key *k) {
   const struct copy *copy = k->job.copy;
   const struct history *source = &k->sides[SOURCE], *target = &k->sides[TARGET];
@@ -387,6 +409,7 @@ static bool phase_end(struct key *k) {
   if (!s->cancelled) key_show(k, k->versions, k->bytes);
   list_remove(&k->link);
   key_wake_next(k);
+  late_free(&k->late);
   history_free(&k->sides[SOURCE]);
   history_free(&k->sides[TARGET]);
   free(k);
@@ -396,13 +419,24 @@ static bool phase_end(struct key *k) {
 
 /* ---- the loop ---- */
 
+/* A version that cannot go beneath others holds up no newer one. */
+static void key_stop(struct key *k) {
+  k->phase = k->phase == LATE && !k->job.silent ? VERSIONS : END;
+}
+
 /* Returns false if the job pauses. */
 static bool key_take_outcome(struct key *k) {
   struct job *job = &k->job;
   if (job->wrote) k->tries = k->suspicions = 0;
   job->wrote = false;
   if (job->outcome == STEP_DONE && k->unasked && job->was_present) key_begin_again(k);
-  if (job->outcome == STEP_STOP) k->phase = END;
+  if (job->is_late && !k->had_late) {
+    late_begin(&k->late, job, &k->sides[TARGET], &k->align, k->changed_id);
+    k->had_late = true;
+    k->phase = LATE;
+  }
+  job->is_late = false;
+  if (job->outcome == STEP_STOP) key_stop(k);
   if (job->outcome == STEP_STOP || job->outcome == STEP_DONE) return true;
   const bool suspect = job->outcome == STEP_SUSPECT;
   if (suspect ? ++k->suspicions < SUSPICIONS_MAX : ++k->tries < TRIES_MAX) {
@@ -411,14 +445,16 @@ static bool key_take_outcome(struct key *k) {
     return false;
   }
   job_report(job, COPY_FAILED, "%s", job->words);
-  if (!suspect) k->phase = END;
+  if (!suspect) key_stop(k);
   return true;
 }
 
 static void key_heed_lists(struct key *k) {
-  for (enum side side = SOURCE; side <= TARGET && k->phase != END; side++) {
-    const struct ask *ask = &k->sides[side].lister.ask;
-    if (!k->sides[side].lister.failed) continue;
+  const struct lister *all[] = {&k->sides[SOURCE].lister, &k->sides[TARGET].lister,
+                                &k->late.lister};
+  for (size_t i = 0; i < ARRAY_LEN(all) && k->phase != END; i++) {
+    const struct ask *ask = &all[i]->ask;
+    if (!all[i]->failed) continue;
     ask_words(ask, k->job.words);
     job_report(&k->job, COPY_FAILED, "%s", k->job.words);
     k->job.silent = remote_call_may_pass(&ask->call) && ask->call.status == 0;
@@ -427,8 +463,9 @@ static void key_heed_lists(struct key *k) {
 }
 
 static void key_advance(struct env_timer *t) {
-  static bool (*const phases[])(struct key *) = {
-      phase_survey, phase_list, phase_etags, phase_align, phase_versions, phase_extras, phase_end};
+  static bool (*const phases[])(struct key *) = {phase_survey, phase_list,     phase_etags,
+                                                 phase_align,  phase_versions, phase_late,
+                                                 phase_extras, phase_end};
   struct key *k = container_of(t, struct key, job.timer);
   const bool had_step = k->in_step;
   k->in_step = false;

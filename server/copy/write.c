@@ -55,21 +55,23 @@ void write_describe(const struct job *job, struct remote_call *call) {
     remote_call_header(call, FACT_KMS_KEY, key);
 }
 
-static void write_version_id(const struct job *job, struct remote_call *call) {
+struct slice write_version_id(const struct job *job, char room[WRITE_ID_BYTES]) {
   const struct version *v = job->version[SOURCE];
-  char renamed[sizeof ALIGN_NULL_PREFIX + 20];
-  snprintf(renamed, sizeof renamed, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
-  remote_call_header(call, "x-kofn-import-version-id",
-                     job->null_is_kept && version_is_null(v) ? slice_str(renamed) : v->id);
+  if (!job->null_is_kept || !version_is_null(v)) return v->id;
+  snprintf(room, WRITE_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
+  return slice_str(room);
 }
 
 void write_identify(const struct job *job, struct remote_call *call, bool with_etag) {
   const struct store_traits *target = traits_of(job->copy, TARGET);
   const struct slice etag = job_fact(job, SOURCE, "etag");
+  char room[WRITE_ID_BYTES];
   job_mark_import(job, call);
   call->once = !target->exact && target->versioned; /* A repetition would be another version. */
   if (!target->exact) return;
-  if (job->version[SOURCE] && !newest_only(job->copy)) write_version_id(job, call);
+  if (job->version[SOURCE] && !newest_only(job->copy))
+    remote_call_header(call, "x-kofn-import-version-id", write_version_id(job, room));
+  if (job->beneath.len) remote_call_header(call, "x-kofn-import-beneath", job->beneath);
   if (with_etag && etag.len) remote_call_header(call, "x-kofn-import-etag", etag);
 }
 
@@ -88,6 +90,7 @@ void write_committed(struct job *job, const struct remote_call *call) {
   struct copy *copy = job->copy;
   const struct copy_candidate version = job_candidate(job);
   job->wrote = true;
+  job->is_written = true;
   job->was_present =
       slice_eq(remote_call_answer(call, "x-kofn-import-result"), SLICE_LIT("present"));
   if (!job->was_present) {

@@ -5,6 +5,7 @@
 #include "server/copy/job.h"
 
 #define PUT_BYTES_MAX ((uint64_t)5 << 30)
+#define WRITE_ID_BYTES 32
 
 /* Returns true if the source's ETag follows from the bytes, and then gives its digest. */
 bool write_etag_digest(const struct job *job, uint8_t ret_md5[MD5_LEN]);
@@ -15,6 +16,8 @@ unsigned write_groups(const struct job *job);
 
 /* For the request that begins an object: its metadata, tags, ACL, lock and encryption. */
 void write_describe(const struct job *job, struct remote_call *call);
+/* Returns the id that the version gets at a kofn. It may be written into `room`. */
+struct slice write_version_id(const struct job *job, char room[WRITE_ID_BYTES]);
 /* For the request that commits a version: its id and time, and perhaps its ETag. */
 void write_identify(const struct job *job, struct remote_call *call, bool with_etag);
 /* Is job_outcome for a request of write_describe. */

@@ -250,8 +250,8 @@ static bool task_is_needless(const struct target *t, const struct target_task *t
   return t->ahead[hash % TARGET_AHEAD_SLOTS] == hash;
 }
 
-/* No try can bring a version beneath a newer one. Other changes may concern one that has expired at
- * the target, unless new tags select it. */
+/* Only a kofn takes a version beneath a newer one, so no further try can help here. Other changes
+ * may concern a version that has expired at the target, unless new tags select it. */
 static void copy_missed(struct target *t, const struct target_task *task,
                         const struct copy_finding *f) {
   if (!task_adds_version(task) &&

@@ -16,7 +16,8 @@ from heal_bed import metric
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets, walk
-from wire import CLUSTERS, Wire, auth_line, eventually, expect, head, running
+from uploads import Upload
+from wire import CLUSTERS, Wire, auth_line, eventually, expect, head, running, xml_of
 
 pytest.importorskip("boto3")
 
@@ -44,9 +45,12 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED,
         "ruled": {"owner": "bob"}, "slow": to("crawl/slow"), "busy": VERSIONED | to("far/busy"),
         "own": {}, "paused": {"versioning": "suspended"} | to("far/kept"), "governed": LOCKED | to("far/kept"),
-        "tagged": VERSIONED | {"replication": [{"to": "open/tagged", "tags": {"copy": "yes"}}]}}
+        **{name: VERSIONED | {"replication": [{"to": f"open/{name}", "tags": {"copy": "yes"}}]}
+           for name in ("tagged", "long")},
+        "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
-       "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "papers": {},
+       "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
+       "dated": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -176,24 +180,61 @@ def test_what_is_passed_on(two, c):
     assert status(c, "both", "theirs") == "REPLICA"
 
 
-def test_a_version_that_comes_too_late_is_counted(two, c):
-    old = expect(c.put("tagged", "k", "old"), 200).headers["x-amz-version-id"]
-    expect(c.put("tagged", "k", "new", headers={"x-amz-tagging": "copy=yes"}), 200)
+def ids(c, bucket):
+    return [e.text for e in xml_of(expect(c.request("GET", f"/{bucket}?versions"), 200)).iter("VersionId")]
+
+
+def test_late_versions_take_their_places(two, c):
+    """New tags select older versions in any order, and new rules select the rest."""
+    place = {"Bucket": "tagged", "Key": "k"}
+    old = [expect(c.put("tagged", "k", bytes([n]) * size), 200).headers["x-amz-version-id"]
+           for n, size in enumerate((1, 300_000, 0, 5))]
+    two.ours.delete_object(**place)
+    upload = Upload(c, "tagged", "k")
+    upload.put(1, b"in parts")
+    old.append(expect(upload.complete(), 200).headers["x-amz-version-id"])
+    new = expect(c.put("tagged", "k", "new", headers={"x-amz-tagging": "copy=yes"}), 200).headers["x-amz-version-id"]
     wait(c, "tagged")
-    two.ours.put_object_tagging(Bucket="tagged", Key="k", VersionId=old,
+    for n in (1, 4, 0, 3):
+        two.ours.put_object_tagging(**place, VersionId=old[n], Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
+    wait(c, "tagged")
+    assert ids(two.far, "tagged") == [new, old[4], old[3], old[1], old[0]]
+    two.theirs.delete_object(**place, VersionId=old[3])
+    kofn(c, "replicate", "add", "tagged", "open/tagged")
+    wait(c, "tagged")
+    assert ids(two.far, "tagged") == ids(c, "tagged") and walk(two.theirs, "tagged") == walk(two.ours, "tagged")
+
+
+def test_late_versions_in_a_long_history(two, c):
+    """The copier holds only the newest 200 versions of each side."""
+    for n in range(210):
+        expect(c.put("long", "k", b"", headers={} if n in (1, 2, 100) else {"x-amz-tagging": "copy=yes"}), 200)
+    wait(c, "long")
+    ours = ids(c, "long")
+    for n in (2, 1, 100):
+        two.ours.put_object_tagging(Bucket="long", Key="k", VersionId=ours[-1 - n],
+                                    Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
+    wait(c, "long")
+    assert ids(two.far, "long") == ours
+
+
+def test_a_late_null_version(two, c):
+    """It is older than the bucket's versioning, and the first rule leaves it out."""
+    expect(c.put("dated", "k", "before"), 200)
+    two.ours.put_bucket_versioning(Bucket="dated", VersioningConfiguration={"Status": "Enabled"})
+    new = expect(c.put("dated", "k", "after", headers={"x-amz-tagging": "copy=yes"}), 200).headers["x-amz-version-id"]
+    wait(c, "dated")
+    two.ours.put_object_tagging(Bucket="dated", Key="k", VersionId="null",
                                 Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
-    assert "1 not copied" in wait(c, "tagged", ends=1)
-    assert old in c.hosts[0].log_text() and old in kofn(c, "replicate", "verify", "tagged", ends=1)
+    wait(c, "dated")
+    assert ids(two.far, "dated") == [new, "null"] and walk(two.theirs, "dated") == walk(two.ours, "dated")
 
 
 def test_racing_writers(two, c):
-    """Only a write that stalls for long may come too late for its place, and that is counted."""
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         list(pool.map(lambda n: expect(c.put("busy", "k", bytes([n]) * (100_000 if n % 2 else 1)), 200), range(60)))
-    wait(c, "busy", ends=None)
-    theirs = walk(two.theirs, "busy")["k"]
-    assert len(theirs) + targets(c.hosts[0], "busy")[0]["refused"] == 60
-    assert two.far.get("busy", "k").body == c.get("busy", "k").body
+    wait(c, "busy")
+    assert ids(two.far, "busy") == ids(c, "busy") and len(ids(c, "busy")) == 60
 
 
 @pytest.mark.after("test_racing_writers")

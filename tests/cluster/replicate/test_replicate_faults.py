@@ -13,7 +13,7 @@ import sites
 from cluster import LONG, Cluster
 from program import kofn
 from scratch import scratch
-from wire import eventually, expect, running
+from wire import CLUSTERS, eventually, expect, running
 
 pytest.importorskip("boto3")
 errors = pytest.importorskip("botocore.exceptions")
@@ -104,6 +104,30 @@ def test_two_clusters():
             far.wait_ready([far.hosts[0].start()])
         suffer(c, link, kill_far)
         assert_equal(sites.walk(sites.client_of(c), B), sites.walk(sites.client_of(far), B))
+
+
+def test_a_late_version_waits_for_all_drives():
+    """It is named meanwhile, and newer versions of its key go on."""
+    chosen = {"x-amz-tagging": "copy=yes"}
+    with running() as far, scratch() as d, Cluster(d, **CLUSTERS["1 host"]) as c:
+        sites.add_remotes(c, sites.remote("far", far))
+        ours, theirs = sites.client_of(c.start()), sites.client_of(far)
+        for site in (c, far):
+            kofn(site, "bucket", "create", B, "--versioning")
+        ours.put_bucket_replication(Bucket=B, ReplicationConfiguration={"Role": "", "Rules": [{
+            "Status": "Enabled", "Priority": 1, "Filter": {"Tag": {"Key": "copy", "Value": "yes"}},
+            "DeleteMarkerReplication": {"Status": "Disabled"}, "Destination": {"Bucket": f"arn:aws:s3:::far/{B}"}}]})
+        old = c.put(B, "k", "old").headers["x-amz-version-id"]
+        c.put(B, "k", "new", headers=chosen)
+        kofn(c, "replicate", "wait")
+        far.hosts[2].kill()
+        far.wait_sight(far.hosts[0], [far.hosts[2]], up=False)
+        ours.put_object_tagging(Bucket=B, Key="k", VersionId=old, Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
+        c.put(B, "k", "newest", headers=chosen)
+        eventually("the newest", lambda: far.get(B, "k").body == b"newest")
+        eventually("the name", lambda: sites.targets(c.hosts[0], B)[0]["refused"] == 1)
+        far.wait_ready([far.hosts[2].start()])
+        eventually("the late one", lambda: sites.walk(theirs, B) == sites.walk(ours, B))
 
 
 def test_long_outage():
