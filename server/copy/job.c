@@ -8,7 +8,9 @@
 struct remote_call *job_address(struct job *job, struct ask *ask, enum side side) {
   struct remote_call *call = ask_prepare(ask, job->copy, side, job->key);
   const struct version *v = job->version[side] ? job->version[side] : job->version[!side];
-  if (traits_of(job->copy, side)->versioned) remote_call_param(call, "versionId", v->id);
+  const bool renamed = side == TARGET && job->renamed[0];
+  if (traits_of(job->copy, side)->versioned)
+    remote_call_param(call, "versionId", renamed ? slice_str(job->renamed) : v->id);
   return call;
 }
 
@@ -133,6 +135,7 @@ void job_clear(struct job *job) {
     layout_free(&job->layout[side]);
   }
   job->beneath = (struct slice){0};
+  job->renamed[0] = 0;
   byte_writer_free(&job->bytes);
   remote_call_reset(&job->ask.call);
 }

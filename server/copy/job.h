@@ -29,6 +29,8 @@ struct layout {
   unsigned count; /* 0: the store does not tell */
 };
 
+#define WRITE_ID_BYTES 32
+
 struct job {
   struct copy *copy;
   struct slice key;
@@ -39,8 +41,9 @@ struct job {
   const struct version *version[2];
   struct byte_writer facts[2];
   struct layout layout[2];
-  struct slice beneath;     /* the id of the newer version that it goes beneath, or empty */
-  struct byte_writer bytes; /* of a small object, or a document that is being sent */
+  struct slice beneath;         /* the id of the newer version that it goes beneath, or empty */
+  struct byte_writer bytes;     /* of a small object, or a document that is being sent */
+  char renamed[WRITE_ID_BYTES]; /* the target's id of an unlisted "null" version, or "" */
 
   bool fresh;          /* The job has listed the key itself. */
   bool failed, silent; /* It has reported COPY_FAILED, and a store has not answered. */

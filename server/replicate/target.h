@@ -15,8 +15,8 @@
 #include "server/replicate/site.h"
 #include "storage/object/feed/feed.h"
 
-/* Of racing writes, the older version may come to light last, and none can be put beneath a newer
- * one. A change therefore rests this long in the feed. */
+/* Of racing writes, the older version may come to light last. Only a kofn with all its drives can
+ * put it beneath a newer one, so a change rests this long in the feed. */
 #define TARGET_RACE_MS 500
 #define TARGET_AHEAD_SLOTS 1024
 

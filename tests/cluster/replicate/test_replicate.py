@@ -45,12 +45,13 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED,
         "ruled": {"owner": "bob"}, "slow": to("crawl/slow"), "busy": VERSIONED | to("far/busy"),
         "own": {}, "paused": {"versioning": "suspended"} | to("far/kept"), "governed": LOCKED | to("far/kept"),
+        "buried": {"versioning": "suspended"} | to("far/buried"),
         **{name: VERSIONED | {"replication": [{"to": f"open/{name}", "tags": {"copy": "yes"}}]}
            for name in ("tagged", "long")},
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
-       "dated": VERSIONED,
+       "dated": VERSIONED, "buried": LOCKED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -276,6 +277,23 @@ def test_null_versions_arrive_and_stay(two, c):
     for method, body in (("PUT", "stolen"), ("DELETE", b"")):
         expect(two.far.request(method, "/kept/n", body, headers=IMPORT | {"x-kofn-import-version-id": "null"}), 403)
     assert walk(two.theirs, "kept")["n"] == theirs and two.far.get("kept", "n").body == b"later"
+
+
+def test_a_later_null_version_in_a_long_history(two, c):
+    """The copier's list of the target no longer shows which of the two is its copy."""
+    for body in ("first", "later"):
+        expect(c.put("buried", "n", body), 200)
+        wait(c, "buried")
+    two.ours.put_bucket_versioning(Bucket="buried", VersioningConfiguration={"Status": "Enabled"})
+    for _ in range(200):
+        expect(c.put("buried", "n", b""), 200)
+    wait(c, "buried")
+    tags = [{"Key": "a", "Value": "b"}]
+    two.ours.put_object_tagging(Bucket="buried", Key="n", VersionId="null", Tagging={"TagSet": tags})
+    wait(c, "buried")
+    assert [two.theirs.get_object_tagging(Bucket="buried", Key="n", VersionId=name)["TagSet"]
+            for name in ids(two.far, "buried")[200:]] == [tags, []]
+    kofn(c, "replicate", "verify", "buried", "--deep")
 
 
 def test_refused_objects_hold_up_no_other(two, c):

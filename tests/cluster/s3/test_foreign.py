@@ -320,7 +320,7 @@ def test_locks(c):
     send(c, "/locked/n", "null", more=lock("GOVERNANCE", 2999))
     for name, day in (("null", 1), (IDS[0], 2)):  # It is the newest version, and then an older one.
         send(c, "/locked/n", name, day, result="present" if day == 1 else "written")
-        for body, more in ((b"y", None), (b"y", REPLICA), (None, None)):
+        for body, more in ((b"y", None), (b"y", REPLICA), (None, None), (b"y", beneath(name)), (None, beneath(name))):
             ask(c, "PUT" if body else "DELETE", "/locked/n", body, foreign("null", 3, more), 403)
         ask(c, "DELETE", "/locked/n?versionId=null", status=403)
     ask(c, "PUT", "/locked/n?legal-hold&versionId=null", "<LegalHold><Status>ON</Status></LegalHold>", foreign())
