@@ -35,6 +35,24 @@ static void align_add_by_id(struct align *a, const struct version *original) {
   }
 }
 
+/* Returns the oldest object or marker that is not reordered yet, or NULL. */
+static const struct version *align_next(struct align *a, bool marker) {
+  unsigned *at = &a->next[marker];
+  while (*at < a->count && a->target[*at]->marker != marker) ++*at;
+  return *at < a->count ? a->target[*at] : NULL;
+}
+
+/* Returns true once every copy has its original, in an order that the times allow. */
+static bool align_reorder(struct align *a, const struct version *original) {
+  const struct version *copy = align_next(a, original->marker);
+  const struct version *other = align_next(a, !original->marker);
+  if (!copy || !align_fits(&a->rules, original, copy)) return false;
+  if (other && (other->time_ms < copy->time_ms || copy == a->target[a->count - 1])) return false;
+  a->next[original->marker]++;
+  a->reordered[a->reordered_count++] = copy;
+  return a->reordered_count == a->count;
+}
+
 void align_add(struct align *a, const struct version *original) {
   a->seen++;
   if (a->rules.by_id) {
@@ -42,6 +60,13 @@ void align_add(struct align *a, const struct version *original) {
     return;
   }
   const unsigned longest = a->common[a->count];
+  if (longest < a->count && a->target_count == a->count && align_reorder(a, original)) {
+    memcpy(a->target, a->reordered, sizeof a->target);
+    a->common[a->count] = (uint16_t)a->count;
+    a->reached = a->seen;
+    a->last = a->count - 1;
+    return;
+  }
   unsigned before = 0, best = 0, best_at = 0;
   for (unsigned j = 0; j < a->count; j++) {
     const unsigned with = align_fits(&a->rules, original, a->target[j]) ? before + 1 : 0;

@@ -3,7 +3,10 @@
  * A kofn keeps the ids. At any other target a copy is known only by its size and ETag, and by not
  * being older than its original. Either side may have lost versions since, and versions may be
  * alike. So we look for the longest sequence that both sides have in common, and for the oldest
- * version of the source that ends one. In doubt that copies twice, and misses nothing. */
+ * version of the source that ends one. In doubt that copies twice, and misses nothing.
+ *
+ * Some stores list markers apart from objects, and so do not say which of the two came first within
+ * one tick of their clock. If the source's order then accounts for all copies, it is taken. */
 #ifndef KOFN_SERVER_COPY_ALIGN_H
 #define KOFN_SERVER_COPY_ALIGN_H
 
@@ -27,6 +30,9 @@ struct align {
       common[ALIGN_VERSIONS_MAX + 1]; /* [j]: the longest sequence within the first j of them */
   unsigned count;
   uint64_t target_count, seen;
+  const struct version *reordered[ALIGN_VERSIONS_MAX]; /* of `target`, in the source's order */
+  unsigned reordered_count;
+  unsigned next[2]; /* where to look in `target` for the next object, and for the next marker */
 
   uint64_t reached;  /* The result: so many of the source's oldest versions need not be copied. */
   unsigned last;     /* the index in `target` of the last of them */

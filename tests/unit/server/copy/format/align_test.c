@@ -54,6 +54,14 @@ Test(copy_align, a_copy_is_not_older_than_its_original) {
   cr_assert_eq(aligned(plain, "a", "a", 7999).reached, 0);
 }
 
+/* A store that lists markers apart leaves their order among objects of the same time open. */
+Test(copy_align, markers_and_objects_of_one_time) {
+  cr_assert_eq(aligned(plain, "aa--ba", "a-a-", 20000).reached, 4);
+  cr_assert(originals[0].peer == &copies[0] && originals[1].peer == &copies[2]);
+  cr_assert_eq(aligned(plain, "a-xa-a-", "aa--", 20000).reached, 5);
+  cr_assert_eq(aligned(plain, "-a", "a-", 20000).reached, 1, "the newest one is certain");
+}
+
 Test(copy_align, pairs_end_at_the_newest) {
   aligned(plain, "abac", "ba", 20000);
   cr_assert(!originals[0].peer && originals[1].peer == &copies[0]);
