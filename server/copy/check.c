@@ -83,11 +83,15 @@ static void pair_differs(struct job *job, const char *in) {
   job_end_step(job, STEP_DONE);
 }
 
+static bool is_under_compliance(const struct job *job, enum side side) {
+  return slice_eq(job_fact(job, side, FACT_LOCK_MODE), SLICE_LIT("COMPLIANCE")) &&
+         facts_retained_until_ms(written(&job->facts[side])) > env_wall_ms(job->copy->state->env);
+}
+
 /* A replica keeps a lock that is longer or stricter than the source's. */
 static unsigned pair_differences(const struct job *job, unsigned groups) {
   const struct slice source = written(&job->facts[SOURCE]), target = written(&job->facts[TARGET]);
-  const bool stricter = slice_eq(job_fact(job, SOURCE, FACT_LOCK_MODE), SLICE_LIT("COMPLIANCE")) &&
-                        !slice_eq(job_fact(job, TARGET, FACT_LOCK_MODE), SLICE_LIT("COMPLIANCE"));
+  const bool stricter = is_under_compliance(job, SOURCE) && !is_under_compliance(job, TARGET);
   /* Some stores keep only whole seconds. */
   const uint64_t unit = traits_of(job->copy, TARGET)->exact ? 1 : 1000;
   if (job->copy->replica && !stricter &&

@@ -7,6 +7,7 @@
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "storage/loop/wall_clock.h"
 #include "storage/object/doc/doc.h"
 
 #define HEADER_PREFIX "x-kofn-import-"
@@ -131,6 +132,18 @@ enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
   args->beneath = op->import.beneath;
   if (op->import.etag.data && args->kind == ROW_PUT) args->etag = op->import.etag;
   return S3E_NONE;
+}
+
+int s3_import_retain(const struct s3_op *op, struct s3_lock *lock) {
+  const uint64_t now_ms = wall_clock_retain_ms();
+  struct s3_lock least = {S3_LOCK_NONE};
+  if (!op->import.on) return s3_lock_default(lock, &op->settings->lock, now_ms);
+  if (!op->import.version.replica) return 0;
+  const int err = s3_lock_default(&least, &op->settings->lock, now_ms);
+  if (err < 0 || least.until_ms <= lock->until_ms) return err;
+  if (lock->mode != S3_LOCK_COMPLIANCE || lock->until_ms <= now_ms) lock->mode = least.mode;
+  lock->until_ms = least.until_ms;
+  return 0;
 }
 
 int s3_import_result(struct s3_op *op, int err, enum write_condition unmet) {

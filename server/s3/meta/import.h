@@ -7,6 +7,7 @@
 #ifndef KOFN_SERVER_S3_META_IMPORT_H
 #define KOFN_SERVER_S3_META_IMPORT_H
 
+#include "server/s3/format/lock.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/request/op.h"
 
@@ -48,10 +49,9 @@ _must_check_ enum s3_error s3_import_register(struct s3_op *op, const struct s3_
                                               const char *name, struct byte_writer *w,
                                               struct s3_register *ret_register);
 
-/* Returns whether a write without a retention gets the bucket's default. An import does not, to
- * stay exact. A replica does, so that the key which has sent it cannot delete it. */
-static inline bool s3_import_retains(const struct s3_op *op) {
-  return !op->import.on || op->import.version.replica;
-}
+/* Applies the bucket's default retention to any write, like s3_lock_default. An import gets none,
+ * to stay exact. For a replica it is the least, so that the key which has sent it cannot delete it
+ * sooner. */
+_must_check_ int s3_import_retain(const struct s3_op *op, struct s3_lock *lock);
 
 #endif

@@ -12,7 +12,6 @@
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
-#include "storage/loop/wall_clock.h"
 
 /* Everything that is put together, not borrowed: joined, decoded and copied values. */
 #define ATTRS_ROOM_BYTES (64u << 10)
@@ -238,8 +237,7 @@ static enum s3_error collect_lock(struct s3_op *op, const struct http_header *he
   char text[S3_LOCK_TEXT_BYTES];
   enum s3_error refused = read_lock(op, headers, count, parts, &lock);
   if (refused) return refused;
-  if (parts & S3_ATTRS_RETAIN && s3_import_retains(op) &&
-      s3_lock_default(&lock, &op->settings->lock, wall_clock_retain_ms()) < 0)
+  if (parts & S3_ATTRS_RETAIN && s3_import_retain(op, &lock) < 0)
     return s3_op_error(op, ERR_CLOCK, false);
   if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return S3E_NONE;
   struct slice kept = s3_attrs_keep(op, s3_lock_encode(&lock, text));

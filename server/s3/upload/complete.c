@@ -19,7 +19,6 @@
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/upload/handlers.h"
 #include "server/s3/upload/upload.h"
-#include "storage/loop/wall_clock.h"
 
 struct complete_op {
   struct id128 id;
@@ -78,9 +77,10 @@ static int complete_retain(const struct s3_op *op, const struct row *row,
   struct s3_lock lock;
   char *text = choice->room + sizeof choice->room - S3_LOCK_TEXT_BYTES;
   int err = s3_lock_decode(row_attr_find(row, S3_LOCK_ATTR), &lock);
-  if (err < 0 || lock.mode != S3_LOCK_NONE) return err;
-  err = s3_lock_default(&lock, &op->settings->lock, wall_clock_retain_ms());
-  if (lock.mode == S3_LOCK_NONE) return err;
+  if (err < 0) return err;
+  const uint64_t own_ms = lock.until_ms;
+  err = s3_import_retain(op, &lock);
+  if (lock.until_ms == own_ms) return err;
   choice->attrs[choice->attr_count++] =
       (struct attr){SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&lock, text)};
   return 0;
@@ -113,7 +113,7 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   op->write.attr_count = 0;
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
   int err = s3_sse_complete(op, row_attr_find(row, S3_SSE_ATTR), parts, choice);
-  if (err == 0 && s3_import_retains(op)) err = complete_retain(op, row, choice);
+  if (err == 0) err = complete_retain(op, row, choice);
   if (err < 0 || !op->import.on) return err;
   const struct slice etag = op->import.etag;
   if (etag.data)

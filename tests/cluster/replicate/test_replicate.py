@@ -48,10 +48,12 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         "buried": {"versioning": "suspended"} | to("far/buried"),
         **{name: VERSIONED | {"replication": [{"to": f"open/{name}", "tags": {"copy": "yes"}}]}
            for name in ("tagged", "long")},
+        "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"),
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
-       "dated": VERSIONED, "buried": LOCKED,
+       "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
+       "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}},
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -260,6 +262,33 @@ def test_a_thief_lifts_no_retention_there(two, c):
                                   ObjectLockRetainUntilDate=LATER)["VersionId"]
     wait(c, "governed")
     expect(two.far.request("PUT", f"/kept/g?retention&versionId={version}", "<Retention/>", headers=IMPORT), 403)
+
+
+def retention(two, bucket, key):
+    """Returns the copy's mode, and in how many days it ends."""
+    got = two.theirs.get_object_retention(Bucket=bucket, Key=key)["Retention"]
+    return got["Mode"], round((got["RetainUntilDate"] - LATER) / datetime.timedelta(days=1)) + 2
+
+
+def test_the_default_retention_is_the_least(two, c):
+    """Only an import can write a retention that has ended."""
+    for bucket, default, other in (("brief", "COMPLIANCE", "GOVERNANCE"), ("mild", "GOVERNANCE", "COMPLIANCE")):
+        expect(c.put(bucket, "ended", "x", headers=IMPORT | {
+            "x-amz-object-lock-mode": other, "x-amz-object-lock-retain-until-date": "2020-01-01T00:00:00Z"}), 200)
+        for key, days in (("sooner", 0), ("later", 5)):
+            two.ours.put_object(Bucket=bucket, Key=key, ObjectLockMode=other,
+                                ObjectLockRetainUntilDate=LATER + datetime.timedelta(days=days))
+        upload = {"Bucket": bucket, "Key": "parts"}
+        upload["UploadId"] = two.ours.create_multipart_upload(**upload, ObjectLockMode=other,
+                                                              ObjectLockRetainUntilDate=LATER)["UploadId"]
+        parts = [{"PartNumber": 1, "ETag": two.ours.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]}]
+        two.ours.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+        wait(c, bucket)
+        assert [retention(two, bucket, key) for key in ("ended", "sooner", "parts", "later")] == [
+            (default, 3), ("COMPLIANCE", 3), ("COMPLIANCE", 3), (other, 7)]
+        version = two.theirs.head_object(Bucket=bucket, Key="ended")["VersionId"]
+        expect(two.far.request("DELETE", f"/{bucket}/ended?versionId={version}", headers=IMPORT), 403)
+        kofn(c, "replicate", "verify", bucket)
 
 
 def test_null_versions_arrive_and_stay(two, c):
