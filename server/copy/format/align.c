@@ -5,8 +5,9 @@
 
 bool align_fits(const struct align_rules *rules, const struct version *original,
                 const struct version *copy) {
-  const bool renamed =
-      version_is_null(original) && slice_starts_with(copy->id, SLICE_LIT(ALIGN_NULL_PREFIX));
+  /* A replica that was made before its source had versioning has an id of the target's own. */
+  const bool renamed = version_is_null(original) &&
+                       (copy->replica || slice_starts_with(copy->id, SLICE_LIT(ALIGN_NULL_PREFIX)));
   if (rules->by_id && !renamed && !slice_eq(original->id, copy->id)) return false;
   if (rules->by_id && !version_is_null(original)) return true;
   if (original->marker != copy->marker || original->size != copy->size) return false;

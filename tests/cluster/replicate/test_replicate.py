@@ -48,12 +48,12 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         "buried": {"versioning": "suspended"} | to("far/buried"),
         **{name: VERSIONED | {"replication": [{"to": f"open/{name}", "tags": {"copy": "yes"}}]}
            for name in ("tagged", "long")},
-        "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"),
+        "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"), "grown": to("far/grown"),
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
-       "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}},
+       "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -289,6 +289,22 @@ def test_the_default_retention_is_the_least(two, c):
         version = two.theirs.head_object(Bucket=bucket, Key="ended")["VersionId"]
         expect(two.far.request("DELETE", f"/{bucket}/ended?versionId={version}", headers=IMPORT), 403)
         kofn(c, "replicate", "verify", bucket)
+
+
+def test_versioning_begins_after_the_copy(two, c):
+    """The target has given its own ids to what are now the source's null versions."""
+    for key in ("left", "tagged", "written"):
+        expect(c.put("grown", key, key), 200)
+    wait(c, "grown")
+    before = ids(two.far, "grown")
+    two.ours.put_bucket_versioning(Bucket="grown", VersioningConfiguration={"Status": "Enabled"})
+    new = expect(c.put("grown", "written", "again"), 200).headers["x-amz-version-id"]
+    wait(c, "grown")
+    two.ours.put_object_tagging(Bucket="grown", Key="tagged", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    wait(c, "grown")
+    assert ids(two.far, "grown") == [*before[:2], new, before[2]]
+    assert walk(two.theirs, "grown")["tagged"][0]["tags"] == {"a": "b"}
+    assert "4 versions" in kofn(c, "replicate", "verify", "grown", "--deep")
 
 
 def test_null_versions_arrive_and_stay(two, c):
