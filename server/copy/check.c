@@ -102,12 +102,25 @@ static unsigned pair_differences(const struct job *job, unsigned groups) {
 
 /* ---- amending ---- */
 
+/* A replica gets the stricter of the two modes, and the later of the two dates. */
+static void retention_write(const struct job *job, struct byte_writer *w) {
+  const bool replica = job->copy->replica;
+  const bool longer = facts_retained_until_ms(written(&job->facts[TARGET])) >
+                      facts_retained_until_ms(written(&job->facts[SOURCE]));
+  const struct slice mode =
+      job_fact(job, replica && is_under_compliance(job, TARGET) ? TARGET : SOURCE, FACT_LOCK_MODE);
+  const struct slice until = job_fact(job, replica && longer ? TARGET : SOURCE, FACT_LOCK_UNTIL);
+  xml_open(w, "Retention", XML_S3_NAMESPACE);
+  if (mode.len) xml_text(w, "Mode", mode);
+  if (mode.len) xml_text(w, "RetainUntilDate", until);
+  xml_close(w, "Retention");
+}
+
 /* Prepares job->ask to amend one group of facts. */
 static void amend_prepare(struct job *job, unsigned group) {
   struct remote_call *call = job_address(job, &job->ask, TARGET);
   struct byte_writer *w = &job->bytes;
   const struct slice facts = written(&job->facts[SOURCE]);
-  const struct slice mode = job_fact(job, SOURCE, FACT_LOCK_MODE);
   const char *resource = "acl";
   byte_writer_free(w);
   *w = (struct byte_writer){.max = DOCUMENT_BYTES_MAX};
@@ -116,10 +129,7 @@ static void amend_prepare(struct job *job, unsigned group) {
     facts_tags_xml(facts, w);
   } else if (group == FACTS_RETENTION) {
     resource = "retention";
-    xml_open(w, "Retention", XML_S3_NAMESPACE);
-    if (mode.len) xml_text(w, "Mode", mode);
-    if (mode.len) xml_text(w, "RetainUntilDate", job_fact(job, SOURCE, FACT_LOCK_UNTIL));
-    xml_close(w, "Retention");
+    retention_write(job, w);
   } else if (group == FACTS_HOLD) {
     resource = "legal-hold";
     xml_open(w, "LegalHold", XML_S3_NAMESPACE);

@@ -95,11 +95,14 @@ static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
     if (!l->bypass && DIV_UP(to.until_ms, 1000) * 1000 == state->lock.until_ms)
       to.until_ms = state->lock.until_ms;
   }
+  /* A replica may follow its source from GOVERNANCE to COMPLIANCE, which lifts nothing. */
+  const bool bypass = l->bypass || (op->import.version.replica && to.mode == S3_LOCK_COMPLIANCE &&
+                                    to.until_ms >= state->lock.until_ms);
   if (state->lock.deleted)
     s3_answer_error_words(op, S3E_OPERATION_ABORTED, "This version is being deleted.");
-  else if (!l->hold && !s3_lock_may_become(&state->lock, &to, env_wall_ms(o->env), l->bypass))
+  else if (!l->hold && !s3_lock_may_become(&state->lock, &to, env_wall_ms(o->env), bypass))
     s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
-  else if (!l->hold && !s3_lock_may_become(&state->lock, &to, wall_clock_sure_ms(), l->bypass))
+  else if (!l->hold && !s3_lock_may_become(&state->lock, &to, wall_clock_sure_ms(), bypass))
     s3_answer_error(op, s3_op_error(op, ERR_CLOCK, false));
   else if (s3_lock_change(s3_change_by(op, op->key, S3_EVENT_NONE), &l->version, state, &to,
                           lock_changed, op) < 0)

@@ -307,6 +307,20 @@ def test_versioning_begins_after_the_copy(two, c):
     assert "4 versions" in kofn(c, "replicate", "verify", "grown", "--deep")
 
 
+def test_a_copy_gets_the_stricter_mode_and_the_later_date(two, c):
+    for bucket, mode, days, wanted in (("brief", "GOVERNANCE", 7, 9), ("mild", "COMPLIANCE", 0, 3)):
+        version = expect(c.put(bucket, "changed", "x"), 200).headers["x-amz-version-id"]
+        wait(c, bucket)
+        shorter = f"<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>{LATER:%FT%TZ}</RetainUntilDate></Retention>"
+        expect(two.far.request("PUT", f"/{bucket}/changed?retention&versionId={version}", shorter,
+                               headers=IMPORT | {"x-kofn-import-replica": "true"}), 403)
+        two.ours.put_object_retention(Bucket=bucket, Key="changed", Retention={
+            "Mode": mode, "RetainUntilDate": LATER + datetime.timedelta(days=days)})
+        wait(c, bucket)
+        assert retention(two, bucket, "changed") == ("COMPLIANCE", wanted)
+        kofn(c, "replicate", "verify", bucket)
+
+
 def test_null_versions_arrive_and_stay(two, c):
     """Here each one replaces the one before. There the first is locked, so the later ones need ids of their own."""
     for body in ("precious", None, "later"):
