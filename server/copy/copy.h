@@ -27,7 +27,7 @@ enum copy_finding_kind {
   COPY_CONFLICT,    /* A client has written or deleted the key at the target, and that stays. */
   COPY_UNSUPPORTED, /* It cannot be copied, now or later: SSE-C, an archive, a kofn's limits. */
   COPY_FAILED,      /* It was not copied or compared this time. */
-  COPY_NOTE,        /* Count: it will be copied, but something of it will not, such as its tier. */
+  COPY_NOTE,        /* No fault: a tier is left out, or only a replica has its current version. */
 };
 
 /* It is valid during the callback. */
@@ -49,13 +49,14 @@ struct copy_candidate {
 
 /* The counters only grow, and may be read at any time. Versions include delete markers. */
 struct copy_progress {
-  uint64_t keys, versions, markers, bytes; /* of the source, as far as it has been listed */
-  uint64_t encrypted;                      /* Count: versions with SSE-S3 or SSE-KMS */
-  uint64_t versions_done, bytes_done;      /* dealt with in any way, also in part: for a bar */
-  uint64_t versions_copied, bytes_copied;  /* now at the target */
-  uint64_t bytes_moved;                    /* read from the source, with repetitions: for a rate */
-  uint64_t amended, deleted;               /* versions of the target */
-  uint64_t findings;                       /* without notes */
+  uint64_t keys, versions, markers, bytes;    /* of the source, as far as it has been listed */
+  uint64_t encrypted;                         /* Count: versions with SSE-S3 or SSE-KMS */
+  uint64_t versions_done, bytes_done;         /* dealt with in any way, also in part: for a bar */
+  uint64_t versions_copied, bytes_copied;     /* now at the target */
+  uint64_t versions_compared, bytes_compared; /* Compare: without those that are left out */
+  uint64_t bytes_moved;      /* read from the source, with repetitions: for a rate */
+  uint64_t amended, deleted; /* versions of the target */
+  uint64_t findings;         /* without notes */
 };
 
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three

@@ -135,7 +135,7 @@ void describe(struct job *job, enum side side, unsigned wanted, void (*then)(str
   }
 }
 
-bool describe_is_unwanted(struct job *job) {
+static bool is_unwanted(const struct job *job) {
   struct copy *copy = job->copy;
   const struct version *v = job->version[SOURCE];
   const struct copy_candidate candidate = job_candidate(job);
@@ -143,4 +143,10 @@ bool describe_is_unwanted(struct job *job) {
                                                SLICE_LIT("REPLICA"))))
     return true;
   return (v->marker && copy->skip_markers) || (copy->wanted && !copy->wanted(copy, &candidate));
+}
+
+bool describe_is_unwanted(struct job *job) {
+  const bool unwanted = is_unwanted(job);
+  if (unwanted) job_leave_out(job);
+  return unwanted;
 }

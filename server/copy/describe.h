@@ -13,7 +13,8 @@ enum {
 
 /* Fills job->facts[side] and calls `then`, perhaps at once, or else ends the step. */
 void describe(struct job *job, enum side side, unsigned wanted, void (*then)(struct job *job));
-/* Returns true if the source's version is to be left out, by the filter or as a replica. */
+/* Returns true if the source's version is to be left out, by the filter or as a replica, and then
+ * counts it. */
 bool describe_is_unwanted(struct job *job);
 
 #endif

@@ -108,6 +108,11 @@ void job_show_bytes(struct job *job, uint64_t done) {
   job->bytes_shown = done;
 }
 
+void job_leave_out(struct job *job) {
+  job->versions_left_out++;
+  job->bytes_left_out += job->version[SOURCE]->size;
+}
+
 struct slice job_fact(const struct job *job, enum side side, const char *name) {
   return remote_headers_find(written(&job->facts[side]), name);
 }

@@ -55,6 +55,7 @@ struct job {
   bool was_present; /* The target has had the last version that was sent. */
   bool wrote;       /* since key.c has last cleared it */
   uint64_t bytes_done, bytes_shown;
+  uint64_t versions_left_out, bytes_left_out; /* since the key was last listed */
   char words[WORDS_BYTES];
   enum outcome outcome;
   struct env_timer timer; /* Its `fire` is key.c's. */
@@ -82,6 +83,8 @@ enum outcome job_outcome(struct job *job, const struct ask *ask);
 void job_fail_step(struct job *job);
 /* Counts bytes of the key as dealt with. What is done again is not counted again. */
 void job_show_bytes(struct job *job, uint64_t done);
+/* Counts the source's version at hand as neither copied nor compared. */
+void job_leave_out(struct job *job);
 
 struct slice job_fact(const struct job *job, enum side side, const char *name);
 struct copy_candidate job_candidate(const struct job *job);

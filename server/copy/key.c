@@ -163,7 +163,7 @@ static bool phase_list(struct key *k) {
   }
   key_count(k);
   k->job.null_is_kept = target_keeps_null(k);
-  k->place = k->bytes_before = 0;
+  k->place = k->bytes_before = k->job.versions_left_out = k->job.bytes_left_out = 0;
   k->aligning = k->names_client = false;
   k->phase = ETAGS;
   return true;
@@ -202,6 +202,23 @@ static bool phase_etags(struct key *k) {
   return false;
 }
 
+/* The walk's lists may be minutes old. That matters wherever the target cannot refuse a mistake. */
+static bool key_needs_fresh_lists(const struct key *k) {
+  const struct copy *copy = k->job.copy;
+  return !k->job.fresh && (copy->mode != COPY_WRITE || (copy->replica && !k->rules.by_id));
+}
+
+/* Returns true if a replica's readers get something else than the source's, because its newest
+ * version is one that the source does not have. */
+static bool target_is_ahead(const struct key *k) {
+  const struct version *ours = history_newest(&k->sides[SOURCE]);
+  const struct version *theirs = history_newest(&k->sides[TARGET]);
+  if (!k->job.copy->replica || !theirs) return false;
+  if (k->align.reached && k->align.last + 1 == k->align.count) return false;
+  if (!ours) return !theirs->marker && (theirs->replica || !k->rules.exact);
+  return !(ours->marker && theirs->marker) && !align_fits(&k->rules, ours, theirs);
+}
+
 static bool phase_align(struct key *k) {
   struct history *source = &k->sides[SOURCE], *target = &k->sides[TARGET];
   if (!k->aligning) {
@@ -214,17 +231,17 @@ static bool phase_align(struct key *k) {
     if (!v) break;
     align_add(&k->align, v);
   }
+  /* A comparison lists again before its first finding, or it would report that one twice. */
+  if (k->job.copy->mode >= COPY_COMPARE && key_needs_fresh_lists(k) &&
+      (k->align.reached < source->count || target_is_ahead(k))) {
+    key_begin_again(k);
+    return true;
+  }
   align_pair(&k->align, &source->newest);
   history_rewind(source);
   history_rewind(target);
   k->phase = VERSIONS;
   return true;
-}
-
-/* The walk's lists may be minutes old. That matters wherever the target cannot refuse a mistake. */
-static bool key_needs_fresh_lists(const struct key *k) {
-  const struct copy *copy = k->job.copy;
-  return !k->job.fresh && (copy->mode != COPY_WRITE || (copy->replica && !k->rules.by_id));
 }
 
 static bool is_clients(const struct key *k, const struct version *v) {
@@ -267,7 +284,10 @@ static bool version_is_there(struct key *k, const struct version *v) {
     job_report(job, COPY_DIFFERS, "the two differ in %s", listed_difference(v, peer));
     return false;
   }
-  if (!peer && unlisted && !k->rules.by_id) return false;
+  if (!peer && unlisted && !k->rules.by_id) {
+    job_leave_out(job);
+    return false;
+  }
   if (!peer && v->marker && !k->rules.exact) return false; /* MinIO drops one that hides nothing. */
   if (peer || target->count > k->align.count)
     check_pair(job);
@@ -360,16 +380,28 @@ static bool key_has_extras(const struct key *k) {
   return source->count != target->count || source->hash != target->hash;
 }
 
+/* Reports what a comparison has found about the key as a whole. */
+static void key_sum_up(struct key *k) {
+  struct job *job = &k->job;
+  const struct history *source = &k->sides[SOURCE], *target = &k->sides[TARGET];
+  const bool same_set = source->window_count > 0 && source->count == target->count;
+  if (k->rules.by_id &&
+      (k->align.out_of_order || (same_set && !job->has_finding && key_has_extras(k))))
+    job_report(job, COPY_DIFFERS, "the two differ in the order or the times of their versions");
+  if (job->has_finding || !target_is_ahead(k)) return;
+  job->version[TARGET] = history_newest(target);
+  job_report(job, COPY_NOTE, "this %s is current at the target, and the source does not have it",
+             job->version[TARGET]->marker ? "delete marker" : "version");
+  job_clear(job);
+}
+
 static bool phase_extras(struct key *k) {
   struct job *job = &k->job;
   const struct history *source = &k->sides[SOURCE];
   struct version *v = NULL;
   if (key_has_extras(k) && !history_next(&k->sides[TARGET], &v, key_listed)) return false;
   if (!v) {
-    const bool same_set = source->window_count > 0 && source->count == k->sides[TARGET].count;
-    if (k->rules.by_id && job->copy->mode != COPY_WRITE &&
-        (k->align.out_of_order || (same_set && !job->has_finding && key_has_extras(k))))
-      job_report(job, COPY_DIFFERS, "the two differ in the order or the times of their versions");
+    if (job->copy->mode >= COPY_COMPARE) key_sum_up(k);
     k->phase = END;
     return true;
   }
@@ -407,6 +439,10 @@ static bool phase_end(struct key *k) {
   if (s->cancelled) err = ERR_CANCELLED;
   if (k->job.failed && !k->of_walk) s->survey_in_doubt = true;
   if (!s->cancelled) key_show(k, k->versions, k->bytes);
+  if (k->job.copy->mode >= COPY_COMPARE) {
+    k->job.copy->progress.versions_compared += k->place - k->job.versions_left_out;
+    k->job.copy->progress.bytes_compared += k->bytes_before - k->job.bytes_left_out;
+  }
   list_remove(&k->link);
   key_wake_next(k);
   late_free(&k->late);

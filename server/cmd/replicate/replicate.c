@@ -256,14 +256,17 @@ static int target_verify(const struct cmd_args *a, const char *bucket, const cha
     if (i == 0) usleep(ANSWER_POLL_US / 4);
   }
   if (result != CMD_OK) return result;
-  const long long found = number_of(doc, "found");
+  const long long found = number_of(doc, "found"), notes = number_of(doc, "notes");
   const bool whole = strcmp(text_of(doc, "state"), "done") == 0;
   struct sentence s = {""};
   sentence_add(&s, "%s -> %s: ", bucket, to);
   sentence_add_count(&s, number_of(doc, "versions"), "version");
   sentence_add(&s, " (%s), ", bytes_words(number_of(doc, "bytes")).text);
   sentence_add_count(&s, found, "difference");
-  if (found > shown) sentence_add(&s, ", of which %lld are not shown", found - shown);
+  if (notes) sentence_add(&s, " and ");
+  if (notes) sentence_add_count(&s, notes, "note");
+  if (found + notes > shown)
+    sentence_add(&s, ", of which %lld are not shown", found + notes - shown);
   fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");
   return found || !whole ? CMD_FAILED : CMD_OK;
 }

@@ -49,11 +49,13 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         **{name: VERSIONED | {"replication": [{"to": f"open/{name}", "tags": {"copy": "yes"}}]}
            for name in ("tagged", "long")},
         "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"), "grown": to("far/grown"),
+        **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed")}, "fresh": {},
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
        "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
+       "undone": VERSIONED, "holed": VERSIONED, "fresh": {},
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -319,6 +321,39 @@ def test_a_copy_gets_the_stricter_mode_and_the_later_date(two, c):
         wait(c, bucket)
         assert retention(two, bucket, "changed") == ("COMPLIANCE", wanted)
         kofn(c, "replicate", "verify", bucket)
+
+
+def test_verify_notes_another_current_version(two, c):
+    """An undelete and a rollback are not passed on. The loss of an older version changes nothing for a reader."""
+    put = {key: [expect(c.put("undone", key, body), 200).headers["x-amz-version-id"] for body in ("good", "bad")]
+           for key in ("undeleted", "rolled", "pruned", "deleted")}
+    marker = two.ours.delete_object(Bucket="undone", Key="undeleted")["VersionId"]
+    expect(c.delete("undone", "deleted"), 204)
+    wait(c, "undone")
+    for key, version in (("undeleted", marker), ("rolled", put["rolled"][1]), ("pruned", put["pruned"][0])):
+        two.ours.delete_object(Bucket="undone", Key=key, VersionId=version)
+    *notes, summary = kofn(c, "replicate", "verify", "undone").stdout.splitlines()
+    assert sorted(line.split()[:4] for line in notes) == [
+        ["note", "rolled", "(version", put["rolled"][1] + "):"], ["note", "undeleted", "(version", marker + "):"]]
+    assert summary.endswith(" 0 differences and 2 notes")
+
+
+def test_verify_names_a_missing_version_once(two, c):
+    put = [expect(c.put("holed", "k", body), 200).headers["x-amz-version-id"] for body in "abc"]
+    marker = two.ours.delete_object(Bucket="holed", Key="k")["VersionId"]
+    wait(c, "holed")
+    for version in (put[1], marker):
+        two.theirs.delete_object(Bucket="holed", Key="k", VersionId=version)
+    said = kofn(c, "replicate", "verify", "holed", ends=1)
+    assert said.count(put[1]) == said.count(marker) == 1 and "4 versions (3 B), 2 differences" in said, said
+
+
+def test_verify_counts_what_it_compares(two, c):
+    expect(c.put("fresh", "old", "left out"), 200)
+    kofn(c, "replicate", "add", "fresh", "far", "--new-only")
+    expect(c.put("fresh", "new", "x"), 200)
+    wait(c, "fresh")
+    assert " 1 version (1 B), 0 differences" in kofn(c, "replicate", "verify", "fresh")
 
 
 def test_null_versions_arrive_and_stay(two, c):
