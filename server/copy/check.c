@@ -53,7 +53,7 @@ void check_count(struct job *job) {
 /* ---- what is missing ---- */
 
 static void missing_described(struct job *job) {
-  if (!describe_is_unwanted(job))
+  if (!describe_is_unwanted(job) && !job_refuses_key(job))
     job_report(job, COPY_MISSING, "%s",
                job->copy->mode == COPY_WRITE
                    ? "the target lacks it but has newer versions, beneath which none can be put"

@@ -108,6 +108,16 @@ void job_show_bytes(struct job *job, uint64_t done) {
   job->bytes_shown = done;
 }
 
+bool job_key_is_unfit(const struct job *job) {
+  return traits_of(job->copy, TARGET)->minio && job->key.data[0] == '/';
+}
+
+bool job_refuses_key(struct job *job) {
+  if (!job_key_is_unfit(job)) return false;
+  job_report(job, COPY_UNSUPPORTED, "the target cannot hold it; MinIO drops a key's leading slash");
+  return true;
+}
+
 void job_leave_out(struct job *job) {
   job->versions_left_out++;
   job->bytes_left_out += job->version[SOURCE]->size;

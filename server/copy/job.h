@@ -83,6 +83,10 @@ enum outcome job_outcome(struct job *job, const struct ask *ask);
 void job_fail_step(struct job *job);
 /* Counts bytes of the key as dealt with. What is done again is not counted again. */
 void job_show_bytes(struct job *job, uint64_t done);
+/* Returns true if the target would take the key for another one. No request may name it there. */
+bool job_key_is_unfit(const struct job *job);
+/* Reports the source's version at hand and returns true, if its key is unfit. */
+bool job_refuses_key(struct job *job);
 /* Counts the source's version at hand as neither copied nor compared. */
 void job_leave_out(struct job *job);
 

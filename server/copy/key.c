@@ -148,7 +148,7 @@ static bool phase_list(struct key *k) {
   k->rules =
       (struct align_rules){exact, exact && !newest_only(copy), false, copy->state->clock_slack_ms};
   k->unasked = !k->sides[TARGET].known && may_send_unasked(k);
-  if (counts || k->unasked) history_cut(&k->sides[TARGET], 0);
+  if (counts || k->unasked || job_key_is_unfit(&k->job)) history_cut(&k->sides[TARGET], 0);
   for (enum side side = SOURCE; side <= TARGET; side++) {
     if (k->sides[side].known) continue;
     history_read(&k->sides[side], key_listed);

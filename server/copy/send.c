@@ -142,7 +142,7 @@ static void trial_created(struct job *job) {
 }
 
 static void object_described(struct job *job) {
-  if (describe_is_unwanted(job)) {
+  if (describe_is_unwanted(job) || job_refuses_key(job)) {
     job_end_step(job, STEP_DONE);
   } else if (!job_fact(job, SOURCE, FACT_SSE).data || traits_of(job->copy, TARGET)->exact ||
              job->copy->state->encrypts) {
@@ -156,7 +156,7 @@ static void object_described(struct job *job) {
 void send_version(struct job *job) {
   if (!job->version[SOURCE]->marker) {
     describe(job, SOURCE, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS, object_described);
-  } else if (describe_is_unwanted(job)) {
+  } else if (describe_is_unwanted(job) || job_refuses_key(job)) {
     job_end_step(job, STEP_DONE);
   } else {
     write_identify(job, ask_prepare(&job->ask, job->copy, TARGET, job->key), false);

@@ -189,3 +189,22 @@ def test_minio(work):
         suffer(c, link, kill_far)
         assert_equal(sites.walk(sites.client_of(c), B, exact=False),
                      sites.walk(sites.client(minio.url, *real_minio.ROOT), B, exact=False))
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_minio_gets_no_key_under_another_name(work):
+    """It would take /lead for lead, also in a DELETE."""
+    with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
+        sites.add_remotes(c, {"name": "far", "url": minio.url, "access_key": real_minio.ROOT[0],
+                              "secret_key": real_minio.ROOT[1]})
+        ours, theirs = sites.client_of(c.start()), sites.client(minio.url, *real_minio.ROOT)
+        kofn(c, "bucket", "create", B, "--versioning")
+        kofn(c, "replicate", "add", B, "far")
+        ours.put_object(Bucket=B, Key="lead", Body=b"real")
+        ours.put_object(Bucket=B, Key="/lead", Body=b"other")
+        ours.delete_object(Bucket=B, Key="/lead")
+        said = kofn(c, "replicate", "wait", B, "--timeout", "60s", ends=1)
+        assert "1 not copied" in said and "  /lead: " in said, said
+        assert sites.walk(theirs, B, exact=False) == {"lead": sites.walk(ours, B, exact=False)["lead"]}
+        assert "leading slash" in kofn(c, "replicate", "verify", B, ends=1)
