@@ -42,7 +42,10 @@ void job_report(struct job *job, enum copy_finding_kind kind, const char *format
   va_end(args);
   if (kind == COPY_FAILED) job->failed = true;
   if (kind != COPY_NOTE) job->has_finding = true;
-  copy_report(job->copy, kind, job->key, v ? v->id : SLICE_LIT(""), words);
+  const struct copy_finding finding = {kind, job->key, v ? v->id : SLICE_LIT(""), words,
+                                       job->denied};
+  job->denied = false;
+  copy_report_finding(job->copy, &finding);
 }
 
 void job_end_step(struct job *job, enum outcome outcome) {
@@ -65,9 +68,24 @@ static const char *never_words(const struct ask *ask) {
     return "it is encrypted with a key that only its client has (SSE-C)";
   if (ask->side == TARGET && code_in(call,
                                      " MetadataTooLarge InvalidTag KeyTooLongError EntityTooLarge "
-                                     "XMinioInvalidObjectName InvalidObjectName "))
+                                     "XMinioInvalidObjectName XMinioInvalidResourceName "
+                                     "InvalidObjectName "))
     return "the target cannot hold it";
   return NULL;
+}
+
+/* A 404, 409 or 412 tells of a race, which the next try may win. */
+void job_report_failure(struct job *job, const struct ask *ask) {
+  const struct remote_call *call = &ask->call;
+  ask_words(ask, job->words);
+  if (never_words(ask)) {
+    job_report(job, COPY_UNSUPPORTED, "%s; %s", never_words(ask), job->words);
+    return;
+  }
+  job->silent = remote_call_may_pass(call) && call->status == 0;
+  job->denied = ask->side == TARGET && call->status >= 400 && !remote_call_may_pass(call) &&
+                call->status != 404 && call->status != 409 && call->status != 412;
+  job_report(job, COPY_FAILED, "%s", job->words);
 }
 
 enum outcome job_outcome(struct job *job, const struct ask *ask) {
@@ -83,7 +101,7 @@ enum outcome job_outcome(struct job *job, const struct ask *ask) {
     return deleted ? STEP_DONE : STEP_STOP;
   }
   if (never_words(ask)) {
-    job_report(job, COPY_UNSUPPORTED, "%s; %s", never_words(ask), job->words);
+    job_report_failure(job, ask);
     return STEP_DONE;
   }
   if (code_in(call, " BadDigest XAmzContentChecksumMismatch ")) {
@@ -93,8 +111,7 @@ enum outcome job_outcome(struct job *job, const struct ask *ask) {
   if (whole && call->status == 404 && !code_in(call, " NoSuchBucket "))
     return ask->side == SOURCE ? STEP_SUSPECT : STEP_AGAIN;
   if (remote_call_may_pass(call) && (call->once || call->streamed)) return STEP_AGAIN;
-  job->silent = remote_call_may_pass(call) && call->status == 0;
-  job_report(job, COPY_FAILED, "%s", job->words);
+  job_report_failure(job, ask);
   return STEP_STOP;
 }
 

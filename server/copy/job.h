@@ -50,6 +50,7 @@ struct job {
   bool of_change;      /* It was started for a change of one version. */
   bool null_is_kept;   /* The target may have a "null" version that no other can replace. */
   bool has_finding;
+  bool denied;      /* for the next finding */
   bool is_late;     /* A step has found its version missing, and leaves it to late.c. */
   bool is_written;  /* since late.c has last cleared it */
   bool was_present; /* The target has had the last version that was sent. */
@@ -77,6 +78,8 @@ void job_report(struct job *job, enum copy_finding_kind kind, const char *format
     _printf_(3, 4);
 /* Hands control back to key.c, later. */
 void job_end_step(struct job *job, enum outcome outcome);
+/* Reports a request that has failed, and that this job does not repeat. */
+void job_report_failure(struct job *job, const struct ask *ask);
 /* Says what a request that has failed means for the version. It reports, or fills in job->words. */
 enum outcome job_outcome(struct job *job, const struct ask *ask);
 /* Ends the step because job->ask has failed. */

@@ -489,11 +489,8 @@ static void key_heed_lists(struct key *k) {
   const struct lister *all[] = {&k->sides[SOURCE].lister, &k->sides[TARGET].lister,
                                 &k->late.lister};
   for (size_t i = 0; i < ARRAY_LEN(all) && k->phase != END; i++) {
-    const struct ask *ask = &all[i]->ask;
     if (!all[i]->failed) continue;
-    ask_words(ask, k->job.words);
-    job_report(&k->job, COPY_FAILED, "%s", k->job.words);
-    k->job.silent = remote_call_may_pass(&ask->call) && ask->call.status == 0;
+    job_report_failure(&k->job, &all[i]->ask);
     k->phase = END;
   }
 }

@@ -119,12 +119,14 @@ static void trial_aborted(struct job *job) {
 
 static void trial_sent(struct job *job) {
   job->outcome = STEP_STOP;
-  if (!remote_call_ok(&job->ask.call))
+  if (!remote_call_ok(&job->ask.call)) {
     job->outcome = job_outcome(job, &job->ask);
-  else if (remote_call_answer(&job->ask.call, FACT_SSE).len)
+  } else if (remote_call_answer(&job->ask.call, FACT_SSE).len) {
     job->copy->state->encrypts = true;
-  else
+  } else {
+    job->denied = true;
     job_report(job, COPY_FAILED, "it is encrypted, and the target would keep it in clear");
+  }
   parts_address(job, &job->ask, job->state, 0);
   job->ask.cleans_up = true;
   job_send(job, REMOTE_DELETE, trial_aborted);

@@ -62,11 +62,15 @@ void ask_words(const struct ask *ask, char words[WORDS_BYTES]) {
            remote_call_ok(&ask->call) ? "its answer cannot be understood" : ask->call.words);
 }
 
+void copy_report_finding(struct copy *copy, const struct copy_finding *finding) {
+  if (copy->state->cancelled) return;
+  if (finding->kind != COPY_NOTE) copy->progress.findings++;
+  if (copy->found) copy->found(copy, finding);
+}
+
 void copy_report(struct copy *copy, enum copy_finding_kind kind, struct slice key, struct slice id,
                  const char *words) {
-  if (copy->state->cancelled) return;
-  if (kind != COPY_NOTE) copy->progress.findings++;
-  if (copy->found) copy->found(copy, &(struct copy_finding){kind, key, id, words});
+  copy_report_finding(copy, &(struct copy_finding){kind, key, id, words});
 }
 
 static void asks_cancel(struct copy_state *s) {

@@ -75,5 +75,6 @@ static inline bool newest_only(const struct copy *copy) {
 }
 void copy_report(struct copy *copy, enum copy_finding_kind kind, struct slice key, struct slice id,
                  const char *words);
+void copy_report_finding(struct copy *copy, const struct copy_finding *finding);
 
 #endif

@@ -44,6 +44,8 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
       oldest_ms ? MIN(feed->through_ms, oldest_ms - MIN(oldest_ms, CLOCKS_MS)) : feed->through_ms;
   t->lag_seconds = report_age(r, oldest_ms);
   t->refused = p->named_count + p->unnamed;
+  t->stuck = begun && p->owed_ms && p->unnamed && p->named_count == S3_PROGRESS_NAMED_MAX;
+  for (unsigned i = 0; i < p->named_count; i++) t->stuck &= p->named[i].kind == S3_REFUSAL_DENIED;
 }
 
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret) {

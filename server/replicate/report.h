@@ -12,6 +12,7 @@ struct target_report {
   const char *state;                  /* disabled, failing, comparing, copying or current */
   uint64_t through_ms;                /* All changes before it are copied, or will never be. */
   uint64_t lag_seconds, refused;
+  bool stuck; /* The target denies more keys than can be named, so the comparison stays owed. */
 };
 
 /* A zeroed cursor begins at the first target. Returns false after the last. */

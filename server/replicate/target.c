@@ -71,12 +71,17 @@ static void record_set_error(struct target *t, const char *words) {
   t->record.dirty = true;
 }
 
+static enum s3_refusal refusal_of(bool may_pass, bool denied) {
+  return !may_pass ? S3_REFUSAL_LASTING : denied ? S3_REFUSAL_DENIED : S3_REFUSAL_PASSING;
+}
+
 /* A key that may still pass takes the place of one that never will. */
-static void record_refuse(struct target *t, struct slice key, uint64_t time_ms, bool lasting,
-                          const char *why) {
+static void record_refuse(struct target *t, struct slice key, uint64_t time_ms,
+                          enum s3_refusal kind, const char *why) {
+  const bool lasting = kind == S3_REFUSAL_LASTING;
   struct s3_progress *p = &t->record.is;
   const struct s3_refused_key *before = s3_progress_find(p, key);
-  if (before && before->lasting == lasting && before->time_ms <= time_ms) return;
+  if (before && before->kind == kind && before->time_ms <= time_ms) return;
   if (!before)
     log_warn("replicate", "bucket %s: %.*s is not copied to %s: %s", t->bucket.name, (int)key.len,
              (const char *)key.data, t->to.name, why);
@@ -84,12 +89,13 @@ static void record_refuse(struct target *t, struct slice key, uint64_t time_ms, 
   for (unsigned i = 0;
        !before && !lasting && p->named_count == S3_PROGRESS_NAMED_MAX && i < S3_PROGRESS_NAMED_MAX;
        i++) {
-    lost += p->named[i].lasting;
-    if (p->named[i].lasting) s3_progress_forget(p, &p->named[i]);
+    if (p->named[i].kind != S3_REFUSAL_LASTING) continue;
+    lost++;
+    s3_progress_forget(p, &p->named[i]);
   }
   struct s3_refused_key *named = s3_progress_name(p, key, time_ms);
   if (named) {
-    named->lasting = lasting;
+    named->kind = kind;
     snprintf(named->why, sizeof named->why, "%.*s", (int)sizeof named->why - 1, why);
   } else {
     lost++;
@@ -123,7 +129,10 @@ static void record_follow_rules(struct target *t) {
   s3_progress_owe(p, rules->written_ms, existing ? 0 : p->since_ms, wall_of(t) + RULES_SPREAD_MS);
   t->walk.again = true;
   t->walk.pause_ms = 0;
-  t->walk.due_ms = 0;
+  t->walk.due_ms = t->retry.due_ms = t->retry.pause_ms = 0;
+  /* What the target has denied gets a new try, which counts as outstanding. */
+  for (unsigned i = 0; i < p->named_count; i++)
+    if (p->named[i].kind == S3_REFUSAL_DENIED) p->named[i].kind = S3_REFUSAL_PASSING;
 }
 
 /* After an error the record is read anew, and the changes that it had taken over come again. */
@@ -279,10 +288,11 @@ static void copy_found(struct copy *copy, const struct copy_finding *finding) {
   } else if (task) {
     if (may_pass || !task->refused) snprintf(task->why, sizeof task->why, "%s", finding->words);
     task->refused = true;
+    if (may_pass) task->denied = finding->denied && (task->denied || !task->may_pass);
     task->may_pass |= may_pass;
   } else {
     record_refuse(t, finding->key, t->record.is.owed_ms ? t->record.is.owed_ms : wall_of(t),
-                  !may_pass, finding->words);
+                  refusal_of(may_pass, finding->denied), finding->words);
   }
 }
 
@@ -325,7 +335,7 @@ static void task_hand_over(struct target *t, struct target_task *task) {
 
 static void task_start(struct target *t, struct target_task *task) {
   task->whole = !task->kind || s3_progress_find(&t->record.is, task->key);
-  task->refused = task->may_pass = task->held = task->own_held = false;
+  task->refused = task->may_pass = task->denied = task->held = task->own_held = false;
   task->why[0] = 0;
   list_push_back(&t->running, &task->link);
   const int err = copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
@@ -360,7 +370,7 @@ static void tasks_judge(struct target *t) {
                (t->probe.health == TARGET_AWAY || task->failures < TRIES_IN_FEED)) {
       task->done(task, false);
     } else {
-      record_refuse(t, task->key, task->time_ms, !task->may_pass,
+      record_refuse(t, task->key, task->time_ms, refusal_of(task->may_pass, task->denied),
                     task->why[0] ? task->why : t->record.is.error);
       if (t->record.is.owed_ms) task_owe_delete(t, task);
       list_push_back(&t->unstored, &task->link);

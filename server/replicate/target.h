@@ -33,6 +33,7 @@ struct target_task {
   struct target *target;
   bool whole;             /* It looks at all versions of the key. */
   bool refused, may_pass; /* what the copier has found */
+  bool denied;            /* All that may pass was denied by the target. */
   bool held, own_held;    /* Young versions were left for later, and its own is among them. */
   char why[S3_PROGRESS_WORDS_BYTES];
 };

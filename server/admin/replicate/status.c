@@ -25,12 +25,12 @@ static json_t *target_json(const struct target_report *t) {
         keys, json_pack("{s:o, s:o}", "key", replication_key(slice_of(k->key, k->key_len)), "why",
                         admin_text(k->why)));
   }
-  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "bucket",
+  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b, s:o}", "bucket",
                    t->of->bucket.name, "to", t->to->name, "prefix", replication_key(t->to->prefix),
                    "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
                    (json_int_t)t->through_ms, "refused_ms", (json_int_t)t->progress->refused_ms,
                    "compared", (json_int_t)t->progress->compared, "refused", (json_int_t)t->refused,
-                   "refused_keys", keys, "error", admin_text(t->error));
+                   "refused_keys", keys, "stuck", t->stuck, "error", admin_text(t->error));
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i) {

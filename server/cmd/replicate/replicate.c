@@ -183,7 +183,7 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
   if (!json_is_object(copy) || strcmp(text_of(copy, "state"), "disabled") == 0) return;
   if (refused_ms >= began_ms)
     s->hopeless = "the remote refuses a bucket";
-  else if (refused_ms || number_of(copy, "through_ms") < began_ms)
+  else if (refused_ms || (number_of(copy, "through_ms") < began_ms && !flag_of(copy, "stuck")))
     s->behind = true;
   if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
 }

@@ -37,7 +37,8 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
     struct s3_refused_key *k = &p.named[i];
     k->key_len = text_get(&r, k->key, sizeof k->key);
     k->time_ms = get_u64(&r);
-    k->lasting = get_u8(&r);
+    const uint8_t kind = get_u8(&r);
+    k->kind = kind < S3_REFUSAL_LASTING ? (enum s3_refusal)kind : S3_REFUSAL_LASTING;
     text_get(&r, k->why, sizeof k->why - 1);
   }
   if (r.failed) {
@@ -61,7 +62,7 @@ void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
     const struct s3_refused_key *k = &p->named[i];
     put_str16(w, slice_of(k->key, k->key_len));
     put_u64(w, k->time_ms);
-    put_u8(w, k->lasting);
+    put_u8(w, (uint8_t)k->kind);
     put_str16(w, slice_str(k->why));
   }
 }
@@ -112,7 +113,7 @@ void s3_progress_forget(struct s3_progress *p, struct s3_refused_key *named) {
 uint64_t s3_progress_oldest_ms(const struct s3_progress *p) {
   uint64_t oldest = p->owed_ms;
   for (unsigned i = 0; i < p->named_count; i++)
-    if (!p->named[i].lasting && (!oldest || p->named[i].time_ms < oldest))
+    if (p->named[i].kind == S3_REFUSAL_PASSING && (!oldest || p->named[i].time_ms < oldest))
       oldest = p->named[i].time_ms;
   return oldest;
 }

@@ -10,11 +10,18 @@
 #define S3_PROGRESS_NAMED_MAX 20 /* The longest keys must fit into one document. */
 #define S3_PROGRESS_WORDS_BYTES 400
 
+/* Only the first kind is part of the lag. The later a kind, the less hope there is. */
+enum s3_refusal {
+  S3_REFUSAL_PASSING, /* The next try may work. */
+  S3_REFUSAL_DENIED,  /* The target says no, until somebody changes a quota or a right, say. */
+  S3_REFUSAL_LASTING, /* No further try will help. */
+};
+
 struct s3_refused_key {
   uint8_t key[OBJECT_KEY_BYTES_MAX];
   size_t key_len;
   uint64_t time_ms; /* of its oldest change that is not copied */
-  bool lasting;     /* No further try will help, so it is no part of the lag. */
+  enum s3_refusal kind;
   char why[S3_PROGRESS_WORDS_BYTES];
 };
 

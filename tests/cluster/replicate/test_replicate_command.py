@@ -1,0 +1,94 @@
+"""test_replicate_command.py: what `kofn replicate` says and refuses, with a store that is picky about keys."""
+import hashlib
+import http.server
+import json
+import threading
+import urllib.parse
+
+import pytest
+
+import sites
+from cluster import Cluster
+from program import kofn
+from scratch import scratch
+from sites import rule, set_rules, targets
+from wire import CLUSTERS, eventually, expect
+
+
+class Picky(http.server.BaseHTTPRequestHandler):
+    """It keeps nothing, and lists nothing. Like MinIO, it refuses some names even as the prefix of a list."""
+    protocol_version = "HTTP/1.1"
+    full = True
+
+    def refusal(self, bucket, key, prefix):
+        if bucket == "unmade":
+            return (403, "AccessDenied") if self.command == "PUT" else (404, "NoSuchBucket")
+        if "//" in key + prefix:
+            return 400, "XMinioInvalidObjectName"
+        if "../" in key + prefix:
+            return 400, "XMinioInvalidResourceName"
+        if self.command == "PUT" and key.startswith("large") and Picky.full:
+            return 400, "QuotaExceeded"
+        return (404, "NoSuchKey") if key and self.command != "PUT" else None
+
+    def answer(self):
+        got = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        path, _, query = self.path.partition("?")
+        bucket, _, key = urllib.parse.unquote(path[1:]).partition("/")
+        asked = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
+        status, code = self.refusal(bucket, key, asked.get("prefix", "")) or (200, "")
+        root = ("VersioningConfiguration" if "versioning" in asked else
+                "ListVersionsResult" if "versions" in asked else "ListBucketResult")
+        body = (f"<Error><Code>{code}</Code></Error>" if code else "" if key else
+                f"<{root}><IsTruncated>false</IsTruncated></{root}>").encode()
+        self.send_response(status)
+        self.send_header("ETag", f'"{hashlib.md5(got).hexdigest()}"')
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(b"" if self.command == "HEAD" else body)
+
+    do_GET = do_HEAD = do_PUT = answer
+
+    def log_message(self, *args):
+        pass
+
+
+@pytest.fixture(scope="module")
+def remotes():
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Picky) as store:
+        threading.Thread(target=store.serve_forever, daemon=True).start()
+        yield [{"name": name, "url": f"http://127.0.0.1:{store.server_port}", "access_key": "somebody",
+                "secret_key": "any secret"} for name in ("picky", "alias")]
+        store.shutdown()
+
+
+@pytest.fixture(scope="module")
+def c(remotes):
+    """The remote `self` is the cluster itself."""
+    buckets = {name: {"replication": [{"to": f"picky/{name}"}]} for name in ("names", "few", "many")}
+    buckets |= {name: {} for name in ("photos", "other", "changed", "copy")}
+    buckets["tagged"] = {"replication": [{"to": "self/copy", "tags": {"copy": "yes"}}]}
+    with scratch() as d, Cluster(d, **CLUSTERS["1 host"]) as c:
+        sites.add_remotes(c, *remotes, sites.remote("self", c))
+        (d / "catalog").write_text(json.dumps({"buckets": buckets}))
+        c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(d / "catalog")})
+        c.wait_ready()
+        yield c
+        assert c.stop() == [0]
+
+
+def wait(c, bucket, ends=0):
+    return kofn(c, "replicate", "wait", bucket, "--timeout", "40s", ends=ends)
+
+
+def test_wait_ends_when_objects_are_refused(c):
+    """The second and third bucket have keys that may pass later, and the third has more than can be named."""
+    keys = {"names": ["a//b", "../x"], "few": ["large"], "many": [f"large{n}" for n in range(25)]}
+    for bucket in keys:
+        for key in keys[bucket]:
+            expect(c.put(bucket, key, "x"), 200)
+    for bucket in keys:
+        assert "some objects cannot be copied" in wait(c, bucket, ends=1)
+    for bucket in ("names", "few"):
+        eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
+        assert f"current, {len(keys[bucket])} not copied" in kofn(c, "replicate", "status", bucket)
