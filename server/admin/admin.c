@@ -59,6 +59,8 @@ const struct admin_route admin_routes[] = {
      .action = "admin:SetBucketTarget"},
     {HTTP_M_DELETE, "/admin/v1/replication", admin_replication_remove,
      .action = "admin:SetBucketTarget"},
+    {HTTP_M_POST, "/admin/v1/replication/resync", admin_replication_resync,
+     .action = "admin:SetBucketTarget"},
     {HTTP_M_POST, "/admin/v1/replication/verify", admin_replication_verify,
      .action = "admin:ReplicationDiff"},
     {HTTP_M_GET, "/admin/v1/replication/verify", admin_replication_job,

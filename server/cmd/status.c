@@ -352,7 +352,14 @@ static void print_copies(const json_t *replication) {
   struct sentence s = {""};
   if (!number_of(replication, "targets")) return;
   sentence_add_count(&s, number_of(replication, "targets"), "target");
-  sentence_add(&s, lag ? ", at most %lld s behind" : ", up to date", lag);
+  if (flag_of(replication, "stale"))
+    sentence_add(&s, ", state unknown: this host cannot read what waits to be copied");
+  else if (lag)
+    sentence_add(&s, ", at most %lld s behind", lag);
+  else if (json_array_size(json_object_get(replication, "warnings")))
+    sentence_add(&s, ", not all is copied");
+  else
+    sentence_add(&s, ", up to date");
   print_labelled("copies", &s);
 }
 

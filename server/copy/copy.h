@@ -36,7 +36,7 @@ struct copy_finding {
   struct slice key;        /* empty: the bucket */
   struct slice version_id; /* empty: the key as a whole */
   const char *words;       /* why, for a person; it may quote a store */
-  bool denied; /* COPY_FAILED: the target refuses it until somebody changes something. */
+  bool denied;             /* COPY_FAILED: the target refuses it until an operator steps in. */
 };
 
 /* A version of the source, for a filter. */

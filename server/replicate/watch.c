@@ -16,6 +16,7 @@
 #define CHANGE_REST_MS 3 /* for each change that a round has read, since every host reads them */
 #define SCAN_MS 4000
 #define SCAN_REST 20 /* times as long as the round took */
+#define STALE_MS 10000
 #define PAGE 500
 
 static struct env *env_of(const struct watch *w) {
@@ -78,6 +79,7 @@ static void round_end(struct watch *w, int err) {
   json_decref(w->round.plain);
   memset(&w->round, 0, sizeof w->round);
   w->busy = false;
+  w->failed = err < 0;
   for (struct list *link; (link = list_pop_front(&w->served));) {
     struct watch_wait *wait = container_of(link, struct watch_wait, link);
     wait->cb(wait, err);
@@ -294,6 +296,10 @@ void watch_start(struct watch *w) {
 void watch_renew(struct watch *w, struct watch_wait *wait) {
   list_push_back(&w->waiting, &wait->link);
   if (!w->busy) env_timer_start(env_of(w), &w->turn, 0);
+}
+
+bool watch_is_stale(const struct watch *w) {
+  return w->failed || (w->busy && env_now_ms(env_of(w)) > w->began_ms + STALE_MS);
 }
 
 bool watch_stop(struct watch *w) {

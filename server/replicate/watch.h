@@ -35,7 +35,7 @@ struct watch {
 
   /* The rest is private. */
   struct env_timer turn;
-  bool stopping, busy;
+  bool stopping, busy, failed;
   uint64_t scan_due_ms;
   struct list waiting, served;
   struct json_t *plain; /* the ids of the settings that have no rules */
@@ -58,6 +58,8 @@ struct watch {
 /* The caller has filled in the first three members, and zeroed the others. */
 void watch_start(struct watch *w);
 void watch_renew(struct watch *w, struct watch_wait *wait);
+/* Returns whether the last round has failed, or this one takes too long. */
+bool watch_is_stale(const struct watch *w);
 /* Returns false while a round still runs. Otherwise it has freed all, and emptied the board. */
 bool watch_stop(struct watch *w);
 

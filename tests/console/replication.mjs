@@ -13,6 +13,10 @@ export async function replication(person) {
   await person.sees('self/its-copy', section);
   await person.sees('Up to date', section);
   await s3('HEAD', '/its-copy/first');
+  await person.field('Only keys that begin with').fill('a/');
+  await person.press('Start copying', section);
+  await person.sees('This replaces: all keys');
+  await person.sees('Copies keys that begin with "a/"', section);
   await section.scrollIntoViewIfNeeded();
   await person.audit('replication');
   await person.press('Stop copying', section);

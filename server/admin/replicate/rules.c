@@ -1,8 +1,11 @@
-/* rules.c: POST and DELETE of /admin/v1/replication, which add and remove a bucket's target.
+/* rules.c: POST and DELETE of /admin/v1/replication, which add and remove a bucket's target,
+ * and POST of /admin/v1/replication/resync.
  *
- *   POST    the bucket -> ask the target's bucket -> (make it, with versions ->) store the rule
- *   DELETE  the bucket -> store the other rules */
+ *   add     all rules -> the bucket -> ask the target's bucket -> (make it ->) store the rule
+ *   remove  the bucket -> store the other rules
+ *   resync  the bucket -> store the same rules, whose new time starts a comparison */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/admin/replicate/handlers.h"
@@ -17,11 +20,14 @@ struct rule_op {
   struct worker *worker;
   struct http_request *req;
   char name[CONFIG_NAME_BYTES_MAX + 1];
-  struct s3_replication_target to;
+  struct s3_replication_target to; /* A resync has none. */
   struct bucket_info bucket;
   char words[S3_REPLICATION_WORDS_BYTES];
 
-  /* Only a POST has these. */
+  /* Only an add has these. */
+  struct watch_wait wait;
+  char rival[CONFIG_NAME_BYTES_MAX + 1]; /* a bucket that may copy the same keys there, or "" */
+  json_t *rules, *replaced;
   struct site *site;
   struct s3_replication_plain rule;
   uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
@@ -36,6 +42,8 @@ static void op_free(struct rule_op *op) {
   env_timer_stop(op->worker->objects.env, &op->patience);
   list_remove(&op->guest.link);
   remote_call_reset(&op->call);
+  json_decref(op->rules);
+  json_decref(op->replaced);
   free(op);
 }
 
@@ -50,6 +58,11 @@ static int rules_write(struct rule_op *op, const struct s3_replication *old,
                        struct byte_writer *w) {
   _cleanup_(byte_writer_free) struct byte_writer xml = {.max = S3_REPLICATION_BYTES_MAX};
   struct s3_replication *rules;
+  if (!op->to.name[0]) {
+    if (!old) return ERR_NOT_FOUND;
+    s3_replication_store(&op->worker->s3, old, old, w);
+    return w->failed ? ERR_TOO_LARGE : 0;
+  }
   if (!op->site && s3_replication_target_find(old, op->to.name) < 0) return ERR_NOT_FOUND;
   s3_replication_edit(old, op->to.name, op->site ? &op->rule : NULL, &xml);
   if (xml.failed) return ERR_TOO_LARGE;
@@ -57,6 +70,11 @@ static int rules_write(struct rule_op *op, const struct s3_replication *old,
   const int err = s3_replication_parse(slice_of(xml.data, xml.len), op->words, &rules);
   if (err < 0) return err;
   s3_replication_store(&op->worker->s3, rules, old, w);
+  json_decref(op->rules);
+  json_decref(op->replaced);
+  op->rules = replication_rules(rules, op->to.name);
+  op->replaced = replication_rules(old, op->to.name);
+  if (json_equal(op->rules, op->replaced)) json_array_clear(op->replaced);
   s3_replication_free(rules);
   return w->failed ? ERR_TOO_LARGE : 0;
 }
@@ -76,14 +94,19 @@ static void rules_stored(void *arg, int err, const struct bucket_info *info) {
   struct rule_op *op = arg;
   if (err == ERR_NOT_FOUND) {
     op_refuse(op, 404,
-              admin_words("bucket %s has no target %s; `kofn replicate status` lists them",
-                          op->name, op->to.name));
+              admin_words("bucket %s has no target%s%s; `kofn replicate status` lists them",
+                          op->name, op->to.name[0] ? " " : "", op->to.name));
   } else if (err < 0) {
     op_refuse(op, op->words[0] ? 400 : 503, admin_text(op->words[0] ? op->words : err_words(err)));
   } else {
-    json_t *doc = json_pack("{s:s, s:s}", "bucket", op->name, "to", op->to.name);
-    if (op->site) json_object_set_new(doc, "made", json_boolean(op->made));
-    if (op->site) json_object_set_new(doc, "versioned", json_boolean(op->versioned));
+    json_t *doc = json_pack("{s:s}", "bucket", op->name);
+    if (op->to.name[0]) json_object_set_new(doc, "to", json_string(op->to.name));
+    if (op->site) {
+      json_object_set_new(doc, "made", json_boolean(op->made));
+      json_object_set_new(doc, "versioned", json_boolean(op->versioned));
+      json_object_set(doc, "rules", op->rules);
+      json_object_set(doc, "replaced", op->replaced);
+    }
     admin_answer_json(op->req, 200, doc);
     op_free(op);
   }
@@ -128,6 +151,16 @@ static void target_versioned(struct remote_call *call) {
 
 static void target_made(struct remote_call *call) {
   struct rule_op *op = op_of(call);
+  if (strcmp(call->code, "AccessDenied") == 0) {
+    op_refuse(
+        op, 409,
+        admin_words(
+            "%s has no bucket %s, and the key of the remote %s may not make it; make it there, "
+            "with versioning%s (at a kofn: `kofn bucket create %s %s`), and try again",
+            op->site->config->url, op->to.bucket, op->to.remote, op->lock ? " and object lock" : "",
+            op->to.bucket, op->lock ? "--lock" : "--versioning"));
+    return;
+  }
   if (call_failed(op, "make")) return;
   op->made = true;
   site_enable_versioning(op->site, call_anew(op, target_versioned), op->to.bucket);
@@ -156,16 +189,47 @@ static void op_configured(void *arg, int err, struct s3_settings *settings) {
 static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
   struct rule_op *op = arg;
   if (err == 0) op->bucket = *info;
-  if (err == ERR_NO_SUCH_BUCKET)
+  if (err < 0) {
+    replication_refuse_bucket(op->req, err, op->name);
+    op_free(op);
+  } else if (op->rival[0]) {
     op_refuse(
-        op, 404,
-        admin_words("no such bucket in this cluster: %s; `kofn bucket list` names them", op->name));
-  else if (err < 0)
-    op_refuse(op, 503, admin_text(err_words(err)));
-  else if (op->site)
+        op, 409,
+        admin_words("the bucket %s copies to %s already, and the keys of the two would mix there; "
+                    "choose another bucket at the remote, or prefixes that do not overlap",
+                    op->rival, op->to.name));
+  } else if (op->site) {
     s3_settings_get(&op->worker->s3, &op->bucket, op_configured, op);
-  else
+  } else {
     rules_store(op);
+  }
+}
+
+/* Two remotes may be one store with different keys. */
+static bool rule_collides(const struct rule_op *op, const struct s3_replication_rule *rule,
+                          const struct s3_replication_target *to) {
+  const struct config_remote *remote = s3_remote_find(op->worker->s3.config, to->remote);
+  return rule->enabled && remote && strcmp(remote->url, op->site->config->url) == 0 &&
+         strcmp(to->bucket, op->to.bucket) == 0 &&
+         (slice_starts_with(rule->prefix, op->rule.prefix) ||
+          slice_starts_with(op->rule.prefix, rule->prefix));
+}
+
+static void op_has_all_rules(struct watch_wait *wait, int err) {
+  struct rule_op *op = container_of(wait, struct rule_op, wait);
+  if (err < 0 || !op->worker->replicator) {
+    op_refuse(op, 503, admin_text(err_words(err < 0 ? err : ERR_SHUTDOWN)));
+    return;
+  }
+  const struct watched_list *all = &op->worker->replicator->watch.buckets;
+  for (size_t i = 0; i < all->count; i++) {
+    const char *name = all->items[i].bucket.name;
+    const struct s3_replication *r = all->items[i].settings->replication;
+    for (unsigned n = 0; strcmp(name, op->name) != 0 && n < r->rule_count; n++)
+      if (rule_collides(op, &r->rules[n], &r->targets[r->rules[n].target]))
+        snprintf(op->rival, sizeof op->rival, "%.*s", CONFIG_NAME_BYTES_MAX, name);
+  }
+  bucket_lookup(&op->worker->objects, slice_str(op->name), true, op_has_bucket, op);
 }
 
 static void op_out_of_patience(struct env_timer *t) {
@@ -177,10 +241,10 @@ static void op_cancel(struct replicator_guest *guest) {
 }
 
 /* Returns NULL after it has answered. */
-static struct rule_op *op_new(struct worker *w, struct http_request *req) {
+static struct rule_op *op_new(struct worker *w, struct http_request *req, bool has_target) {
   struct rule_op *op = calloc(1, sizeof *op);
   if (!op) replication_refuse(req, 503, admin_text(err_words(-ENOMEM)));
-  if (!op || !replication_params(req, op->name, &op->to)) {
+  if (!op || !replication_params(req, op->name, has_target ? &op->to : NULL)) {
     free(op);
     return NULL;
   }
@@ -203,7 +267,7 @@ static bool rule_read(struct rule_op *op) {
 }
 
 void admin_replication_add(struct worker *w, struct http_request *req) {
-  struct rule_op *op = op_new(w, req);
+  struct rule_op *op = op_new(w, req, true);
   if (!op) return;
   if (s3_replication_refusal(&w->s3, &op->to, op->words)) {
     op_refuse(op, 409, admin_text(op->words));
@@ -216,11 +280,17 @@ void admin_replication_add(struct worker *w, struct http_request *req) {
   } else {
     op->site = replicator_site(w->replicator, op->to.remote);
     list_push_back(&w->replicator->guests, &op->guest.link);
-    bucket_lookup(&w->objects, slice_str(op->name), true, op_has_bucket, op);
+    op->wait.cb = op_has_all_rules;
+    watch_renew(&w->replicator->watch, &op->wait);
   }
 }
 
 void admin_replication_remove(struct worker *w, struct http_request *req) {
-  struct rule_op *op = op_new(w, req);
+  struct rule_op *op = op_new(w, req, true);
+  if (op) bucket_lookup(&w->objects, slice_str(op->name), true, op_has_bucket, op);
+}
+
+void admin_replication_resync(struct worker *w, struct http_request *req) {
+  struct rule_op *op = op_new(w, req, false);
   if (op) bucket_lookup(&w->objects, slice_str(op->name), true, op_has_bucket, op);
 }

@@ -4,6 +4,7 @@
 
 #include "server/admin/replicate/handlers.h"
 #include "server/replicate/report.h"
+#include "server/s3/request/params.h"
 #include "server/xml/read.h"
 
 #define LAG_WARNING_S 900
@@ -11,6 +12,7 @@
 
 struct status_op {
   struct watch_wait wait;
+  struct worker *worker;
   struct replicator *replicator;
   struct http_request *req;
   uint64_t asked_ms;
@@ -25,12 +27,14 @@ static json_t *target_json(const struct target_report *t) {
         keys, json_pack("{s:o, s:o}", "key", replication_key(slice_of(k->key, k->key_len)), "why",
                         admin_text(k->why)));
   }
-  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b, s:o}", "bucket",
+  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:o}", "bucket",
                    t->of->bucket.name, "to", t->to->name, "prefix", replication_key(t->to->prefix),
                    "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
                    (json_int_t)t->through_ms, "refused_ms", (json_int_t)t->progress->refused_ms,
                    "compared", (json_int_t)t->progress->compared, "refused", (json_int_t)t->refused,
-                   "refused_keys", keys, "stuck", t->stuck, "error", admin_text(t->error));
+                   "refused_keys", keys, "rules",
+                   replication_rules(t->of->settings->replication, t->to->name), "stuck", t->stuck,
+                   "error", admin_text(t->error));
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i) {
@@ -67,6 +71,19 @@ static void status_answer(struct watch_wait *wait, int err) {
   free(op);
 }
 
+static void status_read(void *arg, int err, const struct bucket_info *info) {
+  struct status_op *op = arg;
+  op->replicator = op->worker->replicator;
+  if (err < 0) {
+    replication_refuse_bucket(op->req, err, op->bucket);
+    free(op);
+  } else if (op->replicator) {
+    watch_renew(&op->replicator->watch, &op->wait);
+  } else {
+    status_answer(&op->wait, 0);
+  }
+}
+
 /* Heeds the parameter catalog_since, and returns false if it is no number. */
 static bool catalogs_hurry(struct replicator *r, const struct http_request *req) {
   uint8_t text[24];
@@ -86,7 +103,7 @@ void admin_replication_status(struct worker *w, struct http_request *req) {
     return;
   }
   struct status_op *op = calloc(1, sizeof *op);
-  size_t len;
+  size_t len = 0;
   const int err =
       op ? admin_param(req, "bucket", (uint8_t *)op->bucket, sizeof op->bucket, &len) : -ENOMEM;
   if (err < 0 && err != ERR_NOT_FOUND) {
@@ -95,13 +112,15 @@ void admin_replication_status(struct worker *w, struct http_request *req) {
     return;
   }
   op->wait.cb = status_answer;
-  op->replicator = w->replicator;
+  op->worker = w;
   op->req = req;
   op->asked_ms = env_date_ms(w->objects.env);
-  if (w->replicator)
-    watch_renew(&w->replicator->watch, &op->wait);
+  if (!op->bucket[0])
+    status_read(op, 0, NULL);
+  else if (!s3_bucket_name_valid(slice_of(op->bucket, len)))
+    status_read(op, ERR_NO_SUCH_BUCKET, NULL);
   else
-    status_answer(&op->wait, 0);
+    bucket_lookup(&w->objects, slice_str(op->bucket), true, status_read, op);
 }
 
 static json_t *target_warning(const struct target_report *t) {
@@ -137,6 +156,6 @@ json_t *admin_replication_summary(const struct worker *w) {
       json_array_append_new(
           warnings, admin_words("the catalog is not copied to %s: %s", remote->name, error));
   }
-  return json_pack("{s:I, s:I, s:o}", "targets", count, "lag_seconds", lag_seconds, "warnings",
-                   warnings);
+  return json_pack("{s:I, s:b, s:I, s:o}", "targets", count, "stale", watch_is_stale(&r->watch),
+                   "lag_seconds", lag_seconds, "warnings", warnings);
 }

@@ -507,15 +507,18 @@ const struct cmd cmd_table[] = {
    FORMS({"add", cmd_replicate_add, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
           {AT(prefix), AT(new_only), AT(no_deletes), AT(json)},
           "makes the remote's bucket if it is missing, and copies all versions there from now on. "
-          "It replaces the rules that BUCKET has for this target, and compares the two again."},
+          "It replaces the rules that BUCKET has for this target, and refuses a target to which "
+          "another bucket may copy the same keys."},
          {"status", cmd_replicate_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
-          "says how far behind each copy is, and names what cannot be copied."},
+          "says what is copied and how far behind each copy is, and names what cannot be copied."},
          {"wait", cmd_replicate_wait, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(timeout)},
           "returns when all that was written before it is copied, and without BUCKET the catalog "
           "too. It exits 1 if something cannot be."},
          {"verify", cmd_replicate_verify, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
           {AT(deep), AT(json)},
           "compares every version with its copy, and changes nothing. It exits 1 if one differs."},
+         {"resync", cmd_replicate_resync, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
+          "compares BUCKET with its targets now, and copies what they lack. The rules stay."},
          {"rm", cmd_replicate_remove, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
           {AT(json)}, "stops copying to this target. What is there stays."}),
    OPTIONS({AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},

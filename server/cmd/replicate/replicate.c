@@ -1,4 +1,4 @@
-/* replicate.c: `kofn replicate add`, `rm`, `status`, `wait` and `verify`. */
+/* replicate.c: `kofn replicate add`, `rm`, `resync`, `status`, `wait` and `verify`. */
 #include <stdio.h>
 #include <unistd.h>
 #include <uv.h>
@@ -8,6 +8,7 @@
 #include "server/cmd/replicate/commands.h"
 
 #define ROUTE "/admin/v1/replication"
+#define NO_REMOTES "this host's configuration has no remotes, so it knows of no targets"
 #define LINE_EVERY_MS 10000
 
 struct path {
@@ -44,7 +45,27 @@ static int ask(const struct cmd_args *a, const char *method, const struct path *
   return refused ? CMD_REFUSED : CMD_FAILED;
 }
 
-/* ---- add and rm ---- */
+/* Prints one line for each rule. */
+static void rules_print(const char *label, const json_t *rules) {
+  const json_t *rule, *tag;
+  size_t i, n;
+  json_array_foreach(rules, i, rule) {
+    struct sentence s = {""};
+    const char *prefix = text_of(rule, "prefix");
+    const json_t *tags = json_object_get(rule, "tags");
+    sentence_add(&s, "%s", prefix[0] || json_array_size(tags) ? "keys" : "all keys");
+    if (prefix[0]) sentence_add(&s, " that begin with \"%s\"", prefix);
+    json_array_foreach(tags, n, tag) {
+      sentence_add(&s, " %s the tag %s=%s", n ? "and" : "with", text_of(tag, "key"),
+                   text_of(tag, "value"));
+    }
+    if (!flag_of(rule, "existing_objects")) sentence_add(&s, ", only new objects");
+    if (!flag_of(rule, "delete_markers")) sentence_add(&s, ", no delete markers");
+    printf("  %s: %s\n", label, s.text);
+  }
+}
+
+/* ---- add, rm and resync ---- */
 
 /* A remote alone stands for its bucket of the same name. */
 static struct path target_path(const char *route, const char *bucket, const char *to) {
@@ -73,6 +94,8 @@ int cmd_replicate_add(const struct cmd_args *a) {
   if (flag_of(doc, "made")) printf("Made the bucket %s.\n", to);
   printf("%s now copies itself to %s. `kofn replicate status` says how far it is.\n",
          text_of(doc, "bucket"), to);
+  rules_print("copies", json_object_get(doc, "rules"));
+  rules_print("in place of", json_object_get(doc, "replaced"));
   if (!flag_of(doc, "versioned"))
     printf("note: %s keeps no versions, so what is overwritten here is lost there too.\n", to);
   return CMD_OK;
@@ -86,6 +109,18 @@ int cmd_replicate_remove(const struct cmd_args *a) {
   if (result == CMD_OK && !a->json)
     printf("%s no longer copies itself to %s. What is there stays.\n", text_of(doc, "bucket"),
            text_of(doc, "to"));
+  return result;
+}
+
+int cmd_replicate_resync(const struct cmd_args *a) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  struct path p = {ROUTE "/resync"};
+  path_add(&p, "bucket", a->words[0]);
+  const int result = ask(a, "POST", &p, &doc);
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result == CMD_OK && !a->json)
+    printf("%s is being compared with its targets. `kofn replicate wait %s` waits for that.\n",
+           text_of(doc, "bucket"), text_of(doc, "bucket"));
   return result;
 }
 
@@ -109,8 +144,11 @@ static int targets_ask(const struct cmd_args *a, long long since_ms, json_t **re
     if (strcmp(text_of(target, "state"), "disabled") != 0) return result;
   }
   if (result != CMD_OK) return result;
-  advice_print("`kofn replicate add` gives a bucket one", "kofn: %.70s has %s target",
-               a->word_count ? a->words[0] : "no bucket", a->word_count ? "no" : "a");
+  if (json_array_size(json_object_get(*ret_doc, "remotes")) == 0)
+    advice_print("give every host the same `remotes`", "kofn: " NO_REMOTES);
+  else
+    advice_print("`kofn replicate add` gives a bucket one", "kofn: %.70s has %s target",
+                 a->word_count ? a->words[0] : "no bucket", a->word_count ? "no" : "a");
   return CMD_REFUSED;
 }
 
@@ -128,6 +166,7 @@ static void target_print(const json_t *t) {
   if (refused) sentence_add(&s, ", %lld not copied", refused);
   if (text_of(t, "error")[0]) sentence_add(&s, ": %s", text_of(t, "error"));
   puts(s.text);
+  rules_print("copies", json_object_get(t, "rules"));
   json_array_foreach(keys, i, key) {
     printf("  ");
     print_text(text_of(key, "key"));
@@ -164,10 +203,13 @@ int cmd_replicate_status(const struct cmd_args *a) {
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
   if (result != CMD_OK || a->json) return result;
+  if (json_array_size(json_object_get(doc, "remotes")) == 0) {
+    puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");
+    return CMD_OK;
+  }
   json_array_foreach(json_object_get(doc, "targets"), i, item) target_print(item);
   if (i == 0) printf("No bucket has a target. `kofn help replicate` shows how to give it one.\n");
   json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item);
-  if (i == 0) printf("The configuration has no remotes.\n");
   return CMD_OK;
 }
 
@@ -216,8 +258,10 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     line_ms = ms + LINE_EVERY_MS;
     if (!over) continue;
     if (!s.behind && !s.hopeless) return CMD_OK;
-    advice_print("`kofn replicate status` says how it goes on", "kofn: %s",
-                 s.behind ? "not all is copied yet" : s.hopeless);
+    advice_print(
+        s.behind ? "`kofn replicate status` says how it goes on"
+                 : "once the cause is mended, `kofn replicate resync BUCKET` tries again at once",
+        "kofn: %s", s.behind ? "not all is copied yet" : s.hopeless);
     return CMD_FAILED;
   }
 }
@@ -238,7 +282,40 @@ static void finding_print(const struct cmd_args *a, const json_t *f) {
   putchar('\n');
 }
 
-static int target_verify(const struct cmd_args *a, const char *bucket, const char *to) {
+/* The kinds of findings that call for different advice. */
+struct causes {
+  bool failed, missing, differs;
+};
+
+static void causes_advise(const struct causes *c, const json_t *target) {
+  const char *bucket = text_of(target, "bucket");
+  struct sentence s = {""};
+  if (c->failed)
+    sentence_add(&s, "mend what has failed, and run `kofn replicate verify %s` again", bucket);
+  else if (c->missing && number_of(target, "refused"))
+    sentence_add(&s,
+                 "`kofn replicate status %s` says why objects are refused, and once that is "
+                 "mended, `kofn replicate resync %s` copies them",
+                 bucket, bucket);
+  else if (c->missing && strcmp(text_of(target, "state"), "current") != 0)
+    sentence_add(&s, "the copying is behind, so run `kofn replicate wait %s` and verify again",
+                 bucket);
+  else if (c->missing)
+    sentence_add(&s, "`kofn replicate resync %s` copies what is missing", bucket);
+  else if (c->differs)
+    sentence_add(&s,
+                 "`kofn replicate resync %s` sends tags and locks again, but shortens no lock; if "
+                 "an object's bytes differ, write it anew",
+                 bucket);
+  else
+    sentence_add(&s, "copying again will not change that, for the reasons above");
+  fflush(stdout);
+  fprintf(stderr, "kofn: %s is not known to be complete; %s\n", text_of(target, "to"), s.text);
+}
+
+static int target_verify(const struct cmd_args *a, const json_t *target) {
+  const char *bucket = text_of(target, "bucket"), *to = text_of(target, "to");
+  struct causes causes = {false};
   _cleanup_(json_freep) json_t *doc = NULL;
   struct path p = target_path("/verify", bucket, to);
   long long shown = 0;
@@ -247,7 +324,11 @@ static int target_verify(const struct cmd_args *a, const char *bucket, const cha
   for (; result == CMD_OK; result = ask(a, "GET", &p, &doc)) {
     const json_t *finding;
     size_t i;
-    json_array_foreach(json_object_get(doc, "findings"), i, finding) finding_print(a, finding);
+    json_array_foreach(json_object_get(doc, "findings"), i, finding) {
+      finding_print(a, finding);
+      causes.missing |= strcmp(text_of(finding, "kind"), "missing") == 0;
+      causes.differs |= strcmp(text_of(finding, "kind"), "differs") == 0;
+    }
     shown += (long long)i;
     fflush(stdout);
     if (strcmp(text_of(doc, "state"), "running") != 0) break;
@@ -268,7 +349,10 @@ static int target_verify(const struct cmd_args *a, const char *bucket, const cha
   if (found + notes > shown)
     sentence_add(&s, ", of which %lld are not shown", found + notes - shown);
   fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");
-  return found || !whole ? CMD_FAILED : CMD_OK;
+  if (whole && !found) return CMD_OK;
+  causes.failed = !whole;
+  causes_advise(&causes, target);
+  return CMD_FAILED;
 }
 
 int cmd_replicate_verify(const struct cmd_args *a) {
@@ -279,11 +363,7 @@ int cmd_replicate_verify(const struct cmd_args *a) {
   if (result != CMD_OK) return result;
   json_array_foreach(json_object_get(doc, "targets"), i, t) {
     if (strcmp(text_of(t, "state"), "disabled") == 0) continue;
-    if (target_verify(a, text_of(t, "bucket"), text_of(t, "to")) != CMD_OK) result = CMD_FAILED;
+    if (target_verify(a, t) != CMD_OK) result = CMD_FAILED;
   }
-  fflush(stdout);
-  if (result != CMD_OK)
-    advice_print("`kofn replicate add` with the same target copies what is missing",
-                 "kofn: the copy is not known to be complete");
   return result;
 }

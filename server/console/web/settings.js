@@ -42,9 +42,9 @@ function targetOf(target, remove) {
   const tone = target.state === 'failing' || target.refused ? 'warn' : target.state === 'current' ? 'good' : 'plain';
   return h('div.stack', { role: 'group', 'aria-label': target.to },
     h('div.row', h('strong', target.to), badge(say.states[target.state], tone),
-      target.prefix && h('small', say.only(target.prefix)),
       target.lag_seconds > 0 && h('small', say.behind(duration(target.lag_seconds))),
       may('SetBucketTarget') && button(say.stop, () => remove(target.to))),
+    target.rules.map(rule => h('small', say.copies(say.rule(rule)))),
     target.error && h('p.fault', sentence(target.error)),
     target.refused > 0 && [h('p', say.refused(target.refused)),
       nameList(target.refused_keys.map(({ key, why }) => `${key}: ${why}`))]);
@@ -75,14 +75,15 @@ async function replication(bucket) {
   const fields = [field(say.remote, remote), field(say.bucket, name, say.bucketHint), field(say.prefix, prefix),
     checkbox(say.existing, existing), checkbox(say.markers, markers, say.markersHint)];
   return [shown, form(fields, say.start, async () => {
-    const { versioned } = await request('POST', {
+    const { versioned, replaced } = await request('POST', {
       to: encode(`${remote.value}/${name.value.trim()}`),
       prefix: encode(prefix.value),
       existing_objects: existing.checked,
       delete_markers: markers.checked,
     });
     await show();
-    return versioned ? words.saved : say.noVersions;
+    const saved = versioned ? words.saved : say.noVersions;
+    return replaced.length ? say.replaced(saved, replaced.map(say.rule)) : saved;
   })];
 }
 

@@ -13,7 +13,7 @@
 /* Only the first kind is part of the lag. The later a kind, the less hope there is. */
 enum s3_refusal {
   S3_REFUSAL_PASSING, /* The next try may work. */
-  S3_REFUSAL_DENIED,  /* The target says no, until somebody changes a quota or a right, say. */
+  S3_REFUSAL_DENIED,  /* The target says no, until an operator changes a quota or a right. */
   S3_REFUSAL_LASTING, /* No further try will help. */
 };
 

@@ -57,7 +57,7 @@ class Picky(http.server.BaseHTTPRequestHandler):
 def remotes():
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Picky) as store:
         threading.Thread(target=store.serve_forever, daemon=True).start()
-        yield [{"name": name, "url": f"http://127.0.0.1:{store.server_port}", "access_key": "somebody",
+        yield [{"name": name, "url": f"http://127.0.0.1:{store.server_port}", "access_key": "any key",
                 "secret_key": "any secret"} for name in ("picky", "alias")]
         store.shutdown()
 
@@ -92,3 +92,60 @@ def test_wait_ends_when_objects_are_refused(c):
     for bucket in ("names", "few"):
         eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
         assert f"current, {len(keys[bucket])} not copied" in kofn(c, "replicate", "status", bucket)
+    Picky.full = False
+    kofn(c, "replicate", "resync", "few")
+    assert "not copied" not in wait(c, "few")
+
+
+def test_two_buckets_do_not_mix(c):
+    expect(set_rules(c, "photos", rule("picky/shared", "a/1"), rule("picky/shared", "b/")), 200)
+    for words in (["picky/shared"], ["alias/shared"], *(["picky/shared", "--prefix", p] for p in ("a", "b/c"))):
+        assert "the bucket photos copies to" in kofn(c, "replicate", "add", "other", *words, ends=2)
+    assert not targets(c.hosts[0], "other")
+    kofn(c, "replicate", "add", "other", "picky/shared", "--prefix", "a/2")
+
+
+def test_add_says_what_it_copies_and_replaces(c):
+    said = kofn(c, "replicate", "add", "changed", "picky", "--prefix", "a/", "--new-only")
+    assert 'copies: keys that begin with "a/", only new objects\n' in said and "in place of" not in said
+    said = kofn(c, "replicate", "add", "changed", "picky", "--prefix", "b/")
+    assert 'copies: keys that begin with "b/"\n  in place of: keys that begin with "a/", only new' in said
+    assert 'copies: keys that begin with "b/"\n' in kofn(c, "replicate", "status", "changed")
+
+
+def test_the_advice_of_verify_keeps_the_filter(c):
+    expect(c.put("tagged", "chosen", "x", headers={"x-amz-tagging": "copy=yes"}), 200)
+    expect(c.put("tagged", "private", "x"), 200)
+    assert "copies: keys with the tag copy=yes" in wait(c, "tagged")
+    eventually("it is idle", lambda: targets(c.hosts[0], "tagged")[0]["state"] == "current")
+    rules = c.request("GET", "/tagged?replication").body
+    expect(c.delete("copy", "chosen"), 204)
+    advised = kofn(c, "replicate", "verify", "tagged", ends=1).stderr.split("`")[1].split()
+    kofn(c, *advised[1:])
+    wait(c, "tagged")
+    assert c.list_keys("copy") == ["chosen"] and c.request("GET", "/tagged?replication").body == rules
+    expect(c.delete("copy", "chosen"), 204)
+    expect(c.request("DELETE", "/copy"), 204)
+    assert "mend what has failed" in kofn(c, "replicate", "verify", "tagged", ends=1)
+
+
+def test_missing_buckets(c):
+    for verb in ("status", "wait", "verify", "resync"):
+        assert "no such bucket" in kofn(c, "replicate", verb, "fotos", ends=2)
+    assert "make it there" in kofn(c, "replicate", "add", "photos", "picky/unmade", ends=2)
+
+
+def test_a_host_that_cannot_know(remotes, work):
+    """One host lacks the remotes, and later another is alone."""
+    with Cluster(work / "three") as c:
+        lacking, before = c.hosts[2], c.hosts[2].config.read_text()
+        sites.add_remotes(c, *remotes)
+        lacking.config.write_text(before)
+        c.start().make_bucket("papers")
+        kofn(c, "replicate", "add", "papers", "picky")
+        said = kofn(lacking, "replicate", "status") + kofn(lacking, "replicate", "status", "papers", ends=2)
+        assert said.count("configuration has no remotes, so") == 2 and "No bucket" not in said
+        eventually("the target", lambda: "1 target" in kofn(c, "status"))
+        for host in c.hosts[1:]:
+            host.kill()
+        eventually("doubt", lambda: "1 target, state unknown" in kofn(c, "status", ends=None))
