@@ -57,7 +57,7 @@ class Picky(http.server.BaseHTTPRequestHandler):
 def remotes():
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Picky) as store:
         threading.Thread(target=store.serve_forever, daemon=True).start()
-        yield [{"name": name, "url": f"http://127.0.0.1:{store.server_port}", "access_key": "any key",
+        yield [{"name": name, "url": f"http://127.0.0.1:{store.server_port}", "access_key": "PICKYKEY",
                 "secret_key": "any secret"} for name in ("picky", "alias")]
         store.shutdown()
 
