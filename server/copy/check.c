@@ -303,7 +303,7 @@ static void marker_answered(struct job *job) {
     job_fail_step(job);
 }
 
-static void pair_begin(struct job *job) {
+void check_pair(struct job *job) {
   const bool lists_enough = job->copy->mode == COPY_WRITE && traits_of(job->copy, TARGET)->exact;
   if (!job->version[SOURCE]->marker) {
     describe(job, SOURCE, DESCRIBE_TAGS | (lists_enough ? 0 : DESCRIBE_HEAD), source_described);
@@ -313,24 +313,4 @@ static void pair_begin(struct job *job) {
     job_address(job, &job->ask, TARGET);
     job_send(job, REMOTE_HEAD, marker_answered);
   }
-}
-
-static void renamed_answered(struct job *job) {
-  const struct remote_call *call = &job->ask.call;
-  if (call->status == 404) job->renamed[0] = 0;
-  if (remote_call_ok(call) || call->status == 404 || call->status == 405)
-    pair_begin(job);
-  else
-    job_fail_step(job);
-}
-
-/* The copy of a "null" version may have got an id of its own, which no list has shown. */
-void check_pair(struct job *job) {
-  if (!job->version[TARGET]) write_version_id(job, job->renamed);
-  if (!job->renamed[0]) {
-    pair_begin(job);
-    return;
-  }
-  job_address(job, &job->ask, TARGET);
-  job_send(job, REMOTE_HEAD, renamed_answered);
 }

@@ -8,9 +8,10 @@
 struct remote_call *job_address(struct job *job, struct ask *ask, enum side side) {
   struct remote_call *call = ask_prepare(ask, job->copy, side, job->key);
   const struct version *v = job->version[side] ? job->version[side] : job->version[!side];
-  const bool renamed = side == TARGET && job->renamed[0];
+  const bool renamed =
+      side == TARGET && !job->version[TARGET] && job->null_copy[0] && version_is_null(v);
   if (traits_of(job->copy, side)->versioned)
-    remote_call_param(call, "versionId", renamed ? slice_str(job->renamed) : v->id);
+    remote_call_param(call, "versionId", renamed ? slice_str(job->null_copy) : v->id);
   return call;
 }
 
@@ -167,7 +168,6 @@ void job_clear(struct job *job) {
     layout_free(&job->layout[side]);
   }
   job->beneath = (struct slice){0};
-  job->renamed[0] = 0;
   byte_writer_free(&job->bytes);
   remote_call_reset(&job->ask.call);
 }

@@ -29,7 +29,7 @@ struct layout {
   unsigned count; /* 0: the store does not tell */
 };
 
-#define WRITE_ID_BYTES 32
+#define JOB_ID_BYTES 256 /* A kofn's ids are shorter. */
 
 struct job {
   struct copy *copy;
@@ -41,10 +41,11 @@ struct job {
   const struct version *version[2];
   struct byte_writer facts[2];
   struct layout layout[2];
-  struct slice beneath;         /* the id of the newer version that it goes beneath, or empty */
-  struct byte_writer bytes;     /* of a small object, or a document that is being sent */
-  char renamed[WRITE_ID_BYTES]; /* the target's id of an unlisted "null" version, or "" */
+  struct slice beneath;     /* the id of the newer version that it goes beneath, or empty */
+  struct byte_writer bytes; /* of a small object, or a document that is being sent */
 
+  /* The id of the copy of the "null" version, if a long history has been searched for it, or "". */
+  char null_copy[JOB_ID_BYTES];
   bool fresh;          /* The job has listed the key itself. */
   bool failed, silent; /* It has reported COPY_FAILED, and a store has not answered. */
   bool of_change;      /* It was started for a change of one version. */

@@ -23,8 +23,9 @@
 #define TRIES_MAX 8 /* in a row without a write */
 #define SUSPICIONS_MAX 3
 #define PAUSE_FIRST_MS 25
+#define ETAG_KEPT_BYTES 256 /* A kofn's are shorter. */
 
-enum phase { SURVEY, LIST, ETAGS, ALIGN, VERSIONS, LATE, EXTRAS, END };
+enum phase { SURVEY, LIST, ETAGS, ALIGN, NULL_COPY, VERSIONS, LATE, EXTRAS, END };
 
 struct key {
   struct job job;
@@ -40,6 +41,8 @@ struct key {
   struct align_rules rules;
   struct align align;
   struct late late;
+  struct version null; /* the source's "null" version, if its id is not empty */
+  char null_etag[ETAG_KEPT_BYTES];
   bool in_step, unasked, had_late;
   bool aligning, names_client;
   uint64_t place;        /* how many versions of the source have been looked at */
@@ -97,6 +100,7 @@ static bool phase_survey(struct key *k) {
 static bool windows_suffice(const struct key *k) {
   const struct version *newest = history_newest(&k->sides[TARGET]);
   unsigned fitting = 0;
+  if (k->rules.by_id && slice_eq(k->changed_id, SLICE_LIT("null"))) return false;
   if (!k->changed_id.len || !newest || !history_find(&k->sides[SOURCE], k->changed_id))
     return false;
   list_foreach(it, &k->sides[SOURCE].newest) fitting +=
@@ -165,6 +169,8 @@ static bool phase_list(struct key *k) {
   k->job.null_is_kept = target_keeps_null(k);
   k->place = k->bytes_before = k->job.versions_left_out = k->job.bytes_left_out = 0;
   k->aligning = k->names_client = false;
+  k->null.id.len = 0;
+  k->job.null_copy[0] = 0;
   k->phase = ETAGS;
   return true;
 }
@@ -219,6 +225,15 @@ static bool target_is_ahead(const struct key *k) {
   return !(ours->marker && theirs->marker) && !align_fits(&k->rules, ours, theirs);
 }
 
+static void key_keep_null(struct key *k, const struct version *v) {
+  snprintf(k->null_etag, sizeof k->null_etag, "%.*s", (int)v->etag.len, (const char *)v->etag.data);
+  k->null = (struct version){.id = SLICE_LIT("null"),
+                             .etag = slice_str(k->null_etag),
+                             .size = v->size,
+                             .time_ms = v->time_ms,
+                             .marker = v->marker};
+}
+
 static bool phase_align(struct key *k) {
   struct history *source = &k->sides[SOURCE], *target = &k->sides[TARGET];
   if (!k->aligning) {
@@ -230,6 +245,7 @@ static bool phase_align(struct key *k) {
     if (!history_next(source, &v, key_listed)) return false;
     if (!v) break;
     align_add(&k->align, v);
+    if (version_is_null(v)) key_keep_null(k, v);
   }
   /* A comparison lists again before its first finding, or it would report that one twice. */
   if (k->job.copy->mode >= COPY_COMPARE && key_needs_fresh_lists(k) &&
@@ -239,6 +255,24 @@ static bool phase_align(struct key *k) {
   }
   align_pair(&k->align, &source->newest);
   history_rewind(source);
+  history_rewind(target);
+  k->phase = NULL_COPY;
+  return true;
+}
+
+/* The replica of a "null" version may have any id. Beyond the newest window it must be sought. */
+static bool phase_null_copy(struct key *k) {
+  struct history *target = &k->sides[TARGET];
+  struct job *job = &k->job;
+  const bool sought =
+      job->copy->replica && k->rules.by_id && k->null.id.len && target->window_count;
+  for (struct version *v; sought && !job->null_copy[0];) {
+    if (!history_next(target, &v, key_listed)) return false;
+    if (!v) break;
+    if (align_fits(&k->rules, &k->null, v))
+      snprintf(job->null_copy, sizeof job->null_copy, "%.*s", (int)v->id.len,
+               (const char *)v->id.data);
+  }
   history_rewind(target);
   k->phase = VERSIONS;
   return true;
@@ -496,9 +530,9 @@ static void key_heed_lists(struct key *k) {
 }
 
 static void key_advance(struct env_timer *t) {
-  static bool (*const phases[])(struct key *) = {phase_survey, phase_list,     phase_etags,
-                                                 phase_align,  phase_versions, phase_late,
-                                                 phase_extras, phase_end};
+  static bool (*const phases[])(struct key *) = {phase_survey, phase_list,      phase_etags,
+                                                 phase_align,  phase_null_copy, phase_versions,
+                                                 phase_late,   phase_extras,    phase_end};
   struct key *k = container_of(t, struct key, job.timer);
   const bool had_step = k->in_step;
   k->in_step = false;

@@ -98,6 +98,10 @@ static bool late_look(struct late *l) {
   job->is_written = false;
   if (peer) late_note(l, peer->id);
   if (peer || !l->above[0] || (other && !other->imported)) return false;
+  if (version_is_null(l->at) && job->null_copy[0]) {
+    late_note(l, slice_str(job->null_copy));
+    return false;
+  }
   job->version[SOURCE] = l->at;
   if (l->target->count >= HISTORY_WINDOW) {
     head_send(l, l->at->id,

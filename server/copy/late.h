@@ -9,8 +9,6 @@
 #include "server/copy/history.h"
 #include "server/copy/job.h"
 
-#define LATE_ID_BYTES 256 /* A kofn's ids are shorter. */
-
 /* The owner embeds and zeroes it. After a failure, lister.failed is set. */
 struct late {
   struct lister lister;
@@ -20,7 +18,7 @@ struct late {
   struct slice only_id;
   struct version *at; /* the version at hand */
   /* The target's id of the last version that it has. It is empty until one is met. */
-  char above[LATE_ID_BYTES];
+  char above[JOB_ID_BYTES];
 };
 
 enum late_state {

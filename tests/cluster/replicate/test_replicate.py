@@ -50,12 +50,13 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
            for name in ("tagged", "long")},
         "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"), "grown": to("far/grown"),
         **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed")}, "fresh": {},
+        "overgrown": to("far/overgrown"),
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
        "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
-       "undone": VERSIONED, "holed": VERSIONED, "fresh": {},
+       "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -354,6 +355,23 @@ def test_verify_counts_what_it_compares(two, c):
     expect(c.put("fresh", "new", "x"), 200)
     wait(c, "fresh")
     assert " 1 version (1 B), 0 differences" in kofn(c, "replicate", "verify", "fresh")
+
+
+def test_versioning_begins_beneath_a_long_history(two, c):
+    """The copy of the null version is beyond the newest 200, and only a list gives its id."""
+    expect(c.put("overgrown", "k", "before"), 200)
+    wait(c, "overgrown")
+    first, = ids(two.far, "overgrown")
+    two.ours.put_bucket_versioning(Bucket="overgrown", VersioningConfiguration={"Status": "Enabled"})
+    for _ in range(201):
+        expect(c.put("overgrown", "k", b""), 200)
+    wait(c, "overgrown")
+    tags = [{"Key": "a", "Value": "b"}]
+    two.ours.put_object_tagging(Bucket="overgrown", Key="k", VersionId="null", Tagging={"TagSet": tags})
+    wait(c, "overgrown")
+    assert ids(two.far, "overgrown")[201:] == [first]
+    assert two.theirs.get_object_tagging(Bucket="overgrown", Key="k", VersionId=first)["TagSet"] == tags
+    kofn(c, "replicate", "verify", "overgrown")
 
 
 def test_null_versions_arrive_and_stay(two, c):
