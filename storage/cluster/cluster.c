@@ -125,34 +125,79 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
 
 /* ---- into service ---- */
 
-/* Returns an error only for an operator's mistake. A drive that has failed waits for its check. */
-static int open_drive(struct own_drive *o, enum config_switch rotational, unsigned *failed,
-                      struct drive_error *e) {
-  struct cluster *c = o->cluster;
+/* The opening of one drive. That takes a hard disk some seeks and flushes, so the drives open side
+ * by side. Only the first opens alone, because the others are compared with its slot table. */
+struct opening {
+  struct own_drive *own;
+  struct drive_options options;
+  pthread_t thread;
+  bool has_thread, conflict;
+  int err;
   struct drive_error why;
-  bool conflict = false;
+};
+
+static void *opening_main(void *arg) {
+  struct opening *p = arg;
+  p->err = own_open(p->own, p->options, &p->conflict, &p->why);
+  return NULL;
+}
+
+/* Returns false for a drive that has failed before, and waits for its check. */
+static bool opening_begin(struct opening *p, struct own_drive *o, enum config_switch rotational,
+                          bool alone) {
+  struct cluster *c = o->cluster;
   const struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), false);
   if (known && known->failed[0]) own_say_failed(o, known);
   state_unlock(c->dir);
-  *failed += o->trouble.text[0] != 0;
-  struct drive_options opt = own_options(o);
-  opt.rotational = rotational;
-  int err = o->trouble.text[0] ? 0 : own_open(o, opt, &conflict, &why);
-  if (err == 0) return 0;
-  if (conflict) {
-    *e = why;
-    return err;
-  }
+  p->options = own_options(o);
+  p->options.rotational = rotational;
+  if (o->trouble.text[0]) return false;
+  p->own = o;
+  p->has_thread = !alone && cluster_thread_start(&p->thread, opening_main, p) == 0;
+  if (!p->has_thread) opening_main(p);
+  return true;
+}
+
+/* Keeps a drive that did not open out of service. Returns true if it waits for its check. */
+static bool opening_failed(struct own_drive *o, int err, struct drive_error why) {
   o->trouble = why;
   if (err != ERR_DRIVE_FAILED && err != ERR_CORRUPT && err != -EUCLEAN && err != -ENOENT &&
       err != DRIVE_INDEX_AWAY)
-    return 0;
+    return false;
   size_t path_len = strlen(own_path(o)); /* the log line already names the path */
   bool prefixed = strncmp(why.text, own_path(o), path_len) == 0 && why.text[path_len] == ':';
   own_record_failed(o, prefixed ? why.text + path_len + 2 : why.text);
   keeper_postpone(o, 0);
-  ++*failed;
-  return 0;
+  return true;
+}
+
+/* Returns an error only for an operator's mistake. */
+static int openings_run(struct cluster *c, unsigned *failed, struct drive_error *e) {
+  const char *paths[MAP_DRIVES_MAX];
+  enum config_switch rotational[MAP_DRIVES_MAX];
+  struct opening *all = calloc(c->own_count, sizeof *all);
+  if (!all) return error_words(e, -ENOMEM, "cannot open the drives: %s", err_words(-ENOMEM));
+  for (unsigned i = 0; i < c->own_count; i++)
+    paths[i] = c->own[i].trouble.text[0] ? NULL : own_path(&c->own[i]);
+  spin_up_drives(paths, c->own_count, c->config->drive.rotational, rotational);
+  for (unsigned i = 0; i < c->own_count; i++) {
+    if (!paths[i])
+      keeper_postpone(&c->own[i], c->config->repair.check_after_ms);
+    else if (!opening_begin(&all[i], &c->own[i], rotational[i], !c->table))
+      ++*failed;
+    else if (!all[i].has_thread && all[i].conflict)
+      break;
+  }
+  int err = 0;
+  for (struct opening *p = all; p < all + c->own_count; p++) {
+    if (p->has_thread) pthread_join(p->thread, NULL);
+    if (p->err < 0 && !p->conflict) *failed += opening_failed(p->own, p->err, p->why);
+    if (!p->conflict || err < 0) continue;
+    err = p->err;
+    *e = p->why;
+  }
+  free(all);
+  return err;
 }
 
 /* A host whose drives have all failed or are empty must run to check or replace them. It builds the
@@ -218,19 +263,9 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
     return error_words(e, err, "state directory %s: cannot open `serials`: %s",
                        c->config->server.state_dir,
                        next_file_error(err, c->config->server.state_dir).text);
-  const char *paths[MAP_DRIVES_MAX];
-  enum config_switch rotational[MAP_DRIVES_MAX];
-  for (unsigned i = 0; i < c->own_count; i++)
-    paths[i] = c->own[i].trouble.text[0] ? NULL : own_path(&c->own[i]);
-  spin_up_drives(paths, c->own_count, c->config->drive.rotational, rotational);
-  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
-    if (o->trouble.text[0])
-      keeper_postpone(o, c->config->repair.check_after_ms);
-    else
-      err = open_drive(o, rotational[o - c->own], &failed, e);
-    if (err < 0) return err;
-    usable += o->open != NULL;
-  }
+  err = openings_run(c, &failed, e);
+  if (err < 0) return err;
+  for (unsigned i = 0; i < c->own_count; i++) usable += c->own[i].open != NULL;
   if (usable || ((failed || waits) && table_without_index(c, formatted))) return 0;
   *e = formatted->trouble;
   return ERR_CONFIG;

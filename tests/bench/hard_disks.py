@@ -282,16 +282,21 @@ class Rack:
                           lambda: start_s(server, PROBE))
 
     def starts(self) -> None:
-        """Each object is a file on each drive."""
-        files = self.keys // 5 + 1
-        with self.serving("start", settings="inline_max: 0\nappend_max: 0") as server:
-            self.turn.send(server, "PUT", KIB, 64, "", files, scatter=SCATTER)
-            for end in ("stop", "kill"):
+        """A fifth of kofn's chunks are files, and the others lie in segments. The kill finds writes in the log."""
+        files = self.keys // 5
+        with self.serving("start", settings=f"inline_max: 0\nappend_max: {SMALL // K}") as server:
+            if isinstance(server, Minio):
+                self.copy_small(server)
+            else:
+                self.turn.send(server, "PUT", 2 * SMALL, 64, "file", files, scatter=SCATTER)
+                self.small("PUT", 256, self.keys - files)
+            for number, end in enumerate(("stop", "kill"), 1):
                 self.remount()
                 with self.counted() as used:
                     seconds = start_s(server, PROBE)
-                self.turn.record(f"cold start after a {end}, {files:,} files a disk", seconds, "s", None, each(used, 1))
-                self.turn.send(server, "PUT", MIB, 2, end, 4)
+                self.turn.record(f"cold start after a {end}, {self.keys:,} chunks a disk", seconds, "s", None,
+                                 each(used, 1))
+                self.small("PUT", 32, NEW_KEYS, self.seconds / 4, first=number * NEW_KEYS)
                 server.kill()
 
     def run(self) -> None:
