@@ -603,9 +603,12 @@ def main():
                 assert suite.fault.loaded > 0, "the library was never in front"
     finally:
         shutil.rmtree(directory, ignore_errors=True)
-    done = ", ".join(f"{k} {n}" for k, n in suite.runs.items())
+    phases = {"load": "under load", "start": "at the start", "stop": "at the stop", "format": "in a first start",
+              "map": "with a cut map"}
+    done = ", ".join(f"{sum(n for k, n in suite.runs.items() if k.startswith(phase))} {words}"
+                     for phase, words in phases.items())
     print("RESULT " + json.dumps({
-        "suite": "io_errors", "done": f"{sum(suite.runs.values())} runs, {suite.reached} with a failed call: {done}",
+        "suite": "io_errors", "done": f"{sum(suite.runs.values())} runs ({done}), {suite.reached} with a failed call",
         "found": "none", "seconds": round(time.monotonic() - started),
         "figures": f"{suite.gone} times the drive went, at most {suite.slowest:.2f} s after the error; "
                    f"{suite.checked} objects read back at every host"}))
