@@ -35,6 +35,7 @@ import move
 import notify
 import options
 import page
+import paired
 import peer_tls
 import quota
 import repair
@@ -73,6 +74,7 @@ MODULES = {
     "restart": restart.measure,
     "write-counts": writes.counts,
     "slowed-puts": writes.slowed,
+    "paired": paired.measure,
     "import": importing.beside_others,
     "import-memory": importing.memory,
     "keys": many_keys.measure,
@@ -476,8 +478,8 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--dir", help="where the drives and nginx's files lie; a new directory below it is used")
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
-                        help="another build of kofn, for the parts `write-counts`, `slowed-puts`, `hard-disks` and "
-                        "`network`")
+                        help="another build of kofn, for the parts `paired`, `write-counts`, `slowed-puts`, "
+                        "`hard-disks` and `network`")
     parser.add_argument("--json", metavar="FILE")
     parser.add_argument("--html", metavar="FILE")
     parser.add_argument("--markdown", metavar="FILE")

@@ -23,13 +23,10 @@ import stores
 import subjects
 from bench import GIB, KIB, MIB, Load, finish
 from page import Figures, size_words
+from paired import DELETE_CONNECTIONS, LOADS, PAGE_KEYS, SMALL
 
-SMALL, PAGE_KEYS = 4 * KIB, 1000
-# size: connections, and the objects that GETs read
-LOADS = {SMALL: (64, PAGE_KEYS), 64 * KIB: (16, 256), MIB: (16, 128), 64 * MIB: (4, 4)}
 SIZES_OF_SIX = (64 * KIB, MIB)
 SIZES_OF_NGINX = (MIB, 64 * MIB)  # The part `healthy` has the others.
-DELETE_CONNECTIONS = 16
 PUT_BYTES_MAX = 2 * GIB
 FILL_SECONDS_MAX = 40
 CLEANERS = 16  # threads: a file system that discards freed blocks waits for the disk with each file

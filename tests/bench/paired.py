@@ -1,0 +1,125 @@
+"""paired.py: the part `paired`: the loads of the part `stores`, for this build beside another (--other).
+
+A shared machine changes its speed from second to second. Both builds therefore run all the time, and take short turns
+at each load. The figure is the median of the ratios of neighbouring turns.
+"""
+import shutil
+import statistics
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+import stores
+import subjects
+import writes
+from page import MIB, Table, size_words
+
+if TYPE_CHECKING:
+    from bench import Bench
+
+KIB = 1 << 10
+SMALL, PAGE_KEYS = 4 * KIB, 1000
+# size: connections, and the objects that GETs read
+LOADS = {SMALL: (64, PAGE_KEYS), 64 * KIB: (16, 256), MIB: (16, 128), 64 * MIB: (4, 4)}
+DELETE_CONNECTIONS = 16
+TURNS, TURN_SECONDS, TURN_KEYS_MAX = 20, 0.25, 100_000
+FILL_SECONDS_MAX, SETTLE_SECONDS = 60, 2
+TRICKLE_BYTES_S = 20 * SMALL
+
+
+class Pair:
+    def __init__(self, bench: "Bench", layout: str) -> None:
+        self.bench, self.layout = bench, layout
+        self.both = [bench.start(subjects.kofn(bench.dir, binary, layout, name))
+                     for name, binary in writes.builds(bench).items()]
+        self.turns = bench.args.rounds or (4 if bench.args.quick else TURNS)
+        self.stored: dict[tuple[str, int, int], int] = {}  # subject, size and turn: the objects that its PUTs made
+        self.rows: list[list[str]] = []
+
+    def send(self, subject: subjects.Kofn, method: str, size: int, connections: int, prefix: str, keys: int,
+             seconds: float = TURN_SECONDS) -> tuple[int, float]:
+        """Returns the requests, and their rate."""
+        got = self.bench.load(subject, method, size, connections, seconds, prefix, keys, once=method != "GET",
+                              sign=True).run()
+        if got["errors"] or not got["requests"]:
+            raise RuntimeError(f"{subject.name}: {method} of {size} bytes: {got['error'] or 'no answer'}")
+        return got["requests"], got["requests"] / got["seconds"]
+
+    def compare(self, load: str, rate: Callable[[subjects.Kofn, int], float]) -> None:
+        rates: dict[subjects.Kofn, list[float]] = {subject: [] for subject in self.both}
+        for turn in range(self.turns):
+            for subject in self.both if turn % 2 == 0 else reversed(self.both):
+                rates[subject].append(rate(subject, turn))
+        ratios = sorted(this / other for this, other in zip(*rates.values(), strict=True))
+        self.rows.append([self.layout, load, *(f"{statistics.median(each):,.0f}" for each in rates.values()),
+                          f"{statistics.median(ratios):.2f}",
+                          f"{ratios[len(ratios) // 4]:.2f} to {ratios[-1 - len(ratios) // 4]:.2f}"])
+        self.bench.say(", ".join(self.rows[-1]))
+
+    def gets(self, size: int, state: str = "") -> None:
+        connections, keys = LOADS[size]
+        self.compare(f"GET {size_words(size)} x{connections}{state}",
+                     lambda subject, _: self.send(subject, "GET", size, connections, f"get{size}/", keys)[1])
+
+    def gets_beside_writes(self) -> None:
+        """The reads then go through the log's keys in memory."""
+        trickles = [self.bench.load(subject, "PUT", SMALL, 1, FILL_SECONDS_MAX, "trickle/", TURN_KEYS_MAX,
+                                    rate=TRICKLE_BYTES_S).start() for subject in self.both]
+        try:
+            self.gets(SMALL, ", beside 20 PUTs a second")
+        finally:
+            for trickle in trickles:
+                trickle.process.kill()
+                trickle.process.communicate()
+
+    def pages(self, subject: subjects.Kofn, _turn: int) -> float:
+        url = f"{subject.urls()[0].rstrip('/')}?list-type=2&max-keys={PAGE_KEYS}&prefix=get{SMALL}%2F"
+        count, begin = 0, time.monotonic()
+        while (seconds := time.monotonic() - begin) < TURN_SECONDS:
+            assert stores.request(subject.user, "GET", url).count(b"<Key>") == PAGE_KEYS
+            count += 1
+        return count / seconds
+
+    def puts(self, size: int) -> None:
+        def rate(subject: subjects.Kofn, turn: int) -> float:
+            self.stored[subject.name, size, turn], each_s = self.send(subject, "PUT", size, LOADS[size][0],
+                                                                      f"put{size}/{turn}/", TURN_KEYS_MAX)
+            return each_s
+
+        self.compare(f"PUT {size_words(size)} x{LOADS[size][0]}", rate)
+
+    def deletes(self, subject: subjects.Kofn, turn: int) -> float:
+        return self.send(subject, "DELETE", SMALL, DELETE_CONNECTIONS, f"put{SMALL}/{turn}/",
+                         self.stored[subject.name, SMALL, turn])[1]
+
+    def measure(self, sizes: list[int]) -> None:
+        for subject in self.both:
+            for size in sizes:
+                self.send(subject, "PUT", size, 4, f"get{size}/", LOADS[size][1], FILL_SECONDS_MAX)
+                self.send(subject, "GET", size, 4, f"get{size}/", LOADS[size][1], 1)  # fills the caches
+        time.sleep(SETTLE_SECONDS)
+        for size in sizes:
+            self.gets(size)
+        if SMALL in sizes:
+            self.compare("list page of 1,000", self.pages)
+            self.gets_beside_writes()
+            self.puts(SMALL)
+            self.compare(f"DELETE 4 KiB x{DELETE_CONNECTIONS}", self.deletes)
+        for size in sizes:
+            if size != SMALL:
+                self.puts(size)
+
+
+def measure(bench: "Bench") -> Table:
+    rows: list[list[str]] = []
+    if not bench.args.other:
+        bench.say("skipped paired: --other names no second build")
+    for layout in bench.args.layouts or ("one", "three") if bench.args.other else ():
+        pair = Pair(bench, layout)
+        pair.measure([size for size in LOADS if size in (bench.args.sizes or LOADS)])
+        rows += pair.rows
+        for subject in pair.both:
+            subject.stop()
+            shutil.rmtree(subject.cluster.dir)
+    return ("Requests a second of this build and another, in short turns",
+            ["layout", "load", "this", "other", "ratio", "the middle half of the ratios"], rows)
