@@ -1,61 +1,9 @@
-/* bytes.c: implements the checked reader and writer of bytes.h. Integers are big-endian on disk and
- * on the wire. */
+/* bytes.c: implements the checked writer of bytes.h. */
 #include "config/base/bytes.h"
 
 #include <stdlib.h>
 
 #define WRITER_CAP_FIRST 128
-
-/* Returns the next `len` bytes. After the first short read it always returns NULL. */
-static const uint8_t *reader_take(struct byte_reader *r, size_t len) {
-  if (r->failed || len > byte_reader_left(r)) {
-    r->failed = true;
-    return NULL;
-  }
-  const uint8_t *at = r->at;
-  if (len > 0) r->at += len; /* NULL + 0 is undefined */
-  return at;
-}
-
-uint8_t get_u8(struct byte_reader *r) {
-  const uint8_t *at = reader_take(r, 1);
-  return at ? *at : 0;
-}
-
-uint16_t get_u16(struct byte_reader *r) {
-  const uint8_t *at = reader_take(r, 2);
-  return at ? load_be16(at) : 0;
-}
-
-uint32_t get_u32(struct byte_reader *r) {
-  const uint8_t *at = reader_take(r, 4);
-  return at ? load_be32(at) : 0;
-}
-
-uint64_t get_u64(struct byte_reader *r) {
-  const uint8_t *at = reader_take(r, 8);
-  return at ? load_be64(at) : 0;
-}
-
-struct id128 get_id(struct byte_reader *r) {
-  struct id128 id = {{0}};
-  const uint8_t *at = reader_take(r, sizeof id.bytes);
-  if (at) memcpy(id.bytes, at, sizeof id.bytes);
-  return id;
-}
-
-struct slice get_bytes(struct byte_reader *r, size_t len) {
-  const uint8_t *at = reader_take(r, len);
-  return at ? slice_of(at, len) : (struct slice){NULL, 0};
-}
-
-struct slice get_str16(struct byte_reader *r) {
-  return get_bytes(r, get_u16(r));
-}
-
-struct slice get_str32(struct byte_reader *r) {
-  return get_bytes(r, get_u32(r));
-}
 
 void byte_writer_free(struct byte_writer *w) {
   if (!w) return;
@@ -64,7 +12,8 @@ void byte_writer_free(struct byte_writer *w) {
   w->len = w->cap = 0;
 }
 
-static bool writer_grow(struct byte_writer *w, size_t need) {
+/* It stays out of line, so that put_space is small enough to be inlined below. */
+__attribute__((noinline)) static bool writer_grow(struct byte_writer *w, size_t need) {
   size_t cap = w->cap ? w->cap : MIN((size_t)WRITER_CAP_FIRST, w->max);
   while (cap < need) cap = cap > w->max / 2 ? w->max : cap * 2;
   uint8_t *data = realloc(w->data, cap);

@@ -1,6 +1,7 @@
 /* bytes.h: reading and writing byte strings with every length checked.
  *
- * A reader or writer remembers its first failure: the caller checks once, at the end. */
+ * A reader or writer remembers its first failure: the caller checks once, at the end. Integers
+ * are big-endian on disk and on the wire. */
 #ifndef KOFN_CONFIG_BASE_BYTES_H
 #define KOFN_CONFIG_BASE_BYTES_H
 
@@ -18,16 +19,58 @@ static inline struct byte_reader byte_reader_of(struct slice s) {
 static inline size_t byte_reader_left(const struct byte_reader *r) {
   return (size_t)(r->end - r->at);
 }
-uint8_t get_u8(struct byte_reader *r);
-uint16_t get_u16(struct byte_reader *r);
-uint32_t get_u32(struct byte_reader *r);
-uint64_t get_u64(struct byte_reader *r);
-struct id128 get_id(struct byte_reader *r);
+/* Returns the next `len` bytes. After the first short read it always returns NULL. */
+static inline const uint8_t *byte_reader_take(struct byte_reader *r, size_t len) {
+  if (r->failed || len > byte_reader_left(r)) {
+    r->failed = true;
+    return NULL;
+  }
+  const uint8_t *at = r->at;
+  if (len > 0) r->at += len; /* NULL + 0 is undefined */
+  return at;
+}
+
+static inline uint8_t get_u8(struct byte_reader *r) {
+  const uint8_t *at = byte_reader_take(r, 1);
+  return at ? *at : 0;
+}
+
+static inline uint16_t get_u16(struct byte_reader *r) {
+  const uint8_t *at = byte_reader_take(r, 2);
+  return at ? load_be16(at) : 0;
+}
+
+static inline uint32_t get_u32(struct byte_reader *r) {
+  const uint8_t *at = byte_reader_take(r, 4);
+  return at ? load_be32(at) : 0;
+}
+
+static inline uint64_t get_u64(struct byte_reader *r) {
+  const uint8_t *at = byte_reader_take(r, 8);
+  return at ? load_be64(at) : 0;
+}
+
+static inline struct id128 get_id(struct byte_reader *r) {
+  struct id128 id = {{0}};
+  const uint8_t *at = byte_reader_take(r, sizeof id.bytes);
+  if (at) memcpy(id.bytes, at, sizeof id.bytes);
+  return id;
+}
+
 /* Returns the next `len` bytes, borrowed from the input. */
-struct slice get_bytes(struct byte_reader *r, size_t len);
+static inline struct slice get_bytes(struct byte_reader *r, size_t len) {
+  const uint8_t *at = byte_reader_take(r, len);
+  return at ? slice_of(at, len) : (struct slice){NULL, 0};
+}
+
 /* These read a length (u16 or u32) and then that many bytes. */
-struct slice get_str16(struct byte_reader *r);
-struct slice get_str32(struct byte_reader *r);
+static inline struct slice get_str16(struct byte_reader *r) {
+  return get_bytes(r, get_u16(r));
+}
+
+static inline struct slice get_str32(struct byte_reader *r) {
+  return get_bytes(r, get_u32(r));
+}
 
 /* A writer doubles its buffer up to `max` bytes. At that limit, or when memory runs out, it sets
  * `failed` and writes nothing more. The caller zero-initialises it and sets `max`. */
