@@ -1,7 +1,8 @@
 """paired.py: the part `paired`: the loads of the part `stores`, for this build beside another (--other).
 
 A shared machine changes its speed from second to second. Both builds therefore run all the time, and take short turns
-at each load. The figure is the median of the ratios of neighbouring turns.
+at each load. The figure is the median of the ratios of neighbouring turns. The build that fills its caches first can
+be 5 % slower, so each is the first in one of two passes.
 """
 import shutil
 import statistics
@@ -22,19 +23,18 @@ SMALL, PAGE_KEYS = 4 * KIB, 1000
 # size: connections, and the objects that GETs read
 LOADS = {SMALL: (64, PAGE_KEYS), 64 * KIB: (16, 256), MIB: (16, 128), 64 * MIB: (4, 4)}
 DELETE_CONNECTIONS = 16
-TURNS, TURN_SECONDS, TURN_KEYS_MAX = 20, 0.25, 100_000
+TURNS, TURN_SECONDS, TURN_KEYS_MAX = 10, 0.25, 100_000
 FILL_SECONDS_MAX, SETTLE_SECONDS = 60, 2
 TRICKLE_BYTES_S = 20 * SMALL
+Rates = dict[str, dict[str, list[float]]]  # load, build: the rate of each turn
 
 
 class Pair:
-    def __init__(self, bench: "Bench", layout: str) -> None:
-        self.bench, self.layout = bench, layout
-        self.both = [bench.start(subjects.kofn(bench.dir, binary, layout, name))
-                     for name, binary in writes.builds(bench).items()]
-        self.turns = bench.args.rounds or (4 if bench.args.quick else TURNS)
+    def __init__(self, bench: "Bench", layout: str, order: tuple[str, str], rates: Rates) -> None:
+        self.bench, self.order, self.rates = bench, order, rates
+        self.both = [bench.start(subjects.kofn(bench.dir, writes.builds(bench)[name], layout, name)) for name in order]
+        self.turns = bench.args.rounds or (2 if bench.args.quick else TURNS)
         self.stored: dict[tuple[str, int, int], int] = {}  # subject, size and turn: the objects that its PUTs made
-        self.rows: list[list[str]] = []
 
     def send(self, subject: subjects.Kofn, method: str, size: int, connections: int, prefix: str, keys: int,
              seconds: float = TURN_SECONDS) -> tuple[int, float]:
@@ -46,15 +46,11 @@ class Pair:
         return got["requests"], got["requests"] / got["seconds"]
 
     def compare(self, load: str, rate: Callable[[subjects.Kofn, int], float]) -> None:
-        rates: dict[subjects.Kofn, list[float]] = {subject: [] for subject in self.both}
+        self.bench.say(f"{self.both[0].name}: {load}")
+        rates = self.rates.setdefault(load, {"this": [], "other": []})
         for turn in range(self.turns):
-            for subject in self.both if turn % 2 == 0 else reversed(self.both):
-                rates[subject].append(rate(subject, turn))
-        ratios = sorted(this / other for this, other in zip(*rates.values(), strict=True))
-        self.rows.append([self.layout, load, *(f"{statistics.median(each):,.0f}" for each in rates.values()),
-                          f"{statistics.median(ratios):.2f}",
-                          f"{ratios[len(ratios) // 4]:.2f} to {ratios[-1 - len(ratios) // 4]:.2f}"])
-        self.bench.say(", ".join(self.rows[-1]))
+            for at in (turn % 2, 1 - turn % 2):
+                rates[self.order[at]].append(rate(self.both[at], turn))
 
     def gets(self, size: int, state: str = "") -> None:
         connections, keys = LOADS[size]
@@ -110,16 +106,25 @@ class Pair:
                 self.puts(size)
 
 
+def row_of(this: list[float], other: list[float]) -> list[str]:
+    ratios = sorted(a / b for a, b in zip(this, other, strict=True))
+    return [f"{statistics.median(this):,.0f}", f"{statistics.median(other):,.0f}", f"{statistics.median(ratios):.2f}",
+            f"{ratios[len(ratios) // 4]:.2f} to {ratios[-1 - len(ratios) // 4]:.2f}"]
+
+
 def measure(bench: "Bench") -> Table:
-    rows: list[list[str]] = []
-    if not bench.args.other:
+    rows = []
+    layouts = (bench.args.layouts or ["one", "three"]) if bench.args.other else []
+    if not layouts:
         bench.say("skipped paired: --other names no second build")
-    for layout in bench.args.layouts or ("one", "three") if bench.args.other else ():
-        pair = Pair(bench, layout)
-        pair.measure([size for size in LOADS if size in (bench.args.sizes or LOADS)])
-        rows += pair.rows
-        for subject in pair.both:
-            subject.stop()
-            shutil.rmtree(subject.cluster.dir)
+    for layout in layouts:
+        rates: Rates = {}
+        for order in (("this", "other"), ("other", "this")):
+            pair = Pair(bench, layout, order, rates)
+            pair.measure([size for size in LOADS if size in (bench.args.sizes or LOADS)])
+            for subject in pair.both:
+                subject.stop()
+                shutil.rmtree(subject.cluster.dir)
+        rows += [[layout, load, *row_of(**both)] for load, both in rates.items()]
     return ("Requests a second of this build and another, in short turns",
             ["layout", "load", "this", "other", "ratio", "the middle half of the ratios"], rows)
