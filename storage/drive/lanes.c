@@ -446,6 +446,8 @@ struct stall lanes_stall(struct drive_lanes *l) {
 
 /* ---- without a lane ---- */
 
+#define FAULT_US_MIN 10 /* A quicker read has hardly waited for a disk. */
+
 /* Returns the number of major page faults of this thread. */
 static long faults_of_thread(void) {
   struct rusage usage;
@@ -455,10 +457,12 @@ static long faults_of_thread(void) {
 bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct peer_reply *reply) {
   assert(req->verb == PEER_READ || req->verb == PEER_LOOK);
   static _Thread_local long faults_seen = -1; /* earlier faults did not come from the index */
-  uint64_t now = lanes_now_ms();
+  static _Thread_local unsigned reads;
+  const uint64_t began_us = lanes_now_us(), now = began_us / 1000;
   if (now < atomic_load_explicit(&l->cold_until_ms, memory_order_relaxed)) return false;
   drive_read(l->drive, req, reply);
   lanes_check_failed(l);
+  if (reads++ % LANES_QUICK_READS_MAX && lanes_now_us() - began_us < FAULT_US_MIN) return true;
   long faults = faults_of_thread();
   if (faults_seen >= 0 && faults != faults_seen)
     atomic_store_explicit(&l->cold_until_ms, now + LANES_COLD_MS, memory_order_relaxed);

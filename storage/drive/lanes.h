@@ -50,6 +50,7 @@ struct stall lanes_stall(struct drive_lanes *lanes);
  * LANES_COLD_MS. Call it only while the lanes respond, so that a hung drive blocks the caller at
  * most once. */
 #define LANES_COLD_MS 1000
+#define LANES_QUICK_READS_MAX 16 /* It counts the faults after a slow READ, or after so many. */
 _must_check_ bool lanes_read_here(struct drive_lanes *lanes, struct peer_request *req,
                                   struct peer_reply *reply);
 /* Finishes what was submitted (lazy commits too), joins the threads, closes the drive. */

@@ -385,9 +385,10 @@ static void check_cold(void) {
   BED_CHECK(lanes_read_here(lanes, &req, &reply));
   free(reply.body);
   if (fault_once(b.path)) {
-    BED_CHECK(lanes_read_here(lanes, &req, &reply)); /* finds out */
-    free(reply.body);
-    BED_CHECK(!lanes_read_here(lanes, &req, &reply));
+    for (unsigned reads = 0; lanes_read_here(lanes, &req, &reply); reads++) {
+      free(reply.body);
+      BED_CHECK(reads < LANES_QUICK_READS_MAX);
+    }
   } else {
     printf("lanes: SKIPPED: no page of a file can be made cold here\n");
   }
