@@ -213,7 +213,7 @@ static bool get_name(struct byte_reader *r, char out[CONFIG_NAME_BYTES_MAX + 1])
 
 static void get_fixed(struct byte_reader *r, uint8_t *out, size_t len) {
   struct slice s = get_bytes(r, len);
-  if (!r->failed) memcpy(out, s.data, len);
+  if (s.len > 0) memcpy(out, s.data, s.len);
 }
 
 static int get_hello(struct slice bytes, struct hello *h,

@@ -113,8 +113,8 @@ int chunk_trailer_decode(struct slice bytes, struct chunk_info *ret_info) {
   (void)get_str16(&r);
   info.digest = get_id(&r);
   (void)get_u32(&r);
-  if (r.failed || byte_reader_left(&r) != 0) return ERR_CORRUPT;
-  info.crcs = malloc((size_t)info.unit_count * sizeof info.crcs[0]);
+  if (r.failed || byte_reader_left(&r) != 0 || table.len == 0) return ERR_CORRUPT;
+  info.crcs = malloc(table.len);
   if (!info.crcs) return -ENOMEM;
   for (uint64_t i = 0; i < info.unit_count; i++) info.crcs[i] = load_be32(table.data + 4 * i);
   *ret_info = info;
