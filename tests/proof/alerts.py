@@ -120,12 +120,15 @@ def faults(c, p):
                          "</TargetBucket></LoggingEnabled></BucketLoggingStatus>", host=0), 200)
         expect(c.request("DELETE", "/gone", host=0), 204)
         c.get(B, "k", host=0)
-    with p.raises("KofnReplicationRefused", "KofnReplicationBehind"):  # The copy has no room.
+    with p.raises("KofnReplicationRefused"):  # The copy has no room.
         for bucket in ("copied", "copy"):
             c.make_bucket(bucket, host=0)
         assert c.hosts[0].request_admin("PUT", "/admin/v1/quota?bucket=copy&bytes=1")[0] == 200
         expect(sites.set_rules(c, "copied", sites.rule("self/copy")), 200)
         expect(c.put("copied", "k", "too large"), 200)
+    with p.raises("KofnReplicationBehind"):
+        expect(sites.set_rules(c, "copied", sites.rule("away/copy")), 200)
+        expect(c.put("copied", "k", "waits"), 200)
     expect(c.request("DELETE", "/copied?replication"), 204)
     with p.raises("KofnDriveFilling"):
         for host in c.hosts:  # Another program fills the disk.
@@ -151,7 +154,8 @@ def run(_arguments, directory):
                 settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB")
     for host in c.hosts:
         host.prefix = [*MOUNT, str(host.drives[0])]
-    sites.add_remotes(c, sites.remote("self", c, ca_file=c.ca_file))
+    itself = sites.remote("self", c, ca_file=c.ca_file)
+    sites.add_remotes(c, itself, itself | {"name": "away", "url": f"https://127.0.0.1:{free_ports(1)[0]}"})
     clock = clock_fault.ClockFault(directory / "clock")
     for host in c.hosts[1:]:
         host.prefix += ["env", *(f"{name}={value}" for name, value in clock.env.items())]
