@@ -221,11 +221,18 @@ static void *thread_main(void *arg) {
   return NULL;
 }
 
+/* If another allocator is loaded, glibc sets its own up in the first trim, and without a lock. */
+static void trim_first(void) {
+  malloc_trim(0);
+}
+
 /* Only the main thread handles stop signals. The signals of faults must stay unblocked. */
 int checkpoint_start(struct logged *l) {
   static const int own[] = {SIGBUS, SIGSEGV, SIGFPE, SIGILL, SIGABRT};
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
   sigset_t set, old;
   if (l->has_thread) return 0;
+  pthread_once(&once, trim_first);
   l->wrote_ms = now_ms();
   sigfillset(&set);
   for (size_t i = 0; i < ARRAY_LEN(own); i++) sigdelset(&set, own[i]);
