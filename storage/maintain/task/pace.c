@@ -42,6 +42,7 @@ static void pace_grant(struct env_timer *t) {
 
 void pace_open(struct runner *r) {
   r->pace.bandwidth = r->options.bandwidth;
+  r->pace.rate = r->options.bandwidth ? r->options.bandwidth : BANDWIDTH_AUTO;
   r->pace.timer.fire = pace_grant;
   for (enum permit kind = 0; kind < PERMITS; kind++) list_init(&r->pace.waiting[kind]);
 }
@@ -59,9 +60,9 @@ void pace_give(struct runner *r, enum permit kind) {
 uint64_t pace_spend(struct runner *r, uint64_t bytes) {
   struct pace *p = &r->pace;
   uint64_t now_us = env_now_ms(r->o->env) * 1000;
-  if (p->bandwidth != BANDWIDTH_AUTO) {
+  if (p->rate != BANDWIDTH_AUTO) {
     p->resume_us = MAX(p->resume_us, now_us - MIN(now_us, PACE_CREDIT_US));
-    if (p->bandwidth) p->resume_us += bytes * 1000000 / p->bandwidth;
+    p->resume_us += bytes * 1000000 / p->rate;
   } else if (now_us > p->resume_us) {
     uint64_t worked_us = MIN(now_us - p->resume_us, PACE_WORK_MS_MAX * 1000);
     p->resume_us = now_us + (p->clients ? worked_us * PACE_REST_TIMES : 0);
@@ -85,7 +86,8 @@ void pace_heard(struct runner *r, unsigned drive, uint64_t client_ops) {
 void pace_set(struct runner *r, uint64_t bandwidth) {
   struct pace *p = &r->pace;
   bool idle = p->bandwidth == BANDWIDTH_AUTO && r->running == 0;
-  if (bandwidth != p->bandwidth || idle) p->resume_us = env_now_ms(r->o->env) * 1000;
+  if ((bandwidth && bandwidth != p->bandwidth) || idle) p->resume_us = env_now_ms(r->o->env) * 1000;
+  if (bandwidth) p->rate = bandwidth;
   p->bandwidth = bandwidth;
   pace_arm(r);
 }

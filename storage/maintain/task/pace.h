@@ -19,7 +19,8 @@ struct permit_wait {
 };
 
 struct pace {
-  uint64_t bandwidth;
+  uint64_t bandwidth; /* 0: nothing begins */
+  uint64_t rate;      /* the last one but 0, at which work that has begun goes on */
   unsigned held[PERMITS];
   struct list waiting[PERMITS];
   struct env_timer timer;

@@ -10,6 +10,7 @@ from wire import eventually
 
 POOLS = [("default", "2+1", ", stripe_unit: 16KiB"), ("wide", "4+2:cauchy", ", stripe_unit: 4KiB, write_quorum: 5"),
          ("copies", "1+2", ", stripe_unit: 1MiB")]
+SLOW_BYTES_S = 256 << 10
 
 
 def pooled(**options):
@@ -28,7 +29,7 @@ def move(c, pool, bucket=B):
 
 def begin_slowly(c, pool):
     """Begins a move, and returns when some of the bucket is copied. The bucket must hold some megabytes."""
-    kofn(c, "heal", "bandwidth", "256KiB")
+    kofn(c, "heal", "bandwidth", str(SLOW_BYTES_S))
     kofn(c, "bucket", "move", B, pool)
     eventually("the copy has begun", lambda: (state(c)["copied"] or {}).get("objects"))
 

@@ -1,10 +1,11 @@
 """test_bucket_move_orders.py: what `kofn bucket` refuses and says, and how a move is cancelled."""
 import subprocess
+import time
 
 import pytest
 
 from heal_bed import SIZES, B, away, command, each, says, whole
-from move_bed import begin_slowly, blobs, move, pooled, state
+from move_bed import SLOW_BYTES_S, begin_slowly, blobs, move, pooled, state
 from plan_bed import apply, file_of
 from program import kofn
 from wire import eventually
@@ -20,9 +21,12 @@ def store():
 def test_cancel(c, store):
     """The present pool cancels a move, whose copy then leaves the drives"""
     before = blobs(c)
+    began = time.monotonic()
     begin_slowly(c, "wide")
     kofn(c, "heal", "bandwidth", "0")
     says(c, "copying to wide, which has .*\n  waiting: .*kofn heal bandwidth", "bucket", "status")
+    copied = state(c)["copied"]["bytes"]
+    assert copied < (time.monotonic() - began) * SLOW_BYTES_S + 4 * max(SIZES), "the pause has lifted the limit"
     assert "must end first" in kofn(c, "bucket", "move", B, "copies", ends=2)
     refusal = store.ask("DELETE", f"/{B}")
     assert refusal.status == 409 and b"kofn bucket status" in refusal.body, refusal.body
