@@ -6,6 +6,7 @@
 writing. A load that writes is charged for what follows it, up to kofn's stop, and its rate is at most what the busiest
 disk's time allows. The counts hold on a busy machine, and the rates need a quiet one.
 """
+import concurrent.futures
 import contextlib
 import ctypes
 import mmap
@@ -39,7 +40,7 @@ NEW_KEYS = 10**8  # are set aside for each load that writes
 CACHED, CACHED_BYTES, CACHED_PAUSE_S = "cached", 100, 0.005
 PROBE = f"{CACHED}0"
 FLUSHES_S = 1 / model_disk.TURN_S
-MLOCK_ONFAULT = 1
+MLOCK_ONFAULT, PIN_EVERY_S = 1, 10
 why_not = model_disk.why_not
 
 
@@ -75,7 +76,7 @@ class Rack:
         self.kept_keys = max(1, self.keys - min(1000, self.keys // 3))  # The others are there to be deleted.
         self.cold_keys = max(1, self.kept_keys // 25)  # Few of them share a page.
         self.middle_keys, self.large = (40, LARGE // 4) if turn.args.quick else (200, LARGE)
-        self.pinned: list[mmap.mmap] = []
+        self.pinned: dict[pathlib.Path, list[mmap.mmap]] = {}
 
     @contextlib.contextmanager
     def serving(self, name: str, hosts: int = 1, settings: str = "") -> Iterator[Server]:
@@ -117,19 +118,23 @@ class Rack:
             self.small("PUT", 256, self.keys)
 
     def pin(self) -> None:
-        """Reads kofn's index and keeps it in memory, as a host that has enough of it does after a while."""
+        """Reads what is new of kofn's index and keeps it in memory, as a host that has enough of it does."""
         for path in (p for disk in self.disks for p in disk.path.glob("*/index/data.mdb")):
             with open(path, "r+b", 0) as file:
+                begin = file.seek(sum(map(len, self.pinned.setdefault(path, []))))
                 while file.read(16 * MIB):
                     pass
-                self.pinned.append(pages := mmap.mmap(file.fileno(), 0))
+                if file.tell() == begin:
+                    continue
+                self.pinned[path].append(pages := mmap.mmap(file.fileno(), file.tell() - begin, offset=begin))
             model_disk.libc.mlock2(ctypes.byref(ctypes.c_char.from_buffer(pages)), ctypes.c_size_t(len(pages)),
                                    MLOCK_ONFAULT)
             pages[::mmap.PAGESIZE]
 
     def unpin(self) -> None:
         while self.pinned:
-            self.pinned.pop().close()
+            for pages in self.pinned.popitem()[1]:
+                pages.close()
 
     def remount(self) -> None:
         self.server.stop()
@@ -205,8 +210,11 @@ class Rack:
         """Returns the KiB that one request wrote."""
         if not self.server.pids():
             self.start()
-        with self.counted() as used:
-            got = action()
+        with self.counted() as used, concurrent.futures.ThreadPoolExecutor(1) as thread:
+            running = thread.submit(action)
+            while concurrent.futures.wait([running], PIN_EVERY_S).not_done:
+                self.pin()
+            got = running.result()
             time.sleep(1.5)
             if isinstance(self.server, Kofn):
                 self.server.stop()
