@@ -72,6 +72,21 @@ void check_missing(struct job *job) {
     describe(job, SOURCE, job->copy->wanted ? DESCRIBE_TAGS : 0, missing_described);
 }
 
+static void unkept_described(struct job *job) {
+  if (!describe_is_unwanted(job) && !job_refuses_key(job))
+    job_report(job, COPY_UNSUPPORTED,
+               "the target cannot hold all its versions; of a key that ends in a slash, MinIO "
+               "keeps one object and no delete marker");
+  job_end_step(job, STEP_DONE);
+}
+
+void check_unkept(struct job *job) {
+  if (job->version[SOURCE]->marker)
+    unkept_described(job);
+  else
+    describe(job, SOURCE, job->copy->wanted ? DESCRIBE_TAGS : 0, unkept_described);
+}
+
 static void pair_agrees(struct job *job) {
   const struct copy_candidate version = job_candidate(job);
   if (job->copy->arrived) job->copy->arrived(job->copy, &version);
@@ -172,7 +187,7 @@ static void amend_answered(struct job *job) {
 
 static void pair_amend(struct job *job) {
   /* Without ids and times, only the metadata shows that the same bytes were written again. */
-  if (!traits_of(job->copy, TARGET)->exact && newest_only(job->copy) &&
+  if (!traits_of(job->copy, TARGET)->exact && (newest_only(job->copy) || job_key_is_folder(job)) &&
       pair_differences(job, FACTS_HEADERS)) {
     send_version(job);
     return;

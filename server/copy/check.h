@@ -8,6 +8,8 @@
 void check_count(struct job *job);
 /* Reports that the target lacks the source's version at hand, unless it is unwanted. */
 void check_missing(struct job *job);
+/* Likewise for a version of a folder (job.h) that is not the one which the target keeps. */
+void check_unkept(struct job *job);
 /* Compares the version at hand on both sides. COPY_WRITE looks only at what can change, and amends
  * it. If the target's has not been listed, it is asked for by the source's id. */
 void check_pair(struct job *job);

@@ -136,6 +136,11 @@ bool job_refuses_key(struct job *job) {
   return true;
 }
 
+bool job_key_is_folder(const struct job *job) {
+  const struct store_traits *target = traits_of(job->copy, TARGET);
+  return target->minio && target->versioned && job->key.data[job->key.len - 1] == '/';
+}
+
 void job_leave_out(struct job *job) {
   job->versions_left_out++;
   job->bytes_left_out += job->version[SOURCE]->size;

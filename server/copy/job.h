@@ -91,6 +91,9 @@ void job_show_bytes(struct job *job, uint64_t done);
 bool job_key_is_unfit(const struct job *job);
 /* Reports the source's version at hand and returns true, if its key is unfit. */
 bool job_refuses_key(struct job *job);
+/* Returns true if the target keeps one version of the key in spite of its versioning, and takes a
+ * plain DELETE for the removal of that version. */
+bool job_key_is_folder(const struct job *job);
 /* Counts the source's version at hand as neither copied nor compared. */
 void job_leave_out(struct job *job);
 

@@ -234,6 +234,15 @@ static void key_keep_null(struct key *k, const struct version *v) {
                              .marker = v->marker};
 }
 
+/* Of a folder, only the newest object is copied. */
+static bool version_is_unkept(const struct key *k, const struct version *v) {
+  if (!job_key_is_folder(&k->job)) return false;
+  list_foreach(it, &k->sides[SOURCE].newest) {
+    if (!version_of(it)->marker) return version_of(it) != v;
+  }
+  return true;
+}
+
 static bool phase_align(struct key *k) {
   struct history *source = &k->sides[SOURCE], *target = &k->sides[TARGET];
   if (!k->aligning) {
@@ -244,7 +253,10 @@ static bool phase_align(struct key *k) {
   for (struct version *v; target->count > 0;) {
     if (!history_next(source, &v, key_listed)) return false;
     if (!v) break;
-    align_add(&k->align, v);
+    if (version_is_unkept(k, v))
+      align_skip(&k->align);
+    else
+      align_add(&k->align, v);
     if (version_is_null(v)) key_keep_null(k, v);
   }
   /* A comparison lists again before its first finding, or it would report that one twice. */
@@ -387,6 +399,9 @@ static bool phase_versions(struct key *k) {
   if (job->copy->mode == COPY_COUNT) {
     check_count(job);
     k->in_step = true;
+  } else if (version_is_unkept(k, v)) {
+    check_unkept(job);
+    k->in_step = true;
   } else {
     k->in_step = k->place <= k->align.reached ? version_is_there(k, v) : version_is_new(k, v);
   }
@@ -409,7 +424,8 @@ static bool key_has_extras(const struct key *k) {
   const struct copy *copy = k->job.copy;
   const struct history *source = &k->sides[SOURCE], *target = &k->sides[TARGET];
   if (copy->replica)
-    return copy->deletes && !traits_of(copy, SOURCE)->versioned && source->count == 0;
+    return copy->deletes && !traits_of(copy, SOURCE)->versioned && source->count == 0 &&
+           !job_key_is_folder(&k->job);
   if (newest_only(copy)) return source->count == 0;
   return source->count != target->count || source->hash != target->hash;
 }

@@ -47,6 +47,10 @@ void align_begin(struct align *a, const struct align_rules *rules, const struct 
                  uint64_t target_count);
 /* Takes the source's versions, oldest first. */
 void align_add(struct align *a, const struct version *original);
+/* Takes the place of align_add for a version that can have no copy. */
+static inline void align_skip(struct align *a) {
+  a->seen++;
+}
 /* Sets the `peer` of the source's newest versions, which are listed newest first. */
 void align_pair(const struct align *a, struct list *newest);
 

@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import itertools
+import json
 import random
 import threading
 import time
@@ -193,18 +194,28 @@ def test_minio(work):
 
 @real_minio.needed
 @pytest.mark.unshare("--net")
-def test_minio_gets_no_key_under_another_name(work):
-    """It would take /lead for lead, also in a DELETE."""
+def test_keys_that_minio_cannot_hold(work):
+    """It would take /lead for lead, also in a DELETE. Of dir/ it keeps one version, which a DELETE destroys."""
     with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
         sites.add_remotes(c, {"name": "far", "url": minio.url, "access_key": real_minio.ROOT[0],
                               "secret_key": real_minio.ROOT[1]})
         ours, theirs = sites.client_of(c.start()), sites.client(minio.url, *real_minio.ROOT)
-        kofn(c, "bucket", "create", B, "--versioning")
+        kofn(c, "bucket", "create", B, "--lock")
+        for key in ("once/", "twice/", "deleted/", "old/", "old/"):
+            ours.put_object(Bucket=B, Key=key)
         kofn(c, "replicate", "add", B, "far")
+        eventually("the first versions", lambda: theirs.list_objects_v2(Bucket=B)["KeyCount"] == 4)
+        ours.put_object(Bucket=B, Key="twice/", Metadata={"which": "second"})
+        ours.delete_object(Bucket=B, Key="deleted/")
         ours.put_object(Bucket=B, Key="lead", Body=b"real")
         ours.put_object(Bucket=B, Key="/lead", Body=b"other")
         ours.delete_object(Bucket=B, Key="/lead")
         said = kofn(c, "replicate", "wait", B, "--timeout", "60s", ends=1)
-        assert "1 not copied" in said and "  /lead: " in said, said
-        assert sites.walk(theirs, B, exact=False) == {"lead": sites.walk(ours, B, exact=False)["lead"]}
-        assert "leading slash" in kofn(c, "replicate", "verify", B, ends=1)
+        named = {k["key"]: k["why"] for k in sites.targets(c.hosts[0], B)[0]["refused_keys"]}
+        assert named.keys() == {"/lead", "twice/", "deleted/", "old/"} and "4 not copied" in said, said
+        assert "leading slash" in named["/lead"] and "ends in a slash" in named["twice/"]
+        found = kofn(c, "replicate", "verify", B, "--json", ends=1).stdout.splitlines()
+        assert {(f["key"], f["why"]) for f in map(json.loads, found)} == set(named.items())
+        assert sites.walk(theirs, B, exact=False) == {
+            key: [v for v in versions if "marker" not in v][:1]
+            for key, versions in sites.walk(ours, B, exact=False).items() if key != "/lead"}
