@@ -170,8 +170,9 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
   return CMD_FAILED;
 }
 
-/* Takes out what would expire, announce or refuse the versions while an import brings them. */
-static void catalog_hold_back(json_t *catalog) {
+/* Takes out what would expire, announce or refuse the versions while an import brings them.
+ * Suspended versioning is enabled, because `kofn bucket restore` needs that. */
+static int catalog_hold_back(json_t *catalog) {
   static const struct {
     enum catalog_section section;
     const char *field;
@@ -186,6 +187,12 @@ static void catalog_hold_back(json_t *catalog) {
     json_object_foreach(catalog_entries(catalog, held[i].section), name, entry) {
       json_object_del(entry, held[i].field);
     }
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
+    if (strcmp(catalog_text(entry, "versioning"), "suspended") == 0 &&
+        json_object_set_new(entry, "versioning", json_string("enabled")) < 0)
+      return -ENOMEM;
+  }
+  return 0;
 }
 
 int cmd_catalog_change(const struct cmd_args *a) {
@@ -193,7 +200,7 @@ int cmd_catalog_change(const struct cmd_args *a) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
   int err = catalog_file_read_sealed(a->words[0], a->key_file, &parsed);
   if (err == ERR_INVALID) return problems_refuse(a, parsed.problems);
-  if (err == 0 && a->before_import) catalog_hold_back(parsed.catalog);
+  if (err == 0 && a->before_import) err = catalog_hold_back(parsed.catalog);
   if (err == 0) err = catalog_write(parsed.catalog, true, &text);
   put_u8(&text, 0);
   if (err < 0 || text.failed) {

@@ -446,7 +446,8 @@ const struct cmd cmd_table[] = {
            {AT(prune), "--prune", NULL,
             "also deletes what FILE does not name, but never root or a bucket that holds objects."},
            {AT(before_import), "--before-import", NULL,
-            "takes FILE without its lifecycle rules, notifications and quotas."},
+            "takes FILE without its lifecycle rules, notifications and quotas, and enables "
+            "versioning that it suspends."},
            {AT(key_file), "--key-file", "FILE",
             "holds the catalog_key that opens a catalog which replication has copied."},
            JSON),
