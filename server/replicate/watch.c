@@ -80,6 +80,7 @@ static void round_end(struct watch *w, int err) {
   memset(&w->round, 0, sizeof w->round);
   w->busy = false;
   w->failed = err < 0;
+  if (err == 0) w->good_ms = env_now_ms(env_of(w));
   for (struct list *link; (link = list_pop_front(&w->served));) {
     struct watch_wait *wait = container_of(link, struct watch_wait, link);
     wait->cb(wait, err);
@@ -290,6 +291,7 @@ void watch_start(struct watch *w) {
   list_init(&w->waiting);
   list_init(&w->served);
   w->turn.fire = watch_advance;
+  w->good_ms = env_now_ms(env_of(w));
   env_timer_start(env_of(w), &w->turn, ROUND_MS / 4);
 }
 
@@ -300,6 +302,10 @@ void watch_renew(struct watch *w, struct watch_wait *wait) {
 
 bool watch_is_stale(const struct watch *w) {
   return w->failed || (w->busy && env_now_ms(env_of(w)) > w->began_ms + STALE_MS);
+}
+
+uint64_t watch_stale_ms(const struct watch *w) {
+  return watch_is_stale(w) ? env_now_ms(env_of(w)) - w->good_ms : 0;
 }
 
 bool watch_stop(struct watch *w) {

@@ -37,6 +37,7 @@ struct watch {
   struct env_timer turn;
   bool stopping, busy, failed;
   uint64_t scan_due_ms;
+  uint64_t good_ms; /* when the last round ended well, or else when the watch began */
   struct list waiting, served;
   struct json_t *plain; /* the ids of the settings that have no rules */
   struct {
@@ -60,6 +61,8 @@ void watch_start(struct watch *w);
 void watch_renew(struct watch *w, struct watch_wait *wait);
 /* Returns whether the last round has failed, or this one takes too long. */
 bool watch_is_stale(const struct watch *w);
+/* Returns for how long the board has not been renewed, or 0 unless it is stale. */
+uint64_t watch_stale_ms(const struct watch *w);
 /* Returns false while a round still runs. Otherwise it has freed all, and emptied the board. */
 bool watch_stop(struct watch *w);
 
