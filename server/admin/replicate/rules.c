@@ -2,6 +2,7 @@
  * and POST of /admin/v1/replication/resync.
  *
  *   add     all rules -> the bucket -> ask the target's bucket -> (make it ->) store the rule
+ *           -> all rules again -> (another add has raced with it: take the rule back)
  *   remove  the bucket -> store the other rules
  *   resync  the bucket -> store the same rules, whose new time starts a comparison */
 #include <errno.h>
@@ -28,6 +29,8 @@ struct rule_op {
   struct watch_wait wait;
   char rival[CONFIG_NAME_BYTES_MAX + 1]; /* a bucket that may copy the same keys there, or "" */
   json_t *rules, *replaced;
+  struct s3_settings *before; /* what it has changed, or NULL */
+  uint64_t written_ms;        /* of the rules that it has stored */
   struct site *site;
   struct s3_replication_plain rule;
   uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
@@ -44,6 +47,7 @@ static void op_free(struct rule_op *op) {
   remote_call_reset(&op->call);
   json_decref(op->rules);
   json_decref(op->replaced);
+  s3_settings_unref(op->before);
   free(op);
 }
 
@@ -52,10 +56,53 @@ static void op_refuse(struct rule_op *op, int status, json_t *words) {
   op_free(op);
 }
 
+/* ---- other buckets ---- */
+
+/* Two remotes may be one store with different keys. */
+static bool rule_collides(const struct rule_op *op, const struct s3_replication_rule *rule,
+                          const struct s3_replication_target *to) {
+  const struct config_remote *remote = s3_remote_find(op->worker->s3.config, to->remote);
+  return rule->enabled && remote && strcmp(remote->url, op->site->config->url) == 0 &&
+         strcmp(to->bucket, op->to.bucket) == 0 &&
+         (slice_starts_with(rule->prefix, op->rule.prefix) ||
+          slice_starts_with(op->rule.prefix, rule->prefix));
+}
+
+/* Fills in op->rival from what the watch has read last. */
+static int rival_seek(struct rule_op *op) {
+  if (!op->worker->replicator) return ERR_SHUTDOWN;
+  const struct watched_list *all = &op->worker->replicator->watch.buckets;
+  for (size_t i = 0; i < all->count; i++) {
+    const char *name = all->items[i].bucket.name;
+    const struct s3_replication *r = all->items[i].settings->replication;
+    for (unsigned n = 0; strcmp(name, op->name) != 0 && n < r->rule_count; n++)
+      if (rule_collides(op, &r->rules[n], &r->targets[r->rules[n].target]))
+        snprintf(op->rival, sizeof op->rival, "%.*s", CONFIG_NAME_BYTES_MAX, name);
+  }
+  return 0;
+}
+
+static void rival_refuse(struct rule_op *op) {
+  op_refuse(op, 409,
+            admin_words("the bucket %s %s %s %s, and the keys of the two would mix there; choose "
+                        "another bucket at the remote, or prefixes that do not overlap",
+                        op->rival, op->written_ms ? "was given the target" : "copies to",
+                        op->to.name, op->written_ms ? "at the same time" : "already"));
+}
+
+/* Runs `then` when the watch has read the rules of all buckets anew. */
+static void op_await_rules(struct rule_op *op, void (*then)(struct watch_wait *wait, int err)) {
+  op->wait.cb = then;
+  if (op->worker->replicator)
+    watch_renew(&op->worker->replicator->watch, &op->wait);
+  else
+    then(&op->wait, ERR_SHUTDOWN);
+}
+
 /* ---- the rules ---- */
 
 static int rules_write(struct rule_op *op, const struct s3_replication *old,
-                       struct byte_writer *w) {
+                       const struct s3_replication_plain *added, struct byte_writer *w) {
   _cleanup_(byte_writer_free) struct byte_writer xml = {.max = S3_REPLICATION_BYTES_MAX};
   struct s3_replication *rules;
   if (!op->to.name[0]) {
@@ -63,13 +110,13 @@ static int rules_write(struct rule_op *op, const struct s3_replication *old,
     s3_replication_store(&op->worker->s3, old, old, w);
     return w->failed ? ERR_TOO_LARGE : 0;
   }
-  if (!op->site && s3_replication_target_find(old, op->to.name) < 0) return ERR_NOT_FOUND;
-  s3_replication_edit(old, op->to.name, op->site ? &op->rule : NULL, &xml);
+  if (!added && s3_replication_target_find(old, op->to.name) < 0) return ERR_NOT_FOUND;
+  s3_replication_edit(old, op->to.name, added, &xml);
   if (xml.failed) return ERR_TOO_LARGE;
   if (xml.len == 0) return 0;
   const int err = s3_replication_parse(slice_of(xml.data, xml.len), op->words, &rules);
   if (err < 0) return err;
-  s3_replication_store(&op->worker->s3, rules, old, w);
+  op->written_ms = s3_replication_store(&op->worker->s3, rules, old, w);
   json_decref(op->rules);
   json_decref(op->replaced);
   op->rules = replication_rules(rules, op->to.name);
@@ -79,15 +126,76 @@ static int rules_write(struct rule_op *op, const struct s3_replication *old,
   return w->failed ? ERR_TOO_LARGE : 0;
 }
 
+/* If the rules have changed again since the add, this takes only the target out of them. */
+static int rules_take_back(struct rule_op *op, const struct s3_replication *now,
+                           struct byte_writer *w) {
+  if (!now || now->written_ms != op->written_ms) return rules_write(op, now, NULL, w);
+  if (op->before && op->before->replication)
+    s3_replication_store(&op->worker->s3, op->before->replication, now, w);
+  return w->failed ? ERR_TOO_LARGE : 0;
+}
+
 static int rules_edit(void *arg, struct slice document, struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
+  struct rule_op *op = arg;
   struct s3_settings *old = NULL;
   int err = document.len ? s3_settings_parse(document, &old) : 0;
-  if (err == 0) err = rules_write(arg, old ? old->replication : NULL, &text);
+  const struct s3_replication *rules = old ? old->replication : NULL;
+  if (err == 0 && op->rival[0]) {
+    err = rules_take_back(op, rules, &text);
+  } else if (err == 0) {
+    err = rules_write(op, rules, op->site ? &op->rule : NULL, &text);
+    s3_settings_unref(op->before);
+    op->before = TAKE(old);
+  }
   s3_settings_unref(old);
   return err < 0 ? err
                  : s3_settings_edit(document, S3_SECTION_REPLICATION, slice_of(text.data, text.len),
                                     ret);
+}
+
+static void op_answer(struct rule_op *op) {
+  json_t *doc = json_pack("{s:s}", "bucket", op->name);
+  if (op->to.name[0]) json_object_set_new(doc, "to", json_string(op->to.name));
+  if (op->site) {
+    json_object_set_new(doc, "made", json_boolean(op->made));
+    json_object_set_new(doc, "versioned", json_boolean(op->versioned));
+    json_object_set(doc, "rules", op->rules);
+    json_object_set(doc, "replaced", op->replaced);
+  }
+  admin_answer_json(op->req, 200, doc);
+  op_free(op);
+}
+
+static void rules_forgotten(struct watch_wait *wait, int err) {
+  rival_refuse(container_of(wait, struct rule_op, wait));
+}
+
+/* The watch has seen the rule, and must see it gone before a comparison begins. */
+static void rules_taken_back(void *arg, int err, const struct bucket_info *info) {
+  struct rule_op *op = arg;
+  if (err == 0 || err == ERR_NOT_FOUND)
+    op_await_rules(op, rules_forgotten);
+  else
+    op_refuse(op, 503,
+              admin_words("the bucket %s copies to %s too, and the new rule could not be taken "
+                          "back: %s; run `kofn replicate rm %s %s`",
+                          op->rival, op->to.name, err_words(err), op->name, op->to.name));
+}
+
+/* Of two adds that race, at least the later one sees the other here. Both may give way. */
+static void rules_checked(struct watch_wait *wait, int err) {
+  struct rule_op *op = container_of(wait, struct rule_op, wait);
+  if (err == 0) err = rival_seek(op);
+  if (err < 0)
+    op_refuse(op, 503,
+              admin_words("the rule is stored, but not checked against those of other buckets: "
+                          "%s; run `kofn replicate add` again",
+                          err_words(err)));
+  else if (op->rival[0])
+    bucket_settings_change(&op->worker->objects, &op->bucket, rules_edit, rules_taken_back, op);
+  else
+    op_answer(op);
 }
 
 static void rules_stored(void *arg, int err, const struct bucket_info *info) {
@@ -98,17 +206,10 @@ static void rules_stored(void *arg, int err, const struct bucket_info *info) {
                           op->name, op->to.name[0] ? " " : "", op->to.name));
   } else if (err < 0) {
     op_refuse(op, op->words[0] ? 400 : 503, admin_text(op->words[0] ? op->words : err_words(err)));
+  } else if (op->site) {
+    op_await_rules(op, rules_checked);
   } else {
-    json_t *doc = json_pack("{s:s}", "bucket", op->name);
-    if (op->to.name[0]) json_object_set_new(doc, "to", json_string(op->to.name));
-    if (op->site) {
-      json_object_set_new(doc, "made", json_boolean(op->made));
-      json_object_set_new(doc, "versioned", json_boolean(op->versioned));
-      json_object_set(doc, "rules", op->rules);
-      json_object_set(doc, "replaced", op->replaced);
-    }
-    admin_answer_json(op->req, 200, doc);
-    op_free(op);
+    op_answer(op);
   }
 }
 
@@ -193,11 +294,7 @@ static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
     replication_refuse_bucket(op->req, err, op->name);
     op_free(op);
   } else if (op->rival[0]) {
-    op_refuse(
-        op, 409,
-        admin_words("the bucket %s copies to %s already, and the keys of the two would mix there; "
-                    "choose another bucket at the remote, or prefixes that do not overlap",
-                    op->rival, op->to.name));
+    rival_refuse(op);
   } else if (op->site) {
     s3_settings_get(&op->worker->s3, &op->bucket, op_configured, op);
   } else {
@@ -205,31 +302,13 @@ static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
   }
 }
 
-/* Two remotes may be one store with different keys. */
-static bool rule_collides(const struct rule_op *op, const struct s3_replication_rule *rule,
-                          const struct s3_replication_target *to) {
-  const struct config_remote *remote = s3_remote_find(op->worker->s3.config, to->remote);
-  return rule->enabled && remote && strcmp(remote->url, op->site->config->url) == 0 &&
-         strcmp(to->bucket, op->to.bucket) == 0 &&
-         (slice_starts_with(rule->prefix, op->rule.prefix) ||
-          slice_starts_with(op->rule.prefix, rule->prefix));
-}
-
 static void op_has_all_rules(struct watch_wait *wait, int err) {
   struct rule_op *op = container_of(wait, struct rule_op, wait);
-  if (err < 0 || !op->worker->replicator) {
-    op_refuse(op, 503, admin_text(err_words(err < 0 ? err : ERR_SHUTDOWN)));
-    return;
-  }
-  const struct watched_list *all = &op->worker->replicator->watch.buckets;
-  for (size_t i = 0; i < all->count; i++) {
-    const char *name = all->items[i].bucket.name;
-    const struct s3_replication *r = all->items[i].settings->replication;
-    for (unsigned n = 0; strcmp(name, op->name) != 0 && n < r->rule_count; n++)
-      if (rule_collides(op, &r->rules[n], &r->targets[r->rules[n].target]))
-        snprintf(op->rival, sizeof op->rival, "%.*s", CONFIG_NAME_BYTES_MAX, name);
-  }
-  bucket_lookup(&op->worker->objects, slice_str(op->name), true, op_has_bucket, op);
+  if (err == 0) err = rival_seek(op);
+  if (err < 0)
+    op_refuse(op, 503, admin_text(err_words(err)));
+  else
+    bucket_lookup(&op->worker->objects, slice_str(op->name), true, op_has_bucket, op);
 }
 
 static void op_out_of_patience(struct env_timer *t) {
@@ -280,8 +359,7 @@ void admin_replication_add(struct worker *w, struct http_request *req) {
   } else {
     op->site = replicator_site(w->replicator, op->to.remote);
     list_push_back(&w->replicator->guests, &op->guest.link);
-    op->wait.cb = op_has_all_rules;
-    watch_renew(&w->replicator->watch, &op->wait);
+    op_await_rules(op, op_has_all_rules);
   }
 }
 

@@ -40,10 +40,12 @@ const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replicat
   return words;
 }
 
-void s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
-                          const struct s3_replication *old, struct byte_writer *w) {
+uint64_t s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
+                              const struct s3_replication *old, struct byte_writer *w) {
   const uint64_t now_ms = env_date_ms(s3->objects->env);
-  s3_replication_write(rules, old ? MAX(now_ms, old->written_ms + 1) : now_ms, w);
+  const uint64_t written_ms = old ? MAX(now_ms, old->written_ms + 1) : now_ms;
+  s3_replication_write(rules, written_ms, w);
+  return written_ms;
 }
 
 /* An identity provider may give its people any name, so the list means kofn's own users. */

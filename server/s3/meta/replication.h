@@ -22,9 +22,9 @@ bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
 /* Returns NULL if this host can serve the target, and otherwise says in `words` why not. */
 const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replication_target *target,
                                    char words[S3_REPLICATION_WORDS_BYTES]);
-/* Writes the text to store in place of `old`, which may be NULL. */
-void s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
-                          const struct s3_replication *old, struct byte_writer *w);
+/* Writes the text to store in place of `old`, which may be NULL. Returns its `written_ms`. */
+uint64_t s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
+                              const struct s3_replication *old, struct byte_writer *w);
 
 /* These are the `parse`, `load` and `write` of the bucket setting (settings_table.h). */
 enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct byte_writer *w);

@@ -1,4 +1,5 @@
 """test_replicate_command.py: what `kofn replicate` says and refuses, with a store that is picky about keys."""
+import concurrent.futures
 import hashlib
 import http.server
 import json
@@ -9,6 +10,7 @@ import pytest
 
 import sites
 from cluster import Cluster
+from heal_bed import metric
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets
@@ -19,6 +21,8 @@ class Picky(http.server.BaseHTTPRequestHandler):
     """It keeps nothing, and lists nothing. Like MinIO, it refuses some names even as the prefix of a list."""
     protocol_version = "HTTP/1.1"
     full = True
+    racers = threading.Semaphore(2)  # The first two requests for the bucket `raced` wait for each other.
+    line = threading.Barrier(2)
 
     def refusal(self, bucket, key, prefix):
         if bucket == "unmade":
@@ -36,6 +40,8 @@ class Picky(http.server.BaseHTTPRequestHandler):
         path, _, query = self.path.partition("?")
         bucket, _, key = urllib.parse.unquote(path[1:]).partition("/")
         asked = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
+        if bucket == "raced" and Picky.racers.acquire(blocking=False):
+            Picky.line.wait(60)
         status, code = self.refusal(bucket, key, asked.get("prefix", "")) or (200, "")
         root = ("VersioningConfiguration" if "versioning" in asked else
                 "ListVersionsResult" if "versions" in asked else "ListBucketResult")
@@ -66,7 +72,8 @@ def remotes():
 def c(remotes):
     """The remote `self` is the cluster itself."""
     buckets = {name: {"replication": [{"to": f"picky/{name}"}]} for name in ("names", "few", "many")}
-    buckets |= {name: {} for name in ("photos", "other", "changed", "copy")}
+    buckets |= {name: {} for name in ("photos", "other", "changed", "copy", "left")}
+    buckets["right"] = {"replication": [{"to": "picky/raced", "prefix": "a/", "enabled": False}]}
     buckets["tagged"] = {"replication": [{"to": "self/copy", "tags": {"copy": "yes"}}]}
     with scratch() as d, Cluster(d, **CLUSTERS["1 host"]) as c:
         sites.add_remotes(c, *remotes, sites.remote("self", c))
@@ -105,6 +112,18 @@ def test_two_buckets_do_not_mix(c):
     kofn(c, "replicate", "add", "other", "picky/shared", "--prefix", "a/2")
 
 
+def test_two_adds_at_once(c):
+    """Both have looked at the other's rules before either writes its own."""
+    before = {bucket: c.request("GET", f"/{bucket}?replication") for bucket in ("left", "right")}
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        said = pool.map(lambda bucket: kofn(c, "replicate", "add", bucket, "picky/raced", ends=None), before)
+    refused = [bucket for bucket, words in zip(before, said, strict=True) if "would mix" in words]
+    assert refused
+    for bucket in refused:
+        now = c.request("GET", f"/{bucket}?replication")
+        assert now.status == before[bucket].status and (now.status == 404 or now.body == before[bucket].body)
+
+
 def test_add_says_what_it_copies_and_replaces(c):
     said = kofn(c, "replicate", "add", "changed", "picky", "--prefix", "a/", "--new-only")
     assert 'copies: keys that begin with "a/", only new objects\n' in said and "in place of" not in said
@@ -135,6 +154,10 @@ def test_missing_buckets(c):
     assert "make it there" in kofn(c, "replicate", "add", "photos", "picky/unmade", ends=2)
 
 
+def lag(host):
+    return metric(host, "kofn_replication_lag_seconds", "picky")
+
+
 def test_a_host_that_cannot_know(remotes, work):
     """One host lacks the remotes, and later another is alone."""
     with Cluster(work / "three") as c:
@@ -146,6 +169,9 @@ def test_a_host_that_cannot_know(remotes, work):
         said = kofn(lacking, "replicate", "status") + kofn(lacking, "replicate", "status", "papers", ends=2)
         assert said.count("configuration has no remotes, so") == 2 and "No bucket" not in said
         eventually("the target", lambda: "1 target" in kofn(c, "status"))
+        eventually("no lag", lambda: lag(c.hosts[0]) == 0 and targets(c.hosts[0], "papers")[0]["state"] == "current")
         for host in c.hosts[1:]:
             host.kill()
         eventually("doubt", lambda: "1 target, state unknown" in kofn(c, "status", ends=None))
+        first = eventually("a lag", lambda: lag(c.hosts[0]))
+        eventually("it grows", lambda: lag(c.hosts[0]) > first)
