@@ -22,6 +22,12 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
   return a_ms && b_ms ? MIN(a_ms, b_ms) : a_ms | b_ms;
 }
 
+static bool is_stuck(const struct s3_progress *p) {
+  for (unsigned i = 0; i < p->named_count; i++)
+    if (p->named[i].kind != S3_REFUSAL_DENIED) return false;
+  return p->owed_ms && p->unnamed && p->named_count == S3_PROGRESS_NAMED_MAX;
+}
+
 static void report_fill(const struct replicator *r, struct target_report *t) {
   static const struct s3_board_remote unknown;
   const struct config_remote *remote = s3_remote_find(r->s3.config, t->to->remote);
@@ -34,6 +40,8 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
       earlier(earlier(feed->oldest_ms, s3_progress_oldest_ms(p)), begun ? 0 : rules_ms);
   t->progress = p;
   t->error = remote ? p->error : "this host's configuration has no remote of that name";
+  t->stuck = begun && t->to->enabled && is_stuck(p);
+  if (t->stuck && !t->error[0]) t->error = p->named[0].why;
   t->state = !t->to->enabled        ? "disabled"
              : t->error[0]          ? "failing"
              : !begun || p->owed_ms ? "comparing"
@@ -44,8 +52,6 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
       oldest_ms ? MIN(feed->through_ms, oldest_ms - MIN(oldest_ms, CLOCKS_MS)) : feed->through_ms;
   t->lag_seconds = report_age(r, oldest_ms);
   t->refused = p->named_count + p->unnamed;
-  t->stuck = begun && p->owed_ms && p->unnamed && p->named_count == S3_PROGRESS_NAMED_MAX;
-  for (unsigned i = 0; i < p->named_count; i++) t->stuck &= p->named[i].kind == S3_REFUSAL_DENIED;
 }
 
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret) {

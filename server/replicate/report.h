@@ -8,7 +8,7 @@ struct target_report {
   const struct watched *of;
   const struct s3_replication_target *to;
   const struct s3_progress *progress; /* never NULL */
-  const char *error;                  /* why nothing arrives, or "" */
+  const char *error;                  /* why it is failing, or "" */
   const char *state;                  /* disabled, failing, comparing, copying or current */
   uint64_t through_ms;                /* All changes before it are copied, or will never be. */
   uint64_t lag_seconds, refused;

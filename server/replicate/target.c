@@ -313,6 +313,8 @@ static void task_copied(void *arg, int err) {
     task->done(task, false);
     return;
   }
+  /* What has kept this key out may also have kept out those that found no room for their names. */
+  if (named && named->kind == S3_REFUSAL_DENIED) t->walk.due_ms = t->walk.pause_ms = 0;
   if (named) s3_progress_forget(&t->record.is, named);
   t->record.dirty |= named != NULL;
   if (t->probe.health == TARGET_GOOD) record_set_error(t, "");

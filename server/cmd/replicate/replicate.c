@@ -217,6 +217,7 @@ int cmd_replicate_status(const struct cmd_args *a) {
 struct state {
   bool behind;
   const char *hopeless; /* why some will not arrive, or NULL */
+  const char *cause;    /* what a target says that refuses many objects, or NULL */
 };
 
 /* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
@@ -228,6 +229,7 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
   else if (refused_ms || (number_of(copy, "through_ms") < began_ms && !flag_of(copy, "stuck")))
     s->behind = true;
   if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
+  if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
@@ -261,7 +263,8 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     advice_print(
         s.behind ? "`kofn replicate status` says how it goes on"
                  : "once the cause is mended, `kofn replicate resync BUCKET` tries again at once",
-        "kofn: %s", s.behind ? "not all is copied yet" : s.hopeless);
+        "kofn: %s%s%s", s.behind ? "not all is copied yet" : s.hopeless, s.cause ? ": " : "",
+        s.cause ? s.cause : "");
     return CMD_FAILED;
   }
 }

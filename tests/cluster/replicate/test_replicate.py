@@ -6,6 +6,7 @@ import concurrent.futures
 import datetime
 import hashlib
 import json
+import time
 import types
 
 import pytest
@@ -50,13 +51,14 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
            for name in ("tagged", "long")},
         "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"), "grown": to("far/grown"),
         **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed")}, "fresh": {},
-        "overgrown": to("far/overgrown"),
+        "overgrown": to("far/overgrown"), "crowded": to("open/crowded"),
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
        "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
        "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED,
+       "crowded": {"quota": 1000}, "robbed": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -425,6 +427,31 @@ def test_refused_objects_hold_up_no_other(two, c):
     two.far.make_bucket("homeless")
 
 
+def test_a_quota_refuses_more_keys_than_are_named(two, c):
+    for n in range(25):
+        expect(c.put("crowded", f"k{n}", bytes(2000 if n % 5 else 2 << 20)), 200)
+    assert "QuotaExceeded" in wait(c, "crowded", ends=1).stderr
+    first = kofn(c, "replicate", "status", "crowded").splitlines()[0]
+    assert ": failing, " in first and "QuotaExceeded" in first
+    kofn(two.far, "quota", "clear", "--bucket", "crowded")
+
+
+def test_the_way_back_with_versioning_suspended(two, c):
+    expect(two.far.put("robbed", "k", "good"), 200)
+    time.sleep(0.01)
+    then = time.time()
+    time.sleep(0.01)
+    expect(two.far.put("robbed", "k", "the thief's"), 200)
+    catalog = "buckets: {robbed: {versioning: suspended}}"
+    kofn(c, "catalog", "apply", "-", "--before-import", text=catalog)
+    kofn(c, "import", "--from", two.far.hosts[0].s3, "--bucket", "robbed", "--objects-only",
+         env={"KOFN_IMPORT_ACCESS_KEY": two.far.access_key, "KOFN_IMPORT_SECRET_KEY": two.far.secret_key})
+    kofn(c, "bucket", "restore", "robbed", "--at", f"@{then:.3f}")
+    kofn(c, "catalog", "apply", "-", text=catalog)
+    assert c.get("robbed", "k").body == b"good"
+    assert two.ours.get_bucket_versioning(Bucket="robbed")["Status"] == "Suspended"
+
+
 def test_add_copies_what_exists(two, c):
     for body in ("one", "two"):
         expect(c.put("older", "old", body), 200)
@@ -452,6 +479,12 @@ def test_add_copies_what_exists(two, c):
 def test_what_was_refused_is_tried_again(two, c):
     eventually("they arrive", lambda: "large" in two.far.list_keys("small") and two.far.list_keys("homeless"))
     assert "sealed" not in two.far.list_keys("small")
+
+
+@pytest.mark.after("test_a_quota_refuses_more_keys_than_are_named")
+def test_all_arrives_once_the_quota_is_raised(two, c):
+    eventually("it is current", lambda: targets(c.hosts[0], "crowded")[0]["state"] == "current")
+    assert len(two.far.list_keys("crowded")) == 25
 
 
 def test_catalog_is_copied_encrypted(two, c, work):
