@@ -89,13 +89,19 @@ void align_add(struct align *a, const struct version *original) {
 void align_pair(const struct align *a, struct list *newest) {
   uint64_t place = a->seen;
   unsigned below = a->reached ? a->last + 1 : 0;
+  bool after_marker = false;
   list_foreach(it, newest) {
     struct version *original = version_of(it);
     original->peer = NULL;
     if (place-- > a->reached) continue;
+    /* A store may keep one of several markers in a row. The others must take no older one. */
+    if (!a->rules.by_id && original->marker && after_marker && below &&
+        !a->target[below - 1]->marker)
+      continue;
     for (unsigned j = a->rules.by_id ? a->count : below; j > 0 && !original->peer; j--) {
       if (!align_fits(&a->rules, original, a->target[j - 1])) continue;
       original->peer = a->target[j - 1];
+      after_marker = original->marker;
       below = j - 1;
     }
   }

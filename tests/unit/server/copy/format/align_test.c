@@ -68,6 +68,12 @@ Test(copy_align, pairs_end_at_the_newest) {
   cr_assert(originals[2].peer == &copies[1] && !originals[3].peer);
 }
 
+/* MinIO writes no marker on top of another. */
+Test(copy_align, a_dropped_marker_hides_no_copy) {
+  aligned(plain, "a-b--c", "a-b-c", 20000);
+  cr_assert(originals[0].peer == &copies[0] && originals[2].peer == &copies[2]);
+}
+
 Test(copy_align, the_count_decides_in_a_long_history_of_equals) {
   char text[VERSIONS_MAX] = "";
   memset(text, 'a', 600);
