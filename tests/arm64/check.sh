@@ -5,12 +5,7 @@ set -euo pipefail
 shopt -s globstar
 cd "$(dirname "$0")/../.."
 packages=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static)
-for p in "${packages[@]}"; do
-  dpkg-query -W -f='${Status}' "$p" 2>/dev/null | grep -q 'install ok installed' && continue
-  { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq -y install --no-install-recommends "${packages[@]}"; } >/dev/null 2>&1 ||
-    { echo "${packages[*]} cannot be installed"; exit 77; }
-  break
-done
+./run packages "${packages[@]}" >/dev/null 2>&1 || { echo "${packages[*]} cannot be installed"; exit 77; }
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 # Headers that are the same everywhere, without those of this machine's C library.

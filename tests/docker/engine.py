@@ -16,6 +16,7 @@ import time
 BASE_IMAGE = "debian:trixie-slim"
 BASE_CACHE = pathlib.Path("/var/tmp/kofn-docker-base")
 MIRROR = "http://deb.debian.org/debian"
+APT_LOCK = pathlib.Path(__file__).resolve().parents[2] / "run"  # which `./run` takes too
 PULL_TIMEOUT_S = 120
 WAIT_S = 120
 ENGINE_START_TIMEOUT_S = 60
@@ -65,10 +66,10 @@ def install(*packages):
     if os.geteuid() != 0 or not shutil.which("apt-get"):
         raise Skip(f"{', '.join(packages)} would have to be installed, which needs root and apt-get")
     say(f"installing: {' '.join(packages)}")
-    env = dict(os.environ, DEBIAN_FRONTEND="noninteractive")
-    apt = ["apt-get", "-qq", "-y", "-o", "Acquire::Retries=3"]
-    run(*apt, "update", env=env, check=False)
-    r = run(*apt, "install", "--no-install-recommends", *packages, env=env, check=False)
+    apt = ["flock", "--close", APT_LOCK, "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qq", "-y", "-o",
+           "Acquire::Retries=3"]
+    run(*apt, "update", check=False)
+    r = run(*apt, "install", "--no-install-recommends", *packages, check=False)
     if r.returncode != 0:
         raise Skip(f"apt-get cannot install {' '.join(packages)}: {r.stderr.strip()[-500:]}")
 
