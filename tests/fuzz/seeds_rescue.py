@@ -61,4 +61,5 @@ def wal_seeds():
     drop = entry(2, b"a")
     return {"sound": wal(1, 0, (1, puts), (2, drop)), "wraps": wal(5, 8192, (6, drop), (4, drop), (5, puts)),
             "gap": wal(1, 0, (1, puts), (3, drop)), "entry": wal(1, 0, (1, puts[:-1]), (2, entry(1, b""))),
-            "zero": wal(0, 1 << 30, (1, puts)), "last": wal(2**64 - 1, 0, (2**64 - 1, puts))}
+            "zero": wal(0, 1 << 30, (1, puts)), "last": wal(2**64 - 1, 0, (2**64 - 1, puts)),
+            "overflow": wal(2**64 - 2, 0, (2**64 - 2, puts), (2**64 - 1, drop))}

@@ -69,13 +69,15 @@ bool wal_head_is(const uint8_t *head, uint64_t salt, uint64_t number) {
   return load_be64(head) == salt && load_be64(head + HEAD_NUMBER_AT) == number;
 }
 
-/* Returns the number in a sound head at this offset, or 0. */
+/* Returns the number in a sound head at this offset, or 0. No record has the highest number, after
+ * which a reader would begin again at the lowest. */
 static uint64_t head_number(struct slice log, uint64_t salt, size_t offset) {
   if (offset + WAL_BLOCK_BYTES > log.len) return 0;
   const uint8_t *head = log.data + offset;
   if (load_be64(head) != salt || load_be32(head + HEAD_CRC_AT) != crc32c(0, head, HEAD_CRC_AT))
     return 0;
-  return load_be64(head + HEAD_NUMBER_AT);
+  const uint64_t number = load_be64(head + HEAD_NUMBER_AT);
+  return number == UINT64_MAX ? 0 : number;
 }
 
 static bool wal_read_at(struct slice log, uint32_t offset, struct wal_mark *mark,
