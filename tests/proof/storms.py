@@ -26,6 +26,7 @@ from suite import say
 BUCKET = "storms"
 RACERS, KEYS, KEYS_SHORT = 64, 1000, 60
 COUNTERS, STEPS, STEPS_SHORT = 32, 200, 8
+KILLS_MIN = 3  # on a fast machine the clients make more steps, until there were so many
 STEP_S = 300  # one client may have to wait for all others
 SAY_EVERY_S = 20
 
@@ -63,11 +64,12 @@ def kill_one(c, rng):
 
 
 def counting(c, steps, seed):
-    """(tries, unknown outcomes, kills)"""
+    """(steps, tries, unknown outcomes, kills)"""
     rng, kills = random.Random(f"{seed}/counting"), 0
     a = c.put(BUCKET, "counter", b"[]")
     assert a.status == 200, a
-    clients = [races.Counting(c, BUCKET, i, ["counter"], steps, STEP_S) for i in range(COUNTERS)]
+    clients = [races.Counting(c, BUCKET, i, ["counter"], steps, STEP_S, lambda: kills < KILLS_MIN)
+               for i in range(COUNTERS)]
     for t in clients:
         t.start()
     said = time.monotonic()
@@ -85,13 +87,12 @@ def counting(c, steps, seed):
     if errors:
         raise errors[0]
     told = [step for t in clients for step in t.told]
-    assert len(told) == COUNTERS * steps, len(told)
+    assert len(told) >= COUNTERS * steps, len(told)
     races.check_counters(c, BUCKET, ["counter"], told)
-    assert kills > 2, f"{kills} kills prove nothing"
     tries, unknown = sum(t.tries for t in clients), sum(t.unknown for t in clients)
     say(f"ok: {len(told)} steps under {kills} kills, {tries} tries, {unknown} unknown outcomes: each step is there "
         f"once")
-    return tries, unknown, kills
+    return len(told), tries, unknown, kills
 
 
 def run(arguments, directory):
@@ -108,14 +109,14 @@ def run(arguments, directory):
         raced, began = time.monotonic() - began, time.monotonic()
         if arguments.break_counting:
             races.Client = Heedless
-        tries, unknown, kills = counting(c, steps, arguments.seed)
+        told, tries, unknown, kills = counting(c, steps, arguments.seed)
         counted = time.monotonic() - began
     answers = ", ".join(f"{n:,} x {status}" for status, n in race.answers.items() if n)
     return (f"{RACERS} racers for each of {keys:,} keys with If-None-Match over six gateways; {COUNTERS} clients x "
             f"{steps} steps "
             f"on one key with If-Match under {kills} x `kill -9`",
             f"race: {answers}, {race.without} winners told 503, {raced:.0f} s; final value exactly "
-            f"{COUNTERS * steps:,}, "
+            f"{told:,}, "
             f"{tries:,} tries, {unknown} unknown outcomes, {counted:.0f} s")
 
 

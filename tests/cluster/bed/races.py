@@ -120,18 +120,19 @@ class Counting(threading.Thread):
     its own, so that an unknown outcome is known as soon as the list can be read: it is in it, or its ETag is still the
     one that the step was for (then the same step again is no second one), or it can never be."""
 
-    def __init__(self, cluster, bucket, index, keys, steps, wait_s=WAIT_S):
+    def __init__(self, cluster, bucket, index, keys, steps, wait_s=WAIT_S, goes_on=lambda: False):
+        """After its steps it makes more, as long as goes_on() says so."""
         super().__init__(daemon=True)
         self.cluster, self.bucket, self.index = cluster, bucket, index
-        self.keys, self.steps, self.wait_s = keys, steps, wait_s
+        self.keys, self.steps, self.wait_s, self.goes_on = keys, steps, wait_s, goes_on
         self.client = Client(cluster, bucket, index)
         self.told, self.tries, self.unknown, self.error = [], 0, 0, None
 
     def run(self):
         try:
             choose = random.Random(self.index)
-            for step in range(self.steps):
-                self.step(choose.choice(self.keys), f"{self.index}/{step}", choose)
+            while len(self.told) < self.steps or self.goes_on():
+                self.step(choose.choice(self.keys), f"{self.index}/{len(self.told)}", choose)
         except Exception as e:
             self.error = e
         finally:
