@@ -157,13 +157,15 @@ set_tests_properties(tree.layers tree.tidy tree.imports tree.manual PROPERTIES L
 add_subdirectory(released)
 add_subdirectory(proof)
 
-# These tests sweep many cases or faults and take more than a third of the processor time. `./run test` leaves them and
+# These tests sweep many cases or faults and take more than half of the processor time. `./run test` leaves them and
 # the released tests to `./run test --all`, which CI runs.
 set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_errors cluster.crash_points cluster.degraded
   cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
   cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
-  cluster.index_path cluster.start_cost
+  cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
+  cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
+  cluster.replace_all cluster.bucket_move_faults
   APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start
@@ -172,7 +174,8 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
 set_tests_properties(cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
-  cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown PROPERTIES COST 60)
+  cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown cluster.evaluation
+  cluster.replicate PROPERTIES COST 60)
 set_tests_properties(cluster.admin_gate cluster.bench_cmd cluster.bucket_move_faults cluster.bucket_move_kills
   cluster.degraded cluster.drive_faults cluster.heal_kinds cluster.heal_outage cluster.lost_names cluster.multipart
   cluster.notify_order cluster.notify_receivers cluster.older_versions cluster.pools cluster.proxies cluster.pull
