@@ -30,6 +30,7 @@ TITLE = "Replication to a second site"
 LOADS = ["copy-idle", "copy-large", "copy-small", "copy-clients"]
 MBIT, ROUND_TRIP_MS = 100, 50
 SMALL, PUTS_S = 4096, 200
+TURNS, LEAD_SECONDS = 16, 0.75  # Copies begin half a second after the first PUT of a turn.
 ARRIVAL_SECONDS_MAX = 300
 CORES = sorted(os.sched_getaffinity(0))
 NEAR_CORES, FAR_CORES = CORES[:max(1, len(CORES) // 2)], CORES[len(CORES) // 2:]
@@ -41,7 +42,9 @@ def notes(bench: "Bench") -> list[str]:
             f"Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. The source and its client run on "
             "one half of the cores, and the target and the line on the other, with and without replication. Rates "
             "count from the first tenth of a backlog to its end. The p99 is that of "
-            f"{PUTS_S / bench.args.slower:g} PUTs of 4 KiB a second, from a client at the source's site."]
+            f"{PUTS_S / bench.args.slower:g} PUTs of 4 KiB a second, from a client at the source's site. It is "
+            f"the median of {TURNS // 2} turns at each bucket, because a drive in memory stalls all requests at the "
+            "rare times when its index grows."]
 
 
 @contextlib.contextmanager
@@ -53,6 +56,10 @@ def running_on(cores: list[int]) -> Iterator[None]:
         yield
     finally:
         os.sched_setaffinity(0, before)
+
+
+def p99(times: list[float]) -> float:
+    return statistics.quantiles(times, n=100, method="inclusive")[-1]
 
 
 class Sites:
@@ -127,8 +134,9 @@ class Sites:
         host, took = self.near.cluster.hosts[0], []
         headers = {"Authorization": "Basic " + base64.b64encode(self.near.user.encode()).decode()}
         pause, first = self.turn.args.slower / PUTS_S, time.monotonic()
+        lead = round(LEAD_SECONDS / pause)
         with contextlib.closing(http.client.HTTPConnection(host.address, host.s3_port, timeout=60)) as connection:
-            for n in range(max(2, round(self.turn.bench.seconds / pause))):
+            for n in range(lead + max(2, round(self.turn.bench.seconds / 2 / pause))):
                 time.sleep(max(0, first + n * pause - time.monotonic()))
                 begin = time.monotonic()
                 connection.request("PUT", f"/{bucket}/{prefix}{n}", bytes(SMALL), headers)
@@ -136,18 +144,20 @@ class Sites:
                 if answer.read() or answer.status != 200:
                     raise RuntimeError(f"a PUT got {answer.status}")
                 took.append(1000 * (time.monotonic() - begin))
-        return took
+        return took[lead:]
 
     def clients(self) -> None:
-        took: dict[str, list[float]] = {"alone": [], subjects.BUCKET: []}
-        for n in range(4):
+        took: dict[str, list[list[float]]] = {"alone": [], subjects.BUCKET: []}
+        for n in range(4 if self.turn.args.quick else TURNS):
             bucket = list(took)[(n + n // 2) % 2]
             self.command("replicate", "wait")
             with concurrent.futures.ThreadPoolExecutor(1) as thread:
-                took[bucket] += thread.submit(self.paced, bucket, f"clients{n}-").result()
-        alone, copying = (statistics.quantiles(times, n=100, method="inclusive")[-1] for times in took.values())
+                took[bucket].append(thread.submit(self.paced, bucket, f"clients{n}-").result())
+        alone, copying = (statistics.median(p99(times) for times in turns) for turns in took.values())
+        all_alone, all_copying = (p99([ms for times in turns for ms in times]) for turns in took.values())
         self.turn.record("clients' p99, against a bucket without a target", copying / alone, "times",
-                         counts={"ms without": alone, "ms with": copying})
+                         counts={"ms without": alone, "ms with": copying,
+                                 "times, of all turns together": all_copying / all_alone})
 
     def run(self) -> None:
         turn, line = self.turn, model_net.line_bytes_s(self.network.mbit)
