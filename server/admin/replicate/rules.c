@@ -83,11 +83,13 @@ static int rival_seek(struct rule_op *op) {
 }
 
 static void rival_refuse(struct rule_op *op) {
+  const bool raced = op->written_ms != 0;
   op_refuse(op, 409,
-            admin_words("the bucket %s %s %s %s, and the keys of the two would mix there; choose "
+            admin_words("the bucket %s %s %s %s, and the keys of the two would mix there%s; choose "
                         "another bucket at the remote, or prefixes that do not overlap",
-                        op->rival, op->written_ms ? "was given the target" : "copies to",
-                        op->to.name, op->written_ms ? "at the same time" : "already"));
+                        op->rival, raced ? "was given the target" : "copies to", op->to.name,
+                        raced ? "at the same time" : "already",
+                        raced ? " (a few may have been copied before this was noticed)" : ""));
 }
 
 /* Runs `then` when the watch has read the rules of all buckets anew. */
@@ -171,7 +173,8 @@ static void rules_forgotten(struct watch_wait *wait, int err) {
   rival_refuse(container_of(wait, struct rule_op, wait));
 }
 
-/* The watch has seen the rule, and must see it gone before a comparison begins. */
+/* This host's watch has seen the rule, and must see it gone before a comparison begins. That of
+ * another host keeps it until its next scan. */
 static void rules_taken_back(void *arg, int err, const struct bucket_info *info) {
   struct rule_op *op = arg;
   if (err == 0 || err == ERR_NOT_FOUND)
