@@ -19,6 +19,7 @@ MIRROR = "http://deb.debian.org/debian"
 APT_LOCK = pathlib.Path(__file__).resolve().parents[2] / "run"  # which `./run` takes too
 PULL_TIMEOUT_S = 120
 WAIT_S = 120
+APT_TIMEOUT_S = 1800  # with the wait for another suite that installs
 ENGINE_START_TIMEOUT_S = 60
 ENGINE_TRACES = ("/run/docker", "/run/containerd")  # folders that dockerd makes wherever it is told to work
 PROJECTS = ("kofn", "kofn-six")  # what the manual calls its clusters
@@ -68,8 +69,8 @@ def install(*packages):
     say(f"installing: {' '.join(packages)}")
     apt = ["flock", "--close", APT_LOCK, "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qq", "-y", "-o",
            "Acquire::Retries=3"]
-    run(*apt, "update", check=False)
-    r = run(*apt, "install", "--no-install-recommends", *packages, check=False)
+    run(*apt, "update", check=False, timeout=APT_TIMEOUT_S)
+    r = run(*apt, "install", "--no-install-recommends", *packages, check=False, timeout=APT_TIMEOUT_S)
     if r.returncode != 0:
         raise Skip(f"apt-get cannot install {' '.join(packages)}: {r.stderr.strip()[-500:]}")
 
