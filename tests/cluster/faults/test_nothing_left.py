@@ -276,7 +276,7 @@ def test_full_drives():
             eventually("the log names the full drives",
                        lambda: any(re.search(r"drives_full=n./d1,n./d1", h.log_text()) for h in c.hosts))
             early = 0
-            for _ in range(20):  # each of a host's loops learns it from a PUT of its own, and believes it for a second
+            for _ in range(20):  # a host learns it from a PUT, and believes it for a second
                 with Wire(c.hosts[0].s3_port) as w:
                     w.send(head("PUT", f"/{BUCKET}/new", auth_line(c), f"Content-Length: {len(BIG_BODY)}",
                                 "Expect: 100-continue"))
