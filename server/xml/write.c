@@ -14,21 +14,26 @@ void xml_prolog(struct byte_writer *w) {
   xml_raw(w, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
 }
 
+/* A page of a list has 14,000 tags, so each is appended in one piece. */
+static inline void xml_tag(struct byte_writer *w, struct slice begin, const char *name, char end) {
+  const struct slice text = slice_str(name);
+  uint8_t *at = put_space(w, begin.len + text.len + 1);
+  if (!at) return;
+  memcpy(at, begin.data, begin.len);
+  memcpy(at + begin.len, text.data, text.len);
+  at[begin.len + text.len] = (uint8_t)end;
+}
+
 void xml_open(struct byte_writer *w, const char *name, const char *ns) {
-  xml_raw(w, "<");
-  xml_raw(w, name);
-  if (ns) {
-    xml_raw(w, " xmlns=\"");
-    xml_raw(w, ns);
-    xml_raw(w, "\"");
-  }
-  xml_raw(w, ">");
+  xml_tag(w, SLICE_LIT("<"), name, ns ? ' ' : '>');
+  if (!ns) return;
+  xml_raw(w, "xmlns=\"");
+  xml_raw(w, ns);
+  xml_raw(w, "\">");
 }
 
 void xml_close(struct byte_writer *w, const char *name) {
-  xml_raw(w, "</");
-  xml_raw(w, name);
-  xml_raw(w, ">");
+  xml_tag(w, SLICE_LIT("</"), name, '>');
 }
 
 unsigned utf8_sequence(struct slice s) {
@@ -148,10 +153,22 @@ void xml_text_url(struct byte_writer *w, const char *name, struct slice text) {
   xml_close(w, name);
 }
 
+/* Writes at least `width` digits that end before `end`, and returns the first. printf and strftime
+ * would take a twentieth of a list's time. */
+static char *digits_before(char *end, uint64_t value, int width) {
+  for (; width > 0 || value > 0; width--, value /= 10) *--end = (char)('0' + value % 10);
+  return end;
+}
+
+static void xml_plain(struct byte_writer *w, const char *name, const char *begin, const char *end) {
+  xml_open(w, name, NULL);
+  put_bytes(w, slice_of(begin, (size_t)(end - begin)));
+  xml_close(w, name);
+}
+
 void xml_u64(struct byte_writer *w, const char *name, uint64_t value) {
-  char text[24];
-  snprintf(text, sizeof text, "%llu", (unsigned long long)value);
-  xml_text(w, name, slice_str(text));
+  char text[20], *end = text + sizeof text;
+  xml_plain(w, name, digits_before(end, value, 1), end);
 }
 
 void xml_bool(struct byte_writer *w, const char *name, bool value) {
@@ -161,11 +178,23 @@ void xml_bool(struct byte_writer *w, const char *name, bool value) {
 void xml_time(struct byte_writer *w, const char *name, uint64_t wall_ms) {
   time_t seconds = (time_t)(wall_ms / 1000);
   struct tm tm;
-  char date[32], text[48];
+  char text[32], *end = text + sizeof text, *at = end;
   gmtime_r(&seconds, &tm);
-  strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &tm);
-  snprintf(text, sizeof text, "%s.%03uZ", date, (unsigned)(wall_ms % 1000));
-  xml_text(w, name, slice_str(text));
+  const struct {
+    int value, width;
+    char after;
+  } parts[] = {{(int)(wall_ms % 1000), 3, 'Z'},
+               {tm.tm_sec, 2, '.'},
+               {tm.tm_min, 2, ':'},
+               {tm.tm_hour, 2, ':'},
+               {tm.tm_mday, 2, 'T'},
+               {tm.tm_mon + 1, 2, '-'},
+               {tm.tm_year + 1900, 4, '-'}};
+  for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+    *--at = parts[i].after;
+    at = digits_before(at, (unsigned)parts[i].value, parts[i].width);
+  }
+  xml_plain(w, name, at, end);
 }
 
 void xml_etag(struct byte_writer *w, const char *name, struct slice etag) {

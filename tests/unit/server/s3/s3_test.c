@@ -175,6 +175,19 @@ Test(s3_xml, url_encoding_and_time) {
   byte_writer_free(&w);
 }
 
+Test(s3_xml, numbers_and_times_at_their_ends) {
+  struct byte_writer w = {.max = 4096};
+  xml_u64(&w, "N", 0);
+  xml_u64(&w, "N", UINT64_MAX);
+  xml_time(&w, "T", 7);
+  xml_time(&w, "T", UINT64_MAX);
+  cr_assert(slice_eq(slice_of(w.data, w.len),
+                     SLICE_LIT("<N>0</N><N>18446744073709551615</N><T>1970-01-01T00:00:00.007Z</T>"
+                               "<T>584556019-04-03T14:25:51.615Z</T>")),
+            "%.*s", (int)w.len, (char *)w.data);
+  byte_writer_free(&w);
+}
+
 Test(s3_xml, utf8_as_rfc_3629) {
   cr_assert(utf8_valid(SLICE_LIT("\xf4\x8f\xbf\xbf")));
   cr_assert_not(utf8_valid(SLICE_LIT("\xf4\x90\x80\x80")));
