@@ -20,9 +20,12 @@ bool replication_params(struct http_request *req, char bucket[CONFIG_NAME_BYTES_
                         struct s3_replication_target *ret_to) {
   uint8_t to[sizeof S3_REPLICATION_ARN + S3_REPLICATION_TARGET_BYTES];
   size_t len = 0;
-  if (admin_param(req, "bucket", (uint8_t *)bucket, CONFIG_NAME_BYTES_MAX + 1, &len) < 0 ||
-      !s3_bucket_name_valid(slice_of(bucket, len))) {
+  if (admin_param(req, "bucket", (uint8_t *)bucket, CONFIG_NAME_BYTES_MAX + 1, &len) < 0) {
     replication_refuse(req, 404, admin_text("no such bucket; `kofn bucket list` names them"));
+    return false;
+  }
+  if (!s3_bucket_name_valid(slice_of(bucket, len))) {
+    replication_refuse_bucket(req, ERR_NO_SUCH_BUCKET, bucket);
     return false;
   }
   if (!ret_to) return true;
