@@ -8,8 +8,8 @@ set(PYCACHE PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache PYTHONDONTWRITEBYTEC
 # Optimising test code takes far longer than running it. The libraries under test keep the flags of the build type.
 add_compile_options(-O0)
 
-# tests/unit mirrors the rooms. The file unit/storage/drive/keys_test.c is the Criterion program storage.drive.keys_test
-# and the test unit.storage.drive.keys_test. A file named *_main_test.c has a main of its own, so that it also runs
+# tests/unit mirrors the rooms. The file unit/server/xml/read_test.c is the Criterion program server.xml.read_test
+# and the test unit.server.xml.read_test. A file named *_main_test.c has a main of its own, so that it also runs
 # under TSan, where Criterion does not start. The other C files of a folder are its test bed, and a test is linked with
 # the beds whose headers it includes.
 function(kofn_link_unit target source)

@@ -237,7 +237,7 @@ def second_site(new_machine, backup, backup_address):
     main = new_main()
     main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
     main.sh("cat >hook.py; python3 -u hook.py >events 2>/dev/null &", typed=WEBHOOK)
-    main.sh(look + rebuild.replace("COPY", copy).replace("2h ago", f"@{then}"))  # The bucket is not two hours old.
+    main.sh(look + rebuild.replace("COPY", copy).replace("TIME", f"@{then}"))
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
     main.sh("kofn bucket info photos | grep 'object lock: *off'")
     main.sh("kofn catalog plan site.catalog --key-file /etc/kofn/catalog.key | grep 'Nothing to change'")
