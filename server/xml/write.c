@@ -20,7 +20,7 @@ static inline void xml_tag(struct byte_writer *w, struct slice begin, const char
   uint8_t *at = put_space(w, begin.len + text.len + 1);
   if (!at) return;
   memcpy(at, begin.data, begin.len);
-  memcpy(at + begin.len, text.data, text.len);
+  if (text.len) memcpy(at + begin.len, text.data, text.len);
   at[begin.len + text.len] = (uint8_t)end;
 }
 
