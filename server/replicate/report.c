@@ -25,7 +25,7 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
 static bool is_stuck(const struct s3_progress *p) {
   for (unsigned i = 0; i < p->named_count; i++)
     if (p->named[i].kind != S3_REFUSAL_DENIED) return false;
-  return p->owed_ms && p->unnamed && p->named_count == S3_PROGRESS_NAMED_MAX;
+  return p->owed_ms && p->unnamed.count && p->named_count == S3_PROGRESS_NAMED_MAX;
 }
 
 static void report_fill(const struct replicator *r, struct target_report *t) {
@@ -51,7 +51,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->through_ms =
       oldest_ms ? MIN(feed->through_ms, oldest_ms - MIN(oldest_ms, CLOCKS_MS)) : feed->through_ms;
   t->lag_seconds = report_age(r, oldest_ms);
-  t->refused = p->named_count + p->unnamed;
+  t->refused = p->named_count + p->unnamed.count;
 }
 
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret) {

@@ -71,7 +71,8 @@ struct target {
   } probe;
   struct {
     bool busy, broke, again;
-    uint64_t due_ms, pause_ms, versions_before, unnamed;
+    uint64_t due_ms, pause_ms, versions_before;
+    struct s3_unnamed unnamed; /* It replaces that of the record at the end. */
     uint8_t prefix[OBJECT_KEY_BYTES_MAX];
   } walk;
   struct {

@@ -37,6 +37,8 @@ static enum s3_copy_status target_status(const struct s3_board *b,
   object.existing = q->written_ms < (p ? p->since_ms : q->rules->written_ms);
   if (!s3_replication_selects(q->rules, index, &object)) return S3_COPY_NONE;
   if (q->uncopyable || (p && s3_progress_find(p, object.key))) return S3_COPY_FAILED;
+  if (p && s3_unnamed_has(&p->unnamed, object.key)) return S3_COPY_FAILED;
+  if (p && q->written_ms < p->unnamed.unknown_ms) return S3_COPY_PENDING;
   if (!remote || !p || p->rules_ms != q->rules->written_ms) return S3_COPY_PENDING;
   if (p->owed_ms && q->changed_ms >= p->owed_from_ms && q->written_ms <= p->owed_until_ms)
     return S3_COPY_PENDING;

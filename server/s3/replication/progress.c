@@ -4,11 +4,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "storage/object/doc/doc.h"
 
 #define FORMAT 1
-_Static_assert((S3_PROGRESS_NAMED_MAX + 1) * sizeof(struct s3_refused_key) < DOC_BYTES_MAX,
+_Static_assert((S3_PROGRESS_NAMED_MAX + 1) * sizeof(struct s3_refused_key) +
+                       S3_UNNAMED_HASHES_MAX * 8 <
+                   DOC_BYTES_MAX,
                "a record is one document");
 
 static size_t text_get(struct byte_reader *r, void *out, size_t max) {
@@ -19,13 +22,24 @@ static size_t text_get(struct byte_reader *r, void *out, size_t max) {
   return text.len;
 }
 
+/* A record may end before this part. */
+static int unnamed_get(struct byte_reader *r, struct s3_unnamed *u) {
+  if (r->failed || byte_reader_left(r) == 0) return r->failed ? ERR_CORRUPT : 0;
+  u->unknown_ms = get_u64(r);
+  const unsigned count = get_u16(r);
+  if (count > S3_UNNAMED_HASHES_MAX) return ERR_CORRUPT;
+  if (count && !(u->hashes = calloc(count, sizeof *u->hashes))) return -ENOMEM;
+  while (u->hash_count < count) u->hashes[u->hash_count++] = get_u64(r);
+  return r->failed ? ERR_CORRUPT : 0;
+}
+
 int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
   if (bytes.len == 0) return ERR_CORRUPT;
   struct byte_reader r = byte_reader_of(bytes);
   struct s3_progress p = {0};
-  uint64_t *const numbers[] = {&p.rules_ms,     &p.since_ms,      &p.owed_ms,
-                               &p.owed_from_ms, &p.owed_until_ms, &p.compared,
-                               &p.unnamed,      &p.repeat_ms,     &p.refused_ms};
+  uint64_t *const numbers[] = {&p.rules_ms,      &p.since_ms,      &p.owed_ms,
+                               &p.owed_from_ms,  &p.owed_until_ms, &p.compared,
+                               &p.unnamed.count, &p.repeat_ms,     &p.refused_ms};
   if (get_u8(&r) != FORMAT) return ERR_CORRUPT;
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(&r);
   p.owes_deletes = get_u8(&r);
@@ -41,18 +55,19 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
     k->kind = kind < S3_REFUSAL_LASTING ? (enum s3_refusal)kind : S3_REFUSAL_LASTING;
     text_get(&r, k->why, sizeof k->why - 1);
   }
-  if (r.failed) {
-    free(p.named);
-    return ERR_CORRUPT;
+  const int err = unnamed_get(&r, &p.unnamed);
+  if (err < 0) {
+    s3_progress_free(&p);
+    return err;
   }
   *ret_progress = p;
   return 0;
 }
 
 void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
-  const uint64_t numbers[] = {p->rules_ms,     p->since_ms,      p->owed_ms,
-                              p->owed_from_ms, p->owed_until_ms, p->compared,
-                              p->unnamed,      p->repeat_ms,     p->refused_ms};
+  const uint64_t numbers[] = {p->rules_ms,      p->since_ms,      p->owed_ms,
+                              p->owed_from_ms,  p->owed_until_ms, p->compared,
+                              p->unnamed.count, p->repeat_ms,     p->refused_ms};
   put_u8(w, FORMAT);
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
   put_u8(w, p->owes_deletes);
@@ -65,10 +80,14 @@ void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
     put_u8(w, (uint8_t)k->kind);
     put_str16(w, slice_str(k->why));
   }
+  put_u64(w, p->unnamed.unknown_ms);
+  put_u16(w, (uint16_t)p->unnamed.hash_count);
+  for (unsigned i = 0; i < p->unnamed.hash_count; i++) put_u64(w, p->unnamed.hashes[i]);
 }
 
 void s3_progress_free(struct s3_progress *p) {
   free(p->named);
+  s3_unnamed_free(&p->unnamed);
   *p = (struct s3_progress){0};
 }
 
@@ -116,4 +135,48 @@ uint64_t s3_progress_oldest_ms(const struct s3_progress *p) {
     if (p->named[i].kind == S3_REFUSAL_PASSING && (!oldest || p->named[i].time_ms < oldest))
       oldest = p->named[i].time_ms;
   return oldest;
+}
+
+static uint64_t key_hash(struct slice key) {
+  uint8_t sum[SHA256_LEN];
+  sha256(key.data, key.len, sum);
+  return load_be64(sum);
+}
+
+static uint64_t *unnamed_find(const struct s3_unnamed *u, struct slice key) {
+  const uint64_t hash = u->hash_count ? key_hash(key) : 0;
+  for (unsigned i = 0; i < u->hash_count; i++)
+    if (u->hashes[i] == hash) return &u->hashes[i];
+  return NULL;
+}
+
+bool s3_unnamed_has(const struct s3_unnamed *u, struct slice key) {
+  return unnamed_find(u, key) != NULL;
+}
+
+void s3_unnamed_add(struct s3_unnamed *u, struct slice key, uint64_t now_ms) {
+  if (unnamed_find(u, key)) return;
+  uint64_t *all = u->hash_count < S3_UNNAMED_HASHES_MAX
+                      ? reallocarray(u->hashes, u->hash_count + 1, sizeof *all)
+                      : NULL;
+  u->count++;
+  if (!all) {
+    u->unknown_ms = MAX(u->unknown_ms, now_ms);
+    return;
+  }
+  u->hashes = all;
+  all[u->hash_count++] = key_hash(key);
+}
+
+bool s3_unnamed_drop(struct s3_unnamed *u, struct slice key) {
+  uint64_t *hash = unnamed_find(u, key);
+  if (!hash) return false;
+  *hash = u->hashes[--u->hash_count];
+  u->count -= u->count > 0;
+  return true;
+}
+
+void s3_unnamed_free(struct s3_unnamed *u) {
+  free(u->hashes);
+  *u = (struct s3_unnamed){0};
 }

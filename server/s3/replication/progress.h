@@ -9,6 +9,7 @@
 
 #define S3_PROGRESS_NAMED_MAX 20 /* The longest keys must fit into one document. */
 #define S3_PROGRESS_WORDS_BYTES 400
+#define S3_UNNAMED_HASHES_MAX 4096
 
 /* Only the first kind is part of the lag. The later a kind, the less hope there is. */
 enum s3_refusal {
@@ -25,6 +26,14 @@ struct s3_refused_key {
   char why[S3_PROGRESS_WORDS_BYTES];
 };
 
+/* The refused keys that have found no room for their names. It begins zeroed. */
+struct s3_unnamed {
+  uint64_t count;
+  uint64_t unknown_ms; /* when a key last found no room for its hash either, or 0 */
+  unsigned hash_count;
+  uint64_t *hashes;
+};
+
 /* Times are those of the wall clock. The record begins zeroed. */
 struct s3_progress {
   uint64_t rules_ms; /* which rules it is about; see s3_replication.written_ms */
@@ -36,7 +45,7 @@ struct s3_progress {
   uint64_t refused_ms; /* when the remote last refused the bucket, or 0 if it no longer does */
   bool owes_deletes; /* Keys may have been deleted in that span, from a bucket without versions. */
   uint64_t compared; /* versions that the running comparison has dealt with */
-  uint64_t unnamed;  /* refusals that have found no room in `named` */
+  struct s3_unnamed unnamed;
   unsigned named_count;
   struct s3_refused_key *named;
   char error[S3_PROGRESS_WORDS_BYTES]; /* why nothing arrives, or "" */
@@ -55,5 +64,12 @@ struct s3_refused_key *s3_progress_name(struct s3_progress *p, struct slice key,
 void s3_progress_forget(struct s3_progress *p, struct s3_refused_key *named);
 /* Returns the time of the oldest change that the record holds, or 0. */
 uint64_t s3_progress_oldest_ms(const struct s3_progress *p);
+
+bool s3_unnamed_has(const struct s3_unnamed *u, struct slice key);
+/* A key without a hash is counted each time. */
+void s3_unnamed_add(struct s3_unnamed *u, struct slice key, uint64_t now_ms);
+/* Returns whether the key was there. */
+bool s3_unnamed_drop(struct s3_unnamed *u, struct slice key);
+void s3_unnamed_free(struct s3_unnamed *u);
 
 #endif
