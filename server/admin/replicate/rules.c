@@ -1,21 +1,24 @@
 /* rules.c: POST and DELETE of /admin/v1/replication, which add and remove a bucket's target,
  * and POST of /admin/v1/replication/resync.
  *
- *   add     all rules -> the bucket -> ask the target's bucket -> (make it ->) store the rule
- *           -> all rules again -> (another add has raced with it: take the rule back)
+ *   add     the bucket -> ask the target's bucket -> (make it ->) claim the target -> all rules
+ *           -> store the rule -> (list the prefix)
  *   remove  the bucket -> store the other rules
  *   resync  the bucket -> store the same rules, whose new time starts a comparison */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/admin/replicate/claim.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/replicate/replicate.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
+#include "server/xml/read.h"
 #include "storage/object/bucket/settings.h"
 
 #define ASK_MS 20000
+#define LIST_ELEMENTS_MAX 64
 
 struct rule_op {
   struct worker *worker;
@@ -26,15 +29,13 @@ struct rule_op {
   char words[S3_REPLICATION_WORDS_BYTES];
 
   /* Only an add has these. */
+  struct claim claim;
   struct watch_wait wait;
-  char rival[CONFIG_NAME_BYTES_MAX + 1]; /* a bucket that may copy the same keys there, or "" */
   json_t *rules, *replaced;
-  struct s3_settings *before; /* what it has changed, or NULL */
-  uint64_t written_ms;        /* of the rules that it has stored */
   struct site *site;
   struct s3_replication_plain rule;
   uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
-  bool lock, made, versioned;
+  bool lock, made, versioned, unmatched;
   struct replicator_guest guest;
   struct env_timer patience;
   struct remote_call call;
@@ -47,13 +48,24 @@ static void op_free(struct rule_op *op) {
   remote_call_reset(&op->call);
   json_decref(op->rules);
   json_decref(op->replaced);
-  s3_settings_unref(op->before);
+  claim_release(&op->claim);
   free(op);
 }
 
 static void op_refuse(struct rule_op *op, int status, json_t *words) {
   replication_refuse(op->req, status, words);
   op_free(op);
+}
+
+static struct rule_op *op_of(struct remote_call *call) {
+  return container_of(call, struct rule_op, call);
+}
+
+static struct remote_call *call_anew(struct rule_op *op, void (*done)(struct remote_call *call)) {
+  remote_call_reset(&op->call);
+  op->call.done = done;
+  env_timer_start(op->worker->objects.env, &op->patience, ASK_MS);
+  return &op->call;
 }
 
 /* ---- other buckets ---- */
@@ -68,37 +80,16 @@ static bool rule_collides(const struct rule_op *op, const struct s3_replication_
           slice_starts_with(op->rule.prefix, rule->prefix));
 }
 
-/* Fills in op->rival from what the watch has read last. */
-static int rival_seek(struct rule_op *op) {
-  if (!op->worker->replicator) return ERR_SHUTDOWN;
+/* Returns a bucket that may copy the same keys there, by what the watch has read last, or NULL. */
+static const char *rival_find(const struct rule_op *op) {
   const struct watched_list *all = &op->worker->replicator->watch.buckets;
   for (size_t i = 0; i < all->count; i++) {
     const char *name = all->items[i].bucket.name;
     const struct s3_replication *r = all->items[i].settings->replication;
     for (unsigned n = 0; strcmp(name, op->name) != 0 && n < r->rule_count; n++)
-      if (rule_collides(op, &r->rules[n], &r->targets[r->rules[n].target]))
-        snprintf(op->rival, sizeof op->rival, "%.*s", CONFIG_NAME_BYTES_MAX, name);
+      if (rule_collides(op, &r->rules[n], &r->targets[r->rules[n].target])) return name;
   }
-  return 0;
-}
-
-static void rival_refuse(struct rule_op *op) {
-  const bool raced = op->written_ms != 0;
-  op_refuse(op, 409,
-            admin_words("the bucket %s %s %s %s, and the keys of the two would mix there%s; choose "
-                        "another bucket at the remote, or prefixes that do not overlap",
-                        op->rival, raced ? "was given the target" : "copies to", op->to.name,
-                        raced ? "at the same time" : "already",
-                        raced ? " (a few may have been copied before this was noticed)" : ""));
-}
-
-/* Runs `then` when the watch has read the rules of all buckets anew. */
-static void op_await_rules(struct rule_op *op, void (*then)(struct watch_wait *wait, int err)) {
-  op->wait.cb = then;
-  if (op->worker->replicator)
-    watch_renew(&op->worker->replicator->watch, &op->wait);
-  else
-    then(&op->wait, ERR_SHUTDOWN);
+  return NULL;
 }
 
 /* ---- the rules ---- */
@@ -118,7 +109,7 @@ static int rules_write(struct rule_op *op, const struct s3_replication *old,
   if (xml.len == 0) return 0;
   const int err = s3_replication_parse(slice_of(xml.data, xml.len), op->words, &rules);
   if (err < 0) return err;
-  op->written_ms = s3_replication_store(&op->worker->s3, rules, old, w);
+  s3_replication_store(&op->worker->s3, rules, old, w);
   json_decref(op->rules);
   json_decref(op->replaced);
   op->rules = replication_rules(rules, op->to.name);
@@ -128,28 +119,14 @@ static int rules_write(struct rule_op *op, const struct s3_replication *old,
   return w->failed ? ERR_TOO_LARGE : 0;
 }
 
-/* If the rules have changed again since the add, this takes only the target out of them. */
-static int rules_take_back(struct rule_op *op, const struct s3_replication *now,
-                           struct byte_writer *w) {
-  if (!now || now->written_ms != op->written_ms) return rules_write(op, now, NULL, w);
-  if (op->before && op->before->replication)
-    s3_replication_store(&op->worker->s3, op->before->replication, now, w);
-  return w->failed ? ERR_TOO_LARGE : 0;
-}
-
 static int rules_edit(void *arg, struct slice document, struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
   struct rule_op *op = arg;
   struct s3_settings *old = NULL;
   int err = document.len ? s3_settings_parse(document, &old) : 0;
-  const struct s3_replication *rules = old ? old->replication : NULL;
-  if (err == 0 && op->rival[0]) {
-    err = rules_take_back(op, rules, &text);
-  } else if (err == 0) {
-    err = rules_write(op, rules, op->site ? &op->rule : NULL, &text);
-    s3_settings_unref(op->before);
-    op->before = TAKE(old);
-  }
+  if (op->site && !claim_is_fresh(&op->claim)) err = ERR_TIMEOUT;
+  if (err == 0)
+    err = rules_write(op, old ? old->replication : NULL, op->site ? &op->rule : NULL, &text);
   s3_settings_unref(old);
   return err < 0 ? err
                  : s3_settings_edit(document, S3_SECTION_REPLICATION, slice_of(text.data, text.len),
@@ -162,6 +139,7 @@ static void op_answer(struct rule_op *op) {
   if (op->site) {
     json_object_set_new(doc, "made", json_boolean(op->made));
     json_object_set_new(doc, "versioned", json_boolean(op->versioned));
+    json_object_set_new(doc, "unmatched", json_boolean(op->unmatched));
     json_object_set(doc, "rules", op->rules);
     json_object_set(doc, "replaced", op->replaced);
   }
@@ -169,36 +147,24 @@ static void op_answer(struct rule_op *op) {
   op_free(op);
 }
 
-static void rules_forgotten(struct watch_wait *wait, int err) {
-  rival_refuse(container_of(wait, struct rule_op, wait));
+static void prefix_listed(struct remote_call *call) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  struct rule_op *op = op_of(call);
+  op->unmatched =
+      remote_call_ok(call) &&
+      xml_read(slice_of(call->answer.data, call->answer.len), LIST_ELEMENTS_MAX, &doc) == 0 &&
+      !xml_child(doc.root, "Contents");
+  op_answer(op);
 }
 
-/* This host's watch has seen the rule, and must see it gone before a comparison begins. That of
- * another host keeps it until its next scan. */
-static void rules_taken_back(void *arg, int err, const struct bucket_info *info) {
-  struct rule_op *op = arg;
-  if (err == 0 || err == ERR_NOT_FOUND)
-    op_await_rules(op, rules_forgotten);
-  else
-    op_refuse(op, 503,
-              admin_words("the bucket %s copies to %s too, and the new rule could not be taken "
-                          "back: %s; run `kofn replicate rm %s %s`",
-                          op->rival, op->to.name, err_words(err), op->name, op->to.name));
-}
-
-/* Of two adds that race, at least the later one sees the other here. Both may give way. */
-static void rules_checked(struct watch_wait *wait, int err) {
-  struct rule_op *op = container_of(wait, struct rule_op, wait);
-  if (err == 0) err = rival_seek(op);
-  if (err < 0)
-    op_refuse(op, 503,
-              admin_words("the rule is stored, but not checked against those of other buckets: "
-                          "%s; run `kofn replicate add` again",
-                          err_words(err)));
-  else if (op->rival[0])
-    bucket_settings_change(&op->worker->objects, &op->bucket, rules_edit, rules_taken_back, op);
-  else
-    op_answer(op);
+/* A mistyped prefix would give an empty copy that is always current. */
+static void prefix_list(struct rule_op *op) {
+  struct remote_call *call = call_anew(op, prefix_listed);
+  call->bucket = slice_str(op->name);
+  remote_call_param(call, "prefix", op->rule.prefix);
+  remote_call_param(call, "max-keys", SLICE_LIT("1"));
+  remote_call_param(call, "encoding-type", SLICE_LIT("url"));
+  remote_read(op->site->source, call);
 }
 
 static void rules_stored(void *arg, int err, const struct bucket_info *info) {
@@ -209,8 +175,8 @@ static void rules_stored(void *arg, int err, const struct bucket_info *info) {
                           op->name, op->to.name[0] ? " " : "", op->to.name));
   } else if (err < 0) {
     op_refuse(op, op->words[0] ? 400 : 503, admin_text(op->words[0] ? op->words : err_words(err)));
-  } else if (op->site) {
-    op_await_rules(op, rules_checked);
+  } else if (op->rule.prefix.len) {
+    prefix_list(op);
   } else {
     op_answer(op);
   }
@@ -220,18 +186,32 @@ static void rules_store(struct rule_op *op) {
   bucket_settings_change(&op->worker->objects, &op->bucket, rules_edit, rules_stored, op);
 }
 
+static void rules_were_read(struct watch_wait *wait, int err) {
+  struct rule_op *op = container_of(wait, struct rule_op, wait);
+  if (!op->worker->replicator) err = ERR_SHUTDOWN;
+  const char *rival = err == 0 ? rival_find(op) : NULL;
+  if (err < 0)
+    op_refuse(op, 503, admin_text(err_words(err)));
+  else if (rival)
+    op_refuse(op, 409,
+              admin_words("the bucket %s copies to %s already, and the keys of the two would mix "
+                          "there; choose another bucket at the remote, or prefixes that do not "
+                          "overlap",
+                          rival, op->to.name));
+  else
+    rules_store(op);
+}
+
+static void target_claimed(struct claim *claim, int err) {
+  struct rule_op *op = container_of(claim, struct rule_op, claim);
+  op->wait.cb = rules_were_read;
+  if (err == 0 && op->worker->replicator)
+    watch_renew(&op->worker->replicator->watch, &op->wait);
+  else
+    rules_were_read(&op->wait, err);
+}
+
 /* ---- the target's bucket ---- */
-
-static struct rule_op *op_of(struct remote_call *call) {
-  return container_of(call, struct rule_op, call);
-}
-
-static struct remote_call *call_anew(struct rule_op *op, void (*done)(struct remote_call *call)) {
-  remote_call_reset(&op->call);
-  op->call.done = done;
-  env_timer_start(op->worker->objects.env, &op->patience, ASK_MS);
-  return &op->call;
-}
 
 /* Answers the request if the call has failed. */
 static bool call_failed(struct rule_op *op, const char *doing) {
@@ -250,7 +230,7 @@ static bool call_failed(struct rule_op *op, const char *doing) {
 static void target_versioned(struct remote_call *call) {
   struct rule_op *op = op_of(call);
   op->versioned = remote_call_ok(call);
-  if (call->status == 501 || !call_failed(op, "enable versioning in")) rules_store(op);
+  if (call->status == 501 || !call_failed(op, "enable versioning in")) claim_take(&op->claim);
 }
 
 static void target_made(struct remote_call *call) {
@@ -276,7 +256,7 @@ static void target_asked(struct remote_call *call) {
     site_make_bucket(op->site, call_anew(op, target_made), op->to.bucket, op->lock, op->body);
   } else if (!call_failed(op, "use")) {
     op->versioned = site_answer_is_versioned(call);
-    rules_store(op);
+    claim_take(&op->claim);
   }
 }
 
@@ -296,8 +276,6 @@ static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
   if (err < 0) {
     replication_refuse_bucket(op->req, err, op->name);
     op_free(op);
-  } else if (op->rival[0]) {
-    rival_refuse(op);
   } else if (op->site) {
     s3_settings_get(&op->worker->s3, &op->bucket, op_configured, op);
   } else {
@@ -305,21 +283,14 @@ static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
   }
 }
 
-static void op_has_all_rules(struct watch_wait *wait, int err) {
-  struct rule_op *op = container_of(wait, struct rule_op, wait);
-  if (err == 0) err = rival_seek(op);
-  if (err < 0)
-    op_refuse(op, 503, admin_text(err_words(err)));
-  else
-    bucket_lookup(&op->worker->objects, slice_str(op->name), true, op_has_bucket, op);
-}
-
 static void op_out_of_patience(struct env_timer *t) {
   remote_cancel(&container_of(t, struct rule_op, patience)->call);
 }
 
 static void op_cancel(struct replicator_guest *guest) {
-  remote_cancel(&container_of(guest, struct rule_op, guest)->call);
+  struct rule_op *op = container_of(guest, struct rule_op, guest);
+  remote_cancel(&op->call);
+  op->claim.cancelled = true;
 }
 
 /* Returns NULL after it has answered. */
@@ -348,11 +319,22 @@ static bool rule_read(struct rule_op *op) {
          replication_flag(op->req, "existing_objects", &op->rule.existing) == 0;
 }
 
+/* Only an operator is told which remotes there are. */
+static json_t *target_refusal(const struct rule_op *op) {
+  const struct config *config = op->worker->s3.config;
+  char names[CONFIG_REMOTES_MAX * (CONFIG_NAME_BYTES_MAX + 2) + 1] = "none";
+  if (s3_remote_find(config, op->to.remote)) return admin_text(op->words);
+  for (size_t i = 0, len = 0; i < config->remote_count; i++)
+    len += (size_t)snprintf(names + len, sizeof names - len, "%s%.*s", i ? ", " : "",
+                            CONFIG_NAME_BYTES_MAX, config->remotes[i].name);
+  return admin_words("%s; its `remotes` has %s", op->words, names);
+}
+
 void admin_replication_add(struct worker *w, struct http_request *req) {
   struct rule_op *op = op_new(w, req, true);
   if (!op) return;
   if (s3_replication_refusal(&w->s3, &op->to, op->words)) {
-    op_refuse(op, 409, admin_text(op->words));
+    op_refuse(op, 409, target_refusal(op));
   } else if (!rule_read(op)) {
     op_refuse(op, 400,
               admin_text("a prefix is up to 1024 bytes of UTF-8 without control characters, and "
@@ -362,7 +344,8 @@ void admin_replication_add(struct worker *w, struct http_request *req) {
   } else {
     op->site = replicator_site(w->replicator, op->to.remote);
     list_push_back(&w->replicator->guests, &op->guest.link);
-    op_await_rules(op, op_has_all_rules);
+    op->claim = (struct claim){&w->objects, op->to.bucket, target_claimed};
+    bucket_lookup(&w->objects, slice_str(op->name), true, op_has_bucket, op);
   }
 }
 
