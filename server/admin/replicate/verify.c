@@ -27,7 +27,7 @@ struct verify {
   struct copy copy;
   struct env_timer forget;
   json_t *findings;
-  json_int_t found, notes;
+  json_int_t found, notes, failed;
   int err;
 };
 
@@ -66,6 +66,7 @@ static void verify_found(struct copy *copy, const struct copy_finding *f) {
   const bool note = f->kind == COPY_NOTE; /* Notes leave room for differences. */
   v->notes += note;
   v->found += !note;
+  v->failed += f->kind == COPY_FAILED;
   if (json_array_size(v->findings) < (note ? FINDINGS_HELD_MAX / 2 : FINDINGS_HELD_MAX))
     json_array_append_new(
         v->findings, json_pack("{s:s, s:o, s:o, s:o}", "kind", copy_finding_name(f->kind), "key",
@@ -92,13 +93,13 @@ static void verify_probed(struct remote_call *call) {
 static void verify_answer(struct verify *v, struct http_request *req) {
   const struct copy_progress *p = &v->copy.progress;
   admin_answer_json(req, 200,
-                    json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:o}", "job", v->id, "state",
+                    json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "job", v->id, "state",
                               v->running   ? "running"
                               : v->err < 0 ? "failed"
                                            : "done",
                               "versions", (json_int_t)p->versions_compared, "bytes",
                               (json_int_t)p->bytes_compared, "found", v->found, "notes", v->notes,
-                              "findings", v->findings));
+                              "failed", v->failed, "findings", v->findings));
   v->findings = json_array();
   env_timer_start(env_of(v), &v->forget, v->running ? FORGET_MS : 0);
 }

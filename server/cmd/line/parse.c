@@ -148,6 +148,11 @@ static bool is_address(const char *word) {
   return strchr(word, ':') && strncmp(word, "arn:", 4) != 0 && strncmp(word, "s3://", 5) != 0;
 }
 
+static bool is_host_and_port(const char *word) {
+  const char *port = strrchr(word, ':') + 1;
+  return !strchr(word, '/') && port[0] && !port[strspn(port, "0123456789")];
+}
+
 /* Takes ADMIN out of the words. */
 static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
   unsigned taken = 0;
@@ -157,6 +162,9 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
         c->admin && a->word_count > taken + 1 && is_address(a->words[a->word_count - 1]);
     if (word && !(w->traits & WORD_NO_COLON && is_address(word)))
       taken = w->traits & WORD_MANY ? a->word_count - admin_last : taken + 1;
+    else if (word && !(w->traits & WORD_OPTIONAL) && !is_host_and_port(word))
+      return cmd_misused(c->name, "`%s` wants %s, which has no colon, not `%s`", f->verb, w->name,
+                         word);
     else if (!(w->traits & WORD_OPTIONAL))
       return refuse_form(c, f);
   }

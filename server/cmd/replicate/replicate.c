@@ -96,6 +96,10 @@ int cmd_replicate_add(const struct cmd_args *a) {
          text_of(doc, "bucket"), to);
   rules_print("copies", json_object_get(doc, "rules"));
   rules_print("in place of", json_object_get(doc, "replaced"));
+  if (flag_of(doc, "unmatched"))
+    printf(
+        "note: no key of %s begins with that prefix so far. It is no pattern, and case counts.\n",
+        text_of(doc, "bucket"));
   if (!flag_of(doc, "versioned"))
     printf("note: %s keeps no versions, so what is overwritten here is lost there too.\n", to);
   return CMD_OK;
@@ -215,7 +219,8 @@ int cmd_replicate_status(const struct cmd_args *a) {
 
 /* How far the copies are that `wait` waits for. */
 struct state {
-  bool behind;
+  bool behind, failing;
+  const char *bucket;   /* the first of which something will not arrive, or NULL */
   const char *hopeless; /* why some will not arrive, or NULL */
   const char *cause;    /* what a target says that refuses many objects, or NULL */
 };
@@ -230,6 +235,28 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
     s->behind = true;
   if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
   if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
+  if (!s->bucket && text_of(copy, "to")[0] && (refused_ms || number_of(copy, "refused")))
+    s->bucket = text_of(copy, "bucket");
+  s->failing |= text_of(copy, "error")[0] != 0;
+}
+
+static int standing_tell(const struct state *s) {
+  struct sentence next = {""};
+  if (!s->behind && !s->hopeless) {
+    if (s->failing)
+      puts("All that was written before has arrived. Later changes may have to wait.");
+    return CMD_OK;
+  }
+  if (s->behind)
+    sentence_add(&next, "`kofn replicate status` says how it goes on");
+  else if (s->bucket)
+    sentence_add(&next, "once the cause is mended, `kofn replicate resync %s` tries again at once",
+                 s->bucket);
+  else
+    sentence_add(&next, "once the cause is mended, run `kofn replicate wait` again");
+  advice_print(next.text, "kofn: %s%s%s", s->behind ? "not all is copied yet" : s->hopeless,
+               s->cause ? ": " : "", s->cause ? s->cause : "");
+  return CMD_FAILED;
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
@@ -258,14 +285,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     json_array_foreach(remotes, i, item) remote_print(item);
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;
-    if (!over) continue;
-    if (!s.behind && !s.hopeless) return CMD_OK;
-    advice_print(
-        s.behind ? "`kofn replicate status` says how it goes on"
-                 : "once the cause is mended, `kofn replicate resync BUCKET` tries again at once",
-        "kofn: %s%s%s", s.behind ? "not all is copied yet" : s.hopeless, s.cause ? ": " : "",
-        s.cause ? s.cause : "");
-    return CMD_FAILED;
+    if (over) return standing_tell(&s);
   }
 }
 
@@ -346,7 +366,7 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
   sentence_add(&s, "%s -> %s: ", bucket, to);
   sentence_add_count(&s, number_of(doc, "versions"), "version");
   sentence_add(&s, " (%s), ", bytes_words(number_of(doc, "bytes")).text);
-  sentence_add_count(&s, found, "difference");
+  sentence_add_count(&s, found - number_of(doc, "failed"), "difference");
   if (notes) sentence_add(&s, " and ");
   if (notes) sentence_add_count(&s, notes, "note");
   if (found + notes > shown)

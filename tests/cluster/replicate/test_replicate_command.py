@@ -1,9 +1,11 @@
 """test_replicate_command.py: what `kofn replicate` says and refuses, with a store that is picky about keys."""
 import concurrent.futures
+import contextlib
 import hashlib
 import http.server
 import json
 import threading
+import time
 import urllib.parse
 
 import pytest
@@ -21,6 +23,7 @@ class Picky(http.server.BaseHTTPRequestHandler):
     """It keeps nothing, and lists nothing. Like MinIO, it refuses some names even as the prefix of a list."""
     protocol_version = "HTTP/1.1"
     full = True
+    sent = []
     racers = threading.Semaphore(2)  # The first two requests for the bucket `raced` wait for each other.
     line = threading.Barrier(2)
 
@@ -42,6 +45,8 @@ class Picky(http.server.BaseHTTPRequestHandler):
         asked = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
         if bucket == "raced" and Picky.racers.acquire(blocking=False):
             Picky.line.wait(60)
+        if self.command == "PUT":
+            Picky.sent.append(f"{bucket}/{key}")
         status, code = self.refusal(bucket, key, asked.get("prefix", "")) or (200, "")
         root = ("VersioningConfiguration" if "versioning" in asked else
                 "ListVersionsResult" if "versions" in asked else "ListBucketResult")
@@ -71,7 +76,7 @@ def remotes():
 @pytest.fixture(scope="module")
 def c(remotes):
     """The remote `self` is the cluster itself."""
-    buckets = {name: {"replication": [{"to": f"picky/{name}"}]} for name in ("names", "few", "many")}
+    buckets = {name: {"replication": [{"to": f"picky/{name}"}]} for name in ("names", "few", "many", "odd")}
     buckets |= {name: {} for name in ("photos", "other", "changed", "copy", "left")}
     buckets["right"] = {"replication": [{"to": "picky/raced", "prefix": "a/", "enabled": False}]}
     buckets["tagged"] = {"replication": [{"to": "self/copy", "tags": {"copy": "yes"}}]}
@@ -88,6 +93,20 @@ def wait(c, bucket, ends=0):
     return kofn(c, "replicate", "wait", bucket, "--timeout", "40s", ends=ends)
 
 
+def status(c, bucket, key):
+    return c.head(bucket, key).headers["x-amz-replication-status"]
+
+
+def test_a_key_without_room_for_its_name_is_not_completed(c):
+    keys = [f"a//{n}" for n in range(25)]
+    for key in [*keys, *keys, "fine"]:
+        expect(c.put("odd", key, "x"), 200)
+    wait(c, "odd", ends=1)
+    eventually("the good one", lambda: status(c, "odd", "fine") == "COMPLETED")
+    assert {status(c, "odd", key) for key in keys} == {"FAILED"}
+    assert targets(c.hosts[0], "odd")[0]["refused"] == 25
+
+
 def test_wait_ends_when_objects_are_refused(c):
     """The second and third bucket have keys that may pass later, and the third has more than can be named."""
     keys = {"names": ["a//b", "../x"], "few": ["large"], "many": [f"large{n}" for n in range(25)]}
@@ -95,7 +114,9 @@ def test_wait_ends_when_objects_are_refused(c):
         for key in keys[bucket]:
             expect(c.put(bucket, key, "x"), 200)
     for bucket in keys:
-        assert "some objects cannot be copied" in wait(c, bucket, ends=1)
+        said = wait(c, bucket, ends=1)
+        assert "some objects cannot be copied" in said and f"`kofn replicate resync {bucket}`" in said
+    eventually("all have FAILED", lambda: {status(c, "many", key) for key in keys["many"]} == {"FAILED"})
     for bucket in ("names", "few"):
         eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
         assert f"current, {len(keys[bucket])} not copied" in kofn(c, "replicate", "status", bucket)
@@ -113,15 +134,31 @@ def test_two_buckets_do_not_mix(c):
 
 
 def test_two_adds_at_once(c):
-    """Both have looked at the other's rules before either writes its own."""
+    """The remote answers both at the same moment, while a client writes to both buckets."""
     before = {bucket: c.request("GET", f"/{bucket}?replication") for bucket in ("left", "right")}
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        said = pool.map(lambda bucket: kofn(c, "replicate", "add", bucket, "picky/raced", ends=None), before)
-    refused = [bucket for bucket, words in zip(before, said, strict=True) if "would mix" in words]
-    assert refused
-    for bucket in refused:
-        now = c.request("GET", f"/{bucket}?replication")
-        assert now.status == before[bucket].status and (now.status == 404 or now.body == before[bucket].body)
+        adds = {bucket: pool.submit(kofn, c, "replicate", "add", bucket, "picky/raced", ends=None) for bucket in before}
+        while not all(add.done() for add in adds.values()):
+            for bucket in before:
+                expect(c.put(bucket, bucket, "x"), 200)
+            time.sleep(0.6)
+    [loser] = [bucket for bucket in adds if "would mix" in adds[bucket].result()]
+    [winner] = adds.keys() - {loser}
+    wait(c, winner)
+    assert {name for name in Picky.sent if name.startswith("raced/")} == {f"raced/{winner}"}
+    now = c.request("GET", f"/{loser}?replication")
+    assert now.status == before[loser].status and (now.status == 404 or now.body == before[loser].body)
+
+
+def test_a_mistyped_target_or_prefix(c):
+    assert "no remote named pikcy; its `remotes` has picky, alias, self" in kofn(c, "replicate", "add", "other", "pikcy",
+                                                                                 ends=2)
+    for target in ("picky:photos", "https://backup.example.org:9000/photos"):
+        assert f"REMOTE/BUCKET, which has no colon, not `{target}`" in kofn(c, "replicate", "add", "other", target, ends=2)
+    expect(c.put("other", "2026/a", "x"), 200)
+    for prefix, noted in (("2026/*", True), ("2026/", False)):
+        assert ("no key of other begins" in kofn(c, "replicate", "add", "other", "picky", "--prefix", prefix)) == noted
+    kofn(c, "replicate", "rm", "other", "picky")
 
 
 def test_add_says_what_it_copies_and_replaces(c):
@@ -145,13 +182,27 @@ def test_the_advice_of_verify_keeps_the_filter(c):
     assert c.list_keys("copy") == ["chosen"] and c.request("GET", "/tagged?replication").body == rules
     expect(c.delete("copy", "chosen"), 204)
     expect(c.request("DELETE", "/copy"), 204)
-    assert "mend what has failed" in kofn(c, "replicate", "verify", "tagged", ends=1)
+    said = kofn(c, "replicate", "verify", "tagged", ends=1)
+    assert "0 differences; not all could be compared" in said and "mend what has failed" in said
 
 
 def test_missing_buckets(c):
     for verb in ("status", "wait", "verify", "resync"):
         assert "no such bucket" in kofn(c, "replicate", verb, "fotos", ends=2)
     assert "make it there" in kofn(c, "replicate", "add", "photos", "picky/unmade", ends=2)
+
+
+def test_wait_explains_a_failing_target_that_lacks_nothing(work):
+    with Cluster(work / "alone", **CLUSTERS["1 host"]) as c, contextlib.closing(sites.Link([c.hosts[0].s3_port])) as link:
+        sites.add_remotes(c, sites.remote("far", c, url=link.url))
+        c.start().make_bucket("papers")
+        kofn(c, "replicate", "add", "papers", "far/copy")
+        assert "has arrived" not in wait(c, "papers")
+        with link.cut():
+            c.stop()
+            c.start()
+            eventually("it fails", lambda: targets(c.hosts[0], "papers")[0]["state"] == "failing")
+            assert "All that was written before has arrived" in wait(c, "papers")
 
 
 def lag(host):
