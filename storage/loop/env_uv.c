@@ -134,14 +134,18 @@ static void timer_expired(uv_timer_t *handle) {
 
 /* The check handle fires timers that are already due, because libuv would run a timer that is
  * re-armed with delay 0 again and again in the same turn. */
+static void timers_defer(struct env_uv *e) {
+  e->timers_due = true;
+  defer(e);
+}
+
 static void timers_arm(struct env_uv *e) {
   struct env_timer *first = timer_heap_first(&e->timers);
   if (!first || first->due_ms >= e->timer_due_ms) return; /* an early wake-up is cheap */
   uint64_t now = env_uv_now_ms(&e->env);
   e->timer_due_ms = first->due_ms;
   if (first->due_ms <= now) {
-    e->timers_due = true;
-    defer(e);
+    timers_defer(e);
     return;
   }
   uv_update_time(e->loop); /* the loop's cached time would end the delay early */
@@ -162,7 +166,11 @@ static void env_uv_timer_start(struct env *env, struct env_timer *t, uint64_t de
   t->due_ms = due;
   t->armed = true;
   timer_heap_add(&e->timers, t);
-  timers_arm(e);
+  /* The uv_timer may be armed for an earlier time and yet be late, as libuv's clock is coarse. */
+  if (delay_ms == 0)
+    timers_defer(e);
+  else
+    timers_arm(e);
 }
 
 static void pool_kick(struct buf_pool *p) {

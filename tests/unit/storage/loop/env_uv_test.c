@@ -114,6 +114,23 @@ Test(env_timer, starting_an_armed_one_moves_it) {
   bed_close(&b);
 }
 
+static void timer_delay(uv_handle_t *h, void *arg) {
+  if (h->type == UV_TIMER) uv_timer_stop((uv_timer_t *)h);
+}
+
+Test(env_timer, one_without_delay_does_not_wait_for_a_late_one) {
+  struct bed b;
+  bed_open(&b, 1 << 20);
+  struct probe now = {.timer.fire = probe_fire, .bed = &b}, late = now;
+  env_timer_start(b.env, &late.timer, 5);
+  uv_walk(&b.loop, timer_delay, NULL);
+  uv_sleep(6);
+  env_timer_start(b.env, &now.timer, 0);
+  uv_run(&b.loop, UV_RUN_NOWAIT);
+  cr_assert(now.fired && late.fired);
+  bed_close(&b);
+}
+
 static void rearm_fire(struct env_timer *t) {
   struct probe *p = container_of(t, struct probe, timer);
   if (++p->rounds < 100) env_timer_start(p->bed->env, t, 0);
