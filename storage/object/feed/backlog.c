@@ -73,6 +73,7 @@ int feed_backlog_start(struct object_layer *o, const char *consumer, const struc
   b->scan = (struct feed_scan){.o = o,
                                .consumer = b->consumer,
                                .page_len = FEED_SCAN_PAGE_LEN,
+                               .gentle = true,
                                .found = count_found,
                                .gap = count_gap,
                                .done = count_done};

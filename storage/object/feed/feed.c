@@ -45,7 +45,6 @@ struct item {
   uint64_t ripe_ms, due_ms;
   uint32_t key_hash;
   struct item *same_bucket; /* in window_order */
-  bool followed;            /* Another change of its key waits for it. */
   uint8_t pool;
   uint16_t partition;
   uint64_t *tokens; /* of a gap, by drive */
@@ -171,7 +170,7 @@ static struct item *key_leader(struct item *leaders[FEED_KEY_BUCKETS], struct it
   for (struct item *other = *head; other; other = other->same_bucket)
     if (other->key_hash == it->key_hash && !MUTANT(FEED_KEY_UNORDERED)) return other;
   it->same_bucket = *head;
-  it->followed = false;
+  it->change.followed = false;
   return *head = it;
 }
 
@@ -187,7 +186,7 @@ static void window_order(struct feed *f) {
     if (it->state >= ITEM_TAKEN) continue;
     struct item *leader = key_leader(leaders, it);
     if (leader != it)
-      leader->followed = true;
+      leader->change.followed = true;
     else if (it->state == ITEM_RIPE)
       list_push_back(&f->due, &it->due_link);
   }
@@ -349,6 +348,7 @@ static void look_begin(struct feed *f) {
   f->look.serves = lease_held(&f->lease);
   f->look.at = f->window.next;
   f->scan.page_len = f->look.serves ? FEED_SCAN_PAGE_LEN : 1;
+  f->scan.gentle = f->args.delay_ms > 0;
   (void)!feed_scan_start(&f->scan);
 }
 
@@ -491,7 +491,7 @@ void feed_done(struct feed *f, const struct feed_change *change) {
   struct item *it = item_of(change);
   assert(it->state == ITEM_TAKEN);
   if (!f->acks.waiting) f->acks_due_ms = feed_now(f) + FEED_BUSY_MS;
-  if (it->followed) f->acks_due_ms = 0;
+  if (change->followed) f->acks_due_ms = 0;
   item_acknowledge(f, it);
   if (!f->acks.sending) feed_wake(f, f->acks_due_ms);
 }

@@ -30,6 +30,7 @@ struct feed_change {
   /* The version as it was written, with size, ETag and attributes. Of a killed version only the
    * attributes are there. It is NULL for a change in the version's register. */
   const struct row *row;
+  bool followed;     /* Another change of its key is known to wait for it. */
   unsigned failures; /* how often this host has put it back */
 };
 

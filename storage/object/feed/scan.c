@@ -9,6 +9,9 @@
 #include "storage/protocol/slots.h"
 
 #define SCAN_PATIENCE_MS 250
+#define GENTLE_PAGE_LEN 12u
+#define GENTLE_PAUSE_MS 3
+#define GENTLE_MS_MAX 100 /* Far or slow drives then get whole pages. */
 
 struct feed_scan_drive {
   struct feed_call *call;
@@ -223,6 +226,12 @@ static void scan_first_page(struct feed_scan *s) {
   }
 }
 
+static bool scan_is_gentle(const struct feed_scan *s) {
+  for (unsigned i = 0; i < s->drive_count; i++)
+    if (s->drives[i].page.count >= FEED_SCAN_PAGE_LEN) return false;
+  return env_now_ms(s->o->env) < s->gentle_until_ms;
+}
+
 static void scan_ask(struct feed_scan *s);
 
 static void scan_paged(struct feed_scan *s) {
@@ -259,7 +268,18 @@ static void scan_paged(struct feed_scan *s) {
     s->cursor = s->horizon;
     s->has_cursor = true;
   }
-  scan_ask(s);
+  if (!s->repeats && scan_is_gentle(s))
+    env_timer_start(s->o->env, &s->pause, GENTLE_PAUSE_MS);
+  else
+    scan_ask(s);
+}
+
+static void scan_resume(struct env_timer *t) {
+  struct feed_scan *s = container_of(t, struct feed_scan, pause);
+  if (s->placement == s->o->placement)
+    scan_ask(s);
+  else
+    scan_end(s, ERR_UNAVAILABLE);
 }
 
 static void drive_answered(void *arg) {
@@ -290,7 +310,7 @@ static void scan_ask(struct feed_scan *s) {
       .verb = PEER_FEED_LIST,
       .key = slice_str(s->consumer),
       .keys = {.cursor = slice_of(&s->cursor, s->has_cursor ? sizeof s->cursor : 0),
-               .limit = s->page_len}};
+               .limit = scan_is_gentle(s) ? MIN(s->page_len, GENTLE_PAGE_LEN) : s->page_len}};
   for (unsigned i = 0; i < s->drive_count; i++) {
     struct feed_scan_drive *d = &s->drives[i];
     feed_call_close(TAKE(d->call));
@@ -316,6 +336,8 @@ int feed_scan_start(struct feed_scan *s) {
   s->cursor = (struct id128){{0}};
   s->flagged = (struct byte_writer){.max = PEER_BODY_BYTES_MAX};
   s->patience.fire = scan_impatient;
+  s->pause.fire = scan_resume;
+  s->gentle_until_ms = s->gentle ? env_now_ms(o->env) + GENTLE_MS_MAX : 0;
   for (unsigned i = 0; i < s->drive_count; i++) {
     s->drives[i].scan = s;
     s->drives[i].answers = known && o->used[i] && o->peers[i]->up && !o->peers[i]->suspect;

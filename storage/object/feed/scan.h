@@ -42,6 +42,8 @@ struct feed_scan {
   struct object_layer *o;
   const char *consumer;
   unsigned page_len;
+  bool
+      gentle; /* A short feed is read in small pages with pauses, in which clients get their turn. */
   bool (*found)(struct feed_scan *s, const struct feed_found *found); /* false ends the scan */
   void (*gap)(struct feed_scan *s, unsigned drive, const struct feed_gap *gap);
   void (*done)(struct feed_scan *s, int err); /* The error is ERR_UNAVAILABLE. */
@@ -56,8 +58,8 @@ struct feed_scan {
   const struct placement *placement;
   struct feed_scan_drive *drives;
   unsigned drive_count, pending;
-  struct env_timer patience;
-  uint64_t asked_ms;
+  struct env_timer patience, pause;
+  uint64_t asked_ms, gentle_until_ms;
   bool has_cursor, repeats, stopped;
   struct id128 cursor, horizon;
   struct byte_writer flagged; /* the ids that a first reading of the page has found chosen */
