@@ -12,6 +12,8 @@
 #include "server/remote/remote.h"
 
 #define COPY_KEYS_DEFAULT 64
+/* copy_newest needs this header from the source: Last-Modified in milliseconds. */
+#define COPY_TIME_HEADER "x-kofn-time-ms"
 
 enum copy_mode {
   COPY_COUNT,         /* reads only the source, and reports what has no counterpart */
@@ -112,6 +114,10 @@ _must_check_ int copy_open(struct copy *copy);
  * slices are copied. */
 _must_check_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id, copy_cb cb,
                           void *arg);
+/* Is copy_key for a version that is probably the key's newest, and whose older ones are dealt with.
+ * If a read of the source bears that out, a small one goes to a kofn without any list. */
+_must_check_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size,
+                             copy_cb cb, void *arg);
 _must_check_ int copy_walk(struct copy *copy, copy_cb cb, void *arg);
 /* Ends all jobs soon, and all later ones at once. Their open uploads are aborted first. */
 void copy_cancel(struct copy *copy);

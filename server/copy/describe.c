@@ -79,9 +79,23 @@ static bool is_as_listed(const struct job *job) {
          (!version_is_null(v) || slice_eq(job_fact(job, SOURCE, "etag"), v->etag));
 }
 
+static bool is_as_guessed(const struct job *job) {
+  const struct version *v = job->version[SOURCE];
+  const struct remote_call *call = &job->ask.call;
+  const struct slice id = remote_call_answer(call, "x-amz-version-id");
+  uint64_t time_ms;
+  return remote_call_ok(call) && slice_eq(id.len ? id : SLICE_LIT("null"), v->id) &&
+         xml_number(remote_call_answer(call, COPY_TIME_HEADER), INT64_MAX, &time_ms) == 0 &&
+         time_ms == v->time_ms;
+}
+
 static void head_read(struct job *job) {
   struct remote_call *call = &job->ask.call;
   struct slice lines = written(&call->answer_headers);
+  if (job->guessed && job->side == SOURCE && !is_as_guessed(job)) {
+    job_end_step(job, STEP_AGAIN);
+    return;
+  }
   if (job->wanted & DESCRIBE_ABSENT && call->status == 404) {
     job->then(job);
     return;
@@ -128,7 +142,9 @@ void describe(struct job *job, enum side side, unsigned wanted, void (*then)(str
     describe_end(job);
   } else {
     const bool small = wanted & DESCRIBE_BYTES && v && v->size <= SMALL_BYTES_MAX;
-    struct remote_call *call = job_address(job, &job->ask, side);
+    struct remote_call *call = job->guessed && side == SOURCE
+                                   ? ask_prepare(&job->ask, job->copy, side, job->key)
+                                   : job_address(job, &job->ask, side);
     call->answer_bytes_max = SMALL_BYTES_MAX;
     remote_call_header(call, "x-amz-checksum-mode", SLICE_LIT("ENABLED"));
     job_send(job, small ? REMOTE_GET : REMOTE_HEAD, head_read);

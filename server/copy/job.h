@@ -47,6 +47,7 @@ struct job {
   /* The id of the copy of the "null" version, if a long history has been searched for it, or "". */
   char null_copy[JOB_ID_BYTES];
   bool fresh;          /* The job has listed the key itself. */
+  bool guessed;        /* The source's version is copy_newest's, and has not been listed. */
   bool failed, silent; /* It has reported COPY_FAILED, and a store has not answered. */
   bool of_change;      /* It was started for a change of one version. */
   bool null_is_kept;   /* The target may have a "null" version that no other can replace. */

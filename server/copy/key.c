@@ -77,6 +77,7 @@ static void key_begin_again(struct key *k) {
   for (enum side side = SOURCE; side <= TARGET; side++)
     history_begin(&k->sides[side], job->copy, side, job->key);
   job->fresh = true;
+  job->guessed = false;
   k->had_late = false;
   k->phase = LIST;
 }
@@ -152,6 +153,7 @@ static bool phase_list(struct key *k) {
   k->rules =
       (struct align_rules){exact, exact && !newest_only(copy), false, copy->state->clock_slack_ms};
   k->unasked = !k->sides[TARGET].known && may_send_unasked(k);
+  if (k->job.guessed && !k->unasked) key_begin_again(k);
   if (counts || k->unasked || job_key_is_unfit(&k->job)) history_cut(&k->sides[TARGET], 0);
   for (enum side side = SOURCE; side <= TARGET; side++) {
     if (k->sides[side].known) continue;
@@ -588,6 +590,29 @@ static struct key *key_new(struct copy *copy, struct slice key, struct slice cha
 int copy_key(struct copy *copy, struct slice key, struct slice changed_id, copy_cb cb, void *arg) {
   if (key.len == 0) return ERR_INVALID;
   return key_new(copy, key, changed_id, cb, arg) ? 0 : -ENOMEM;
+}
+
+int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size, copy_cb cb,
+                void *arg) {
+  struct version *v = malloc(sizeof *v + version->etag.len);
+  struct key *k = v ? key_new(copy, version->key, version->version_id, cb, arg) : NULL;
+  struct list one;
+  if (!k) {
+    free(v);
+    return -ENOMEM;
+  }
+  if (version->etag.len) memcpy(v + 1, version->etag.data, version->etag.len);
+  *v = (struct version){.key = k->job.key,
+                        .id = k->changed_id,
+                        .etag = slice_of(v + 1, version->etag.len),
+                        .size = size,
+                        .time_ms = version->time_ms,
+                        .latest = true};
+  list_init(&one);
+  list_push_back(&one, &v->link);
+  history_adopt(&k->sides[SOURCE], &one);
+  k->job.guessed = true;
+  return 0;
 }
 
 int key_start(struct copy *copy, struct slice key, struct listed listed[2], copy_cb cb, void *arg) {

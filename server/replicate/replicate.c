@@ -47,7 +47,8 @@ static void replicator_advance(struct env_timer *turn) {
   o->running--;
 }
 
-static int remote_start(struct replicator *r, struct env_uv *env, struct catalog_jobs *jobs) {
+static int remote_start(struct replicator *r, struct env_uv *env, const struct s3 *s3,
+                        struct catalog_jobs *jobs) {
   const struct config_remote *c = &r->s3.config->remotes[r->remote_count];
   const struct remote_config config = {.url = c->url,
                                        .region = c->region,
@@ -61,6 +62,7 @@ static int remote_start(struct replicator *r, struct env_uv *env, struct catalog
   struct site *site = &one->shipper.site;
   char words[REMOTE_WORDS_BYTES];
   *site = (struct site){c, &r->s3, r->s3.objects, r->source};
+  one->shipper.clients = s3;
   one->catalog = (struct catalog_copy){site, jobs};
   const int err = remote_open_writable(env, &config, words, &site->remote);
   if (err < 0) log_error("replicate", "remote %s: %s", c->name, words);
@@ -84,7 +86,8 @@ int replicator_start(struct env_uv *env, const struct s3 *s3, struct catalog_job
   watch_start(&r->watch);
   env_timer_start(s3->objects->env, &r->turn, TURN_MS);
   int err = replicate_local_open(env, &r->s3, &r->source);
-  while (err == 0 && r->remote_count < s3->config->remote_count) err = remote_start(r, env, jobs);
+  while (err == 0 && r->remote_count < s3->config->remote_count)
+    err = remote_start(r, env, s3, jobs);
   return err;
 }
 

@@ -129,6 +129,7 @@ static void job_start(struct shipper *s, const struct feed_change *c) {
   job->change = c;
   job->task = (struct target_task){c->kind,    c->key,      slice_str(job->version_id),
                                    c->time_ms, c->failures, job_task_done};
+  if (c->kind == FEED_CREATED && !c->followed) job->task.row = c->row;
   s->job_count++;
   bucket_lookup(s->site.o, c->bucket_name, false, job_has_bucket, job);
 }
@@ -213,6 +214,13 @@ static uint64_t shipper_pause_ms(const struct shipper *s, const struct feed_chan
   return (PACED_AGE_MS - MIN(age_ms, PACED_AGE_MS)) / PACE_DIVISOR;
 }
 
+/* After the pause, a copy gives way to the loop's clients, but for no longer than another pause. */
+static uint64_t shipper_wait_ms(const struct shipper *s, uint64_t now_ms) {
+  const uint64_t waited_ms = now_ms - s->started_ms;
+  if (waited_ms < s->pause_ms) return s->pause_ms - waited_ms;
+  return waited_ms < 2 * s->pause_ms && s->clients->running > 0;
+}
+
 static void shipper_advance(struct env_timer *turn) {
   struct shipper *s = container_of(turn, struct shipper, turn);
   const uint64_t now_ms = env_now_ms(env_of(s));
@@ -229,13 +237,15 @@ static void shipper_advance(struct env_timer *turn) {
     shipper_yield(s);
   }
   if (!s->serves || shipper_rests(s)) return;
-  for (const struct feed_change *c; now_ms >= s->paused_until_ms &&
+  uint64_t wait_ms;
+  for (const struct feed_change *c; !(wait_ms = shipper_wait_ms(s, now_ms)) &&
                                     s->job_count < s->site.config->connections &&
                                     (c = feed_take(s->feed));) {
-    s->paused_until_ms = now_ms + shipper_pause_ms(s, c);
+    s->started_ms = now_ms;
+    s->pause_ms = shipper_pause_ms(s, c);
     job_start(s, c);
   }
-  if (now_ms < s->paused_until_ms) env_timer_start(env_of(s), turn, s->paused_until_ms - now_ms);
+  if (wait_ms) env_timer_start(env_of(s), turn, wait_ms);
 }
 
 static void shipper_ready(void *arg) {

@@ -11,14 +11,17 @@
 #include "server/replicate/watch.h"
 
 struct shipper {
-  struct site site; /* The caller fills it in, and zeroes the rest. */
+  /* The caller fills in these two, and zeroes the rest. */
+  struct site site;
+  const struct s3 *clients; /* what this loop serves besides */
+
   struct feed *feed;
   const struct watch *watch;
   struct list targets;
   struct env_timer turn;
   unsigned job_count, removals;
   bool serves, stopping;
-  uint64_t tidied_ms, away_since_ms, paused_until_ms;
+  uint64_t tidied_ms, away_since_ms, started_ms, pause_ms;
 };
 
 _must_check_ int shipper_start(struct shipper *s, const struct watch *watch);

@@ -165,14 +165,23 @@ static void task_hand_over(struct target *t, struct target_task *task) {
   list_push_back(&t->unstored, &task->link);
 }
 
+/* While the record owes nothing, the feed has brought every older version of the key. */
+static int task_copy(struct target *t, struct target_task *task) {
+  const struct row *row = task->row;
+  if (!row || task->whole || task->failures || t->record.is.owed_ms || t->record.is.unnamed.count)
+    return copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
+                    task_copied, task);
+  const struct copy_candidate version = {task->key, task->version_id, row->mtime_ms,
+                                         .etag = row->etag};
+  return copy_newest(&t->copy, &version, row->size, task_copied, task);
+}
+
 static void task_start(struct target *t, struct target_task *task) {
   task->whole = !task->kind || s3_progress_find(&t->record.is, task->key);
   task->refused = task->may_pass = task->denied = task->held = task->own_held = false;
   task->why[0] = 0;
   list_push_back(&t->running, &task->link);
-  const int err = copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
-                           task_copied, task);
-  if (err == 0) return;
+  if (task_copy(t, task) == 0) return;
   list_remove(&task->link);
   task->done(task, false);
 }

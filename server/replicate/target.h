@@ -28,6 +28,7 @@ struct target_task {
   unsigned failures;
   /* Runs once, later. Unless the task is `settled`, the change must come again. */
   void (*done)(struct target_task *task, bool settled);
+  const struct row *row; /* NULL unless it has made an object, and no later change is known */
 
   struct list link;
   struct target *target;

@@ -50,7 +50,8 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         **{name: VERSIONED | {"replication": [{"to": f"open/{name}", "tags": {"copy": "yes"}}]}
            for name in ("tagged", "long")},
         "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"), "grown": to("far/grown"),
-        **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed")}, "fresh": {},
+        **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed", "covered")},
+        "covered-plain": to("far/covered-plain"), "fresh": {},
         "overgrown": to("far/overgrown"), "crowded": to("open/crowded"),
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
@@ -58,7 +59,7 @@ FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 100
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
        "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
        "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED,
-       "crowded": {"quota": 1000}, "robbed": VERSIONED,
+       "crowded": {"quota": 1000}, "robbed": VERSIONED, "covered": VERSIONED, "covered-plain": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -190,6 +191,20 @@ def test_what_is_passed_on(two, c):
 
 def ids(c, bucket):
     return [e.text for e in xml_of(expect(c.request("GET", f"/{bucket}?versions"), 200)).iter("VersionId")]
+
+
+def test_a_version_beneath_one_that_is_not_passed_on(two, c):
+    """The feed has one change of the key, but a read of the key gives another version with the same bytes."""
+    replica = IMPORT | {"x-kofn-import-replica": "true", "x-kofn-import-version-id": "theirs"}
+    for bucket in ("covered", "covered-plain"):
+        eventually("it is idle", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
+    ours = expect(c.put("covered", "k", "same"), 200).headers["x-amz-version-id"]
+    expect(c.put("covered", "k", "same", headers=replica), 200)
+    expect(c.put("covered-plain", "k", "x", headers={"x-amz-meta-a": "b", "x-amz-tagging": "t=1"}), 200)
+    for bucket in ("covered", "covered-plain"):
+        wait(c, bucket)
+    assert ids(two.far, "covered") == [ours] and "x-kofn-time-ms" not in c.head("covered-plain", "k").headers
+    assert "1 version (" in kofn(c, "replicate", "verify", "covered-plain", "--deep")
 
 
 def test_late_versions_take_their_places(two, c):
