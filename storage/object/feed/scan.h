@@ -42,8 +42,7 @@ struct feed_scan {
   struct object_layer *o;
   const char *consumer;
   unsigned page_len;
-  bool
-      gentle; /* A short feed is read in small pages with pauses, in which clients get their turn. */
+  bool gentle; /* A short feed is read in small pages, with pauses for the clients. */
   bool (*found)(struct feed_scan *s, const struct feed_found *found); /* false ends the scan */
   void (*gap)(struct feed_scan *s, unsigned drive, const struct feed_gap *gap);
   void (*done)(struct feed_scan *s, int err); /* The error is ERR_UNAVAILABLE. */

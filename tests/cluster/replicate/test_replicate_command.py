@@ -151,10 +151,11 @@ def test_two_adds_at_once(c):
 
 
 def test_a_mistyped_target_or_prefix(c):
-    assert "no remote named pikcy; its `remotes` has picky, alias, self" in kofn(c, "replicate", "add", "other", "pikcy",
-                                                                                 ends=2)
+    said = kofn(c, "replicate", "add", "other", "pikcy", ends=2)
+    assert "no remote named pikcy; its `remotes` has picky, alias, self" in said
     for target in ("picky:photos", "https://backup.example.org:9000/photos"):
-        assert f"REMOTE/BUCKET, which has no colon, not `{target}`" in kofn(c, "replicate", "add", "other", target, ends=2)
+        said = kofn(c, "replicate", "add", "other", target, ends=2)
+        assert f"REMOTE/BUCKET, which has no colon, not `{target}`" in said
     expect(c.put("other", "2026/a", "x"), 200)
     for prefix, noted in (("2026/*", True), ("2026/", False)):
         assert ("no key of other begins" in kofn(c, "replicate", "add", "other", "picky", "--prefix", prefix)) == noted
@@ -193,7 +194,8 @@ def test_missing_buckets(c):
 
 
 def test_wait_explains_a_failing_target_that_lacks_nothing(work):
-    with Cluster(work / "alone", **CLUSTERS["1 host"]) as c, contextlib.closing(sites.Link([c.hosts[0].s3_port])) as link:
+    with Cluster(work / "alone", **CLUSTERS["1 host"]) as c, \
+            contextlib.closing(sites.Link([c.hosts[0].s3_port])) as link:
         sites.add_remotes(c, sites.remote("far", c, url=link.url))
         c.start().make_bucket("papers")
         kofn(c, "replicate", "add", "papers", "far/copy")
