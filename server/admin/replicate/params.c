@@ -35,9 +35,10 @@ bool replication_params(struct http_request *req, char bucket[CONFIG_NAME_BYTES_
                           : 0;
   if (len > skip && to[len - 1] == '/') len--;
   if (s3_replication_target_parse(slice_of(to + skip, len - skip), ret_to) == 0) return true;
-  replication_refuse(req, 400,
-                     admin_text("a target is REMOTE/BUCKET, with a name from `remotes` in the "
-                                "configuration; `kofn replicate status` lists them"));
+  replication_refuse(
+      req, 400,
+      admin_text("a target is REMOTE/BUCKET without a folder, with a name from `remotes` in the "
+                 "configuration; `kofn replicate status` lists them"));
   return false;
 }
 

@@ -111,8 +111,10 @@ int cmd_replicate_remove(const struct cmd_args *a) {
   const int result = ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json)
-    printf("%s no longer copies itself to %s. What is there stays.\n", text_of(doc, "bucket"),
-           text_of(doc, "to"));
+    printf(
+        "%s no longer copies itself to %s. What is there stays, and changes that still waited are "
+        "dropped.\n",
+        text_of(doc, "bucket"), text_of(doc, "to"));
   return result;
 }
 
