@@ -66,7 +66,8 @@ void record_refuse(struct target *t, struct slice key, uint64_t time_ms, enum s3
   struct s3_refused_key *named = s3_progress_name(p, key, time_ms);
   if (named) {
     named->kind = kind;
-    record_drop_unnamed(t, key);
+    /* The name goes with the next success, which says nothing about a version that was missed. */
+    if (lasting || t->bucket.versioning == VERSIONING_OFF) record_drop_unnamed(t, key);
     snprintf(named->why, sizeof named->why, "%.*s", (int)sizeof named->why - 1, why);
   } else {
     record_add_unnamed(t, key);

@@ -165,10 +165,13 @@ static void task_hand_over(struct target *t, struct target_task *task) {
   list_push_back(&t->unstored, &task->link);
 }
 
-/* While the record owes nothing, the feed has brought every older version of the key. */
+/* Unless the record holds the key, its older versions are dealt with. Those of a gap that is still
+ * to come will be put beneath. */
 static int task_copy(struct target *t, struct target_task *task) {
   const struct row *row = task->row;
-  if (!row || task->whole || task->failures || t->record.is.owed_ms || t->record.is.unnamed.count)
+  const struct s3_unnamed *unnamed = &t->record.is.unnamed;
+  if (!row || task->whole || task->failures || t->record.is.owed_ms ||
+      unnamed->count > unnamed->hash_count || s3_unnamed_has(unnamed, task->key))
     return copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
                     task_copied, task);
   const struct copy_candidate version = {task->key, task->version_id, row->mtime_ms,

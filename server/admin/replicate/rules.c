@@ -173,6 +173,8 @@ static void rules_stored(void *arg, int err, const struct bucket_info *info) {
     op_refuse(op, 404,
               admin_words("bucket %s has no target%s%s; `kofn replicate status` lists them",
                           op->name, op->to.name[0] ? " " : "", op->to.name));
+  } else if (err == ERR_TIMEOUT && op->site) {
+    op_refuse(op, 503, admin_text("reading the rules of all buckets took too long; try again"));
   } else if (err < 0) {
     op_refuse(op, op->words[0] ? 400 : 503, admin_text(op->words[0] ? op->words : err_words(err)));
   } else if (op->rule.prefix.len) {
