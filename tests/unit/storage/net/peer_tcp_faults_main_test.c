@@ -179,9 +179,6 @@ static void test_stopped_peer(void) {
   static struct raw_node n;
   static struct client c;
   static struct asked a[CALLS];
-  raw_node_start(&n, act_no_reads);
-  client_open(&c, n.address, "s3cret");
-  run_connected(&c, true);
   static struct peer_request reqs[CALLS];
   for (unsigned i = 0; i < CALLS; i++) { /* slow under a sanitizer: before any deadline runs */
     const uint32_t lens[] = {PEER_UNIT_BYTES_MAX, PEER_UNIT_BYTES_MAX};
@@ -189,7 +186,9 @@ static void test_stopped_peer(void) {
     reqs[i].timeout_ms = i < CALLS / 2 ? 2500 : 2000;
     units_fill(&reqs[i], lens);
   }
-  run_for(&c, 1);
+  raw_node_start(&n, act_no_reads);
+  client_open(&c, n.address, "s3cret");
+  run_connected(&c, true);
   uint64_t start = uv_hrtime();
   for (unsigned i = 0; i < CALLS; i++) ask(&c, &a[i], 2, &reqs[i]);
   run_for(&c, 100);

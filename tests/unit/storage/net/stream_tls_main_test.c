@@ -1,5 +1,6 @@
 /* stream_tls_main_test.c: streams under TLS on loopback, between hosts that take each other for
  * another machine. peer_tcp_main_test.c sends every verb under TLS. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,6 +13,7 @@
 
 static struct toy_host host;
 static struct client client;
+static struct peer_request stages[3 * UNITS_THAT_FIT];
 
 /* This replaces libuv's function. Nothing is sent to the address. */
 int uv_tcp_getpeername(const uv_tcp_t *handle, struct sockaddr *name, int *namelen) {
@@ -43,18 +45,21 @@ static void run_trouble(const char *words) {
   }
 }
 
+/* This can take longer than a connection may be silent, so it runs before there is one. */
+static void stages_fill(void) {
+  for (unsigned i = 0; i < ARRAY_LEN(stages); i++) {
+    stages[i] = stage_of((uint8_t)(i + 1), 0, 1);
+    stages[i].timeout_ms = 60000;
+    units_fill(&stages[i], (uint32_t[]){PEER_UNIT_BYTES_MAX});
+  }
+}
+
 /* The listener pauses with records in hand, and the connector's batches wait for the socket. */
 static void test_back_pressure(void) {
-  static struct asked calls[3 * UNITS_THAT_FIT];
+  static struct asked calls[ARRAY_LEN(stages)];
   struct toy *toy = &host.toys[2];
   toy_hold(toy, true);
-  for (unsigned i = 0; i < ARRAY_LEN(calls); i++) {
-    struct peer_request req = stage_of((uint8_t)(i + 1), 0, 1);
-    req.timeout_ms = 60000;
-    units_fill(&req, (uint32_t[]){PEER_UNIT_BYTES_MAX});
-    ask(&client, &calls[i], 2, &req);
-    run_for(&client, 1); /* Under a sanitizer, filling them all would count as silence. */
-  }
+  for (unsigned i = 0; i < ARRAY_LEN(calls); i++) ask(&client, &calls[i], 2, &stages[i]);
   for (uint64_t end = uv_hrtime() + WAIT_NS; toy_get(&toy->counts.in_flight) < UNITS_THAT_FIT;) {
     CHECK(uv_hrtime() < end);
     client_turn(&client);
@@ -136,7 +141,9 @@ static void test_auto_serves_an_older_host(void) {
 }
 
 int main(void) {
+  signal(SIGPIPE, SIG_IGN); /* as the server does */
   test_addresses();
+  stages_fill();
   toy_host_start(&host, 1, NULL);
   client_open(&client, host.address, "s3cret");
   run_connected(&client, true);
