@@ -69,6 +69,7 @@ struct own_drive {
   struct drive_error trouble; /* "" for a drive in service */
   struct {
     enum drive_action action;   /* DRIVE_ASK: none runs */
+    enum drive_action next;     /* the order that waits for a check to end, or DRIVE_ASK */
     struct drive_error outcome; /* why the last one failed */
     uint64_t due_ms, pause_ms;  /* of the next check */
     uint64_t replace_due_ms;    /* of the next look for a new disk */

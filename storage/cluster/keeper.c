@@ -96,8 +96,8 @@ static int job_serve(struct own_drive *o, struct drive_error *e) {
   return err;
 }
 
-static void *job_main(void *arg) {
-  struct own_drive *o = arg;
+/* Returns true if an order has waited for this job, and is now the job. */
+static bool job_run(struct own_drive *o) {
   struct cluster *c = o->cluster;
   struct drive_error e = {""}, outcome = {""};
   bool compacts = o->job.action == DRIVE_COMPACT, conflict;
@@ -126,8 +126,15 @@ static void *job_main(void *arg) {
         o, MAX(MIN(2 * o->job.pause_ms, CHECK_PAUSE_MS_MAX), c->config->repair.check_after_ms));
   }
   o->job.outcome = err < 0 ? e : outcome;
-  o->job.action = DRIVE_ASK;
+  o->job.action = err == 0 && o->job.next == DRIVE_CHECK ? DRIVE_ASK : o->job.next;
+  o->job.next = DRIVE_ASK;
+  const bool more = o->job.action != DRIVE_ASK;
   state_unlock(c->dir);
+  return more;
+}
+
+static void *job_main(void *arg) {
+  while (job_run(arg)) continue;
   return NULL;
 }
 
@@ -208,11 +215,15 @@ static void job_start(struct own_drive *o, enum drive_action action) {
   error_words(&o->job.outcome, err, "cannot start a thread: %s", err_words(err));
 }
 
+/* The keeper checks at times that no operator knows, so one order may wait for a check. Even an
+ * order to check does, because the one that runs may have begun before the cause was mended. */
 void keeper_command(struct own_drive *o, enum drive_action action, struct drive_job_state *ret) {
   struct cluster *c = o->cluster;
   struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), false);
   *ret = (struct drive_job_state){0};
-  if (action != DRIVE_ASK && o->job.action != DRIVE_ASK && o->job.action != action) {
+  const bool checks = o->job.action == DRIVE_CHECK;
+  const enum drive_action ordered = checks ? o->job.next : o->job.action;
+  if (action != DRIVE_ASK && ordered != DRIVE_ASK && ordered != action) {
     error_words(&ret->failure, 0,
                 "%s is being checked, compacted or replaced; try again when `kofn status` shows "
                 "that this is over",
@@ -222,6 +233,7 @@ void keeper_command(struct own_drive *o, enum drive_action action, struct drive_
   } else {
     if (action != DRIVE_ASK && action != DRIVE_COMPACT && known)
       known->failures = known->failed_ms[0] = known->failed_ms[1] = 0;
+    if (action != DRIVE_ASK && checks) o->job.next = action;
     if (action != DRIVE_ASK && o->job.action == DRIVE_ASK) job_start(o, action);
     ret->runs = o->job.action != DRIVE_ASK;
     if (!ret->runs) ret->failure = o->job.outcome;

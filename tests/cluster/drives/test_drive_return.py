@@ -1,4 +1,7 @@
 """test_drive_return.py: a drive that has failed, lost its index or been restored from a copy returns by itself."""
+import contextlib
+import fcntl
+import json
 import os
 import shutil
 import signal
@@ -104,6 +107,38 @@ def test_directories():
         kofn(c, "drive", "check", "n3/d1", "--rebuild")
         store.check_without(c.hosts[0])
         assert not (host.drives[0] / "index.damaged").exists()
+
+
+@contextlib.contextmanager
+def next_open_waits(path):
+    """Enters when the host opens the file, and holds that call up until the end."""
+    def leased():
+        with contextlib.suppress(BlockingIOError):
+            return fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK) == 0
+
+    with path.open("rb") as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end the test.
+        eventually("the host has closed the file", leased)
+        eventually("the host opens it", lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK)
+        yield
+
+
+def test_order_during_a_check():
+    """An order that meets one of the host's own checks is carried out after it"""
+    with stored(repair="check_after: 200ms") as (c, store):
+        host = c.hosts[2]
+
+        def order(action):
+            return json.loads(host.request_admin("POST", f"/admin/v1/drive?drive=n3/d1&action={action}")[1])
+
+        store.fill("k", 3, (3 << 20,))
+        whole(c)
+        with away(c, host):
+            shutil.rmtree(next(host.drives[0].glob("data/*/*")).parent)
+        with next_open_waits(host.drives[0] / "index/data.mdb"):
+            assert order("rebuild") == order("rebuild") == {"runs": True, "votes": False, "failure": ""}
+            assert "try again" in order("trust")["failure"]
+        store.check_without(c.hosts[0])
 
 
 def snapshot(host):
