@@ -185,12 +185,27 @@ static void target_print(const json_t *t) {
            refused - (long long)json_array_size(keys), text_of(t, "bucket"));
 }
 
-static void remote_print(const json_t *remote) {
+static long long remote_failing_count(const char *name, const json_t *targets) {
+  const json_t *t;
+  size_t i;
+  long long count = 0;
+  json_array_foreach(targets, i, t) {
+    const char *to = text_of(t, "to");
+    count += slice_eq(slice_of(to, strcspn(to, "/")), slice_str(name)) &&
+             strcmp(text_of(t, "state"), "failing") == 0;
+  }
+  return count;
+}
+
+static void remote_print(const json_t *remote, const json_t *targets) {
+  const long long failing = remote_failing_count(text_of(remote, "name"), targets);
   const json_t *catalog = json_object_get(remote, "catalog");
   struct sentence s = {""};
   sentence_add(&s, "remote %s at %s: ", text_of(remote, "name"), text_of(remote, "url"));
   sentence_add_count(&s, number_of(remote, "waiting"), "change");
-  printf("%s to copy\n", s.text);
+  sentence_add(&s, failing ? " to copy; " : " to copy");
+  if (failing) sentence_add_count(&s, failing, "target");
+  printf("%s%s\n", s.text, failing ? " failing" : "");
   s = (struct sentence){""};
   if (!json_is_object(catalog))
     sentence_add(&s, "not copied, because the remote has no catalog_bucket");
@@ -205,7 +220,7 @@ static void remote_print(const json_t *remote) {
 int cmd_replicate_status(const struct cmd_args *a) {
   _cleanup_(json_freep) json_t *doc = NULL;
   const int result = a->word_count ? targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
-  const json_t *item;
+  const json_t *targets = json_object_get(doc, "targets"), *item;
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
   if (result != CMD_OK || a->json) return result;
@@ -213,9 +228,9 @@ int cmd_replicate_status(const struct cmd_args *a) {
     puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");
     return CMD_OK;
   }
-  json_array_foreach(json_object_get(doc, "targets"), i, item) target_print(item);
+  json_array_foreach(targets, i, item) target_print(item);
   if (i == 0) printf("No bucket has a target. `kofn help replicate` shows how to give it one.\n");
-  json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item);
+  json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item, targets);
   return CMD_OK;
 }
 
@@ -284,7 +299,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     const bool over = !s.behind || ms >= timeout_ms;
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) target_print(item);
-    json_array_foreach(remotes, i, item) remote_print(item);
+    json_array_foreach(remotes, i, item) remote_print(item, targets);
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;
     if (over) return standing_tell(&s);
@@ -374,6 +389,8 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
   if (found + notes > shown)
     sentence_add(&s, ", of which %lld are not shown", found + notes - shown);
   fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");
+  if (whole && !found && !number_of(doc, "versions") && !a->json)
+    rules_print("nothing is selected by", json_object_get(target, "rules"));
   if (whole && !found) return CMD_OK;
   causes.failed = !whole;
   causes_advise(&causes, target);

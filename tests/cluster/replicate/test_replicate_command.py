@@ -159,6 +159,8 @@ def test_a_mistyped_target_or_prefix(c):
     expect(c.put("other", "2026/a", "x"), 200)
     for prefix, noted in (("2026/*", True), ("2026/", False)):
         assert ("no key of other begins" in kofn(c, "replicate", "add", "other", "picky", "--prefix", prefix)) == noted
+        said = kofn(c, "replicate", "verify", "other", ends=None)
+        assert (f'nothing is selected by: keys that begin with "{prefix}"' in said) == noted
     kofn(c, "replicate", "rm", "other", "picky")
 
 
@@ -204,6 +206,7 @@ def test_wait_explains_a_failing_target_that_lacks_nothing(work):
             c.stop()
             c.start()
             eventually("it fails", lambda: targets(c.hosts[0], "papers")[0]["state"] == "failing")
+            assert "to copy; 1 target failing" in kofn(c, "replicate", "status")
             assert "All that was written before has arrived" in wait(c, "papers")
 
 
