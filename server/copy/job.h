@@ -46,6 +46,7 @@ struct job {
 
   /* The id of the copy of the "null" version, if a long history has been searched for it, or "". */
   char null_copy[JOB_ID_BYTES];
+  uint64_t hidden_ms;  /* when a marker hid the copy of an object without versions, or 0 */
   bool fresh;          /* The job has listed the key itself. */
   bool guessed;        /* The source's version is copy_newest's, and has not been listed. */
   bool failed, silent; /* It has reported COPY_FAILED, and a store has not answered. */

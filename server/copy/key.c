@@ -135,6 +135,18 @@ static bool target_keeps_null(const struct key *k) {
          (null ? !null->marker : target->count >= HISTORY_WINDOW);
 }
 
+/* Returns the time of the marker that hides the copy of an object without versions, or 0. */
+static uint64_t copy_hidden_ms(const struct key *k) {
+  const struct version *ours = history_newest(&k->sides[SOURCE]);
+  const struct version *theirs = history_newest(&k->sides[TARGET]);
+  if (!k->job.copy->replica || traits_of(k->job.copy, SOURCE)->versioned) return 0;
+  if (!ours || !theirs || !theirs->marker) return 0;
+  list_foreach(it, &k->sides[TARGET].newest) {
+    if (align_fits(&k->rules, ours, version_of(it))) return theirs->time_ms;
+  }
+  return 0;
+}
+
 /* A kofn says if it has a version already. So a small object without older versions is sent without
  * asking for the target's list, which saves one round trip of two. */
 static bool may_send_unasked(const struct key *k) {
@@ -160,6 +172,7 @@ static bool phase_list(struct key *k) {
     history_read(&k->sides[side], key_listed);
     return false;
   }
+  k->job.hidden_ms = copy_hidden_ms(k);
   const bool enough = !counts && (newest_only(copy) || windows_suffice(k));
   for (enum side side = SOURCE; side <= TARGET; side++) {
     if (enough) history_cut(&k->sides[side], newest_only(copy) ? 1 : UINT64_MAX);
@@ -377,7 +390,8 @@ static bool version_is_new(struct key *k, const struct version *v) {
   }
   if (job->copy->mode == COPY_WRITE) {
     send_version(job);
-  } else if (newest && k->rules.exact && newest_only(job->copy)) {
+  } else if (newest && k->rules.exact && newest_only(job->copy) &&
+             !(newest->marker && job->copy->replica)) {
     job_report(job, COPY_DIFFERS, "the two differ in %s", listed_difference(v, newest));
     return false;
   } else {

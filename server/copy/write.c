@@ -57,6 +57,11 @@ void write_describe(const struct job *job, struct remote_call *call) {
 
 struct slice write_version_id(const struct job *job, char room[WRITE_ID_BYTES]) {
   const struct version *v = job->version[SOURCE];
+  if (job->hidden_ms) { /* Without an id of its own, a kofn would say that it has the version. */
+    snprintf(room, WRITE_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64 "-%" PRIu64, v->time_ms,
+             job->hidden_ms);
+    return slice_str(room);
+  }
   if (!job->null_is_kept || !version_is_null(v)) return v->id;
   snprintf(room, WRITE_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
   return slice_str(room);
@@ -69,7 +74,7 @@ void write_identify(const struct job *job, struct remote_call *call, bool with_e
   job_mark_import(job, call);
   call->once = !target->exact && target->versioned; /* A repetition would be another version. */
   if (!target->exact) return;
-  if (job->version[SOURCE] && !newest_only(job->copy))
+  if (job->version[SOURCE] && (!newest_only(job->copy) || job->hidden_ms))
     remote_call_header(call, "x-kofn-import-version-id", write_version_id(job, room));
   if (job->beneath.len) remote_call_header(call, "x-kofn-import-beneath", job->beneath);
   if (with_etag && etag.len) remote_call_header(call, "x-kofn-import-etag", etag);

@@ -5,7 +5,7 @@
 #include "server/copy/job.h"
 
 #define PUT_BYTES_MAX ((uint64_t)5 << 30)
-#define WRITE_ID_BYTES 32
+#define WRITE_ID_BYTES 48
 
 /* Returns true if the source's ETag follows from the bytes, and then gives its digest. */
 bool write_etag_digest(const struct job *job, uint8_t ret_md5[MD5_LEN]);

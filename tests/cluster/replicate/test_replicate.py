@@ -51,14 +51,14 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
            for name in ("tagged", "long")},
         "brief": LOCKED | to("far/brief"), "mild": LOCKED | to("far/mild"), "grown": to("far/grown"),
         **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed", "covered")},
-        "covered-plain": to("far/covered-plain"), "fresh": {},
+        "covered-plain": to("far/covered-plain"), "fresh": {}, "hidden": to("far/hidden"),
         "overgrown": to("far/overgrown"), "crowded": to("open/crowded"),
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
        "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
-       "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED,
+       "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED, "hidden": VERSIONED,
        "crowded": {"quota": 1000}, "robbed": VERSIONED, "covered": VERSIONED, "covered-plain": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
@@ -205,6 +205,27 @@ def test_a_version_beneath_one_that_is_not_passed_on(two, c):
         wait(c, bucket)
     assert ids(two.far, "covered") == [ours] and "x-kofn-time-ms" not in c.head("covered-plain", "k").headers
     assert "1 version (" in kofn(c, "replicate", "verify", "covered-plain", "--deep")
+
+
+def test_resync_brings_back_a_copy_that_a_marker_hides(two, c):
+    """The source has no versions, and a client of the target deletes the copies twice."""
+    expect(c.put("hidden", "small", "x"), 200)
+    upload = Upload(c, "hidden", "parts")
+    upload.put(1, b"in parts")
+    expect(upload.complete(), 200)
+    wait(c, "hidden")
+    for versions in (3, 5):
+        eventually("it is idle", lambda: targets(c.hosts[0], "hidden")[0]["state"] == "current")
+        for key in ("small", "parts"):
+            expect(two.far.delete("hidden", key), 204)
+        said = kofn(c, "replicate", "verify", "hidden", ends=1)
+        kofn(c, "replicate", "resync", "hidden")
+        wait(c, "hidden")
+        assert [two.far.get("hidden", key).body for key in ("small", "parts")] == [b"x", b"in parts"]
+        assert "copies what is missing" in said
+        listed = two.theirs.list_object_versions(Bucket="hidden")
+        assert len(listed["Versions"] + listed["DeleteMarkers"]) == 2 * versions
+    assert "0 differences\n" in kofn(c, "replicate", "verify", "hidden", "--deep")
 
 
 def test_late_versions_take_their_places(two, c):
