@@ -126,7 +126,8 @@ static bool job_run(struct own_drive *o) {
         o, MAX(MIN(2 * o->job.pause_ms, CHECK_PAUSE_MS_MAX), c->config->repair.check_after_ms));
   }
   o->job.outcome = err < 0 ? e : outcome;
-  o->job.action = err == 0 && o->job.next == DRIVE_CHECK ? DRIVE_ASK : o->job.next;
+  const enum drive_action answered = err == 0 ? DRIVE_CHECK : DRIVE_COMPACT; /* by this outcome */
+  o->job.action = o->job.next == answered ? DRIVE_ASK : o->job.next;
   o->job.next = DRIVE_ASK;
   const bool more = o->job.action != DRIVE_ASK;
   state_unlock(c->dir);
