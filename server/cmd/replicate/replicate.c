@@ -390,7 +390,7 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
     sentence_add(&s, ", of which %lld are not shown", found + notes - shown);
   fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");
   if (whole && !found && !number_of(doc, "versions") && !a->json)
-    rules_print("nothing is selected by", json_object_get(target, "rules"));
+    rules_print("nothing to compare among", json_object_get(target, "rules"));
   if (whole && !found) return CMD_OK;
   causes.failed = !whole;
   causes_advise(&causes, target);

@@ -160,7 +160,7 @@ def test_a_mistyped_target_or_prefix(c):
     for prefix, noted in (("2026/*", True), ("2026/", False)):
         assert ("no key of other begins" in kofn(c, "replicate", "add", "other", "picky", "--prefix", prefix)) == noted
         said = kofn(c, "replicate", "verify", "other", ends=None)
-        assert (f'nothing is selected by: keys that begin with "{prefix}"' in said) == noted
+        assert (f'nothing to compare among: keys that begin with "{prefix}"' in said) == noted
     kofn(c, "replicate", "rm", "other", "picky")
 
 
