@@ -148,13 +148,14 @@ static uint64_t copy_hidden_ms(const struct key *k) {
 }
 
 /* A kofn says if it has a version already. So a small object without older versions is sent without
- * asking for the target's list, which saves one round trip of two. */
+ * asking for the target's list, which saves one round trip of two. Without an id it must be new,
+ * because a copy that was once hidden has come back under another name. */
 static bool may_send_unasked(const struct key *k) {
   const struct copy *copy = k->job.copy;
   const struct history *source = &k->sides[SOURCE];
   return copy->replica && copy->mode == COPY_WRITE && k->rules.exact && !k->job.was_present &&
-         (k->rules.by_id || !traits_of(copy, SOURCE)->versioned) && source->counted &&
-         source->count == 1 && source->bytes <= SMALL_BYTES_MAX &&
+         (k->rules.by_id || (!traits_of(copy, SOURCE)->versioned && k->job.guessed)) &&
+         source->counted && source->count == 1 && source->bytes <= SMALL_BYTES_MAX &&
          !(k->rules.by_id && version_is_null(history_newest(source)));
 }
 

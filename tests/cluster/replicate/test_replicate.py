@@ -225,6 +225,11 @@ def test_resync_brings_back_a_copy_that_a_marker_hides(two, c):
         assert "copies what is missing" in said
         listed = two.theirs.list_object_versions(Bucket="hidden")
         assert len(listed["Versions"] + listed["DeleteMarkers"]) == 2 * versions
+    *kept, first = two.theirs.list_object_versions(Bucket="hidden", Prefix="small")["Versions"]
+    two.theirs.delete_object(Bucket="hidden", Key="small", VersionId=first["VersionId"])
+    two.ours.put_object_tagging(Bucket="hidden", Key="small", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    wait(c, "hidden")
+    assert two.theirs.list_object_versions(Bucket="hidden", Prefix="small")["Versions"] == kept
     assert "0 differences\n" in kofn(c, "replicate", "verify", "hidden", "--deep")
 
 
