@@ -141,14 +141,20 @@ json_t *admin_replication_summary(const struct worker *w) {
   const struct replicator *r = w->replicator;
   struct report_cursor at = {0};
   json_int_t count = 0, lag_seconds = 0;
+  unsigned troubled = 0;
   if (!r) return json_null();
   json_t *warnings = json_array();
   for (struct target_report t; report_next(r, &at, &t);) {
     count += t.to->enabled;
     lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
-    if (json_array_size(warnings) < WARNINGS_MAX)
-      json_array_append_new(warnings, target_warning(&t));
+    json_t *warning = target_warning(&t);
+    if (warning && ++troubled <= WARNINGS_MAX) json_array_append(warnings, warning);
+    json_decref(warning);
   }
+  if (troubled > WARNINGS_MAX)
+    json_array_append_new(
+        warnings,
+        admin_words("%u targets need attention; `kofn replicate status` names all", troubled));
   for (unsigned i = 0; i < r->remote_count; i++) {
     const struct config_remote *remote = &r->s3.config->remotes[i];
     const char *error = report_catalog(r, i)->error;

@@ -101,7 +101,10 @@ int cmd_replicate_add(const struct cmd_args *a) {
         "note: no key of %s begins with that prefix so far. It is no pattern, and case counts.\n",
         text_of(doc, "bucket"));
   if (!flag_of(doc, "versioned"))
-    printf("note: %s keeps no versions, so what is overwritten here is lost there too.\n", to);
+    printf(
+        "note: %s keeps no versions, so what is overwritten here is lost there too, and a delete "
+        "marker that is copied removes the object.\n",
+        to);
   return CMD_OK;
 }
 

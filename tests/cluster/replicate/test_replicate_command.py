@@ -210,6 +210,16 @@ def test_wait_explains_a_failing_target_that_lacks_nothing(work):
             assert "All that was written before has arrived" in wait(c, "papers")
 
 
+def test_status_counts_the_targets_that_it_does_not_name(remotes, work):
+    buckets = {f"bucket{n}": {"replication": [{"to": "picky/unmade"}]} for n in range(7)}
+    (work / "seven.json").write_text(json.dumps({"buckets": buckets}))
+    with Cluster(work / "seven", **CLUSTERS["1 host"]) as c:
+        sites.add_remotes(c, *remotes)
+        c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(work / "seven.json")})
+        c.wait_ready()
+        eventually("the count", lambda: "7 targets need attention" in kofn(c, "status", ends=None))
+
+
 def lag(host):
     return metric(host, "kofn_replication_lag_seconds", "picky")
 
