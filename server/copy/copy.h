@@ -48,6 +48,12 @@ struct copy_candidate {
   bool marker;
   struct slice tags; /* as in x-amz-tagging */
   struct slice etag;
+  /* If it is the marker for a key that only the target has: the version that it would hide. */
+  struct {
+    uint64_t time_ms;
+    bool exact;    /* The target is a kofn, where a copy has its original's time. */
+    bool imported; /* That kofn has got it as a copy, and not from a client. */
+  } hides;
 };
 
 /* The counters only grow, and may be read at any time. Versions include delete markers. */

@@ -184,7 +184,9 @@ static void deletion_confirmed(struct job *job) {
   struct copy *copy = job->copy;
   const struct remote_call *call = &job->ask.call;
   const struct version *v = job->version[TARGET];
-  const struct copy_candidate marker = {job->key, v->id, env_wall_ms(copy->state->env), true};
+  const struct copy_candidate marker = {
+      job->key, v->id, env_wall_ms(copy->state->env), true,
+      .hides = {v->time_ms, traits_of(copy, TARGET)->exact, v->imported}};
   if (call->status != 404) {
     const bool there = remote_call_ok(call) || call->status == 400 || call->status == 405;
     job_end_step(job, there ? STEP_DONE : job_outcome(job, &job->ask));

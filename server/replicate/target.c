@@ -51,14 +51,24 @@ static bool task_holds(struct target *t, struct target_task *task,
 }
 
 /* Without versions, a key that only the target has may be one that a rebuilt cluster has not got
- * back yet. It gets a marker only if a DELETE is known or may have been dropped. */
+ * back yet, or one that it never had. Returns whether the feed may have dropped its DELETE. */
+static bool walk_may_hide(struct target *t, const struct copy_candidate *marker) {
+  const struct s3_progress *p = &t->record.is;
+  if (marker->hides.exact && !marker->hides.imported) return false;
+  const bool old =
+      marker->hides.time_ms < (marker->hides.exact ? t->bucket.created_ms : p->since_ms);
+  const bool may = p->owes_deletes && (!old || p->had_old_keys);
+  t->walk.spared_old |= old && !may;
+  return may;
+}
+
 static bool copy_wanted(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
   uint64_t since_ms = t->record.is.since_ms;
   const bool gone = version->marker && t->bucket.versioning == VERSIONING_OFF;
   struct target_task *task = task_running(t, version->key);
   if (task && task_holds(t, task, version)) return false;
-  if (gone && !task && !t->record.is.owes_deletes) return false;
+  if (gone && !task && !walk_may_hide(t, version)) return false;
   /* An imported version may be of any age, and is new all the same. */
   if (task && task->kind && task->kind <= FEED_MARKER &&
       slice_eq(task->version_id, version->version_id))
@@ -294,6 +304,7 @@ static void walk_ended(void *arg, int err) {
   }
   log_info("replicate", "bucket %s: compared with %s", t->bucket.name, t->to.name);
   p->owes_deletes = false;
+  p->had_old_keys = !t->walk.spared_old;
   p->owed_ms = p->owed_from_ms = p->owed_until_ms = t->walk.pause_ms = 0;
 }
 
@@ -302,6 +313,7 @@ static void walk_start(struct target *t) {
   if (prefix.len) memcpy(t->walk.prefix, prefix.data, prefix.len);
   t->copy.prefix = slice_of(t->walk.prefix, prefix.len);
   t->walk.broke = t->walk.again = false;
+  t->walk.spared_old = !t->copy.deletes; /* It will not ask about such keys then. */
   s3_unnamed_free(&t->walk.unnamed);
   t->walk.versions_before = t->copy.progress.versions_done;
   t->walk.busy = copy_walk(&t->copy, walk_ended, t) == 0;

@@ -60,6 +60,7 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
     s3_progress_free(&p);
     return err;
   }
+  p.had_old_keys = byte_reader_left(&r) > 0 && get_u8(&r);
   *ret_progress = p;
   return 0;
 }
@@ -83,6 +84,7 @@ void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
   put_u64(w, p->unnamed.unknown_ms);
   put_u16(w, (uint16_t)p->unnamed.hash_count);
   for (unsigned i = 0; i < p->unnamed.hash_count; i++) put_u64(w, p->unnamed.hashes[i]);
+  put_u8(w, p->had_old_keys);
 }
 
 void s3_progress_free(struct s3_progress *p) {

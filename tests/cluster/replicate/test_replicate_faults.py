@@ -158,6 +158,33 @@ def test_long_outage():
         assert_equal(sites.walk(sites.client_of(c), B, exact=False), theirs)
 
 
+def test_an_outage_hides_only_what_was_deleted(work):
+    """The bucket `rebuilt` has not got an old copy back yet. The bucket `moved` has imported its old object."""
+    old = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
+    with running("1 host") as far, Cluster(work / "near", **CLUSTERS["1 host"]) as c, \
+            contextlib.closing(sites.Link([far.hosts[0].s3_port])) as link:
+        sites.add_remotes(c, sites.remote("far", far, queue_max=5, url=link.url))
+        c.start()
+        kofn(far, "bucket", "create", "rebuilt", "--versioning")
+        expect(far.put("rebuilt", "old", "x", headers=old | {"x-kofn-import-replica": "true"}), 200)
+        for bucket, headers in (("rebuilt", {}), ("moved", old)):
+            c.make_bucket(bucket)
+            expect(c.put(bucket, "deleted", "x", headers=headers), 200)
+            kofn(c, "replicate", "add", bucket, "far")
+            expect(far.put(bucket, "theirs", "x"), 200)
+        kofn(c, "replicate", "wait")
+        with link.cut():
+            for bucket in ("rebuilt", "moved"):
+                for _ in range(20):
+                    expect(c.put(bucket, "new", "x"), 200)
+                expect(c.delete(bucket, "deleted"), 204)
+            c.stop()
+            c.start()
+        kofn(c, "replicate", "wait", "--timeout", "200s")
+        assert (far.list_keys("rebuilt"), far.list_keys("moved")) == (["new", "old", "theirs"], ["new", "theirs"])
+        assert kofn(c, "replicate", "verify", "rebuilt").split()[:2] == ["note", "old"]
+
+
 def test_writes_while_a_rule_spreads():
     """A host that does not know the rule yet records no change. The rule is not for existing objects."""
     with running("1 host") as far, near_site(sites.remote("far", far), [far.hosts[0].s3_port]) as (c, _), \
@@ -190,6 +217,26 @@ def test_minio(work):
         suffer(c, link, kill_far)
         assert_equal(sites.walk(sites.client_of(c), B, exact=False),
                      sites.walk(sites.client(minio.url, *real_minio.ROOT), B, exact=False))
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_an_outage_spares_what_minio_held_before(work):
+    remote = {"name": "far", "access_key": real_minio.ROOT[0], "secret_key": real_minio.ROOT[1], "queue_max": 5}
+    with real_minio.started(work) as minio, near_site(remote, [real_minio.PORT]) as (c, link):
+        theirs = sites.client(minio.url, *real_minio.ROOT)
+        c.make_bucket(B)
+        theirs.create_bucket(Bucket=B, ObjectLockEnabledForBucket=True)
+        theirs.put_object(Bucket=B, Key="old")
+        expect(c.put(B, "deleted", "x"), 200)
+        kofn(c, "replicate", "add", B, "far")
+        kofn(c, "replicate", "wait")
+        with link.cut():
+            for _ in range(20):
+                expect(c.put(B, "new", "x"), 200)
+            expect(c.delete(B, "deleted"), 204)
+        kofn(c, "replicate", "wait", "--timeout", "200s")
+        assert [o["Key"] for o in theirs.list_objects_v2(Bucket=B)["Contents"]] == ["new", "old"]
 
 
 @real_minio.needed
