@@ -237,7 +237,7 @@ static bool target_is_ahead(const struct key *k) {
   const struct version *theirs = history_newest(&k->sides[TARGET]);
   if (!k->job.copy->replica || !theirs) return false;
   if (k->align.reached && k->align.last + 1 == k->align.count) return false;
-  if (!ours) return !theirs->marker && (theirs->replica || !k->rules.exact);
+  if (!ours) return !theirs->marker && (theirs->imported || !k->rules.exact);
   return !(ours->marker && theirs->marker) && !align_fits(&k->rules, ours, theirs);
 }
 

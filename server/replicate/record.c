@@ -86,6 +86,9 @@ void record_follow_rules(struct target *t) {
   const struct s3_replication *rules = t->settings->replication;
   struct s3_progress *p = &t->record.is;
   const bool existing = rules->targets[t->index].existing, first = p->rules_ms == 0;
+  /* The record of an earlier release does not say which keys a comparison may hide. */
+  if (!first && !p->old_keys.known && !p->owed_ms && t->bucket.versioning == VERSIONING_OFF)
+    record_owe(t, wall_of(t), wall_of(t));
   if (p->repeat_ms && wall_of(t) >= p->repeat_ms) {
     p->repeat_ms = 0;
     t->record.dirty = true;

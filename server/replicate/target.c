@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
 #include "server/replicate/record.h"
@@ -57,7 +58,8 @@ static bool walk_may_hide(struct target *t, const struct copy_candidate *marker)
   if (marker->hides.exact && !marker->hides.imported) return false;
   const bool old =
       marker->hides.time_ms < (marker->hides.exact ? t->bucket.created_ms : p->since_ms);
-  const bool may = p->owes_deletes && (!old || p->had_old_keys);
+  const bool had_all = p->old_keys.all_here && p->old_keys.prefix_crc == t->walk.prefix_crc;
+  const bool may = p->owes_deletes && (!old || had_all);
   t->walk.spared_old |= old && !may;
   return may;
 }
@@ -304,7 +306,9 @@ static void walk_ended(void *arg, int err) {
   }
   log_info("replicate", "bucket %s: compared with %s", t->bucket.name, t->to.name);
   p->owes_deletes = false;
-  p->had_old_keys = !t->walk.spared_old;
+  p->old_keys.known = true;
+  p->old_keys.all_here = !t->walk.spared_old;
+  p->old_keys.prefix_crc = t->walk.prefix_crc;
   p->owed_ms = p->owed_from_ms = p->owed_until_ms = t->walk.pause_ms = 0;
 }
 
@@ -312,6 +316,7 @@ static void walk_start(struct target *t) {
   const struct slice prefix = t->settings->replication->targets[t->index].prefix;
   if (prefix.len) memcpy(t->walk.prefix, prefix.data, prefix.len);
   t->copy.prefix = slice_of(t->walk.prefix, prefix.len);
+  t->walk.prefix_crc = crc32c(0, t->walk.prefix, prefix.len);
   t->walk.broke = t->walk.again = false;
   t->walk.spared_old = !t->copy.deletes; /* It will not ask about such keys then. */
   s3_unnamed_free(&t->walk.unnamed);

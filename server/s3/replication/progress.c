@@ -60,7 +60,10 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
     s3_progress_free(&p);
     return err;
   }
-  p.had_old_keys = byte_reader_left(&r) > 0 && get_u8(&r);
+  p.old_keys.all_here = get_u8(&r);
+  p.old_keys.prefix_crc = get_u32(&r);
+  p.old_keys.known = !r.failed; /* A record may end before this part too. */
+  p.old_keys.all_here &= p.old_keys.known;
   *ret_progress = p;
   return 0;
 }
@@ -84,7 +87,9 @@ void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
   put_u64(w, p->unnamed.unknown_ms);
   put_u16(w, (uint16_t)p->unnamed.hash_count);
   for (unsigned i = 0; i < p->unnamed.hash_count; i++) put_u64(w, p->unnamed.hashes[i]);
-  put_u8(w, p->had_old_keys);
+  if (!p->old_keys.known) return;
+  put_u8(w, p->old_keys.all_here);
+  put_u32(w, p->old_keys.prefix_crc);
 }
 
 void s3_progress_free(struct s3_progress *p) {

@@ -45,8 +45,11 @@ struct s3_progress {
   uint64_t refused_ms; /* when the remote last refused the bucket, or 0 if it no longer does */
   bool owes_deletes; /* Keys may have been deleted in that span, from a bucket without versions. */
   uint64_t compared; /* versions that the running comparison has dealt with */
-  /* At the last comparison, the bucket had every key of the target that is older than itself. */
-  bool had_old_keys;
+  /* What the last comparison has found out about the target's keys that predate the bucket. */
+  struct {
+    bool known, all_here;
+    uint32_t prefix_crc; /* of the prefix within which it has looked */
+  } old_keys;
   struct s3_unnamed unnamed;
   unsigned named_count;
   struct s3_refused_key *named;

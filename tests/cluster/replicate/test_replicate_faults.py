@@ -159,29 +159,35 @@ def test_long_outage():
 
 
 def test_an_outage_hides_only_what_was_deleted(work):
-    """The bucket `rebuilt` has not got an old copy back yet. The bucket `moved` has imported its old object."""
+    """Two buckets have not got an old copy back yet, and one of them gets a wider rule in the outage. The bucket
+    `moved` has imported its old object."""
     old = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
+    left = {"rebuilt": ["new", "old", "theirs"], "widened": ["new", "old", "theirs"], "moved": ["new", "theirs"]}
+    markers = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>"
     with running("1 host") as far, Cluster(work / "near", **CLUSTERS["1 host"]) as c, \
             contextlib.closing(sites.Link([far.hosts[0].s3_port])) as link:
         sites.add_remotes(c, sites.remote("far", far, queue_max=5, url=link.url))
         c.start()
-        kofn(far, "bucket", "create", "rebuilt", "--versioning")
-        expect(far.put("rebuilt", "old", "x", headers=old | {"x-kofn-import-replica": "true"}), 200)
-        for bucket, headers in (("rebuilt", {}), ("moved", old)):
+        for bucket, keys in left.items():
             c.make_bucket(bucket)
-            expect(c.put(bucket, "deleted", "x", headers=headers), 200)
-            kofn(c, "replicate", "add", bucket, "far")
+            kofn(far, "bucket", "create", bucket, "--versioning")
+            if "old" in keys:
+                expect(far.put(bucket, "old", "x", headers=old | {"x-kofn-import-replica": "true"}), 200)
             expect(far.put(bucket, "theirs", "x"), 200)
+            expect(c.put(bucket, "deleted", "x", headers=old if bucket == "moved" else {}), 200)
+            kofn(c, "replicate", "add", bucket, "far", *(["--prefix", "del"] if bucket == "widened" else []))
         kofn(c, "replicate", "wait")
         with link.cut():
-            for bucket in ("rebuilt", "moved"):
+            expect(sites.set_rules(c, "widened", sites.rule("far/widened", more=markers)), 200)
+            for bucket in left:
                 for _ in range(20):
                     expect(c.put(bucket, "new", "x"), 200)
                 expect(c.delete(bucket, "deleted"), 204)
+            assert c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]["waiting"] < 20
             c.stop()
             c.start()
         kofn(c, "replicate", "wait", "--timeout", "200s")
-        assert (far.list_keys("rebuilt"), far.list_keys("moved")) == (["new", "old", "theirs"], ["new", "theirs"])
+        assert {bucket: far.list_keys(bucket) for bucket in left} == left
         assert kofn(c, "replicate", "verify", "rebuilt").split()[:2] == ["note", "old"]
 
 

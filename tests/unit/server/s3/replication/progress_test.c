@@ -15,7 +15,7 @@ static struct slice key_of(unsigned n) {
 
 Test(progress, the_fullest_record_is_one_document) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  struct s3_progress p = {.had_old_keys = true}, read;
+  struct s3_progress p = {.old_keys = {true, true, 9}}, read;
   uint8_t key[OBJECT_KEY_BYTES_MAX] = {0};
   memset(p.error, 'e', sizeof p.error - 1);
   for (; key[0] < S3_PROGRESS_NAMED_MAX; key[0]++)
@@ -30,9 +30,9 @@ Test(progress, the_fullest_record_is_one_document) {
   cr_assert(read.unnamed.count == S3_UNNAMED_HASHES_MAX && read.unnamed.unknown_ms == 7);
   for (unsigned n = 0; n <= S3_UNNAMED_HASHES_MAX; n++)
     cr_assert_eq(s3_unnamed_has(&read.unnamed, key_of(n)), n != 3 && n < S3_UNNAMED_HASHES_MAX);
-  cr_assert(read.had_old_keys);
+  cr_assert(read.old_keys.known && read.old_keys.all_here && read.old_keys.prefix_crc == 9);
   s3_progress_free(&read);
-  cr_assert_eq(s3_progress_decode(slice_of(w.data, w.len - 2), &read), ERR_CORRUPT);
+  cr_assert_eq(s3_progress_decode(slice_of(w.data, w.len - 6), &read), ERR_CORRUPT);
   s3_progress_free(&p);
 }
 
@@ -40,5 +40,5 @@ Test(progress, a_record_may_end_before_the_hashes) {
   const uint8_t bytes[1 + 9 * 8 + 1 + 2 + 1] = {1, [1 + 7 * 8 - 1] = 25};
   struct s3_progress p;
   cr_assert_eq(s3_progress_decode(slice_of(bytes, sizeof bytes), &p), 0);
-  cr_assert(p.unnamed.count == 25 && !s3_unnamed_has(&p.unnamed, key_of(0)) && !p.had_old_keys);
+  cr_assert(p.unnamed.count == 25 && !s3_unnamed_has(&p.unnamed, key_of(0)) && !p.old_keys.known);
 }
