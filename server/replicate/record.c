@@ -80,6 +80,47 @@ void record_refuse(struct target *t, struct slice key, uint64_t time_ms, enum s3
   t->record.dirty = true;
 }
 
+static enum s3_hides hides_of(const struct s3_progress *p, struct slice key) {
+  const struct s3_refused_key *named = s3_progress_find(p, key);
+  enum s3_hides owed = S3_HIDES_NOTHING;
+  if (p->owes_deletes)
+    owed = s3_old_keys_had(&p->old_keys, key) ? S3_HIDES_OLD_COPY : S3_HIDES_NEW_COPY;
+  return named && named->hides > owed ? named->hides : owed;
+}
+
+bool record_may_hide(struct target *t, const struct copy_candidate *marker) {
+  struct s3_progress *p = &t->record.is;
+  const uint64_t since_ms = marker->hides.exact ? t->bucket.created_ms : p->since_ms;
+  enum s3_hides needed = marker->hides.time_ms < since_ms ? S3_HIDES_OLD_COPY : S3_HIDES_NEW_COPY;
+  if (marker->hides.exact && !marker->hides.imported) needed = S3_HIDES_ANYTHING;
+  if (hides_of(p, marker->key) >= needed) return true;
+  if (needed != S3_HIDES_OLD_COPY) return false;
+  s3_old_keys_lack(&t->walk.old_keys, marker->key);
+  /* The comparison that named the key may be over. The record is stored when the name goes. */
+  if (s3_progress_find(p, marker->key)) s3_old_keys_lack(&p->old_keys, marker->key);
+  return false;
+}
+
+void record_note_change(struct target *t, struct slice key) {
+  struct s3_refused_key *named = s3_progress_find(&t->record.is, key);
+  if (!named || named->hides == S3_HIDES_ANYTHING) return;
+  named->hides = S3_HIDES_ANYTHING;
+  t->record.dirty = true;
+}
+
+void record_settle_deletes(struct target *t) {
+  struct s3_progress *p = &t->record.is;
+  for (unsigned i = 0; i < p->named_count; i++) {
+    const struct slice key = slice_of(p->named[i].key, p->named[i].key_len);
+    p->named[i].hides = hides_of(p, key);
+    /* The comparison has learnt nothing about this key. */
+    if (!s3_old_keys_had(&p->old_keys, key)) s3_old_keys_lack(&t->walk.old_keys, key);
+  }
+  p->old_keys = t->walk.old_keys;
+  p->owes_deletes = false;
+  t->record.dirty = true;
+}
+
 /* A host that lacks the new rules records no change, so every set of them owes a look. Another one
  * follows, for a write of such a host that was stalled until after the first. */
 void record_follow_rules(struct target *t) {

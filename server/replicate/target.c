@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
 #include "server/replicate/record.h"
@@ -51,26 +50,13 @@ static bool task_holds(struct target *t, struct target_task *task,
   return task->held;
 }
 
-/* Without versions, a key that only the target has may be one that a rebuilt cluster has not got
- * back yet, or one that it never had. Returns whether the feed may have dropped its DELETE. */
-static bool walk_may_hide(struct target *t, const struct copy_candidate *marker) {
-  const struct s3_progress *p = &t->record.is;
-  if (marker->hides.exact && !marker->hides.imported) return false;
-  const bool old =
-      marker->hides.time_ms < (marker->hides.exact ? t->bucket.created_ms : p->since_ms);
-  const bool had_all = p->old_keys.all_here && p->old_keys.prefix_crc == t->walk.prefix_crc;
-  const bool may = p->owes_deletes && (!old || had_all);
-  t->walk.spared_old |= old && !may;
-  return may;
-}
-
 static bool copy_wanted(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
   uint64_t since_ms = t->record.is.since_ms;
   const bool gone = version->marker && t->bucket.versioning == VERSIONING_OFF;
   struct target_task *task = task_running(t, version->key);
   if (task && task_holds(t, task, version)) return false;
-  if (gone && !task && !walk_may_hide(t, version)) return false;
+  if (gone && !(task && task->kind) && !record_may_hide(t, version)) return false;
   /* An imported version may be of any age, and is new all the same. */
   if (task && task->kind && task->kind <= FEED_MARKER &&
       slice_eq(task->version_id, version->version_id))
@@ -228,6 +214,7 @@ static void tasks_judge(struct target *t) {
     } else {
       record_refuse(t, task->key, task->time_ms, refusal_of(task->may_pass, task->denied),
                     task->why[0] ? task->why : t->record.is.error);
+      if (task->kind) record_note_change(t, task->key);
       if (t->record.is.owed_ms) task_owe_delete(t, task);
       list_push_back(&t->unstored, &task->link);
     }
@@ -305,10 +292,7 @@ static void walk_ended(void *arg, int err) {
     return;
   }
   log_info("replicate", "bucket %s: compared with %s", t->bucket.name, t->to.name);
-  p->owes_deletes = false;
-  p->old_keys.known = true;
-  p->old_keys.all_here = !t->walk.spared_old;
-  p->old_keys.prefix_crc = t->walk.prefix_crc;
+  record_settle_deletes(t);
   p->owed_ms = p->owed_from_ms = p->owed_until_ms = t->walk.pause_ms = 0;
 }
 
@@ -316,9 +300,9 @@ static void walk_start(struct target *t) {
   const struct slice prefix = t->settings->replication->targets[t->index].prefix;
   if (prefix.len) memcpy(t->walk.prefix, prefix.data, prefix.len);
   t->copy.prefix = slice_of(t->walk.prefix, prefix.len);
-  t->walk.prefix_crc = crc32c(0, t->walk.prefix, prefix.len);
   t->walk.broke = t->walk.again = false;
-  t->walk.spared_old = !t->copy.deletes; /* It will not ask about such keys then. */
+  /* A copier that does not delete does not ask about the keys that only the target has. */
+  s3_old_keys_begin(&t->walk.old_keys, t->copy.prefix, !t->copy.deletes);
   s3_unnamed_free(&t->walk.unnamed);
   t->walk.versions_before = t->copy.progress.versions_done;
   t->walk.busy = copy_walk(&t->copy, walk_ended, t) == 0;

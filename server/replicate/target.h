@@ -72,10 +72,9 @@ struct target {
   } probe;
   struct {
     bool busy, broke, again;
-    bool spared_old; /* see s3_progress.old_keys */
-    uint32_t prefix_crc;
     uint64_t due_ms, pause_ms, versions_before;
-    struct s3_unnamed unnamed; /* It replaces that of the record at the end. */
+    struct s3_unnamed unnamed; /* These two replace those of the record at the end. */
+    struct s3_old_keys old_keys;
     uint8_t prefix[OBJECT_KEY_BYTES_MAX];
   } walk;
   struct {

@@ -4,13 +4,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "storage/object/doc/doc.h"
 
 #define FORMAT 1
 _Static_assert((S3_PROGRESS_NAMED_MAX + 1) * sizeof(struct s3_refused_key) +
-                       S3_UNNAMED_HASHES_MAX * 8 <
+                       S3_UNNAMED_HASHES_MAX * 8 + sizeof(struct s3_old_keys) <
                    DOC_BYTES_MAX,
                "a record is one document");
 
@@ -31,6 +32,19 @@ static int unnamed_get(struct byte_reader *r, struct s3_unnamed *u) {
   if (count && !(u->hashes = calloc(count, sizeof *u->hashes))) return -ENOMEM;
   while (u->hash_count < count) u->hashes[u->hash_count++] = get_u64(r);
   return r->failed ? ERR_CORRUPT : 0;
+}
+
+/* A record may end before this part too. */
+static void deletes_get(struct byte_reader *r, struct s3_progress *p) {
+  struct s3_old_keys *old = &p->old_keys;
+  old->prefix_len = get_u16(r);
+  old->prefix_crc = get_u32(r);
+  old->known = text_get(r, old->lacked, sizeof old->lacked) == sizeof old->lacked;
+  for (unsigned i = 0; i < p->named_count; i++) {
+    const uint8_t hides = get_u8(r);
+    p->named[i].hides =
+        r->failed || hides > S3_HIDES_ANYTHING ? S3_HIDES_NEW_COPY : (enum s3_hides)hides;
+  }
 }
 
 int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
@@ -60,10 +74,7 @@ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
     s3_progress_free(&p);
     return err;
   }
-  p.old_keys.all_here = get_u8(&r);
-  p.old_keys.prefix_crc = get_u32(&r);
-  p.old_keys.known = !r.failed; /* A record may end before this part too. */
-  p.old_keys.all_here &= p.old_keys.known;
+  deletes_get(&r, &p);
   *ret_progress = p;
   return 0;
 }
@@ -87,9 +98,10 @@ void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
   put_u64(w, p->unnamed.unknown_ms);
   put_u16(w, (uint16_t)p->unnamed.hash_count);
   for (unsigned i = 0; i < p->unnamed.hash_count; i++) put_u64(w, p->unnamed.hashes[i]);
-  if (!p->old_keys.known) return;
-  put_u8(w, p->old_keys.all_here);
+  put_u16(w, p->old_keys.prefix_len);
   put_u32(w, p->old_keys.prefix_crc);
+  put_str16(w, slice_of(p->old_keys.lacked, p->old_keys.known ? sizeof p->old_keys.lacked : 0));
+  for (unsigned i = 0; i < p->named_count; i++) put_u8(w, (uint8_t)p->named[i].hides);
 }
 
 void s3_progress_free(struct s3_progress *p) {
@@ -148,6 +160,25 @@ static uint64_t key_hash(struct slice key) {
   uint8_t sum[SHA256_LEN];
   sha256(key.data, key.len, sum);
   return load_be64(sum);
+}
+
+void s3_old_keys_begin(struct s3_old_keys *old, struct slice prefix, bool lacks_all) {
+  old->known = true;
+  old->prefix_len = (uint16_t)prefix.len;
+  old->prefix_crc = crc32c(0, prefix.data, prefix.len);
+  memset(old->lacked, lacks_all ? 0xff : 0, sizeof old->lacked);
+}
+
+void s3_old_keys_lack(struct s3_old_keys *old, struct slice key) {
+  const unsigned bit = key_hash(key) % S3_OLD_KEYS_BITS;
+  old->lacked[bit / 8] |= (uint8_t)(1u << bit % 8);
+}
+
+bool s3_old_keys_had(const struct s3_old_keys *old, struct slice key) {
+  const unsigned bit = key_hash(key) % S3_OLD_KEYS_BITS;
+  return old->known && key.len >= old->prefix_len &&
+         crc32c(0, key.data, old->prefix_len) == old->prefix_crc &&
+         !(old->lacked[bit / 8] & 1u << bit % 8);
 }
 
 static uint64_t *unnamed_find(const struct s3_unnamed *u, struct slice key) {

@@ -10,6 +10,7 @@
 #define S3_PROGRESS_NAMED_MAX 20 /* The longest keys must fit into one document. */
 #define S3_PROGRESS_WORDS_BYTES 400
 #define S3_UNNAMED_HASHES_MAX 4096
+#define S3_OLD_KEYS_BITS 8192
 
 /* Only the first kind is part of the lag. The later a kind, the less hope there is. */
 enum s3_refusal {
@@ -18,11 +19,29 @@ enum s3_refusal {
   S3_REFUSAL_LASTING, /* No further try will help. */
 };
 
+/* What a delete marker may hide at the target, if a bucket without versions lacks the key. Each
+ * includes those before it. */
+enum s3_hides {
+  S3_HIDES_NOTHING,
+  S3_HIDES_NEW_COPY, /* The feed may have dropped a DELETE. */
+  S3_HIDES_OLD_COPY, /* So it may, and the bucket had the key even if the copy predates it. */
+  S3_HIDES_ANYTHING, /* A change of the key is known. */
+};
+
+/* Which of the target's keys that predate the bucket a comparison has not found in the bucket. */
+struct s3_old_keys {
+  bool known;
+  uint16_t prefix_len; /* It has looked within this prefix only. */
+  uint32_t prefix_crc;
+  uint8_t lacked[S3_OLD_KEYS_BITS / 8]; /* a Bloom filter with one hash */
+};
+
 struct s3_refused_key {
   uint8_t key[OBJECT_KEY_BYTES_MAX];
   size_t key_len;
   uint64_t time_ms; /* of its oldest change that is not copied */
   enum s3_refusal kind;
+  enum s3_hides hides;
   char why[S3_PROGRESS_WORDS_BYTES];
 };
 
@@ -45,11 +64,7 @@ struct s3_progress {
   uint64_t refused_ms; /* when the remote last refused the bucket, or 0 if it no longer does */
   bool owes_deletes; /* Keys may have been deleted in that span, from a bucket without versions. */
   uint64_t compared; /* versions that the running comparison has dealt with */
-  /* What the last comparison has found out about the target's keys that predate the bucket. */
-  struct {
-    bool known, all_here;
-    uint32_t prefix_crc; /* of the prefix within which it has looked */
-  } old_keys;
+  struct s3_old_keys old_keys;
   struct s3_unnamed unnamed;
   unsigned named_count;
   struct s3_refused_key *named;
@@ -69,6 +84,11 @@ struct s3_refused_key *s3_progress_name(struct s3_progress *p, struct slice key,
 void s3_progress_forget(struct s3_progress *p, struct s3_refused_key *named);
 /* Returns the time of the oldest change that the record holds, or 0. */
 uint64_t s3_progress_oldest_ms(const struct s3_progress *p);
+
+void s3_old_keys_begin(struct s3_old_keys *old, struct slice prefix, bool lacks_all);
+void s3_old_keys_lack(struct s3_old_keys *old, struct slice key);
+/* Returns false in doubt. */
+bool s3_old_keys_had(const struct s3_old_keys *old, struct slice key);
 
 bool s3_unnamed_has(const struct s3_unnamed *u, struct slice key);
 /* A key without a hash is counted each time. */

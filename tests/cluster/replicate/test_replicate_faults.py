@@ -159,8 +159,8 @@ def test_long_outage():
 
 
 def test_an_outage_hides_only_what_was_deleted(work):
-    """Two buckets have not got an old copy back yet, and one of them gets a wider rule in the outage. The bucket
-    `moved` has imported its old object."""
+    """Two buckets have not got an old copy back yet, and one of them gets a wider rule in the outage. Each
+    bucket has imported the old object that it deletes."""
     old = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
     left = {"rebuilt": ["new", "old", "theirs"], "widened": ["new", "old", "theirs"], "moved": ["new", "theirs"]}
     markers = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>"
@@ -174,7 +174,7 @@ def test_an_outage_hides_only_what_was_deleted(work):
             if "old" in keys:
                 expect(far.put(bucket, "old", "x", headers=old | {"x-kofn-import-replica": "true"}), 200)
             expect(far.put(bucket, "theirs", "x"), 200)
-            expect(c.put(bucket, "deleted", "x", headers=old if bucket == "moved" else {}), 200)
+            expect(c.put(bucket, "deleted", "x", headers=old), 200)
             kofn(c, "replicate", "add", bucket, "far", *(["--prefix", "del"] if bucket == "widened" else []))
         kofn(c, "replicate", "wait")
         with link.cut():
@@ -189,6 +189,49 @@ def test_an_outage_hides_only_what_was_deleted(work):
         kofn(c, "replicate", "wait", "--timeout", "200s")
         assert {bucket: far.list_keys(bucket) for bucket in left} == left
         assert kofn(c, "replicate", "verify", "rebuilt").split()[:2] == ["note", "old"]
+
+
+def test_a_second_try_hides_only_what_was_deleted(work):
+    """Some keys cannot be looked up at the target, so they are named, and tried again after a restart."""
+    old = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
+    with running("1 host") as far, Cluster(work / "near", **CLUSTERS["1 host"]) as c, \
+            contextlib.closing(sites.Link([far.hosts[0].s3_port])) as link:
+        sites.add_remotes(c, sites.remote("far", far, queue_max=5, url=link.url))
+        c.start()
+        c.make_bucket(B)
+        kofn(far, "bucket", "create", B, "--versioning")
+        expect(c.put(B, "k-deleted", "x", headers=old), 200)
+        kofn(c, "replicate", "add", B, "far")
+        kofn(c, "replicate", "wait")
+        expect(far.put(B, "k-old", "x", headers=old | {"x-kofn-import-replica": "true"}), 200)
+        expect(far.put(B, "k-theirs", "x"), 200)
+
+        def outage(writes, deleted):
+            with link.cut():
+                for _ in range(writes):
+                    expect(c.put(B, "new", "x"), 200)
+                expect(c.delete(B, deleted), 204)
+
+        def try_again():
+            assert "k-theirs" in kofn(c, "replicate", "wait", "--timeout", "200s", ends=1)
+            c.stop()
+            link.denied = None
+            c.start()
+            eventually("no key is named", lambda: "k-" not in kofn(c, "replicate", "wait", ends=None))
+            kofn(c, "replicate", "wait")
+
+        link.denied = b"prefix=k-"
+        outage(1, "k-deleted")
+        kofn(c, "replicate", "resync", B)
+        try_again()
+        assert far.list_keys(B) == ["k-old", "k-theirs", "new"]
+
+        expect(c.put(B, "k-dropped", "x", headers=old), 200)
+        kofn(c, "replicate", "wait")
+        link.denied = b"prefix=k-"
+        outage(20, "k-dropped")
+        try_again()
+        assert far.list_keys(B) == ["k-old", "k-theirs", "new"]
 
 
 def test_writes_while_a_rule_spreads():

@@ -15,7 +15,7 @@ static struct slice key_of(unsigned n) {
 
 Test(progress, the_fullest_record_is_one_document) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  struct s3_progress p = {.old_keys = {true, true, 9}}, read;
+  struct s3_progress p = {0}, read;
   uint8_t key[OBJECT_KEY_BYTES_MAX] = {0};
   memset(p.error, 'e', sizeof p.error - 1);
   for (; key[0] < S3_PROGRESS_NAMED_MAX; key[0]++)
@@ -25,14 +25,27 @@ Test(progress, the_fullest_record_is_one_document) {
   cr_assert(p.unnamed.count == S3_UNNAMED_HASHES_MAX && p.unnamed.unknown_ms == 0);
   s3_unnamed_add(&p.unnamed, SLICE_LIT("one too many"), 7);
   cr_assert(s3_unnamed_drop(&p.unnamed, key_of(3)) && !s3_unnamed_drop(&p.unnamed, key_of(3)));
+  p.named[1].hides = S3_HIDES_OLD_COPY;
+  s3_old_keys_begin(&p.old_keys, SLICE_LIT("key 1"), false);
+  s3_old_keys_lack(&p.old_keys, key_of(12));
   s3_progress_encode(&p, &w);
   cr_assert(!w.failed && s3_progress_decode(slice_of(w.data, w.len), &read) == 0);
   cr_assert(read.unnamed.count == S3_UNNAMED_HASHES_MAX && read.unnamed.unknown_ms == 7);
   for (unsigned n = 0; n <= S3_UNNAMED_HASHES_MAX; n++)
     cr_assert_eq(s3_unnamed_has(&read.unnamed, key_of(n)), n != 3 && n < S3_UNNAMED_HASHES_MAX);
-  cr_assert(read.old_keys.known && read.old_keys.all_here && read.old_keys.prefix_crc == 9);
+  cr_assert(read.named[0].hides == S3_HIDES_NOTHING && read.named[1].hides == S3_HIDES_OLD_COPY);
+  for (unsigned n = 10; n < 30; n++)
+    cr_assert_eq(s3_old_keys_had(&read.old_keys, key_of(n)), n < 20 && n != 12);
+  cr_assert(!s3_old_keys_had(&read.old_keys, SLICE_LIT("k")));
   s3_progress_free(&read);
-  cr_assert_eq(s3_progress_decode(slice_of(w.data, w.len - 6), &read), ERR_CORRUPT);
+
+  /* The record of an earlier release ends with the hashes. */
+  const size_t earlier = w.len - (2 + 4 + 2 + sizeof p.old_keys.lacked + p.named_count);
+  cr_assert_eq(s3_progress_decode(slice_of(w.data, earlier), &read), 0);
+  cr_assert(!s3_old_keys_had(&read.old_keys, key_of(10)) &&
+            read.named[1].hides == S3_HIDES_NEW_COPY);
+  s3_progress_free(&read);
+  cr_assert_eq(s3_progress_decode(slice_of(w.data, earlier - 1), &read), ERR_CORRUPT);
   s3_progress_free(&p);
 }
 
