@@ -34,7 +34,9 @@ from workload import Workload
 HOSTS, SLOTS, PROCESSES, THREADS = 6, 64, 3, 8
 SIZES = (0, 1, 100, 100, 5_000, 5_000, 40_000, 130_000, 1_500_000)
 SECONDS, SECONDS_SHORT = 60, 10
-WRITES_A_SECOND, LONGER_MAX = 3, 4  # fewer acknowledged writes prove nothing: it goes on for up to four times as long
+WRITES_A_SECOND = 3  # Fewer acknowledged writes prove nothing, and another turn follows.
+# The mixed faults at once, in each turn. Three mostly take more hosts than a write can do without.
+AT_ONCE = (3, 2, 1, 1, 1, 1)
 STOPS = (0.2, 1, 3, 8, 20)  # the last is beyond peer_timeout, every hedge and every wait for a stripe buffer
 CLOCKS_MS = tuple(sign * s * 1000 for s in (1, 30, 59, 61, 300, 3600) for sign in (-1, 1))
 SERVE_AGAIN_S = 60
@@ -218,8 +220,8 @@ def phase(name, chosen, directory, net, arguments, binary, seconds):
         w = bed.w = Workload(c, "box", f"{arguments.seed}/{name}", slots=SLOTS, ops_per_key=40, sizes=SIZES)
         try:
             w.start(PROCESSES, THREADS)
-            for _ in range(LONGER_MAX):  # a machine that has other work, or hosts stopped for most of the time
-                bed.torment({n: nemeses[n] for n in chosen}, seconds, 1 if len(chosen) == 1 else 3)
+            for at_once in AT_ONCE:
+                bed.torment({n: nemeses[n] for n in chosen}, seconds, min(at_once, len(chosen)))
                 if w.shared.acknowledged.value > WRITES_A_SECOND * seconds:
                     break
             again = settle(bed, w)
