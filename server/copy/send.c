@@ -168,10 +168,11 @@ void send_version(struct job *job) {
 
 /* ---- deletions ---- */
 
+/* An import may leave a version that is locked. A replica's DELETE is owed until it has arrived. */
 static void deletion_answered(struct job *job) {
   const bool deleted = remote_call_ok(&job->ask.call);
   job->copy->progress.deleted += deleted;
-  if (!deleted && job->ask.call.status == 403) {
+  if (job->ask.call.status == 403 && !job->copy->replica) {
     job_report(job, COPY_EXTRA, "it is gone from the source, but %s", job->ask.call.words);
     job_end_step(job, STEP_DONE);
     return;

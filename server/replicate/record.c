@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "storage/object/doc/doc.h"
+#include "storage/protocol/instance.h"
 
 #define OWED_AHEAD_MS 60000 /* so that not every change widens the span, and needs a write */
 #define REPEAT_AFTER_MS 3600000
@@ -88,6 +89,12 @@ static enum s3_hides hides_of(const struct s3_progress *p, struct slice key) {
   return named && named->hides > owed ? named->hides : owed;
 }
 
+/* Until a gap is told, a key that the bucket lacks may be one whose DELETE was dropped. */
+static bool gap_is_untold(const struct target *t) {
+  const struct id128 identity = bucket_identity(&t->bucket.uuid);
+  return feed_has_gap(t->site->feed, &identity);
+}
+
 bool record_may_hide(struct target *t, const struct copy_candidate *marker) {
   struct s3_progress *p = &t->record.is;
   const uint64_t since_ms = marker->hides.exact ? t->bucket.created_ms : p->since_ms;
@@ -97,15 +104,17 @@ bool record_may_hide(struct target *t, const struct copy_candidate *marker) {
   if (needed != S3_HIDES_OLD_COPY) return false;
   s3_old_keys_lack(&t->walk.old_keys, marker->key);
   /* The comparison that named the key may be over. The record is stored when the name goes. */
-  if (s3_progress_find(p, marker->key)) s3_old_keys_lack(&p->old_keys, marker->key);
+  if (s3_progress_find(p, marker->key) && !gap_is_untold(t))
+    s3_old_keys_lack(&p->old_keys, marker->key);
   return false;
 }
 
-void record_note_change(struct target *t, struct slice key) {
+bool record_note_change(struct target *t, struct slice key) {
   struct s3_refused_key *named = s3_progress_find(&t->record.is, key);
-  if (!named || named->hides == S3_HIDES_ANYTHING) return;
+  if (!named) return false;
+  t->record.dirty |= named->hides != S3_HIDES_ANYTHING;
   named->hides = S3_HIDES_ANYTHING;
-  t->record.dirty = true;
+  return true;
 }
 
 void record_settle_deletes(struct target *t) {
@@ -116,7 +125,7 @@ void record_settle_deletes(struct target *t) {
     /* The comparison has learnt nothing about this key. */
     if (!s3_old_keys_had(&p->old_keys, key)) s3_old_keys_lack(&t->walk.old_keys, key);
   }
-  p->old_keys = t->walk.old_keys;
+  if (!p->old_keys.known || !gap_is_untold(t)) p->old_keys = t->walk.old_keys;
   p->owes_deletes = false;
   t->record.dirty = true;
 }

@@ -47,8 +47,8 @@ void record_follow_rules(struct target *t);
 /* Without versions, a key that only the target has may be one that a rebuilt cluster has not got
  * back yet, or one that it never had. Returns whether the record may hold its DELETE. */
 bool record_may_hide(struct target *t, const struct copy_candidate *marker);
-/* If the key is named, its name now stands for a change from the feed. */
-void record_note_change(struct target *t, struct slice key);
+/* Returns whether the key is named. Its name then stands for a change from the feed. */
+bool record_note_change(struct target *t, struct slice key);
 /* A comparison has ended well. The named keys keep what it owed them. */
 void record_settle_deletes(struct target *t);
 

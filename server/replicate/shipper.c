@@ -55,9 +55,9 @@ static struct target *target_get(struct shipper *s, const struct bucket_info *bu
 static void job_end(struct job *job, bool settled) {
   struct shipper *s = job->shipper;
   if (settled)
-    feed_done(s->feed, job->change);
+    feed_done(s->site.feed, job->change);
   else
-    feed_retry(s->feed, job->change, RETRY_MS);
+    feed_retry(s->site.feed, job->change, RETRY_MS);
   s3_settings_unref(job->settings);
   free(job);
   s->job_count--;
@@ -117,7 +117,7 @@ static void job_has_bucket(void *arg, int err, const struct bucket_info *info) {
 static void job_start(struct shipper *s, const struct feed_change *c) {
   struct job *job = calloc(1, sizeof *job);
   if (!job) {
-    feed_retry(s->feed, c, RETRY_MS);
+    feed_retry(s->site.feed, c, RETRY_MS);
     return;
   }
   if (c->version.id[0] || c->version.is_null)
@@ -194,7 +194,7 @@ static void shipper_yield(struct shipper *s) {
   const bool away = s->site.away_count > 0 && s->site.answered_ms + YIELD_AFTER_MS < now_ms;
   if (away && !s->away_since_ms) s->away_since_ms = now_ms;
   if ((s->serves && !away) || now_ms > s->away_since_ms + 2 * YIELD_AFTER_MS) s->away_since_ms = 0;
-  feed_yield(s->feed, s->away_since_ms && now_ms > s->away_since_ms + YIELD_AFTER_MS);
+  feed_yield(s->site.feed, s->away_since_ms && now_ms > s->away_since_ms + YIELD_AFTER_MS);
 }
 
 /* While no target answers, every change would only go round and round. */
@@ -226,7 +226,7 @@ static void shipper_advance(struct env_timer *turn) {
   const uint64_t now_ms = env_now_ms(env_of(s));
   const bool served = s->serves;
   env_timer_start(env_of(s), turn, TURN_MS);
-  s->serves = !s->stopping && feed_serves(s->feed);
+  s->serves = !s->stopping && feed_serves(s->site.feed);
   if (s->serves != served || now_ms >= s->tidied_ms + TURN_MS) {
     s->tidied_ms = now_ms;
     list_foreach_safe(it, &s->targets) {
@@ -240,7 +240,7 @@ static void shipper_advance(struct env_timer *turn) {
   uint64_t wait_ms;
   for (const struct feed_change *c; !(wait_ms = shipper_wait_ms(s, now_ms)) &&
                                     s->job_count < s->site.config->connections &&
-                                    (c = feed_take(s->feed));) {
+                                    (c = feed_take(s->site.feed));) {
     s->started_ms = now_ms;
     s->pause_ms = shipper_pause_ms(s, c);
     job_start(s, c);
@@ -258,19 +258,20 @@ int shipper_start(struct shipper *s, const struct watch *watch) {
   s->watch = watch;
   list_init(&s->targets);
   s->turn.fire = shipper_advance;
-  const int err = feed_open(
-      s->site.o, &(struct feed_args){name.text, TARGET_RACE_MS, shipper_ready, s, true}, &s->feed);
+  const int err =
+      feed_open(s->site.o, &(struct feed_args){name.text, TARGET_RACE_MS, shipper_ready, s, true},
+                &s->site.feed);
   if (err == 0) shipper_ready(s);
   return err;
 }
 
 bool shipper_stop(struct shipper *s) {
-  if (!s->feed) return true;
+  if (!s->site.feed) return true;
   s->stopping = true;
   s->tidied_ms = 0;
   shipper_advance(&s->turn);
   if (s->job_count || s->removals || !list_empty(&s->targets)) return false;
   env_timer_stop(env_of(s), &s->turn);
-  feed_close(TAKE(s->feed));
+  feed_close(TAKE(s->site.feed));
   return true;
 }

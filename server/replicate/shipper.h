@@ -15,7 +15,6 @@ struct shipper {
   struct site site;
   const struct s3 *clients; /* what this loop serves besides */
 
-  struct feed *feed;
   const struct watch *watch;
   struct list targets;
   struct env_timer turn;

@@ -15,6 +15,7 @@ struct site {
   struct object_layer *o;
   struct remote *source;
   struct remote_writable *remote;
+  struct feed *feed;
   uint64_t answered_ms; /* when one of its buckets last answered a probe */
   unsigned away_count;  /* its buckets that do not */
   bool has_new_rules;   /* The copy of the catalog may lack them. */

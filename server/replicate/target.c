@@ -214,8 +214,8 @@ static void tasks_judge(struct target *t) {
     } else {
       record_refuse(t, task->key, task->time_ms, refusal_of(task->may_pass, task->denied),
                     task->why[0] ? task->why : t->record.is.error);
-      if (task->kind) record_note_change(t, task->key);
-      if (t->record.is.owed_ms) task_owe_delete(t, task);
+      if (task->kind && !record_note_change(t, task->key) && t->record.is.owed_ms)
+        task_owe_delete(t, task);
       list_push_back(&t->unstored, &task->link);
     }
   }

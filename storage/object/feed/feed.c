@@ -523,3 +523,11 @@ struct feed_backlog feed_backlog(const struct feed *f) {
   list_foreach(link, &f->gaps) backlog_add(&b, item_at(link));
   return b;
 }
+
+bool feed_has_gap(const struct feed *f, const struct id128 *bucket) {
+  list_foreach(link, &f->gaps) {
+    const struct item *it = item_at(link);
+    if (id128_eq(&it->change.bucket, bucket)) return it->state < ITEM_DONE;
+  }
+  return false;
+}

@@ -71,6 +71,8 @@ struct feed_backlog {
 bool feed_serves(const struct feed *f);
 /* Returns what this host saw last. It is zero unless the host serves. */
 struct feed_backlog feed_backlog(const struct feed *f);
+/* Returns whether this host has seen a gap of the bucket that is not done, due or not. */
+bool feed_has_gap(const struct feed *f, const struct id128 *bucket);
 
 /* Asks the drives, from any loop and without an open feed. Unless `bucket` is NULL, only that
  * bucket counts, and `count` ends at FEED_WINDOW. The arguments are copied. The error is

@@ -39,6 +39,7 @@ class Link:
     def __init__(self, ports):
         self.ports, self.is_cut, self.open = ports, False, set()
         self.denied = None  # A request with these bytes gets 403.
+        self.dropped = None  # A request with these bytes ends its connection.
         self.listener = socket.create_server(("127.0.0.1", free_ports(1)[0]), backlog=512)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
         threading.Thread(target=self.accept, daemon=True).start()
@@ -64,6 +65,8 @@ class Link:
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while (data := source.recv(1 << 18)) and not self.is_cut:
+                if self.dropped and self.dropped in data:
+                    break
                 if self.denied and self.denied in data:
                     source.sendall(b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
                     break
