@@ -43,6 +43,13 @@ SERVE_AGAIN_S = 60
 ALONE = ("kill", "stop", "partition", "one way", "loss", "clock", "disk")
 
 
+def has_started(host):
+    try:
+        return host.request_admin("GET", "/health/live", timeout=0.5)[0] == 200
+    except OSError:
+        return False
+
+
 class Bed:
     """Six hosts with everything that can be done to them."""
 
@@ -142,7 +149,7 @@ class Bed:
     def bad_disk(self):
         """First reads fail now and then; later a write or a sync, and then the drive is out."""
         reads = self.count.get("disk: reads failed", 0)
-        if self.broken() or self.armed or self.sick not in self.well():
+        if self.broken() or self.armed or self.sick not in self.well() or not has_started(self.sick):
             return None
 
         def end():
