@@ -10,7 +10,8 @@
  * When a chunk's last row is dropped, the chunk waits in the trash for GETs that have just read the
  * row. If it was fetched within trash_delay, it waits for another period. At the deadline the drive
  * checks the key's rows again, because a new ACCEPT may have named the chunk. It deletes the record
- * before the file, so a crash in between leaves an orphan that the next open removes. */
+ * before the file, so a crash in between leaves an orphan that the next open removes. A deadline
+ * from a clock that was ahead is set anew. */
 #include <stdlib.h>
 
 #include "config/base/sim_mutant.h"
@@ -281,14 +282,18 @@ struct trash_run {
   uint64_t next_due_ms;
 };
 
+uint64_t trash_horizon_ms(struct drive *d) {
+  return d->wall_ms() + 2 * MAX(d->trash_delay_ms, (uint64_t)TRASH_AGAIN_MS_MIN);
+}
+
 /* Returns true if a GET, perhaps of a slow client, is still reading the superseded chunk. */
 static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
   uint64_t now = d->wall_ms();
-  return chunk_cache_used(&d->cache, &name->data_id, name->index,
-                          now - MIN(now, d->trash_delay_ms));
+  return chunk_cache_used(&d->cache, &name->data_id, name->index, now - MIN(now, d->trash_delay_ms),
+                          trash_horizon_ms(d));
 }
 
-/* Takes one due entry out of the trash, and with it the chunk unless it is named again. */
+/* Takes one entry out of the trash, and with it the chunk if that is due and not named again. */
 static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref *ref) {
   struct drive *d = t->d;
   if (k.len != TRASH_KEY_BYTES || ref->key.len == 0) return batch_del(d, STORE_TRASH, k);
@@ -303,7 +308,7 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;
-  if (!t->full && parts_are_read(d, ref))
+  if (!t->full && (load_be64(k.data) > d->wall_ms() || parts_are_read(d, ref)))
     return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   if (name.gen == 0) return inline_drop(d, blob_key);
   struct chunk_name now = {0};
@@ -315,30 +320,30 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref
   return blob_drop(d, &name.data_id, name.index);
 }
 
-static void trash_run(void *arg) {
-  struct trash_run *t = arg;
+/* Takes the entries that are due, or those beyond the horizon. Returns the deadline of the next. */
+static uint64_t trash_take(struct trash_run *t, bool beyond) {
   struct drive *d = t->d;
   uint8_t key[KEY_BYTES_MAX];
   struct key_ref ref = {0};
-  t->full = drive_below_reserve(d);
-  t->next_due_ms = UINT64_MAX;
-  while (d->batch.err == 0) {
-    struct index_key at = {0};
+  for (; d->batch.err == 0; t->count++) {
+    struct index_key at = {.len = beyond ? 8 : 0};
+    if (beyond) store_be64(at.bytes, trash_horizon_ms(d));
     int err = queue_next(d, STORE_TRASH, &at, &ref, key);
     if (err == ERR_NOT_FOUND) break;
-    if (err < 0) {
-      batch_break(d, err);
-      break;
-    }
     uint64_t deadline = at.len == TRASH_KEY_BYTES ? load_be64(at.bytes) : 0;
-    if ((deadline > d->wall_ms() && !t->full) || t->count == t->budget) {
-      t->next_due_ms = deadline;
-      break;
-    }
-    err = trash_entry(t, index_key_slice(&at), &ref);
+    bool waits = deadline > d->wall_ms() && !t->full && !beyond;
+    if (err == 0 && (waits || t->count == t->budget)) return deadline;
+    if (err == 0) err = trash_entry(t, index_key_slice(&at), &ref);
     if (err < 0) batch_break(d, err);
-    t->count++;
   }
+  return UINT64_MAX;
+}
+
+static void trash_run(void *arg) {
+  struct trash_run *t = arg;
+  t->full = drive_below_reserve(t->d);
+  (void)trash_take(t, true);
+  t->next_due_ms = trash_take(t, false);
 }
 
 uint64_t trash_collect(struct drive *d, unsigned budget) {
