@@ -58,12 +58,12 @@ async function replication(bucket) {
   const remove = to => ask(say.stopNamed(to), h('p', say.stopHint), say.stop,
     () => request('DELETE', { to: encode(to) }).then(show), { danger: true });
   let timer;
+  const later = () => timer = setTimeout(() => shown.isConnected && show().catch(later), REFRESH_MS);
   async function show() {
     const { remotes, targets } = await request('GET');
     fill(shown, targets.map(target => targetOf(target, remove)));
     clearTimeout(timer);
-    if (targets.some(target => !['current', 'disabled'].includes(target.state)))
-      timer = setTimeout(() => shown.isConnected && show().catch(() => {}), REFRESH_MS);
+    if (targets.some(target => !['current', 'disabled'].includes(target.state))) later();
     return remotes;
   }
   const remotes = await show();
