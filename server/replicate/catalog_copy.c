@@ -35,9 +35,10 @@ static void round_end(void *arg, int err) {
   c->due_ms = env_now_ms(c->site->o->env) + (failed ? MIN(every_ms, RETRY_MS) : every_ms);
   if (!failed && !c->stopping) c->through_ms = c->began_wall_ms;
   if (!failed) c->refused_ms = 0;
-  if (c->sealed.len) c->overtaken = failed;
+  if (c->sealed.len) c->owed = failed;
   if (err == ERR_PRECONDITION || err == ERR_CONFLICT) c->due_ms = 0;
   c->busy = false;
+  json_decref(TAKE(c->report));
   s3_progress_free(&c->record);
   remote_call_reset(&c->call);
   byte_writer_free(&c->sealed);
@@ -104,15 +105,35 @@ static void seal_run(struct env_work *w) {
   for (size_t i = 0; i < ARRAY_LEN(parts); i++)
     hmac_sha256(slice_of(memcpy(key, sum, sizeof key), sizeof key), parts[i], sum);
   c->hash = load_be64(sum);
-  const bool copied = c->hash == c->record.rules_ms && !c->overtaken;
+  const bool copied = c->hash == c->record.rules_ms && !c->owed;
   c->work_err = copied ? 0 : catalog_seal(text, parts[0], &c->salt, &c->sealed);
+}
+
+/* Only a 404 counts, because the remote may be away, and its key need not be able to read. */
+static void last_copy_answered(struct remote_call *call) {
+  struct catalog_copy *c = container_of(call, struct catalog_copy, call);
+  c->owed = call->status == 404;
+  if (c->owed && !c->stopping)
+    env_work(c->site->o->env, &c->work);
+  else
+    round_record(c, "");
+}
+
+static void last_copy_ask(struct catalog_copy *c) {
+  catalog_copy_name(c->site->o, c->record.since_ms, c->name);
+  c->call.bucket = slice_str(c->site->config->catalog_bucket);
+  c->call.key = slice_str(c->name);
+  c->call.head_only = true;
+  c->call.done = last_copy_answered;
+  remote_read(remote_of(c->site->remote), &c->call);
 }
 
 static void seal_done(struct env_work *w) {
   struct catalog_copy *c = container_of(w, struct catalog_copy, work);
-  json_decref(TAKE(c->report));
-  if (c->work_err < 0 || c->stopping || c->sealed.len == 0)
+  if (c->work_err < 0 || c->stopping)
     round_record(c, c->work_err < 0 ? err_words(c->work_err) : "");
+  else if (c->sealed.len == 0)
+    last_copy_ask(c);
   else
     put_start(c, put_answered);
 }

@@ -1,6 +1,6 @@
 /* catalog_copy.h: copies the catalog to a remote, encrypted, whenever it has changed.
  *
- *   export with secrets -> as last time? -> seal -> PUT CLUSTER/TIME.catalog -> the record
+ *   export with secrets -> changed or lost? -> seal -> PUT CLUSTER/TIME.catalog -> the record
  *
  * Every copy has a name of its own. Neither a thief's changes nor the empty catalog of a cluster
  * that is being rebuilt can therefore replace a good one. The host that serves the remote runs the
@@ -30,7 +30,8 @@ struct catalog_copy {
   uint64_t refused_ms; /* when the last one since then began that the remote has refused, or 0 */
 
   bool busy, stopping, made_bucket;
-  bool overtaken; /* Another host's record may stand for a copy that is not the last by its name. */
+  /* The record's copy is gone, or is another host's and may not be the last by its name. */
+  bool owed;
   uint64_t due_ms, began_wall_ms, hash;
   struct s3_progress record;
   char etag[ETAG_BYTES_MAX + 1], name[CATALOG_COPY_NAME_BYTES], body[SITE_BODY_BYTES];
