@@ -218,7 +218,8 @@ void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, stru
 void object_get_cipher(struct object_get *get, const struct object_key *key);
 /* Replaces the attributes of the row that `found` reported with a copy of these, encoded as in
  * row.h. Call it before the read or close. The error is -ENOMEM. */
-_must_check_ int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count);
+_must_check_ int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count,
+                                      uint64_t written_ms);
 /* Tells `found` whether its ERR_UNAVAILABLE is due to a write that cannot be decided now. */
 bool object_get_is_undecided(const struct object_get *get);
 /* Frees `get` without reading. */

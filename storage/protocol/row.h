@@ -70,6 +70,7 @@ struct row {
   unsigned attr_count;
   struct slice attrs_raw; /* encoded attributes; row_attr walks it */
   struct slice note;      /* for the feed (feed/note.h), or empty; it needs LEVEL_HOLDERS */
+  uint64_t attrs_ms;      /* never stored: the time that object_get_set_attrs has given, or 0 */
 };
 
 /* Encodes `row` with `attrs` (attr_count of them; row->attr_count and attrs_raw are ignored) into a

@@ -339,7 +339,8 @@ void object_get_read(struct object_get *g, uint64_t offset, uint64_t len, struct
   g->reads = true;
 }
 
-int object_get_set_attrs(struct object_get *g, struct slice attrs, unsigned count) {
+int object_get_set_attrs(struct object_get *g, struct slice attrs, unsigned count,
+                         uint64_t written_ms) {
   FUZZ_CHECK(g->found && !g->reads);
   return -ENOMEM; /* buckets have no registers here */
 }

@@ -73,11 +73,12 @@ struct slice s3_register_get(const struct s3_register *r, const char *name) {
 struct register_find {
   s3_register_cb cb;
   void *arg;
+  uint64_t written_ms;
 };
 
 static void register_read(void *arg, int err, struct slice text, const char *etag) {
   struct register_find f = *(struct register_find *)arg;
-  struct s3_register r = {.etag = ""};
+  struct s3_register r = {.etag = "", .written_ms = f.written_ms};
   free(arg);
   if (err == 0) {
     snprintf(r.etag, sizeof r.etag, "%s", etag);
@@ -96,7 +97,7 @@ int s3_register_find(struct object_layer *o, const struct bucket_info *bucket, s
   struct register_find *f = malloc(sizeof *f);
   if (!f) return -ENOMEM;
   *f = (struct register_find){cb, arg};
-  int err = doc_read_start(o, &set, slice_of(name, len), register_read, f);
+  int err = doc_read_dated_start(o, &set, slice_of(name, len), register_read, f, &f->written_ms);
   if (err < 0) free(f);
   return err;
 }
@@ -191,7 +192,8 @@ static void now_read(void *arg, int err, const struct s3_register *r) {
   struct byte_writer w = {.max = DOC_BYTES_MAX + ROW_BYTES_MAX};
   if (err == 0 && r->etag[0]) {
     unsigned count = s3_register_overlay(n->row, r->attrs, &w);
-    err = w.failed ? -ENOMEM : object_get_set_attrs(n->get, slice_of(w.data, w.len), count);
+    err = w.failed ? -ENOMEM
+                   : object_get_set_attrs(n->get, slice_of(w.data, w.len), count, r->written_ms);
   }
   byte_writer_free(&w);
   now_end(n, err);

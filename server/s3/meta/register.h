@@ -18,6 +18,7 @@
 struct s3_register {
   char etag[ETAG_BYTES_MAX + 1]; /* empty: there is none yet */
   struct slice attrs;            /* encoded as in a row; an empty value removes the attribute */
+  uint64_t written_ms;
 };
 
 /* Finds the attributes in a register's document. Returns ERR_CORRUPT for a truncated one, so that a

@@ -118,12 +118,13 @@ void s3_replication_header(struct s3_op *op, const struct row *row) {
   struct s3_tags tags;
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
   if (stored.len && s3_tags_decode(&tags, stored) < 0) return;
+  const uint64_t row_ms = MAX(row->mtime_ms, row->ver.hlc >> 16);
   const struct s3_board_question q = {.config = op->s3->config,
                                       .bucket = &op->bucket,
                                       .rules = op->settings->replication,
                                       .object = {op->key, &tags},
                                       .written_ms = row->mtime_ms,
-                                      .changed_ms = MAX(row->mtime_ms, row->ver.hlc >> 16),
+                                      .changed_ms = MAX(row_ms, row->attrs_ms),
                                       .uncopyable = op->sse.kind == S3_SSE_CLIENT};
   const enum s3_copy_status status = s3_board_status(op->s3->board, &q);
   if (status) http_header_add(op->req, "x-amz-replication-status", names[status]);

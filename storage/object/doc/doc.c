@@ -29,6 +29,7 @@ struct doc_read {
   struct memory_sink sink;
   char etag[ETAG_BYTES_MAX + 1];
   uint64_t size, size_max;
+  uint64_t *written_ms; /* may be NULL */
 };
 
 static void read_report(struct doc_read *r, int err) {
@@ -48,6 +49,7 @@ static void read_found(void *arg, struct object_get *get, int err, const struct 
   }
   bool fits = row->size > 0 && row->size <= r->size_max && row->etag.len <= ETAG_BYTES_MAX;
   r->size = row->size;
+  if (r->written_ms) *r->written_ms = row->mtime_ms;
   if (!fits) {
     object_get_close(get);
     read_report(r, ERR_TOO_LARGE);
@@ -69,14 +71,15 @@ static void read_done(void *arg, int err, bool sent_any) {
 
 static const struct object_get_ops read_ops = {read_found, read_done};
 
-int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice key,
-                   doc_read_cb cb, void *arg) {
+int doc_read_dated_start(struct object_layer *o, const struct id128 *set, struct slice key,
+                         doc_read_cb cb, void *arg, uint64_t *ret_written_ms) {
   struct bucket_info bucket = doc_set(set);
   struct object_get *get;
   struct doc_read *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
   r->o = o;
   r->size_max = doc_bytes_max(set);
+  r->written_ms = ret_written_ms;
   r->cb = cb;
   r->arg = arg;
   o->running++;
@@ -85,6 +88,11 @@ int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice
   o->running--;
   free(r);
   return err;
+}
+
+int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice key,
+                   doc_read_cb cb, void *arg) {
+  return doc_read_dated_start(o, set, key, cb, arg, NULL);
 }
 
 /* ---- writing ---- */

@@ -19,6 +19,10 @@ typedef void (*doc_read_cb)(void *arg, int err, struct slice text, const char *e
 /* `key` is copied. If this returns 0, cb runs exactly once, later. */
 _must_check_ int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice key,
                                 doc_read_cb cb, void *arg);
+/* Does the same, and sets *ret_written_ms before cb gets the document. */
+_must_check_ int doc_read_dated_start(struct object_layer *o, const struct id128 *set,
+                                      struct slice key, doc_read_cb cb, void *arg,
+                                      uint64_t *ret_written_ms);
 
 /* ERR_PRECONDITION, ERR_NO_SUCH_KEY and ERR_CONFLICT mean that another writer was first. The other
  * errors are ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */

@@ -619,7 +619,8 @@ void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {
   env_timer_start(get->o->env, &get->timer, 0); /* known already, or no memory */
 }
 
-int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count) {
+int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count,
+                         uint64_t written_ms) {
   assert(get->state == GET_FOUND);
   uint8_t *bytes = malloc(MAX(attrs.len, 1u));
   if (!bytes) return -ENOMEM;
@@ -628,6 +629,7 @@ int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned co
   get->found.attr_bytes = bytes;
   get->found.row.attrs_raw = slice_of(bytes, attrs.len);
   get->found.row.attr_count = count;
+  get->found.row.attrs_ms = written_ms;
   return 0;
 }
 
