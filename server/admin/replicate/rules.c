@@ -35,7 +35,7 @@ struct rule_op {
   struct site *site;
   struct s3_replication_plain rule;
   uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
-  bool lock, made, versioned, unmatched;
+  bool lock, made, versioned, loses_locks, unmatched;
   struct replicator_guest guest;
   struct env_timer patience;
   struct remote_call call;
@@ -139,6 +139,7 @@ static void op_answer(struct rule_op *op) {
   if (op->site) {
     json_object_set_new(doc, "made", json_boolean(op->made));
     json_object_set_new(doc, "versioned", json_boolean(op->versioned));
+    json_object_set_new(doc, "loses_locks", json_boolean(op->loses_locks));
     json_object_set_new(doc, "unmatched", json_boolean(op->unmatched));
     json_object_set(doc, "rules", op->rules);
     json_object_set(doc, "replaced", op->replaced);
@@ -252,13 +253,29 @@ static void target_made(struct remote_call *call) {
   site_enable_versioning(op->site, call_anew(op, target_versioned), op->to.bucket);
 }
 
+static void target_lock_asked(struct remote_call *call) {
+  struct rule_op *op = op_of(call);
+  op->loses_locks = call->status == 404 || call->status == 501;
+  claim_take(&op->claim);
+}
+
+static void target_lock_ask(struct rule_op *op) {
+  struct remote_call *call = call_anew(op, target_lock_asked);
+  call->bucket = slice_str(op->to.bucket);
+  remote_call_param(call, "object-lock", SLICE_LIT(""));
+  remote_read(remote_of(op->site->remote), call);
+}
+
 static void target_asked(struct remote_call *call) {
   struct rule_op *op = op_of(call);
   if (strcmp(call->code, "NoSuchBucket") == 0) {
     site_make_bucket(op->site, call_anew(op, target_made), op->to.bucket, op->lock, op->body);
   } else if (!call_failed(op, "use")) {
     op->versioned = site_answer_is_versioned(call);
-    claim_take(&op->claim);
+    if (op->lock)
+      target_lock_ask(op);
+    else
+      claim_take(&op->claim);
   }
 }
 

@@ -100,6 +100,8 @@ int cmd_replicate_add(const struct cmd_args *a) {
     printf(
         "note: no key of %s begins with that prefix so far. It is no pattern, and case counts.\n",
         text_of(doc, "bucket"));
+  if (flag_of(doc, "loses_locks"))
+    printf("note: %s has no object lock, so the copies get no retention and no legal hold.\n", to);
   if (!flag_of(doc, "versioned"))
     printf(
         "note: %s keeps no versions, so what is overwritten here is lost there too, and a delete "
@@ -392,10 +394,13 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
   if (found + notes > shown)
     sentence_add(&s, ", of which %lld are not shown", found + notes - shown);
   fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");
-  if (whole && !found && !number_of(doc, "versions") && !a->json)
+  /* A DELETE that the target refuses shows only as a note. */
+  const bool complete = whole && !found && !(notes && number_of(target, "refused"));
+  if (complete && !number_of(doc, "versions") && !a->json)
     rules_print("nothing to compare among", json_object_get(target, "rules"));
-  if (whole && !found) return CMD_OK;
+  if (complete) return CMD_OK;
   causes.failed = !whole;
+  causes.missing |= !found;
   causes_advise(&causes, target);
   return CMD_FAILED;
 }
