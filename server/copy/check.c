@@ -87,6 +87,34 @@ void check_unkept(struct job *job) {
     describe(job, SOURCE, job->copy->wanted ? DESCRIBE_TAGS : 0, unkept_described);
 }
 
+/* One new version is sent without this look, which costs a round trip. */
+bool check_may_be_hidden(const struct job *job, uint64_t versions) {
+  return job->copy->replica && traits_of(job->copy, TARGET)->minio && !job_key_is_unfit(job) &&
+         memchr(job->key.data, '/', job->key.len) && job->key.data[job->key.len - 1] != '/' &&
+         !(job->of_change && versions == 1);
+}
+
+static void hidden_answered(struct job *job) {
+  const struct remote_call *call = &job->ask.call;
+  if (remote_call_ok(call) || remote_call_answer(call, "x-amz-delete-marker").len) {
+    job_report(job, COPY_UNSUPPORTED,
+               "the target cannot hold it; MinIO lists no key a/b while it has the key a, so no "
+               "import would bring it back");
+    job_end_step(job, STEP_STOP);
+  } else if (call->status != 404) {
+    job_fail_step(job);
+  } else if (job->copy->mode == COPY_WRITE) {
+    send_version(job);
+  } else {
+    check_missing(job);
+  }
+}
+
+void check_hidden(struct job *job) {
+  ask_prepare(&job->ask, job->copy, TARGET, job->key);
+  job_send(job, REMOTE_HEAD, hidden_answered);
+}
+
 static void pair_agrees(struct job *job) {
   const struct copy_candidate version = job_candidate(job);
   if (job->copy->arrived) job->copy->arrived(job->copy, &version);
@@ -113,6 +141,10 @@ static unsigned pair_differences(const struct job *job, unsigned groups) {
       facts_retained_until_ms(source) / unit <= facts_retained_until_ms(target) / unit)
     groups &= ~(unsigned)FACTS_RETENTION;
   return facts_differ(source, target, groups);
+}
+
+static bool copy_is_in_clear(const struct job *job) {
+  return job_fact(job, SOURCE, FACT_SSE).data && !job_fact(job, TARGET, FACT_SSE).data;
 }
 
 /* ---- amending ---- */
@@ -172,6 +204,8 @@ static void amend_answered(struct job *job) {
   if (strcmp(call->code, "ImportConflict") == 0)
     job_report(job, COPY_CONFLICT, "a client has changed %s at the target",
                facts_group_words(job->wanted));
+  else if (job->copy->replica && call->status == 403)
+    job_report_failure(job, &job->ask);
   else if (!remote_call_ok(call))
     job_report(job, COPY_DIFFERS, "the two differ in %s, and the target refuses the change: %s",
                facts_group_words(job->wanted), call->words);
@@ -188,7 +222,7 @@ static void amend_answered(struct job *job) {
 static void pair_amend(struct job *job) {
   /* Without ids and times, only the metadata shows that the same bytes were written again. */
   if (!traits_of(job->copy, TARGET)->exact && (newest_only(job->copy) || job_key_is_folder(job)) &&
-      pair_differences(job, FACTS_HEADERS)) {
+      (pair_differences(job, FACTS_HEADERS) || copy_is_in_clear(job))) {
     send_version(job);
     return;
   }
@@ -274,7 +308,7 @@ static void pair_compare(struct job *job) {
     pair_differs(job, "their size");
   else if (exact && !slice_eq(job_fact(job, SOURCE, "etag"), job_fact(job, TARGET, "etag")))
     pair_differs(job, "their ETag");
-  else if (job_fact(job, SOURCE, FACT_SSE).data && !job_fact(job, TARGET, FACT_SSE).data)
+  else if (copy_is_in_clear(job))
     pair_differs(job, "their encryption");
   else if (groups)
     pair_differs(job, facts_group_words(groups));

@@ -75,7 +75,6 @@ static const char *never_words(const struct ask *ask) {
   return NULL;
 }
 
-/* A 404, 409 or 412 tells of a race, which the next try may win. */
 void job_report_failure(struct job *job, const struct ask *ask) {
   const struct remote_call *call = &ask->call;
   ask_words(ask, job->words);
@@ -84,8 +83,7 @@ void job_report_failure(struct job *job, const struct ask *ask) {
     return;
   }
   job->silent = remote_call_may_pass(call) && call->status == 0;
-  job->denied = ask->side == TARGET && call->status >= 400 && !remote_call_may_pass(call) &&
-                call->status != 404 && call->status != 409 && call->status != 412;
+  job->denied = ask_is_denied(ask);
   job_report(job, COPY_FAILED, "%s", job->words);
 }
 

@@ -389,7 +389,9 @@ static bool version_is_new(struct key *k, const struct version *v) {
     job_report(job, COPY_CONFLICT, "it was deleted at the target after an earlier run copied it");
     return false;
   }
-  if (job->copy->mode == COPY_WRITE) {
+  if (!newest && k->place == 1 && check_may_be_hidden(job, k->sides[SOURCE].count)) {
+    check_hidden(job);
+  } else if (job->copy->mode == COPY_WRITE) {
     send_version(job);
   } else if (newest && k->rules.exact && newest_only(job->copy) &&
              !(newest->marker && job->copy->replica)) {

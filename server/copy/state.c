@@ -57,9 +57,39 @@ void ask_sum_body(struct ask *ask) {
   remote_call_header(&ask->call, "content-md5", slice_str(text));
 }
 
+_Static_assert(WORDS_BYTES > REMOTE_WORDS_BYTES + sizeof "the target: ", "ask_words appends");
+
+/* Returns the name of the call's first parameter without a value, such as "tagging". */
+static struct slice ask_resource(const struct ask *ask) {
+  const struct slice query = written(&ask->call.query);
+  for (size_t at = 0, begin = 0; at < query.len; at++) {
+    if (query.data[at] == '&') begin = at + 1;
+    if (query.data[at] == '=' && (at + 1 == query.len || query.data[at + 1] == '&'))
+      return slice_of(query.data + begin, at - begin);
+  }
+  return SLICE_LIT("");
+}
+
+/* A store's 403 does not say which right the key lacks, so the request is named. */
 void ask_words(const struct ask *ask, char words[WORDS_BYTES]) {
-  snprintf(words, WORDS_BYTES, "the %s: %s", ask->side == SOURCE ? "source" : "target",
-           remote_call_ok(&ask->call) ? "its answer cannot be understood" : ask->call.words);
+  const struct remote_call *call = &ask->call;
+  const int len =
+      snprintf(words, WORDS_BYTES, "the %s: %s", ask->side == SOURCE ? "source" : "target",
+               remote_call_ok(call) ? "its answer cannot be understood" : call->words);
+  if (call->status != 403) return;
+  const struct slice resource = ask_resource(ask);
+  const bool imports = remote_headers_find(written(&call->headers), "x-kofn-import-time").data;
+  snprintf(words + len, WORDS_BYTES - (size_t)len, " (to %s %s%s%.*s%s)",
+           remote_method_name(call->method), call->key.len ? "KEY" : "BUCKET",
+           resource.len ? "?" : "", (int)MIN(resource.len, 32), (const char *)resource.data,
+           imports ? ", which needs kofn:ImportObject" : "");
+}
+
+/* A 404, 409 or 412 tells of a race, which the next try may win. */
+bool ask_is_denied(const struct ask *ask) {
+  const struct remote_call *call = &ask->call;
+  return ask->side == TARGET && call->status >= 400 && !remote_call_may_pass(call) &&
+         call->status != 404 && call->status != 409 && call->status != 412;
 }
 
 void copy_report_finding(struct copy *copy, const struct copy_finding *finding) {
@@ -68,9 +98,9 @@ void copy_report_finding(struct copy *copy, const struct copy_finding *finding) 
   if (copy->found) copy->found(copy, finding);
 }
 
-void copy_report(struct copy *copy, enum copy_finding_kind kind, struct slice key, struct slice id,
-                 const char *words) {
-  copy_report_finding(copy, &(struct copy_finding){kind, key, id, words});
+void copy_report_bucket(struct copy *copy, const char *words, bool denied) {
+  copy_report_finding(
+      copy, &(struct copy_finding){COPY_FAILED, SLICE_LIT(""), SLICE_LIT(""), words, denied});
 }
 
 static void asks_cancel(struct copy_state *s) {

@@ -62,6 +62,8 @@ void ask_send(struct ask *ask, enum remote_method method, void (*next)(struct as
 void ask_sum_body(struct ask *ask);
 /* Writes "the source: it answers 403 ...". */
 void ask_words(const struct ask *ask, char words[WORDS_BYTES]);
+/* Returns true if the target refuses the call until an operator steps in. */
+bool ask_is_denied(const struct ask *ask);
 
 static inline struct slice written(const struct byte_writer *w) {
   return slice_of(w->data, w->len);
@@ -73,8 +75,8 @@ static inline const struct store_traits *traits_of(const struct copy *copy, enum
 static inline bool newest_only(const struct copy *copy) {
   return !traits_of(copy, SOURCE)->versioned || !traits_of(copy, TARGET)->versioned;
 }
-void copy_report(struct copy *copy, enum copy_finding_kind kind, struct slice key, struct slice id,
-                 const char *words);
+/* Reports COPY_FAILED for the bucket as a whole. */
+void copy_report_bucket(struct copy *copy, const char *words, bool denied);
 void copy_report_finding(struct copy *copy, const struct copy_finding *finding);
 
 #endif

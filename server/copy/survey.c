@@ -31,7 +31,7 @@ static void survey_end(struct survey *v, const char *fault) {
   struct copy_state *s = v->copy->state;
   struct list waiters;
   if (fault) {
-    copy_report(v->copy, COPY_FAILED, SLICE_LIT(""), SLICE_LIT(""), fault);
+    copy_report_bucket(v->copy, fault, ask_is_denied(&v->ask));
   } else {
     memcpy(s->traits, v->traits, sizeof s->traits);
     s->survey_in_doubt = false;

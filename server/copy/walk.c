@@ -38,16 +38,17 @@ static void walk_later(struct walk *w) {
 }
 
 static void walk_stop(struct walk *w, const char *words) {
-  if (!w->stopped && words) copy_report(w->copy, COPY_FAILED, SLICE_LIT(""), SLICE_LIT(""), words);
+  if (!w->stopped && words) copy_report_bucket(w->copy, words, false);
   w->stopped = w->failed = true;
 }
 
 static void walk_listed(struct lister *l) {
   struct walk *w = container_of(l, struct walk_side, lister)->walk;
   char words[WORDS_BYTES];
-  if (l->failed) {
+  if (l->failed && !w->stopped) {
     ask_words(&l->ask, words);
-    walk_stop(w, words);
+    copy_report_bucket(w->copy, words, ask_is_denied(&l->ask));
+    walk_stop(w, NULL);
   }
   walk_later(w);
 }

@@ -53,8 +53,6 @@ struct attempt {
   char error[CURL_ERROR_SIZE];
 };
 
-static const char *const method_names[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
-
 static struct env *env_of(const struct http_remote *r) {
   return env_uv_env(r->base.remote.env);
 }
@@ -241,7 +239,7 @@ static bool attempt_address(struct attempt *a) {
     remote_headers_add(&lines, SLICE_LIT("x-amz-content-sha256"),
                        slice_str(body_length(call) ? SIGV4_UNSIGNED_PAYLOAD : SIGV4_EMPTY_SHA256));
     if (call->headers.len) put_bytes(&lines, slice_of(call->headers.data, call->headers.len));
-    good = sign_request(&r->signer, method_names[call->method],
+    good = sign_request(&r->signer, remote_method_name(call->method),
                         slice_of(url.data + target_at, url.len - target_at - 1),
                         env_wall_ms(env_of(r)), &lines) &&
            attempt_headers(a, &lines) && SET(URL, url.data) && SET(HTTPHEADER, a->headers);
@@ -266,7 +264,7 @@ static bool attempt_method(struct attempt *a) {
   const struct remote_call *call = a->call;
   if (call->method == REMOTE_HEAD) return SET(NOBODY, 1L);
   if (call->method == REMOTE_GET) return !call->take || SET(BUFFERSIZE, STREAM_BUFFER_BYTES);
-  if (!SET(CUSTOMREQUEST, method_names[call->method])) return false;
+  if (!SET(CUSTOMREQUEST, remote_method_name(call->method))) return false;
   if (call->method == REMOTE_DELETE) return true;
   return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, (curl_off_t)body_length(call)) &&
          SET(READFUNCTION, on_body_wanted) && SET(READDATA, a) &&

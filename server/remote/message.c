@@ -6,6 +6,11 @@
 #define QUERY_BYTES_MAX (32u << 10)
 #define HEADERS_BYTES_MAX (128u << 10)
 
+const char *remote_method_name(enum remote_method method) {
+  static const char *const names[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
+  return names[method];
+}
+
 bool remote_headers_next(struct slice *lines, struct slice *ret_name, struct slice *ret_value) {
   const uint8_t *end = lines->len ? memchr(lines->data, '\n', lines->len) : NULL;
   const uint8_t *colon = end ? memchr(lines->data, ':', (size_t)(end - lines->data)) : NULL;

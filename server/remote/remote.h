@@ -90,6 +90,7 @@ void remote_call_param(struct remote_call *call, const char *name, struct slice 
 void remote_call_header(struct remote_call *call, const char *name, struct slice value);
 /* Returns a header of the answer by its name in lower case, or a slice without data. */
 struct slice remote_call_answer(const struct remote_call *call, const char *name);
+const char *remote_method_name(enum remote_method method);
 /* Returns true for a whole answer of 2xx that is no error document. */
 bool remote_call_ok(const struct remote_call *call);
 /* Returns true if the call has failed in a way that may pass: no answer, a 5xx, or throttling. */

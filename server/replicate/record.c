@@ -31,6 +31,11 @@ void record_set_error(struct target *t, const char *words) {
   t->record.dirty = true;
 }
 
+void record_set_refused(struct target *t, bool refused) {
+  t->record.dirty |= refused || t->record.is.refused_ms;
+  t->record.is.refused_ms = refused ? wall_of(t) : 0;
+}
+
 /* A comparison meets the keys again that the record has counted. */
 void record_add_unnamed(struct target *t, struct slice key) {
   struct s3_unnamed *known = &t->record.is.unnamed;

@@ -37,6 +37,8 @@ static inline void tasks_end(struct list *tasks, bool settled) {
 /* Owes a comparison for the versions since `from_ms`. */
 void record_owe(struct target *t, uint64_t due_ms, uint64_t from_ms);
 void record_set_error(struct target *t, const char *words);
+/* Notes whether the remote has just refused the bucket. */
+void record_set_refused(struct target *t, bool refused);
 /* Names a key as not copied, or counts it if there is no room. */
 void record_refuse(struct target *t, struct slice key, uint64_t time_ms, enum s3_refusal kind,
                    const char *why);

@@ -109,6 +109,8 @@ static void copy_found(struct copy *copy, const struct copy_finding *finding) {
   t->site->stats.failures++;
   if (finding->key.len == 0) {
     t->walk.broke = true;
+    t->walk.denied |= finding->denied;
+    if (finding->denied) record_owe(t, wall_of(t), wall_of(t));
     record_set_error(t, finding->words);
   } else if (task && finding->kind == COPY_MISSING) {
     copy_missed(t, task, finding);
@@ -249,9 +251,7 @@ static void probe_answered(struct remote_call *call) {
   probe_set_health(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_AWAY : TARGET_BROKEN);
   if (!ok) t->probe.due_ms = now_of(t) + pause_double(&t->probe.pause_ms, PROBE_PAUSE_MS_MAX);
   if (!ok || !was_good) record_set_error(t, ok ? "" : call->words);
-  const uint64_t refused_ms = ok || silent ? 0 : wall_of(t);
-  t->record.dirty |= t->record.is.refused_ms != refused_ms;
-  t->record.is.refused_ms = refused_ms;
+  if (!ok || !t->walk.denied) record_set_refused(t, !ok && !silent);
   tasks_judge(t);
 }
 
@@ -279,6 +279,7 @@ static void walk_ended(void *arg, int err) {
   t->record.dirty = true;
   p->compared = 0;
   t->retry.due_ms = 0;
+  if (t->probe.health == TARGET_GOOD) record_set_refused(t, t->walk.denied);
   if (!t->walk.broke) {
     s3_unnamed_free(&p->unnamed);
     p->unnamed = t->walk.unnamed;
@@ -288,7 +289,8 @@ static void walk_ended(void *arg, int err) {
     t->probe.recheck = true;
   }
   if (t->walk.broke || t->walk.again) {
-    t->walk.due_ms = now_of(t) + pause_double(&t->walk.pause_ms, WALK_PAUSE_MS_MAX);
+    const uint64_t max_ms = t->walk.denied ? PROBE_PAUSE_MS_MAX : WALK_PAUSE_MS_MAX;
+    t->walk.due_ms = now_of(t) + pause_double(&t->walk.pause_ms, max_ms);
     return;
   }
   log_info("replicate", "bucket %s: compared with %s", t->bucket.name, t->to.name);
@@ -300,7 +302,7 @@ static void walk_start(struct target *t) {
   const struct slice prefix = t->settings->replication->targets[t->index].prefix;
   if (prefix.len) memcpy(t->walk.prefix, prefix.data, prefix.len);
   t->copy.prefix = slice_of(t->walk.prefix, prefix.len);
-  t->walk.broke = t->walk.again = false;
+  t->walk.broke = t->walk.denied = t->walk.again = false;
   /* A copier that does not delete does not ask about the keys that only the target has. */
   s3_old_keys_begin(&t->walk.old_keys, t->copy.prefix, !t->copy.deletes);
   s3_unnamed_free(&t->walk.unnamed);

@@ -72,6 +72,7 @@ struct target {
   } probe;
   struct {
     bool busy, broke, again;
+    bool denied; /* The bucket answers the probe, but refuses a list or another of its settings. */
     uint64_t due_ms, pause_ms, versions_before;
     struct s3_unnamed unnamed; /* These two replace those of the record at the end. */
     struct s3_old_keys old_keys;
