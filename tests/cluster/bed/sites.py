@@ -6,7 +6,9 @@ import socket
 import threading
 import xml.sax.saxutils
 
-from cluster import free_ports
+from cluster import Cluster, free_ports
+from program import kofn
+from wire import CLUSTERS, running
 
 
 def remote(name, c, **fields):
@@ -89,6 +91,19 @@ class Link:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
         self.listener.close()
+
+
+@contextlib.contextmanager
+def linked(work, buckets, **fields):
+    """Yields two clusters of one host, and the link to the remote `far`. The buckets have versions only there."""
+    with running("1 host") as far, Cluster(work / "near", **CLUSTERS["1 host"]) as c, \
+            contextlib.closing(Link([far.hosts[0].s3_port])) as link:
+        add_remotes(c, remote("far", far, url=link.url, **fields))
+        c.start()
+        for bucket in buckets:
+            c.make_bucket(bucket)
+            kofn(far, "bucket", "create", bucket, "--versioning")
+        yield c, far, link
 
 
 def client(url, access_key, secret_key, attempts=1):

@@ -1,27 +1,12 @@
 """test_replicate_deletes.py: a bucket without versions passes on every DELETE, and hides no other key at its target."""
-import contextlib
-
 import sites
-from cluster import Cluster
 from program import kofn
-from wire import CLUSTERS, eventually, expect, running
+from wire import eventually, expect
 
 B = "photos"
 OLD = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
 OLD_COPY = OLD | {"x-kofn-import-replica": "true"}
 FEED_WINDOW = 2000
-
-
-@contextlib.contextmanager
-def two_sites(work, buckets=(B,), **remote):
-    with running("1 host") as far, Cluster(work / "near", **CLUSTERS["1 host"]) as c, \
-            contextlib.closing(sites.Link([far.hosts[0].s3_port])) as link:
-        sites.add_remotes(c, sites.remote("far", far, url=link.url, **remote))
-        c.start()
-        for bucket in buckets:
-            c.make_bucket(bucket)
-            kofn(far, "bucket", "create", bucket, "--versioning")
-        yield c, far, link
 
 
 def target(c):
@@ -33,7 +18,7 @@ def test_an_outage_hides_only_what_was_deleted(work):
     bucket has imported the old object that it deletes."""
     left = {"rebuilt": ["new", "old", "theirs"], "widened": ["new", "old", "theirs"], "moved": ["new", "theirs"]}
     markers = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>"
-    with two_sites(work, left, queue_max=5) as (c, far, link):
+    with sites.linked(work, left, queue_max=5) as (c, far, link):
         for bucket, keys in left.items():
             if "old" in keys:
                 expect(far.put(bucket, "old", "x", headers=OLD_COPY), 200)
@@ -57,7 +42,7 @@ def test_an_outage_hides_only_what_was_deleted(work):
 
 def test_a_second_try_hides_only_what_was_deleted(work):
     """Some keys cannot be looked up at the target, so they are named, and tried again after a restart."""
-    with two_sites(work, queue_max=5) as (c, far, link):
+    with sites.linked(work, [B], queue_max=5) as (c, far, link):
         expect(c.put(B, "k-deleted", "x", headers=OLD), 200)
         kofn(c, "replicate", "add", B, "far")
         kofn(c, "replicate", "wait")
@@ -95,7 +80,7 @@ def test_a_second_try_hides_only_what_was_deleted(work):
 def test_more_refused_deletes_than_names(work):
     """The remote's key gets the right to delete only after 30 DELETEs."""
     keys = [f"k{n:02}" for n in range(30)]
-    with two_sites(work) as (c, far, link):
+    with sites.linked(work, [B]) as (c, far, link):
         for key in (*keys, "stays"):
             expect(c.put(B, key, "x"), 200)
         kofn(c, "replicate", "add", B, "far")
@@ -104,7 +89,8 @@ def test_more_refused_deletes_than_names(work):
         for key in keys:
             expect(c.delete(B, key), 204)
         eventually("all are refused", lambda: target(c)["refused"] == len(keys))
-        assert "403" in kofn(c, "replicate", "wait", ends=1)
+        assert "(to DELETE KEY, which needs kofn:ImportObject)" in kofn(c, "replicate", "wait", ends=1)
+        assert "why objects are refused" in kofn(c, "replicate", "verify", ends=1)
         link.denied = None
         kofn(c, "replicate", "resync", B)
         kofn(c, "replicate", "wait", "--timeout", "200s")
@@ -113,7 +99,7 @@ def test_more_refused_deletes_than_names(work):
 
 def test_a_named_delete_lets_no_comparison_hide(work):
     """The target refuses lists, so a DELETE gets its name while a comparison is owed. No change is dropped."""
-    with two_sites(work) as (c, far, link):
+    with sites.linked(work, [B]) as (c, far, link):
         expect(c.put(B, "deleted", "x"), 200)
         kofn(c, "replicate", "add", B, "far")
         kofn(c, "replicate", "wait")
@@ -129,9 +115,17 @@ def test_a_named_delete_lets_no_comparison_hide(work):
         assert far.list_keys(B) == ["imported"]
 
 
+def compare(c):
+    def count():
+        return c.hosts[0].log_text().count(f"bucket {B}: compared")
+    before = count()
+    kofn(c, "replicate", "resync", B)
+    eventually("the comparison", lambda: count() > before)
+
+
 def test_a_comparison_before_the_gap(work):
     """The changes of a silent bucket fill the feed, so the dropped DELETE is told only after a resync has ended."""
-    with two_sites(work, (B, "silent"), queue_max=FEED_WINDOW) as (c, far, link):
+    with sites.linked(work, [B, "silent"], queue_max=FEED_WINDOW) as (c, far, link):
         expect(c.put(B, "deleted", "x", headers=OLD), 200)
         for bucket in (B, "silent"):
             kofn(c, "replicate", "add", bucket, "far")
@@ -139,10 +133,11 @@ def test_a_comparison_before_the_gap(work):
         link.dropped = b" /silent"
         for _ in range(FEED_WINDOW + 10):
             expect(c.put("silent", "k", "x"), 200)
+        expect(c.put(B, "dropped", "x"), 200)
+        compare(c)
         expect(c.delete(B, "deleted"), 204)
-        kofn(c, "replicate", "resync", B)
-        eventually("the comparison", lambda: c.hosts[0].log_text().count(f"bucket {B}: compared") >= 2)
+        compare(c)
         link.dropped = None
         kofn(c, "replicate", "rm", "silent", "far/silent")
         kofn(c, "replicate", "wait", "--timeout", "200s")
-        assert far.list_keys(B) == []
+        assert far.list_keys(B) == ["dropped"]
