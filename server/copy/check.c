@@ -13,6 +13,7 @@
 #include "server/copy/pump.h"
 #include "server/copy/send.h"
 #include "server/copy/write.h"
+#include "server/http/http.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -94,13 +95,27 @@ bool check_may_be_hidden(const struct job *job, uint64_t versions) {
          !(job->of_change && versions == 1);
 }
 
+/* An ETag need not survive the copying, so a copy that is clearly younger counts too. */
+static bool hidden_is_outdated(const struct job *job) {
+  const struct remote_call *call = &job->ask.call;
+  const struct version *v = job->version[SOURCE];
+  uint64_t time_ms;
+  return !slice_eq(etag_bare(remote_call_answer(call, "etag")), v->etag) &&
+         http_date_parse(remote_call_answer(call, "last-modified"), &time_ms) == 0 &&
+         time_ms < v->time_ms + job->copy->state->clock_slack_ms;
+}
+
+/* Without a list, nothing tells which versions the target has. Only an overwrite can go on. */
 static void hidden_answered(struct job *job) {
   const struct remote_call *call = &job->ask.call;
   if (remote_call_ok(call) || remote_call_answer(call, "x-amz-delete-marker").len) {
     job_report(job, COPY_UNSUPPORTED,
                "the target cannot hold it; MinIO lists no key a/b while it has the key a, so no "
                "import would bring it back");
-    job_end_step(job, STEP_STOP);
+    if (job->copy->mode == COPY_WRITE && newest_only(job->copy) && hidden_is_outdated(job))
+      send_version(job);
+    else
+      job_end_step(job, STEP_STOP);
   } else if (call->status != 404) {
     job_fail_step(job);
   } else if (job->copy->mode == COPY_WRITE) {

@@ -76,7 +76,7 @@ void ask_words(const struct ask *ask, char words[WORDS_BYTES]) {
   const int len =
       snprintf(words, WORDS_BYTES, "the %s: %s", ask->side == SOURCE ? "source" : "target",
                remote_call_ok(call) ? "its answer cannot be understood" : call->words);
-  if (call->status != 403) return;
+  if (call->status != 403 || (call->code[0] && strcmp(call->code, "AccessDenied") != 0)) return;
   const struct slice resource = ask_resource(ask);
   const bool imports = remote_headers_find(written(&call->headers), "x-kofn-import-time").data;
   snprintf(words + len, WORDS_BYTES - (size_t)len, " (to %s %s%s%.*s%s)",

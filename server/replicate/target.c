@@ -289,7 +289,9 @@ static void walk_ended(void *arg, int err) {
     t->probe.recheck = true;
   }
   if (t->walk.broke || t->walk.again) {
-    const uint64_t max_ms = t->walk.denied ? PROBE_PAUSE_MS_MAX : WALK_PAUSE_MS_MAX;
+    /* A walk that is refused at once costs no more than a probe. */
+    const bool cheap = t->walk.denied && t->copy.progress.versions_done == t->walk.versions_before;
+    const uint64_t max_ms = cheap ? PROBE_PAUSE_MS_MAX : WALK_PAUSE_MS_MAX;
     t->walk.due_ms = now_of(t) + pause_double(&t->walk.pause_ms, max_ms);
     return;
   }

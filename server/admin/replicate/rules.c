@@ -255,7 +255,8 @@ static void target_made(struct remote_call *call) {
 
 static void target_lock_asked(struct remote_call *call) {
   struct rule_op *op = op_of(call);
-  op->loses_locks = call->status == 404 || call->status == 501;
+  op->loses_locks =
+      call->status == 400 || call->status == 404 || call->status == 405 || call->status == 501;
   claim_take(&op->claim);
 }
 

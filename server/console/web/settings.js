@@ -75,14 +75,14 @@ async function replication(bucket) {
   const fields = [field(say.remote, remote), field(say.bucket, name, say.bucketHint), field(say.prefix, prefix),
     checkbox(say.existing, existing), checkbox(say.markers, markers, say.markersHint)];
   return [shown, form(fields, say.start, async () => {
-    const { versioned, replaced } = await request('POST', {
+    const { versioned, loses_locks: losesLocks, replaced } = await request('POST', {
       to: encode(`${remote.value}/${name.value.trim()}`),
       prefix: encode(prefix.value),
       existing_objects: existing.checked,
       delete_markers: markers.checked,
     });
     await show();
-    const saved = versioned ? words.saved : say.noVersions;
+    const saved = !versioned ? say.noVersions : losesLocks ? say.noLocks : words.saved;
     return replaced.length ? say.replaced(saved, replaced.map(say.rule)) : saved;
   })];
 }

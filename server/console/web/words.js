@@ -297,6 +297,7 @@ export const words = {
     markersHint: 'A deleted object is then hidden in the copy too.',
     start: 'Start copying',
     noVersions: 'Saved, but that bucket keeps no versions',
+    noLocks: 'Saved, but that bucket has no object lock',
     states: {
       current: 'Up to date', copying: 'Copying', comparing: 'Comparing', failing: 'Failing', disabled: 'Disabled',
     },

@@ -460,6 +460,7 @@ def test_refused_objects_hold_up_no_other(two, c):
     eventually("three are named", lambda: targets(c.hosts[0], "small")[0]["refused"] == 3)
     said = kofn(c, "replicate", "status")
     assert all(words in said for words in ("  large: ", "  sealed: ", "  own key: ", "NoSuchBucket")), said
+    assert "QuotaExceeded" in said and "kofn:ImportObject" not in said
     assert two.far.list_keys("small") == ["fine"]
     assert status(c, "small", "large") == status(c, "small", "own key", headers=CLIENT_KEY) == "FAILED"
     assert b'kofn_replication_refused_objects{remote="far"} 3' in c.hosts[0].request_admin("GET", "/metrics")[1]

@@ -112,6 +112,23 @@ def test_a_key_that_minio_hides(work):
 
 @real_minio.needed
 @pytest.mark.unshare("--net")
+def test_a_hidden_key_without_versions_gets_new_bytes(work):
+    with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
+        minio_as_remote(c, minio)
+        c.make_bucket(B)
+        for key in ("a", "a/hidden"):
+            expect(c.put(B, key, "old"), 200)
+        kofn(c, "replicate", "add", B, "far")
+        wait(c, ends=None)
+        kofn(c, "replicate", "resync", B)
+        wait(c, ends=1)
+        expect(c.put(B, "a/hidden", "new"), 200)
+        assert "  a/hidden: " in wait(c, ends=1)
+        assert minio.ask("GET", f"/{B}/a/hidden") == b"new"
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
 def test_a_clear_object_is_no_copy_of_an_encrypted_one(work):
     with real_minio.started(work, MINIO_KMS_SECRET_KEY=f"k:{'A' * 43}=") as minio, \
             Cluster(work / "near", **CLUSTERS["1 host"], cipher_keys=["k"]) as c:
