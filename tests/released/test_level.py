@@ -112,14 +112,18 @@ def repairs(c, degraded):
     start(c, n1)
 
 
+def stored_on(drive):
+    """The file `lock` holds the id of the last process that has tried the drive, so its size may change."""
+    return (drive / "index/data.mdb").read_bytes(), tree(drive) | {"lock": 0}
+
+
 def bars_the_release(c, degraded, backup):
     n1, _, n3 = c.hosts
     install(c, n3, release.BINARY)
-    index = n3.drives[0] / "index/data.mdb"
-    before = index.read_bytes(), tree(n3.drives[0])
+    before = stored_on(n3.drives[0])
     done = kofn(*n3.command[1:], binary=release.BINARY, ends=None)
     assert done.returncode > 0 and f"{n3.drives[0]}: the drive's index cannot be read" in done.stderr, done
-    assert (index.read_bytes(), tree(n3.drives[0])) == before
+    assert stored_on(n3.drives[0]) == before
 
     # With its directory from before the upgrade the release starts, and only its peers can stop it.
     upgraded = n3.dir.rename(c.dir / "upgraded")
