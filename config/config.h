@@ -12,6 +12,7 @@
 #include "config/base/base.h"
 #include "config/base/ip.h"
 #include "config/base/log.h"
+#include "config/dialect.h"
 
 #define CONFIG_HOSTS_MAX 128
 #define CONFIG_DRIVES_MAX 1024 /* of all hosts together */
@@ -221,6 +222,7 @@ struct config {
     bool sigv2_query;          /* URLs that are signed with version 2 */
     bool sigv2_header;         /* Authorization headers of version 2 */
     bool acls;                 /* allow all ACLs in buckets without ownership controls */
+    enum dialect dialect;      /* of new policies, and of the buckets that root creates */
     struct ip_nets trusted_proxies;
     /* The limits of server/throttle; 0: none. */
     unsigned user_requests_max, address_requests_max;

@@ -205,6 +205,9 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
       return 0; /* the callers handle these types */
     case FIELD_BOOL:
       return value_parse_bool(text, at) < 0 ? refuse_value(fl, f, p, text, "is neither") : 0;
+    case FIELD_DIALECT:
+      return dialect_parse(slice_str(text), at) < 0 ? refuse_value(fl, f, p, text, "is neither")
+                                                    : 0;
     case FIELD_SWITCH:
       return fill_switch(fl, f, p, text, at);
     case FIELD_NETWORKS:

@@ -54,6 +54,9 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
       value_print_time(*(const uint64_t *)at, text);
       fputs(text, f);
       return true;
+    case FIELD_DIALECT:
+      fputs(dialect_name(*(const enum dialect *)at), f);
+      return true;
     case FIELD_SWITCH:
       fputs(switches[*(const enum config_switch *)at], f);
       return true;

@@ -257,6 +257,8 @@ const struct field schema_fields[] = {
      "false", 0, "Authorization headers of signature version 2"},
     {SECTION_SERVER, "acls", FIELD_BOOL, IN_CONFIG(server.acls), false, 0, 1, "false", 0,
      "allow all ACLs in buckets without ownership controls"},
+    {SECTION_SERVER, "dialect", FIELD_DIALECT, IN_CONFIG(server.dialect), false, 0, 0, "aws", 0,
+     "access rules of new policies and of root's new buckets"},
 
     {SECTION_TLS, "cert_file", FIELD_PATH, IN_TLS(cert_file), true, 1, PATH_MAX_, NULL, 0,
      "PEM file with the certificate, followed by its chain"},
@@ -488,6 +490,9 @@ void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
       value_print_time(f->min, min);
       value_print_time(f->max, max);
       snprintf(out, cap, "%s to %s", min, max);
+      return;
+    case FIELD_DIALECT:
+      snprintf(out, cap, "aws or minio");
       return;
     case FIELD_SWITCH:
       snprintf(out, cap, "auto, on or off");

@@ -61,6 +61,7 @@ enum field_type {
   FIELD_LISTEN,       /* hostname:port or :port */
   FIELD_BOOL,
   FIELD_SWITCH,    /* enum config_switch */
+  FIELD_DIALECT,   /* enum dialect */
   FIELD_UINT,      /* unsigned */
   FIELD_POWER,     /* unsigned, a power of two, or "auto": 0 */
   FIELD_SIZE,      /* uint64_t bytes */

@@ -30,8 +30,8 @@ int catalog_policy_parse(enum catalog_section section, const json_t *document,
   *ret_why = of_key ? "as JSON it is longer than 4096 bytes" : "as JSON it is longer than 20 KiB";
   if (err < 0 || w.failed) return err < 0 ? err : ERR_INVALID;
   const struct slice text = slice_of(w.data, w.len);
-  err = section == CATALOG_BUCKETS ? policy_parse(text, ret_policy, ret_why)
-                                   : policy_parse_identity(text, ret_policy, ret_why);
+  err = section == CATALOG_BUCKETS ? policy_parse(text, DIALECT_AWS, ret_policy, ret_why)
+                                   : policy_parse_identity(text, DIALECT_AWS, ret_policy, ret_why);
   return err < 0 && err != -ENOMEM ? ERR_INVALID : err;
 }
 

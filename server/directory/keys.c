@@ -182,7 +182,7 @@ static bool take_policy(struct job *j, struct key_record *k) {
     return false;
   if (!k->policy[0]) snprintf(k->policy, sizeof k->policy, "readwrite");
   key_policy_trim(k->policy);
-  const int err = s3_key_policy_parse(k->policy, &words, &json, &why);
+  const int err = s3_key_policy_parse(k->policy, DIALECT_AWS, &words, &json, &why);
   const bool good = job_check_policy(j, err, why, json) &&
                     (policy_suits_old_hosts(json) || job_needs_level(j, "this policy"));
   policy_free(json);

@@ -61,7 +61,7 @@ static bool take_document(struct job *j, char out[POLICY_BYTES_MAX + 1]) {
     return job_refuse(j, 400, "policy: it has %zu bytes without white space, and at most %d fit",
                       len, POLICY_BYTES_MAX);
   out[len] = 0;
-  const int err = policy_parse_identity(slice_of(out, len), &parsed, &why);
+  const int err = policy_parse_identity(slice_of(out, len), DIALECT_AWS, &parsed, &why);
   const bool good = job_check_policy(j, err, why, parsed);
   policy_free(parsed);
   return good;

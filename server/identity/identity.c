@@ -21,6 +21,7 @@ struct s3_identity *s3_identity_derive(const struct s3_identity *parent) {
   i->life = parent->life;
   i->expires_ms = parent->expires_ms;
   i->is_temporary = true;
+  i->key_dialect = parent->key_dialect;
   i->policy = parent->policy;
   i->json = policy_ref(parent->json);
   i->session = policy_ref(parent->session);
@@ -44,14 +45,14 @@ void s3_identity_unref(struct s3_identity *i) {
   free(i);
 }
 
-int s3_key_policy_parse(const char *text, struct key_policy *ret_policy, struct policy **ret_json,
-                        const char **ret_why) {
+int s3_key_policy_parse(const char *text, enum dialect dialect, struct key_policy *ret_policy,
+                        struct policy **ret_json, const char **ret_why) {
   *ret_why =
       "it is readwrite, readonly, BUCKET=readwrite,BUCKET=readonly,... or a policy in JSON, but "
       "not the name of another policy or of a file";
   int err = key_policy_parse(text, ret_policy);
   if (err == 0 && ret_policy->kind == KEY_POLICY_JSON)
-    err = policy_parse_identity(slice_str(text), ret_json, ret_why);
+    err = policy_parse_identity(slice_str(text), dialect, ret_json, ret_why);
   return err;
 }
 
@@ -62,6 +63,13 @@ struct s3_identity *s3_identity_unchecked(void) {
   struct s3_identity *i = s3_identity_new(p);
   principal_unref(p);
   return i;
+}
+
+enum dialect s3_identity_dialect(const struct s3_identity *i, const struct config *config) {
+  const bool minio = i->principal->is_root ? i->key_dialect == DIALECT_MINIO ||
+                                                 config->server.dialect == DIALECT_MINIO
+                                           : i->principal->dialect == DIALECT_MINIO;
+  return minio ? DIALECT_MINIO : DIALECT_UNSET;
 }
 
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket) {

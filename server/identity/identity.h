@@ -28,6 +28,7 @@ struct s3_identity {
   struct s3_key_life life; /* zero for what the configuration defines */
   uint64_t expires_ms;     /* by the wall clock; 0: never */
   bool is_temporary;       /* It is a token. */
+  enum dialect key_dialect;
   struct key_policy policy;
   struct policy *json;    /* of KEY_POLICY_JSON */
   struct policy *session; /* a token's further limit, or NULL; the identity frees it */
@@ -45,13 +46,17 @@ void s3_identity_unref(struct s3_identity *i);
 
 /* Parses a key's policy (key_policy.h). *ret_json is set only for KEY_POLICY_JSON. Returns -ENOMEM,
  * or ERR_INVALID or ERR_TOO_LARGE with a static message in *ret_why. */
-_must_check_ int s3_key_policy_parse(const char *text, struct key_policy *ret_policy,
-                                     struct policy **ret_json, const char **ret_why);
+_must_check_ int s3_key_policy_parse(const char *text, enum dialect dialect,
+                                     struct key_policy *ret_policy, struct policy **ret_json,
+                                     const char **ret_why);
 
 /* Returns a reference to the identity that all requests have under server.anonymous. It may do
  * everything. */
 struct s3_identity *s3_identity_unchecked(void);
 
+/* Returns the dialect of the buckets and session policies that this caller creates: DIALECT_MINIO
+ * or DIALECT_UNSET. Root has that of its access key or of the host. */
+enum dialect s3_identity_dialect(const struct s3_identity *i, const struct config *config);
 /* Returns whether this user owns the bucket. An anonymous caller (NULL) owns none. */
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket);
 /* Returns whether the credential is worth less than a plain key of its principal, because it has a

@@ -29,7 +29,8 @@ struct principal {
   bool is_stored;                         /* it has a user_record */
   bool is_external;                       /* it is no user; an identity provider vouches for it */
   bool needs_policy;                      /* to make a bucket */
-  uint64_t created_ms;                    /* of its record */
+  enum dialect dialect;
+  uint64_t created_ms; /* of its record */
   uint32_t times_disabled;
   uint64_t read_ms;      /* when the oldest read behind its groups and policies began */
   struct json_t *claims; /* of an external one: lower-case names to texts or lists of texts */

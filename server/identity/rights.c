@@ -85,7 +85,8 @@ static int known_parse(struct known *k, bool is_group, struct slice text) {
   struct policy_record *record = malloc(sizeof *record);
   int err = record ? policy_record_parse(text, record) : -ENOMEM;
   if (err == 0) k->id = record->id;
-  if (err == 0) err = policy_parse_identity(slice_str(record->document), &k->policy, &why);
+  if (err == 0)
+    err = policy_parse_identity(slice_str(record->document), record->dialect, &k->policy, &why);
   free(record);
   return err;
 }
@@ -241,7 +242,8 @@ int rights_new(struct object_layer *o, struct rights **ret_rights) {
   r->o = o;
   int err = o ? cache_new(&args, &r->cache) : 0;
   for (int i = 0; i < BUILTIN_POLICIES && err == 0; i++)
-    err = policy_parse_identity(slice_str(builtin_policies[i].document), &r->builtin[i], &why);
+    err = policy_parse_identity(slice_str(builtin_policies[i].document), DIALECT_AWS,
+                                &r->builtin[i], &why);
   if (err < 0) {
     rights_free(r);
     return err;

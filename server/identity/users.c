@@ -51,7 +51,9 @@ static struct s3_identity *configured_new(struct principal *p, const struct conf
   snprintf(i->access_key, sizeof i->access_key, "%s", key->access_key);
   snprintf(i->secret_key, sizeof i->secret_key, "%s", key->secret_key);
   const char *why;
-  if (!key->policy || s3_key_policy_parse(key->policy, &i->policy, &i->json, &why) == 0) return i;
+  if (!key->policy ||
+      s3_key_policy_parse(key->policy, DIALECT_AWS, &i->policy, &i->json, &why) == 0)
+    return i;
   log_error("server", "user %s, key %s: policy: %s", p->name, i->access_key, why);
   s3_identity_unref(i);
   return NULL;
@@ -81,7 +83,7 @@ static int policy_check(const char *access_key, const char *policy, int line, co
   const char *why;
   struct key_policy words;
   struct policy *json = NULL;
-  int ret = policy ? s3_key_policy_parse(policy, &words, &json, &why) : 0;
+  int ret = policy ? s3_key_policy_parse(policy, DIALECT_AWS, &words, &json, &why) : 0;
   policy_flaw_warn(json, "key", access_key);
   policy_free(json);
   if (ret == 0) return 0;
@@ -203,7 +205,8 @@ static void principal_record_read(void *arg, int err, struct slice text, const c
   memcpy(p->email, user.email, sizeof p->email);
   p->is_root = strcmp(p->name, S3_ROOT_NAME) == 0;
   p->is_stored = true;
-  p->needs_policy = user.needs_policy;
+  p->dialect = user.dialect;
+  p->needs_policy = user.needs_policy || user.dialect == DIALECT_MINIO;
   p->created_ms = user.created_ms;
   p->times_disabled = user.times_disabled;
   p->read_ms = r->began_ms;
@@ -317,9 +320,10 @@ static void read_principal(void *arg, int err, struct principal *p) {
     memcpy(i->secret_key, k->secret_key, sizeof i->secret_key);
     i->life =
         (struct s3_key_life){k->created_ms, p->created_ms, k->times_disabled, p->times_disabled};
+    i->key_dialect = k->dialect;
     i->expires_ms = k->expires_ms;
     if (p->is_stored) r->began_ms = MIN(r->began_ms, p->read_ms);
-    err = s3_key_policy_parse(k->policy, &i->policy, &i->json, &why);
+    err = s3_key_policy_parse(k->policy, k->dialect, &i->policy, &i->json, &why);
     policy_flaw_warn(i->json, "key", i->access_key);
   }
   principal_unref(p);

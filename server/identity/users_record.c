@@ -93,6 +93,12 @@ static bool take_links(json_t *doc, const char *field, struct users_links *out) 
   return true;
 }
 
+static bool take_dialect(const json_t *doc, enum dialect *out) {
+  const json_t *name = json_object_get(doc, "dialect");
+  *out = DIALECT_UNSET;
+  return !name || dialect_parse(slice_str(json_string_value(name)), out) == 0;
+}
+
 static uint32_t take_times_disabled(const json_t *doc) {
   return (uint32_t)json_integer_value(json_object_get(doc, "times_disabled"));
 }
@@ -108,7 +114,7 @@ int user_record_parse(struct slice text, struct user_record *ret) {
   bool ok = json_is_object(doc) && take_text(doc, "name", r.name, sizeof r.name) &&
             take_text(doc, "canonical_id", r.canonical_id, sizeof r.canonical_id) &&
             take_text(doc, "display_name", r.display_name, sizeof r.display_name) &&
-            take_common(doc, &r.enabled, &r.created_ms);
+            take_common(doc, &r.enabled, &r.created_ms) && take_dialect(doc, &r.dialect);
   if (ok && json_object_get(doc, "email")) ok = take_text(doc, "email", r.email, sizeof r.email);
   const json_t *creates = json_object_get(doc, "create_buckets");
   r.needs_policy = creates && !json_is_true(creates);
@@ -130,7 +136,7 @@ int key_record_parse(struct slice text, struct key_record *ret) {
             take_text(doc, "user", r.user, sizeof r.user) &&
             take_text(doc, "canonical_id", r.canonical_id, sizeof r.canonical_id) &&
             take_text(doc, "policy", r.policy, sizeof r.policy) &&
-            take_common(doc, &r.enabled, &r.created_ms);
+            take_common(doc, &r.enabled, &r.created_ms) && take_dialect(doc, &r.dialect);
   const json_t *expires = json_object_get(doc, "expires");
   if (ok && expires) ok = take_number(expires, &r.expires_ms) && r.expires_ms > 0;
   if (ok && json_object_get(doc, "name")) ok = take_text(doc, "name", r.name, sizeof r.name);
@@ -161,7 +167,8 @@ int policy_record_parse(struct slice text, struct policy_record *ret) {
   uint64_t id, created_ms;
   bool ok = take_number(json_object_get(doc, "id"), &id) &&
             take_number(json_object_get(doc, "created"), &created_ms) &&
-            take_text(doc, "document", ret->document, sizeof ret->document);
+            take_text(doc, "document", ret->document, sizeof ret->document) &&
+            take_dialect(doc, &ret->dialect);
   json_decref(doc);
   if (!ok) return ERR_CORRUPT;
   ret->id = id;
@@ -182,7 +189,9 @@ static void add_links(json_t *doc, const char *field, const struct users_links *
   add(doc, field, all, w);
 }
 
-static void write_doc(json_t *doc, uint32_t times_disabled, struct byte_writer *w) {
+static void write_doc(json_t *doc, uint32_t times_disabled, enum dialect dialect,
+                      struct byte_writer *w) {
+  if (dialect == DIALECT_MINIO) add(doc, "dialect", json_string(dialect_name(dialect)), w);
   if (times_disabled) add(doc, "times_disabled", json_integer(times_disabled), w);
   char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
   json_decref(doc);
@@ -203,7 +212,7 @@ void user_record_write(const struct user_record *r, struct byte_writer *w) {
   if (r->needs_policy) add(doc, "create_buckets", json_false(), w);
   add_links(doc, "policies", &r->policies, w);
   add_links(doc, "groups", &r->groups, w);
-  write_doc(doc, r->times_disabled, w);
+  write_doc(doc, r->times_disabled, r->dialect, w);
 }
 
 void key_record_write(const struct key_record *r, struct byte_writer *w) {
@@ -214,18 +223,18 @@ void key_record_write(const struct key_record *r, struct byte_writer *w) {
   if (r->name[0]) add(doc, "name", json_string(r->name), w);
   if (r->description[0]) add(doc, "description", json_string(r->description), w);
   if (r->expires_ms) add(doc, "expires", json_integer((json_int_t)r->expires_ms), w);
-  write_doc(doc, r->times_disabled, w);
+  write_doc(doc, r->times_disabled, r->dialect, w);
 }
 
 void group_record_write(const struct group_record *r, struct byte_writer *w) {
   json_t *doc = json_pack("{s:I, s:b, s:I}", "id", (json_int_t)r->id, "enabled", (int)r->enabled,
                           "created", (json_int_t)r->created_ms);
   add_links(doc, "policies", &r->policies, w);
-  write_doc(doc, 0, w);
+  write_doc(doc, 0, DIALECT_UNSET, w);
 }
 
 void policy_record_write(const struct policy_record *r, struct byte_writer *w) {
   write_doc(json_pack("{s:I, s:I, s:s}", "id", (json_int_t)r->id, "created",
                       (json_int_t)r->created_ms, "document", r->document),
-            0, w);
+            0, r->dialect, w);
 }

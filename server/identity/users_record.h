@@ -8,7 +8,8 @@
  *
  * Older hosts ignore a user's and a key's "times_disabled" and a key's "name". They would also
  * ignore a user's "policies", "groups" and "create_buckets" and a key's "expires", so these are
- * written only from LEVEL_HOLDERS on.
+ * written only from LEVEL_HOLDERS on. From LEVEL_DIALECTS on, a user, key or policy may have
+ * "dialect": "minio".
  *
  * "policies" and "groups" map names to ids. A group or policy gets a random id when it is made, so
  * one that is made anew does not get the members of a deleted one.
@@ -55,6 +56,7 @@ struct user_record {
   uint32_t times_disabled;
   bool needs_policy; /* "create_buckets" is false: it makes buckets only where a policy allows */
   struct users_links policies, groups;
+  enum dialect dialect;
 };
 
 struct key_record {
@@ -68,7 +70,8 @@ struct key_record {
   uint32_t times_disabled;
   char name[USERS_KEY_NAME_BYTES_MAX + 1]; /* what people call it; may be empty */
   char description[USERS_DESCRIPTION_BYTES_MAX + 1];
-  uint64_t expires_ms; /* 0: never */
+  uint64_t expires_ms;  /* 0: never */
+  enum dialect dialect; /* of its inline policy */
 };
 
 struct group_record {
@@ -80,6 +83,7 @@ struct group_record {
 struct policy_record {
   uint64_t id, created_ms;
   char document[POLICY_BYTES_MAX + 1]; /* JSON, which these calls do not parse */
+  enum dialect dialect;
 };
 
 /* Parses a document, or returns ERR_CORRUPT if it is malformed or has an invalid field. */

@@ -205,8 +205,8 @@ static bool policy_index(struct policy *p) {
   return next != NULL;
 }
 
-static int policy_read(struct slice text, bool identity, struct policy **ret_policy,
-                       const char **ret_why) {
+static int policy_read(struct slice text, enum dialect dialect, bool identity,
+                       struct policy **ret_policy, const char **ret_why) {
   *ret_why = "Policies must be valid JSON and the first byte must be '{'";
   if (text.len > POLICY_BYTES_MAX) {
     *ret_why = "Normalized policy document exceeds the maximum allowed size";
@@ -235,6 +235,7 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
   }
   const char *version = json_string_value(json_object_get(json, "Version"));
   p->refs = 1;
+  p->dialect = dialect;
   p->json = json;
   p->is_new |= json_object_get(json, "ID") || strstr(plain, ARN_KMS) ||
                strcasestr(plain, "\"" POLICY_KEY_CLAIM) ||
@@ -247,12 +248,14 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
   return 0;
 }
 
-int policy_parse(struct slice json, struct policy **ret_policy, const char **ret_why) {
-  return policy_read(json, false, ret_policy, ret_why);
+int policy_parse(struct slice json, enum dialect dialect, struct policy **ret_policy,
+                 const char **ret_why) {
+  return policy_read(json, dialect, false, ret_policy, ret_why);
 }
 
-int policy_parse_identity(struct slice json, struct policy **ret_policy, const char **ret_why) {
-  return policy_read(json, true, ret_policy, ret_why);
+int policy_parse_identity(struct slice json, enum dialect dialect, struct policy **ret_policy,
+                          const char **ret_why) {
+  return policy_read(json, dialect, true, ret_policy, ret_why);
 }
 
 struct policy *policy_ref(struct policy *p) {
@@ -387,6 +390,10 @@ enum policy_verdict policy_eval(const struct policy *p, const struct policy_requ
   return policy_judge(p, r, &statement);
 }
 
+enum dialect policy_dialect(const struct policy *p) {
+  return p->dialect;
+}
+
 struct slice policy_sid(const struct policy *p, unsigned statement) {
   const json_t *json = one_or_many(json_object_get(p->json, "Statement"), statement);
   return json_slice(json_object_get(json, "Sid"));
@@ -410,6 +417,14 @@ bool policy_is_public(const struct policy *p) {
     if (!s->allow || !s->principal) continue;
     if (!s->not_principal && !principal_is_all(s->principal)) continue;
     if (!s->condition || !policy_cond_ties(s->condition)) return true;
+  }
+  return false;
+}
+
+bool policy_admits_anonymous(const struct policy *p) {
+  for (unsigned i = 0; i < p->count; i++) {
+    const struct statement *s = &p->statements[i];
+    if (s->allow && s->principal && principal_is_all(s->principal) != s->not_principal) return true;
   }
   return false;
 }

@@ -9,6 +9,7 @@
 #define KOFN_SERVER_POLICY_POLICY_H
 
 #include "config/base/base.h"
+#include "config/dialect.h"
 
 #define POLICY_BYTES_MAX 20480
 #define POLICY_STATEMENTS_MAX 256
@@ -43,11 +44,12 @@ struct policy_request {
 struct policy;
 /* Parses a bucket's policy, in which every statement has a principal. Returns ERR_INVALID with a
  * static message in *ret_why, ERR_TOO_LARGE or -ENOMEM. */
-_must_check_ int policy_parse(struct slice json, struct policy **ret_policy, const char **ret_why);
+_must_check_ int policy_parse(struct slice json, enum dialect dialect, struct policy **ret_policy,
+                              const char **ret_why);
 /* Parses the policy of a user or key, in which no statement has a principal. It may also name
  * actions of admin:, kms: and sts:, to which no Resource applies. */
-_must_check_ int policy_parse_identity(struct slice json, struct policy **ret_policy,
-                                       const char **ret_why);
+_must_check_ int policy_parse_identity(struct slice json, enum dialect dialect,
+                                       struct policy **ret_policy, const char **ret_why);
 /* A policy belongs to one thread, which may share it. Both calls accept NULL. */
 struct policy *policy_ref(struct policy *p);
 void policy_free(struct policy *p); /* drops one reference */
@@ -59,6 +61,7 @@ enum policy_verdict policy_eval(const struct policy *p, const struct policy_requ
  * index. */
 enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
                                  unsigned *ret_statement);
+enum dialect policy_dialect(const struct policy *p);
 /* Returns the Sid of a statement, which may be empty. */
 struct slice policy_sid(const struct policy *p, unsigned statement);
 /* Returns whether releases before LEVEL_HOLDERS can parse the policy. `p` may be NULL. */
@@ -66,6 +69,8 @@ bool policy_suits_old_hosts(const struct policy *p);
 /* Returns whether the policy has an Allow for all principals that no condition ties to addresses or
  * users. */
 bool policy_is_public(const struct policy *p);
+/* Returns whether some Allow is for anonymous callers, under whatever condition. */
+bool policy_admits_anonymous(const struct policy *p);
 /* Returns whether the policy has an Allow with NotPrincipal, which S3 refuses. */
 bool policy_allows_others(const struct policy *p);
 /* Returns whether a condition needs the object's current tags. */

@@ -211,7 +211,7 @@ static void flaw_print(const struct policy *p, unsigned statement, struct flaw f
 }
 
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
-  for (unsigned i = 0; p && i < p->count; i++) {
+  for (unsigned i = 0; p && p->dialect != DIALECT_MINIO && i < p->count; i++) {
     const struct statement *s = &p->statements[i];
     struct flaw f = s->allow ? allow_check(p, s) : deny_check(p, s);
     if (!f.why) continue;
@@ -221,8 +221,9 @@ bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
   return false;
 }
 
-bool policy_flaw_find_idle(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
-  for (unsigned i = 0; p && i < p->count; i++) {
+bool policy_warning_next(const struct policy *p, unsigned *cursor, char words[POLICY_FLAW_BYTES]) {
+  while (p && *cursor < p->count) {
+    const unsigned i = (*cursor)++;
     const struct statement *s = &p->statements[i];
     const json_t *one;
     if (!s->allow || s->not_action) continue;

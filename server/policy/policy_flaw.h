@@ -14,9 +14,9 @@
  * which are printable ASCII. `p` may be NULL. */
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]);
 
-/* Does the same for an Allow with an action or variable that no request can match. That is worth a
- * warning, but no refusal. */
-bool policy_flaw_find_idle(const struct policy *p, char words[POLICY_FLAW_BYTES]);
+/* Finds the next statement that deserves a warning but no refusal, such as an Allow that no request
+ * can match, or one that its dialect ignores. `*cursor` begins at 0, and `p` may be NULL. */
+bool policy_warning_next(const struct policy *p, unsigned *cursor, char words[POLICY_FLAW_BYTES]);
 
 /* A user whom a Deny names by an ARN. The caller zeroes this before the first. */
 struct policy_denied {

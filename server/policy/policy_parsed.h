@@ -25,6 +25,7 @@ struct statement {
 
 struct policy {
   unsigned refs;
+  enum dialect dialect;
   json_t *json;
   struct resource *resources; /* of all statements */
   bool is_new;                /* see policy_suits_old_hosts */

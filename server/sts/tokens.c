@@ -101,7 +101,8 @@ static int opened_open(struct opened *o, const char access_key[TOKEN_ACCESS_KEY_
   if (!o->key || memcmp(access_key, o->pair.access_key, TOKEN_ACCESS_KEY_LEN) != 0)
     return ERR_INVALID;
   const char *policy = o->token.fields[TOKEN_POLICY], *why;
-  int err = policy[0] ? policy_parse_identity(slice_str(policy), &o->session, &why) : 0;
+  int err =
+      policy[0] ? policy_parse_identity(slice_str(policy), DIALECT_AWS, &o->session, &why) : 0;
   if (err < 0) return err == -ENOMEM ? ERR_SLOW_DOWN : ERR_INVALID;
   return o->token.fields[TOKEN_PROVIDER][0] ? opened_find_provider(o) : 0;
 }

@@ -49,6 +49,7 @@ struct bucket_info {
   struct id128 settings;                    /* the id of its settings document, or zero */
   char location[CONFIG_NAME_BYTES_MAX + 1]; /* its LocationConstraint, or empty */
   struct bucket_move move;
+  enum dialect dialect; /* All but DIALECT_UNSET need LEVEL_DIALECTS. */
 };
 
 /* The conditions of a write. The slices are borrowed until the callback. */
@@ -379,9 +380,9 @@ void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bu
 /* Works like bucket_lookup for a read, but asks the drives even if the cache is fresh. */
 void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
 /* Creates a bucket. The errors are ERR_BUCKET_EXISTS (`info` names the owner), ERR_UNAVAILABLE,
- * ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
+ * ERR_CONFLICT, ERR_UNKNOWN_OUTCOME, and ERR_REFUSED for a dialect below LEVEL_DIALECTS. */
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
-                   struct slice location, bucket_cb cb, void *arg);
+                   struct slice location, enum dialect dialect, bucket_cb cb, void *arg);
 /* Deletes a bucket. The errors are ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE and
  * ERR_CONFLICT, which a bucket that moves gets too. */
 void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);

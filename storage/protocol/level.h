@@ -7,9 +7,10 @@
 
 enum cluster_level {
   LEVEL_FIRST = 1,
-  LEVEL_REPAIR = 2,  /* heal, purge, epochs and sealed objects */
-  LEVEL_HOLDERS = 3, /* rows that name their holders, and Q drives that decide */
-  LEVEL_NEWEST = LEVEL_HOLDERS,
+  LEVEL_REPAIR = 2,   /* heal, purge, epochs and sealed objects */
+  LEVEL_HOLDERS = 3,  /* rows that name their holders, and Q drives that decide */
+  LEVEL_DIALECTS = 4, /* policies, users and buckets that follow MinIO's rules */
+  LEVEL_NEWEST = LEVEL_DIALECTS,
 };
 
 #endif

@@ -31,7 +31,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct policy *p = NULL;
     const char *why = NULL;
     struct slice own = slice_of(text, json.len);
-    int err = identity ? policy_parse_identity(own, &p, &why) : policy_parse(own, &p, &why);
+    int err = identity ? policy_parse_identity(own, DIALECT_AWS, &p, &why)
+                       : policy_parse(own, DIALECT_AWS, &p, &why);
     FUZZ_CHECK(err == 0 || err == ERR_INVALID || err == ERR_TOO_LARGE);
     FUZZ_CHECK((err == 0) == (p != NULL));
     if (err < 0) {

@@ -45,7 +45,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct policy *packed = NULL;
     const char *why;
     FUZZ_CHECK(strlen(p->policy) <= STS_POLICY_BYTES_MAX && p->duration_s <= STS_DURATION_S_MAX);
-    FUZZ_CHECK(!p->policy[0] || policy_parse_identity(slice_str(p->policy), &packed, &why) == 0);
+    FUZZ_CHECK(!p->policy[0] ||
+               policy_parse_identity(slice_str(p->policy), DIALECT_AWS, &packed, &why) == 0);
     policy_free(packed);
     check_token(p, &r);
   }

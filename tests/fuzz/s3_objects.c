@@ -151,7 +151,7 @@ void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb,
 }
 
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
-                   struct slice location, bucket_cb cb, void *arg) {
+                   struct slice location, enum dialect dialect, bucket_cb cb, void *arg) {
   FUZZ_CHECK(location.len <= CONFIG_NAME_BYTES_MAX);
   FUZZ_CHECK(pool > MAP_POOL_SYSTEM && pool < o->map->pool_count);
   s3_objects_note("create", name, owner, pool);
@@ -207,6 +207,12 @@ void bucket_settings_change(struct object_layer *o, const struct bucket_info *bu
   struct bucket_task *t = bucket_start(slice_str(bucket->name), arg);
   t->cb = cb;
   if (t->err == 0) t->err = err;
+}
+
+void bucket_settings_change_dialect(struct object_layer *o, const struct bucket_info *bucket,
+                                    enum dialect dialect, bucket_settings_edit edit, bucket_cb cb,
+                                    void *arg) {
+  bucket_settings_change(o, bucket, edit, cb, arg);
 }
 
 static void bucket_turn(void) {

@@ -7,7 +7,7 @@
 static bool has_bounds(enum field_type type) {
   return type == FIELD_UINT || type == FIELD_POWER || type == FIELD_SIZE || type == FIELD_SIZE32 ||
          type == FIELD_SIZE_AUTO || type == FIELD_TIME || type == FIELD_LEVEL ||
-         type == FIELD_SWITCH || type == FIELD_SECRET;
+         type == FIELD_SWITCH || type == FIELD_DIALECT || type == FIELD_SECRET;
 }
 
 int main(void) {

@@ -132,7 +132,7 @@ int outcome(int started) {
 
 void make_bucket(void) {
   bucket_create(layer(A), SLICE_LIT("bucket"), play.s->bucket.pool, SLICE_LIT("me"),
-                (struct slice){0}, bucket_made, NULL);
+                (struct slice){0}, DIALECT_UNSET, bucket_made, NULL);
   play.s->bucket_real = outcome(0) == 0;
 }
 

@@ -148,7 +148,8 @@ static void race_written(void *arg, const struct object_put_result *result) {
 
 static void race_create(unsigned bucket) {
   bucket_create(race_at(race.s->hosts), slice_str(bucket ? "second" : "first"), race.s->bucket.pool,
-                SLICE_LIT(RACE_OWNER), SLICE_LIT(""), race_created, &race.buckets[bucket]);
+                SLICE_LIT(RACE_OWNER), SLICE_LIT(""), DIALECT_UNSET, race_created,
+                &race.buckets[bucket]);
   race_wait();
 }
 

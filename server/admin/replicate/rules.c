@@ -123,7 +123,7 @@ static int rules_edit(void *arg, struct slice document, struct byte_writer *ret)
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
   struct rule_op *op = arg;
   struct s3_settings *old = NULL;
-  int err = document.len ? s3_settings_parse(document, &old) : 0;
+  int err = document.len ? s3_settings_parse(document, op->bucket.dialect, &old) : 0;
   if (op->site && !claim_is_fresh(&op->claim)) err = ERR_TIMEOUT;
   if (err == 0)
     err = rules_write(op, old ? old->replication : NULL, op->site ? &op->rule : NULL, &text);

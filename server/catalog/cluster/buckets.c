@@ -71,7 +71,7 @@ static void step_create(struct bucket_step *s, struct slice name) {
     step_end(s, ERR_CONFLICT, NULL);
   else
     bucket_create(s->c->o, name, (unsigned)pool, slice_str(catalog_text(s->entry, "owner")),
-                  slice_str(catalog_text(s->entry, "location")), step_found, s);
+                  slice_str(catalog_text(s->entry, "location")), DIALECT_UNSET, step_found, s);
 }
 
 void catalog_bucket_change(struct catalog_changing *c, const json_t *change) {

@@ -34,8 +34,9 @@ static void warn_of_idle_allow(const char *text) {
   char words[POLICY_FLAW_BYTES];
   struct policy *policy = NULL;
   const char *why = NULL;
-  if (policy_parse_identity(slice_str(text), &policy, &why) < 0) return;
-  if (policy_flaw_find_idle(policy, words)) fprintf(stderr, "warning: %s\n", words);
+  if (policy_parse_identity(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return;
+  for (unsigned at = 0; policy_warning_next(policy, &at, words);)
+    fprintf(stderr, "warning: %s\n", words);
   policy_free(policy);
 }
 

@@ -88,8 +88,9 @@ static void amend_register(struct s3_op *op) {
 
 /* Keeps an existing mark. The change then only waits until every gateway has it. */
 static int mark_soon(void *arg, struct slice document, struct byte_writer *ret) {
+  const struct s3_op *op = arg;
   struct s3_settings *settings = NULL;
-  int err = document.len ? s3_settings_parse(document, &settings) : 0;
+  int err = document.len ? s3_settings_parse(document, op->bucket.dialect, &settings) : 0;
   bool marked = err == 0 && settings && settings->text[S3_SECTION_REGISTERS].data;
   s3_settings_unref(settings);
   if (err == 0 && !marked)

@@ -81,6 +81,7 @@ int s3_new_bucket_start(struct object_layer *o, const struct s3_new_bucket *want
   struct making *m = malloc(sizeof *m);
   if (!m) return -ENOMEM;
   *m = (struct making){o, *wanted, cb, arg};
-  bucket_create(o, wanted->name, wanted->pool, wanted->owner, wanted->location, making_created, m);
+  bucket_create(o, wanted->name, wanted->pool, wanted->owner, wanted->location, wanted->dialect,
+                making_created, m);
   return 0;
 }

@@ -12,6 +12,7 @@ struct s3_new_bucket {
   struct slice name;  /* has passed s3_bucket_name_valid; copied */
   struct slice owner; /* a canonical id; copied */
   unsigned pool;      /* map->pool_default, or what s3_new_bucket_pool returns */
+  enum dialect dialect;
   bool versioning;
   bool lock;             /* implies versioning */
   struct slice location; /* its LocationConstraint, or empty; copied */

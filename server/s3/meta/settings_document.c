@@ -33,10 +33,11 @@ static int settings_load(struct s3_settings *c, unsigned section, json_t *value)
   return err < 0 && err != -ENOMEM ? ERR_CORRUPT : err;
 }
 
-int s3_settings_parse(struct slice text, struct s3_settings **ret_settings) {
+int s3_settings_parse(struct slice text, enum dialect dialect, struct s3_settings **ret_settings) {
   _cleanup_(settings_freep) struct s3_settings *c = calloc(1, sizeof *c);
   if (!c) return -ENOMEM;
   c->refs = 1;
+  c->policy_dialect = dialect;
   _cleanup_(json_freep) json_t *json =
       json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not see _cleanup_. */
@@ -108,7 +109,7 @@ static void settings_was_read(void *arg, int err, struct slice document) {
     bucket_lookup(g->s3->objects, slice_str(g->bucket.name), true, settings_found_bucket, g);
     return;
   }
-  if (err == 0) err = s3_settings_parse(document, &settings);
+  if (err == 0) err = s3_settings_parse(document, g->bucket.dialect, &settings);
   if (err == 0) {
     settings->id = g->bucket.settings;
     policy_flaw_warn(settings->policy, "bucket", g->bucket.name);

@@ -8,7 +8,8 @@
 #include "server/s3/request/op.h"
 
 /* Parses a document. Fails with ERR_CORRUPT if a section holds what its PUT would refuse. */
-_must_check_ int s3_settings_parse(struct slice text, struct s3_settings **ret_settings);
+_must_check_ int s3_settings_parse(struct slice text, enum dialect dialect,
+                                   struct s3_settings **ret_settings);
 /* Writes the document `text` with one section replaced, or removed if value.data is NULL. Writes
  * nothing if no section is left. */
 _must_check_ int s3_settings_edit(struct slice text, enum s3_section section, struct slice value,

@@ -153,7 +153,7 @@ static void ownership_write(const struct s3_op *op, struct slice text, struct by
 static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
   struct policy *policy;
   const char *why = NULL;
-  int err = policy_parse(body, &policy, &why);
+  int err = policy_parse(body, DIALECT_AWS, &policy, &why);
   op->refusal = why;
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_POLICY);
   bool within = policy_within(policy, slice_str(op->bucket_name));
@@ -175,7 +175,7 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
 
 static int policy_load(struct s3_settings *settings, struct slice text) {
   const char *why = NULL;
-  return policy_parse(text, &settings->policy, &why);
+  return policy_parse(text, settings->policy_dialect, &settings->policy, &why);
 }
 
 static void policy_status_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {

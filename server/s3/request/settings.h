@@ -8,6 +8,7 @@
 #define KOFN_SERVER_S3_REQUEST_SETTINGS_H
 
 #include "config/base/bytes.h"
+#include "config/dialect.h"
 #include "server/s3/format/lock.h"
 #include "server/s3/format/sse.h"
 
@@ -42,6 +43,7 @@ struct s3_settings {
   struct id128 id;
   struct slice text[S3_SECTIONS_MAX]; /* data == NULL: not set; owned */
   struct policy *policy;              /* NULL: none */
+  enum dialect policy_dialect;
   struct s3_cors *cors;
   struct s3_lifecycle *lifecycle;
   struct s3_logging *logging;

@@ -85,7 +85,7 @@ static enum s3_error policy_pack(char policy[POLICY_BYTES_MAX + 1], char *words)
                   STS_POLICY_BYTES_MAX);
   struct policy *parsed = NULL;
   const char *why = "";
-  const int err = policy_parse_identity(slice_str(policy), &parsed, &why);
+  const int err = policy_parse_identity(slice_str(policy), DIALECT_AWS, &parsed, &why);
   policy_free(parsed);
   if (err < 0)
     return refuse(words, S3E_STS_MALFORMED_POLICY, "The session policy is not valid: %s", why);

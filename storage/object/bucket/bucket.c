@@ -278,7 +278,7 @@ static void create_look(struct bucket_create *c) {
 }
 
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
-                   struct slice location, bucket_cb cb, void *arg) {
+                   struct slice location, enum dialect dialect, bucket_cb cb, void *arg) {
   struct bucket_create *c = calloc(1, sizeof *c);
   if (!c) {
     cb(arg, -ENOMEM, NULL);
@@ -294,11 +294,13 @@ void bucket_create(struct object_layer *o, struct slice name, unsigned pool, str
               location.len < sizeof info->location && pool < o->map->pool_count &&
               pool != MAP_POOL_SYSTEM;
   c->err = !fits ? ERR_INVALID : o->map->pools[pool].state == POOL_IN_USE ? 0 : ERR_UNAVAILABLE;
+  if (dialect != DIALECT_UNSET && object_layer_level(o) < LEVEL_DIALECTS) c->err = ERR_REFUSED;
   if (fits) {
     bucket_name_copy(info->name, name);
     if (owner.len) memcpy(info->owner, owner.data, owner.len);
     if (location.len) memcpy(info->location, location.data, location.len);
     info->pool = pool;
+    info->dialect = dialect;
     info->state = BUCKET_ACTIVE;
     info->created_ms = env_date_ms(o->env);
     env_random(o->env, info->uuid.bytes, sizeof info->uuid.bytes);

@@ -119,6 +119,8 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
   if (settings.data &&
       hex_decode(settings, b.info.settings.bytes, sizeof b.info.settings.bytes) < 0)
     return ERR_CORRUPT;
+  struct slice dialect = row_attr_find(row, "dialect");
+  if (dialect.data && dialect_parse(dialect, &b.info.dialect) < 0) return ERR_CORRUPT;
   if (!parse_move(o ? o->map : NULL, row, &b)) return ERR_CORRUPT;
   b.revived = row_attr_find(row, "revived").data != NULL;
   *ret_bucket = b;
@@ -150,6 +152,8 @@ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t k
   if (info->versioning != VERSIONING_OFF)
     w->attrs[count++] =
         (struct attr){SLICE_LIT("versioning"), slice_str(versioning_names[info->versioning])};
+  if (info->dialect != DIALECT_UNSET)
+    w->attrs[count++] = (struct attr){SLICE_LIT("dialect"), slice_str(dialect_name(info->dialect))};
   if (!id128_is_zero(&info->settings)) {
     id128_hex(&info->settings, w->settings);
     w->attrs[count++] = (struct attr){SLICE_LIT("config"), slice_str(w->settings)};

@@ -116,6 +116,7 @@ struct settings_change {
   bucket_cb cb;
   void *arg;
   struct bucket_info bucket; /* as it was asked for */
+  enum dialect dialect;      /* that the bucket is to have */
   struct bucket_row old;     /* the register as it is */
   struct id128 settings;     /* what we have written; zero: nothing */
   struct bucket_write write;
@@ -177,6 +178,7 @@ static void change_swapped(void *arg, const struct object_put_result *result) {
 static void change_swap(struct settings_change *c) {
   c->write.row = c->old;
   c->write.row.info.settings = c->settings;
+  c->write.row.info.dialect = c->dialect;
   int err = bucket_write_start(c->o, &c->write, ROW_PUT, c->old.etag, change_swapped, c);
   if (err < 0) change_report(c, ERR_SLOW_DOWN);
 }
@@ -220,13 +222,16 @@ static void change_edit(struct settings_change *c, struct slice document) {
   c->bytes = (struct byte_writer){.max = BUCKET_SETTINGS_BYTES_MAX};
   int err = c->edit(c->arg, document, &c->bytes);
   if (err == 0 && c->bytes.failed) err = ERR_TOO_LARGE;
+  /* Gateways cache a parsed document by its id, so another dialect needs another id. */
+  const bool same_dialect = c->old.info.dialect == c->dialect;
   if (err < 0)
     change_report(c, err);
-  else if (c->bytes.len > 0 && slice_eq(document, slice_of(c->bytes.data, c->bytes.len)))
+  else if (same_dialect && c->bytes.len > 0 &&
+           slice_eq(document, slice_of(c->bytes.data, c->bytes.len)))
     change_is_made(c);
   else if (c->bytes.len > 0)
     change_store(c);
-  else if (id128_is_zero(&c->old.info.settings))
+  else if (c->bucket.dialect == c->dialect && id128_is_zero(&c->old.info.settings))
     change_unchanged(c);
   else
     change_swap(c);
@@ -248,6 +253,9 @@ static void change_read(void *arg, int err, const struct row *row) {
   if (err == 0) err = bucket_row_parse(c->o, slice_str(c->bucket.name), row, &c->old);
   if (err == 0 && !bucket_is_same(&c->old.info.uuid, &c->bucket.uuid)) err = ERR_NO_SUCH_KEY;
   if (err == 0 && c->old.info.state != BUCKET_ACTIVE) err = ERR_BUCKET_DELETING;
+  /* The caller has checked its change against a dialect that the bucket no longer has. */
+  if (err == 0 && c->old.info.dialect != c->bucket.dialect && c->old.info.dialect != c->dialect)
+    err = ERR_CONFLICT;
   if (err < 0) {
     change_report(c, err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err);
     return;
@@ -281,8 +289,9 @@ static void change_look(struct settings_change *c) {
   env_timer_start(c->o->env, &c->soon, delay_ms % SETTINGS_BACKOFF_MS);
 }
 
-void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
-                            bucket_settings_edit edit, bucket_cb cb, void *arg) {
+void bucket_settings_change_dialect(struct object_layer *o, const struct bucket_info *bucket,
+                                    enum dialect dialect, bucket_settings_edit edit, bucket_cb cb,
+                                    void *arg) {
   struct settings_change *c = calloc(1, sizeof *c);
   if (!c) {
     cb(arg, -ENOMEM, NULL);
@@ -290,9 +299,16 @@ void bucket_settings_change(struct object_layer *o, const struct bucket_info *bu
   }
   c->o = o;
   c->bucket = *bucket;
+  c->dialect = dialect;
+  if (dialect != bucket->dialect && object_layer_level(o) < LEVEL_DIALECTS) c->err = ERR_REFUSED;
   c->edit = edit;
   c->cb = cb;
   c->arg = arg;
   o->running++;
   change_look(c);
+}
+
+void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
+                            bucket_settings_edit edit, bucket_cb cb, void *arg) {
+  bucket_settings_change_dialect(o, bucket, bucket->dialect, edit, cb, arg);
 }

@@ -29,6 +29,11 @@ typedef int (*bucket_settings_edit)(void *arg, struct slice document, struct byt
  * of `edit`. */
 void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
                             bucket_settings_edit edit, bucket_cb cb, void *arg);
+/* Also gives the bucket this dialect, in the same step. Below LEVEL_DIALECTS the error is
+ * ERR_REFUSED. */
+void bucket_settings_change_dialect(struct object_layer *o, const struct bucket_info *bucket,
+                                    enum dialect dialect, bucket_settings_edit edit, bucket_cb cb,
+                                    void *arg);
 /* Removes a document whose bucket is gone. The caller does not wait for it. */
 void bucket_settings_forget(struct object_layer *o, const struct id128 *settings);
 

@@ -96,7 +96,7 @@ static enum policy_verdict json_verdict(const char *text, const char *action, co
                              .values = &from,
                              .value_count = 1};
   struct reason reason;
-  cr_assert_eq(s3_key_policy_parse(text, &i->policy, &i->json, &why), 0, "%s", why);
+  cr_assert_eq(s3_key_policy_parse(text, DIALECT_AWS, &i->policy, &i->json, &why), 0, "%s", why);
   enum policy_verdict v = s3_identity_judge(i, &r, "b", &reason);
   s3_identity_unref(i);
   return v;
@@ -137,7 +137,8 @@ Test(key_policy, in_json_that_is_none) {
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
     const char *why = NULL;
     struct s3_identity *one = s3_identity_new(&bare);
-    cr_assert_lt(s3_key_policy_parse(bad[i], &one->policy, &one->json, &why), 0, "%s", bad[i]);
+    cr_assert_lt(s3_key_policy_parse(bad[i], DIALECT_AWS, &one->policy, &one->json, &why), 0, "%s",
+                 bad[i]);
     cr_assert(why && why[0]);
     s3_identity_unref(one);
   }

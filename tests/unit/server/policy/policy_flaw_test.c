@@ -21,7 +21,7 @@ static const char *flaw_under(const char *version, const char *statement) {
   snprintf(json, sizeof json, "{'Version':'%s','Statement':[{%s%s},{%s}]}", version,
            bucket ? "'Principal':'*'," : "", ALLOW("'*'", BOTH), statement);
   for (char *c = json; (c = strchr(c, '\'')); c++) *c = '"';
-  int err = (bucket ? policy_parse : policy_parse_identity)(slice_str(json), &p, &why);
+  int err = (bucket ? policy_parse : policy_parse_identity)(slice_str(json), DIALECT_AWS, &p, &why);
   cr_assert_eq(err, 0, "%s: %s", json, why);
   bool found = policy_flaw_find(p, words);
   policy_free(p);

@@ -37,7 +37,8 @@ static enum policy_verdict ask(const struct policy *p, const struct policy_princ
 static struct policy *parse(const char *json) {
   struct policy *p = NULL;
   const char *why = "?";
-  cr_assert_eq(policy_parse(slice_str(json), &p, &why), 0, "%s: %s", json, why ? why : "no memory");
+  cr_assert_eq(policy_parse(slice_str(json), DIALECT_AWS, &p, &why), 0, "%s: %s", json,
+               why ? why : "no memory");
   return p;
 }
 
@@ -278,7 +279,7 @@ Test(policy, refused) {
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
     struct policy *p = NULL;
     const char *why = NULL;
-    cr_assert_eq(policy_parse(slice_str(bad[i]), &p, &why), ERR_INVALID, "%s", bad[i]);
+    cr_assert_eq(policy_parse(slice_str(bad[i]), DIALECT_AWS, &p, &why), ERR_INVALID, "%s", bad[i]);
     cr_assert(why && !p, "%s", bad[i]);
   }
 }
@@ -292,22 +293,23 @@ Test(policy, length_is_limited) {
   memset(json, ' ', sizeof json);
   /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(json + POLICY_BYTES_MAX - n, end, n);
-  cr_assert_eq(policy_parse(slice_of(json, POLICY_BYTES_MAX), &p, &why), 0);
+  cr_assert_eq(policy_parse(slice_of(json, POLICY_BYTES_MAX), DIALECT_AWS, &p, &why), 0);
   policy_free(p);
-  cr_assert_eq(policy_parse(slice_of(json, POLICY_BYTES_MAX + 1), &p, &why), ERR_TOO_LARGE);
+  cr_assert_eq(policy_parse(slice_of(json, POLICY_BYTES_MAX + 1), DIALECT_AWS, &p, &why),
+               ERR_TOO_LARGE);
 }
 
 Test(policy, of_a_user_names_no_principal) {
   struct policy *p;
   const char *why;
   const char *mine = "{\"Statement\":{\"Effect\":\"Allow\"," ACT "," RES "}}";
-  cr_assert_eq(policy_parse_identity(slice_str(mine), &p, &why), 0);
+  cr_assert_eq(policy_parse_identity(slice_str(mine), DIALECT_AWS, &p, &why), 0);
   cr_assert_eq(ask(p, &ann, "s3:GetObject", ARN "b/k"), POLICY_ALLOW);
   policy_free(p);
-  cr_assert_eq(
-      policy_parse_identity(
-          SLICE_LIT("{\"Statement\":{\"Effect\":\"Allow\"," ALL "," ACT "," RES "}}"), &p, &why),
-      ERR_INVALID);
+  cr_assert_eq(policy_parse_identity(
+                   SLICE_LIT("{\"Statement\":{\"Effect\":\"Allow\"," ALL "," ACT "," RES "}}"),
+                   DIALECT_AWS, &p, &why),
+               ERR_INVALID);
 }
 
 static void is_public(const char *statement, bool want) {

@@ -75,7 +75,7 @@ Test(settings_table, a_damaged_section_fails_the_document) {
     struct s3_settings *settings;
     if (!s3_settings_table[i].load) continue;
     cr_assert_eq(s3_settings_edit(SLICE_LIT(""), i, SLICE_LIT("damaged"), &w), 0);
-    cr_assert_eq(s3_settings_parse(slice_of(w.data, w.len), &settings), ERR_CORRUPT);
+    cr_assert_eq(s3_settings_parse(slice_of(w.data, w.len), DIALECT_AWS, &settings), ERR_CORRUPT);
     byte_writer_free(&w);
   }
 }
