@@ -245,6 +245,7 @@ struct config {
   struct {
     struct config_cipher_key *keys; /* new objects get the first */
     unsigned key_count;
+    bool automatic; /* SSE-KMS for objects whose request and bucket ask for nothing */
   } encryption;
   struct {
     char *xor_kernel;    /* "auto", or a name; codec/ checks that the CPU supports it */

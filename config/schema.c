@@ -298,6 +298,8 @@ const struct field schema_fields[] = {
     {SECTION_CODEC, "xor_kernel", FIELD_NAME, IN_CONFIG(codec.xor_kernel), false, 1, NAME_MAX_,
      "auto", 0, "the XOR loop; auto: the fastest as measured at start"},
 
+    {SECTION_ENCRYPTION, "automatic", FIELD_BOOL, IN_CONFIG(encryption.automatic), false, 0, 1,
+     "false", 0, "use SSE-KMS where neither the request nor the bucket asks for encryption"},
     {SECTION_ENCRYPTION, "keys", FIELD_LIST, 0, false, 1, CONFIG_CIPHER_KEYS_MAX, NULL,
      SECTION_CIPHER_KEYS,
      "keys of the server; new objects get the first, the others open old ones"},

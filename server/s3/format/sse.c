@@ -92,7 +92,14 @@ enum s3_error s3_sse_client_read(const struct http_header *headers, unsigned cou
 
 /* ---- keys of the server ---- */
 
-const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice name) {
+struct slice s3_sse_key_name(struct slice id) {
+  const struct slice arn = SLICE_LIT("arn:aws:kms:");
+  if (id.len <= arn.len || !slice_starts_with(id, arn)) return id;
+  return slice_of(id.data + arn.len, id.len - arn.len);
+}
+
+const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice id) {
+  const struct slice name = s3_sse_key_name(id);
   if (name.len == 0) return s->encryption.key_count ? &s->encryption.keys[0] : NULL;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (slice_eq(name, slice_str(s->encryption.keys[i].name))) return &s->encryption.keys[i];
@@ -354,6 +361,7 @@ enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct
     return refuse(S3E_INVALID_ARGUMENT,
                   "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
                   ret_words);
+  id = s3_sse_key_name(id);
   if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND;
   if (id.data) memcpy(ret->name, id.data, id.len);
   if (w) rule_write(rule, kind, id, w);

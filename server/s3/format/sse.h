@@ -47,7 +47,8 @@ struct s3_sse {
 struct s3_sse_rule {
   enum s3_sse_kind kind;                /* never S3_SSE_CLIENT */
   char name[CONFIG_NAME_BYTES_MAX + 1]; /* "": the first key */
-  bool implied;                         /* The document names no kind, which means SSE-S3 in S3. */
+  bool implied;                         /* The document names no kind: SSE-S3 if there are keys. */
+  bool blocks_client;                   /* Writes with SSE-C are refused. */
 };
 
 struct http_header;
@@ -76,8 +77,10 @@ _must_check_ enum s3_error s3_sse_open(const struct config *s, struct slice text
                                        const struct s3_sse *client, struct s3_sse *ret,
                                        const char **ret_words);
 
-/* The key of `encryption.keys` with that name ("": the first), or NULL. */
-const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice name);
+/* Returns the name in a key id, which is NAME or, in MinIO's form, arn:aws:kms:NAME. */
+struct slice s3_sse_key_name(struct slice id);
+/* The key of `encryption.keys` with that id ("": the first), or NULL. */
+const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice id);
 
 /* <ServerSideEncryptionConfiguration>; `w` (or NULL) gets it as it is kept. Does not look whether
  * the key is there. */

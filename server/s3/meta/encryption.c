@@ -56,6 +56,7 @@ static struct slice sse_attr(struct s3_op *op) {
 enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned count) {
   const char *words = NULL;
   struct s3_sse_rule rule = op->settings->sse;
+  if (rule.kind == S3_SSE_NONE && op->s3->config->encryption.automatic) rule.kind = S3_SSE_KMS;
   if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;
   enum s3_error refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
