@@ -76,11 +76,14 @@ static void bucket_made(void *arg, int err, const struct bucket_info *info) {
 static void bucket_make(struct first_bucket *b, const char *owner) {
   struct object_layer *o = &b->task->worker->objects;
   const struct config_bucket *w = b->wanted;
+  const bool minio = b->task->worker->host->config->server.dialect == DIALECT_MINIO;
+  const enum dialect dialect = minio ? DIALECT_MINIO : DIALECT_UNSET;
   const int pool =
       w->pool ? s3_new_bucket_pool(o->map, slice_str(w->pool)) : (int)o->map->pool_default;
   const struct s3_new_bucket wanted = {.name = slice_str(w->name),
                                        .owner = slice_str(owner),
                                        .pool = (unsigned)pool,
+                                       .dialect = dialect,
                                        .versioning = w->versioning,
                                        .lock = w->lock,
                                        .policy = slice_str(b->policy[0] ? b->policy : NULL)};

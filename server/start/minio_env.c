@@ -313,8 +313,24 @@ static int reserve_fit(struct translation *t, const struct dirs *volumes) {
   return set(t, SECTION_DRIVE, &t->raw->singles[SECTION_DRIVE], "reserve_bytes", text, NULL);
 }
 
+/* ACLs have no effect in the dialect minio, so a host that asks for them keeps kofn's default. */
+static int dialect_set(struct translation *t) {
+  _cleanup_(variable_free) struct variable acls = {""};
+  bool on = false;
+  if (getenv("KOFN_SERVER_DIALECT")) return 0;
+  int err = variable_read("KOFN_SERVER_ACLS", &acls, t->raw->error);
+  if (err < 0) return err;
+  if (!acls.text || value_parse_bool(acls.text, &on) < 0 || !on)
+    return set_server(t, "dialect", "minio", NULL);
+  start_note(t->notes,
+             "KOFN_SERVER_ACLS keeps server.dialect at aws: an ACL such as public-read takes "
+             "effect in root's new buckets. Remove the variable for MinIO's access rules");
+  return 0;
+}
+
 static int defaults_set(struct translation *t) {
-  int err = set_server(t, "cors_origins", "*", NULL);
+  int err = dialect_set(t);
+  if (err == 0) err = set_server(t, "cors_origins", "*", NULL);
   /* No name ends so. Under kofn's default, minio.localhost would address a bucket. */
   if (err == 0) err = set_server(t, "domain", "invalid", NULL);
   struct raw_item *drive = &t->raw->singles[SECTION_DRIVE];
