@@ -11,6 +11,9 @@
  * POLICIES  CHANGE takes the document itself, and makes the policy if there is none. An entry has
  *           name, builtin and document.
  *
+ * Users, keys and policies also take and show "dialect". For a policy it stands beside Version and
+ * Statement, or alone to keep the stored document. Entries and answers may have "warnings".
+ *
  * "policies" and "groups" are whole lists. With "add_" or "remove_" before them they change one.
  *
  * LIST answers {"users": [entry, ...], "truncated": false}, and so on; with a name it has that one
@@ -25,6 +28,7 @@
 
 #include "server/http/http.h"
 #include "server/identity/users.h"
+#include "server/identity/values.h"
 
 #define DIRECTORY_LIST_MAX 50000   /* stored entries of a list */
 #define DIRECTORY_OWN_KEYS_MAX 100 /* of a user who makes them itself */
@@ -43,6 +47,7 @@ struct directory_request {
   const struct s3_identity *caller; /* NULL: the machine's operator, who may do what root may */
   const struct http_request *req;   /* for the conditions of the caller's policies; may be NULL */
   bool only_unattached;             /* REMOVE refuses a policy that a user or group has */
+  enum dialect dialect; /* of a policy's document; if set, "dialect" in `in` is ignored */
 };
 
 /* All of it is valid until the callback returns; json_incref keeps `doc`. */
@@ -66,5 +71,11 @@ extern const char *const directory_actions[];
 bool directory_admits(const struct directory_request *request, uint64_t wall_ms);
 /* Returns whether the caller may manage the keys of its own user without an admin: action. */
 bool directory_serves_own_keys(const struct s3_identity *caller);
+/* Returns the action that this caller needs in place of `action`. MinIO never asks for some
+ * actions, so for a user of its dialect another one decides. */
+const char *directory_action_for(const struct s3_identity *caller, const char *action);
+/* Adds the condition key svc:DurationSeconds for a key that is to expire at `expires`. It adds
+ * nothing if that is no time after 1970. */
+void directory_add_duration(struct s3_values *values, const json_t *expires, uint64_t wall_ms);
 
 #endif

@@ -81,6 +81,11 @@ bool job_take_label(struct job *j, const char *field, char *out, size_t cap);
 bool job_take_flag(struct job *j, const char *field, bool *out);
 /* Takes the results of parsing a policy. It stands in policies.c. */
 bool job_check_policy(struct job *j, int err, const char *why, const struct policy *parsed);
+/* Adds "dialect" and any "warnings" about a policy's text to `entry`, and returns `entry`. It stands
+ * in policies.c. */
+json_t *job_describe_policy(struct job *j, json_t *entry, const char *text, enum dialect dialect);
+/* Replaces *dialect if the request names one, and checks that all hosts know the result. */
+bool job_take_dialect(struct job *j, enum dialect *dialect);
 
 struct links_change {
   bool asked, adds, removes;
@@ -94,6 +99,10 @@ bool job_link_is_live(struct job *j, const char *prefix, const struct users_link
 /* Returns an array of the names whose target exists, in order. */
 json_t *job_link_names(struct job *j, const char *prefix, const struct users_links *links);
 uint64_t job_new_id(struct job *j);
+/* Audits a change with a policy as the document. Its dialect stands before it, unless that is aws
+ * and the request names none. */
+void job_audit_policy(struct job *j, const char *operation, const char *subject,
+                      const char *of_user, const char *text, enum dialect dialect);
 /* Audits a change with its fields as the document. */
 void job_audit_fields(struct job *j, const char *operation, const char *subject);
 

@@ -26,11 +26,19 @@ enum reach { REACH_NONE, REACH_OWN, REACH_USERS, REACH_ALL };
 
 /* ---- whose keys ---- */
 
+/* MinIO lets a user create its own keys only if it has some policy, and never change them. */
+static bool serves_itself(const struct job *j) {
+  const struct principal *p = j->r.caller->principal;
+  if (!directory_serves_own_keys(j->r.caller)) return false;
+  if (p->dialect != DIALECT_MINIO) return true;
+  return j->r.verb == DIRECTORY_CREATE ? p->grant_count > 0 : j->r.verb != DIRECTORY_CHANGE;
+}
+
 static enum reach reach_of(struct job *j, const char *action) {
   if (job_is_root(j)) return REACH_ALL;
   const enum policy_verdict verdict = job_judge(j, action);
   if (verdict == POLICY_ALLOW) return REACH_USERS;
-  if (verdict == POLICY_NOTHING && directory_serves_own_keys(j->r.caller)) return REACH_OWN;
+  if (verdict == POLICY_NOTHING && serves_itself(j)) return REACH_OWN;
   job_needs(j, action);
   return REACH_NONE;
 }
@@ -56,7 +64,7 @@ bool keys_scans_for_own(struct job *j) {
   const bool lists = j->r.verb == DIRECTORY_LIST && !j->r.name;
   if (j->r.kind != DIRECTORY_KEYS || (!lists && j->r.verb != DIRECTORY_CREATE)) return false;
   const char *action = lists ? "admin:ListServiceAccounts" : "admin:CreateServiceAccount";
-  return job_judge(j, action) == POLICY_NOTHING && directory_serves_own_keys(j->r.caller);
+  return job_judge(j, action) == POLICY_NOTHING && serves_itself(j);
 }
 
 /* ---- listing ---- */
@@ -83,7 +91,7 @@ static void list_add(struct job *j, enum reach reach, const struct key_record *k
   if (k->description[0]) json_object_set_new(entry, "description", json_string(k->description));
   if (stored) json_object_set_new(entry, "created", json_integer((json_int_t)k->created_ms));
   if (j->r.secrets) json_object_set_new(entry, "secret_key", json_string(k->secret_key));
-  job_append(j, list, entry);
+  job_append(j, list, job_describe_policy(j, entry, k->policy, k->dialect));
 }
 
 static void list_configured(struct job *j, enum reach reach, json_t *list) {
@@ -144,7 +152,8 @@ void keys_list(struct job *j) {
 
 /* ---- fields ---- */
 
-/* The JSON form allows what the list does, except that it grants nothing. */
+/* The JSON form allows what the list does, except that it grants nothing. It is written
+ * for AWS's rules, whatever dialect the key had. */
 static bool list_to_json(struct job *j, const struct key_policy *list, struct key_record *k) {
   json_t *statements = json_pack("[{s:s, s:s, s:s}]", "Effect", "Allow", "Action",
                                  "s3:ListAllMyBuckets", "Resource", "*");
@@ -168,6 +177,7 @@ static bool list_to_json(struct job *j, const struct key_policy *list, struct ke
   json_decref(doc);
   if (len == 0 || len >= sizeof k->policy) return job_refuse(j, 503, "out of memory");
   k->policy[len] = 0;
+  k->dialect = DIALECT_AWS;
   return j->status == 0;
 }
 
@@ -176,17 +186,23 @@ static bool take_policy(struct job *j, struct key_record *k) {
   struct key_policy words;
   struct policy *json = NULL;
   const char *why = NULL;
-  if (!job_has(j, "policy")) return true;
+  const bool had_document = k->policy[0] == '{';
+  if (!job_has(j, "policy") && !job_has(j, "dialect")) return true;
   if (!job_take_text(j, "policy", k->policy, sizeof k->policy,
                      "policy: it is a text of up to 4096 bytes"))
     return false;
   if (!k->policy[0]) snprintf(k->policy, sizeof k->policy, "readwrite");
   key_policy_trim(k->policy);
-  const int err = s3_key_policy_parse(k->policy, DIALECT_AWS, &words, &json, &why);
+  if (k->policy[0] == '{' && !had_document && k->dialect != DIALECT_MINIO)
+    k->dialect = users_config(j->users)->server.dialect;
+  if (!job_take_dialect(j, &k->dialect)) return false;
+  const int err = s3_key_policy_parse(k->policy, k->dialect, &words, &json, &why);
   const bool good = job_check_policy(j, err, why, json) &&
                     (policy_suits_old_hosts(json) || job_needs_level(j, "this policy"));
   policy_free(json);
-  return good && (words.kind != KEY_POLICY_BUCKETS || job_is_root(j) || list_to_json(j, &words, k));
+  if (!good) return false;
+  const bool gives_list = job_has(j, "policy") && words.kind == KEY_POLICY_BUCKETS;
+  return !gives_list || job_is_root(j) || list_to_json(j, &words, k);
 }
 
 static bool take_end(struct job *j, struct key_record *k) {
@@ -276,11 +292,12 @@ void keys_create(struct job *j) {
   k.created_ms = env_wall_ms(j->o->env);
   if (key_new(j, &k)) {
     key_record_write(&k, &j->text);
-    job_audit(j, "CreateKey", k.access_key, k.user, k.policy);
+    job_audit_policy(j, "CreateKey", k.access_key, k.user, k.policy, k.dialect);
     job_write(j, ACCESS_KEY_PREFIX, k.access_key, "created",
               json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "access_key", k.access_key, "secret_key",
                         k.secret_key, "user", k.user, "policy", k.policy, "name", k.name, "expires",
                         time_of(k.expires_ms)));
+    job_describe_policy(j, j->answer, k.policy, k.dialect);
   }
   explicit_bzero(k.secret_key, sizeof k.secret_key);
 }
@@ -311,25 +328,28 @@ static bool may_widen(struct job *j, const struct key_record *k) {
 }
 
 static void key_change(struct job *j, struct key_record *k) {
-  const bool terms = job_has(j, "policy") || job_has(j, "expires") || job_has(j, "secret_key");
+  const bool policy = job_has(j, "policy") || job_has(j, "dialect");
+  const bool terms = policy || job_has(j, "expires") || job_has(j, "secret_key");
   const bool more = terms || job_has(j, "name") || job_has(j, "description"),
              flag = job_has(j, "enabled");
   if (!more && !flag)
-    job_refuse(j, 400,
-               "enabled: true or false; or name, description, expires, policy or secret_key");
+    job_refuse(
+        j, 400,
+        "enabled: true or false; or name, description, expires, policy, dialect or secret_key");
   if ((terms || (flag && k->enabled)) && !may_widen(j, k)) return;
   k->times_disabled += flag && !k->enabled;
   key_record_write(k, &j->text);
-  job_audit(j,
-            more         ? "ChangeKey"
-            : k->enabled ? "EnableKey"
-                         : "DisableKey",
-            j->r.name, k->user, k->policy);
+  job_audit_policy(j,
+                   more         ? "ChangeKey"
+                   : k->enabled ? "EnableKey"
+                                : "DisableKey",
+                   j->r.name, k->user, k->policy, k->dialect);
   job_write(j, ACCESS_KEY_PREFIX, j->r.name,
             more         ? "changed"
             : k->enabled ? "enabled"
                          : "disabled",
             json_pack("{s:s}", "status", "changed"));
+  if (policy) job_describe_policy(j, j->answer, k->policy, k->dialect);
 }
 
 void keys_change(struct job *j) {

@@ -8,6 +8,23 @@
 
 #define HOLDERS_NAMED_BYTES 160 /* Further holders are only counted. */
 
+json_t *job_describe_policy(struct job *j, json_t *entry, const char *text, enum dialect dialect) {
+  struct policy *parsed = NULL;
+  const char *why = NULL;
+  char words[POLICY_FLAW_BYTES];
+  json_object_set_new(entry, "dialect", json_string(dialect_name(dialect)));
+  if (!strchr(text, '{') || policy_parse_identity(slice_str(text), dialect, &parsed, &why) < 0)
+    return entry;
+  json_t *warnings = json_array();
+  for (unsigned at = 0; policy_warning_next(parsed, &at, words);)
+    job_append(j, warnings, json_string(words));
+  if (json_array_size(warnings) > 0) json_object_set(entry, "warnings", warnings);
+  json_decref(warnings);
+  policy_free(parsed);
+  return entry;
+}
+
+/* A built-in policy has no dialect of its own. It is read in that of its user. */
 static void list_one(struct job *j, const char *name, json_t *list) {
   const int builtin = builtin_policy_find(name);
   struct policy_record p;
@@ -23,6 +40,7 @@ static void list_one(struct job *j, const char *name, json_t *list) {
       json_pack("{s:s, s:b, s:o?}", "name", name, "builtin", builtin >= 0, "document", document);
   if (p.created_ms) json_object_set_new(entry, "created", json_integer((json_int_t)p.created_ms));
   if (!document) json_object_set_new(entry, "unreadable", json_true());
+  if (document && builtin < 0) job_describe_policy(j, entry, text, p.dialect);
   job_append(j, list, entry);
 }
 
@@ -54,21 +72,31 @@ bool job_check_policy(struct job *j, int err, const char *why, const struct poli
 }
 
 static bool take_document(struct job *j, char out[POLICY_BYTES_MAX + 1]) {
-  const size_t len = json_dumpb(j->r.in, out, POLICY_BYTES_MAX, JSON_COMPACT);
-  struct policy *parsed = NULL;
-  const char *why = NULL;
+  json_t *document = json_copy(j->r.in);
+  json_object_del(document, "dialect");
+  const size_t len = json_dumpb(document, out, POLICY_BYTES_MAX, JSON_COMPACT);
+  json_decref(document);
   if (len > POLICY_BYTES_MAX)
     return job_refuse(j, 400, "policy: it has %zu bytes without white space, and at most %d fit",
                       len, POLICY_BYTES_MAX);
   out[len] = 0;
-  const int err = policy_parse_identity(slice_of(out, len), DIALECT_AWS, &parsed, &why);
+  return true;
+}
+
+static bool check_document(struct job *j, const struct policy_record *p) {
+  struct policy *parsed = NULL;
+  const char *why = NULL;
+  const int err = policy_parse_identity(slice_str(p->document), p->dialect, &parsed, &why);
   const bool good = job_check_policy(j, err, why, parsed);
   policy_free(parsed);
   return good;
 }
 
 void policies_change(struct job *j) {
-  struct policy_record p = {job_new_id(j), env_wall_ms(j->o->env)};
+  struct policy_record p = {job_new_id(j), env_wall_ms(j->o->env),
+                            .dialect = users_config(j->users)->server.dialect};
+  const bool only_dialect =
+      j->r.dialect == DIALECT_UNSET && job_has(j, "dialect") && json_object_size(j->r.in) == 1;
   if (!job_needs(j, "admin:CreatePolicy") || !has_own_name(j)) return;
   if (!job_needs_level(j, "named policies")) return;
   const struct slice text = job_read(j, POLICY_KEY_PREFIX, j->r.name);
@@ -76,10 +104,16 @@ void policies_change(struct job *j) {
     job_refuse(j, 409, "there is one of that name already");
   else if (text.data && policy_record_parse(text, &p) < 0)
     job_refuse(j, 409, "the policy cannot be read; remove it and make it anew");
-  if (j->status != 0 || !take_document(j, p.document)) return;
+  else if (!text.data && only_dialect)
+    job_refuse(j, 404, "no such policy");
+  if (j->status != 0 || !job_take_dialect(j, &p.dialect)) return;
+  if ((!only_dialect && !take_document(j, p.document)) || !check_document(j, &p)) return;
+  const char *done = text.data ? "changed" : "created";
   policy_record_write(&p, &j->text);
-  job_audit(j, text.data ? "ChangePolicy" : "CreatePolicy", j->r.name, NULL, p.document);
-  job_write(j, POLICY_KEY_PREFIX, j->r.name, text.data ? "changed" : "created", NULL);
+  job_audit_policy(j, text.data ? "ChangePolicy" : "CreatePolicy", j->r.name, NULL, p.document,
+                   p.dialect);
+  job_write(j, POLICY_KEY_PREFIX, j->r.name, done, NULL);
+  job_describe_policy(j, j->answer, p.document, p.dialect);
 }
 
 struct holders {

@@ -1,10 +1,12 @@
 /* rules.c: what all handlers share: who may do what, and the fields of a request. See job.h. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "server/directory/job.h"
 #include "server/identity/operator.h"
 #include "server/identity/rights.h"
+#include "server/xml/read.h"
 #include "storage/object/layer.h"
 
 const char *const directory_actions[] = {"admin:AddUserToGroup",
@@ -37,6 +39,28 @@ bool directory_serves_own_keys(const struct s3_identity *caller) {
   return caller->principal->is_stored && !s3_identity_is_limited(caller);
 }
 
+const char *directory_action_for(const struct s3_identity *caller, const char *action) {
+  static const struct {
+    const char *aws, *minio;
+  } rows[] = {{"admin:DisableUser", "admin:EnableUser"},
+              {"admin:DisableGroup", "admin:EnableGroup"},
+              {"admin:RemoveUserFromGroup", "admin:AddUserToGroup"}};
+  if (!caller || caller->principal->dialect != DIALECT_MINIO) return action;
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    if (strcasecmp(action, rows[i].aws) == 0) return rows[i].minio;
+  return action;
+}
+
+void directory_add_duration(struct s3_values *values, const json_t *expires, uint64_t wall_ms) {
+  uint64_t expires_ms = 0;
+  char seconds[24];
+  if (!json_is_string(expires) ||
+      xml_timestamp(slice_str(json_string_value(expires)), &expires_ms) < 0 || expires_ms == 0)
+    return;
+  snprintf(seconds, sizeof seconds, "%" PRIu64, (expires_ms - MIN(wall_ms, expires_ms)) / 1000);
+  s3_values_add(values, "svc:durationseconds", slice_str(seconds));
+}
+
 bool directory_admits(const struct directory_request *request, uint64_t wall_ms) {
   const struct operator_asks asks = {request->caller, request->req, wall_ms};
   if (!request->caller) return true;
@@ -50,8 +74,12 @@ bool job_is_root(const struct job *j) {
 }
 
 static enum policy_verdict judge(const struct job *j, const char *action, struct reason *why) {
-  const struct operator_asks asks = {j->r.caller, j->r.req, env_wall_ms(j->o->env)};
-  return j->r.caller ? operator_judge(&asks, action, false, why) : POLICY_ALLOW;
+  if (!j->r.caller) return POLICY_ALLOW;
+  _cleanup_(s3_values_free) struct s3_values given = {NULL};
+  const struct operator_asks asks = {j->r.caller, j->r.req, env_wall_ms(j->o->env), &given};
+  if (j->r.kind == DIRECTORY_KEYS)
+    directory_add_duration(&given, json_object_get(j->r.in, "expires"), asks.wall_ms);
+  return operator_judge(&asks, directory_action_for(j->r.caller, action), false, why);
 }
 
 enum policy_verdict job_judge(const struct job *j, const char *action) {
@@ -62,7 +90,7 @@ bool job_needs(struct job *j, const char *action) {
   struct reason why = {REASON_NO_POLICY};
   char words[REASON_BYTES];
   if (judge(j, action, &why) == POLICY_ALLOW) return true;
-  reason_words(&why, action, words);
+  reason_words(&why, directory_action_for(j->r.caller, action), words);
   return job_refuse(j, 403, "%s", words);
 }
 
@@ -120,6 +148,16 @@ bool job_take_flag(struct job *j, const char *field, bool *out) {
   return true;
 }
 
+bool job_take_dialect(struct job *j, enum dialect *dialect) {
+  const json_t *name = json_object_get(j->r.in, "dialect");
+  if (j->r.dialect != DIALECT_UNSET)
+    *dialect = j->r.dialect;
+  else if (name && dialect_parse(slice_str(json_string_value(name)), dialect) < 0)
+    return job_refuse(j, 400, "dialect: aws or minio");
+  return *dialect != DIALECT_MINIO || object_layer_level(j->o) >= LEVEL_DIALECTS ||
+         job_refuse(j, 409, "the dialect minio must wait until every host runs this release");
+}
+
 bool job_has_link_name(struct job *j) {
   return (j->r.name && link_name_valid(j->r.name)) ||
          job_refuse(j, 400,
@@ -133,10 +171,19 @@ uint64_t job_new_id(struct job *j) {
   return id >> 11 | 1;
 }
 
+void job_audit_policy(struct job *j, const char *operation, const char *subject,
+                      const char *of_user, const char *text, enum dialect dialect) {
+  const bool named =
+      dialect == DIALECT_MINIO || j->r.dialect != DIALECT_UNSET || job_has(j, "dialect");
+  json_t *both = named ? json_sprintf("dialect %s: %s", dialect_name(dialect), text) : NULL;
+  job_audit(j, operation, subject, of_user, both ? json_string_value(both) : text);
+  json_decref(both);
+}
+
 void job_audit_fields(struct job *j, const char *operation, const char *subject) {
   static const char *const fields[] = {"enabled",      "create_buckets",  "policies",
                                        "add_policies", "remove_policies", "groups",
-                                       "add_groups",   "remove_groups"};
+                                       "add_groups",   "remove_groups",   "dialect"};
   json_t *shown = json_object();
   for (size_t i = 0; i < ARRAY_LEN(fields); i++)
     if (job_has(j, fields[i]))

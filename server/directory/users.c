@@ -8,6 +8,9 @@
 
 #define NAME_RULE "name: 1 to 63 of A-Z a-z 0-9 . _ - @ +"
 #define ID_RULE "canonical_id: 64 lower-case hex digits"
+#define REMOVED_WARNING                                                                         \
+  "a bucket policy that names this user stays as it is, and will apply to any new user of the " \
+  "same name; remove the name from such policies before you use it again"
 
 static bool is_root(const char *name) {
   return strcmp(name, S3_ROOT_NAME) == 0;
@@ -16,11 +19,12 @@ static bool is_root(const char *name) {
 /* ---- listing ---- */
 
 static json_t *entry_of(struct job *j, const struct user_record *u, const char *source) {
-  return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s}", "name", u->name, "canonical_id",
-                   u->canonical_id, "display_name", u->display_name, "email", u->email, "enabled",
-                   (int)u->enabled, "create_buckets", (int)!u->needs_policy, "policies",
-                   job_link_names(j, POLICY_KEY_PREFIX, &u->policies), "groups",
-                   job_link_names(j, GROUP_KEY_PREFIX, &u->groups), "source", source);
+  return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:s}", "name", u->name,
+                   "canonical_id", u->canonical_id, "display_name", u->display_name, "email",
+                   u->email, "enabled", (int)u->enabled, "create_buckets", (int)!u->needs_policy,
+                   "policies", job_link_names(j, POLICY_KEY_PREFIX, &u->policies), "groups",
+                   job_link_names(j, GROUP_KEY_PREFIX, &u->groups), "source", source, "dialect",
+                   dialect_name(u->dialect));
 }
 
 static void list_configured(struct job *j, const char *name, json_t *list) {
@@ -162,33 +166,52 @@ static bool take_rights(struct job *j, struct user_record *u, bool *ret_asked, b
          (!(gains || u->needs_policy) || job_needs_level(j, "policies and groups"));
 }
 
+/* The dialect decides what the user's policies mean, so changing it is like attaching one. */
+static bool take_dialect(struct job *j, struct user_record *u) {
+  const bool was_minio = u->dialect == DIALECT_MINIO;
+  if (!job_take_dialect(j, &u->dialect)) return false;
+  const bool is_minio = u->dialect == DIALECT_MINIO;
+  if (j->r.verb == DIRECTORY_CHANGE && is_minio != was_minio && !job_needs_attach(j)) return false;
+  if (!is_minio) return true;
+  if (is_root(u->name))
+    return job_refuse(j, 409, "root has no dialect of its own; it follows server.dialect");
+  u->needs_policy = true;
+  return !json_is_true(json_object_get(j->r.in, "create_buckets")) ||
+         job_refuse(j, 400, "create_buckets: a user of the dialect minio needs a policy for that");
+}
+
 void users_change(struct job *j) {
   struct user_record u = {.name = ""};
   const bool creates = j->r.verb == DIRECTORY_CREATE;
   bool rights = false, idle = false;
   if (!(creates ? user_new(j, &u) : user_existing(j, &u))) return;
-  if (!take_profile(j, &u) || !take_rights(j, &u, &rights, &idle)) return;
+  if (!take_profile(j, &u) || !take_rights(j, &u, &rights, &idle) || !take_dialect(j, &u)) return;
   user_record_write(&u, &j->text);
   if (creates) {
     job_audit_fields(j, "CreateUser", u.name);
     job_write(j, USER_KEY_PREFIX, u.name, "created",
-              json_pack("{s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id", u.canonical_id,
-                        "display_name", u.display_name, "email", u.email));
+              json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id", u.canonical_id,
+                        "display_name", u.display_name, "email", u.email, "dialect",
+                        dialect_name(u.dialect)));
     return;
   }
-  const bool more = rights || job_has(j, "display_name") || job_has(j, "email");
+  const bool more =
+      rights || job_has(j, "dialect") || job_has(j, "display_name") || job_has(j, "email");
   if (!more && !job_has(j, "enabled"))
-    job_refuse(j, 400, "enabled: true or false; or display_name, email, policies or groups");
+    job_refuse(j, 400,
+               "enabled: true or false; or display_name, email, dialect, policies or groups");
   job_audit_fields(j, more ? "ChangeUser" : u.enabled ? "EnableUser" : "DisableUser", u.name);
   job_write(j, USER_KEY_PREFIX, j->r.name,
             more        ? "changed"
             : u.enabled ? "enabled"
                         : "disabled",
-            json_pack("{s:s}", "status", idle ? "unchanged" : "changed"));
+            json_pack("{s:s, s:s*}", "status", idle ? "unchanged" : "changed", "dialect",
+                      job_has(j, "dialect") ? dialect_name(u.dialect) : NULL));
 }
 
 void users_remove(struct job *j) {
   if (!job_needs(j, "admin:DeleteUser") || !user_named(j).data) return;
   job_audit(j, "RemoveUser", j->r.name, NULL, NULL);
-  job_write(j, USER_KEY_PREFIX, j->r.name, "removed", NULL);
+  job_write(j, USER_KEY_PREFIX, j->r.name, "removed",
+            json_pack("{s:s, s:[s]}", "status", "removed", "warnings", REMOVED_WARNING));
 }

@@ -26,6 +26,7 @@ struct explain {
   const char *action;
   unsigned traits; /* of an action of S3; otherwise 0 */
   struct slice bucket, key;
+  const char *bucket_dialect; /* NULL without a bucket */
   struct s3_values given;
   struct users_wait wait;
   struct s3_identity *identity;
@@ -49,7 +50,11 @@ static void explain_decided(void *arg, int err, const struct reason *why) {
   json_t *doc = json_pack("{s:b, s:s, s:s, s:s, s:s?, s:s?}", "allowed", (int)why->allowed,
                           "action", e->action, "reason", words, "source", reason_source_name(why),
                           "policy", why->name, "group", why->group);
+  const enum dialect of_user = s3_identity_dialect(e->identity, e->worker->host->config);
+  json_object_set_new(doc, "user_dialect", json_string(dialect_name(of_user)));
+  if (e->bucket_dialect) json_object_set_new(doc, "bucket_dialect", json_string(e->bucket_dialect));
   if (why->policy) {
+    json_object_set_new(doc, "dialect", json_string(dialect_name(policy_dialect(why->policy))));
     const struct slice sid = policy_sid(why->policy, why->statement);
     json_object_set_new(doc, "statement", json_integer(why->statement + 1));
     if (sid.len) json_object_set_new(doc, "sid", json_stringn((const char *)sid.data, sid.len));
@@ -57,12 +62,23 @@ static void explain_decided(void *arg, int err, const struct reason *why) {
   explain_end(e, 200, doc);
 }
 
+/* s3_explain reports a missing bucket, if the action needs one. */
+static void explain_bucket_found(void *arg, int err, const struct bucket_info *info) {
+  struct explain *e = arg;
+  const struct s3_question q = {e->identity, e->action, e->bucket, e->key, &e->given};
+  if (err == 0) e->bucket_dialect = dialect_name(info->dialect);
+  s3_explain(&e->worker->s3, &q, explain_decided, e);
+}
+
 static void explain_judge(struct explain *e) {
   if (e->traits) {
-    const struct s3_question q = {e->identity, e->action, e->bucket, e->key, &e->given};
-    s3_explain(&e->worker->s3, &q, explain_decided, e);
+    if (e->bucket.len > 0)
+      bucket_lookup(&e->worker->objects, e->bucket, false, explain_bucket_found, e);
+    else
+      explain_bucket_found(e, ERR_NO_SUCH_BUCKET, NULL);
     return;
   }
+  e->action = directory_action_for(e->identity, e->action);
   const struct operator_asks asks = {e->identity, NULL, env_wall_ms(e->worker->objects.env),
                                      &e->given};
   struct reason why;

@@ -65,7 +65,9 @@ static void call_body_read(void *arg, int err, size_t len) {
                 admin_words("the body cannot be read, or is longer than %zu bytes", c->body_max));
     return;
   }
-  c->request.in = json_loadb((const char *)c->body, len, JSON_REJECT_DUPLICATES, &where);
+  const size_t flags =
+      c->request.dialect == DIALECT_MINIO ? JSON_DISABLE_EOF_CHECK : JSON_REJECT_DUPLICATES;
+  c->request.in = json_loadb((const char *)c->body, len, flags, &where);
   if (json_is_object(c->request.in))
     call_start(c);
   else if (c->request.in || c->request.kind != DIRECTORY_POLICIES) /* `where` may quote a secret */
@@ -90,6 +92,12 @@ static bool param_is_true(const struct http_request *req, const char *name) {
   return value && strcmp(value, "true") == 0;
 }
 
+static bool take_dialect(struct call *c) {
+  char text[8];
+  const char *name = param(c->req, "dialect", text, sizeof text);
+  return !name || dialect_parse(slice_str(name), &c->request.dialect) == 0;
+}
+
 static void serve(struct worker *w, struct http_request *req, const struct s3_identity *key,
                   enum directory_kind kind) {
   const enum directory_verb verb = req->method == HTTP_M_POST     ? DIRECTORY_CREATE
@@ -112,8 +120,10 @@ static void serve(struct worker *w, struct http_request *req, const struct s3_id
   c->request.secrets = verb == DIRECTORY_LIST && param_is_true(req, "secrets");
   c->request.only_existing = param_is_true(req, "existing");
   c->request.only_unattached = !param_is_true(req, "force");
-  if (verb == DIRECTORY_LIST || verb == DIRECTORY_REMOVE ||
-      (kind == DIRECTORY_GROUPS && !req->has_body))
+  if (kind == DIRECTORY_POLICIES && !take_dialect(c))
+    call_refuse(c, 400, admin_text("dialect: aws or minio"));
+  else if (verb == DIRECTORY_LIST || verb == DIRECTORY_REMOVE ||
+           (kind == DIRECTORY_GROUPS && !req->has_body))
     call_start(c);
   else if (req->has_body)
     req->body.ops->read(&req->body, c->body, body_max + 1, call_body_read, c);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "config/base/log.h"
 #include "server/identity/operator.h"
 #include "server/identity/users_cache.h"
 
@@ -37,6 +38,14 @@ static enum madmin_error error_of(const struct directory_result *result) {
   return MADMIN_UNAVAILABLE;
 }
 
+/* mc has no way to show a warning. */
+static void log_warnings(const struct directory_result *result) {
+  const json_t *warnings = json_object_get(result->doc, "warnings");
+  for (size_t i = 0; i < json_array_size(warnings); i++)
+    log_warn("admin", "%s %s: %s", result->operation, result->subject,
+             json_string_value(json_array_get(warnings, i)));
+}
+
 static void ask_done(void *arg, const struct directory_result *result) {
   struct madmin_call *call = arg;
   const char *list = call->ask.list;
@@ -44,12 +53,15 @@ static void ask_done(void *arg, const struct directory_result *result) {
     admin_audit(call->worker, call->op->req, result->message,
                 &(struct admin_change){result->operation, slice_str(result->subject),
                                        result->of_user, result->document});
+  if (result->message) log_warnings(result);
   json_t *found = list ? json_object_get(result->doc, list) : result->doc;
   /* A name that is not valid names nothing. */
   if (call->ask.peeks && (result->status == 404 || (list && result->status == 400)))
     call->ask.next(call, NULL);
   else if (result->status == 403)
     madmin_deny(call, result->words);
+  else if (result->status == 404 && error_of(result) == MADMIN_NO_SUCH_KEY)
+    madmin_refuse(call, MADMIN_NO_SUCH_KEY, MADMIN_NO_SUCH_KEY_WORDS);
   else if (result->status != 200)
     madmin_refuse(call, error_of(result), "%s", result->words);
   else if (json_is_true(json_object_get(result->doc, "truncated")))
@@ -113,10 +125,22 @@ void madmin_done(struct madmin_call *call, json_t *found) {
   madmin_settle(call, done_settled);
 }
 
-bool madmin_may(const struct madmin_call *call, const char *action) {
+enum policy_verdict madmin_judge(const struct madmin_call *call, const char *action) {
   const struct operator_asks asks = {call->op->identity, call->op->req,
                                      env_wall_ms(call->worker->objects.env)};
-  return operator_judge(&asks, action, false, NULL) == POLICY_ALLOW;
+  return operator_judge(&asks, action, false, NULL);
+}
+
+bool madmin_may(const struct madmin_call *call, const char *action) {
+  return madmin_judge(call, action) == POLICY_ALLOW;
+}
+
+bool madmin_caller_is_minio(const struct madmin_call *call) {
+  return call->op->identity->principal->dialect == DIALECT_MINIO;
+}
+
+bool madmin_entry_is_minio(const json_t *entry) {
+  return strcmp(madmin_text(entry, "dialect"), dialect_name(DIALECT_MINIO)) == 0;
 }
 
 /* ---- lists of names ---- */

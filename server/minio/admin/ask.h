@@ -8,6 +8,9 @@
 #include "server/directory/directory.h"
 #include "server/minio/admin/call.h"
 
+/* Clients compare the whole message for a missing service account. */
+#define MADMIN_NO_SUCH_KEY_WORDS "Specified service account does not exist"
+
 /* Asks with the caller's rights. It takes over request.in. */
 void madmin_ask(struct madmin_call *call, struct directory_request request,
                 madmin_found_step *next);
@@ -25,8 +28,12 @@ void madmin_settle(struct madmin_call *call, madmin_step *next);
 /* Settles, and answers 200 without a body. */
 madmin_found_step madmin_done;
 
+enum policy_verdict madmin_judge(const struct madmin_call *call, const char *action);
 /* Returns whether a policy allows the caller one action. */
 bool madmin_may(const struct madmin_call *call, const char *action);
+/* These return whether the caller's user, or an entry of the directory, has the dialect minio. */
+bool madmin_caller_is_minio(const struct madmin_call *call);
+bool madmin_entry_is_minio(const json_t *entry);
 
 /* These take an array of strings, or NULL for an empty one. */
 bool names_have(const json_t *names, const char *name);

@@ -36,6 +36,10 @@ static void link_changed(struct madmin_call *call, json_t *found) {
   madmin_settle(call, link_settled);
 }
 
+static void link_refuse_idle(struct madmin_call *call) {
+  madmin_refuse(call, MADMIN_ALREADY_APPLIED, "The specified policy change is already in effect.");
+}
+
 static void link_has_holder(struct madmin_call *call, json_t *holder) {
   struct directory_request r = link_request(call);
   const bool is_user = r.kind == DIRECTORY_USERS;
@@ -52,8 +56,7 @@ static void link_has_holder(struct madmin_call *call, json_t *holder) {
       json_array_append(due, json_array_get(asked, i));
   }
   if (json_object_set_new(call->kept, "policies", due) == 0 && json_array_size(due) == 0) {
-    madmin_refuse(call, MADMIN_ALREADY_APPLIED,
-                  "The specified policy change is already in effect.");
+    madmin_settle(call, link_refuse_idle);
     return;
   }
   r.in = json_pack("{s:O}", attaches(call) ? "add_policies" : "remove_policies",
@@ -61,13 +64,20 @@ static void link_has_holder(struct madmin_call *call, json_t *holder) {
   madmin_ask(call, r, link_changed);
 }
 
+static void link_find_holder(struct madmin_call *call) {
+  const struct directory_request r = link_request(call);
+  madmin_peek(call, r.kind, r.name, link_has_holder);
+}
+
 static void link_has_body(struct madmin_call *call) {
   const struct directory_request r = link_request(call);
   if (!madmin_text(call->body, "user")[0] == !madmin_text(call->body, "group")[0] ||
       json_array_size(json_object_get(call->body, "policies")) == 0)
     madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "name policies, and either a user or a group");
+  else if (attaches(call) && r.kind == DIRECTORY_USERS)
+    madmin_repair_user(call, r.name, link_find_holder);
   else
-    madmin_peek(call, r.kind, r.name, link_has_holder);
+    link_find_holder(call);
 }
 
 void madmin_policy_attach(struct madmin_call *call) {
@@ -81,9 +91,13 @@ void madmin_policy_detach(struct madmin_call *call) {
   madmin_read_encrypted(call, link_has_body);
 }
 
+static bool set_is_for_group(const struct madmin_call *call) {
+  return strcmp(madmin_param(call, "isGroup"), "true") == 0;
+}
+
 /* The list replaces all policies of the user or group. */
-void madmin_policy_set(struct madmin_call *call) {
-  const bool is_group = strcmp(madmin_param(call, "isGroup"), "true") == 0;
+static void set_policies(struct madmin_call *call) {
+  const bool is_group = set_is_for_group(call);
   json_t *names = json_array();
   for (const char *at = madmin_param(call, "policyName"); *(at += strspn(at, ", "));) {
     const size_t len = strcspn(at, ", ");
@@ -96,6 +110,15 @@ void madmin_policy_set(struct madmin_call *call) {
                                  madmin_param(call, "userOrGroup"), .only_existing = true,
                                  .in = json_pack("{s:o}", "policies", names)},
       madmin_done);
+}
+
+void madmin_policy_set(struct madmin_call *call) {
+  if (madmin_caller_is_minio(call) && !madmin_may(call, "admin:AttachUserOrGroupPolicy"))
+    madmin_deny(call, "no policy allows admin:AttachUserOrGroupPolicy");
+  else if (set_is_for_group(call))
+    set_policies(call);
+  else
+    madmin_repair_user(call, madmin_param(call, "userOrGroup"), set_policies);
 }
 
 /* ---- entities ---- */

@@ -17,6 +17,8 @@
 static const struct {
   int status;
   const char *code;
+  const char
+      *phrase; /* by which clients tell a missing entry from a failure; our words follow it */
 } errors[] = {
     [MADMIN_ACCESS_DENIED] = {403, "AccessDenied"},
     [MADMIN_ACTION_NOT_ALLOWED] = {403, "XMinioIAMActionNotAllowed"},
@@ -29,10 +31,11 @@ static const struct {
     [MADMIN_MALFORMED_POLICY] = {400, "XMinioMalformedIAMPolicy"},
     [MADMIN_NOT_IMPLEMENTED] = {501, "NotImplemented"},
     [MADMIN_NO_SUCH_BUCKET] = {404, "NoSuchBucket"},
-    [MADMIN_NO_SUCH_GROUP] = {404, "XMinioAdminNoSuchGroup"},
-    [MADMIN_NO_SUCH_KEY] = {404, "XMinioInvalidIAMCredentials"},
-    [MADMIN_NO_SUCH_POLICY] = {404, "XMinioAdminNoSuchPolicy"},
-    [MADMIN_NO_SUCH_USER] = {404, "XMinioAdminNoSuchUser"},
+    [MADMIN_NO_SUCH_GROUP] = {404, "XMinioAdminNoSuchGroup", "The specified group does not exist."},
+    [MADMIN_NO_SUCH_KEY] = {404, "XMinioInvalidIAMCredentials",
+                            "The specified service account is not found"},
+    [MADMIN_NO_SUCH_POLICY] = {404, "XMinioAdminNoSuchPolicy", "The canned policy does not exist."},
+    [MADMIN_NO_SUCH_USER] = {404, "XMinioAdminNoSuchUser", "The specified user does not exist."},
     [MADMIN_POLICY_IN_USE] = {400, "XMinioIAMPolicyInUse"},
     [MADMIN_UNAVAILABLE] = {503, "ServiceUnavailable"},
     [MADMIN_VERSION_MISMATCH] = {426, "XMinioAdminVersionMismatch"},
@@ -79,8 +82,10 @@ void madmin_refuse(struct madmin_call *call, enum madmin_error error, const char
   va_start(args, fmt);
   vsnprintf(words, sizeof words, fmt, args);
   va_end(args);
-  json_t *doc = json_pack("{s:s, s:o, s:s}", "Code", errors[error].code, "Message",
-                          admin_text(words), "RequestId", call->op->req->id);
+  const char *phrase = errors[error].phrase;
+  json_t *message = phrase ? admin_words("%s (%s)", phrase, words) : admin_text(words);
+  json_t *doc = json_pack("{s:s, s:o, s:s}", "Code", errors[error].code, "Message", message,
+                          "RequestId", call->op->req->id);
   const bool whole = writer_put_json(&w, doc);
   json_decref(doc);
   call->op->log.error_code = errors[error].code;
@@ -175,12 +180,13 @@ void madmin_answer_encrypted(struct madmin_call *call, json_t *doc) {
 
 /* ---- the request ---- */
 
+/* As in MinIO, the last of a repeated field counts, and whatever follows the object is ignored. */
 static void read_json(struct madmin_call *call, struct slice text) {
   const struct slice mark = SLICE_LIT("\xEF\xBB\xBF"); /* mc sends a policy's file as it is. */
   json_error_t why = {.line = 1, .text = "an object is expected"};
   if (slice_starts_with(text, mark)) text = slice_of(text.data + mark.len, text.len - mark.len);
   if (text.len)
-    call->body = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &why);
+    call->body = json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, &why);
   if (json_is_object(call->body))
     call->next(call);
   else
@@ -206,7 +212,9 @@ void madmin_read(struct madmin_call *call, madmin_step *next) {
 
 void madmin_read_encrypted(struct madmin_call *call, madmin_step *next) {
   call->next = next;
-  if (envelope_head(call->op->whole_body.verified, &call->key) == 0)
+  if (call->body)
+    next(call);
+  else if (envelope_head(call->op->whole_body.verified, &call->key) == 0)
     derive(call, read_with_key);
   else
     madmin_refuse(call, MADMIN_BAD_JSON, "the body must be encrypted as mc does it");

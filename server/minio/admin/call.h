@@ -28,6 +28,7 @@ struct madmin_call {
   size_t at;     /* how far the steps have come in a list */
   bool only_own; /* The caller lacks the route's action, and may act only on its own user. */
   madmin_step *next;
+  madmin_step *after_repair; /* private to repair.c */
 
   /* This is private to ask.c. */
   struct {
@@ -74,7 +75,8 @@ const char *madmin_param(const struct madmin_call *call, const char *name);
 /* Returns the string that a member of `object` holds, or "". */
 const char *madmin_text(const json_t *object, const char *name);
 
-/* These parse the body into call->body, as plain or as encrypted JSON, and then run `next`. */
+/* These parse the body into call->body, as plain or as encrypted JSON, and then run `next`. A body
+ * is decrypted only once. */
 void madmin_read(struct madmin_call *call, madmin_step *next);
 void madmin_read_encrypted(struct madmin_call *call, madmin_step *next);
 

@@ -5,10 +5,11 @@
 #include "server/minio/admin/ask.h"
 
 #define MADMIN_NEVER "1970-01-01T00:00:00Z" /* the expiration of a key without an end */
-#define MADMIN_NO_SUCH_KEY_WORDS "The specified service account is not found"
 
 /* info.c */
 madmin_step madmin_info;
+/* service.c */
+madmin_step madmin_service;
 /* quota.c */
 madmin_step madmin_quota_get, madmin_quota_set;
 /* users.c */
@@ -24,6 +25,13 @@ madmin_step madmin_policy_attach, madmin_policy_detach, madmin_policy_set, madmi
 madmin_step madmin_key_add, madmin_key_update, madmin_key_remove;
 /* keys_list.c */
 madmin_step madmin_key_list, madmin_key_list_bulk, madmin_key_info;
+
+/* These stand in repair.c. Each sets the dialect minio if that is due, and then runs `next`. */
+
+void madmin_repair_user(struct madmin_call *call, const char *name, madmin_step *next);
+/* `key` is the stored entry with its secret, and `asked` what the caller wanted to create. */
+void madmin_repair_key(struct madmin_call *call, const json_t *key, const json_t *asked,
+                       madmin_step *next);
 
 /* These stand in users.c. */
 

@@ -2,6 +2,7 @@
  * service accounts. They are keys, and their session policy is the key's policy in JSON. */
 #include <stdlib.h>
 
+#include "server/minio/admin/document.h"
 #include "server/minio/admin/handlers.h"
 
 #define MC_ACCESS_KEY_LEN 20
@@ -10,6 +11,7 @@
 /* MinIO has one name for each field of a new key, and another for a change. */
 struct field_names {
   const char *secret, *name, *description, *policy, *expiration;
+  bool is_new;
 };
 
 static bool take_text(json_t *in, const char *to, const json_t *body, const char *from) {
@@ -17,12 +19,13 @@ static bool take_text(json_t *in, const char *to, const json_t *body, const char
   return !text[0] || json_object_set_new(in, to, json_string(text)) == 0;
 }
 
-/* A document that says nothing lifts the limit. */
-static bool take_policy(json_t *in, const json_t *policy) {
-  if (!policy || json_is_null(policy)) return true;
-  const json_t *statements = json_object_get(policy, "Statement");
-  if (json_is_object(policy) && !madmin_text(policy, "Version")[0] && !json_is_object(statements) &&
-      json_array_size(statements) == 0 && json_object_size(policy) <= (statements ? 2u : 0u))
+/* A change that writes no policy leaves the dialect of the stored one alone. */
+static bool take_policy(json_t *in, json_t *policy, bool is_new) {
+  const bool absent = !policy || json_is_null(policy);
+  if (absent && !is_new) return true;
+  if (json_object_set_new(in, "dialect", json_string(dialect_name(DIALECT_MINIO))) < 0)
+    return false;
+  if (absent || madmin_document_inherits(policy, is_new))
     return json_object_set_new(in, "policy", json_string("readwrite")) == 0;
   char *text = json_dumps(policy, JSON_COMPACT | JSON_ENCODE_ANY);
   const bool taken = json_object_set_new(in, "policy", json_string(text)) == 0;
@@ -45,7 +48,7 @@ static json_t *fields_of(const json_t *body, const struct field_names *names) {
   if (!take_text(in, "secret_key", body, names->secret) ||
       !take_text(in, "name", body, names->name) ||
       !take_text(in, "description", body, names->description) ||
-      !take_policy(in, json_object_get(body, names->policy)) ||
+      !take_policy(in, json_object_get(body, names->policy), names->is_new) ||
       !take_end(in, json_object_get(body, names->expiration)))
     json_decref(TAKE(in));
   return in;
@@ -70,24 +73,33 @@ static bool add_pair_is_made_up(const struct madmin_call *call) {
          strlen(madmin_text(call->body, "secretKey")) == MC_SECRET_LEN;
 }
 
+static void add_refuse_taken(struct madmin_call *call) {
+  madmin_refuse(call, MADMIN_KEY_TAKEN, "the service account access key already taken: %s",
+                madmin_text(call->body, "accessKey"));
+}
+
+static void add_repaired(struct madmin_call *call) {
+  madmin_settle(call, add_refuse_taken);
+}
+
 static void add_has_key(struct madmin_call *call, json_t *taken) {
-  static const struct field_names names = {"secretKey", "name", "description", "policy",
-                                           "expiration"};
+  static const struct field_names names = {"secretKey", "name",       "description",
+                                           "policy",    "expiration", true};
   const char *user = madmin_user_named(call, madmin_text(call->body, "targetUser"));
   const char *access_key = madmin_text(call->body, "accessKey");
   if (strcmp(access_key, user) == 0) {
     madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED, "a service account is not named like its user");
     return;
   }
-  if (taken) {
-    madmin_refuse(call, MADMIN_KEY_TAKEN, "the service account access key already taken: %s",
-                  access_key);
-    return;
-  }
   json_t *in = fields_of(call->body, &names);
   if (json_object_set_new(in, "user", json_string(user)) < 0 ||
       !take_text(in, "access_key", call->body, "accessKey"))
     json_decref(TAKE(in));
+  if (taken) {
+    madmin_repair_key(call, taken, in, add_repaired);
+    json_decref(in);
+    return;
+  }
   if (add_pair_is_made_up(call)) {
     json_object_del(in, "access_key");
     json_object_del(in, "secret_key");
@@ -99,7 +111,10 @@ static void add_has_key(struct madmin_call *call, json_t *taken) {
 static void add_has_body(struct madmin_call *call) {
   const char *access_key = madmin_text(call->body, "accessKey");
   if (access_key[0] && !call->only_own)
-    madmin_peek(call, DIRECTORY_KEYS, access_key, add_has_key);
+    madmin_ask_as_root(
+        call,
+        (struct directory_request){DIRECTORY_KEYS, DIRECTORY_LIST, access_key, .secrets = true},
+        add_has_key);
   else
     add_has_key(call, NULL);
 }

@@ -4,6 +4,7 @@
  *   info   the key -> [its user's principal -> each of that one's policies] -> answer */
 #include <stdlib.h>
 
+#include "server/minio/admin/document.h"
 #include "server/minio/admin/handlers.h"
 
 static bool has_no_limit(const json_t *key) {
@@ -141,7 +142,7 @@ static json_t *limit_of(const char *text) {
 
 static void info_has_policy(struct madmin_call *call, json_t *policy) {
   json_t *all = json_object_get(call->kept, "statements");
-  json_t *more = json_object_get(json_object_get(policy, "document"), "Statement");
+  json_t *more = madmin_document_field(json_object_get(policy, "document"), "Statement");
   if (json_is_object(more)) json_array_append(all, more);
   if (json_is_array(more)) json_array_extend(all, more);
   const json_t *name = json_array_get(json_object_get(call->kept, "policies"), call->at++);

@@ -13,8 +13,9 @@
 /* Who passes besides those whom a policy allows one of the route's actions. */
 enum reach {
   BY_ACTION,
-  OR_READER, /* a readonly key of such a user */
-  OR_OWN,    /* every stored user, as `only_own` */
+  OR_READER,          /* a readonly key of such a user */
+  OR_OWN,             /* every stored user, as `only_own` */
+  OR_OWN_WITH_POLICY, /* the same, but a user of the dialect minio must have some policy */
 };
 
 struct madmin_route {
@@ -23,6 +24,8 @@ struct madmin_route {
   madmin_step *run;
   const char *actions[3];
   enum reach reach;
+  const char *user;   /* the parameter in which a user of the dialect minio may name only its key */
+  const char *expiry; /* the field of the body that gives svc:DurationSeconds */
 };
 
 static void route_run(struct s3_op *op);
@@ -32,13 +35,15 @@ static void route_run(struct s3_op *op);
 #define ATTACH {"admin:AttachUserOrGroupPolicy", "admin:UpdatePolicyAssociation"}
 static const struct madmin_route routes[] = {
     {ROUTE(GET, "ServerInfo"), "info", madmin_info, {"admin:ServerInfo"}, OR_READER},
+    {ROUTE(POST, "Service"), "service", madmin_service, {"admin:ServiceRestart"}},
     {ROUTE(GET, "GetBucketQuota"), "get-bucket-quota", madmin_quota_get,
      {"admin:GetBucketQuota"}, OR_READER},
     {ROUTE(PUT, "SetBucketQuota"), "set-bucket-quota", madmin_quota_set, {"admin:SetBucketQuota"}},
 
-    {ROUTE(PUT, "AddUser"), "add-user", madmin_user_add, {"admin:CreateUser"}, OR_OWN},
+    {ROUTE(PUT, "AddUser"), "add-user", madmin_user_add, {"admin:CreateUser"}, OR_OWN_WITH_POLICY},
     {ROUTE(GET, "ListUsers"), "list-users", madmin_user_list, {"admin:ListUsers"}},
-    {ROUTE(GET, "GetUser"), "user-info", madmin_user_info, {"admin:GetUser"}, OR_OWN},
+    {ROUTE(GET, "GetUser"), "user-info", madmin_user_info, {"admin:GetUser"}, OR_OWN_WITH_POLICY,
+     .user = "accessKey"},
     {ROUTE(PUT, "SetUserStatus"), "set-user-status", madmin_user_status,
      {"admin:EnableUser", "admin:DisableUser"}},
     {ROUTE(DELETE, "RemoveUser"), "remove-user", madmin_user_remove, {"admin:DeleteUser"}},
@@ -63,15 +68,15 @@ static const struct madmin_route routes[] = {
      {"admin:ListUsers", "admin:ListGroups", "admin:ListUserPolicies"}},
 
     {ROUTE(PUT, "AddServiceAccount"), "add-service-account", madmin_key_add,
-     {"admin:CreateServiceAccount"}, OR_OWN},
+     {"admin:CreateServiceAccount"}, OR_OWN_WITH_POLICY, .expiry = "expiration"},
     {ROUTE(POST, "UpdateServiceAccount"), "update-service-account", madmin_key_update,
-     {"admin:UpdateServiceAccount"}, OR_OWN},
+     {"admin:UpdateServiceAccount"}, OR_OWN, .expiry = "newExpiration"},
     {ROUTE(DELETE, "RemoveServiceAccount"), "delete-service-account", madmin_key_remove,
      {"admin:RemoveServiceAccount"}, OR_OWN},
     {ROUTE(GET, "ListServiceAccounts"), "list-service-accounts", madmin_key_list,
-     {"admin:ListServiceAccounts"}, OR_OWN},
+     {"admin:ListServiceAccounts"}, OR_OWN, .user = "user"},
     {ROUTE(GET, "ListAccessKeys"), "list-access-keys-bulk", madmin_key_list_bulk,
-     {"admin:ListServiceAccounts"}, OR_OWN},
+     {"admin:ListServiceAccounts"}, OR_OWN_WITH_POLICY},
     {ROUTE(GET, "GetServiceAccount"), "info-service-account", madmin_key_info,
      {"admin:ListServiceAccounts"}, OR_OWN},
     {ROUTE(GET, "GetAccessKey"), "info-access-key", madmin_key_info,
@@ -88,19 +93,34 @@ static const struct madmin_route *route_of(const struct s3_op *op) {
   return container_of(op->route, const struct madmin_route, s3);
 }
 
+/* Returns whether the caller may act on its own user without the route's action. */
+static bool route_serves_own(const struct madmin_call *call) {
+  const struct madmin_route *route = route_of(call->op);
+  const struct s3_identity *caller = call->op->identity;
+  if (route->reach < OR_OWN || !directory_serves_own_keys(caller)) return false;
+  if (!madmin_caller_is_minio(call)) return true;
+  const char *user = route->user ? madmin_param(call, route->user) : "";
+  return (route->reach == OR_OWN || caller->principal->grant_count > 0) &&
+         (!user[0] || strcmp(user, caller->access_key) == 0);
+}
+
 static void route_authorize(struct madmin_call *call) {
   struct s3_op *op = call->op;
   const struct madmin_route *route = route_of(op);
-  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
+  _cleanup_(s3_values_free) struct s3_values given = {NULL};
+  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env),
+                                     &given};
+  if (route->expiry)
+    directory_add_duration(&given, json_object_get(call->body, route->expiry), asks.wall_ms);
   struct reason why, first = {REASON_NO_POLICY};
   enum policy_verdict verdict = POLICY_NOTHING;
   for (size_t i = 0; verdict != POLICY_ALLOW && i < ARRAY_LEN(route->actions); i++) {
     if (!route->actions[i]) break;
-    verdict = operator_judge(&asks, route->actions[i], route->reach == OR_READER, &why);
+    const char *action = directory_action_for(op->identity, route->actions[i]);
+    verdict = operator_judge(&asks, action, route->reach == OR_READER, &why);
     if (i == 0) first = why;
   }
-  call->only_own = verdict == POLICY_NOTHING && route->reach == OR_OWN &&
-                   directory_serves_own_keys(op->identity);
+  call->only_own = verdict == POLICY_NOTHING && route_serves_own(call);
   if (verdict != POLICY_ALLOW && !call->only_own) {
     char words[REASON_BYTES];
     reason_words(&first, route->actions[0], words);
@@ -112,9 +132,14 @@ static void route_authorize(struct madmin_call *call) {
   route->run(call);
 }
 
+/* Decrypting is costly, so it comes before the verdict only if a condition may need the body. */
 static void route_has_body(struct s3_op *op, struct slice body) {
   struct madmin_call *call = madmin_call_new(op);
-  if (call) route_authorize(call);
+  if (!call) return;
+  if (route_of(op)->expiry && s3_identity_keys_used(op->identity) != 0)
+    madmin_read_encrypted(call, route_authorize);
+  else
+    route_authorize(call);
 }
 
 /* Version 2 does not sign the parameters, and a browser would lend any page its HTTP Basic. */

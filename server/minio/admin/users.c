@@ -1,13 +1,16 @@
-/* users.c: `mc admin user`. MinIO's user is two things here: a user who may make no bucket without
- * a policy, and a key of the same name.
+/* users.c: `mc admin user`. MinIO's user is two things here: a user of the dialect minio,
+ * and a key of the same name.
  *
  *   add      look at key and user -> [remove a dead key] -> make or enable the user -> set the key
+ *            -> [repair its dialect]
  *   remove   look at the user -> remove its keys -> remove it
  *
  * Each step can be repeated, so the same command finishes what a failure has left half done. */
 #include "server/minio/admin/handlers.h"
 
 #define SECRET_BYTES_MIN 8
+/* This labels the key that a native user gets, so that repair.c does not take the user for mc's. */
+#define NATIVE_KEY_LABEL "added by mc admin"
 
 static const char *name_asked(const struct madmin_call *call) {
   return madmin_param(call, "accessKey");
@@ -107,37 +110,71 @@ static bool add_enables(const struct madmin_call *call) {
   return strcmp(madmin_text(call->body, "status"), "disabled") != 0;
 }
 
-/* admin:CreateUser includes the key of that name, unless root has given it a policy. */
+static void add_repaired(struct madmin_call *call) {
+  madmin_done(call, NULL);
+}
+
+static void add_key_is_set(struct madmin_call *call, json_t *found) {
+  if (json_object_get(call->kept, "key") && !is_caller(call, name_asked(call)))
+    madmin_repair_user(call, name_asked(call), add_repaired);
+  else
+    madmin_done(call, NULL);
+}
+
+/* admin:CreateUser includes the first key only of a user that has no rights yet. For any other
+ * user the caller needs the right to create keys. */
+static void add_create_key(struct madmin_call *call) {
+  const json_t *user = json_object_get(call->kept, "user");
+  const bool is_native = user && !madmin_entry_is_minio(user);
+  const bool has_rights = is_native || json_array_size(json_object_get(user, "policies")) > 0 ||
+                          json_array_size(json_object_get(user, "groups")) > 0;
+  const struct directory_request r = {
+      DIRECTORY_KEYS, DIRECTORY_CREATE,
+      .in = json_pack("{s:s, s:s, s:s, s:s, s:s}", "user", name_asked(call), "access_key",
+                      name_asked(call), "secret_key", madmin_text(call->body, "secretKey"), "name",
+                      is_native ? NATIVE_KEY_LABEL : "", "dialect", dialect_name(DIALECT_MINIO))};
+  if (call->only_own || has_rights)
+    madmin_ask(call, r, add_key_is_set);
+  else
+    madmin_ask_as_root(call, r, add_key_is_set);
+}
+
+/* admin:CreateUser includes the secret, unless the key has an inline policy. A user of the dialect
+ * minio may change its own secret, although it may not change its other keys. */
+static void add_change_key(struct madmin_call *call, const json_t *key) {
+  const bool included = strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
+                        (!call->only_own || madmin_caller_is_minio(call));
+  const struct directory_request r = {
+      DIRECTORY_KEYS, DIRECTORY_CHANGE, name_asked(call),
+      .in = json_pack("{s:s, s:o*}", "secret_key", madmin_text(call->body, "secretKey"), "enabled",
+                      call->only_own ? NULL : json_true())};
+  if (included)
+    madmin_ask_as_root(call, r, add_key_is_set);
+  else
+    madmin_ask(call, r, add_key_is_set);
+}
+
 static void add_set_key(struct madmin_call *call, json_t *found) {
   const json_t *key = json_object_get(call->kept, "key");
-  const char *name = name_asked(call), *secret = madmin_text(call->body, "secretKey");
-  if (is_enabled(key) && strcmp(madmin_text(key, "secret_key"), secret) == 0) {
-    madmin_done(call, NULL);
-    return;
-  }
-  struct directory_request r = {DIRECTORY_KEYS, DIRECTORY_CHANGE, name};
-  if (key)
-    r.in = json_pack("{s:s, s:b}", "secret_key", secret, "enabled", 1);
+  const char *secret = madmin_text(call->body, "secretKey");
+  if (!key)
+    add_create_key(call);
+  else if (is_enabled(key) && strcmp(madmin_text(key, "secret_key"), secret) == 0)
+    add_key_is_set(call, NULL);
   else
-    r = (struct directory_request){
-        DIRECTORY_KEYS, DIRECTORY_CREATE,
-        .in = json_pack("{s:s, s:s, s:s}", "user", name, "access_key", name, "secret_key", secret)};
-  if (call->only_own || (key && strcmp(madmin_text(key, "policy"), "readwrite") != 0))
-    madmin_ask(call, r, madmin_done);
-  else
-    madmin_ask_as_root(call, r, madmin_done);
+    add_change_key(call, key);
 }
 
 static void add_set_user(struct madmin_call *call, json_t *found) {
   const json_t *user = json_object_get(call->kept, "user");
   const bool enables = add_enables(call);
   if (!user)
-    madmin_ask(
-        call,
-        (struct directory_request){DIRECTORY_USERS, DIRECTORY_CREATE,
-                                   .in = json_pack("{s:s, s:b, s:b}", "name", name_asked(call),
-                                                   "enabled", enables, "create_buckets", 0)},
-        add_set_key);
+    madmin_ask(call,
+               (struct directory_request){
+                   DIRECTORY_USERS, DIRECTORY_CREATE,
+                   .in = json_pack("{s:s, s:b, s:s}", "name", name_asked(call), "enabled", enables,
+                                   "dialect", dialect_name(DIALECT_MINIO))},
+               add_set_key);
   else if (is_enabled(user) != enables)
     madmin_ask(call,
                (struct directory_request){DIRECTORY_USERS, DIRECTORY_CHANGE, name_asked(call),
@@ -199,6 +236,10 @@ void madmin_user_add(struct madmin_call *call) {
   const char *name = name_asked(call);
   if (call->only_own && !(is_caller(call, name) && strcmp(name, caller->access_key) == 0))
     madmin_deny(call, "no policy allows admin:CreateUser");
+  else if (madmin_caller_is_minio(call) && is_caller(call, name) &&
+           strcmp(name, caller->access_key) != 0)
+    madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
+                  "a service account cannot set its user's secret key");
   else if (s3_identity_is_limited(caller))
     madmin_deny(call, "a token, or a key with a limit or an end, cannot set a user's secret key");
   else if (!user_name_valid(name) || !access_key_valid(slice_str(name)))
