@@ -101,14 +101,15 @@ static void admin_me(struct worker *w, struct http_request *req, const struct s3
     if (route->action && (!key || admin_route_takes_key(route, &asks, NULL)))
       json_object_set_new(allowed, route->action, json_true());
   for (const char *const *one = directory_actions; *one; one++)
-    if (!key || operator_judge(&asks, *one, false, NULL) == POLICY_ALLOW)
+    if (!key || operator_judge(&asks, directory_action_for(key, *one), false, NULL) == POLICY_ALLOW)
       json_object_set_new(allowed, *one, json_true());
   json_object_foreach(allowed, action, value) json_array_append_new(actions, json_string(action));
   json_decref(allowed);
   admin_answer_json(
       req, 200,
-      json_pack("{s:s, s:o, s:b}", "user", key ? key->principal->name : S3_ROOT_NAME,
-                "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key)));
+      json_pack("{s:s, s:o, s:b, s:s*}", "user", key ? key->principal->name : S3_ROOT_NAME,
+                "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key),
+                "dialect", key && key->principal->dialect == DIALECT_MINIO ? "minio" : NULL));
 }
 
 void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key) {

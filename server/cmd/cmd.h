@@ -29,7 +29,7 @@ struct cmd_args {
   const char *dry_run, *lock, *versioning; /* flags */
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
   const char *certs_dir, *console_address, *quiet, *s3_address;
-  const char *context, *expires, *group, *key_name;
+  const char *context, *dialect, *expires, *group, *key_name;
   const char *bandwidth, *from, *from_cacert, *profile;
   const char *deletes, *objects_only, *plan, *verify, *verify_bytes; /* flags */
 
@@ -50,7 +50,7 @@ cmd_fn cmd_lost_list, cmd_lost_forget, cmd_lost_accept, cmd_lost_mend;
 cmd_fn cmd_user_add, cmd_user_list, cmd_user_change, cmd_key_create, cmd_key_list, cmd_key_change;
 cmd_fn cmd_key_set, cmd_group_add, cmd_group_leave, cmd_group_list, cmd_group_change;
 cmd_fn cmd_policy_create, cmd_policy_list, cmd_policy_show, cmd_policy_rm, cmd_policy_attach;
-cmd_fn cmd_policy_explain;
+cmd_fn cmd_policy_explain, cmd_policy_set, cmd_user_set;
 cmd_fn cmd_bucket_move, cmd_bucket_status, cmd_quota, cmd_log, cmd_support, cmd_rescue, cmd_cert;
 cmd_fn cmd_catalog_export, cmd_catalog_change;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;

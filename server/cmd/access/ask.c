@@ -34,6 +34,13 @@ static const char *next_step(const struct cmd_args *a, int status, const char *w
   return rows[own].help;
 }
 
+void access_print_warnings(const json_t *entry, const char *name) {
+  const json_t *warnings = json_object_get(entry, "warnings");
+  for (size_t i = 0; i < json_array_size(warnings); i++)
+    fprintf(stderr, "warning: %s%s%s\n", name ? name : "", name ? ": " : "",
+            json_string_value(json_array_get(warnings, i)));
+}
+
 json_t *access_ask(const struct cmd_args *a, const char *method, const char *route,
                    const char *name, json_t *body) {
   char path[ADMIN_PATH_BYTES_MAX], *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
@@ -48,8 +55,13 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
   if (sent) explicit_bzero(sent, strlen(sent));
   free(sent);
   if (status < 0) return NULL;
-  if (doc && status == 200) return doc;
+  const bool done = doc && status == 200;
+  const bool ignored = done && a->dialect && strcasecmp(a->dialect, "minio") == 0 &&
+                       !json_object_get(doc, "dialect");
+  access_print_warnings(doc, NULL);
+  if (done && !ignored) return doc;
   const char *words = json_string_value(json_object_get(doc, "error"));
+  if (ignored) words = "the host has stored it as aws; set the dialect once every host is upgraded";
   if (!words) words = "the answer is not understood";
   advice_print(next_step(a, status, words, route), "kofn: %s", words);
   json_decref(doc);
@@ -70,6 +82,24 @@ bool access_set_text(const struct cmd_args *a, json_t *body, const char *field, 
   if (!text || json_object_set_new(body, field, json_string(text)) == 0) return true;
   cmd_misused(a->command, "the %s is not in UTF-8", field);
   return false;
+}
+
+bool access_dialect(const struct cmd_args *a, enum dialect *ret_dialect) {
+  *ret_dialect = DIALECT_UNSET;
+  if (!a->dialect || dialect_parse(slice_str(a->dialect), ret_dialect) == 0) return true;
+  cmd_misused(a->command, "--dialect is aws or minio");
+  return false;
+}
+
+const char *access_dialect_of(const json_t *entry) {
+  return text_of(entry, "dialect")[0] ? text_of(entry, "dialect") : dialect_name(DIALECT_AWS);
+}
+
+int access_change_dialect(const struct cmd_args *a, const char *route) {
+  enum dialect dialect;
+  if (!access_dialect(a, &dialect)) return CMD_REFUSED;
+  json_t *body = json_pack("{s:s}", "dialect", dialect_name(dialect));
+  return access_finish(a, access_ask(a, "PUT", route, a->words[0], body), a->command, a->words[0]);
 }
 
 json_t *access_names(char *const *words, unsigned count) {

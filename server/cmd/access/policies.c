@@ -5,12 +5,11 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "server/cmd/access/ask.h"
-#include "server/policy/policy_flaw.h"
 
 #define POLICY_FILE_BYTES_MAX (1u << 20)
 
 /* Returns the document of a file, or NULL after a printed error. */
-static json_t *document_read(const char *path) {
+static json_t *document_read(const char *path, enum dialect dialect) {
   char *text = NULL;
   size_t len = 0;
   json_error_t where;
@@ -21,7 +20,8 @@ static json_t *document_read(const char *path) {
     return NULL;
   }
   const size_t mark = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-  json_t *doc = json_loadb(text + mark, len - mark, JSON_REJECT_DUPLICATES, &where);
+  const size_t flags = dialect == DIALECT_MINIO ? JSON_DISABLE_EOF_CHECK : JSON_REJECT_DUPLICATES;
+  json_t *doc = json_loadb(text + mark, len - mark, flags, &where);
   if (!doc && memchr(text, 0, len))
     cmd_misused("policy", "%s is not in UTF-8", path);
   else if (!doc)
@@ -30,26 +30,24 @@ static json_t *document_read(const char *path) {
   return doc;
 }
 
-static void warn_of_idle_allow(const char *text) {
-  char words[POLICY_FLAW_BYTES];
-  struct policy *policy = NULL;
-  const char *why = NULL;
-  if (policy_parse_identity(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return;
-  for (unsigned at = 0; policy_warning_next(policy, &at, words);)
-    fprintf(stderr, "warning: %s\n", words);
-  policy_free(policy);
-}
-
 int cmd_policy_create(const struct cmd_args *a) {
-  json_t *document = document_read(a->words[1]);
+  static const char *const routes[] = {[DIALECT_UNSET] = "policies?name=",
+                                       [DIALECT_AWS] = "policies?dialect=aws&name=",
+                                       [DIALECT_MINIO] = "policies?dialect=minio&name="};
+  enum dialect dialect;
+  if (!access_dialect(a, &dialect)) return CMD_REFUSED;
+  json_t *document = document_read(a->words[1], dialect);
   if (!document) return CMD_REFUSED;
   char *text = json_dumps(document, JSON_COMPACT);
-  json_t *doc = access_ask(a, "PUT", "policies?name=", a->words[0], document);
+  json_t *doc = access_ask(a, "PUT", routes[dialect], a->words[0], document);
   const int result = access_finish(a, doc, "policy", a->words[0]);
-  if (result == CMD_OK && text) warn_of_idle_allow(text);
   if (result == CMD_OK && text) warn_of_missing_buckets(a->address, text);
   free(text);
   return result;
+}
+
+int cmd_policy_set(const struct cmd_args *a) {
+  return access_change_dialect(a, "policies?name=");
 }
 
 int cmd_policy_list(const struct cmd_args *a) {
@@ -60,10 +58,11 @@ int cmd_policy_list(const struct cmd_args *a) {
   if (a->json) print_json(doc);
   json_array_foreach(json_object_get(doc, "policies"), i, p) {
     if (a->json) break;
-    printf("%s%s\n", text_of(p, "name"),
-           flag_of(p, "builtin")      ? " (built in)"
-           : flag_of(p, "unreadable") ? " (UNREADABLE: it denies everything)"
-                                      : "");
+    printf("%s (%s)\n", text_of(p, "name"),
+           flag_of(p, "builtin")      ? "built in"
+           : flag_of(p, "unreadable") ? "UNREADABLE: it denies everything"
+                                      : access_dialect_of(p));
+    access_print_warnings(p, text_of(p, "name"));
   }
   json_decref(doc);
   return CMD_OK;
@@ -78,6 +77,11 @@ int cmd_policy_show(const struct cmd_args *a) {
     print_json(a->json ? doc : document);
   else if (doc)
     fprintf(stderr, "kofn: the policy cannot be read; remove it and make it anew\n");
+  if (shown && !a->json) { /* stdout stays a document that `policy create` takes. */
+    fprintf(stderr, "dialect: %s\n",
+            flag_of(entry, "builtin") ? "that of each user" : access_dialect_of(entry));
+    access_print_warnings(entry, NULL);
+  }
   json_decref(doc);
   return shown ? CMD_OK : CMD_FAILED;
 }
@@ -113,6 +117,15 @@ static bool route_add(char *route, size_t cap, const char *param, const char *va
                     cmd_path_append(route, cap, value));
 }
 
+static void print_explanation(const json_t *doc) {
+  printf("%s: %s\n", flag_of(doc, "allowed") ? "allowed" : "denied", text_of(doc, "reason"));
+  if (!text_of(doc, "user_dialect")[0]) return;
+  printf("dialects: user %s", text_of(doc, "user_dialect"));
+  if (text_of(doc, "dialect")[0]) printf(", policy %s", text_of(doc, "dialect"));
+  if (text_of(doc, "bucket_dialect")[0]) printf(", bucket %s", text_of(doc, "bucket_dialect"));
+  putchar('\n');
+}
+
 int cmd_policy_explain(const struct cmd_args *a) {
   char route[ADMIN_PATH_BYTES_MAX - 16] = "explain?user=";
   bool fits = cmd_path_append(route, sizeof route, a->words[0]) &&
@@ -128,7 +141,7 @@ int cmd_policy_explain(const struct cmd_args *a) {
   if (a->json)
     print_json(doc);
   else
-    printf("%s: %s\n", flag_of(doc, "allowed") ? "allowed" : "denied", text_of(doc, "reason"));
+    print_explanation(doc);
   json_decref(doc);
   return CMD_OK;
 }

@@ -48,7 +48,9 @@ static int remove_keys(const struct cmd_args *a) {
 
 int cmd_user_add(const struct cmd_args *a) {
   const char *name = a->words[0];
-  json_t *body = json_pack("{s:s}", "name", name);
+  enum dialect dialect;
+  if (!access_dialect(a, &dialect)) return CMD_REFUSED;
+  json_t *body = json_pack("{s:s, s:s*}", "name", name, "dialect", a->dialect);
   if (a->display_name) json_object_set_new(body, "display_name", json_string(a->display_name));
   if (a->email) json_object_set_new(body, "email", json_string(a->email));
   if (a->canonical_id) json_object_set_new(body, "canonical_id", json_string(a->canonical_id));
@@ -63,6 +65,10 @@ int cmd_user_add(const struct cmd_args *a) {
   return CMD_OK;
 }
 
+int cmd_user_set(const struct cmd_args *a) {
+  return access_change_dialect(a, "users?name=");
+}
+
 int cmd_user_list(const struct cmd_args *a) {
   size_t i;
   const json_t *u;
@@ -75,6 +81,7 @@ int cmd_user_list(const struct cmd_args *a) {
            json_is_true(json_object_get(u, "enabled")) ? "enabled" : "DISABLED",
            text_of(u, "canonical_id"), text_of(u, "display_name"),
            text_of(u, "email")[0] ? " " : "", text_of(u, "email"), text_of(u, "source"));
+    if (strcmp(text_of(u, "name"), "root") != 0) printf("  dialect: %s", access_dialect_of(u));
     print_names("  policies: ", json_object_get(u, "policies"));
     print_names("  groups: ", json_object_get(u, "groups"));
     putchar('\n');
@@ -126,7 +133,9 @@ static bool end_set(const struct cmd_args *a, json_t *body) {
 
 /* Returns the fields that `create` and `set` share, or NULL after a printed error. */
 static json_t *key_fields(const struct cmd_args *a) {
-  json_t *body = json_object();
+  enum dialect dialect;
+  if (!access_dialect(a, &dialect)) return NULL;
+  json_t *body = json_pack("{s:s*}", "dialect", a->dialect);
   /* Without its policy the key would get all the rights of its user. */
   bool good = !a->policy ||
               (a->policy[0] && json_object_set_new(body, "policy", json_string(a->policy)) == 0);
@@ -138,8 +147,8 @@ static json_t *key_fields(const struct cmd_args *a) {
 }
 
 int cmd_key_set(const struct cmd_args *a) {
-  if (!a->policy && !a->key_name && !a->expires && !a->secret_file)
-    return cmd_misused("key", "wants --name, --expires, --policy or --secret-file");
+  if (!a->policy && !a->key_name && !a->expires && !a->secret_file && !a->dialect)
+    return cmd_misused("key", "wants --name, --expires, --policy, --dialect or --secret-file");
   json_t *body = key_fields(a);
   if (!body) return CMD_REFUSED;
   return access_finish(a, access_ask(a, "PUT", "keys?access_key=", a->words[0], body), "key",
@@ -190,7 +199,10 @@ int cmd_key_list(const struct cmd_args *a) {
     if (number_of(k, "created"))
       printf("  made %s", time_words((uint64_t)number_of(k, "created"), "%F").text);
     if (text_of(k, "expires")[0]) printf("  ends %s", text_of(k, "expires"));
+    if (text_of(k, "policy")[0] == '{' || strcmp(access_dialect_of(k), "minio") == 0)
+      printf("  dialect: %s", access_dialect_of(k));
     putchar('\n');
+    access_print_warnings(k, text_of(k, "access_key"));
   }
   json_decref(doc);
   return CMD_OK;

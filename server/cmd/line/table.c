@@ -43,6 +43,8 @@ static const struct cmd_option account_options[] = {
      "photos=readwrite,logs=readonly makes a key for these alone, of any owner. An IAM policy in "
      "JSON, as \"$(cat FILE)\", takes away whatever it does not allow.",
      true},
+    {AT(dialect), "--dialect", "DIALECT",
+     "aws or minio: whose rules the user, or the key's policy in JSON, follows"},
     {AT(key_name), "--name", "TEXT", "says what the key is for"},
     {AT(expires), "--expires", "WHEN",
      "ends the key: after a span such as 30d, 2w or 1y, at a UTC date or time such as "
@@ -306,8 +308,9 @@ const struct cmd cmd_table[] = {
 
   {"user", "add, list, disable, enable and remove users",
    FORMS({"add", cmd_user_add, {{"NAME"}},
-          {AT(display_name), AT(email), AT(canonical_id), AT(json)}},
+          {AT(display_name), AT(email), AT(canonical_id), AT(dialect), AT(json)}},
          {"list", cmd_user_list, .options = {AT(json)}},
+         {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
          {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
           "stops the user's keys within about a second, at every host."},
          {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},
@@ -318,12 +321,12 @@ const struct cmd cmd_table[] = {
 
   {"key", "make, list, change and remove access keys",
    FORMS({"create", cmd_key_create, {{"USER"}},
-          {AT(key_name), AT(expires), AT(policy), AT(access_key), AT(secret_file),
+          {AT(key_name), AT(expires), AT(policy), AT(dialect), AT(access_key), AT(secret_file),
            AT(client), AT(endpoint), AT(json)},
           "prints the secret, this once."},
          {"list", cmd_key_list, .options = {AT(user), AT(json)}},
          {"set", cmd_key_set, {{"ACCESS-KEY"}},
-          {AT(key_name), AT(expires), AT(policy), AT(secret_file), AT(json)}},
+          {AT(key_name), AT(expires), AT(policy), AT(dialect), AT(secret_file), AT(json)}},
          {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}}),
@@ -348,9 +351,10 @@ const struct cmd cmd_table[] = {
 
   {"policy", "say who may do what, and explain why",
    FORMS({"create", cmd_policy_create, {{"NAME"}, {"FILE", .help = "an IAM policy in JSON, or -"}},
-          {AT(json)}, "stores the policy, or replaces it for all who have it."},
+          {AT(dialect), AT(json)}, "stores the policy, or replaces it for all who have it."},
          {"list", cmd_policy_list, .options = {AT(json)}},
          {"show", cmd_policy_show, {{"NAME"}}, {AT(json)}},
+         {"set", cmd_policy_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
          {"attach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
           NEEDS(AT(user), AT(group))},
          {"detach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
@@ -363,6 +367,9 @@ const struct cmd cmd_table[] = {
           "says allowed or denied, and by which statement."}),
    OPTIONS({AT(user), "--user", "USER"}, {AT(group), "--group", "GROUP"},
            {AT(access_key), "--access-key", "KEY", "adds the limit of this key of the user"},
+           {AT(dialect), "--dialect", "DIALECT",
+            "aws or minio: by whose rules the policy is read. Without it, a new policy gets "
+            "server.dialect, and a replaced one keeps its own."},
            {AT(context), "--context", "KEY=VALUE",
             "gives a condition key a value, such as aws:SourceIp=192.0.2.7; may be repeated", true},
            {AT(force), "--force", NULL,

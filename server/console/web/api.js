@@ -57,8 +57,8 @@ export const sessionRequest = (method, body) => json(method, 'api/session', body
 export const admin = (method, path, body) => json(method, `api/${session.pass}/host/admin/v1/${path}`, body);
 export const planOf = async body =>
   JSON.parse((await send('POST', `api/${session.pass}/host/admin/v1/cluster/plan`, { body })).responseText);
-export const putPolicy = (name, body) =>
-  send('PUT', `api/${session.pass}/host/admin/v1/policies?name=${name}`, { body });
+export const putPolicy = async (query, body) =>
+  JSON.parse((await send('PUT', `api/${session.pass}/host/admin/v1/policies?${query}`, { body })).responseText);
 export const ownQuota = query => json('GET', `api/${session.pass}/quota${query}`);
 export const pools = () => json('GET', `api/${session.pass}/pools`);
 export const zipUrl = (bucket, name) => `api/${session.pass}/zip/${bucket}?name=${encodeURIComponent(name)}`;
@@ -68,6 +68,7 @@ export const metrics = async () => (await send('GET', `api/${session.pass}/host/
 export async function readRights() {
   const me = await admin('GET', 'me').catch(() => ({ admin_actions: [] }));
   session.rights = new Set(me.admin_actions.map(action => action.replace('admin:', '')));
+  session.dialect = me.dialect;
   if (me.own_keys || (session.root && may('CreateServiceAccount'))) session.rights.add('OwnKeys');
 }
 

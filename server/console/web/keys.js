@@ -1,5 +1,6 @@
 // keys.js: access keys. Operators manage everybody's on the page of the users, and each user their own here.
 import { admin, may, session } from './api.js';
+import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
 import { date, day, encode } from './format.js';
 import {
   ask, badge, button, copyField, dialog, field, h, heading, hidden, input, later, refresh, select, table,
@@ -8,6 +9,7 @@ import { words } from './words.js';
 
 const say = words.keys;
 
+const isDocument = policy => policy.startsWith('{');
 const dayOf = when => new Date(when - new Date(when).getTimezoneOffset() * 60000).toISOString().slice(0, 10);
 
 // Returns the fields for a key's name and end, and a function that reads those that were changed.
@@ -27,28 +29,33 @@ export function askKey(user) {
   const kind = select(say.policies);
   const custom = h('textarea', { spellcheck: 'false', required: true });
   const customField = field(say.custom, custom, say.customHint);
-  const showCustom = () => { customField.hidden = custom.disabled = kind.value !== 'custom'; };
+  const [dialect, readDialect] = dialectField();
+  const showCustom = () => { dialect.hidden = customField.hidden = custom.disabled = kind.value !== 'custom'; };
   kind.addEventListener('change', showCustom);
   showCustom();
-  ask(say.add, [labels, field(say.policy, kind), customField], words.create, async () => {
+  ask(say.add, [labels, field(say.policy, kind), customField, dialect], words.create, async () => {
     // The server takes a blank policy for readwrite.
     const policy = custom.disabled ? kind.value : custom.value.trim();
     if (!policy) throw new Error(say.customHint);
-    const key = await admin('POST', 'keys', { user, policy, ...readLabels() });
+    const chosen = isDocument(policy) ? readDialect() : undefined;
+    const key = await admin('POST', 'keys', { user, policy, dialect: chosen, ...readLabels() });
     refresh();
     dialog(say.keyOf(user),
-      [h('p', say.once), copyField(words.accessKey, key.access_key), copyField(words.secretKey, key.secret_key)]);
+      [h('p', say.once), copyField(words.accessKey, key.access_key), copyField(words.secretKey, key.secret_key),
+        warningsOf(key)]);
   });
 }
 
 export const stateOf = ({ enabled }) => !enabled && badge(words.disabled);
 
 // Returns the buttons that disable, enable and delete the key, user or group at `path`.
-export function switches({ enabled }, name, path, warning, { mayDisable = true, mayDelete = true } = {}) {
+export function switches({ enabled }, name, path, warning, { mayDisable = true, mayDelete = true, afterDelete } = {}) {
   const change = (method, body) => admin(method, path, body).then(refresh);
-  const confirm = (title, label, ...request) =>
-    button(label, () => ask(title, h('p', warning), label, () => change(...request), { danger: true }),
+  const confirm = (title, label, method, body) => {
+    const content = () => [h('p', warning), method === 'DELETE' && afterDelete && h('p', afterDelete)];
+    return button(label, () => ask(title, content(), label, () => change(method, body), { danger: true }),
       { 'aria-label': title });
+  };
   return [
     mayDisable && (enabled
       ? confirm(words.disableNamed(name), words.disable, 'PUT', { enabled: false })
@@ -64,12 +71,14 @@ function keyControls(key) {
   const title = words.editNamed(key.access_key);
   const edit = () => {
     const [labels, readLabels] = labelFields(key);
-    ask(title, labels, words.save, async () => {
-      if (Object.values(readLabels()).some(value => value !== undefined)) await admin('PUT', path, readLabels());
+    const [dialect, readDialect] = dialectField(key.dialect);
+    ask(title, [labels, isDocument(key.policy) && dialect], words.save, async () => {
+      const changes = { ...readLabels(), dialect: readDialect() };
+      if (Object.values(changes).some(value => value !== undefined)) showWarnings(await admin('PUT', path, changes));
       refresh();
     });
   };
-  const mayDisable = own || may('UpdateServiceAccount');
+  const mayDisable = (own && session.dialect !== 'minio') || may('UpdateServiceAccount');
   return [mayDisable && button(words.edit, edit, { 'aria-label': title }),
     switches(key, key.access_key, path, say.warning, { mayDisable, mayDelete: own || may('RemoveServiceAccount') })];
 }
@@ -80,7 +89,8 @@ export function keyTable(keys) {
     [hidden(words.actions), 'actions']];
   return h('div.keys', table(columns, keys.map(key => [
     [key.name && [h('strong', h('bdi', key.name)), ' '], h('code', key.access_key), stateOf(key),
-      key.expired && badge(say.ended), h('small', say.policies[key.policy] ?? key.policy)],
+      key.expired && badge(say.ended), isDocument(key.policy) && dialectBadge(key),
+      h('small', say.policies[key.policy] ?? key.policy), warningsOf(key)],
     key.created && day(key.created),
     key.expires ? date(key.expires) : say.never,
     h('div.row', keyControls(key)),

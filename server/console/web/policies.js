@@ -1,5 +1,6 @@
 // policies.js: named policies, and the choice with which they are attached to users and groups.
 import { admin, may, putPolicy } from './api.js';
+import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
 import { encode } from './format.js';
 import { switches } from './keys.js';
 import { filtered } from './places.js';
@@ -64,13 +65,16 @@ function askStatement(editor) {
 function askPolicy(policy) {
   const name = input({ required: true, value: policy?.name });
   const editor = h('textarea', { spellcheck: 'false', required: true }, policy && indent(policy.document));
+  const [dialect, readDialect] = dialectField(policy?.dialect);
   const content = [!policy && field(words.name, name), field(say.document, editor, say.documentHint),
-    h('div.row', button(say.addBucket, () => askStatement(editor)))];
+    h('div.row', button(say.addBucket, () => askStatement(editor))), dialect, policy && warningsOf(policy)];
   ask(policy ? words.editNamed(policy.name) : say.add, content, policy ? words.save : words.create, async () => {
     const typed = name.value.trim();
     if (!policy && (await listOf('policies')).some(other => other.name === typed)) throw new Error(say.exists(typed));
-    await putPolicy(encode(typed), editor.value);
+    const chosen = readDialect() ?? policy?.dialect;
+    const answer = await putPolicy(`name=${encode(typed)}${chosen ? `&dialect=${chosen}` : ''}`, editor.value);
     refresh();
+    showWarnings(answer);
   });
 }
 
@@ -78,7 +82,7 @@ function policyRow(policy, holders) {
   const { name, builtin } = policy;
   const view = () => dialog(name, h('pre.names', { tabindex: 0 }, indent(policy.document)));
   return [
-    [h('strong', name), builtin && badge(say.builtin)], someOf(holders(name)),
+    [h('strong', name), builtin && badge(say.builtin), dialectBadge(policy), warningsOf(policy)], someOf(holders(name)),
     h('div.row',
       !builtin && may('CreatePolicy')
         ? button(words.edit, () => askPolicy(policy), { 'aria-label': words.editNamed(name) })

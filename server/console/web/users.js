@@ -1,5 +1,6 @@
 // users.js: users, with their groups, policies, quotas and access keys.
 import { admin, may } from './api.js';
+import { dialectBadge, dialectField } from './dialects.js';
 import { encode } from './format.js';
 import { askKey, keyTable, stateOf, switches } from './keys.js';
 import { filtered } from './places.js';
@@ -21,17 +22,27 @@ function rightsFields(user) {
   // As on the command line, a user's first group or policy ends this right unless the operator says otherwise.
   let decided = user.groups.length + user.policies.length > 0;
   const onchange = () => { if (!decided) makes.checked = user.create_buckets && !Object.keys(links()).length; };
-  const asked = () => decided && (makes.checked !== user.create_buckets || Object.keys(links()).length > 0);
+  const [dialect, readDialect] = dialectField(user.dialect);
+  // A user of the dialect minio always needs a policy to make buckets.
+  const makesField = checkbox(say.makesBuckets, makes);
+  const showMakes = () => { makesField.hidden = (readDialect() ?? user.dialect) === 'minio'; };
+  dialect.addEventListener('change', showMakes);
+  showMakes();
+  const asked = () =>
+    decided && !makesField.hidden && (makes.checked !== user.create_buckets || Object.keys(links()).length > 0);
   return [
-    [h('div.stack', { onchange }, groups.element, policies.element), policies && checkbox(say.makesBuckets, makes)],
-    () => ({ ...links(), ...policies && asked() && { create_buckets: makes.checked } }),
+    [h('div.stack', { onchange }, groups.element, policies.element), policies && [makesField, dialect]],
+    () => ({
+      ...links(), ...policies && asked() && { create_buckets: makes.checked },
+      ...readDialect() && { dialect: readDialect() },
+    }),
   ];
 }
 
 function askUser() {
   const name = input({ required: true });
   const fullName = input();
-  const [rights, readRights] = rightsFields({ groups: [], policies: [], create_buckets: true });
+  const [rights, readRights] = rightsFields({ groups: [], policies: [], create_buckets: true, dialect: 'aws' });
   ask(say.add, [field(words.name, name), field(say.fullName, fullName), rights], words.create, async () => {
     const names = { name: name.value.trim(), display_name: fullName.value || undefined };
     await admin('POST', 'users', { ...names, ...readRights() });
@@ -50,8 +61,10 @@ function askRights(user) {
 function userControls(user) {
   if (user.source === 'configuration') return badge(words.configured);
   return [
-    switches(user, user.name, pathOf(user), say.warning,
-      { mayDisable: may(user.enabled ? 'DisableUser' : 'EnableUser'), mayDelete: may('DeleteUser') }),
+    switches(user, user.name, pathOf(user), say.warning, {
+      mayDisable: may(user.enabled ? 'DisableUser' : 'EnableUser'), mayDelete: may('DeleteUser'),
+      afterDelete: say.nameStays,
+    }),
     (mayAttach() || may('AddUserToGroup'))
       && button(say.rights, () => askRights(user), { 'aria-label': say.rightsOf(user.name) }),
   ];
@@ -60,7 +73,8 @@ function userControls(user) {
 function userCard(user, keys, held) {
   return h('section.card', { 'aria-label': user.name },
     h('div.heading',
-      h('div', h('h2', user.name, stateOf(user)), user.display_name !== user.name && h('small', user.display_name)),
+      h('div', h('h2', user.name, stateOf(user), dialectBadge(user)),
+        user.display_name !== user.name && h('small', user.display_name)),
       h('div.row', userControls(user),
         may('SetBucketQuota')
           && button(words.quota.title, () => askUserQuota(user.name), { 'aria-label': words.quota.ofUser(user.name) }),

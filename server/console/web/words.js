@@ -331,6 +331,7 @@ export const words = {
     fullName: 'Display name (optional)',
     filter: 'Filter by name, group or policy…',
     rights: 'Rights',
+    nameStays: 'A bucket policy that names this user will apply to any new user of the same name.',
     makesBuckets: 'May make buckets, also if no policy allows it',
     rightsOf: user => `Rights of ${user}`,
     warning: 'All keys of this user stop working. The user’s buckets stay.',
@@ -363,6 +364,14 @@ export const words = {
     warning: 'The policies of this group no longer apply to its members, neither what they allow nor what they deny.',
     none: 'No groups yet',
     noneHint: 'A group gives its policies to all its members.',
+  },
+  dialects: {
+    title: 'Dialect',
+    hint: 'AWS and MinIO read the same policy differently, so a change can give or take rights.',
+    names: { aws: 'AWS', minio: 'MinIO' },
+    byServer: 'The server’s default',
+    minio: 'MinIO dialect',
+    savedWithWarnings: 'Saved, with warnings',
   },
   policies: {
     title: 'Policies',

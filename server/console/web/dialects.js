@@ -1,0 +1,18 @@
+// dialects.js: shows and chooses the dialect of a user or policy, and shows a policy's warnings.
+import { badge, dialog, field, h, select } from './ui.js';
+import { words } from './words.js';
+
+const say = words.dialects;
+
+export const dialectBadge = ({ dialect }) => dialect === 'minio' && badge(say.minio);
+export const warningsOf = ({ warnings = [] }) => warnings.map(text => h('p.caution.warn', text));
+
+export function showWarnings(answer) {
+  if (answer.warnings) dialog(say.savedWithWarnings, warningsOf(answer));
+}
+
+// Returns the field, and a function that reads the choice if it was changed. Without `current` the server decides.
+export function dialectField(current = '') {
+  const choice = select({ ...!current && { '': say.byServer }, ...say.names }, current);
+  return [field(say.title, choice, say.hint), () => choice.value === current ? undefined : choice.value];
+}
