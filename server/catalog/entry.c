@@ -21,7 +21,7 @@ static _printf_(3, 4) int refuse(struct catalog_fault *fault, const char *field,
   return ERR_INVALID;
 }
 
-int catalog_policy_parse(enum catalog_section section, const json_t *document,
+int catalog_policy_parse(enum catalog_section section, const json_t *document, enum dialect dialect,
                          struct policy **ret_policy, const char **ret_why) {
   const bool of_key = section == CATALOG_KEYS;
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = of_key ? KEY_POLICY_BYTES_MAX
@@ -30,19 +30,55 @@ int catalog_policy_parse(enum catalog_section section, const json_t *document,
   *ret_why = of_key ? "as JSON it is longer than 4096 bytes" : "as JSON it is longer than 20 KiB";
   if (err < 0 || w.failed) return err < 0 ? err : ERR_INVALID;
   const struct slice text = slice_of(w.data, w.len);
-  err = section == CATALOG_BUCKETS ? policy_parse(text, DIALECT_AWS, ret_policy, ret_why)
-                                   : policy_parse_identity(text, DIALECT_AWS, ret_policy, ret_why);
+  err = section == CATALOG_BUCKETS ? policy_parse(text, dialect, ret_policy, ret_why)
+                                   : policy_parse_identity(text, dialect, ret_policy, ret_why);
   return err < 0 && err != -ENOMEM ? ERR_INVALID : err;
 }
 
-static int policy_check(enum catalog_section section, const json_t *document, const char *field,
-                        struct catalog_fault *fault) {
+/* Checks a document, and appends its JSON to `text`. Without a dialect it must be valid as aws. */
+static int policy_check(enum catalog_section section, const json_t *document, enum dialect dialect,
+                        struct byte_writer *text, struct catalog_fault *fault) {
   struct policy *policy = NULL;
-  const char *why = NULL;
-  if (!json_is_object(document)) return 0;
-  int err = catalog_policy_parse(section, document, &policy, &why);
+  const char *why = NULL, *why_minio = NULL;
+  const int err = catalog_policy_parse(section, document, dialect, &policy, &why);
+  const bool suits_minio =
+      err == ERR_INVALID && dialect == DIALECT_UNSET &&
+      catalog_policy_parse(section, document, DIALECT_MINIO, &policy, &why_minio) == 0;
   policy_free(policy);
-  return err == ERR_INVALID ? refuse(fault, field, "%s", why ? why : "it is no policy") : err;
+  if (err == ERR_INVALID)
+    return refuse(fault, section == CATALOG_POLICIES ? NULL : "policy", "%s%s",
+                  why ? why : "it is no policy",
+                  suits_minio ? " (a policy from MinIO needs `dialect: minio`)" : "");
+  if (err < 0) return err;
+  return catalog_document_write(document, text) < 0 || text->failed ? -ENOMEM : 0;
+}
+
+static int policy_field_settle(enum catalog_section section, json_t *entry,
+                               struct catalog_fault *fault) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = POLICY_BYTES_MAX};
+  const json_t *document = json_object_get(entry, "policy");
+  if (!catalog_is_document(document)) return 0;
+  if (json_object_get(document, "dialect") && catalog_dialect(entry) != DIALECT_MINIO)
+    return refuse(fault, "policy", "`dialect` belongs beside `policy`, not inside it");
+  const int err = policy_check(section, document, catalog_dialect(entry), &text, fault);
+  if (err < 0) return err;
+  json_t *settled = catalog_document_of(slice_of(text.data, text.len));
+  return json_object_set_new(entry, "policy", settled) < 0 ? -ENOMEM : 0;
+}
+
+static int named_policy_settle(json_t *entry, struct catalog_fault *fault) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = POLICY_BYTES_MAX};
+  _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(entry);
+  const enum dialect dialect = catalog_dialect(entry);
+  if (!document) return -ENOMEM;
+  if (dialect == DIALECT_UNSET && json_object_get(entry, "dialect"))
+    return refuse(fault, "dialect", "must be aws or minio");
+  const int err = policy_check(CATALOG_POLICIES, document, dialect, &text, fault);
+  if (err < 0) return err;
+  _cleanup_(catalog_unrefp) json_t *settled =
+      catalog_policy_entry(slice_of(text.data, text.len), dialect);
+  json_object_clear(entry);
+  return json_object_update(entry, settled) < 0 ? -ENOMEM : 0;
 }
 
 static int links_check(const json_t *entry, const char *field, struct catalog_fault *fault) {
@@ -77,7 +113,7 @@ static int secret_take(json_t *key, const struct catalog_secrets *secrets,
 }
 
 static int bucket_settle(json_t *bucket, struct catalog_fault *fault) {
-  int err = policy_check(CATALOG_BUCKETS, json_object_get(bucket, "policy"), "policy", fault);
+  int err = policy_field_settle(CATALOG_BUCKETS, bucket, fault);
   if (err == 0) err = catalog_settings_settle(bucket, fault);
   if (err < 0 || !json_is_true(json_object_get(bucket, "object_lock"))) return err;
   const char *versioning = catalog_text(bucket, "versioning");
@@ -93,10 +129,10 @@ int catalog_entry_settle(enum catalog_section section, const char *name, json_t 
     case CATALOG_POLICIES:
       if (builtin_policy_find(name) >= 0)
         return refuse(ret_fault, NULL, "this policy is built in; attach it without declaring it");
-      return policy_check(section, entry, NULL, ret_fault);
+      return named_policy_settle(entry, ret_fault);
     case CATALOG_KEYS:
       if (strcmp(catalog_text(entry, "policy"), "readwrite") == 0) json_object_del(entry, "policy");
-      err = policy_check(section, json_object_get(entry, "policy"), "policy", ret_fault);
+      err = policy_field_settle(section, entry, ret_fault);
       return err < 0 ? err : secret_take(entry, secrets, ret_fault);
     case CATALOG_BUCKETS:
       return bucket_settle(entry, ret_fault);

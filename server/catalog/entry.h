@@ -3,6 +3,7 @@
 #ifndef KOFN_SERVER_CATALOG_ENTRY_H
 #define KOFN_SERVER_CATALOG_ENTRY_H
 
+#include "server/catalog/document.h"
 #include "server/catalog/parse.h"
 #include "server/policy/policy.h"
 
@@ -13,6 +14,7 @@ _must_check_ int catalog_entry_settle(enum catalog_section section, const char *
 
 /* Parses the policy of an entry of this section. ERR_INVALID comes with a static message. */
 _must_check_ int catalog_policy_parse(enum catalog_section section, const json_t *document,
-                                      struct policy **ret_policy, const char **ret_why);
+                                      enum dialect dialect, struct policy **ret_policy,
+                                      const char **ret_why);
 
 #endif

@@ -46,6 +46,11 @@ static bool node_is_plain(const yaml_node_t *node) {
   return node_text(node) && node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
 }
 
+static bool node_is_block(const yaml_node_t *node) {
+  return node_text(node) && (node->data.scalar.style == YAML_LITERAL_SCALAR_STYLE ||
+                             node->data.scalar.style == YAML_FOLDED_SCALAR_STYLE);
+}
+
 static bool node_is_null(const yaml_node_t *node) {
   const char *text = node_text(node);
   return node_is_plain(node) && (!text[0] || !strcmp(text, "~") || !strcasecmp(text, "null"));
@@ -193,7 +198,7 @@ static json_t *read_free(struct reader *r, const yaml_node_t *node, bool typed) 
     _cleanup_(catalog_unrefp) json_t *members = members_of(r, node);
     value = made(r, node, json_object());
     json_object_foreach(members, name, member) {
-      const bool condition = typed || strcmp(name, "Condition") == 0;
+      const bool condition = typed || strcasecmp(name, "Condition") == 0;
       put(r, node, value, name, read_free(r, member_node(r, member, false), condition));
     }
   }
@@ -201,10 +206,26 @@ static json_t *read_free(struct reader *r, const yaml_node_t *node, bool typed) 
   return value;
 }
 
-static json_t *read_json_text(struct reader *r, const yaml_node_t *node) {
+/* The dialect minio accepts some JSON that jansson refuses, such as repeated fields. */
+static bool is_minio_policy(const char *text) {
+  struct policy *policy = NULL;
+  const char *why;
+  const bool valid = policy_parse(slice_str(text), DIALECT_MINIO, &policy, &why) == 0 ||
+                     policy_parse_identity(slice_str(text), DIALECT_MINIO, &policy, &why) == 0;
+  policy_free(policy);
+  return valid;
+}
+
+static json_t *read_json_text(struct reader *r, const struct catalog_shape *shape,
+                              const yaml_node_t *node) {
   json_error_t error;
-  json_t *value = json_loads(node_text(node), JSON_REJECT_DUPLICATES, &error);
-  return value ? value : refuse(r, node, "not JSON: %s, in its line %d", error.text, error.line);
+  _cleanup_(catalog_unrefp) json_t *value =
+      json_loads(node_text(node), JSON_REJECT_DUPLICATES, &error);
+  const bool is_entry = shape == catalog_entry_shape(CATALOG_POLICIES);
+  if (!is_entry && (value || is_minio_policy(node_text(node))))
+    return made(r, node, catalog_document_of(slice_str(node_text(node))));
+  return value ? TAKE(value)
+               : refuse(r, node, "not JSON: %s, in its line %d", error.text, error.line);
 }
 
 /* ---- the walk ---- */
@@ -222,7 +243,11 @@ static json_t *read_scalar(struct reader *r, const struct catalog_shape *shape,
     key_policy_trim(policy);
     text = policy;
   }
-  json_t *value = catalog_value_of(shape, text, wants);
+  /* YAML ends a block scalar with a line break, which is no part of a secret or a name. */
+  const bool trims = node_is_block(node) && (shape->secret || shape->valid || shape->choices);
+  char *line = trims ? strndup(text, trim_line_end(slice_str(text)).len) : NULL;
+  json_t *value = catalog_value_of(shape, line ? line : text, wants);
+  free(line);
   if (value) return value;
   if (shape->secret) return refuse(r, node, "must be %s", wants);
   return refuse(r, node, "`%.128s` is not %s", text, wants);
@@ -233,7 +258,7 @@ static json_t *read_document(struct reader *r, const struct catalog_shape *shape
   const char *text = node_text(node);
   if (node->type == YAML_MAPPING_NODE) return read_free(r, node, false);
   if (text && slice_starts_with(trim(slice_str(text)), SLICE_LIT("{")))
-    return read_json_text(r, node);
+    return read_json_text(r, shape, node);
   return shape->valid ? read_scalar(r, shape, node)
                       : refuse_kind(r, node, "a policy with Version and Statement");
 }
@@ -253,13 +278,14 @@ static void refuse_unknown(struct reader *r, const struct catalog_shape *record,
 }
 
 /* An empty value is what a template leaves of an unset variable. A key must not get a random secret
- * or lose its limit by that, and a lifecycle rule must not lose its filter. */
+ * or lose its limit by that, a lifecycle rule must not lose its filter, nor an entry its dialect. */
 static void read_member(struct reader *r, const struct catalog_shape *field,
                         const yaml_node_t *node, json_t *record) {
   const bool is_limit = field->kind == CATALOG_DOCUMENT && field->valid;
   if (node_is_null(node) && field->spares)
     refuse(r, node, "is empty, so the rule would delete more; give a value, or leave it out");
-  if (node_is_null(node) && !field->secret && !is_limit) return;
+  const bool is_dialect = strcmp(field->name, "dialect") == 0;
+  if (node_is_null(node) && !field->secret && !is_limit && !is_dialect) return;
   json_t *value = read_field(r, field, node);
   if (value && field->kind != CATALOG_DOCUMENT && catalog_value_is_usual(field, value))
     json_decref(TAKE(value));

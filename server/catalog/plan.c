@@ -9,6 +9,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
+#include "server/catalog/document.h"
 #include "server/catalog/rules.h"
 #include "server/catalog/write.h"
 #include "server/identity/principal.h"
@@ -45,6 +46,17 @@ static void keep(struct planner *p, json_t *to, const char *field) {
   if (is && !json_object_get(to, field)) put(p, to, field, json_incref(is));
 }
 
+/* Only a bucket stores an explicit `aws`; elsewhere that is the default. */
+static void dialect_fill(struct planner *p, json_t *to) {
+  if (catalog_dialect(to) == DIALECT_UNSET && catalog_dialect(p->c.from) == DIALECT_MINIO)
+    put(p, p->c.plan->notes, NULL,
+        catalog_words("the %s %s keeps the dialect minio, because its entry names none",
+                      catalog_entry_nouns[p->c.section], p->c.name));
+  keep(p, to, "dialect");
+  if (p->c.section != CATALOG_BUCKETS && catalog_dialect(to) == DIALECT_AWS)
+    json_object_del(to, "dialect");
+}
+
 static void bucket_fill(struct planner *p, json_t *to) {
   static const char *const lasting[] = {"owner", "pool", "location", "versioning", "object_lock"};
   const json_t *bound = json_object_get(p->c.ground->stored->moving, p->c.name);
@@ -57,9 +69,12 @@ static void bucket_fill(struct planner *p, json_t *to) {
   if (json_is_false(json_object_get(to, "object_lock"))) json_object_del(to, "object_lock");
 }
 
-/* Taking a user's last policy away must not give it more. */
+/* Taking a user's last policy away must not give it more. In the dialect minio, only a policy
+ * lets a user create buckets. */
 static void user_fill(struct planner *p, json_t *to) {
-  const bool may = json_object_get(to, "create_buckets") || catalog_user_creates_buckets(p->c.from);
+  const bool may =
+      json_object_get(to, "create_buckets") ||
+      (catalog_user_creates_buckets(p->c.from) && catalog_dialect(to) != DIALECT_MINIO);
   if (catalog_user_set_creates_buckets(to, may && catalog_user_creates_buckets(to)) < 0)
     p->err = -ENOMEM;
 }
@@ -72,15 +87,30 @@ static void field_add(struct planner *p, json_t *fields, const struct catalog_sh
                 to ? catalog_value_words(shape, to) : json_null()));
 }
 
+static void dialect_add(struct planner *p, json_t *fields) {
+  const struct catalog_case *c = &p->c;
+  const bool unset =
+      !c->from || (c->section == CATALOG_BUCKETS && !json_object_get(c->from, "dialect"));
+  if (!catalog_case_changes(c, "dialect")) return;
+  put(p, fields, NULL,
+      json_pack("{s:s, s:s?, s:s}", "field", "dialect", "from",
+                unset ? NULL : dialect_name(catalog_dialect(c->from)), "to",
+                dialect_name(catalog_dialect(c->to))));
+}
+
 static json_t *fields_changed(struct planner *p) {
   const struct catalog_case *c = &p->c;
   const struct catalog_shape *shape = catalog_entry_shape(c->section);
   json_t *fields = json_array();
+  dialect_add(p, fields);
   if (shape->kind != CATALOG_RECORD) {
-    if (!json_equal(c->from, c->to)) field_add(p, fields, shape, "document", c->from, c->to);
+    _cleanup_(catalog_unrefp) json_t *from = catalog_policy_document(c->from);
+    _cleanup_(catalog_unrefp) json_t *to = catalog_policy_document(c->to);
+    if (!json_equal(from, to)) field_add(p, fields, shape, "document", from, to);
     return fields;
   }
   for (const struct catalog_shape *f = shape->of; f->name; f++) {
+    if (strcmp(f->name, "dialect") == 0) continue;
     /* rules.c has compared an existing user's id, which the entry of root does not show. */
     if (!catalog_case_changes(c, f->name) || (c->from && strcmp(f->name, "canonical_id") == 0))
       continue;
@@ -111,6 +141,7 @@ static void entry_plan(struct planner *p, const char *name, const json_t *wanted
   c->to = to;
   if (!c->from && c->section == CATALOG_USERS && catalog_user_stays(c->ground, name))
     c->from = plain;
+  dialect_fill(p, to);
   if (c->section == CATALOG_USERS) user_fill(p, to);
   if (c->section == CATALOG_KEYS) keep(p, to, "secret_key");
   if (c->section == CATALOG_BUCKETS) bucket_fill(p, to);
@@ -198,8 +229,10 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
                       struct catalog_plan *ret) {
   struct planner p = {{wanted, ground, prune, ret, S3_ROOT_NAME}};
   *ret = (struct catalog_plan){json_array(), catalog_new(), json_copy(ground->stored->ids),
-                               json_array(), json_array(),  true};
-  if (!ret->changes || !ret->target || !ret->ids || !ret->notes || !ret->problems) return -ENOMEM;
+                               json_array(), json_array(),  json_array(),
+                               true};
+  if (!ret->changes || !ret->target || !ret->ids || !ret->notes || !ret->warnings || !ret->problems)
+    return -ENOMEM;
   if (ground->config->server.anonymous) s3_canonical_id_of("anonymous", p.c.usual_owner);
   ids_give(&p);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
@@ -220,7 +253,8 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
 }
 
 void catalog_plan_free(struct catalog_plan *plan) {
-  json_t *all[] = {plan->changes, plan->target, plan->ids, plan->notes, plan->problems};
+  json_t *all[] = {plan->changes, plan->target,   plan->ids,
+                   plan->notes,   plan->warnings, plan->problems};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *plan = (struct catalog_plan){0};
 }

@@ -2,8 +2,7 @@
  *
  * An entry says all about its subject, so a field that it leaves out goes back to its default. The
  * exceptions keep what the cluster has, because they cannot go back: a canonical id, a secret, and
- * a bucket's owner, pool, location, versioning and object lock. What the catalog does not name
- * stays, unless the plan prunes. A user that may not make buckets gets that right only by name. */
+ * a bucket's owner, pool, location, versioning and object lock. A dialect is kept too. What the catalog does not name stays, unless the plan prunes. A user that may not make buckets gets that right only by name. */
 #ifndef KOFN_SERVER_CATALOG_PLAN_H
 #define KOFN_SERVER_CATALOG_PLAN_H
 
@@ -25,6 +24,7 @@ struct catalog_plan {
   json_t *target;   /* a catalog of what is created or changed, with the fields that it keeps */
   json_t *ids;      /* of all users, the new ones too */
   json_t *notes;    /* sentences */
+  json_t *warnings; /* sentences about the policies of the catalog, changed or not */
   json_t *problems; /* see catalog_problem_add; with any, nothing may be done */
   bool only_early;  /* All problems may pass by themselves, as during a start or an upgrade. */
 };

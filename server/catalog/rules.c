@@ -111,6 +111,7 @@ static void bucket_policy_check(const struct catalog_case *c, const struct polic
   struct policy_denied denied = {.statement = 0};
   if (!policy_within(policy, slice_str(c->name)))
     refuse(c, "policy", "a resource is neither arn:aws:s3:::%s nor an object in it", c->name);
+  if (policy_dialect(policy) == DIALECT_MINIO) return;
   if (policy_allows_others(policy)) refuse(c, "policy", "Allow with NotPrincipal is not supported");
   while (policy_flaw_next_user(policy, &denied)) {
     char user[CONFIG_CANONICAL_ID_LEN + 2];
@@ -119,19 +120,43 @@ static void bucket_policy_check(const struct catalog_case *c, const struct polic
   }
 }
 
-static void policy_check(const struct catalog_case *c, const char *field, const json_t *document) {
+static void policy_warn(const struct catalog_case *c, const char *field,
+                        const struct policy *policy) {
+  char words[POLICY_FLAW_BYTES];
+  for (unsigned cursor = 0; policy_warning_next(policy, &cursor, words);)
+    json_array_append_new(c->plan->warnings,
+                          catalog_words("%s.%s%s: %s", catalog_section_names[c->section], c->name,
+                                        field ? ".policy" : "", words));
+}
+
+/* A stored policy that stays as it is gets its warnings, but is never refused. */
+static void policy_check(const struct catalog_case *c, const char *field, const json_t *document,
+                         bool changes) {
   struct policy *policy = NULL;
   char flaw[POLICY_FLAW_BYTES];
   const char *why = NULL;
-  if (!json_is_object(document)) return;
-  if (catalog_policy_parse(c->section, document, &policy, &why) < 0)
-    refuse(c, field, "%s", why ? why : "out of memory");
-  else if (policy_flaw_find(policy, flaw))
+  if (!catalog_is_document(document)) return;
+  if (catalog_policy_parse(c->section, document, catalog_dialect(c->to), &policy, &why) < 0) {
+    if (changes) refuse(c, field, "%s", why ? why : "out of memory");
+    return;
+  }
+  policy_warn(c, field, policy);
+  if (changes && policy_flaw_find(policy, flaw))
     refuse(c, field, "%s", flaw);
-  else if (c->section == CATALOG_BUCKETS)
+  else if (changes && c->section == CATALOG_BUCKETS)
     bucket_policy_check(c, policy);
-  if (policy && field && !policy_suits_old_hosts(policy)) level_check(c, field, LEVEL_HOLDERS);
+  if (field && !policy_suits_old_hosts(policy)) level_check(c, field, LEVEL_HOLDERS);
   policy_free(policy);
+}
+
+static void policy_field_check(const struct catalog_case *c) {
+  policy_check(c, "policy", json_object_get(c->to, "policy"),
+               catalog_case_changes(c, "policy") || catalog_case_changes(c, "dialect"));
+}
+
+static void named_policy_check(const struct catalog_case *c) {
+  _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(c->to);
+  policy_check(c, NULL, document, !json_equal(c->from, c->to));
 }
 
 /* ---- users and keys ---- */
@@ -156,6 +181,10 @@ static void user_check(const struct catalog_case *c) {
       (json_object_get(c->to, "policies") || json_object_get(c->to, "groups") ||
        !catalog_user_creates_buckets(c->to)))
     refuse(c, NULL, "root may do everything, and takes no policies or groups");
+  if (!configured && strcmp(c->name, S3_ROOT_NAME) == 0 && is_set_anew(c, "dialect"))
+    refuse(c, "dialect", "root has none; set server.dialect, or the dialect of its access key");
+  if (catalog_dialect(c->to) == DIALECT_MINIO && catalog_user_creates_buckets(c->to))
+    refuse(c, "create_buckets", "a user of the dialect minio needs a policy for that");
   if (!user_name_suits_old_hosts(c->name)) level_check(c, NULL, LEVEL_HOLDERS);
   level_check(c, "create_buckets", LEVEL_HOLDERS);
   level_check(c, "quota", LEVEL_REPAIR);
@@ -181,7 +210,7 @@ static void key_check(const struct catalog_case *c) {
            catalog_text(c->from, "user"));
   else
     reference_check(c, "user", CATALOG_USERS, catalog_text(c->to, "user"));
-  if (is_set_anew(c, "policy")) policy_check(c, "policy", json_object_get(c->to, "policy"));
+  policy_field_check(c);
   level_check(c, "expires", LEVEL_HOLDERS);
 }
 
@@ -220,6 +249,20 @@ static void lasting_check(const struct catalog_case *c) {
   else if (json_object_get(c->to, "object_lock") && is_set_anew(c, "versioning") &&
            strcmp(catalog_text(c->to, "versioning"), "enabled") != 0)
     refuse(c, "versioning", "the bucket has object lock, which needs it to be enabled");
+}
+
+/* Users change before buckets. In between, this owner would have the full access that it has
+ * neither before nor after the apply. */
+static void dialect_order_check(const struct catalog_case *c) {
+  const char *owner = catalog_text(c->from, "owner");
+  if (catalog_dialect(c->from) == DIALECT_UNSET && catalog_dialect(c->to) == DIALECT_MINIO &&
+      catalog_dialect(catalog_entry(c->ground->stored->catalog, CATALOG_USERS, owner)) ==
+          DIALECT_MINIO &&
+      catalog_dialect(catalog_entry(c->wanted, CATALOG_USERS, owner)) == DIALECT_AWS)
+    refuse(c, "dialect",
+           "its owner `%s` would turn aws first, and briefly get full access; run `kofn bucket set "
+           "%s --dialect minio` before",
+           owner, c->name);
 }
 
 static void notifications_check(const struct catalog_case *c) {
@@ -274,10 +317,11 @@ static void bucket_check(const struct catalog_case *c) {
   }
   pool_check(c);
   if (c->from) lasting_check(c);
+  dialect_order_check(c);
   if (is_set_anew(c, "encryption") && !s3_sse_key_find(c->ground->config, slice_str(key)))
     refuse(c, "encryption", "encryption.keys of the configuration has no key%s%s",
            key[0] ? " named " : "", key);
-  if (is_set_anew(c, "policy")) policy_check(c, "policy", json_object_get(c->to, "policy"));
+  policy_field_check(c);
   if (is_set_anew(c, "notifications")) notifications_check(c);
   if (is_set_anew(c, "replication")) replication_check(c);
   if (json_object_get(c->to, "logging") && (c->prune || catalog_case_changes(c, "logging")))
@@ -294,7 +338,8 @@ void catalog_case_check(const struct catalog_case *c) {
   if (json_object_get(c->ground->stored->damaged, path))
     refuse(c, NULL, "the cluster's record of it is damaged; remove that first");
   if (c->section <= CATALOG_GROUPS) level_check(c, NULL, LEVEL_HOLDERS);
-  if (c->section == CATALOG_POLICIES && !json_equal(c->from, c->to)) policy_check(c, NULL, c->to);
+  level_check(c, "dialect", LEVEL_DIALECTS);
+  if (c->section == CATALOG_POLICIES) named_policy_check(c);
   if (c->section == CATALOG_GROUPS) links_check(c, CATALOG_POLICIES);
   if (c->section == CATALOG_USERS) user_check(c);
   if (c->section == CATALOG_KEYS) key_check(c);

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/catalog/document.h"
 #include "server/catalog/shape.h"
 #include "server/catalog/xml_fields.h"
 #include "server/s3/format/cors.h"
@@ -383,8 +384,8 @@ static int policy_write(const json_t *bucket, struct byte_writer *w, char *why) 
 }
 
 static int policy_read(json_t *bucket, struct slice text, const struct xml_node *root) {
-  json_t *policy = json_loadb((const char *)text.data, text.len, 0, NULL);
-  return policy ? set(bucket, "policy", policy) : ERR_CORRUPT;
+  _cleanup_(catalog_unrefp) json_t *policy = catalog_document_of(text);
+  return catalog_is_document(policy) ? set(bucket, "policy", TAKE(policy)) : ERR_CORRUPT;
 }
 
 static int public_access_check(struct slice xml, struct byte_writer *w, char *why) {

@@ -71,6 +71,7 @@ static bool is_key_policy(const char *text) {
 #define SHORT_NAME .valid = is_name, .wants = "a name of up to 63 bytes"
 #define DISPLAY .usual = "", .valid = is_display, .wants = "up to 128 bytes in one line"
 #define ENABLED "enabled", CATALOG_BOOL, .usual = "true"
+#define DIALECT "dialect", .choices = "aws minio "
 #define POLICIES "policies", .list = true, .sorted = true, POLICY_NAME
 #define COUNT(name, path) name, CATALOG_NUMBER, .element = path, .least = 1, .most = INT32_MAX
 #define FLAG(name, path) name, CATALOG_BOOL, .element = path, .usual = "false"
@@ -86,6 +87,7 @@ static const struct catalog_shape bucket_fields[] = {
   {"owner", USER_OR_ID},
   {"pool", SHORT_NAME},
   {"location", SHORT_NAME},
+  {DIALECT},
   {"versioning", .choices = "enabled suspended off "},
   {"object_lock", CATALOG_BOOL},
   {"retention", .element = "Rule/DefaultRetention",
@@ -174,6 +176,7 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
            {"display_name", DISPLAY},
            {"email", .usual = "", .valid = is_email, .wants = "up to 254 bytes in one line"},
            {ENABLED},
+           {DIALECT},
            {"create_buckets", CATALOG_BOOL},
            {"groups", .list = true, .sorted = true, POLICY_NAME},
            {POLICIES},
@@ -185,10 +188,11 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
            {"description", .usual = "", .valid = is_description,
             .wants = "up to 256 bytes in one line"},
            {"secret_key", .secret = true, .valid = is_secret,
-            .wants = "8 to 256 printable characters"},
+            .wants = "8 to 256 printable characters without a line break"},
            {"secret_key_file", .secret = true},
            {ENABLED},
            {"expires", CATALOG_TIME},
+           {DIALECT},
            {"policy", CATALOG_DOCUMENT, .usual = "readwrite", .valid = is_key_policy,
             .wants = "readwrite, readonly, up to 16 buckets such as "
                      "photos=readwrite,logs=readonly, or an IAM policy"})},

@@ -14,7 +14,7 @@ enum catalog_kind {
   CATALOG_NUMBER,
   CATALOG_SIZE,     /* a number of bytes, typed with a unit */
   CATALOG_TIME,     /* a text such as 2027-01-31T12:00:00Z */
-  CATALOG_DOCUMENT, /* a policy as an object, or a text where `valid` accepts that */
+  CATALOG_DOCUMENT, /* a policy (document.h), or a text where `valid` accepts that */
   CATALOG_RECORD,   /* `of` lists the fields, and ends with a row of zeros */
   CATALOG_TABLE,    /* names that `valid` accepts, each with a value of the shape `of` */
 };

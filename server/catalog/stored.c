@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/catalog/document.h"
 #include "server/catalog/settings.h"
 #include "server/catalog/write.h"
 #include "server/identity/builtin.h"
@@ -80,9 +81,12 @@ static int link_id_note(struct catalog_stored *s, enum catalog_section section, 
 static int policy_add(struct catalog_stored *s, const char *name, struct slice text) {
   struct policy_record r;
   if (!link_name_valid(name) || policy_record_parse(text, &r) < 0) return ERR_CORRUPT;
-  json_t *document = json_loads(r.document, 0, NULL);
-  if (!document) return ERR_CORRUPT;
-  return entry_add(s, CATALOG_POLICIES, name, document,
+  const enum dialect dialect = r.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET;
+  _cleanup_(catalog_unrefp) json_t *entry = catalog_policy_entry(slice_str(r.document), dialect);
+  /* Only the dialect minio has valid documents that need the form of a text. */
+  if (!entry || (dialect != DIALECT_MINIO && json_object_get(entry, "document")))
+    return ERR_CORRUPT;
+  return entry_add(s, CATALOG_POLICIES, name, TAKE(entry),
                    link_id_note(s, CATALOG_POLICIES, name, r.id));
 }
 
@@ -105,6 +109,7 @@ static int user_add(struct catalog_stored *s, const char *name, struct slice tex
   put_text(entry, "display_name", r.display_name, name, &err);
   put_text(entry, "email", r.email, "", &err);
   if (!r.enabled) put(entry, "enabled", json_false(), &err);
+  put_text(entry, "dialect", dialect_name(r.dialect), "aws", &err);
   put(entry, "create_buckets", json_boolean(!r.needs_policy), &err);
   links_put(entry, "groups", &r.groups, &err);
   links_put(entry, "policies", &r.policies, &err);
@@ -118,11 +123,12 @@ static int key_add(struct catalog_stored *s, const char *name, struct slice text
   if (key_record_parse(text, &r) < 0 || strcmp(r.access_key, name) != 0) return ERR_CORRUPT;
   json_t *entry = json_pack("{s:s, s:s, s:s}", "user", r.user, "canonical_id", r.canonical_id,
                             "secret_key", r.secret_key);
-  json_t *policy = r.policy[0] == '{' ? json_loads(r.policy, 0, NULL) : NULL;
+  json_t *policy = r.policy[0] == '{' ? catalog_document_of(slice_str(r.policy)) : NULL;
   if (policy)
     put(entry, "policy", policy, &err);
   else
     put_text(entry, "policy", r.policy, "readwrite", &err);
+  put_text(entry, "dialect", dialect_name(r.dialect), "aws", &err);
   put_text(entry, "name", r.name, "", &err);
   put_text(entry, "description", r.description, "", &err);
   if (!r.enabled) put(entry, "enabled", json_false(), &err);
@@ -192,7 +198,8 @@ static json_t *bucket_ids_of(const struct bucket_info *info) {
   char uuid[ID128_HEX_LEN + 1], settings[ID128_HEX_LEN + 1];
   uuid_text(&info->uuid, uuid);
   id128_hex(&info->settings, settings);
-  return json_pack("{s:s, s:s}", "uuid", uuid, "settings", settings);
+  return json_pack("{s:s, s:s, s:i}", "uuid", uuid, "settings", settings, "dialect",
+                   (int)info->dialect);
 }
 
 bool catalog_stored_has_seen(const struct catalog_stored *s, const struct bucket_info *info) {
@@ -210,6 +217,8 @@ int catalog_stored_add_bucket(struct catalog_stored *s, const struct bucket_info
   put_text(entry, "owner", info->owner, "", &err);
   put_text(entry, "pool", pool, "", &err);
   put_text(entry, "location", info->location, "", &err);
+  if (info->dialect != DIALECT_UNSET)
+    put_text(entry, "dialect", dialect_name(info->dialect), "", &err);
   put_text(entry, "versioning", states[info->versioning], "", &err);
   put(s->bucket_ids, info->name, bucket_ids_of(info), &err);
   if (err == 0 && !id128_is_zero(&info->settings))

@@ -85,9 +85,9 @@ static void write_member(struct writer *w, const struct catalog_shape *shape, co
 
 /* A policy's members get the order in which people read them, and all others that of the names. */
 static void write_table(struct writer *w, const struct catalog_shape *shape, const json_t *object) {
-  static const char *const first[] = {"Version",   "Id",           "Sid",    "Effect",
-                                      "Principal", "NotPrincipal", "Action", "NotAction",
-                                      "Resource",  "NotResource"};
+  static const char *const first[] = {"dialect",   "Version",   "Id",           "Sid",
+                                      "Effect",    "Principal", "NotPrincipal", "Action",
+                                      "NotAction", "Resource",  "NotResource"};
   const bool table = shape && shape->kind == CATALOG_TABLE;
   const size_t first_count = table ? 0 : ARRAY_LEN(first);
   const char **keys = catalog_sorted_keys(object);

@@ -169,7 +169,7 @@ static bool statement_is_refused(const struct rewrite *r, const json_t *s,
   const enum catalog_section as = r->section == CATALOG_KEYS ? CATALOG_POLICIES : r->section;
   struct policy *policy = NULL;
   const char *words = NULL;
-  bool refused = !alone || catalog_policy_parse(as, alone, &policy, &words) < 0;
+  bool refused = !alone || catalog_policy_parse(as, alone, DIALECT_AWS, &policy, &words) < 0;
   snprintf(why, POLICY_FLAW_BYTES, "%s", refused && words ? words : "out of memory");
   refused = refused || policy_flaw_find(policy, why);
   policy_free(policy);

@@ -26,7 +26,8 @@ static void check_text(const json_t *catalog) {
 }
 
 static void check_settings(const json_t *bucket) {
-  static const char *const apart[] = {"owner", "pool", "location", "versioning", "quota", "grants"};
+  static const char *const apart[] = {"owner", "pool",   "location", "versioning",
+                                      "quota", "grants", "dialect"};
   _cleanup_(byte_writer_free) struct byte_writer document = {.max = CATALOG_BYTES_MAX};
   _cleanup_(catalog_unrefp) json_t *stored = json_copy((json_t *)bucket);
   _cleanup_(catalog_unrefp) json_t *loaded = json_object();
@@ -43,7 +44,7 @@ static void check_plan(const json_t *catalog) {
   _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
   size_t entries = 0;
   FUZZ_CHECK(catalog_stored_open(&stored) == 0 && catalog_stored_finish(&stored) == 0);
-  const struct catalog_ground ground = {&stored, &config, NULL, LEVEL_HOLDERS};
+  const struct catalog_ground ground = {&stored, &config, NULL, LEVEL_NEWEST};
   FUZZ_CHECK(catalog_plan_make(catalog, &ground, true, &plan) == 0);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
     entries += json_object_size(catalog_entries(catalog, (enum catalog_section)s));

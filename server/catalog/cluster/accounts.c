@@ -5,6 +5,7 @@
 
 #include "config/base/err.h"
 #include "server/catalog/cluster/change.h"
+#include "server/catalog/document.h"
 #include "server/directory/directory.h"
 #include "server/identity/users_root.h"
 
@@ -32,17 +33,28 @@ static void put(json_t **in, const char *field, json_t *value) {
   if (json_object_set_new(*in, field, value) < 0) json_decref(TAKE(*in));
 }
 
-/* Returns the request's body, or NULL without memory. */
+static json_t *policy_body_of(const json_t *entry) {
+  _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(entry);
+  return json_is_string(document) ? json_loads(json_string_value(document), 0, NULL)
+                                  : TAKE(document);
+}
+
+/* Returns the request's body, or NULL without memory. A policy always comes with its dialect, so
+ * that both change in one step and the host's default has no say. */
 static json_t *body_of(const struct catalog_changing *c, const json_t *change) {
   const enum catalog_section section = catalog_change_section(change);
   const json_t *entry = catalog_change_target(c, change), *one;
   const char *name = catalog_text(change, "name");
   size_t i;
-  if (section == CATALOG_POLICIES) return json_incref((json_t *)entry);
-  json_t *in = json_object();
+  json_t *in = section == CATALOG_POLICIES ? policy_body_of(entry) : json_object();
+  if (section == CATALOG_POLICIES || catalog_change_has(change, "policy") ||
+      catalog_change_has(change, "dialect"))
+    put(&in, "dialect", json_string(dialect_name(catalog_dialect(entry))));
+  if (section == CATALOG_POLICIES) return in;
   json_array_foreach(json_object_get(change, "fields"), i, one) {
     const char *field = catalog_text(one, "field");
-    if (strcmp(field, "quota") != 0) put(&in, field, field_value(entry, field));
+    if (strcmp(field, "quota") != 0 && strcmp(field, "dialect") != 0)
+      put(&in, field, field_value(entry, field));
   }
   if (section == CATALOG_USERS)
     put(&in, "create_buckets", json_boolean(catalog_user_creates_buckets(entry)));

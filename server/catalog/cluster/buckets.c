@@ -1,6 +1,6 @@
 /* buckets.c: makes, changes or deletes one bucket of a plan.
  *
- *   create or look up -> versioning -> all settings in one document
+ *   create or look up -> versioning -> the dialect and all settings in one step
  *
  * Versioning comes first, because object lock needs it. */
 #include <errno.h>
@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "server/catalog/cluster/change.h"
+#include "server/catalog/document.h"
 #include "server/catalog/settings.h"
 #include "server/s3/meta/new_bucket.h"
 #include "storage/object/bucket/delete.h"
@@ -36,7 +37,8 @@ static void step_versioned(void *arg, int err, const struct bucket_info *info) {
   if (err < 0)
     step_end(s, err, NULL);
   else
-    bucket_settings_change(s->c->o, info, step_edit, step_end, s);
+    bucket_settings_change_dialect(s->c->o, info, catalog_dialect(s->entry), step_edit, step_end,
+                                   s);
 }
 
 static void step_found(void *arg, int err, const struct bucket_info *info) {
@@ -71,7 +73,8 @@ static void step_create(struct bucket_step *s, struct slice name) {
     step_end(s, ERR_CONFLICT, NULL);
   else
     bucket_create(s->c->o, name, (unsigned)pool, slice_str(catalog_text(s->entry, "owner")),
-                  slice_str(catalog_text(s->entry, "location")), DIALECT_UNSET, step_found, s);
+                  slice_str(catalog_text(s->entry, "location")), catalog_dialect(s->entry),
+                  step_found, s);
 }
 
 void catalog_bucket_change(struct catalog_changing *c, const json_t *change) {

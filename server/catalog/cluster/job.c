@@ -101,6 +101,9 @@ static void file_log(const struct catalog_job *job, const json_t *report) {
   json_array_foreach(json_object_get(report, "notes"), i, item) {
     log_warn("catalog", "%s: %s", file, json_string_value(item));
   }
+  json_array_foreach(json_object_get(report, "warnings"), i, item) {
+    log_warn("catalog", "%s: %s", file, json_string_value(item));
+  }
   json_array_foreach(job->made, i, item) created += catalog_change_is(item, "create");
   const char *state = catalog_text(report, "state");
   if (strcmp(state, "done") == 0)
@@ -115,6 +118,7 @@ static void file_log(const struct catalog_job *job, const json_t *report) {
 /* Takes the report over, which holds what is special about the outcome. */
 static void job_end(struct catalog_job *job, json_t *report) {
   if (job->order.verb == CATALOG_APPLY) json_object_set(report, "changes", job->made);
+  if (job->plan.warnings) json_object_set(report, "warnings", job->plan.warnings);
   if (job->order.file) file_log(job, report);
   round_clear(job);
   catalog_parsed_free(&job->parsed);
