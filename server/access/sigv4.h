@@ -8,7 +8,8 @@
  * The canonical request is made from the request as it was received. Where the client's own
  * spelling of path or query differs from the canonical one, that spelling is tried as well: curl
  * signs the query as typed, s3fs a path and query with bare slashes. All spellings that are tried
- * decode to the same request, so nothing is signed that was not meant.
+ * decode to the same request, so nothing is signed that was not meant. Clients also differ in
+ * which white space of a header they sign as one blank, and each of their rules is tried.
  *
  * Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)". */
 #ifndef KOFN_SERVER_ACCESS_SIGV4_H

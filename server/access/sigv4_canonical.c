@@ -12,6 +12,7 @@
 #include "server/http/token.h"
 
 #define DECODED_BYTES_MAX HTTP_TARGET_BYTES_MAX
+#define OTHER_SPACES (SIGV4_TABS | SIGV4_UNICODE_SPACES)
 
 struct pair {
   struct slice name, value; /* encoded */
@@ -89,8 +90,45 @@ static bool put_query(struct byte_writer *w, const struct sigv4 *a, struct slice
   return ok;
 }
 
+/* Returns the length of the white space character at text[at], or 0 if there is none. */
+static size_t space_len(struct slice text, size_t at, unsigned spelling) {
+  static const char *const spaces[] = {"\xc2\x85", u8"\u00a0", u8"\u1680", u8"\u2000", u8"\u2001",
+                                       u8"\u2002", u8"\u2003", u8"\u2004", u8"\u2005", u8"\u2006",
+                                       u8"\u2007", u8"\u2008", u8"\u2009", u8"\u200a", u8"\u2028",
+                                       u8"\u2029", u8"\u202f", u8"\u205f", u8"\u3000"};
+  const uint8_t first = text.data[at];
+  if (first < 0xc2 || !(spelling & SIGV4_UNICODE_SPACES)) return first == ' ' || first == '\t';
+  for (size_t i = 0; i < ARRAY_LEN(spaces); i++)
+    if (slice_starts_with(slice_of(text.data + at, text.len - at), slice_str(spaces[i])))
+      return strlen(spaces[i]);
+  return 0;
+}
+
+static bool has_other_spaces(const struct sigv4_request *r, unsigned spelling) {
+  for (unsigned i = 0; i < r->header_count; i++) {
+    const struct slice value = r->headers[i].value;
+    for (size_t at = 0; at < value.len; at++)
+      if (value.data[at] != ' ' && space_len(value, at, spelling)) return true;
+  }
+  return false;
+}
+
+/* Writes the words of a value with one blank between them. */
+static void put_words(struct byte_writer *w, struct slice value, unsigned spelling) {
+  const size_t begin = w->len;
+  bool after_space = false;
+  for (size_t at = 0; at < value.len;) {
+    const size_t space = space_len(value, at, spelling);
+    if (!space && after_space && w->len > begin) put_u8(w, ' ');
+    if (!space) put_u8(w, value.data[at]);
+    after_space = space > 0;
+    at += space ? space : 1;
+  }
+}
+
 /* The values of one header, trimmed, runs of blanks as one, repeated ones joined by commas. */
-static void put_header(struct byte_writer *w, const struct sigv4_request *r, struct slice name) {
+static void put_header(struct byte_writer *w, const struct sigv4_request *r, struct slice name,
+                       unsigned spelling) {
   bool first = true;
   put_bytes(w, name);
   put_u8(w, ':');
@@ -98,6 +136,10 @@ static void put_header(struct byte_writer *w, const struct sigv4_request *r, str
     if (!slice_eq(r->headers[i].name, name)) continue;
     if (!first) put_u8(w, ',');
     first = false;
+    if (spelling & OTHER_SPACES) {
+      put_words(w, r->headers[i].value, spelling);
+      continue;
+    }
     /* Word by word, because a session token is one word of up to some kilobytes. */
     for (struct slice left = r->headers[i].value; left.len > 0;) {
       const uint8_t *blank = memchr(left.data, ' ', left.len);
@@ -110,13 +152,13 @@ static void put_header(struct byte_writer *w, const struct sigv4_request *r, str
   put_u8(w, '\n');
 }
 
-static void put_headers(struct byte_writer *w, const struct sigv4_request *r,
-                        const struct sigv4 *a) {
+static void put_headers(struct byte_writer *w, const struct sigv4_request *r, const struct sigv4 *a,
+                        unsigned spelling) {
   struct slice list = a->signed_headers;
   while (list.len > 0) {
     const uint8_t *semi = memchr(list.data, ';', list.len);
     size_t n = semi ? (size_t)(semi - list.data) : list.len;
-    put_header(w, r, slice_of(list.data, n));
+    put_header(w, r, slice_of(list.data, n), spelling);
     n = MIN(n + 1, list.len);
     list = slice_of(list.data + n, list.len - n);
   }
@@ -126,6 +168,7 @@ static void put_headers(struct byte_writer *w, const struct sigv4_request *r,
 
 bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
                      unsigned spelling, struct byte_writer *w) {
+  if (spelling & OTHER_SPACES && !has_other_spaces(r, spelling)) return false;
   put_bytes(w, r->method);
   put_u8(w, '\n');
   if (spelling & SIGV4_RAW_PATH) {
@@ -152,7 +195,7 @@ bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struc
     return false;
   }
   put_u8(w, '\n');
-  put_headers(w, r, a);
+  put_headers(w, r, a, spelling);
   put_u8(w, '\n');
   put_bytes(w, payload);
   return true;

@@ -7,7 +7,10 @@
 /* A spelling: which parts stand as they were received instead of decoded and encoded again. */
 #define SIGV4_RAW_PATH 1u
 #define SIGV4_RAW_QUERY 2u
-#define SIGV4_SPELLINGS 4u
+/* At most one of these says what else counts as a blank in a header's value. */
+#define SIGV4_TABS 4u           /* as in the SDK for Java */
+#define SIGV4_UNICODE_SPACES 8u /* and tabs, as in boto3 and minio-go */
+#define SIGV4_SPELLINGS 12u
 
 /* Writes the canonical request in one spelling. Returns false if that spelling cannot be made or
  * equals the canonical one. */

@@ -100,7 +100,9 @@ static void entry_client(struct entry *e) {
   char tls[16] = "";
   const struct slice version = s3_param(e->op, "versionId");
   const char *place = scheme ? "QueryString" : NULL;
-  if (http_header_find(req, "authorization").data) place = "AuthHeader";
+  const bool presigned = (scheme == S3_SCHEME_V4 && e->op->auth.v4.presigned) ||
+                         (scheme == S3_SCHEME_V2 && e->op->auth.v2.presigned);
+  if (!presigned && http_header_find(req, "authorization").data) place = "AuthHeader";
   if (form) place = "HtmlForm";
   if (req->origin.tls_version) snprintf(tls, sizeof tls, "TLSv1.%d", req->origin.tls_version % 10);
   s3_log_url(e->line, "referer", http_header_find(req, "referer"));

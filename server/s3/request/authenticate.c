@@ -173,6 +173,8 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
   op->auth.access_key = (struct slice){NULL, 0};
   if (headers > 1)
     return auth_refuse(op, S3E_INVALID_REQUEST, "There is more than one Authorization header.");
+  /* A browser also sends its site's own credentials, such as Basic, with a presigned URL. */
+  if ((v4 || v2) && !prefix_is(http_header_find(op->req, "authorization"), "aws")) headers = 0;
   if (headers + v4 + v2 > 1)
     return auth_refuse(op, S3E_INVALID_ARGUMENT,
                        "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "

@@ -84,7 +84,10 @@ static enum s3_error payload_sha256(struct s3_op *op) {
   struct s3_payload *p = &op->payload;
   struct slice claim = payload_claim(op);
   if (!claim.data || slice_eq(claim, slice_str(SIGV4_UNSIGNED_PAYLOAD))) return S3E_NONE;
-  if (claim.len == 2 * SHA256_LEN && hex_decode(claim, p->sha256, SHA256_LEN) == 0) {
+  /* Some clients add the hash in base64 to a presigned URL's request. */
+  const bool presigned = op->auth.scheme == S3_SCHEME_V4 && op->auth.v4.presigned;
+  if ((claim.len == 2 * SHA256_LEN && hex_decode(claim, p->sha256, SHA256_LEN) == 0) ||
+      (presigned && base64_decode(claim, p->sha256, SHA256_LEN) == SHA256_LEN)) {
     p->has_sha256 = true;
     return S3E_NONE;
   }

@@ -36,6 +36,7 @@ class Signed:
         self.access, self.secret, self.region = cluster.access_key, cluster.secret_key, "us-east-1"
         self.now = datetime.datetime.now(datetime.timezone.utc)
         self.port, self.service = h.s3_port, "s3"
+        self.spell = lambda value: " ".join(value.split())  # a header's value as it is signed
 
     @property
     def timestamp(self):
@@ -53,7 +54,7 @@ class Signed:
 
     def _signature(self, query, names, payload):
         canonical = "\n".join([self.method, quote(urllib.parse.unquote(self.path), "/"), self.canonical_query(query),
-                               *(f"{n}:{' '.join(str(self.headers[n]).split())}" for n in names), "", ";".join(names),
+                               *(f"{n}:{self.spell(str(self.headers[n]))}" for n in names), "", ";".join(names),
                                payload])
         text = "\n".join(["AWS4-HMAC-SHA256", self.timestamp, self.scope,
                           hashlib.sha256(canonical.encode()).hexdigest()])
