@@ -45,12 +45,18 @@ static int children_check(struct parse *p, const struct xml_node *node, const ch
   return 0;
 }
 
+/* `mc replicate export` writes an empty Status for each option that a rule lacks. */
+static bool is_unset_option(const struct xml_node *n) {
+  return n && xml_is(n, "Status") && !n->child && !xml_trimmed(n).len && !xml_is(n->parent, "Rule");
+}
+
 /* Reads the Status of an element. Without the element, *ret stays as it is. */
 static int status_parse(struct parse *p, const struct xml_node *node, bool *ret) {
   if (!node) return 0;
   const struct slice status = xml_child_text(node, "Status");
   *ret = slice_eq(status, SLICE_LIT("Enabled"));
   if (*ret || slice_eq(status, SLICE_LIT("Disabled"))) return 0;
+  if (is_unset_option(xml_child(node, "Status"))) return 0;
   return refuse(p, ERR_CORRUPT, node->name, "needs the Status Enabled or Disabled");
 }
 
@@ -313,6 +319,7 @@ static void element_write(struct byte_writer *w, const struct xml_node *top) {
     put_u8(w, '>');
     const bool exact = xml_is(n, "Prefix") || xml_is(n, "Key") || xml_is(n, "Value");
     xml_escaped(w, exact ? n->text : xml_trimmed(n));
+    if (is_unset_option(n)) put_bytes(w, SLICE_LIT("Disabled"));
     if (n->child) {
       n = n->child;
       continue;

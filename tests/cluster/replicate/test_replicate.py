@@ -121,6 +121,16 @@ def test_refusals(c):
     assert "has no target far/ruled" in kofn(c, "replicate", "rm", "ruled", "far", ends=2)
 
 
+def test_an_empty_status_disables_an_option(c):
+    """`mc replicate export` writes one for each option that a rule lacks."""
+    options = ("<DeleteReplication><Status></Status></DeleteReplication><SourceSelectionCriteria>"
+               "<ReplicaModifications><Status/></ReplicaModifications></SourceSelectionCriteria>")
+    expect(set_rules(c, "ruled", rule("far/b12").replace("Enabled", "")), 400, "MalformedXML")
+    expect(set_rules(c, "ruled", rule("far/b12", more=options)), 200)
+    assert c.request("GET", "/ruled?replication").body.count(b"<Status>Disabled</Status>") == 2
+    expect(c.request("DELETE", "/ruled?replication"), 204)
+
+
 def test_a_bucket_is_no_copy_of_itself(c):
     expect(c.put("own", "k", "x"), 200)
     expect(set_rules(c, "own", rule("itself/own")), 200)
