@@ -121,11 +121,18 @@ static bool bucket_is_ours(const struct lifecycle *l, const struct bucket_info *
   return false;
 }
 
+/* Returns what may expire in the current bucket, as S3_LIFECYCLE_ bits. */
+static unsigned bucket_expires(const struct lifecycle *l) {
+  const struct s3_lifecycle *rules = l->settings->lifecycle;
+  return (rules ? s3_lifecycle_is_about(rules) : 0) |
+         (bucket_at(l)->dialect == DIALECT_MINIO ? S3_LIFECYCLE_UPLOADS : 0);
+}
+
 static void bucket_configured(void *arg, int err, struct s3_settings *settings) {
   struct lifecycle *l = arg;
   l->pending = false;
   l->settings = settings;
-  bool rules = err == 0 && settings->lifecycle;
+  bool rules = err == 0 && bucket_expires(l);
   if (rules) STAT_ADD(l->stats.buckets, 1);
   if (!rules) bucket_forget(l);
   lifecycle_soon(l, rules ? LIST_OBJECTS : NEXT_BUCKET, 0);
@@ -135,7 +142,8 @@ static void bucket_next(struct lifecycle *l) {
   bucket_forget(l);
   while (l->bucket_next < l->bucket_count) {
     const struct bucket_info *bucket = &l->buckets[l->bucket_next++];
-    if (id128_is_zero(&bucket->settings) || !bucket_is_ours(l, bucket)) continue;
+    if (id128_is_zero(&bucket->settings) && bucket->dialect != DIALECT_MINIO) continue;
+    if (!bucket_is_ours(l, bucket)) continue;
     l->pending = true;
     s3_settings_get(l->s3, bucket, bucket_configured, l);
     return;
@@ -188,7 +196,7 @@ static void objects_listed(void *arg, const struct object_list_result *r) {
 }
 
 static void objects_list(struct lifecycle *l) {
-  if (!(s3_lifecycle_is_about(l->settings->lifecycle) & S3_LIFECYCLE_OBJECTS)) {
+  if (!(bucket_expires(l) & S3_LIFECYCLE_OBJECTS)) {
     lifecycle_soon(l, WALK_VERSIONS, 0);
     return;
   }
@@ -287,8 +295,7 @@ static void walk_done(void *arg) {
 
 static void walk_begin(struct lifecycle *l) {
   bool versions = l->phase == WALK_VERSIONS;
-  bool wanted = s3_lifecycle_is_about(l->settings->lifecycle) &
-                (versions ? S3_LIFECYCLE_VERSIONS : S3_LIFECYCLE_UPLOADS);
+  bool wanted = bucket_expires(l) & (versions ? S3_LIFECYCLE_VERSIONS : S3_LIFECYCLE_UPLOADS);
   if (versions && bucket_at(l)->versioning == VERSIONING_OFF) wanted = false;
   l->walk = (struct lifecycle_walk){.s3 = l->s3,
                                     .objects = l->o,

@@ -1,4 +1,5 @@
-/* lifecycle.h: the background task that does what the lifecycle rules of buckets say.
+/* lifecycle.h: the background task that does what the lifecycle rules of buckets say. It also
+ * aborts abandoned uploads in buckets of the dialect minio.
  *
  * One loop of a host runs it. A bucket is looked after by the host of the first drive in reach of
  * its register's partition, so hosts agree without talking; where two disagree for a while, both do

@@ -1,4 +1,7 @@
-/* uploads.c: see walk.h. Aborts what was begun too long ago. */
+/* uploads.c: see walk.h. Aborts what was begun too long ago.
+ *
+ * In a bucket of the dialect minio, an upload that no rule covers is aborted once it has received
+ * no part for a day. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -14,6 +17,7 @@ struct stale {
   uint8_t *key;
   size_t key_len;
   struct id128 upload;
+  bool only_if_idle;
 };
 
 struct uploads_walk {
@@ -34,11 +38,16 @@ static void page_forget(struct uploads_walk *u) {
 static void uploads_note(struct uploads_walk *u, const struct upload_item *item) {
   const struct lifecycle_walk *w = u->w;
   const struct s3_lifecycle_rule *rule;
-  uint64_t ends = s3_lifecycle_upload_ms(w->rules, item->key, item->begun_ms, w->day_ms, &rule);
+  uint64_t ends = UINT64_MAX;
+  if (w->rules)
+    ends = s3_lifecycle_upload_ms(w->rules, item->key, item->begun_ms, w->day_ms, &rule);
+  const bool only_if_idle = ends == UINT64_MAX && w->bucket->dialect == DIALECT_MINIO;
+  if (only_if_idle) ends = item->begun_ms + w->day_ms;
   STAT_ADD(w->stats->looked_at, 1);
   if (ends > wall_clock_sure_ms()) return;
   struct stale *s = &u->page[u->count];
-  *s = (struct stale){.key_len = item->key.len, .upload = item->upload};
+  *s = (struct stale){
+      .key_len = item->key.len, .upload = item->upload, .only_if_idle = only_if_idle};
   s->key = malloc(item->key.len);
   if (!s->key) return; /* the next round finds it again */
   memcpy(s->key, item->key.data, item->key.len);
@@ -52,6 +61,25 @@ static void upload_aborted(void *arg, int err) {
   if (err == 0) STAT_ADD(u->w->stats->expired, 1);
   if (err < 0 && err != ERR_NO_SUCH_KEY) STAT_ADD(u->w->stats->failed, 1);
   uploads_advance(u);
+}
+
+static int upload_abort(struct uploads_walk *u, const struct stale *s) {
+  return upload_abort_start(u->w->objects, u->w->bucket, slice_of(s->key, s->key_len), &s->upload,
+                            upload_aborted, u);
+}
+
+static void upload_parts_listed(void *arg, int err, const struct upload_part *parts, unsigned count,
+                                bool truncated) {
+  struct uploads_walk *u = arg;
+  const uint64_t now_ms = wall_clock_sure_ms();
+  bool idle = err == 0 && !truncated;
+  for (unsigned i = 0; idle && i < count; i++) idle = parts[i].mtime_ms + u->w->day_ms <= now_ms;
+  if (!idle || *u->w->stopping || upload_abort(u, &u->page[u->next - 1]) < 0) uploads_advance(u);
+}
+
+static int upload_abort_if_idle(struct uploads_walk *u, const struct stale *s) {
+  return upload_parts_start(u->w->objects, u->w->bucket, slice_of(s->key, s->key_len), &s->upload,
+                            0, PART_NUMBER_MAX, upload_parts_listed, u);
 }
 
 static void uploads_listed(void *arg, int err, const struct upload_item *items, unsigned count,
@@ -87,9 +115,7 @@ static void uploads_end(struct uploads_walk *u) {
 static void uploads_advance(struct uploads_walk *u) {
   while (!*u->w->stopping && u->next < u->count) {
     const struct stale *s = &u->page[u->next++];
-    if (upload_abort_start(u->w->objects, u->w->bucket, slice_of(s->key, s->key_len), &s->upload,
-                           upload_aborted, u) == 0)
-      return;
+    if ((s->only_if_idle ? upload_abort_if_idle(u, s) : upload_abort(u, s)) == 0) return;
   }
   if (*u->w->stopping || !u->more || uploads_list(u) < 0) uploads_end(u);
 }

@@ -16,7 +16,7 @@ struct lifecycle_walk {
   struct s3 *s3;
   struct object_layer *objects;
   const struct bucket_info *bucket;
-  const struct s3_lifecycle *rules;
+  const struct s3_lifecycle *rules; /* may be NULL for the walk through uploads */
   const struct s3_settings *settings;
   uint64_t day_ms;
   const bool *stopping; /* set: `done` comes soon */

@@ -4,6 +4,8 @@ import time
 
 import pytest
 
+from program import kofn
+from uploads import Upload
 from wire import eventually, expect, running, xml_of
 
 RULE = "<Rule><ID>{id}</ID><Filter>{filter}</Filter><Status>{status}</Status><Expiration>{when}</Expiration></Rule>"
@@ -186,3 +188,22 @@ def test_a_host_less(c):
     expect(c.put("many-1", "new", b"x"), 200)
     time.sleep(5)
     assert c.list_keys("many-1") == ["new"]
+
+
+def test_abandoned_uploads():
+    """In the dialect minio an upload expires a day after its last part, unless a rule covers it"""
+    with running("1 host", server="lifecycle_day: 5s") as c:
+        for bucket, dialect in (("a-native", "aws"), ("b-ruled", "minio"), ("c-plain", "minio")):
+            kofn(c, "bucket", "create", bucket, "--dialect", dialect)
+        set_rules(c, "b-ruled", "<Rule><Prefix>slow/</Prefix><Status>Enabled</Status><AbortIncompleteMultipartUpload>"
+                  "<DaysAfterInitiation>1000</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>")
+        kept = [Upload(c, "a-native", "k"), Upload(c, "b-ruled", "slow/k"), Upload(c, "c-plain", "busy")]
+        abandoned = [Upload(c, "b-ruled", "k"), Upload(c, "c-plain", "k")]
+        abandoned[-1].put(1, b"x")
+
+        def have_expired():
+            kept[-1].put(1, b"x")
+            return all(upload.ask("GET").status == 404 for upload in abandoned)
+        eventually("the abandoned uploads expire", have_expired)
+        for upload in kept:
+            expect(upload.ask("GET"), 200)
