@@ -84,6 +84,7 @@ struct drive_options own_options(struct own_drive *o) {
                                 .trash_delay_ms = config->drive.trash_delay_ms,
                                 .purge_after_ms = config->repair.purge_after_ms,
                                 .round_ms = &o->cluster->round_ms,
+                                .level = &o->cluster->level,
                                 .bandwidth = &o->cluster->bandwidth,
                                 .serial_known = serials_get(&o->cluster->serials, o->drive).number,
                                 .wall_ms = wall_clock_ms,

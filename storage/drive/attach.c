@@ -121,6 +121,7 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   d->started_ms = d->now_ms();
   d->purge_after_ms = opt->purge_after_ms;
   d->round_ms = opt->round_ms;
+  d->cluster_level = opt->level;
   d->committed = opt->committed;
   d->committed_arg = opt->committed_arg;
   d->own_bandwidth = BANDWIDTH_UNSET;

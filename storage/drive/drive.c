@@ -189,12 +189,26 @@ static void batch_drop_early(struct drive *d) {
   if (done < 0) batch_break(d, done);
 }
 
+static bool format_is_due(const struct drive *d) {
+  return !d->format_is_current && d->cluster_level &&
+         __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) >= LEVEL_DIALECTS;
+}
+
+/* Older releases would ignore dialects. A single host has no peer to refuse them, so its drives
+ * must. */
+static void batch_raise_format(struct drive *d) {
+  if (!format_is_due(d)) return;
+  d->format_is_current = format_is_at_least(d->batch.txn, LEVEL_DIALECTS);
+  (void)batch_break(d, drive_format_raise(d, LEVEL_DIALECTS));
+}
+
 /* Syncs the segment and the directories first, then commits the transaction that relies on them. */
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
   if (b->err == 0) batch_drop_early(d);
   if (b->err == 0) usage_walk(d);
+  if (b->err == 0) batch_raise_format(d);
   if (b->err == 0) (void)batch_put_counters(d);
   if (b->err == 0 && b->dirty) (void)batch_break(d, incarnation_store(d));
   if (b->err == 0) segment_sync(d);
@@ -274,7 +288,7 @@ int drive_batch_commit(struct drive *d) {
 /* ---- garbage collection between batches ---- */
 
 bool drive_gc_is_wanted(struct drive *d) {
-  return atomic_load(&d->alias_wish);
+  return atomic_load(&d->alias_wish) || format_is_due(d);
 }
 
 static uint64_t gc_delay(struct drive *d) {

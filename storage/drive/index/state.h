@@ -95,6 +95,8 @@ struct drive {
   uint64_t (*now_ms)(void);
   uint64_t started_ms, purge_after_ms;
   const _Atomic uint32_t *round_ms;
+  const unsigned *cluster_level;
+  bool format_is_current; /* A committed batch has brought the format of LEVEL_DIALECTS. */
   void (*committed)(void *arg, const struct drive *d);
   void *committed_arg;
   atomic_uint visitors; /* threads that are reading the store */
