@@ -6,6 +6,7 @@
 
 #include "config/url.h"
 #include "server/console/op.h"
+#include "server/sts/token.h"
 #include "server/xml/write.h"
 
 struct share {
@@ -85,9 +86,14 @@ void console_share(struct console *c, struct http_request *req, struct s3_identi
     admin_answer_words(req, 400, "This server checks no keys, so a link cannot be made to end.");
     return;
   }
+  const char *token = console_session_token(c, req);
+  if (token && strlen(token) > TOKEN_URL_BYTES_MAX) {
+    admin_answer_words(req, 400, "This sign-in has more groups and claims than fit into a link.");
+    return;
+  }
   const bool parsed = share_parse(req, &s);
   if (parsed && share_outlives_key(c, req, &s, key)) return;
-  if (parsed) share_query(c, &s, key->access_key, console_session_token(c, req), &query);
+  if (parsed) share_query(c, &s, key->access_key, token, &query);
   if (parsed && share_sign(&s, req->path, key->secret_key, &query))
     admin_answer_json(req, 200, json_pack("{s:s%}", "query", query.data, query.len));
   else

@@ -51,13 +51,14 @@ static void sign_in_key_found(struct users_wait *wait, int err, struct s3_identi
   free(op);
 }
 
-static void sign_in_key_issued(void *arg, int err, const struct tokens_issued *issued) {
+static void sign_in_key_issued(void *arg, int err, const char *why,
+                               const struct tokens_issued *issued) {
   struct openid_sign_in *op = arg;
   struct session *s = &op->claimed;
-  if (err == ERR_NOT_FOUND) {
+  if (err == ERR_REFUSED) {
     s3_events_sign_in(&op->console->worker->report.events, "console", op->req,
-                      (struct slice){NULL, 0}, false, TOKENS_NO_RIGHTS);
-    sign_in_refuse(op, 403, TOKENS_NO_RIGHTS);
+                      (struct slice){NULL, 0}, false, why);
+    sign_in_refuse(op, 403, why);
     return;
   }
   if (err < 0 || !(s->token = strdup(issued->text))) {
@@ -83,9 +84,11 @@ static void sign_in_verified(void *arg, const struct openid_result *r) {
   } else {
     const uint64_t life_ms =
         MIN(op->console->config->server.console_session_ms, r->provider->session_max_ms);
-    tokens_issue(w->s3.tokens,
-                 &(struct tokens_grant){.proven = r, .session_name = "console", .life_ms = life_ms},
-                 sign_in_key_issued, op);
+    tokens_issue(
+        w->s3.tokens,
+        &(struct tokens_grant){
+            .proven = r, .session_name = "console", .life_ms = life_ms, .life_is_asked = true},
+        sign_in_key_issued, op);
   }
 }
 

@@ -267,6 +267,7 @@ void users_principal_external(struct users *u, const struct users_external *who,
     return;
   }
   p->is_external = p->needs_policy = true;
+  p->dialect = u->config->server.dialect;
   p->claims = json_incref(who->claims);
   p->read_ms = r->began_ms;
   rights_load(u->rights, p, &policies, &groups, principal_loaded, r);

@@ -7,6 +7,7 @@
 #include "config/words.h"
 #include "server/identity/users_record.h"
 #include "server/policy/policy.h"
+#include "server/policy/policy_claims.h"
 
 /* Follows a path with dots. Names may hold dots themselves, as "kubernetes.io" does, so each step
  * takes the longest name that is there. */
@@ -46,26 +47,13 @@ static bool rule_holds(const struct config_claim_rule *rule, const json_t *claim
   return false;
 }
 
-/* Skips what the list has already, and what no policy or group can be called. Returns false if the
- * list is full. */
-static bool list_add(char list[CLAIMS_LIST_BYTES_MAX + 1], struct slice name) {
-  char text[USERS_LINK_NAME_BYTES_MAX + 1];
-  unsigned count = 0;
-  struct slice other;
-  if (name.len == 0 || name.len >= sizeof text) return true;
-  memcpy(text, name.data, name.len);
-  text[name.len] = 0;
-  if (!link_name_valid(text)) return true;
-  for (const char *left = list; words_next(&left, &other); count++)
-    if (slice_eq(other, name)) return true;
-  size_t len = strlen(list);
-  if (count == USERS_LINKS_MAX || len + (len > 0) + name.len > CLAIMS_LIST_BYTES_MAX) return false;
-  if (len > 0) list[len++] = ',';
-  memcpy(list + len, text, name.len + 1);
-  return true;
+/* Returns false without memory. */
+static bool list_add(json_t *list, struct slice name) {
+  return name.len == 0 ||
+         json_object_setn_new(list, (const char *)name.data, name.len, json_true()) == 0;
 }
 
-static bool list_add_words(char *list, const char *words) {
+static bool list_add_words(json_t *list, const char *words) {
   struct slice name;
   while (words_next(&words, &name))
     if (!list_add(list, name)) return false;
@@ -74,7 +62,7 @@ static bool list_add_words(char *list, const char *words) {
 
 /* A single text is split at its commas, as MinIO does. Nothing else is split, or a group
  * "former admins" would bring the rights of "admins". */
-static bool list_add_claim(char *list, const json_t *claims, const char *path) {
+static bool list_add_claim(json_t *list, const json_t *claims, const char *path) {
   const json_t *claim = path ? claim_find(claims, path) : NULL;
   for (const char *text = json_string_value(claim); text && *text;) {
     const size_t len = strcspn(text, ",");
@@ -95,45 +83,86 @@ static bool name_take(const json_t *claims, const char *path, char out[CLAIMS_NA
   return true;
 }
 
-/* sts/source.c adds iss, sub and groups, which the session token has in other places. */
-static bool variables_take(const json_t *claims, char out[CLAIMS_LIST_BYTES_MAX + 1]) {
-  static const char *const names[] = {
-      "aud", "client_id", "scope",      "email",       "preferred_username",
-      "upn", "name",      "given_name", "family_name", "nickname"};
-  json_t *kept = json_object();
-  bool whole = kept != NULL;
-  for (size_t i = 0; whole && i < ARRAY_LEN(names); i++) {
-    json_t *claim = json_object_get(claims, names[i]);
-    if (json_is_string(claim) || json_is_array(claim))
-      whole = json_object_set(kept, names[i], claim) == 0;
-  }
-  const size_t len = whole ? json_dumpb(kept, out, CLAIMS_LIST_BYTES_MAX, JSON_COMPACT) : 0;
-  json_decref(kept);
-  out[MIN(len, CLAIMS_LIST_BYTES_MAX)] = 0;
-  return len > 0 && len <= CLAIMS_LIST_BYTES_MAX;
-}
-
-const char *claims_map(const struct config_provider *provider, const json_t *claims,
+const char *claims_map(const struct config_provider *provider, json_t *claims,
                        struct claims_caller *ret_caller) {
   struct claims_caller c = {.subject = ""};
   if (!name_take(claims, "sub", c.subject)) return "The token has no sub of 1 to 255 bytes.";
   if (!name_take(claims, provider->user_claim, c.user))
     return "The token lacks the claim that user_claim names, as a text of 1 to 255 bytes.";
-  bool fits = list_add_claim(c.policies, claims, provider->policy_claim) &&
-              list_add_claim(c.groups, claims, provider->groups_claim);
-  for (unsigned i = 0; fits && i < provider->rule_count; i++) {
+  c.policies = json_object();
+  c.groups = json_object();
+  c.claims = json_incref(claims);
+  bool whole = c.policies && c.groups &&
+               list_add_claim(c.policies, claims, provider->policy_claim) &&
+               list_add_claim(c.groups, claims, provider->groups_claim);
+  for (unsigned i = 0; whole && i < provider->rule_count; i++) {
     const struct config_claim_rule *rule = &provider->rules[i];
     if (rule_holds(rule, claims))
-      fits = list_add_words(c.policies, rule->policies) && list_add_words(c.groups, rule->groups);
+      whole = list_add_words(c.policies, rule->policies) && list_add_words(c.groups, rule->groups);
   }
-  /* Leaving some out could leave out a Deny. */
-  if (!fits)
-    return "The token gives more than 32 policies or groups, or 1024 bytes of such names. The "
-           "provider's "
-           "rules can pick those that matter.";
-  if (!c.policies[0] && !c.groups[0]) return "The token's claims give no policy and no group.";
-  if (!variables_take(claims, c.variables))
-    return "The token's claims about its user exceed 1024 bytes.";
+  if (!whole || json_object_size(c.policies) + json_object_size(c.groups) == 0) {
+    claims_caller_free(&c);
+    return whole ? "The token's claims give no policy and no group." : "The host is out of memory.";
+  }
   *ret_caller = c;
   return NULL;
+}
+
+struct claims_caller claims_caller_copy(const struct claims_caller *c) {
+  json_incref(c->policies);
+  json_incref(c->groups);
+  json_incref(c->claims);
+  return *c;
+}
+
+void claims_caller_free(struct claims_caller *c) {
+  json_decref(TAKE(c->policies));
+  json_decref(TAKE(c->groups));
+  json_decref(TAKE(c->claims));
+}
+
+/* ---- the values of "jwt:" keys ---- */
+
+/* MinIO's policies see the claim "groups" whatever groups_claim says. */
+static json_t *variables_groups(const struct claims_caller *c, enum dialect dialect,
+                                const char *known_groups) {
+  const json_t *claim = dialect == DIALECT_MINIO ? json_object_get(c->claims, "groups") : NULL;
+  json_t *names = json_copy(c->groups), *list = json_array(), *unused;
+  bool whole = names && json_object_size(names) == json_object_size(c->groups);
+  const char *name;
+  for (size_t i = 0; i < item_count(claim); i++) {
+    name = json_string_value(json_is_array(claim) ? json_array_get(claim, i) : claim);
+    if (name) whole &= list_add(names, slice_str(name));
+  }
+  for (struct slice known; words_next(&known_groups, &known);)
+    json_object_deln(names, (const char *)known.data, known.len);
+  json_object_foreach(names, name, unused) {
+    whole &= json_array_append_new(list, json_string(name)) == 0;
+  }
+  json_decref(names);
+  if (!whole) json_decref(TAKE(list));
+  return list;
+}
+
+/* MinIO also finds a claim whose name has capitals. */
+static json_t *variables_claim(json_t *claims, const char *wanted, enum dialect dialect) {
+  const char *name;
+  json_t *claim = json_object_get(claims, wanted);
+  if (claim || dialect != DIALECT_MINIO) return claim;
+  json_object_foreach(claims, name, claim) {
+    if (strcasecmp(name, wanted) == 0) return claim;
+  }
+  return NULL;
+}
+
+json_t *claims_variables(const struct claims_caller *c, enum dialect dialect,
+                         const char *known_groups) {
+  static const char *const names[] = {POLICY_CLAIMS_COPIED};
+  json_t *kept = json_pack("{s:o}", "groups", variables_groups(c, dialect, known_groups));
+  for (size_t i = 0; kept && i < ARRAY_LEN(names); i++) {
+    json_t *claim = variables_claim(c->claims, names[i], dialect);
+    if (!json_is_string(claim) && !json_is_array(claim)) continue;
+    if (json_object_set(kept, names[i], claim) < 0) json_decref(TAKE(kept));
+  }
+  return kept;
 }

@@ -81,6 +81,7 @@ static void check_conclude(struct check *c, enum jwks_verdict signature) {
     r.words = claims_map(r.provider, c->jwt.claims, &r.caller);
     r.verdict = r.words ? OPENID_NO_RIGHTS : OPENID_PROVEN;
     check_end(c, &r);
+    claims_caller_free(&r.caller);
   }
 }
 
@@ -99,7 +100,19 @@ static bool check_audience(struct check *c, const struct config_provider *p, boo
   return false;
 }
 
-/* Sets c->provider, or returns why there is none. */
+/* Keycloak's access tokens name their client only in azp. A list of audiences excludes them, unless
+ * it has the client too. */
+static bool is_issued_to_client(const struct jwt *jwt, const struct config_provider *p) {
+  const char *party = jwt_text(jwt, "azp");
+  struct slice audience;
+  if (!party || !p->client_id || strcmp(party, p->client_id) != 0) return false;
+  if (!json_object_get(jwt->claims, "aud")) return false;
+  for (const char *left = p->audiences; words_next(&left, &audience);)
+    if (slice_eq(audience, slice_str(party))) return true;
+  return !p->audiences;
+}
+
+/* Sets c->provider, or returns why there is none. A match of aud goes before one of azp. */
 static const char *check_provider(struct check *c, struct openid *o, const struct openid_query *q) {
   const char *fault =
       o ? "The token is from another issuer (iss)." : "No OpenID provider is configured.";
@@ -109,11 +122,14 @@ static const char *check_provider(struct check *c, struct openid *o, const struc
         strcmp(jwt_text(&c->jwt, "iss"), p->config->issuer) != 0)
       continue;
     fault = "The token is for another audience (aud).";
+    if (!c->provider && !q->nonce && is_issued_to_client(&c->jwt, p->config)) c->provider = p;
     if (!check_audience(c, p->config, q->nonce != NULL)) continue;
     c->provider = p;
     return NULL;
   }
-  return fault;
+  if (!c->provider) return fault;
+  c->audience = slice_str(c->provider->config->client_id);
+  return NULL;
 }
 
 static const char *check_sign_in(const struct check *c, const char *wanted_nonce) {

@@ -7,7 +7,9 @@
 #include "config/base/bytes.h"
 #include "config/base/log.h"
 #include "server/policy/policy_actions.h"
+#include "server/policy/policy_claims.h"
 #include "server/policy/policy_cond.h"
+#include "server/policy/policy_keys.h"
 #include "server/policy/policy_parsed.h"
 
 #define QUOTE_BYTES_MAX 80
@@ -23,6 +25,19 @@ static const struct flaw no_flaw;
 
 /* ---- variables, principals and values ---- */
 
+/* Returns whether a key or variable is "jwt:CLAIM" with a claim that no session token carries. */
+static bool is_unknown_claim(struct slice key) {
+  static const char *const claims[] = {POLICY_CLAIMS_OF_SOURCE, POLICY_CLAIMS_COPIED};
+  const char *text = (const char *)key.data;
+  const size_t skip = strlen(POLICY_KEY_CLAIM);
+  if (key.len < skip || strncasecmp(text, POLICY_KEY_CLAIM, skip) != 0) return false;
+  for (size_t i = 0; i < ARRAY_LEN(claims); i++)
+    if (key.len == skip + strlen(claims[i]) &&
+        strncasecmp(text + skip, claims[i], key.len - skip) == 0)
+      return false;
+  return true;
+}
+
 static struct flaw variables_check(const struct policy *p, const json_t *texts) {
   const json_t *one;
   for (size_t i = 0; (one = one_or_many(texts, i)); i++) {
@@ -33,6 +48,8 @@ static struct flaw variables_check(const struct policy *p, const json_t *texts) 
       if (!p->variables) return (struct flaw){whole, "is a variable only under Version 2012-10-17"};
       if (!policy_variable_known(slice_of(at + 2, whole.len - 3)))
         return (struct flaw){whole, "is no variable that this server knows"};
+      if (is_unknown_claim(slice_of(at + 2, strcspn(at + 2, ",}"))))
+        return (struct flaw){whole, "is no claim that policies can use"};
     }
   }
   return no_flaw;
@@ -76,6 +93,20 @@ static struct flaw values_can_match(const struct statement *s) {
         struct slice text = json_is_string(one) ? json_slice(one) : SLICE_LIT("its value");
         if (why) return (struct flaw){slice_str(key), why, text};
       }
+    }
+  }
+  return no_flaw;
+}
+
+/* In an Allow, an unknown claim matters only if its condition then always holds. */
+static struct flaw claims_check(const struct statement *s) {
+  const char *name, *key;
+  json_t *keys, *values;
+  json_object_foreach((json_t *)(uintptr_t)s->condition, name, keys) {
+    json_object_foreach(keys, key, values) {
+      if (is_unknown_claim(slice_str(key)) &&
+          (!s->allow || policy_cond_holds_without(name, values)))
+        return (struct flaw){slice_str(key), "is no claim that policies can use"};
     }
   }
   return no_flaw;
@@ -174,6 +205,7 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
   struct flaw f = principals_check(s);
   if (!f.why) f = variables_check(p, s->resource);
   if (!f.why) f = values_check(p, s);
+  if (!f.why) f = claims_check(s);
   if (!f.why) f = values_can_match(s);
   if (!f.why && s->not_action) f = action_can_hold(s, s->action);
   for (size_t i = 0; !f.why && !s->not_action && (one = one_or_many(s->action, i)); i++) {
@@ -186,6 +218,7 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
 static struct flaw allow_check(const struct policy *p, const struct statement *s) {
   const json_t *one;
   struct flaw f = s->not_resource ? variables_check(p, s->resource) : no_flaw;
+  if (!f.why) f = claims_check(s);
   if (!f.why) f = values_can_match(s);
   for (size_t i = 0; !f.why && s->not_action && (one = one_or_many(s->action, i)); i++)
     f = action_exists(one);

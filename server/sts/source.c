@@ -77,7 +77,9 @@ void source_principal(struct users *users, const struct config_provider *provide
                                      .policy_count = (unsigned)json_array_size(policies),
                                      .group_count = (unsigned)json_array_size(groups),
                                      .claims = claims};
-  if (policies && json_object_set(claims, "groups", groups) == 0 &&
+  json_t *other_groups = json_object_get(claims, "groups");
+  if (policies && (!other_groups || json_array_extend(groups, other_groups) == 0) &&
+      json_object_set(claims, "groups", groups) == 0 &&
       json_object_set_new(claims, "iss", json_string(provider->issuer)) == 0 &&
       json_object_set_new(claims, "sub", json_string(token->fields[TOKEN_SUBJECT])) == 0)
     users_principal_external(users, &who, cb, arg);

@@ -5,6 +5,7 @@
 #include "server/openid/base64url.h"
 
 #define TOKEN_VERSION 1
+#define TOKEN_VERSION_WITH_DIALECT 2
 #define TOKEN_MAC_BYTES 20
 #define TOKEN_BYTES_MAX ((size_t)TOKEN_TEXT_BYTES_MAX / 4 * 3)
 
@@ -42,7 +43,8 @@ bool token_seal(const uint8_t key[SHA256_LEN], const struct token *token,
                 char ret_text[TOKEN_TEXT_BYTES_MAX + 1], struct token_pair *ret_pair) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = TOKEN_BYTES_MAX};
   uint8_t hash[SHA256_LEN], mac[SHA256_LEN];
-  put_u8(&w, TOKEN_VERSION);
+  put_u8(&w, token->dialect ? TOKEN_VERSION_WITH_DIALECT : TOKEN_VERSION);
+  if (token->dialect) put_u8(&w, (uint8_t)token->dialect);
   put_bytes(&w, slice_of(token->random, sizeof token->random));
   put_u64(&w, token->expires_ms);
   for (unsigned i = 0; i < TOKEN_FIELDS; i++) {
@@ -62,7 +64,10 @@ bool token_seal(const uint8_t key[SHA256_LEN], const struct token *token,
 
 static bool token_parse(struct slice bytes, struct token *token) {
   struct byte_reader r = byte_reader_of(bytes);
-  if (get_u8(&r) != TOKEN_VERSION) return false;
+  const uint8_t version = get_u8(&r);
+  if (version != TOKEN_VERSION && version != TOKEN_VERSION_WITH_DIALECT) return false;
+  token->dialect = version == TOKEN_VERSION ? DIALECT_UNSET : (enum dialect)get_u8(&r);
+  if (token->dialect > DIALECT_MINIO) return false;
   const struct slice random = get_bytes(&r, sizeof token->random);
   token->expires_ms = get_u64(&r);
   for (unsigned i = 0; i < TOKEN_FIELDS && !r.failed; i++) {

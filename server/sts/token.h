@@ -1,6 +1,6 @@
 /* token.h: the session token of a temporary key, which holds all that a host must know of it. Pure.
  *
- *   token      = base64url(version, random, end, texts, pledge, HMAC of all these)
+ *   token      = base64url(version, [dialect], random, end, texts, pledge, HMAC of all these)
  *   access key = SIGV4_TEMPORARY_PREFIX and another HMAC of the same bytes
  *   secret key = a third HMAC of them
  *
@@ -12,8 +12,10 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/bytes.h"
+#include "config/dialect.h"
 
-#define TOKEN_TEXT_BYTES_MAX 7000 /* It must fit into a presigned URL. */
+#define TOKEN_TEXT_BYTES_MAX 32000 /* It has room for all claims of a provider's token. */
+#define TOKEN_URL_BYTES_MAX 7000   /* A longer one may not fit into a presigned URL. */
 #define TOKEN_ACCESS_KEY_LEN 20
 #define TOKEN_SECRET_KEY_LEN 40
 #define TOKEN_RANDOM_BYTES 8
@@ -29,13 +31,15 @@ enum token_field {
   TOKEN_USER,
   TOKEN_POLICIES, /* config/words.h */
   TOKEN_GROUPS,
-  TOKEN_CLAIMS, /* a JSON object */
+  TOKEN_CLAIMS, /* a JSON object; its "groups" are those that TOKEN_GROUPS lacks */
   TOKEN_FIELDS
 };
 
 struct token {
   uint8_t random[TOKEN_RANDOM_BYTES], pledge[TOKEN_PLEDGE_BYTES];
   uint64_t expires_ms;
+  /* Of the session policy. Releases before LEVEL_DIALECTS refuse a token in which it is set. */
+  enum dialect dialect;
   const char *fields[TOKEN_FIELDS]; /* To token_seal, NULL is the same as "". */
 };
 

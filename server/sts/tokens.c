@@ -7,6 +7,7 @@
 #include "config/base/cache.h"
 #include "config/base/err.h"
 #include "server/identity/users_cache.h"
+#include "server/sts/existing.h"
 #include "server/sts/keyring.h"
 #include "server/sts/source.h"
 
@@ -47,7 +48,13 @@ struct issue {
   struct keyring_wait keyring;
   struct token token;
   uint8_t source[SHA256_LEN];
-  struct claims_caller caller;
+  struct {
+    const struct config_provider *provider;
+    struct claims_caller caller;
+    char *policies, *groups, *claims; /* the token's fields */
+    char duration_s[24];              /* as asked, or "" */
+  } openid;
+  const char *why;
   char parent[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
   char *session_name, *policy;
   struct tokens_issued issued;
@@ -102,7 +109,7 @@ static int opened_open(struct opened *o, const char access_key[TOKEN_ACCESS_KEY_
     return ERR_INVALID;
   const char *policy = o->token.fields[TOKEN_POLICY], *why;
   int err =
-      policy[0] ? policy_parse_identity(slice_str(policy), DIALECT_AWS, &o->session, &why) : 0;
+      policy[0] ? policy_parse_identity(slice_str(policy), o->token.dialect, &o->session, &why) : 0;
   if (err < 0) return err == -ENOMEM ? ERR_SLOW_DOWN : ERR_INVALID;
   return o->token.fields[TOKEN_PROVIDER][0] ? opened_find_provider(o) : 0;
 }
@@ -249,7 +256,12 @@ static void issue_end(struct issue *s, int err) {
   const uint8_t *key = s->tokens->keyring.keys[0];
   if (err == 0) token_pledge(key, s->source, s->token.pledge);
   if (err == 0 && !token_seal(key, &s->token, s->issued.text, &s->issued.pair)) err = ERR_TOO_LARGE;
-  s->cb(s->arg, err, err < 0 ? NULL : &s->issued);
+  s->issued.expires_ms = s->token.expires_ms;
+  s->cb(s->arg, err, s->why, err < 0 ? NULL : &s->issued);
+  claims_caller_free(&s->openid.caller);
+  free(s->openid.policies);
+  free(s->openid.groups);
+  free(s->openid.claims);
   free(s->session_name);
   free(s->policy);
   explicit_bzero(s, sizeof *s);
@@ -260,12 +272,15 @@ static void issue_keyring_ready(struct keyring_wait *w, int err) {
   issue_end(container_of(w, struct issue, keyring), err);
 }
 
-static void issue_principal_made(void *arg, int err, struct principal *principal) {
-  struct issue *s = arg;
-  if (err == 0 && principal->grant_count + principal->group_count == 0) err = ERR_NOT_FOUND;
-  principal_unref(principal);
+/* Checks the session policy in the caller's dialect, and goes on to seal the token. */
+static void issue_in_dialect(struct issue *s, enum dialect dialect) {
+  struct policy *parsed = NULL;
+  const int err =
+      s->policy[0] ? policy_parse_identity(slice_str(s->policy), dialect, &parsed, &s->why) : 0;
+  if (parsed && dialect == DIALECT_MINIO) s->token.dialect = dialect;
+  policy_free(parsed);
   if (err < 0)
-    issue_end(s, err);
+    issue_end(s, err == -ENOMEM ? ERR_SLOW_DOWN : ERR_INVALID);
   else
     keyring_wait(&s->tokens->keyring, &s->keyring);
 }
@@ -277,26 +292,104 @@ static void issue_from_parent(struct issue *s, const struct s3_identity *parent)
   source_of_parent(parent, s->source);
   memcpy(s->issued.name, parent->principal->name, sizeof s->issued.name);
   memcpy(s->issued.canonical_id, parent->principal->canonical_id, sizeof s->issued.canonical_id);
+  issue_in_dialect(s, s3_identity_dialect(parent, s->tokens->keyring.config));
 }
 
-static void issue_from_provider(struct issue *s, const struct openid_result *proven) {
+/* ---- issuing to a provider's caller: policies -> groups -> principal -> claims ---- */
+
+static int issue_refuse(struct issue *s, const char *why) {
+  s->why = why;
+  return ERR_REFUSED;
+}
+
+static bool grant_is_minio(const struct principal_grant *grant) {
+  return grant->policy && policy_dialect(grant->policy) == DIALECT_MINIO;
+}
+
+static enum dialect external_dialect(const struct principal *p) {
+  for (unsigned i = 0; i < p->grant_count; i++)
+    if (grant_is_minio(&p->grants[i])) return DIALECT_MINIO;
+  return p->dialect;
+}
+
+/* Only MinIO's policies can deny the exchange, and their conditions see only the duration. */
+static int issue_admit(struct issue *s, const struct principal *p) {
+  const struct policy_value duration = {SLICE_LIT(TOKENS_DURATION_KEY),
+                                        slice_str(s->openid.duration_s)};
+  const struct policy_request r = {.action = SLICE_LIT("sts:AssumeRoleWithWebIdentity"),
+                                   .values = &duration,
+                                   .value_count = duration.value.len > 0};
+  if (p->grant_count + p->group_count == 0)
+    return issue_refuse(s, "The token names no policy and no enabled group that kofn has.");
+  for (unsigned i = 0; i < p->grant_count; i++)
+    if (grant_is_minio(&p->grants[i]) && policy_eval(p->grants[i].policy, &r) == POLICY_DENY)
+      return issue_refuse(s, "A policy denies sts:AssumeRoleWithWebIdentity.");
+  return 0;
+}
+
+static int issue_take_claims(struct issue *s, enum dialect dialect) {
+  json_t *variables = claims_variables(&s->openid.caller, dialect, s->openid.groups);
+  s->token.fields[TOKEN_CLAIMS] = s->openid.claims = json_dumps(variables, JSON_COMPACT);
+  json_decref(variables);
+  /* An older host must refuse the token, because it would miss the groups among the claims. */
+  if (json_object_size(s->openid.caller.groups) > USERS_LINKS_MAX) s->token.dialect = DIALECT_AWS;
+  return s->openid.claims ? 0 : ERR_SLOW_DOWN;
+}
+
+static void issue_principal_made(void *arg, int err, struct principal *principal) {
+  struct issue *s = arg;
+  if (err == 0) err = issue_admit(s, principal);
+  if (err == 0) err = issue_take_claims(s, external_dialect(principal));
+  if (err < 0)
+    issue_end(s, err);
+  else
+    issue_in_dialect(s, external_dialect(principal));
+  principal_unref(principal);
+}
+
+static void issue_groups_found(void *arg, int err, char *words) {
+  struct issue *s = arg;
+  s->token.fields[TOKEN_GROUPS] = s->openid.groups = words;
+  if (err == ERR_TOO_LARGE)
+    err = issue_refuse(s, "The token names more than 32 groups that kofn has.");
+  if (err < 0)
+    issue_end(s, err);
+  else
+    source_principal(s->tokens->users, s->openid.provider, &s->token, issue_principal_made, s);
+}
+
+static void issue_policies_found(void *arg, int err, char *words) {
+  struct issue *s = arg;
+  s->token.fields[TOKEN_POLICIES] = s->openid.policies = words;
+  if (err == ERR_TOO_LARGE)
+    err = issue_refuse(s, "The token names more than 32 policies that kofn has.");
+  if (err < 0)
+    issue_end(s, err);
+  else
+    existing_find(s->tokens->keyring.o, s->openid.caller.groups, true, issue_groups_found, s);
+}
+
+static void issue_from_provider(struct issue *s, const struct tokens_grant *grant) {
+  const struct config_provider *provider = s->openid.provider = grant->proven->provider;
   const char **fields = s->token.fields;
-  s->caller = proven->caller;
-  fields[TOKEN_PROVIDER] = proven->provider->name;
-  fields[TOKEN_SUBJECT] = s->caller.subject;
-  fields[TOKEN_USER] = s->caller.user;
-  fields[TOKEN_POLICIES] = s->caller.policies;
-  fields[TOKEN_GROUPS] = s->caller.groups;
-  fields[TOKEN_CLAIMS] = s->caller.variables;
-  source_of_provider(proven->provider, s->source);
-  source_names(proven->provider, &s->token, s->issued.name, s->issued.canonical_id);
+  s->openid.caller = claims_caller_copy(&grant->proven->caller);
+  if (grant->life_is_asked)
+    snprintf(s->openid.duration_s, sizeof s->openid.duration_s, "%llu",
+             (unsigned long long)(grant->life_ms / 1000));
+  fields[TOKEN_PROVIDER] = provider->name;
+  fields[TOKEN_SUBJECT] = s->openid.caller.subject;
+  fields[TOKEN_USER] = s->openid.caller.user;
+  fields[TOKEN_CLAIMS] = "{}"; /* until the dialect is known */
+  source_of_provider(provider, s->source);
+  source_names(provider, &s->token, s->issued.name, s->issued.canonical_id);
+  existing_find(s->tokens->keyring.o, s->openid.caller.policies, false, issue_policies_found, s);
 }
 
 void tokens_issue(struct tokens *t, const struct tokens_grant *grant, tokens_issue_cb cb,
                   void *arg) {
   struct issue *s = malloc(sizeof *s);
   if (!s) {
-    cb(arg, ERR_SLOW_DOWN, NULL);
+    cb(arg, ERR_SLOW_DOWN, NULL, NULL);
     return;
   }
   *s = (struct issue){.tokens = t, .keyring.ready = issue_keyring_ready, .cb = cb, .arg = arg};
@@ -305,17 +398,12 @@ void tokens_issue(struct tokens *t, const struct tokens_grant *grant, tokens_iss
   s->token.fields[TOKEN_POLICY] = s->policy = strdup(grant->policy ? grant->policy : "");
   s->token.expires_ms = env_wall_ms(env_of(t)) + grant->life_ms;
   env_random(env_of(t), s->token.random, sizeof s->token.random);
-  if (grant->parent)
-    issue_from_parent(s, grant->parent);
-  else
-    issue_from_provider(s, grant->proven);
-  s->issued.expires_ms = s->token.expires_ms;
   if (!s->session_name || !s->policy)
     issue_end(s, ERR_SLOW_DOWN);
   else if (grant->parent)
-    keyring_wait(&t->keyring, &s->keyring);
+    issue_from_parent(s, grant->parent);
   else
-    source_principal(t->users, grant->proven->provider, &s->token, issue_principal_made, s);
+    issue_from_provider(s, grant);
 }
 
 int tokens_new(struct object_layer *o, const struct config *config, struct users *users,

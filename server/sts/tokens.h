@@ -16,7 +16,7 @@
 
 #define TOKENS_CACHE_SETS 512
 #define TOKENS_EXPIRED (-EKEYEXPIRED)
-#define TOKENS_NO_RIGHTS "The token names no policy and no enabled group that kofn has."
+#define TOKENS_DURATION_KEY "sts:durationseconds"
 
 struct tokens;
 
@@ -26,6 +26,7 @@ struct tokens_grant {
   const struct openid_result *proven;
   const char *session_name, *policy; /* Each may be NULL. */
   uint64_t life_ms;                  /* The parent's end shortens it. */
+  bool life_is_asked;                /* Policies then see it as TOKENS_DURATION_KEY. */
 };
 
 /* It is valid until the callback returns. */
@@ -35,9 +36,10 @@ struct tokens_issued {
   char name[CONFIG_NAME_BYTES_MAX + 1], canonical_id[CONFIG_CANONICAL_ID_LEN + 1];
   char text[TOKEN_TEXT_BYTES_MAX + 1];
 };
-/* The errors are ERR_TOO_LARGE, ERR_UNAVAILABLE, ERR_SLOW_DOWN, and ERR_NOT_FOUND for a provider's
- * token of which TOKENS_NO_RIGHTS is true. */
-typedef void (*tokens_issue_cb)(void *arg, int err, const struct tokens_issued *issued);
+/* ERR_REFUSED concerns a provider's caller, and ERR_INVALID the session policy; `why` explains both.
+ * The other errors are ERR_TOO_LARGE, ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+typedef void (*tokens_issue_cb)(void *arg, int err, const char *why,
+                                const struct tokens_issued *issued);
 
 _must_check_ int tokens_new(struct object_layer *o, const struct config *config,
                             struct users *users, struct tokens **ret_tokens);

@@ -1,8 +1,6 @@
 /* fuzz_openid.c: what a provider or a stranger sends: header, claims, signature and a document,
  * with 0xff between them. No input has a private key, so none may make a token that counts as
  * signed by a key which it has not brought itself. */
-#include "config/words.h"
-#include "server/identity/users_record.h"
 #include "server/openid/base64url.h"
 #include "server/openid/claims.h"
 #include "server/openid/discovery.h"
@@ -36,16 +34,6 @@ static void put_part(struct byte_writer *token, struct slice part) {
   free(text);
 }
 
-static void check_names(const char *list) {
-  unsigned count = 0;
-  for (struct slice name; words_next(&list, &name); count++) {
-    char *text = fuzz_text(name);
-    FUZZ_CHECK(link_name_valid(text));
-    free(text);
-  }
-  FUZZ_CHECK(count <= USERS_LINKS_MAX);
-}
-
 static void check_token(struct slice text, const struct jwks *brought) {
   struct jwt jwt;
   struct jwks *keys = NULL;
@@ -56,11 +44,11 @@ static void check_token(struct slice text, const struct jwks *brought) {
     (void)jwt_time(&jwt, 1000);
     (void)jwt_has_audience(&jwt, SLICE_LIT("kofn"));
     if (!claims_map(&provider, jwt.claims, &caller)) {
-      json_t *variables = json_loads(caller.variables, 0, NULL);
-      FUZZ_CHECK(json_is_object(variables));
+      json_t *variables = claims_variables(&caller, DIALECT_MINIO, "");
+      FUZZ_CHECK(json_array_size(json_object_get(variables, "groups")) >=
+                 json_object_size(caller.groups));
       json_decref(variables);
-      check_names(caller.policies);
-      check_names(caller.groups);
+      claims_caller_free(&caller);
     }
   }
   jwks_free(keys);

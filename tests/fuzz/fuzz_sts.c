@@ -13,13 +13,15 @@ static bool opens(struct slice text, const struct token *sealed, const struct to
   for (unsigned i = 0; opened && sealed && i < TOKEN_FIELDS; i++)
     FUZZ_CHECK(strcmp(token.fields[i], sealed->fields[i] ? sealed->fields[i] : "") == 0);
   if (opened && sealed)
-    FUZZ_CHECK(token.expires_ms == sealed->expires_ms && memcmp(&found, pair, sizeof found) == 0);
+    FUZZ_CHECK(token.dialect == sealed->dialect && token.expires_ms == sealed->expires_ms &&
+               memcmp(&found, pair, sizeof found) == 0);
   byte_writer_free(&bytes);
   return opened;
 }
 
 static void check_token(const struct sts_params *p, struct fuzz_rand *r) {
   const struct token token = {.expires_ms = fuzz_next(r),
+                              .dialect = (enum dialect)fuzz_below(r, DIALECT_MINIO + 1),
                               .fields = {[TOKEN_SESSION_NAME] = p->session_name,
                                          [TOKEN_POLICY] = p->policy,
                                          [TOKEN_CLAIMS] = p->web_token}};
@@ -42,12 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (sts_params_parse(query, form, p, words)) {
     FUZZ_CHECK(words[0]);
   } else {
-    struct policy *packed = NULL;
-    const char *why;
     FUZZ_CHECK(strlen(p->policy) <= STS_POLICY_BYTES_MAX && p->duration_s <= STS_DURATION_S_MAX);
-    FUZZ_CHECK(!p->policy[0] ||
-               policy_parse_identity(slice_str(p->policy), DIALECT_AWS, &packed, &why) == 0);
-    policy_free(packed);
     check_token(p, &r);
   }
   free(p);

@@ -83,12 +83,11 @@ static enum s3_error policy_pack(char policy[POLICY_BYTES_MAX + 1], char *words)
     return refuse(words, S3E_STS_POLICY_TOO_LARGE,
                   "The session policy has %zu bytes without white space; the limit is %d.", len,
                   STS_POLICY_BYTES_MAX);
-  struct policy *parsed = NULL;
-  const char *why = "";
-  const int err = policy_parse_identity(slice_str(policy), DIALECT_AWS, &parsed, &why);
-  policy_free(parsed);
-  if (err < 0)
-    return refuse(words, S3E_STS_MALFORMED_POLICY, "The session policy is not valid: %s", why);
+  /* The rest of the check needs the caller's dialect. */
+  json_t *json = json_loads(policy, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
+  if (!json)
+    return refuse(words, S3E_STS_MALFORMED_POLICY, "The session policy is not valid JSON.");
+  json_decref(json);
   policy[json_squeeze(policy, policy)] = 0;
   return S3E_NONE;
 }

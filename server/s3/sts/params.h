@@ -19,7 +19,7 @@ struct sts_params {
   char action[64];
   char role[2049];
   char session_name[STS_SESSION_NAME_BYTES_MAX + 1];
-  char policy[POLICY_BYTES_MAX + 1]; /* It is valid, and has no white space. */
+  char policy[POLICY_BYTES_MAX + 1]; /* It is JSON, and has no white space. */
   char web_token[JWT_BYTES_MAX + 1];
   uint64_t duration_s;
 };

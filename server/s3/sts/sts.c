@@ -63,17 +63,22 @@ static void put_session(struct byte_writer *w, const char *id_element, const cha
   xml_text(w, id_element, slice_str(text));
 }
 
-static void key_issued(void *arg, int err, const struct tokens_issued *issued) {
+static void key_issued(void *arg, int err, const char *why, const struct tokens_issued *issued) {
   struct s3_op *op = arg;
   const struct sts_op *s = op->state;
-  if (err == ERR_NOT_FOUND) {
+  if (err == ERR_INVALID) {
+    s3_answer_refusal(
+        op, s3_refuse(op, S3E_STS_MALFORMED_POLICY, "The session policy is not valid: %s", why));
+    return;
+  }
+  if (err == ERR_REFUSED) {
     op->log.sign_in_failed = true;
-    s3_answer_error_words(op, S3E_ACCESS_DENIED, TOKENS_NO_RIGHTS);
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, why);
     return;
   }
   if (err == ERR_TOO_LARGE) {
     s3_answer_error_words(op, S3E_STS_POLICY_TOO_LARGE,
-                          "The session policy and the token's claims together exceed the 7000 "
+                          "The session policy and the token's claims together exceed the 32000 "
                           "bytes of a session token.");
     return;
   }
@@ -107,6 +112,7 @@ static void issue(struct s3_op *op, struct tokens_grant grant, uint64_t life_ms_
   const struct sts_params *p = &((const struct sts_op *)op->state)->params;
   grant.session_name = p->session_name;
   grant.policy = p->policy;
+  grant.life_is_asked = p->duration_s > 0;
   grant.life_ms = p->duration_s ? p->duration_s * 1000
                                 : MIN(STS_DURATION_S_USUAL * UINT64_C(1000), life_ms_max);
   if (grant.life_ms > life_ms_max)
@@ -118,13 +124,25 @@ static void issue(struct s3_op *op, struct tokens_grant grant, uint64_t life_ms_
     tokens_issue(op->s3->tokens, &grant, key_issued, op);
 }
 
+static bool assume_role_is_denied(const struct s3_op *op, struct reason *reason) {
+  const struct sts_params *p = &((const struct sts_op *)op->state)->params;
+  struct s3_values given = {NULL};
+  char duration[24];
+  snprintf(duration, sizeof duration, "%" PRIu64, p->duration_s);
+  if (p->duration_s) s3_values_add(&given, TOKENS_DURATION_KEY, slice_str(duration));
+  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env),
+                                     &given};
+  const bool denied = operator_is_denied(&asks, op->route->action, reason);
+  s3_values_free(&given);
+  return denied;
+}
+
 static void assume_role(struct s3_op *op) {
-  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
   struct reason reason;
   char words[REASON_BYTES];
   if (op->identity->is_temporary) {
     s3_answer_error_words(op, S3E_ACCESS_DENIED, "A temporary key cannot get another.");
-  } else if (operator_is_denied(&asks, op->route->action, &reason)) {
+  } else if (assume_role_is_denied(op, &reason)) {
     reason_words(&reason, op->route->action, words);
     s3_op_note_reason(op, words);
     s3_answer_error_words(op, S3E_ACCESS_DENIED, "A policy denies sts:AssumeRole.");

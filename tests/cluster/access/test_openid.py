@@ -16,6 +16,8 @@ import urllib.parse
 import pytest
 
 from cluster import Cluster
+from madmin import Admin
+from policies import allow, deny
 from providers import Provider, SigningKey, Temporary, add_providers, b64, policy, said, sts
 from scratch import scratch
 from visitor import Visitor
@@ -23,6 +25,7 @@ from wire import CLUSTERS, eventually, expect
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no `openssl`")
 ACCOUNT = "system:serviceaccount:lakehouse-production:iceberg-rest-catalog-server"
+FOREIGN = [f"department-of-long-names-{i:011}" for i in range(300)]
 
 
 @pytest.fixture(scope="module")
@@ -60,6 +63,23 @@ def admin(c, method, path, body=None):
     assert status < 300, text
 
 
+def store(c, name, *statements, dialect="aws"):
+    document = {"Version": "2012-10-17", "Statement": statements}
+    if dialect == "minio":
+        assert Admin(c).ask("PUT", "add-canned-policy", document, name=name) is None
+    else:
+        admin(c, "PUT", f"policies?name={name}", json.dumps(document))
+
+
+def deny_reading(claim, value):
+    return deny("s3:GetObject", Resource="arn:aws:s3:::*",
+                Condition={"ForAnyValue:StringEquals": {f"jwt:{claim}": value}})
+
+
+def read_status(c, **claims):
+    return Temporary(c, exchange(c, c.sso.token(**claims))).ask("GET", "/box/k").status
+
+
 def test_claims(c):
     """Claims give policies and groups, whose changes hold for tokens that exist"""
     admin(c, "PUT", "policies?name=home", policy("s3:*", "arn:aws:s3:::box/${jwt:preferred_username}/*"))
@@ -81,6 +101,54 @@ def test_claims(c):
     eventually("the audit has it", lambda: t.key in (c.dir / "audit").read_text())
     eventually("the access log has it", lambda: "POST /?Action" in c.hosts[0].log_text())
     assert token[:40] not in c.hosts[0].log_text()
+
+
+def test_many_foreign_names(c):
+    """Only names that kofn has count for the limit, and a Deny holds wherever its name stands"""
+    known = [f"{i:0128}" for i in range(33)]
+    store(c, "blind", deny("s3:GetObject"))
+    store(c, "no-guests", deny_reading("groups", ["guests", "/Guest Users"]))
+    admin(c, "PUT", "groups?name=barred", json.dumps({"policies": ["blind"]}))
+    for name in known:
+        admin(c, "PUT", f"groups?name={name}", "{}")
+    for roles, status in ((FOREIGN, 200), ([*FOREIGN[:99], *known[:32]], 200), ([*FOREIGN, "barred"], 403),
+                          ([*FOREIGN, "guests"], 403), (["/Guest Users"], 403)):
+        assert read_status(c, policy="readonly,no-guests", realm_access={"roles": roles}) == status
+    assert [read_status(c, policy=[*FOREIGN, "readonly", last]) for last in ("other", "blind")] == [200, 403]
+    assert b"more than 32 groups" in expect(exchange(c, c.sso.token(realm_access={"roles": known})), 403).body
+
+
+def test_deny_of_a_claim(c):
+    """A claim is judged, or the policy is refused"""
+    for claim in ("email", "phone_number", "jti", "birthdate", "picture"):
+        store(c, claim, allow(), deny_reading(claim, "x"))
+        assert [read_status(c, policy=claim, **{claim: value}) for value in ("x", "y" * 2000)] == [403, 200]
+    for statement in (deny_reading("emial", "x"), deny("s3:*", Resource="arn:aws:s3:::box/${jwt:team}/*"),
+                      allow(Condition={"StringNotEquals": {"JWT:department": "x"}})):
+        status, text = c.hosts[0].request_admin("PUT", "/admin/v1/policies?name=idle",
+                                                json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+        assert status == 400 and b"is no claim" in text
+
+
+def test_policies_of_minio(c):
+    """They see the claim `groups`, can deny the exchange, and give the session policy their dialect"""
+    store(c, "theirs", deny_reading("groups", "/guests"), dialect="minio")
+    assert [read_status(c, policy="readonly,theirs", groups=[name]) for name in ("/guests", "/staff")] == [403, 200]
+    store(c, "brief", {"Effect": "Deny", "Action": "sts:AssumeRoleWithWebIdentity",
+                       "Condition": {"NumericGreaterThan": {"sts:DurationSeconds": "1000"}}}, dialect="minio")
+    assert [exchange(c, c.sso.token(policy="brief"), DurationSeconds=s).status for s in (1000, 1001)] == [200, 403]
+    for names, status in (("readwrite", 403), ("readwrite,theirs", 200)):
+        t = Temporary(c, exchange(c, c.sso.token(policy=names), Policy=policy("s3:*", "arn:aws:s3:::box/*")))
+        expect(t.ask("GET", "/box"), status)
+
+
+def test_client_in_azp(c):
+    """Keycloak's access tokens name their client only there"""
+    answer = exchange(c, c.sso.token(policy="readonly", aud="account", azp="kofn"))
+    assert said(expect(answer, 200), "Audience") == "kofn"
+    for token in (c.sso.token(aud="account", azp="other"), c.sso.token(aud=None, azp="kofn"),
+                  c.k8s.token(aud="account", azp="other")):
+        assert b"audience" in expect(exchange(c, token), 400, "InvalidIdentityToken").body
 
 
 def test_cut_names(c):
@@ -129,7 +197,7 @@ def test_refused(c):
     assert "7200 seconds" in said(expect(exchange(c, good, DurationSeconds=7201), 400), "Message")
     assert "20000 bytes" in said(expect(exchange(c, c.sso.token(more="x" * 20000)), 400), "Message")
     for words, names in (("no policy", []), ("that kofn has", ["raedonly"]),
-                         ("more than 32", [f"p{i}" for i in range(33)])):
+                         ("that kofn has", [f"p{i}" for i in range(33)])):
         assert words in said(expect(exchange(c, c.sso.token(policy=names)), 403, "AccessDenied"), "Message")
 
 
@@ -169,6 +237,7 @@ def test_console(c):
     assert json.loads(v.send("GET", "/api/session").body)["providers"] == ["sso"]
     for claims, changed, status in ((reader, {"verifier": "another"}, 403), (reader | {"nonce": None}, {}, 403),
                                     (reader | {"azp": "other"}, {}, 403), ({}, {}, 403),
+                                    (reader | {"aud": "account", "azp": "kofn"}, {}, 403),
                                     ({"policy": "raedonly"}, {}, 403), (reader, {"provider": "k8s"}, 400)):
         assert "Set-Cookie" not in expect(sign_in(claims, **changed).answer, status).headers
     done = sign_in(reader)
@@ -182,6 +251,9 @@ def test_console(c):
     link = json.loads(expect(v.send("GET", share + "600"), 200).body)["query"]
     assert c.request("GET", f"/box/k?{link}", auth=False).body == b"data"
     assert b"cannot last longer" in expect(v.send("GET", share + "86400"), 400).body
+    expect(sign_in(reader | {"realm_access": {"roles": FOREIGN}}).answer, 200)
+    expect(v.send("GET", "s3/box/k!"), 200)
+    assert b"than fit into a link" in expect(v.send("GET", share + "600"), 400).body
 
 
 def test_provider_in_trouble(c):

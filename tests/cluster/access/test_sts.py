@@ -7,6 +7,7 @@ import types
 import pytest
 
 from forms import multipart, policy_of, post, sign_v2, sign_v4
+from madmin import Admin
 from program import kofn
 from providers import Temporary, policy, said, signer, sts
 from sign import Signed
@@ -69,6 +70,17 @@ def test_everywhere(c):
     assert said(sts(c, "GetCallerIdentity", c.root), "Arn").endswith(":user/root")
     eventually("the access log", lambda: "X-Amz-Security-Token" in c.hosts[2].log_text())
     assert not any(t.token in h.log_text() or t.secret in h.log_text() for h in c.hosts)
+
+
+def test_session_policy_has_the_callers_dialect(c):
+    """Only in MinIO's does a policy for the objects allow a listing, and may a field's name be in lower case"""
+    root, mina = Admin(c), types.SimpleNamespace(key="mina", secret="secret of mina")
+    assert root.ask("PUT", "add-user", sealed={"secretKey": mina.secret, "status": "enabled"}, accessKey="mina") is None
+    kofn(c, "policy", "attach", "readwrite", "--user", "mina")
+    objects = policy("s3:*", "arn:aws:s3:::box/*")
+    expect(assume(c, Policy=objects).ask("GET", "/box", host=1), 403)
+    expect(sts(c, "AssumeRole", c.root, Policy=objects.replace("Effect", "effect")), 400, "MalformedPolicyDocument")
+    expect(assume(c, mina, Policy=objects.replace("Effect", "effect")).ask("GET", "/box", host=1), 200)
 
 
 def test_stray_token(c):
