@@ -24,3 +24,5 @@ kofn_released_tests(f969d0a "" ${upgrades} checksums:test_mixed_checksums tls:te
 kofn_released_tests(661c1bf _second load:test_upgrade_load)
 kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided cost:test_cost
   quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights events:test_events)
+kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrade level:test_level
+  dialects:test_upgrade_dialects)

@@ -8,21 +8,22 @@ import shutil
 import subprocess
 import sys
 
-RELEASES = {"f969d0a": ("0.1.0", 1), "661c1bf": ("0.1.0", 1), "879d91f": ("0.2.0", 2)}  # version and level
+RELEASES = {"f969d0a": ("0.1.0", 1), "661c1bf": ("0.1.0", 1), "879d91f": ("0.2.0", 2),  # version and level
+            "4fa5c83": ("0.3.0", 3)}
 COMMIT = os.environ.get("KOFN_RELEASED_COMMIT", "f969d0a")
 VERSION, LEVEL = RELEASES[COMMIT]
-TODAY_LEVEL = 3
+TODAY_LEVEL = 4
 SKIPPED = 77
 TODAY_SOURCE = pathlib.Path(__file__).resolve().parents[2]
 TODAY = pathlib.Path(os.environ["KOFN_BIN"])
 SOURCE = pathlib.Path(os.environ["KOFN_RELEASED_DIR"]) / COMMIT
 BINARY = SOURCE / "build" / "kofn"
-SWITCHES = BINARY.with_name("kofn-switches")  # from level 2 on
+SWITCHES = BINARY.with_name("kofn-switches")  # Only the tests of level 2 need it.
 
 
 def build():
     """Builds the programs unless they are there. Ends the test as skipped where the checkout lacks the commit."""
-    programs = [BINARY, SWITCHES] if LEVEL > 1 else [BINARY]
+    programs = [BINARY, SWITCHES] if LEVEL == 2 else [BINARY]
     if all(program.exists() for program in programs):
         return
     archive = shutil.which("git") and subprocess.run(

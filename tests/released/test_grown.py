@@ -6,6 +6,7 @@ from growing import all_see, apply
 from program import kofn
 from record_copies import copies, has_records, make_records
 from replacing import start
+from upgrading import level
 from wire import eventually, running
 
 FIRST = ("default", "1+1", ", drives: [n1/d1, n2/d1]")
@@ -32,7 +33,7 @@ def main():
         apply(c, "--wait")
         assert copies(first) == (2, 2)
         upgrade(c, second)
-        eventually("the level rises", lambda: first.admin_json("/admin/v1/status")["level"] == 3)
+        eventually("the level rises", lambda: level(first) == release.TODAY_LEVEL)
         assert "have 2 of the 3 copies" in kofn(first, "status", "--verbose")
         assert "change from 2 to 3" in apply(c, "--wait")
         assert copies(second) == (3, 3) and "of the 3 copies" not in kofn(first, "status", "--verbose")

@@ -77,6 +77,7 @@ SOURCES = {
         "admin": "server/admin.c", "fields": "config/settings_schema.c"},
     2: {"commands": "server/cmd/main.c", "flags": "server/cmd/*.c", "bench": "server/bench/{}_options.c",
         "admin": "server/admin/admin.c", "fields": "config/schema.c"},
+    3: {"bench": "server/bench/{}_options.c", "admin": "server/admin/admin.c", "fields": "config/schema.c"},
 }[release.LEVEL]
 
 # The fields that `kofn config print` leaves out unless they are given.
@@ -121,6 +122,17 @@ def commands(c):
         found.add(f"{line}: exit {done.returncode}")
         if "--json" in args and done.stdout:
             found |= shape(json.loads(done.stdout), line)
+    return found
+
+
+def usages(binary):
+    """From level 3 on, the help comes from the parser's own table, and so names every flag of every verb."""
+    found = set()
+    for name in listed(r"^  ([a-z]+)  ", kofn("help", binary=binary), 28):
+        text = kofn("help", name, binary=binary)
+        found |= {f"kofn {name}: {flag}" for flag in re.findall(r"^--[a-z-]+", text, re.M)}
+        for verb, rest in listed(r"^(?:usage:)? +(kofn(?: [a-z]+)+)(.*(?:\n {8,}.*)*)", text, 1):
+            found |= {verb} | {f"{verb} {flag}" for flag in re.findall(r"--[a-z-]+", rest)}
     return found
 
 
@@ -188,8 +200,9 @@ def fields(c):
     lost = released - set(printed(release.TODAY, whole).splitlines())
     assert not lost, lost
     defaults = printed(release.TODAY, given)
-    # A host that is known by name now listens for its peers on IPv6 too.
-    defaults = defaults.replace('peer_listen: ":9001"', 'peer_listen: "0.0.0.0:9001"')
+    if release.LEVEL < 3:
+        # A host that is known by name now listens for its peers on IPv6 too.
+        defaults = defaults.replace('peer_listen: ":9001"', 'peer_listen: "0.0.0.0:9001"')
     if release.LEVEL == 1:
         # The default `auto` is the released 96MiB, unless the process may use less than four times as much.
         defaults = defaults.replace("buffer_bytes: auto", "buffer_bytes: 96MiB")
@@ -228,9 +241,13 @@ def offered_by(binary, root, table):
 
 def main():
     release.build()
-    all_commands_are_tried()
+    if release.LEVEL < 3:
+        all_commands_are_tried()
+    else:
+        lost = usages(release.BINARY) - usages(release.TODAY)
+        assert not lost, lost
     with unittest.mock.patch.dict("os.environ", KOFN_SOURCE_DIR=str(release.SOURCE)):
-        released_table = runpy.run_path(release.SOURCE / "tests/cluster/routes.py")["routes"]()
+        released_table = runpy.run_path(next(release.SOURCE.glob("tests/cluster/**/routes.py")))["routes"]()
     released = offered_by(release.BINARY, release.SOURCE, released_table)
     lost = released - offered_by(release.TODAY, release.TODAY_SOURCE, routes.routes())
     assert not lost, "today's build lacks:\n" + "\n".join(sorted(lost))

@@ -148,7 +148,11 @@ def from_level_2(c):
     """A host can go back until the last one is upgraded, and no longer."""
     n1, n2, n3 = c.hosts
     c.make_bucket("bucket")
-    refuses_what_is_new(c, n2)
+    if release.LEVEL == 2:
+        refuses_what_is_new(c, n2)
+    else:
+        install(c, n2, release.TODAY)
+        start(c, n2)
     for host, binary in ((n1, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
         install(c, host, binary)
         start(c, host)
@@ -166,7 +170,7 @@ def from_level_2(c):
 def main():
     release.build()
     with running(binary=release.BINARY, server="peer_timeout: 30s") as c:
-        if release.LEVEL == 2:
+        if release.LEVEL >= 2:
             from_level_2(c)
             return
         delete_two(c)

@@ -9,6 +9,7 @@ from growing import all_see, apply
 from program import kofn
 from quorum_bed import all_have, pools, put_without_a_host, quorum
 from replacing import fill, reads, start
+from upgrading import level
 from wire import eventually, running
 
 
@@ -58,7 +59,7 @@ def main():
         eventually("the old host has the layout", lambda: last.admin_json("/admin/v1/cluster")["layout"])
 
         upgrade(c, last)
-        eventually("the level rises", lambda: first.admin_json("/admin/v1/status")["level"] == 3)
+        eventually("the level rises", lambda: level(first) == release.TODAY_LEVEL)
         assert quorum(last) == 5
         c.pools = pools(4)
         apply(c, "--wait")
