@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "server/catalog/document.h"
 #include "server/catalog/settings.h"
 #include "server/catalog/xml_fields.h"
 #include "server/import/policy.h"
@@ -24,15 +25,6 @@ static json_t *string_of(struct slice text) {
 
 static bool child_is(const struct xml_node *node, const char *name, const char *text) {
   return node && slice_eq(xml_child_text(node, name), slice_str(text));
-}
-
-static bool list_has(const json_t *list, struct slice text) {
-  const json_t *one;
-  size_t i;
-  json_array_foreach(list, i, one) {
-    if (slice_eq(text, slice_str(json_string_value(one)))) return true;
-  }
-  return false;
 }
 
 static void set(struct import_bucket *b, const char *field, json_t *value) {
@@ -123,7 +115,7 @@ static void encryption_read(struct import_bucket *b, const char *field,
     json_object_del(rule, "blocked_types");
   }
   if (strncmp(key, KMS_ARN, strlen(KMS_ARN)) == 0) key += strlen(KMS_ARN);
-  if (list_has(b->keys, slice_str(key))) {
+  if (import_list_has(b->keys, slice_str(key))) {
     import_put(b->found, rule, "key", json_string(key));
   } else if (key[0]) {
     import_note(b->found, CATALOG_BUCKETS, b->name,
@@ -183,7 +175,7 @@ static void notification_read(struct import_bucket *b, const struct xml_node *no
     if (value) import_put(b->found, rule, prefix ? "prefix" : "suffix", string_of(value->text));
   }
   const struct slice webhook = catalog_rule_webhook(rule);
-  if (!list_has(b->webhooks, webhook))
+  if (!import_list_has(b->webhooks, webhook))
     LEAVE(b, "%s is left out: the configuration has no webhook `%.*s`", what, TEXT(webhook));
   else if (json_array_size(json_object_get(rule, "events")))
     rule_add(b, "notifications", what, TAKE(rule));
@@ -268,15 +260,12 @@ static void payment_read(struct import_bucket *b, const char *field, const struc
   if (child_is(root, "Payer", "Requester")) LEAVE(b, "kofn has no Requester Pays");
 }
 
-static void policy_read(struct import_bucket *b, json_t *document) {
-  json_t *policy = b->of_minio
-                       ? import_policy_of_minio(b->found, CATALOG_BUCKETS, b->name, document)
-                       : json_incref(document);
-  if (policy) set(b, "policy", policy);
+static void policy_read(struct import_bucket *b, json_t *document, struct slice text) {
+  set(b, "policy", b->of_minio ? import_policy_sorted(document) : catalog_document_of(text));
 }
 
 /* Later releases of MinIO say "size". */
-static void quota_read(struct import_bucket *b, json_t *document) {
+static void quota_read(struct import_bucket *b, json_t *document, struct slice text) {
   json_int_t bytes = json_integer_value(json_object_get(document, "size"));
   if (bytes <= 0) bytes = json_integer_value(json_object_get(document, "quota"));
   if (bytes > 0) set(b, "quota", json_pack("{s:I}", "bytes", bytes));
@@ -307,7 +296,7 @@ bool import_document_read(struct import_bucket *b, const struct import_document 
   if (text.len == 0) return true;
   if (d->read_json) {
     _cleanup_(catalog_unrefp) json_t *json = json_loadb((const char *)text.data, text.len, 0, NULL);
-    if (json_is_object(json)) d->read_json(b, json);
+    if (json_is_object(json)) d->read_json(b, json, text);
     return json_is_object(json);
   }
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};

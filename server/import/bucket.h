@@ -23,7 +23,7 @@ struct import_document {
   /* The rest is private to bucket.c. */
   const char *field;
   void (*read)(struct import_bucket *b, const char *field, const struct xml_node *root);
-  void (*read_json)(struct import_bucket *b, json_t *document);
+  void (*read_json)(struct import_bucket *b, json_t *document, struct slice text);
 };
 
 /* A row without `field` ends the table. */

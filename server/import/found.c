@@ -11,12 +11,13 @@
 #include "server/identity/principal.h"
 
 int import_found_open(struct import_found *f) {
-  *f = (struct import_found){catalog_new(), catalog_new(), json_object(), json_object()};
-  return f->catalog && f->named && f->left && f->notes ? 0 : -ENOMEM;
+  *f = (struct import_found){catalog_new(), catalog_new(), json_object(), json_object(),
+                             json_object()};
+  return f->catalog && f->named && f->left && f->notes && f->warnings ? 0 : -ENOMEM;
 }
 
 void import_found_close(struct import_found *f) {
-  json_t *all[] = {f->catalog, f->named, f->left, f->notes};
+  json_t *all[] = {f->catalog, f->named, f->left, f->notes, f->warnings};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *f = (struct import_found){0};
 }
@@ -55,6 +56,14 @@ void import_note(struct import_found *f, enum catalog_section section, const cha
   va_list args;
   va_start(args, fmt);
   remark(f, f->notes, section, name, fmt, args);
+  va_end(args);
+}
+
+void import_warn(struct import_found *f, enum catalog_section section, const char *name,
+                 const char *fmt, ...) {
+  va_list args;
+  va_start(args, fmt);
+  remark(f, f->warnings, section, name, fmt, args);
   va_end(args);
 }
 
@@ -111,10 +120,12 @@ static bool leave_if_lacking(struct import_found *f, enum catalog_section sectio
   return lacked;
 }
 
-/* A bucket can do without any setting but those that decide how its objects are stored. */
+/* A bucket can do without any setting but those that decide how its objects are stored, and
+ * who may read them. */
 static bool may_lack(enum catalog_section section, const char *field) {
   return section == CATALOG_BUCKETS && field[0] && strcmp(field, "versioning") != 0 &&
-         strcmp(field, "object_lock") != 0 && strcmp(field, "encryption") != 0;
+         strcmp(field, "object_lock") != 0 && strcmp(field, "encryption") != 0 &&
+         strcmp(field, "dialect") != 0;
 }
 
 void import_add(struct import_found *f, enum catalog_section section, const char *name,
@@ -122,7 +133,6 @@ void import_add(struct import_found *f, enum catalog_section section, const char
   struct import_fault fault;
   json_t *settled = NULL;
   if (!entry) f->err = -ENOMEM;
-  import_put(f, catalog_entries(f->named, section), name, json_true());
   while (entry && !(settled = import_entry_settle(section, name, entry, &fault))) {
     import_leave(f, section, name, "%s%s%s", fault.field, fault.field[0] ? ": " : "", fault.words);
     if (!may_lack(section, fault.field) || json_object_del(entry, fault.field) < 0) break;
@@ -131,6 +141,39 @@ void import_add(struct import_found *f, enum catalog_section section, const char
   if (settled && !leave_if_lacking(f, section, name, settled))
     import_put(f, catalog_entries(f->catalog, section), name, TAKE(settled));
   json_decref(settled);
+  import_put(f, catalog_entries(f->named, section), name,
+             json_boolean(catalog_entry(f->catalog, section, name)));
+}
+
+bool import_list_has(const json_t *list, struct slice text) {
+  const json_t *one;
+  size_t i;
+  json_array_foreach(list, i, one) {
+    if (slice_eq(text, slice_str(json_string_value(one)))) return true;
+  }
+  return false;
+}
+
+/* `is` is what `spared` has under the entry's name. */
+static bool is_spared(const struct import_found *f, const json_t *spared, const json_t *is,
+                      const json_t *entry) {
+  const json_t *link;
+  size_t i;
+  for (unsigned n = CATALOG_POLICIES; n <= CATALOG_GROUPS; n++) {
+    const enum catalog_section s = (enum catalog_section)n;
+    json_array_foreach(json_object_get(entry, catalog_section_names[s]), i, link) {
+      const char *name = json_string_value(link);
+      if (!catalog_entry(f->catalog, s, name) && catalog_entry(spared, s, name) &&
+          !import_list_has(json_object_get(is, catalog_section_names[s]), slice_str(name)))
+        return false;
+    }
+  }
+  return is != NULL;
+}
+
+static void entry_remove(struct import_found *f, enum catalog_section section, const char *name) {
+  import_put(f, catalog_entries(f->named, section), name, json_false());
+  json_object_del(catalog_entries(f->catalog, section), name);
 }
 
 void import_drop(struct import_found *f, enum catalog_section section, const char *name,
@@ -139,12 +182,13 @@ void import_drop(struct import_found *f, enum catalog_section section, const cha
   json_t *entry;
   void *next;
   import_leave(f, section, name, "%s", why);
-  json_object_del(catalog_entries(f->catalog, section), name);
+  entry_remove(f, section, name);
   for (unsigned n = section + 1; n < CATALOG_BUCKETS; n++) {
     const enum catalog_section s = (enum catalog_section)n;
     json_object_foreach_safe(catalog_entries(f->catalog, s), next, other, entry) {
-      if (!catalog_entry(spared, s, other) && leave_if_lacking(f, s, other, entry))
-        json_object_del(catalog_entries(f->catalog, s), other);
+      if (!is_spared(f, spared, catalog_entry(spared, s, other), entry) &&
+          leave_if_lacking(f, s, other, entry))
+        entry_remove(f, s, other);
     }
   }
 }

@@ -11,12 +11,17 @@
 
 #include "server/catalog/model.h"
 
+/* A built-in policy that the source has redefined gets this behind its name. */
+#define IMPORT_REDEFINED_SUFFIX "-minio"
+
 struct import_found {
   json_t *catalog;
-  /* The sections of this one hold every name that the source has, also those that are left out. */
+  /* The sections of this one hold every name that the source has, also those that are left out.
+   * The value is false for an entry that kofn cannot take. */
   json_t *named;
-  /* These hold {"kind", "name", "why"}, each once. A note says what kofn has in another form. */
-  json_t *left, *notes;
+  /* These hold {"kind", "name", "why"}, each once. A note says what kofn has in another form. A
+   * warning is about a policy that kofn has just as the source does. */
+  json_t *left, *notes, *warnings;
   int err; /* the first -ENOMEM; the caller checks it at the end */
 };
 
@@ -28,8 +33,11 @@ void import_leave(struct import_found *f, enum catalog_section section, const ch
                   const char *fmt, ...) _printf_(4, 5);
 void import_note(struct import_found *f, enum catalog_section section, const char *name,
                  const char *fmt, ...) _printf_(4, 5);
+void import_warn(struct import_found *f, enum catalog_section section, const char *name,
+                 const char *fmt, ...) _printf_(4, 5);
 /* Takes `value`, and sets a member of `into`, or appends to it if `name` is NULL. */
 void import_put(struct import_found *f, json_t *into, const char *name, json_t *value);
+bool import_list_has(const json_t *list, struct slice text);
 
 /* Returns the entry in the catalog's one form, or NULL with the fault of its field. `field` is ""
  * if the fault is that of the whole entry. */
@@ -42,8 +50,8 @@ json_t *import_entry_settle(enum catalog_section section, const char *name, cons
 /* Takes an entry, and adds it if kofn can hold it and all that it refers to. */
 void import_add(struct import_found *f, enum catalog_section section, const char *name,
                 json_t *entry);
-/* Leaves an entry out, and those that depend on it unless the catalog `spared` has them. `spared`
- * may be NULL. */
+/* Leaves an entry out, and those that depend on it. One that the catalog `spared` has stays, unless
+ * it would get a new link to that catalog's entry of the same name. `spared` may be NULL. */
 void import_drop(struct import_found *f, enum catalog_section section, const char *name,
                  const json_t *spared, const char *why);
 /* Leaves out what a problem of a plan names. It returns false if the objects cannot be copied

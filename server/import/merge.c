@@ -7,20 +7,22 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
+#include "server/catalog/document.h"
+#include "server/identity/builtin.h"
 
 #define FORCE "--force takes the source's"
 #define DOCUMENT "document" /* the one field of a policy */
-#define EARLY_FIELDS 5      /* of a bucket */
+#define EARLY_FIELDS 6      /* of a bucket */
 
 /* The fields that a source can have. kofn keeps its own value of any other. */
 static const char *const *const fields[CATALOG_SECTIONS] = {
     (const char *const[]){DOCUMENT, NULL}, (const char *const[]){"enabled", "policies", NULL},
-    (const char *const[]){"enabled", "create_buckets", "groups", "policies", NULL},
-    (const char *const[]){"user", "name", "description", "secret_key", "enabled", "expires",
-                          "policy", NULL},
-    (const char *const[]){"versioning", "object_lock", "retention", "encryption", "ownership",
-                          "quota", "tags", "acl", "grants", "public_access_block", "policy",
-                          "lifecycle", "cors", "notifications", "logging", NULL}};
+    (const char *const[]){"dialect", "enabled", "create_buckets", "groups", "policies", NULL},
+    (const char *const[]){"dialect", "user", "name", "description", "secret_key", "enabled",
+                          "expires", "policy", NULL},
+    (const char *const[]){"dialect", "versioning", "object_lock", "retention", "encryption",
+                          "ownership", "quota", "tags", "acl", "grants", "public_access_block",
+                          "policy", "lifecycle", "cors", "notifications", "logging", NULL}};
 
 /* One entry in its three states, of which each may be NULL. */
 struct sides {
@@ -64,12 +66,49 @@ static void member_set(const struct sides *s, json_t *object, const char *field,
     json_object_del(object, field);
 }
 
+static bool is_minio(const json_t *entry) {
+  return catalog_dialect(entry) == DIALECT_MINIO;
+}
+
+static bool field_differs(const struct sides *s, const char *field) {
+  if (strcmp(field, "dialect") == 0) return is_minio(s->source) != is_minio(s->cluster);
+  return !same(value_of(s->source, field), value_of(s->cluster, field));
+}
+
+static bool is_operators(const struct sides *s, const char *field) {
+  return s->cluster && !s->m->force && field_differs(s, field) && !has_base(s, field);
+}
+
+/* Returns the field whose value in kofn keeps this one from following the source, or NULL. A policy
+ * must not come under another dialect than the one that it was written for. */
+static const char *held_by(const struct sides *s, const char *field) {
+  if (is_operators(s, field)) return field;
+  if (!field_differs(s, field)) return NULL;
+  if (strcmp(field, "dialect") == 0 && value_of(s->cluster, "policy") && is_operators(s, "policy"))
+    return "policy";
+  if (strcmp(field, "policy") == 0 && value_of(s->source, "policy") && is_operators(s, "dialect"))
+    return "dialect";
+  return NULL;
+}
+
+static void held_name(const struct sides *s, const char *field, const char *by) {
+  if (by == field) {
+    import_leave(s->f, s->section, s->name, "%s has another value in kofn; " FORCE, field);
+    return;
+  }
+  import_leave(s->f, s->section, s->name, "%s stays, because %s has another value in kofn; " FORCE,
+               field, by);
+  if (!json_object_get(s->base, by)) s->m->lacks_base = true;
+}
+
 /* Versioning is suspended only behind the copy, and then stays so. */
 static json_t *source_value(const struct sides *s, const char *field) {
   if (s->m->stage == IMPORT_BEFORE_COPY && strcmp(field, "versioning") == 0 &&
       json_object_get(s->source, field) &&
       !same(json_object_get(s->source, field), json_object_get(s->cluster, field)))
     return json_string("enabled");
+  if (strcmp(field, "dialect") == 0 && !is_minio(s->source))
+    return is_minio(s->cluster) ? json_string("aws") : json_incref(value_of(s->cluster, field));
   return json_incref(value_of(s->source, field));
 }
 
@@ -78,16 +117,16 @@ static void entry_merge(const struct sides *s) {
   json_t *to = s->cluster ? json_copy(s->cluster) : json_object();
   json_t *next = s->base && s->cluster ? json_copy(s->base) : json_object();
   bool changes = !s->cluster;
-  for (size_t i = 0; fields[s->section][i] && (!early || i < EARLY_FIELDS); i++) {
-    const char *field = fields[s->section][i];
-    _cleanup_(catalog_unrefp) json_t *value = source_value(s, field);
-    const bool equal = same(value, value_of(s->cluster, field));
-    if (!equal && s->cluster && !s->m->force && !has_base(s, field)) {
-      if (!same(value_of(s->source, field), value_of(s->cluster, field)))
-        import_leave(s->f, s->section, s->name, "%s has another value in kofn; " FORCE, field);
+  for (size_t i = 0; fields[s->section][i]; i++) {
+    const char *field = fields[s->section][i], *by = held_by(s, field);
+    const bool published = strcmp(field, "policy") == 0 && value_of(s->cluster, field);
+    if (early && i >= EARLY_FIELDS && !published) continue;
+    if (by) {
+      held_name(s, field, by);
       continue;
     }
-    changes = changes || !equal;
+    _cleanup_(catalog_unrefp) json_t *value = source_value(s, field);
+    changes = changes || !same(value, value_of(s->cluster, field));
     member_set(s, next, field, value ? hash_of(s, value) : NULL);
     if (s->section != CATALOG_POLICIES) {
       member_set(s, to, field, TAKE(value));
@@ -103,13 +142,14 @@ static void entry_merge(const struct sides *s) {
 
 static bool entry_differs(const struct sides *s) {
   for (const char *const *field = fields[s->section]; *field; field++)
-    if (!same(value_of(s->source, *field), value_of(s->cluster, *field))) return true;
+    if (field_differs(s, *field)) return true;
   return false;
 }
 
 /* An entry that no import has made may be another person's, so it gets no keys and no members. */
 static void entry_decide(const struct sides *s) {
   const bool stranger = s->section != CATALOG_BUCKETS && s->cluster && !s->base && entry_differs(s);
+  if (stranger && !s->m->force) s->m->lacks_base = true;
   if (s->m->force || (!stranger && (s->cluster || !s->base)))
     entry_merge(s);
   else
@@ -118,12 +158,47 @@ static void entry_decide(const struct sides *s) {
                          : "it was removed from kofn after an import; " FORCE);
 }
 
+/* What an earlier run has imported and this one must leave out would keep rights that the source may
+ * have taken away. The base records the change, so a run that can take the entry enables it again. */
+static void entry_disable(const struct sides *s) {
+  if (!s->cluster || s->section == CATALOG_POLICIES || s->section == CATALOG_BUCKETS) return;
+  import_leave(s->f, s->section, s->name, "it is disabled in kofn until it can be imported again");
+  if (json_is_false(json_object_get(s->cluster, "enabled"))) return;
+  json_t *to = json_copy(s->cluster);
+  import_put(s->f, to, "enabled", json_false());
+  import_put(s->f, catalog_entries(s->m->wanted, s->section), s->name, to);
+  import_put(s->f, catalog_entry(s->m->next, s->section, s->name), "enabled",
+             hash_of(s, json_false()));
+}
+
+static bool policy_stays_attached(const struct sides *s, enum catalog_section holders) {
+  const char *name;
+  json_t *is;
+  json_object_foreach(catalog_entries(s->m->cluster, holders), name, is) {
+    const json_t *to = catalog_entry(s->m->wanted, holders, name);
+    if (import_list_has(json_object_get(to ? to : is, "policies"), slice_str(s->name))) return true;
+  }
+  return false;
+}
+
+/* The source never had such a policy, so its removal needs no --delete. */
+static bool is_unused_stand_in(const struct sides *s) {
+  char name[64];
+  for (unsigned i = 0; s->section == CATALOG_POLICIES && i < BUILTIN_POLICIES; i++) {
+    snprintf(name, sizeof name, "%s" IMPORT_REDEFINED_SUFFIX, builtin_policies[i].name);
+    if (strcmp(name, s->name) == 0)
+      return !policy_stays_attached(s, CATALOG_GROUPS) && !policy_stays_attached(s, CATALOG_USERS);
+  }
+  return false;
+}
+
 static void entry_gone(const struct sides *s) {
+  const bool deletes = s->m->deletes || is_unused_stand_in(s);
   bool unchanged = true;
   for (const char *const *field = fields[s->section]; *field; field++)
     unchanged = unchanged && has_base(s, *field);
   const char *stays = s->section == CATALOG_BUCKETS ? "`kofn bucket rm` removes it"
-                      : !s->m->deletes              ? "--delete removes it"
+                      : !deletes                    ? "--delete removes it"
                       : !unchanged && !s->m->force  ? "it was changed in kofn, so it needs --force"
                                                     : NULL;
   if (s->cluster && stays) {
@@ -138,7 +213,6 @@ static void entry_gone(const struct sides *s) {
 static void section_merge(struct import_merge *m, struct import_found *f,
                           enum catalog_section section) {
   struct sides s = {m, f, section};
-  const bool known = section == CATALOG_BUCKETS ? m->knows_buckets : m->knows_users;
   void *next;
   json_object_foreach_safe(catalog_entries(f->catalog, section), next, s.name, s.source) {
     if (m->stage == IMPORT_AFTER_COPY && !json_object_get(m->ended, s.name)) continue;
@@ -146,10 +220,18 @@ static void section_merge(struct import_merge *m, struct import_found *f,
     s.base = catalog_entry(m->base, section, s.name);
     entry_decide(&s);
   }
+}
+
+/* Deals with what an earlier run has imported, and this one does not. */
+static void section_sweep(struct import_merge *m, struct import_found *f,
+                          enum catalog_section section) {
+  struct sides s = {m, f, section};
+  const bool known = section == CATALOG_BUCKETS ? m->knows_buckets : m->knows_users;
   if (!known || m->stage == IMPORT_AFTER_COPY) return;
   json_object_foreach(catalog_entries(m->base, section), s.name, s.base) {
     s.cluster = catalog_entry(m->cluster, section, s.name);
     if (!catalog_entry(f->named, section, s.name)) entry_gone(&s);
+    if (json_is_false(catalog_entry(f->named, section, s.name))) entry_disable(&s);
   }
 }
 
@@ -161,6 +243,7 @@ int import_merge(struct import_merge *m, struct import_found *f) {
   if (!m->wanted || !m->gone || !m->next) return -ENOMEM;
   for (unsigned s = m->stage == IMPORT_AFTER_COPY ? CATALOG_BUCKETS : 0; s < CATALOG_SECTIONS; s++)
     section_merge(m, f, (enum catalog_section)s);
+  for (unsigned s = 0; s < CATALOG_SECTIONS; s++) section_sweep(m, f, (enum catalog_section)s);
   return f->err;
 }
 

@@ -11,7 +11,7 @@
 enum import_stage {
   IMPORT_WHOLE,
   /* users, and the settings that decide how objects are stored; the others would expire, refuse,
-   * announce or publish them while they arrive */
+   * announce or publish them while they arrive. A policy that a bucket has already is updated too. */
   IMPORT_BEFORE_COPY,
   IMPORT_AFTER_COPY, /* all settings of the buckets in `ended` */
 };
@@ -25,9 +25,10 @@ struct import_merge {
   bool deletes;
 
   /* The results are catalogs, which import_merge_free frees. */
-  json_t *wanted; /* the entries to create or change */
-  json_t *gone;   /* the entries to delete */
-  json_t *next;   /* the base once that is done */
+  json_t *wanted;  /* the entries to create or change */
+  json_t *gone;    /* the entries to delete */
+  json_t *next;    /* the base once that is done */
+  bool lacks_base; /* kofn has other rights than the source, and the base does not say from whom. */
 };
 
 /* It names in `f` what stays different, and takes out of f->catalog what must not be imported. The

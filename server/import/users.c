@@ -15,7 +15,6 @@
 #include "server/xml/read.h"
 
 #define FILE_BYTES_MAX (64u << 20)
-#define OWN_SUFFIX "-minio"
 
 enum file { POLICIES, USERS, GROUPS, ACCOUNTS, OF_USERS, OF_GROUPS, OF_OUTSIDERS, FILES };
 static const char *const file_names[FILES] = {"policies",        "users",         "groups",
@@ -25,7 +24,7 @@ static const char *const file_names[FILES] = {"policies",        "users",       
 struct export {
   struct import_found *f;
   json_t *files[FILES];
-  json_t *own_names; /* of the built-in policies that mean something else in MinIO */
+  json_t *own_names; /* of the built-in policies that the source has redefined */
   json_t *groups_of; /* a list for each user */
   const char *root;  /* NULL: unknown */
 };
@@ -47,13 +46,19 @@ static bool is_enabled(const json_t *record) {
   return strcmp(status, "disabled") != 0 && strcmp(status, "off") != 0;
 }
 
+static void entry_add(struct export *e, enum catalog_section section, const char *name,
+                      json_t *entry) {
+  if (json_is_object(entry)) import_put(e->f, entry, "dialect", json_string("minio"));
+  import_add(e->f, section, name, entry);
+}
+
 /* ---- policies and groups ---- */
 
 /* kofn's built-in policies cannot change, so MinIO's get another name where they differ. */
 static void policy_add(struct export *e, const char *name, json_t *policy) {
   const int builtin = builtin_policy_find(name);
   if (builtin < 0) {
-    import_add(e->f, CATALOG_POLICIES, name, policy);
+    entry_add(e, CATALOG_POLICIES, name, policy);
     return;
   }
   _cleanup_(catalog_unrefp) json_t *ours = json_loads(builtin_policies[builtin].document, 0, NULL);
@@ -67,13 +72,13 @@ static json_t *policy_link(struct export *e, const char *name) {
   json_t *own = json_object_get(e->own_names, name);
   char other[64];
   if (!own) return json_string(name);
-  snprintf(other, sizeof other, "%s" OWN_SUFFIX, name);
+  snprintf(other, sizeof other, "%s" IMPORT_REDEFINED_SUFFIX, name);
   while (json_object_get(e->files[POLICIES], other) && strlen(other) + 1 < sizeof other)
     memcpy(other + strlen(other), "_", 2);
   if (!catalog_entry(e->f->named, CATALOG_POLICIES, other)) {
-    import_add(e->f, CATALOG_POLICIES, other, json_incref(own));
+    entry_add(e, CATALOG_POLICIES, other, json_incref(own));
     import_note(e->f, CATALOG_POLICIES, name,
-                "it allows other things in MinIO than in kofn, so its users get %s", other);
+                "the source has redefined this built-in policy, so its holders get %s", other);
   }
   return json_string(other);
 }
@@ -108,30 +113,18 @@ static void group_add(struct export *e, const char *name, const json_t *group) {
 /* ---- users and keys ---- */
 
 static void user_add(struct export *e, const char *name, const json_t *record) {
-  json_t *groups = json_object_get(e->groups_of, name), *group;
-  bool enabled = is_enabled(record);
-  size_t i;
+  json_t *groups = json_object_get(e->groups_of, name);
   if (strcmp(name, S3_ROOT_NAME) == 0) {
     import_leave(e->f, CATALOG_USERS, name, "in kofn, the user of this name may do everything");
     return;
   }
-  json_array_foreach(groups, i, group) {
-    if (!enabled || is_enabled(json_object_get(e->files[GROUPS], json_string_value(group))))
-      continue;
-    import_note(e->f, CATALOG_USERS, name,
-                "it is disabled, because MinIO denies everything to a member of the disabled "
-                "group %s",
-                json_string_value(group));
-    enabled = false;
-  }
-  json_t *user = holder_of(e, json_object_get(e->files[OF_USERS], name), enabled);
+  json_t *user = holder_of(e, json_object_get(e->files[OF_USERS], name), is_enabled(record));
   if (groups) import_put(e->f, user, "groups", json_incref(groups));
   if (!groups && json_array_size(json_object_get(user, "policies")) == 0)
     import_put(e->f, user, "create_buckets", json_false());
-  import_add(e->f, CATALOG_USERS, name, user);
-  import_add(
-      e->f, CATALOG_KEYS, name,
-      json_pack("{s:s, s:s}", "user", name, "secret_key", catalog_text(record, "secretKey")));
+  entry_add(e, CATALOG_USERS, name, user);
+  entry_add(e, CATALOG_KEYS, name,
+            json_pack("{s:s, s:s}", "user", name, "secret_key", catalog_text(record, "secretKey")));
 }
 
 /* A key is not left out for a remark that is too long, or has several lines. */
@@ -164,24 +157,25 @@ static void account_add(struct export *e, const char *name, const json_t *record
   /* The year 1 and 1970 both mean never. */
   if (xml_timestamp(slice_str(catalog_text(record, "expiration")), &expires_ms) == 0 && expires_ms)
     import_put(e->f, key, "expires", catalog_time_of(expires_ms));
-  if (catalog_text(limit, "Version")[0] || json_is_array(json_object_get(limit, "Statement")))
-    import_put(e->f, key, "policy", import_policy_of_minio(e->f, CATALOG_KEYS, name, limit));
-  import_add(e->f, CATALOG_KEYS, name, key);
+  if (catalog_text(limit, "Version")[0] || catalog_text(limit, "ID")[0] ||
+      json_is_array(json_object_get(limit, "Statement")))
+    import_put(e->f, key, "policy", import_policy_sorted(limit));
+  entry_add(e, CATALOG_KEYS, name, key);
 }
 
 static void export_read(struct export *e, const char *secret_key) {
   const char *name;
   json_t *value;
   json_object_foreach(e->files[POLICIES], name, value) {
-    policy_add(e, name, import_policy_of_minio(e->f, CATALOG_POLICIES, name, value));
+    policy_add(e, name, import_policy_sorted(value));
   }
   json_object_foreach(e->files[GROUPS], name, value) group_add(e, name, value);
   json_object_foreach(e->files[USERS], name, value) user_add(e, name, value);
   json_object_foreach(e->files[ACCOUNTS], name, value) account_add(e, name, value);
   if (e->root)
-    import_add(e->f, CATALOG_KEYS, e->root,
-               json_pack("{s:s, s:s, s:s}", "user", S3_ROOT_NAME, "name", "MinIO's root",
-                         "secret_key", secret_key));
+    entry_add(e, CATALOG_KEYS, e->root,
+              json_pack("{s:s, s:s, s:s}", "user", S3_ROOT_NAME, "name", "MinIO's root",
+                        "secret_key", secret_key));
   json_object_foreach(e->files[OF_OUTSIDERS], name, value) {
     import_leave(e->f, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
   }

@@ -9,6 +9,7 @@
 #include "server/catalog/write.h"
 #include "server/import/bucket.h"
 #include "server/import/merge.h"
+#include "server/import/policy.h"
 #include "server/import/users.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -77,6 +78,7 @@ static void found_check(struct import_found *f) {
     const char *user = catalog_text(key, "user");
     FUZZ_CHECK(strcmp(user, "root") == 0 || catalog_entry(f->catalog, CATALOG_USERS, user));
   }
+  import_policies_warn(f);
   if (import_merge(&m, f) < 0) return;
   FUZZ_CHECK(catalog_write(m.wanted, true, &text) == 0);
   FUZZ_CHECK(catalog_parse(slice_of(text.data, text.len), NULL, &parsed) == 0);

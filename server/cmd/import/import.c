@@ -41,6 +41,9 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
   import_report_found(r);
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
+  else if (r->report.notes)
+    sentence_add(s, " Notes on what may not be the same: %llu; see above.",
+                 (unsigned long long)r->report.notes);
   else
     sentence_add(s, " %s.", none);
   say(r, s);
@@ -103,7 +106,9 @@ static void change_name(struct import_run *r, const json_t *change) {
   struct sentence s = {""};
   const json_t *field;
   size_t i;
-  sentence_add(&s, lacks ? "kofn lacks it" : "the source has changed");
+  sentence_add(&s, lacks                                 ? "kofn lacks it"
+                   : catalog_change_is(change, "delete") ? "an import would remove it"
+                                                         : "an import would change");
   json_array_foreach(lacks ? NULL : json_object_get(change, "fields"), i, field) {
     sentence_add(&s, "%s %s", i ? "," : "", text_of(field, "field"));
   }

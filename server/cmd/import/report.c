@@ -24,9 +24,8 @@ static void item_print(const char *finding, const json_t *item) {
   putchar('\n');
 }
 
-void import_report_finding(struct import_run *r, const char *finding, json_t *item) {
+static void item_report(struct import_run *r, const char *finding, json_t *item) {
   import_bar_clear(r);
-  r->report.findings += strcmp(finding, "note") != 0;
   if (r->a->json) {
     json_object_set_new(item, "finding", json_string(finding));
     fputs(r->report.begun ? ",\n    " : "{\n  \"findings\": [\n    ", stdout);
@@ -38,9 +37,18 @@ void import_report_finding(struct import_run *r, const char *finding, json_t *it
   json_decref(item);
 }
 
+void import_report_finding(struct import_run *r, const char *finding, json_t *item) {
+  if (strcmp(finding, "note") == 0)
+    r->report.notes++;
+  else
+    r->report.findings++;
+  item_report(r, finding, item);
+}
+
 void import_report_found(struct import_run *r) {
   const char *id;
   json_t *item;
+  json_object_foreach(r->found.warnings, id, item) item_report(r, "note", json_incref(item));
   json_object_foreach(r->found.notes, id, item) import_report_finding(r, "note", json_incref(item));
   json_object_foreach(r->found.left, id, item) import_report_finding(r, "left", json_incref(item));
 }

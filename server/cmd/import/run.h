@@ -35,7 +35,7 @@ struct import_run {
 
   struct {
     json_t *buckets, *changes; /* for JSON, which has them behind the findings */
-    uint64_t findings;
+    uint64_t findings, notes;  /* The warnings of policies count as neither. */
     bool begun;
     bool bar_is_shown;
     char error[2 * CATALOG_WORDS_BYTES];

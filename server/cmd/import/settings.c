@@ -18,6 +18,7 @@
 #include "server/catalog/write.h"
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/import/run.h"
+#include "storage/protocol/level.h"
 
 /* ---- the base ---- */
 
@@ -188,6 +189,10 @@ static int problems_drop(struct import_run *r, const json_t *problems) {
   _cleanup_(catalog_unrefp) json_t *before = json_deep_copy(r->found.catalog);
   const json_t *problem = NULL, *one;
   size_t i;
+  if (r->of_minio && number_of(r->status, "level") < LEVEL_DIALECTS)
+    return import_report_error(r, CMD_REFUSED,
+                               "nothing is copied, because kofn cannot follow MinIO's access rules "
+                               "until every host runs this release");
   json_array_foreach(problems, i, one) {
     if (!pair_is_there(r, text_of(one, "where")) && !import_drop_problem(&r->found, one))
       problem = one;
@@ -197,6 +202,16 @@ static int problems_drop(struct import_run *r, const json_t *problems) {
   return import_report_error(r, CMD_REFUSED, "%s, because of %s: %s",
                              r->a->plan ? "an import would be refused" : "nothing is copied",
                              text_of(problem, "where"), text_of(problem, "cause"));
+}
+
+static void lost_base_note(struct import_run *r) {
+  char path[PATH_MAX];
+  import_note(&r->found, CATALOG_USERS, "*",
+              "the state file (%s) is missing or does not know all that differs in kofn. If an "
+              "earlier import has set that up, run this one as the same user on the same machine, "
+              "with the same --from. If that file is gone, --plan --force lists what would change, "
+              "and --force takes the source's users and settings; it overwrites no object",
+              state_path(r, ".json", path) ? path : "HOME is not set");
 }
 
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
@@ -210,6 +225,7 @@ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
       *ret_changes = json_incref(json_object_get(report, "changes"));
       _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
       json_array_extend(*ret_changes, deletions);
+      if (m.lacks_base) lost_base_note(r);
       return CMD_OK;
     }
     const int status = problems ? problems_drop(r, problems) : report_failed(r, report);

@@ -10,6 +10,7 @@
 #include "server/cmd/import/run.h"
 #include "server/identity/principal.h"
 #include "server/import/bucket.h"
+#include "server/import/policy.h"
 #include "server/import/users.h"
 #include "server/s3/request/params.h"
 
@@ -154,6 +155,19 @@ static json_t *names_by_id(const json_t *cluster) {
   return names;
 }
 
+/* Another kofn names the dialect in its answer to HeadBucket. */
+static int dialect_read(struct import_run *r, struct import_bucket *b) {
+  CALL call = {.bucket = slice_str(b->name), .head_only = true};
+  char what[128];
+  snprintf(what, sizeof what, "the bucket %.63s", b->name);
+  if (!r->of_minio && !remote_read_now(r->source, &call) &&
+      (call.err < 0 || slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("kofn"))))
+    return source_failed(r, what, &call);
+  if (r->of_minio || slice_eq(remote_call_answer(&call, "x-kofn-dialect"), SLICE_LIT("minio")))
+    import_put(b->found, b->entry, "dialect", json_string("minio"));
+  return CMD_OK;
+}
+
 /* `export` is NULL if there is none. */
 static int bucket_read(struct import_run *r, const char *name, const struct zip *export,
                        const json_t *users) {
@@ -167,7 +181,7 @@ static int bucket_read(struct import_run *r, const char *name, const struct zip 
                             json_object_get(r->s3, "webhooks"),
                             entry,
                             users};
-  int status = CMD_OK;
+  int status = dialect_read(r, &b);
   for (const struct import_document *d = import_documents; status == CMD_OK && d->field; d++) {
     if (r->of_minio && !d->file) continue;
     if (export)
@@ -283,6 +297,7 @@ int import_source_read(struct import_run *r) {
   if (status == CMD_OK && r->of_minio) import_minio_usage_read(r);
   if (status == CMD_OK)
     status = r->a->objects_only ? buckets_name(r, names) : buckets_read(r, names);
+  import_policies_warn(&r->found);
   if (status == CMD_OK && r->found.err < 0)
     return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   return status;

@@ -7,7 +7,6 @@
 #include "server/catalog/parse.h"
 #include "server/import/bucket.h"
 #include "server/import/merge.h"
-#include "server/import/policy.h"
 
 #define JSON _cleanup_(catalog_unrefp) json_t
 #define FOUND _cleanup_(import_found_close) struct import_found
@@ -96,34 +95,6 @@ Test(import, settings_that_kofn_lacks_are_named) {
   }
 }
 
-Test(import, a_statement_that_kofn_cannot_judge_gives_no_rights) {
-#define LDAP "'Condition': {'StringEquals': {'ldap:user': ['a']}}"
-#define ON(resource) \
-  "'Action': ['s3:AbortMultipartUpload'], 'Resource': ['arn:aws:s3:::" resource "']"
-  static const char *const rows[][3] = {
-      {"{'Effect': 'Allow', 'NotAction': 's3:GetObject', 'Resource': ['*']}",
-       "{'Effect': 'Allow', 'NotAction': ['s3:GetObject', 's3:GetObjectVersion'], 'Resource': "
-       "['*']}",
-       ""},
-      {"{'Effect': 'Allow', " ON("b/*") ", " LDAP "}",
-       "{'Effect': 'Allow', 'Action': ['kms:Status']}", "is left out"},
-      {"{'Effect': 'Deny', " ON("b/*") ", " LDAP "}", "{'Effect': 'Deny', " ON("b/*") "}",
-       "without its condition"},
-      {"{'Effect': 'Deny', " ON("b/${ldap:user}") "}",
-       "{'Effect': 'Deny', 'Action': 's3:*', 'Resource': '*'}", "denies everything"},
-      {"{'Effect': 'Allow', 'Action': ['s3:*'], 'Resource': ['arn:aws:s3:::*a/*']}",
-       "{'Effect': 'Allow', 'Action': ['s3:*'], 'Resource': ['arn:aws:s3:::*a/*']}", ""}};
-  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-    FOUND f;
-    cr_assert_eq(import_found_open(&f), 0);
-    JSON *theirs = json_pack("{s:[o]}", "Statement", json_of(rows[i][0]));
-    JSON *ours = import_policy_of_minio(&f, CATALOG_POLICIES, "p", theirs);
-    cr_expect_eq(json_array_size(json_object_get(ours, "Statement")), 1);
-    expect_json(json_array_get(json_object_get(ours, "Statement"), 0), rows[i][1]);
-    expect_left(&f, rows[i][2]);
-  }
-}
-
 static void found_fill(struct import_found *f, const char *text) {
   JSON *catalog = catalog_of(text);
   json_t *entry;
@@ -155,6 +126,10 @@ Test(import, a_run_follows_the_source_and_spares_an_operator) {
 #define USER(fields) "{users: {u: {" fields "}}}"
 #define KEYED(fields) "{users: {u: {" fields "}}, keys: {key: {user: u}}}"
 #define BUCKET(fields) "{buckets: {abc: {" fields "}}}"
+#define MINIO "dialect: minio, "
+#define OPEN(key)                                                                 \
+  "policy: {Statement: [{Effect: Allow, Principal: '*', Action: 's3:GetObject', " \
+  "Resource: 'arn:aws:s3:::abc/" key "'}]}"
   static const struct {
     const char *before, *source, *cluster, *wanted, *left;
     enum import_stage stage;
@@ -170,6 +145,15 @@ Test(import, a_run_follows_the_source_and_spares_an_operator) {
        BUCKET("versioning: enabled, pool: p"), "", IMPORT_BEFORE_COPY},
       {BUCKET("versioning: suspended"), BUCKET("versioning: suspended"),
        BUCKET("versioning: suspended"), "{}", "", IMPORT_BEFORE_COPY},
+      {"{}", BUCKET(MINIO OPEN("a")), "{}", BUCKET(MINIO), "", IMPORT_BEFORE_COPY},
+      {BUCKET(OPEN("a")), BUCKET(MINIO), BUCKET(OPEN("a")), BUCKET(MINIO), "", IMPORT_BEFORE_COPY},
+      {BUCKET(OPEN("a")), BUCKET(MINIO OPEN("a")), BUCKET(OPEN("b")), "{}", "dialect stays"},
+      {BUCKET(MINIO), BUCKET(MINIO OPEN("a")), BUCKET(""), "{}", "policy stays"},
+      {USER(""), USER("policies: [lost]"), USER(""), USER("enabled: false"), "is disabled"},
+      {USER(""),
+       "{policies: {p: {Statement: {Effect: Deny, Action: 's3:*', Resource: '*'}}}, users: {u: "
+       "{policies: [p]}}}",
+       "{policies: {p: " ALLOW "}, users: {u: {}}}", USER("enabled: false"), "needs the policy p"},
       {BUCKET(""), BUCKET("quota: 1"), BUCKET(""), "{}", "", IMPORT_AFTER_COPY}};
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
     JSON *none = catalog_new(), *cluster = catalog_of(rows[i].cluster);
