@@ -211,6 +211,20 @@ Test(catalog, a_plan_changes_only_what_differs) {
   plan_is("buckets: {new: {versioning: off}}", false, "create new owner=root;");
 }
 
+Test(catalog, a_dialect_waits_for_the_upgrade) {
+  static const char *const texts[] = {
+      "users: {a: {dialect: minio}}", "keys: {a-key: {user: a, dialect: minio}}",
+      "buckets: {void: {dialect: minio}}", "buckets: {new: {dialect: aws}}",
+      "policies: {p: {dialect: minio, Version: '2012-10-17'}}"};
+  for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+    _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+    plan_of(texts[i], false, LEVEL_HOLDERS, &plan);
+    problem_is(plan.problems, texts[i], ".dialect: this begins when every host");
+    cr_expect(plan.only_early);
+  }
+  plan_is("users: {a: {dialect: aws, policies: p}}", false, "");
+}
+
 Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
   static const char *const cases[][2] = {
       {"users: {b: {groups: g}}", "users.b.groups: the group `g` is neither in the file nor"},

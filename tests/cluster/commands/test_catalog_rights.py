@@ -1,0 +1,140 @@
+"""test_catalog_rights.py: a catalog keeps dialects and the meaning of policies, and revives no removed rights."""
+import json
+
+import pytest
+
+from cluster import Cluster
+from directory import admin
+from policies import allow, policy
+from program import kofn
+from rescue_bed import Rescue
+from scratch import scratch
+from user_keys import Key, basic
+from wire import eventually, expect
+
+READ = '"Action":"s3:GetObject","Resource":"arn:aws:s3:::BUCKET/*"'
+ALLOW = '"Statement":[{WHO"Effect":"Allow",' + READ + "}]"
+# The fields of policies that only MinIO accepts, and the status of a GET under each.
+ODD = [(ALLOW.replace("Statement", "statement").replace("Effect", "EFFECT"), 200),
+       (ALLOW + ',"dialect":"aws"', 200),
+       (ALLOW + ',"document":"a \\" b","x":[1.5,true,{"y":[[]]}]', 200),
+       ('"Statement":[{WHO"effect":"Allow","Effect":"Deny",' + READ + "}]", 403),
+       ('"Statement":[{WHO"Effect":"Allow","Effect":"Deny",' + READ + "}]", 403),
+       (ALLOW[:-2] + ',"condition":{"Bool":{"aws:SecureTransport":false}}}]', 200),
+       ('"Statement":[]', 403)]
+
+
+@pytest.fixture(scope="module")
+def c():
+    with scratch() as work, Cluster(work, hosts=1, drives_per_host=3) as c:
+        yield c.start()
+
+
+def apply(c, catalog, *options, verb="apply", **kw):
+    text = catalog if isinstance(catalog, str) else json.dumps(catalog)
+    return kofn(c, "catalog", verb, "-", *options, text=text, **kw)
+
+
+def export(c):
+    return kofn(c, "catalog", "export", "--secrets").stdout
+
+
+def odd_catalog():
+    policies, keys = {}, {"native": {"user": "root", "policy": policy(allow())}}
+    users, buckets = {"native": {}}, {"native": {}, "chosen": {"dialect": "aws"}}
+    policies["native"] = policy(allow())
+    for i, (fields, _) in enumerate(ODD):
+        name = f"odd{i}"
+        text = '{ "Version": "2012-10-17",\n' + fields.replace("BUCKET", name) + "}"
+        policies[name] = {"dialect": "minio", "document": text.replace("WHO", "")}
+        users[name] = {"dialect": "minio", "policies": [name]}
+        keys[name] = {"user": name, "secret_key": "odd-secret"}
+        keys[f"inline{i}"] = {"user": "root", "dialect": "minio", "policy": text.replace("WHO", "")}
+        buckets[name] = {"dialect": "minio", "policy": text.replace("WHO", '"Principal":"*",')}
+    return {"policies": policies, "users": users, "keys": keys, "buckets": buckets}
+
+
+def test_odd_policies_reach_another_cluster(c, work):
+    """The other cluster has another default dialect, which must have no say."""
+    apply(c, odd_catalog())
+    assert apply(c, odd_catalog(), verb="plan").endswith("Nothing to change.\n")
+    exported = export(c)
+    assert exported.count("dialect: minio") == 4 * len(ODD)
+    with Cluster(work, hosts=1, drives_per_host=3, server="dialect: minio") as other:
+        apply(other.start(), exported)
+        assert export(other) == exported
+        for i, (_, status) in enumerate(ODD):
+            expect(other.put(f"odd{i}", "a", b"x"), 200)
+            for who in ({}, basic(f"odd{i}", "odd-secret")):
+                expect(other.request("GET", f"/odd{i}/a", None, who, auth=False), status)
+        other.stop()
+        assert Rescue(other.hosts[0].drives, "--secrets", "--catalog-only").catalog == exported
+
+
+def test_only_a_named_dialect_changes(c):
+    def catalog(**dialect):
+        document = json.loads(policy(allow(Resource="arn:aws:s3:::*")))
+        return {"policies": {"kept": document | dialect}, "users": {"kept": dialect}, "buckets": {"kept": dialect},
+                "keys": {"kept": {"user": "kept", "policy": document, **dialect}}}
+    apply(c, catalog())
+    assert apply(c, catalog(dialect="minio")).count("+ dialect: minio") == 4
+    said = apply(c, catalog())
+    assert said.count("keeps the dialect minio") == 4 and "Nothing to change" in said
+    assert apply(c, catalog(dialect="aws")).count("+ dialect: aws") == 4
+    assert apply(c, catalog(dialect="aws")) == "Nothing to change.\n"
+    for wrong in ("ceph", None):
+        assert apply(c, catalog(dialect=wrong), ends=2).count("aws or minio") == 4
+
+
+def test_refusals(c):
+    apply(c, "{users: {eve: {dialect: minio}}, buckets: {eves: {owner: eve}}}")
+    for text, words in (("{users: {eve: {dialect: aws}}, buckets: {eves: {dialect: minio}}}", "would turn aws first"),
+                        ("users: {eve: {create_buckets: true}}", "needs a policy"),
+                        ("policies: {p: {version: '2012-10-17'}}", "needs `dialect: minio`"),
+                        ("buckets: {eves: {policy: {dialect: minio}}}", "belongs beside")):
+        assert words in apply(c, text, ends=2)
+
+
+def test_warnings(work):
+    idle = allow(["s3:ListBucket", "s3:GetObject"], Resource="arn:aws:s3:::box/*")
+    catalog = {"policies": {"reader": policy(idle)}, "keys": {"app": {"user": "root", "policy": policy(idle)}},
+               "buckets": {"box": {"policy": policy(idle | {"Principal": "*"})}}}
+    file = work / "catalog.yaml"
+    file.write_text(json.dumps(catalog))
+    with Cluster(work / "c", hosts=1, drives_per_host=3, server=f"catalog_file: {file}") as c:
+        log = c.start().hosts[0].log_text
+        eventually("the file is applied", lambda: f"applied {file}" in log())
+        for said in (log(), apply(c, catalog, verb="plan"), apply(c, catalog)):
+            for where in ("policies.reader", "keys.app.policy", "buckets.box.policy"):
+                assert any(where in line and "s3:ListBucket needs" in line for line in said.splitlines()), said
+
+
+def test_secret_as_a_block(c):
+    text = "keys:\n  block:\n    user: root\n    secret_key: {}\n      a-long-secret\n"
+    apply(c, text.format("|"))
+    expect(c.request("GET", "/", None, basic("block", "a-long-secret"), auth=False), 200)
+    assert apply(c, text.format(">")) == "Nothing to change.\n"
+    assert "line break" in apply(c, text.format("|") + "      more\n", ends=2)
+
+
+def test_group_and_policy_made_again(c):
+    catalog = {"policies": {"read": policy(allow())}, "groups": {"staff": {"policies": ["readwrite"]}}}
+    apply(c, catalog | {"users": {"ben": {"groups": ["staff"], "policies": ["read"]}}, "buckets": {"box": {}}})
+    admin(c, "DELETE", "groups?name=staff")
+    admin(c, "DELETE", "policies?name=read&force=true")
+    apply(c, catalog)
+    expect(Key(c, "ben").ask("GET", "/box"), 403)
+
+
+@pytest.mark.parametrize("name", ["removed", "pruned"])
+def test_user_made_again(c, name):
+    apply(c, {"users": {name: {}}, "buckets": {name: {"owner": name}}})
+    expect(c.put(name, "a", b"x"), 200)
+    old = Key(c, name)
+    if name == "pruned":
+        apply(c, {}, "--prune")
+    else:
+        kofn(c, "user", "rm", name)
+    apply(c, {"users": {name: {}}})
+    expect(old.ask("GET", "/"), 403)
+    expect(Key(c, name).ask("GET", f"/{name}/a"), 403)
