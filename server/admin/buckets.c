@@ -209,14 +209,15 @@ static void report_measured(void *arg) {
     const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
     const struct lock_read *lock = &op->locks.of[row - op->rows];
     json_array_append_new(
-        list, json_pack("{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b}", "name",
+        list, json_pack("{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:s}", "name",
                         admin_text(b->name), "owner", admin_text(b->owner), "created",
                         (json_int_t)b->created_ms, "versioning", versioning[b->versioning], "lock",
                         lock->known ? json_boolean(lock->on) : json_null(), "pool",
                         pools[b->pool].name, "target", pools[copy ? b->move.pool : b->pool].name,
                         "phase", phases[b->move.phase], "holds", use_json(own), "copied",
                         use_json(copy), "waits", admin_text(row->move_waits), "queued",
-                        strcmp(row->move_waits, MOVE_WAITS_TURN) == 0));
+                        strcmp(row->move_waits, MOVE_WAITS_TURN) == 0, "dialect",
+                        dialect_name(b->dialect)));
   }
   const char *next = op->truncated ? op->rows[op->count - 1].info.name : "";
   json_t *doc = json_pack("{s:o, s:o, s:s}", "buckets", list, "next", admin_text(next),

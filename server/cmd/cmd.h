@@ -20,7 +20,7 @@ struct cmd_args {
   /* An option is NULL unless it is given. A flag then holds its own name. */
   const char *all, *cancel, *force, *json, *leftovers, *own, *rebuild, *trust, *versions, *wait;
   const char *yes;
-  const char *catalog_only, *prune, *secrets;
+  const char *catalog_only, *prune, *scan, *secrets;
   const char *check, *verbose;
   const char *before_import, *deep, *new_only, *no_deletes;
   const char *access_format, *access_key, *bucket, *bytes, *cacert, *canonical_id, *config, *days;

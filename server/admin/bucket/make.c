@@ -1,6 +1,6 @@
 /* make.c: POST and DELETE of /admin/v1/buckets.
  *
- *   POST    {"name", "owner", "pool", "versioning", "lock"} -> find the owner -> make the bucket
+ *   POST    {"name", "owner", "pool", "versioning", "lock", "dialect"} -> find the owner -> make it
  *   DELETE  ?bucket=B, which must be empty */
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,21 +33,36 @@ static void make_refuse(struct make_op *op, int status, json_t *words) {
 static void make_done(void *arg, int err, const struct bucket_info *info) {
   struct make_op *op = arg;
   const struct admin_change change = {"CreateBucket", slice_str(op->name), op->owner};
-  if (err != ERR_BUCKET_EXISTS)
+  if (err != ERR_BUCKET_EXISTS && err != ERR_REFUSED)
     admin_audit(op->worker, op->req, err ? "perhaps changed" : "changed", &change);
   if (err == ERR_BUCKET_EXISTS)
     make_refuse(op, 409, admin_words("there is a bucket %s already", op->name));
+  else if (err == ERR_REFUSED)
+    make_refuse(op, 409, admin_text(DIALECT_LEVEL_WORDS));
   else if (err < 0)
     make_refuse(op, err == ERR_CONFLICT ? 409 : 503, admin_text(err_words(err)));
   else
     make_answer(op, 200,
-                json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", info->name, "owner", info->owner,
-                          "pool", op->worker->objects.map->pools[info->pool].name, "versioning",
-                          info->versioning == VERSIONING_ENABLED ? "enabled" : "off", "lock",
-                          op->wanted.lock));
+                json_pack("{s:s, s:s, s:s, s:s, s:b, s:s}", "name", info->name, "owner",
+                          info->owner, "pool", op->worker->objects.map->pools[info->pool].name,
+                          "versioning", info->versioning == VERSIONING_ENABLED ? "enabled" : "off",
+                          "lock", op->wanted.lock, "dialect", dialect_name(info->dialect)));
+}
+
+/* A bucket that is made for a user must be usable by that user, which only the dialect aws grants. */
+static enum dialect make_dialect(const struct make_op *op) {
+  const bool for_user = op->owner[0] && strcmp(op->owner, S3_ROOT_NAME) != 0;
+  const enum dialect of_host = op->worker->host->config->server.dialect;
+  enum dialect dialect = op->wanted.dialect;
+  if (dialect == DIALECT_UNSET && !for_user)
+    return of_host == DIALECT_MINIO ? of_host : DIALECT_UNSET;
+  if (dialect == DIALECT_UNSET && object_layer_level(&op->worker->objects) >= LEVEL_DIALECTS)
+    dialect = DIALECT_AWS;
+  return dialect;
 }
 
 static void make_for(struct make_op *op, const char *canonical_id) {
+  op->wanted.dialect = make_dialect(op);
   op->wanted.name = slice_str(op->name);
   op->wanted.owner = slice_str(canonical_id);
   int err = s3_new_bucket_start(&op->worker->objects, &op->wanted, make_done, op);
@@ -92,18 +107,20 @@ static void make_find_owner(struct make_op *op) {
 static void make_body(void *arg, int err, size_t len) {
   struct make_op *op = arg;
   const struct cluster_map *map = op->worker->objects.map;
-  const char *pool = "";
+  const char *pool = "", *dialect = NULL;
   int versioning = false, lock = false;
   if (err < 0 || len > ADMIN_BODY_BYTES_MAX)
     http_close_after(op->req);
   else
     op->in = json_loadb((const char *)op->body, len, JSON_REJECT_DUPLICATES, NULL);
   op->owner = "";
-  if (json_unpack(op->in, "{s:s, s?s, s?s, s?b, s?b !}", "name", &op->name, "owner", &op->owner,
-                  "pool", &pool, "versioning", &versioning, "lock", &lock) < 0) {
-    make_refuse(op, 400,
-                admin_words("the body is a JSON object with the text `name`, and perhaps the texts "
-                            "`owner` and `pool` and the booleans `versioning` and `lock`"));
+  if (json_unpack(op->in, "{s:s, s?s, s?s, s?b, s?b, s?s !}", "name", &op->name, "owner",
+                  &op->owner, "pool", &pool, "versioning", &versioning, "lock", &lock, "dialect",
+                  &dialect) < 0) {
+    make_refuse(
+        op, 400,
+        admin_words("the body is a JSON object with the text `name`, and perhaps the texts "
+                    "`owner`, `pool` and `dialect` and the booleans `versioning` and `lock`"));
     return;
   }
   const int found = pool[0] ? s3_new_bucket_pool(map, slice_str(pool)) : (int)map->pool_default;
@@ -114,6 +131,8 @@ static void make_body(void *arg, int err, size_t len) {
                 admin_words("no bucket can be called `%.70s`: a name has 3 to 63 of a-z 0-9 . - "
                             "with a letter or digit at each end, and is no IP address",
                             op->name));
+  else if (dialect && dialect_parse(slice_str(dialect), &op->wanted.dialect) < 0)
+    make_refuse(op, 400, admin_words("the dialect is aws or minio, not `%.64s`", dialect));
   else if (found < 0)
     make_refuse(op, 404,
                 admin_words("no pool `%.64s` takes buckets; `kofn status` names them", pool));

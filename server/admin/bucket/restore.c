@@ -32,6 +32,7 @@ struct page_key {
 struct restore_op {
   struct s3 *s3;
   struct http_request *req;
+  struct deny_scope deny;
   uint64_t at_ms, began_ms, deadline_ms;
   bool dry_run, gone;
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1], from_bytes[OBJECT_KEY_BYTES_MAX];
@@ -61,6 +62,7 @@ static struct env *op_env(const struct restore_op *op) {
 static void op_free(struct restore_op *op) {
   op->s3->objects->running--;
   s3_settings_unref(op->settings);
+  s3_identity_unref(op->deny.caller);
   json_decref(op->changes);
   free(op->answer.text);
   free(op);
@@ -183,6 +185,7 @@ static void key_done(void *arg, enum restore_outcome outcome, const char *why) {
 }
 
 static void key_start(struct page_key *k) {
+  k->order.deny = &k->op->deny;
   k->order.dry_run = k->op->dry_run;
   k->order.late = k->order.newest.mtime_ms > k->op->began_ms;
   int err = restore_key_start(&k->order, key_done, k, &k->running);
@@ -318,10 +321,11 @@ static const char *op_obstacle(const struct restore_op *op) {
   return NULL;
 }
 
-static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
+static void op_checked(void *arg, int err) {
   struct restore_op *op = arg;
-  if (err == 0) op->bucket = *info;
-  if (err < 0) {
+  if (err == ERR_REFUSED) {
+    op_refuse(op, 403, admin_text(DENY_LISTING_WORDS));
+  } else if (err < 0) {
     op_fail(op, err);
   } else if (op_obstacle(op)) {
     op_refuse(op, 409, admin_text(op_obstacle(op)));
@@ -329,6 +333,16 @@ static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
     env_timer_start(op_env(op), &op->answer.timer, BLANK_MS);
     s3_settings_get(op->s3, &op->bucket, op_has_settings, op);
   }
+}
+
+static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct restore_op *op = arg;
+  if (err < 0) {
+    op_fail(op, err);
+    return;
+  }
+  op->bucket = *info;
+  deny_check_listing(&op->deny, op->prefix, op_checked, op);
 }
 
 static int param_number(const struct http_request *req, const char *name, uint64_t *ret_number) {
@@ -361,7 +375,8 @@ static bool op_parse(struct restore_op *op) {
          (!hex_len || hex_decode(slice_of(hex, hex_len), op->from_bytes, op->from.len) == 0);
 }
 
-void admin_bucket_restore(struct worker *w, struct http_request *req) {
+void admin_bucket_restore(struct worker *w, struct http_request *req,
+                          const struct s3_identity *key) {
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   size_t len = 0;
   struct restore_op *op = calloc(1, sizeof *op);
@@ -372,6 +387,8 @@ void admin_bucket_restore(struct worker *w, struct http_request *req) {
   }
   op->s3 = &w->s3;
   op->req = req;
+  op->deny = (struct deny_scope){op->s3, key ? s3_identity_ref((struct s3_identity *)key) : NULL,
+                                 req, &op->bucket};
   op->answer.timer.fire = answer_blank;
   req->user = op;
   req->gone = op_gone;

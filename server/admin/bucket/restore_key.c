@@ -1,6 +1,6 @@
 /* restore_key.c: see restore_key.h.
  *
- *   read the old version -> is the newest like it? -> write it again, or a marker -> the event
+ *   read the old version -> is the newest like it? -> any Deny? -> write it again, or a marker
  *
  * The write has the condition that the version which the list showed is still the newest. */
 #include "server/admin/bucket/restore_key.h"
@@ -58,17 +58,26 @@ static int key_write_start(struct restore_key *k) {
   return s3_change_put(restore_change(&o->scope, S3_EVENT_DELETE), &marker, key_written, k, &put);
 }
 
-static void key_write(struct restore_key *k) {
-  if (k->order->late) {
+static void key_checked(void *arg, int err) {
+  struct restore_key *k = arg;
+  if (err < 0) {
+    key_report(k, RESTORE_FAILED,
+               err == ERR_REFUSED ? "a policy denies this access key the change" : err_words(err));
+  } else if (k->order->late) {
     key_report(k, RESTORE_RACED, NULL);
   } else if (k->then.obstacle) {
     key_report(k, RESTORE_FAILED, k->then.obstacle);
   } else if (k->order->dry_run) {
     key_end(k, 0);
   } else {
-    int err = k->cancelled ? ERR_CANCELLED : key_write_start(k);
+    err = k->cancelled ? ERR_CANCELLED : key_write_start(k);
     if (err < 0) key_end(k, err);
   }
+}
+
+static void key_write(struct restore_key *k) {
+  const struct restore_order *o = k->order;
+  deny_check_restore(o->deny, o->scope.key, key_deletes(k) ? NULL : &o->then.name, key_checked, k);
 }
 
 static void key_has_newest(struct restore_source *s, int err) {

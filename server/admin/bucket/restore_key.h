@@ -2,6 +2,7 @@
 #ifndef KOFN_SERVER_ADMIN_BUCKET_RESTORE_KEY_H
 #define KOFN_SERVER_ADMIN_BUCKET_RESTORE_KEY_H
 
+#include "server/admin/bucket/deny.h"
 #include "server/admin/bucket/source.h"
 
 /* A version as a list shows it. */
@@ -15,6 +16,7 @@ struct restore_version {
 struct restore_order {
   struct restore_scope scope;
   struct restore_version then, newest; /* At least one of them is an object. */
+  const struct deny_scope *deny;
   bool dry_run;
   bool late; /* The newest was written after the restore had begun. */
 };

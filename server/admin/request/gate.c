@@ -49,6 +49,10 @@ static bool only_reads(const struct admin_route *route) {
   return route->method == HTTP_M_GET;
 }
 
+static bool judges_itself(const struct admin_route *route) {
+  return route->run_keyed && !route->action;
+}
+
 bool admin_route_is_open(const struct admin_route *route, const struct config *config,
                          const struct http_request *req) {
   if (route->permission == ADMIN_MANAGE) {
@@ -65,7 +69,7 @@ bool admin_route_takes_key(const struct admin_route *route, const struct operato
                            struct reason *why) {
   const struct s3_identity *key = asks->caller;
   const bool inspects = route->permission == ADMIN_INSPECT && only_reads(route);
-  if (route->permission == ADMIN_MONITOR || route->run_keyed) return true;
+  if (route->permission == ADMIN_MONITOR || judges_itself(route)) return true;
   if (route->action) return operator_judge(asks, route->action, inspects, why) == POLICY_ALLOW;
   if (!operator_is_root(key) || key->session) return false;
   return !s3_identity_is_limited(key) || (key->policy.kind == KEY_POLICY_READONLY && inspects);
@@ -257,13 +261,13 @@ static void gate_finish(struct gate_op *op, int status, const char *words) {
 
 static void gate_pass(struct worker *w, struct http_request *req, const struct s3_identity *key,
                       const struct admin_route *route) {
-  if (!only_reads(route) || route->run_keyed) {
+  if (!only_reads(route) || judges_itself(route)) {
     char method[8];
     int uid = req->caller[0] ? -1 : http_peer_uid(req);
     if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
     snprintf(method, sizeof method, "%.*s", (int)req->method_name.len,
              (const char *)req->method_name.data);
-    if (!route->audits_itself && !route->run_keyed)
+    if (!route->audits_itself && !judges_itself(route))
       admin_audit(w, req, "asked",
                   &(struct admin_change){.operation = method, .subject = req->target});
   }

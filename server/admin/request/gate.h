@@ -29,10 +29,11 @@ struct admin_route {
   const char *path;
   admin_route_fn *run;
   enum admin_permission permission;
-  size_t body_bytes_max;     /* that the gate reads to check a key; 0 is ADMIN_BODY_BYTES_MAX */
-  bool audits_itself;        /* once it knows the outcome; the gate audits all other changes */
-  const char *action;        /* such as "admin:ServerInfo"; NULL: only root */
-  admin_keyed_fn *run_keyed; /* in place of `run`: every key passes, and it audits itself */
+  size_t body_bytes_max; /* that the gate reads to check a key; 0 is ADMIN_BODY_BYTES_MAX */
+  bool audits_itself;    /* once it knows the outcome; the gate audits all other changes */
+  const char *action;    /* such as "admin:ServerInfo"; NULL: only root */
+  /* In place of `run`. Without an `action`, every key passes, and it audits itself. */
+  admin_keyed_fn *run_keyed;
 };
 
 /* Runs the route, now or later, or answers with a refusal. */

@@ -5,6 +5,7 @@
 #include "server/cmd/answer.h"
 
 cmd_fn cmd_bucket_list, cmd_bucket_info, cmd_bucket_create, cmd_bucket_remove; /* manage.c */
+cmd_fn cmd_bucket_set;                                                         /* manage.c */
 cmd_fn cmd_bucket_restore;                                                     /* restore.c */
 
 /* Sends a request about the bucket of the command line. `route` follows /admin/v1/buckets, and ends

@@ -1,14 +1,15 @@
-/* manage.c: `kofn bucket list`, `info`, `create` and `rm`. */
+/* manage.c: `kofn bucket list`, `info`, `create`, `set` and `rm`. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "server/cmd/advice.h"
+#include "server/cmd/bucket/anonymous.h"
 #include "server/cmd/bucket/commands.h"
 #include "server/cmd/bucket/moment.h"
 
 #define BUCKETS "/admin/v1/buckets"
 #define OWNER_ID_SHOWN 12
-#define COLUMNS 7
+#define COLUMNS 9
 
 static int ask(const struct cmd_args *a, const char *method, const char *path, const char *body,
                json_t **ret_doc) {
@@ -67,10 +68,16 @@ static struct words count_words(const json_t *b, const char *what) {
   return w;
 }
 
+/* A host of an older release reports no dialect. */
+static const char *dialect_of(const json_t *b) {
+  return text_of(b, "dialect")[0] ? text_of(b, "dialect") : dialect_name(DIALECT_UNSET);
+}
+
 /* Without a bucket it makes the heads. */
 static void row_of(const json_t *b, struct words row[COLUMNS]) {
-  static const struct words heads[COLUMNS] = {{"BUCKET"}, {"OWNER"},      {"POOL"},   {"OBJECTS"},
-                                              {"SIZE"},   {"VERSIONING"}, {"CREATED"}};
+  static const struct words heads[COLUMNS] = {{"BUCKET"},  {"OWNER"},   {"POOL"},
+                                              {"OBJECTS"}, {"SIZE"},    {"VERSIONING"},
+                                              {"CREATED"}, {"DIALECT"}, {"ANONYMOUS"}};
   memcpy(row, heads, sizeof heads);
   if (!b) return;
   const char *owner = text_of(b, "owner_name");
@@ -83,6 +90,8 @@ static void row_of(const json_t *b, struct words row[COLUMNS]) {
   snprintf(row[5].text, sizeof row->text, "%s%s", text_of(b, "versioning"),
            flag_of(b, "lock") ? ", lock" : "");
   snprintf(row[6].text, sizeof row->text, "%.16s", moment_local(number_of(b, "created")).text);
+  snprintf(row[7].text, sizeof row->text, "%s", dialect_of(b));
+  row[8] = anonymous_words(b);
 }
 
 static void print_table(const json_t *buckets) {
@@ -98,6 +107,7 @@ static void print_table(const json_t *buckets) {
       if (prints) printf("%s\n", row[COLUMNS - 1].text);
     }
   }
+  anonymous_print_notes(buckets);
 }
 
 int cmd_bucket_list(const struct cmd_args *a) {
@@ -112,6 +122,7 @@ int cmd_bucket_list(const struct cmd_args *a) {
     json_array_extend(buckets, json_object_get(page, "buckets"));
   } while (text_of(page, "next")[0]);
   if (result == CMD_OK) name_owners(a, buckets);
+  const int checked = result == CMD_OK ? anonymous_check(a, buckets) : result;
   if (result == CMD_OK && a->json)
     print_json(all);
   else if (result == CMD_OK && json_array_size(buckets))
@@ -120,7 +131,7 @@ int cmd_bucket_list(const struct cmd_args *a) {
     printf("There are no buckets; `kofn bucket create NAME` makes one.\n");
   json_decref(page);
   json_decref(all);
-  return result;
+  return checked;
 }
 
 /* Adds the limits as `kofn quota list` has them, unless the cluster cannot tell. */
@@ -159,7 +170,8 @@ static void print_info(const json_t *b) {
     printf("%s%s", bytes_words(json_integer_value(bytes)).text,
            json_is_integer(objects) ? ", " : "");
   if (json_is_integer(objects)) printf("%lld objects", (long long)json_integer_value(objects));
-  putchar('\n');
+  printf("\ndialect:     %s\n", dialect_of(b));
+  anonymous_print(b);
 }
 
 int cmd_bucket_info(const struct cmd_args *a) {
@@ -169,23 +181,24 @@ int cmd_bucket_info(const struct cmd_args *a) {
   json_t *buckets = json_object_get(doc, "buckets"), *b = json_array_get(buckets, 0);
   name_owners(a, buckets);
   add_quota(a, b);
+  const int checked = anonymous_check(a, buckets);
   if (a->json)
     print_json(b);
   else
     print_info(b);
   json_decref(doc);
-  return CMD_OK;
+  return checked;
 }
 
-/* ---- create and rm ---- */
+/* ---- create, set and rm ---- */
 
 int cmd_bucket_create(const struct cmd_args *a) {
   /* An empty variable in a script must not give the bucket to root. */
   if ((a->owner && !a->owner[0]) || (a->pool && !a->pool[0]))
     return cmd_misused("bucket", "%s is empty", a->pool && !a->pool[0] ? "--pool" : "--owner");
-  json_t *doc = json_pack("{s:s, s:s, s:s, s:b, s:b}", "name", a->words[0], "owner",
+  json_t *doc = json_pack("{s:s, s:s, s:s, s:b, s:b, s:s*}", "name", a->words[0], "owner",
                           a->owner ? a->owner : "", "pool", a->pool ? a->pool : "", "versioning",
-                          a->versioning != NULL, "lock", a->lock != NULL);
+                          a->versioning != NULL, "lock", a->lock != NULL, "dialect", a->dialect);
   char *body = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
   json_decref(TAKE(doc));
   if (!body) return cmd_misused("bucket", "a name is not in UTF-8");
@@ -195,12 +208,56 @@ int cmd_bucket_create(const struct cmd_args *a) {
   if (a->json)
     print_json(doc);
   else
-    printf("Made bucket %s in pool %s%s.\n", text_of(doc, "name"), text_of(doc, "pool"),
+    printf("Made bucket %s in pool %s%s.%s\n", text_of(doc, "name"), text_of(doc, "pool"),
            a->lock         ? ", with versioning and object lock"
            : a->versioning ? ", with versioning"
-                           : "");
+                           : "",
+           strcmp(dialect_of(doc), "minio") == 0 ? " Its dialect is minio." : "");
   json_decref(doc);
   return CMD_OK;
+}
+
+static void print_dialect_change(const json_t *b, enum dialect dialect) {
+  printf("Bucket %s %s the dialect %s.\n", text_of(b, "name"),
+         flag_of(b, "changed") ? "now has" : "already has", dialect_of(b));
+  if (!flag_of(b, "changed")) return;
+  if (dialect == DIALECT_MINIO)
+    printf(
+        "- Its policy applies only to anonymous callers. A Deny no longer holds for signed users,\n"
+        "  and an Allow gives them nothing.\n"
+        "- ACLs and ownership have no effect, so its owner needs a policy too.\n"
+        "- CORS is open by default, and incomplete uploads expire after a day.\n");
+  else if (strcmp(text_of(b, "previous"), "minio") == 0)
+    printf(
+        "- Stored ACLs of the bucket and its objects take effect again, public ones too.\n"
+        "- Its policy also applies to signed users, and its owner has full access.\n"
+        "- CORS and the expiry of incomplete uploads need rules.\n");
+  else
+    printf(
+        "- It had that dialect by default. An owner of dialect minio now has full access too.\n");
+}
+
+int cmd_bucket_set(const struct cmd_args *a) {
+  enum dialect dialect;
+  char route[32];
+  json_t *doc = NULL;
+  if (dialect_parse(slice_str(a->dialect), &dialect) < 0)
+    return cmd_misused("bucket", "--dialect is aws or minio");
+  snprintf(route, sizeof route, "?dialect=%s&", dialect_name(dialect));
+  const int result = bucket_request(a, "PUT", route, &doc);
+  if (result != CMD_OK) return result;
+  json_object_set_new(doc, "name", json_string(a->words[0]));
+  json_t *buckets = json_pack("[O]", doc);
+  const int checked = anonymous_check(a, buckets);
+  if (a->json) {
+    print_json(doc);
+  } else {
+    print_dialect_change(doc, dialect);
+    anonymous_print(doc);
+  }
+  json_decref(buckets);
+  json_decref(doc);
+  return checked;
 }
 
 int cmd_bucket_remove(const struct cmd_args *a) {

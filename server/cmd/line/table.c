@@ -383,10 +383,14 @@ const struct cmd cmd_table[] = {
    .admin = OWN_HOST},
 
   {"bucket", "list, make, remove, restore and move buckets",
-   FORMS({"list", cmd_bucket_list, .options = {AT(json)}},
+   FORMS({"list", cmd_bucket_list, .options = {AT(scan), AT(json)},
+          "also shows which buckets anonymous callers can reach, by policy or by ACL."},
          {"create", cmd_bucket_create, {{"BUCKET", WORD_NO_COLON}},
-          {AT(owner), AT(pool), AT(versioning), AT(lock), AT(json)}},
-         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(json)}},
+          {AT(owner), AT(pool), AT(versioning), AT(lock), AT(dialect), AT(json)}},
+         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(scan), AT(json)}},
+         {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
+          "changes the dialect. With minio, a Deny of the bucket's policy no longer holds for "
+          "signed users. With aws, stored ACLs take effect again.", NEEDS(AT(dialect))},
          {"rm", cmd_bucket_remove, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "removes a bucket that is empty."},
          {"restore", cmd_bucket_restore,
@@ -407,6 +411,10 @@ const struct cmd cmd_table[] = {
            {AT(pool), "--pool", "POOL", "the default pool unless given"},
            {AT(versioning), "--versioning", NULL, "keeps what is overwritten or deleted."},
            {AT(lock), "--lock", NULL, "turns on object lock, and with it versioning for good."},
+           {AT(dialect), "--dialect", "DIALECT", "aws or minio: whose access rules the bucket follows"},
+           {AT(scan), "--scan", NULL,
+            "reads the ACL of every version, not only of the first ones. It exits 1 if a check is "
+            "incomplete."},
            {AT(at), "--at", "TIME",
             "such as \"2h ago\", \"yesterday 18:00\", \"2026-03-01 14:30\" in local time, or "
             "2026-03-01T13:30:00Z"},

@@ -90,8 +90,9 @@ function draw(buckets) {
   ]));
 }
 
-function describe(cells, { owner, pool, versioning, lock }) {
-  fill(cells.kind, lock ? badge(say.locked) : versioning === 'enabled' && badge(say.versioned));
+function describe(cells, { owner, pool, versioning, lock, dialect }) {
+  fill(cells.kind, lock ? badge(say.locked) : versioning === 'enabled' && badge(say.versioned),
+    dialect === 'minio' && badge(say.minio));
   fill(cells.owner, owner);
   fill(cells.pool, pool);
 }

@@ -1,7 +1,8 @@
 // documents.js: the editors of lifecycle, policy and CORS. Each holds S3's own document, and the server judges it.
 // A small form writes the usual rules, so that a person need not know the syntax.
-import { leaf, s3, tag } from './api.js';
-import { ask, button, field, form, h, input, select } from './ui.js';
+import { admin, leaf, may, queryOf, s3, tag } from './api.js';
+import { sentence } from './format.js';
+import { ask, button, field, fill, form, h, input, select } from './ui.js';
 import { words } from './words.js';
 
 const indentJson = value => JSON.stringify(value, null, 2);
@@ -54,16 +55,20 @@ function corsRule() {
   };
 }
 
-function policyRule(bucket) {
+function policyRule(bucket, dialect) {
   const prefix = input();
   return {
     fields: [h('p', words.policy.warning), field(words.prefix, prefix, words.prefixHint)],
     addTo(json) {
       const policy = json.trim() ? JSON.parse(json) : { Version: '2012-10-17' };
       // A wildcard or a variable in the name would open more than the person has named.
+      // The dialect minio cannot escape them.
+      if (dialect === 'minio' && /[*?]|\${/.test(prefix.value)) throw new Error(words.policy.wildcard);
       const Resource = `arn:aws:s3:::${bucket}/${prefix.value.replace(/[*?]|\$(?={)/g, c => `\${${c}}`)}*`;
       const statement = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource };
-      return indentJson({ ...policy, Statement: [policy.Statement ?? [], statement].flat() });
+      // In the dialect minio, field names have any case.
+      const name = Object.keys(policy).findLast(one => one.toLowerCase() === 'statement') ?? 'Statement';
+      return indentJson({ ...policy, [name]: [policy[name] ?? [], statement].flat() });
     },
   };
 }
@@ -88,19 +93,32 @@ export async function writeSetting(bucket, name, body) {
   return words.saved;
 }
 
+// Shows the bucket's dialect and the warnings of its policy, and returns the dialect. Only operators can ask.
+async function showDialect(bucket, element) {
+  if (!may('InspectData')) return null;
+  const { dialect, warnings } = await admin('GET', `buckets/access${queryOf({ bucket })}`);
+  fill(element, h('small', words.policy.dialects[dialect]), warnings.map(warning => h('p.fault', sentence(warning))));
+  return dialect;
+}
+
 export async function documentEditor(bucket, name) {
   const { rule, indent } = DOCUMENTS[name];
   const say = words[name];
   const stored = await readSetting(bucket, name);
   const editor = h('textarea', { spellcheck: 'false', placeholder: words.settings.unset },
     stored && indent(stored.responseText));
+  const notes = name === 'policy' && h('div.stack');
+  const dialect = notes && await showDialect(bucket, notes);
   const beside = button(say.add, () => {
-    const { fields, addTo } = rule(bucket);
+    const { fields, addTo } = rule(bucket, dialect);
     ask(say.add, fields, words.add, () => {
       editor.value = addTo(editor.value);
       editor.dispatchEvent(new Event('input', { bubbles: true }));
     });
   });
-  return form(field(say.label, editor, words.settings.editorHint), words.save,
-    () => writeSetting(bucket, name, editor.value.trim()), { beside });
+  return form([field(say.label, editor, words.settings.editorHint), notes], words.save, async () => {
+    const saved = await writeSetting(bucket, name, editor.value.trim());
+    if (notes) await showDialect(bucket, notes);
+    return saved;
+  }, { beside });
 }

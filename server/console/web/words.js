@@ -82,6 +82,7 @@ export const words = {
     holds: 'Holds',
     versioningHint: 'You can then restore files that were replaced or deleted.',
     versioned: 'Versions',
+    minio: 'Dialect minio',
     lock: 'Allow object lock',
     lockHint: 'Clients can then protect versions from deletion. This cannot be switched off again.',
     locked: 'Object lock',
@@ -253,6 +254,11 @@ export const words = {
     hint: 'A policy opens the bucket to other users or to the public, or forbids requests.',
     label: 'Bucket policy (JSON)',
     add: 'Add public reading',
+    dialects: {
+      aws: 'Dialect aws: the policy applies to all callers.',
+      minio: 'Dialect minio: the policy applies only to anonymous callers, and ACLs have no effect.',
+    },
+    wildcard: 'In the dialect minio, a policy cannot name a prefix that contains *, ? or ${.',
     warning: 'Every person who can reach the server will be able to download these objects without a key.',
   },
   cors: {

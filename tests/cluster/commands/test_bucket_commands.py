@@ -53,9 +53,9 @@ def test_commands(c):
     expect(c.put("kept", "key", b"x" * 2048), 200)
     kofn(c, "quota", "set", "--bucket", "kept", "--objects", "7")
     eventually("the list has counted", lambda: re.fullmatch(
-        r"BUCKET +OWNER +POOL +OBJECTS +SIZE +VERSIONING +CREATED\n"
-        r"kept +ann +copies +1 +2.0 KiB +enabled, lock +2\S+ \S+\n"
-        r"plain +root +default +1 +1 B +off +2\S+ \S+\n", kofn(c, "bucket", "list")))
+        r"BUCKET +OWNER +POOL +OBJECTS +SIZE +VERSIONING +CREATED +DIALECT +ANONYMOUS\n"
+        r"kept +ann +copies +1 +2.0 KiB +enabled, lock +2\S+ \S+ +aws +private\n"
+        r"plain +root +default +1 +1 B +off +2\S+ \S+ +aws +private\n", kofn(c, "bucket", "list")))
     said = kofn(c, "bucket", "info", "kept")
     assert all(re.search(line, said) for line in ("owner: +ann\n", "object lock: on\n", "quota: +7 objects\n")), said
     assert json.loads(kofn(c, "bucket", "info", "plain", "--json"))["owner_name"] == "root"

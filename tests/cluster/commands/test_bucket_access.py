@@ -1,0 +1,128 @@
+"""test_bucket_access.py: `kofn bucket` shows dialects and anonymous access, and its routes obey a Deny."""
+import json
+import re
+import time
+
+import pytest
+
+from cluster import Cluster
+from directory import admin, new_key
+from policies import allow, deny, policy
+from program import kofn
+from scratch import scratch
+from user_keys import Key, kofn_json
+from visitor import Visitor
+from wire import expect
+
+PUBLIC = {"x-amz-acl": "public-read"}
+
+
+@pytest.fixture(scope="module")
+def c():
+    with scratch() as work, Cluster(work, hosts=1, drives_per_host=3, console=True) as c:
+        yield c.start()
+
+
+def declare(c, **buckets):
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": buckets}))
+
+
+def put(c, path, headers=None):
+    return expect(c.request("PUT", path, b"x", headers), 200).headers["x-amz-version-id"]
+
+
+def anonymous(c, *options):
+    return {b["name"]: b["anonymous"] for b in kofn_json(c, "bucket", "list", *options)["buckets"]}
+
+
+def reading(bucket, **more):
+    return policy(allow("s3:GetObject", Principal="*", Resource=f"arn:aws:s3:::{bucket}/*", **more))
+
+
+def test_what_opens_a_bucket(c):
+    versioned = {"versioning": "enabled"}
+    declare(c, closed={}, listed={"acl": "public-read"}, site={"policy": reading("site")},
+            office={"policy": reading("office", Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})},
+            blocked={"policy": reading("blocked"), "public_access_block": {"restrict_public_buckets": True}},
+            ignored={"acl": "public-read", "public_access_block": {"ignore_public_acls": True}},
+            enforced={}, current={}, older=versioned, amended=versioned, revoked=versioned)
+    put(c, "/closed/a")
+    ids = {name: put(c, f"/{name}/a", PUBLIC) for name in ("ignored", "enforced", "current", "older", "revoked")}
+    ids["amended"] = put(c, "/amended/a")
+    for name in ("older", "amended", "revoked"):
+        expect(c.delete(name, "a"), 204)
+    for name, acl in (("amended", "public-read"), ("revoked", "private")):
+        expect(c.request("PUT", f"/{name}/a?acl&versionId={ids[name]}", b"", {"x-amz-acl": acl}), 200)
+    declare(c, enforced={"ownership": "BucketOwnerEnforced"})
+    assert {name: a["by"] for name, a in anonymous(c).items() if a["state"] != "private"} == {
+        "listed": ["bucket ACL"], "site": ["policy"], "office": ["policy"],
+        "current": ["object ACL"], "older": ["object ACL"], "amended": ["object ACL"]}
+    assert re.search(r"\nolder .* aws +public \(object ACL\)\n", kofn(c, "bucket", "list"))
+    assert f"a (version {ids['older']}) has a public ACL" in kofn(c, "bucket", "info", "older")
+    for query in ("versions=1001", "versions=x", "from=00", "from=" + "z" * 40):
+        admin(c, "GET", f"buckets/access?bucket=older&{query}", status=400)
+
+
+def test_a_bounded_scan_never_says_private(work):
+    """With 500 buckets, each has a budget of 100 versions."""
+    with Cluster(work, hosts=1, drives_per_host=3) as c:
+        declare(c.start(), deep={"versioning": "enabled"})
+        for i in range(499):
+            c.make_bucket(f"empty{i}")
+        for i in range(101):
+            put(c, "/deep/a", None if i else PUBLIC)
+        said = kofn(c, "bucket", "list")
+        assert re.search(r"\ndeep .* unknown\n", said) and "--scan" in said.stderr
+        assert anonymous(c, "--scan")["deep"]["by"] == ["object ACL"]
+        route = "buckets/access?bucket=deep&versions=100"
+        assert admin(c, "GET", f"{route}&from={admin(c, 'GET', route)['next']}")["by"] == ["object ACL"]
+
+
+def test_set_dialect(c):
+    declare(c, turned={"policy": policy(deny("s3:DeleteObject", Principal="*", Resource="arn:aws:s3:::turned/*"))})
+    put(c, "/turned/a", PUBLIC)
+    said = kofn(c, "bucket", "set", "turned", "--dialect", "minio")
+    assert "Deny no longer holds" in said and "anonymous:   private" in said and "warning:" in said
+    assert "warning: the policy of turned" in kofn(c, "bucket", "list")
+    assert "dialect:     minio" in kofn(c, "bucket", "info", "turned")
+    expect(c.request("GET", "/turned/a", auth=False), 403)
+    said = kofn(c, "bucket", "set", "turned", "--dialect", "aws")
+    assert "take effect again" in said and "public (object ACL)" in said
+    expect(c.request("GET", "/turned/a", auth=False), 200)
+    declare(c, turned={"dialect": "minio", "policy": reading("turned", Comment="only MinIO takes this")})
+    assert "not valid in that dialect" in kofn(c, "bucket", "set", "turned", "--dialect", "aws", ends=2)
+
+
+def test_create_with_a_dialect(c):
+    admin(c, "POST", "users", {"name": "mia", "dialect": "minio"})
+    assert "dialect is minio" in kofn(c, "bucket", "create", "hers", "--owner", "mia", "--dialect", "minio")
+    kofn(c, "bucket", "create", "given", "--owner", "mia")
+    expect(Key(c, "mia").ask("GET", "/hers"), 403)
+    expect(Key(c, "mia").ask("GET", "/given"), 200)
+    for verb in ("create", "set"):
+        assert "aws or minio" in kofn(c, "bucket", verb, "other", "--dialect", "ceph", ends=2)
+
+
+def test_restore_obeys_a_deny(c):
+    def operator(name, denied):
+        actions = allow(["admin:StartBatchJob", "admin:InspectData"])
+        admin(c, "PUT", f"policies?name={name}", json.loads(policy(actions, denied)))
+        admin(c, "POST", "users", {"name": name, "policies": [name]})
+        return Visitor(c, *new_key(c, name))
+
+    declare(c, box={"versioning": "enabled",
+                    "policy": policy(deny("s3:DeleteObject", Principal="*", Resource="arn:aws:s3:::box/kept"))})
+    expect(c.put("box", "changed", b"before"), 200)
+    route = f"buckets/restore?bucket=box&at={int(time.time() * 1000) + 100}"
+    time.sleep(0.2)
+    for key in ("changed", "kept", "new"):
+        put(c, f"/box/{key}")
+    outsider = operator("outsider", deny("s3:*", Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}))
+    for method, path in (("POST", route), ("POST", route + "&dry_run=true"),
+                         ("GET", "buckets/access?bucket=box&versions=1"), ("PUT", "buckets?bucket=box&dialect=minio")):
+        expect(outsider.send(method, f"host/admin/v1/{path}"), 403)
+    expect(operator("idle", deny("admin:*")).send("POST", f"host/admin/v1/{route}"), 403)
+    answer = expect(operator("batch", deny("s3:PutObject")).send("POST", f"host/admin/v1/{route}"), 200)
+    assert {k["key"]: k["outcome"] for k in json.loads(answer.body)["keys"]} == {
+        "changed": "failed", "kept": "failed", "new": "deleted"}
+    assert {k["outcome"] for k in admin(c, "POST", route)["keys"]} == {"restored", "deleted"}
