@@ -72,9 +72,27 @@ enum dialect s3_identity_dialect(const struct s3_identity *i, const struct confi
   return minio ? DIALECT_MINIO : DIALECT_UNSET;
 }
 
+static bool has_minio_credential(const struct s3_identity *i) {
+  return i->key_dialect == DIALECT_MINIO ||
+         (i->session && policy_dialect(i->session) == DIALECT_MINIO);
+}
+
+bool s3_identity_follows_minio(const struct s3_identity *i) {
+  if (!i) return false;
+  return i->principal->is_root ? has_minio_credential(i) : i->principal->dialect == DIALECT_MINIO;
+}
+
+bool s3_identity_has_minio_policy(const struct s3_identity *i) {
+  return i && (i->principal->has_minio_policy || has_minio_credential(i));
+}
+
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket) {
   if (!i) return false;
-  return i->principal->is_root || strcmp(i->principal->canonical_id, bucket->owner) == 0;
+  const struct principal *p = i->principal;
+  if (p->is_root) return true;
+  /* By MinIO's rules, creating a bucket grants nothing. */
+  const enum dialect dialect = bucket->dialect == DIALECT_UNSET ? p->dialect : bucket->dialect;
+  return dialect != DIALECT_MINIO && strcmp(p->canonical_id, bucket->owner) == 0;
 }
 
 bool s3_identity_is_limited(const struct s3_identity *i) {

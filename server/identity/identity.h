@@ -57,7 +57,11 @@ struct s3_identity *s3_identity_unchecked(void);
 /* Returns the dialect of the buckets and session policies that this caller creates: DIALECT_MINIO
  * or DIALECT_UNSET. Root has that of its access key or of the host. */
 enum dialect s3_identity_dialect(const struct s3_identity *i, const struct config *config);
-/* Returns whether this user owns the bucket. An anonymous caller (NULL) owns none. */
+/* Returns whether the caller came from MinIO: its user has that dialect, or it is root with such a
+ * credential. `i` may be NULL in both calls. */
+bool s3_identity_follows_minio(const struct s3_identity *i);
+bool s3_identity_has_minio_policy(const struct s3_identity *i);
+/* Returns whether this user has an owner's rights to the bucket. `i` may be NULL. */
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket);
 /* Returns whether the credential is worth less than a plain key of its principal, because it has a
  * limit or an end. An external principal has no keys, so the end of its token does not count. */

@@ -72,6 +72,7 @@ int principal_add_grant(struct principal *p, struct policy *policy, const char *
   if (name && !copy) return -ENOMEM;
   grants[p->grant_count++] = (struct principal_grant){policy_ref(policy), copy, group};
   p->condition_keys |= policy_keys_used(policy);
+  p->has_minio_policy |= policy && policy_dialect(policy) == DIALECT_MINIO;
   p->wants_tags |= policy && policy_wants_tags(policy);
   return 0;
 }
@@ -79,6 +80,10 @@ int principal_add_grant(struct principal *p, struct policy *policy, const char *
 enum policy_verdict principal_judge(const struct principal *p, const struct policy_request *r,
                                     struct reason *reason) {
   enum policy_verdict verdict = POLICY_NOTHING;
+  if (p->in_disabled_group) {
+    *reason = (struct reason){REASON_DISABLED_GROUP};
+    return POLICY_DENY;
+  }
   for (unsigned i = 0; i < p->grant_count && verdict != POLICY_DENY; i++) {
     const struct principal_grant *g = &p->grants[i];
     unsigned statement = 0;

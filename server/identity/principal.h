@@ -38,7 +38,9 @@ struct principal {
   unsigned group_count, grant_count;
   struct principal_grant *grants;
   uint64_t condition_keys; /* that its policies use; see policy_keys_used */
-  bool wants_tags;
+  bool wants_tags, has_minio_policy;
+  bool in_disabled_group; /* and of the dialect minio, where that takes all rights away */
+  const char *root_key; /* root's first access key in the configuration, by which MinIO names it */
 };
 
 /* Returns a principal with one reference and no policy, or NULL without memory. A NULL

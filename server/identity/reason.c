@@ -22,6 +22,11 @@ static const struct {
     [REASON_ROOT] = {"root", "root may do"},
     [REASON_ANY_USER] = {"user", "this user needs no policy for"},
     [REASON_ANONYMOUS] = {"anonymous", "a request without a key may not do"},
+    [REASON_DISABLED_GROUP] =
+        {"disabled group",
+         "the user has the dialect minio and is in a disabled group, which denies"},
+    [REASON_MINIO_BUCKET] = {"default",
+                             "the bucket has the dialect minio, and no policy of the user allows"},
 };
 
 const char *reason_source_name(const struct reason *r) {
@@ -37,10 +42,11 @@ static void statement_words(const struct reason *r, const char *action, char out
     sid[i] = (char)(c >= ' ' && c <= '~' && c != '"' && c != '\\' ? c : '?');
   }
   sid[len] = 0;
-  snprintf(out, REASON_BYTES, "statement %u%s%s%s of %s%s%s%s%s %s %s", r->statement + 1,
+  snprintf(out, REASON_BYTES, "statement %u%s%s%s of %s%s%s%s%s %s %s%s", r->statement + 1,
            len ? " (" : "", sid, len ? ")" : "", sources[r->source].subject, r->name ? r->name : "",
            r->group ? ", through group " : "", r->group ? r->group : "", r->group ? "," : "",
-           r->allowed ? "allows" : "denies", action);
+           r->allowed ? "allows" : "denies", action,
+           policy_dialect(r->policy) == DIALECT_MINIO ? " (dialect minio)" : "");
 }
 
 void reason_words(const struct reason *r, const char *action, char out[REASON_BYTES]) {

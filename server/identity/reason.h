@@ -6,7 +6,7 @@
 
 #include "server/policy/policy.h"
 
-#define REASON_BYTES 448
+#define REASON_BYTES 480
 
 enum reason_source {
   REASON_NO_ALLOW,  /* Nothing denies it, and nothing allows it. */
@@ -22,6 +22,8 @@ enum reason_source {
   REASON_ROOT,
   REASON_ANY_USER,
   REASON_ANONYMOUS,
+  REASON_DISABLED_GROUP,
+  REASON_MINIO_BUCKET, /* Nothing allows it, and the bucket's dialect leaves that to the caller's policies. */
 };
 
 /* The pointers are borrowed from the identity and the bucket's settings. */

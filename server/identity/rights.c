@@ -28,7 +28,7 @@ struct known {
 struct rights {
   struct object_layer *o;
   struct cache *cache; /* of struct known *, each with a reference */
-  struct policy *builtin[BUILTIN_POLICIES];
+  struct policy *builtin[BUILTIN_POLICIES], *builtin_minio[BUILTIN_POLICIES];
 };
 
 struct want {
@@ -164,14 +164,20 @@ static int want_apply(struct want *w) {
   struct principal *p = w->load->principal;
   const struct known *k = w->known;
   const int builtin = w->is_group ? -1 : builtin_policy_find(w->to.name);
+  const struct rights *r = w->load->rights;
+  const bool minio = p->dialect == DIALECT_MINIO;
   if (builtin >= 0)
-    return principal_add_grant(p, w->load->rights->builtin[builtin], w->to.name, w->group);
+    return principal_add_grant(p, (minio ? r->builtin_minio : r->builtin)[builtin], w->to.name,
+                               w->group);
   if (!k) return 0;
   p->read_ms = MIN(p->read_ms, k->read_ms);
   bool another = w->to.id != RIGHTS_ANY_ID && k->id != RIGHTS_ANY_ID && k->id != w->to.id;
   if (k->absent || another) return 0;
   if (!w->is_group) return principal_add_grant(p, k->policy, w->to.name, w->group);
-  if (!k->unreadable && !k->group->enabled) return 0;
+  if (!k->unreadable && !k->group->enabled) {
+    p->in_disabled_group = minio && p->is_stored;
+    return 0;
+  }
   const char *group = principal_add_group(p, w->to.name);
   if (!group) return -ENOMEM;
   if (k->unreadable) return principal_add_grant(p, NULL, NULL, group);
@@ -241,9 +247,11 @@ int rights_new(struct object_layer *o, struct rights **ret_rights) {
   if (!r) return -ENOMEM;
   r->o = o;
   int err = o ? cache_new(&args, &r->cache) : 0;
-  for (int i = 0; i < BUILTIN_POLICIES && err == 0; i++)
-    err = policy_parse_identity(slice_str(builtin_policies[i].document), DIALECT_AWS,
-                                &r->builtin[i], &why);
+  for (int i = 0; i < BUILTIN_POLICIES && err == 0; i++) {
+    const struct slice text = slice_str(builtin_policies[i].document);
+    err = policy_parse_identity(text, DIALECT_AWS, &r->builtin[i], &why);
+    if (err == 0) err = policy_parse_identity(text, DIALECT_MINIO, &r->builtin_minio[i], &why);
+  }
   if (err < 0) {
     rights_free(r);
     return err;
@@ -254,7 +262,10 @@ int rights_new(struct object_layer *o, struct rights **ret_rights) {
 
 void rights_free(struct rights *r) {
   if (!r) return;
-  for (int i = 0; i < BUILTIN_POLICIES; i++) policy_free(r->builtin[i]);
+  for (int i = 0; i < BUILTIN_POLICIES; i++) {
+    policy_free(r->builtin[i]);
+    policy_free(r->builtin_minio[i]);
+  }
   cache_free(r->cache);
   free(r);
 }

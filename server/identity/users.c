@@ -42,6 +42,7 @@ static struct principal *configured_principal(const struct config_user *from) {
     snprintf(p->display_name, sizeof p->display_name, "%s", from->display_name);
   snprintf(p->email, sizeof p->email, "%s", from->email ? from->email : "");
   p->is_root = strcmp(p->name, S3_ROOT_NAME) == 0;
+  if (p->is_root) p->root_key = from->access_key;
   return p;
 }
 

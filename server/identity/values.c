@@ -4,9 +4,12 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "config/base/err.h"
 #include "server/policy/policy_keys.h"
+
+#define FORWARDED_BYTES 512
 
 /* One row of the table, applied to one request. */
 struct lookup {
@@ -55,11 +58,14 @@ void s3_values_add(struct s3_values *v, const char *key, struct slice value) {
 }
 
 void s3_values_override(struct s3_values *v, const struct s3_values *given) {
-  for (unsigned i = 0; i < v->count; i++)
-    for (unsigned g = 0; g < given->count; g++)
-      if (slice_eq(v->items[i].key, given->items[g].key)) v->items[i].key.len = 0;
+  static const char *const views[] = {"", POLICY_MINIO_VIEW, POLICY_VERIFIED_VIEW};
+  const unsigned own = v->count;
   for (unsigned g = 0; g < given->count; g++)
-    s3_values_append(v, given->items[g].key, SLICE_LIT(""), given->items[g].value);
+    for (size_t i = 0; i < ARRAY_LEN(views); i++)
+      s3_values_append(v, slice_str(views[i]), given->items[g].key, given->items[g].value);
+  for (unsigned i = 0; i < own; i++)
+    for (unsigned g = own; g < v->count; g++)
+      if (slice_eq(v->items[i].key, v->items[g].key)) v->items[i].key.len = 0;
 }
 
 void s3_values_free(struct s3_values *v) {
@@ -145,9 +151,60 @@ static const struct {
   void (*from)(const struct lookup *l);
 } sources[] = {POLICY_CALLER_KEYS(SOURCE_ROW)};
 
+/* ---- the values that differ in MinIO's dialect ---- */
+
+/* A user's own key has the user's name, and every other key counts as an assumed role. A provider
+ * chooses the names of its people, who must not pass for the user of that name. */
+static void minio_user(struct s3_values *v, const struct s3_identity *caller) {
+  const struct principal *who = caller ? caller->principal : NULL;
+  const char *type = "Anonymous";
+  if (who) {
+    const bool own_key = !caller->access_key[0] || strcmp(caller->access_key, who->name) == 0;
+    const char *name = who->is_external ? who->canonical_id
+                       : who->root_key  ? who->root_key
+                                        : who->name;
+    type = who->is_root ? "Account" : own_key ? "User" : "AssumedRole";
+    s3_values_add(v, POLICY_MINIO_VIEW "aws:username", slice_str(name));
+  }
+  s3_values_add(v, POLICY_MINIO_VIEW "aws:principaltype", slice_str(type));
+}
+
+/* Returns the first client that a proxy's header names, without its port; or an empty text. */
+static struct slice forwarded_for(const struct http_request *req, char room[FORWARDED_BYTES]) {
+  struct slice header = http_header_find(req, "x-forwarded-for");
+  if (header.len == 0) header = http_header_find(req, "x-real-ip");
+  const bool has_names = header.len == 0;
+  if (has_names) header = http_header_find(req, "forwarded");
+  if (header.len == 0) return header;
+  snprintf(room, FORWARDED_BYTES, "%.*s", (int)header.len, (const char *)header.data);
+  char *at = has_names ? strcasestr(room, "for=") : room;
+  if (!at) return SLICE_LIT("");
+  at += has_names ? strlen("for=") : 0;
+  at += strspn(at, "\"[");
+  at[strcspn(at, "\"],; ")] = 0;
+  return slice_of(at, strcspn(at, strchr(at, ':') == strrchr(at, ':') ? ":" : ""));
+}
+
+/* MinIO believes such a header from any sender. Behind a proxy that kofn was not told to trust, the
+ * proxy's own address must not satisfy a condition for all clients. */
+static void minio_origin(struct s3_values *v, const struct http_request *req, uint64_t wall_ms) {
+  const time_t now = (time_t)(wall_ms / 1000);
+  char text[FORWARDED_BYTES];
+  struct tm tm;
+  const size_t len = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&now, &tm));
+  s3_values_add(v, POLICY_MINIO_VIEW "aws:currenttime", slice_of(text, len));
+  if (!req) return;
+  struct slice address = forwarded_for(req, text);
+  if (address.len == 0 && ip_is_known(&req->origin.ip))
+    address = slice_str(ip_format(&req->origin.ip, text));
+  s3_values_add(v, POLICY_MINIO_VIEW "aws:sourceip", address);
+}
+
 void s3_values_of_caller(struct s3_values *v, uint64_t keys, const struct s3_identity *caller,
                          const struct http_request *req, uint64_t wall_ms) {
   const struct principal *who = caller ? caller->principal : NULL;
+  if (keys & POLICY_SET_MINIO_USER) minio_user(v, caller);
+  if (keys & POLICY_SET_MINIO_ORIGIN) minio_origin(v, req, wall_ms);
   for (keys &= (UINT64_C(1) << ARRAY_LEN(sources)) - 1; keys; keys &= keys - 1) {
     int row = __builtin_ctzll(keys);
     sources[row].from(

@@ -8,12 +8,12 @@
 
 #include "config/base/err.h"
 #include "server/http/token.h"
+#include "server/policy/minio.h"
 #include "server/policy/policy_cond.h"
 #include "server/policy/policy_keys.h"
 #include "server/policy/policy_parsed.h"
 
 #define ARN_IAM "arn:aws:iam::"
-#define ARN_KMS "arn:minio:kms:::"
 #define ANY_RESOURCE "any" /* of an action outside S3: only "*" matches it */
 
 /* ---- reading ---- */
@@ -51,7 +51,7 @@ static bool is_of_service(struct slice action, const char *prefix) {
   return action.len > len && http_slice_is(slice_of(action.data, len), prefix);
 }
 
-static bool is_outside_s3(struct slice action) {
+bool policy_action_is_outside_s3(struct slice action) {
   return is_of_service(action, "admin:") || is_of_service(action, "kms:") ||
          is_of_service(action, "sts:");
 }
@@ -63,7 +63,8 @@ static size_t count_of(const json_t *value) {
 static size_t count_outside_s3(const json_t *action) {
   const json_t *one;
   size_t count = 0;
-  for (size_t i = 0; (one = one_or_many(action, i)); i++) count += is_outside_s3(json_slice(one));
+  for (size_t i = 0; (one = one_or_many(action, i)); i++)
+    count += policy_action_is_outside_s3(json_slice(one));
   return count;
 }
 
@@ -73,7 +74,7 @@ static const char *action_check(const json_t *action, bool identity) {
   for (size_t i = 0; (one = one_or_many(action, i)); i++) {
     struct slice s = json_slice(one);
     bool known = is_of_service(s, "s3:") || slice_eq(s, SLICE_LIT("*"));
-    if (!known && !(identity && (is_outside_s3(s) || is_of_service(s, "kofn:"))))
+    if (!known && !(identity && (policy_action_is_outside_s3(s) || is_of_service(s, "kofn:"))))
       return identity ? "Policy has invalid action: each is * or begins with s3:, admin:, sts:, "
                         "kms: or kofn:"
                       : "Policy has invalid action";
@@ -128,6 +129,8 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
   s->principal = either(json, "Principal", "NotPrincipal", &s->not_principal);
   s->action = either(json, "Action", "NotAction", &s->not_action);
   s->resource = either(json, "Resource", "NotResource", &s->not_resource);
+  s->json = json;
+  s->sid = json_object_get(json, "Sid");
   s->condition = json_object_get(json, "Condition");
   if (identity && (s->principal || s->not_principal))
     return "Policy document should not specify a principal";
@@ -147,7 +150,7 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
 
 /* The words last until this thread parses another policy. They go into XML, JSON and the log, so
  * nothing but printable ASCII is quoted. */
-static const char *statement_blame(const json_t *json, unsigned number, const char *why) {
+const char *policy_statement_blame(const json_t *json, unsigned number, const char *why) {
   static _Thread_local char words[320];
   const char *sid = json_string_value(json_object_get(json, "Sid"));
   const bool named = sid && sid[0];
@@ -196,7 +199,7 @@ static bool policy_index(struct policy *p) {
     const json_t *one;
     for (unsigned row = 1; policy_actions[row - 1].name; row++)
       if (some_fits(s->action, slice_str(policy_actions[row - 1].name)) != s->not_action)
-        s->action_rows[row / 64] |= UINT64_C(1) << row % 64;
+        rows_add(s->action_rows, row);
     s->resources = next;
     for (; (one = one_or_many(s->resource, s->resource_count)); s->resource_count++)
       *next++ = (struct resource){json_slice(one), strcspn(json_string_value(one), "*?$")};
@@ -212,6 +215,7 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
     *ret_why = "Normalized policy document exceeds the maximum allowed size";
     return ERR_TOO_LARGE;
   }
+  if (dialect == DIALECT_MINIO) return minio_policy_read(text, identity, ret_policy, ret_why);
   json_t *json = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   if (!json) return ERR_INVALID;
   const char *why = document_check(json, identity);
@@ -222,7 +226,7 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
   struct policy *p = why ? NULL : calloc(1, sizeof *p + count * sizeof p->statements[0]);
   for (size_t i = 0; p && !why && (one = one_or_many(list, i)); i++) {
     why = statement_read(one, identity, &p->statements[p->count++]);
-    if (why && identity) why = statement_blame(one, p->count, why);
+    if (why && identity) why = policy_statement_blame(one, p->count, why);
   }
   /* In this copy, no JSON escape hides the name of a key. */
   char *plain = p && !why ? json_dumps(json, JSON_COMPACT) : NULL;
@@ -236,6 +240,8 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
   const char *version = json_string_value(json_object_get(json, "Version"));
   p->refs = 1;
   p->dialect = dialect;
+  p->of_bucket = !identity;
+  p->text_len = text.len;
   p->json = json;
   p->is_new |= json_object_get(json, "ID") || strstr(plain, ARN_KMS) ||
                strcasestr(plain, "\"" POLICY_KEY_CLAIM) ||
@@ -265,6 +271,13 @@ struct policy *policy_ref(struct policy *p) {
 
 void policy_free(struct policy *p) {
   if (!p || --p->refs > 0) return;
+  for (struct statement *s = p->statements; s < p->statements + p->count; s++) {
+    json_decref(s->minio.aws_conditions);
+    for (struct minio_condition *c = s->minio.conditions, *next; c; c = next) {
+      next = c->next;
+      free(c);
+    }
+  }
   free(p->resources);
   json_decref(p->json);
   free(p);
@@ -332,7 +345,8 @@ static bool resource_fits(const struct statement *s, struct slice arn,
 static bool covers_outside_s3(const struct statement *s, const struct policy_request *r) {
   const json_t *one;
   for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
-    if (is_outside_s3(json_slice(one)) && policy_fits(json_slice(one), r->action, NULL, true))
+    if (policy_action_is_outside_s3(json_slice(one)) &&
+        policy_fits(json_slice(one), r->action, NULL, true))
       return true;
   if ((s->allow && r->by_service) || some_fits(s->action, r->action) == s->not_action) return false;
   return resource_fits(s, SLICE_LIT(ANY_RESOURCE), NULL) != s->not_resource;
@@ -351,8 +365,8 @@ static bool names_own_action(const struct statement *s, struct slice action) {
 static bool statement_covers(const struct statement *s, const struct policy_request *r,
                              const struct policy_request *variables) {
   if (r->action_row) {
-    if (!(s->action_rows[r->action_row / 64] >> r->action_row % 64 & 1)) return false;
-  } else if (is_outside_s3(r->action)) {
+    if (!rows_have(s->action_rows, r->action_row)) return false;
+  } else if (policy_action_is_outside_s3(r->action)) {
     return covers_outside_s3(s, r);
   } else if (s->allow && is_of_service(r->action, "kofn:")) {
     if (!names_own_action(s, r->action)) return false;
@@ -364,6 +378,7 @@ static bool statement_covers(const struct statement *s, const struct policy_requ
 
 static bool statement_speaks(const struct policy *p, const struct statement *s,
                              const struct policy_request *r) {
+  if (p->dialect == DIALECT_MINIO) return minio_statement_applies(p, s, r);
   const struct policy_request *variables = p->variables ? r : NULL;
   if (!statement_covers(s, r, variables)) return false;
   if (s->principal &&
@@ -394,9 +409,12 @@ enum dialect policy_dialect(const struct policy *p) {
   return p->dialect;
 }
 
+size_t policy_text_len(const struct policy *p) {
+  return p->text_len;
+}
+
 struct slice policy_sid(const struct policy *p, unsigned statement) {
-  const json_t *json = one_or_many(json_object_get(p->json, "Statement"), statement);
-  return json_slice(json_object_get(json, "Sid"));
+  return json_slice(p->statements[statement].sid);
 }
 
 bool policy_suits_old_hosts(const struct policy *p) {
@@ -414,8 +432,9 @@ static bool principal_is_all(const json_t *principal) {
 bool policy_is_public(const struct policy *p) {
   for (unsigned i = 0; i < p->count; i++) {
     const struct statement *s = &p->statements[i];
-    if (!s->allow || !s->principal) continue;
-    if (!s->not_principal && !principal_is_all(s->principal)) continue;
+    if (!s->allow ||
+        !(s->minio.for_anonymous || s->not_principal || principal_is_all(s->principal)))
+      continue;
     if (!s->condition || !policy_cond_ties(s->condition)) return true;
   }
   return false;
@@ -424,6 +443,7 @@ bool policy_is_public(const struct policy *p) {
 bool policy_admits_anonymous(const struct policy *p) {
   for (unsigned i = 0; i < p->count; i++) {
     const struct statement *s = &p->statements[i];
+    if (s->allow && s->minio.for_anonymous) return true;
     if (s->allow && s->principal && principal_is_all(s->principal) != s->not_principal) return true;
   }
   return false;
@@ -443,7 +463,19 @@ uint64_t policy_keys_used(const struct policy *p) {
   return p ? p->keys : 0;
 }
 
+/* MinIO compares only up to the first '*', and a '?' may stand for the slash. */
+static bool minio_within(const struct policy *p, struct slice bucket) {
+  for (const struct resource *r = p->resources; r->pattern.data; r++) {
+    for (size_t i = 0; i <= bucket.len && r->pattern.data[i] != '*'; i++) {
+      const uint8_t c = r->pattern.data[i];
+      if (c != '?' && (i < bucket.len ? c != bucket.data[i] : c != '/' && c != 0)) return false;
+    }
+  }
+  return true;
+}
+
 bool policy_within(const struct policy *p, struct slice bucket) {
+  if (p->dialect == DIALECT_MINIO) return minio_within(p, bucket);
   for (unsigned i = 0; i < p->count; i++) {
     const json_t *one;
     for (size_t j = 0; (one = one_or_many(p->statements[i].resource, j)); j++) {

@@ -4,7 +4,7 @@
  * outweighs any Allow. ${aws:username} is a variable only in documents of Version 2012-10-17. The
  * parser refuses a condition key that this server can never fill, because a Deny that can never
  * hold is worse than none. Source: AWS IAM user guide, "IAM JSON policy elements reference" and
- * "Policy evaluation logic"; S3 user guide, "Bucket policies". */
+ * "Policy evaluation logic"; S3 user guide, "Bucket policies". For MinIO's dialect, see minio.h. */
 #ifndef KOFN_SERVER_POLICY_POLICY_H
 #define KOFN_SERVER_POLICY_POLICY_H
 
@@ -39,6 +39,13 @@ struct policy_request {
   bool by_name;        /* An Allow counts only if it names the principal, and not through "*". */
   bool by_service;  /* An Allow counts only if it names the action's service, as "admin:*" does. */
   bool any_listing; /* Asks whether some prefix, delimiter and max-keys would be allowed. */
+  /* What a policy in MinIO's dialect is asked instead. An action outside S3 leaves this zero. */
+  struct {
+    struct slice action;
+    unsigned action_row;
+    struct slice path; /* "bucket/key", "bucket/", or "/" for the list of buckets */
+    bool on_bucket;
+  } minio;
 };
 
 struct policy;
@@ -62,6 +69,8 @@ enum policy_verdict policy_eval(const struct policy *p, const struct policy_requ
 enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
                                  unsigned *ret_statement);
 enum dialect policy_dialect(const struct policy *p);
+/* Returns how much of the parsed text is the policy. MinIO ignores what follows the document. */
+size_t policy_text_len(const struct policy *p);
 /* Returns the Sid of a statement, which may be empty. */
 struct slice policy_sid(const struct policy *p, unsigned statement);
 /* Returns whether releases before LEVEL_HOLDERS can parse the policy. `p` may be NULL. */

@@ -12,11 +12,9 @@
 #include "server/policy/policy_parsed.h"
 #include "server/xml/read.h"
 
-#define LITERAL 0x100 /* in an expanded pattern: not a wild card */
-
 /* ---- patterns ---- */
 
-static bool chars_fit(const uint16_t *pattern, size_t len, struct slice text, bool any_case) {
+bool policy_chars_fit(const uint16_t *pattern, size_t len, struct slice text, bool any_case) {
   size_t p = 0, t = 0, star = SIZE_MAX, mark = 0;
   while (t < text.len) {
     uint8_t c = any_case ? http_lower(text.data[t]) : text.data[t];
@@ -90,13 +88,13 @@ static int pattern_expand(struct slice pattern, const struct policy_request *r, 
     if (!end) {
       if (n == POLICY_PATTERN_MAX) return -1;
       uint8_t c = any_case ? http_lower(*at) : *at;
-      out[n++] = is_wild(c) ? c : c | LITERAL;
+      out[n++] = is_wild(c) ? c : c | POLICY_LITERAL;
       continue;
     }
     struct slice value = variable(slice_of(at + 2, (size_t)(end - at) - 2), r);
     if (!value.data || n + value.len > POLICY_PATTERN_MAX) return -1;
     for (size_t j = 0; j < value.len; j++)
-      out[n++] = LITERAL | (any_case ? http_lower(value.data[j]) : value.data[j]);
+      out[n++] = POLICY_LITERAL | (any_case ? http_lower(value.data[j]) : value.data[j]);
     i += (size_t)(end - at);
   }
   return n;
@@ -106,7 +104,7 @@ bool policy_fits(struct slice pattern, struct slice text, const struct policy_re
                  bool any_case) {
   uint16_t chars[POLICY_PATTERN_MAX];
   int n = pattern_expand(pattern, r, any_case, chars);
-  return n >= 0 && chars_fit(chars, (size_t)n, text, any_case);
+  return n >= 0 && policy_chars_fit(chars, (size_t)n, text, any_case);
 }
 
 bool policy_like(struct slice pattern, struct slice text) {
@@ -124,8 +122,8 @@ static bool equal(struct slice want, struct slice got, const struct policy_reque
                   bool any_case) {
   uint16_t chars[POLICY_PATTERN_MAX];
   int n = pattern_expand(want, r, any_case, chars);
-  for (int i = 0; i < n; i++) chars[i] |= LITERAL;
-  return n >= 0 && chars_fit(chars, (size_t)n, got, any_case);
+  for (int i = 0; i < n; i++) chars[i] |= POLICY_LITERAL;
+  return n >= 0 && policy_chars_fit(chars, (size_t)n, got, any_case);
 }
 
 static bool op_equals(struct slice want, struct slice got, const struct policy_request *r) {
@@ -226,6 +224,15 @@ static bool op_ip(struct slice want, struct slice got, const struct policy_reque
   return rest == 0 || ((net.bytes[whole] ^ who.bytes[whole]) & mask) == 0;
 }
 
+bool policy_cond_is_network(struct slice text) {
+  struct address net;
+  return address_parse(text, &net);
+}
+
+bool policy_cond_in_network(struct slice network, struct slice address) {
+  return op_ip(network, address, NULL);
+}
+
 static const struct {
   const char *name;
   bool (*fits)(struct slice want, struct slice got, const struct policy_request *r);
@@ -292,7 +299,7 @@ static const struct {
   const char *name;
   unsigned traits;
 } known_keys[] = {POLICY_KEYS(KEY_ROW)};
-_Static_assert(ARRAY_LEN(known_keys) <= 64, "a set of keys is a uint64_t");
+_Static_assert(ARRAY_LEN(known_keys) <= POLICY_KEYS_MAX, "a set of keys is a uint64_t");
 
 static unsigned key_traits(struct slice written) {
   uint8_t room[KEY_MAX];

@@ -30,6 +30,12 @@ bool policy_cond_is_negated(const char *name);
 /* Returns whether ${name} can have a value. */
 bool policy_variable_known(struct slice name);
 
+bool policy_cond_is_network(struct slice text);
+bool policy_cond_in_network(struct slice network, struct slice address);
+
+#define POLICY_LITERAL 0x100 /* in an expanded pattern: not a wild card */
+/* Matches an expanded pattern, which must be in lower case for `any_case`. */
+bool policy_chars_fit(const uint16_t *pattern, size_t len, struct slice text, bool any_case);
 /* Works like policy_like, with ${...} filled from `variables` unless that is NULL. A variable
  * without a value or default matches nothing. */
 bool policy_fits(struct slice pattern, struct slice text, const struct policy_request *variables,

@@ -6,6 +6,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/bytes.h"
 #include "config/base/log.h"
+#include "server/policy/minio.h"
 #include "server/policy/policy_actions.h"
 #include "server/policy/policy_claims.h"
 #include "server/policy/policy_cond.h"
@@ -14,12 +15,6 @@
 
 #define QUOTE_BYTES_MAX 80
 #define WARNED_BITS (1u << 20)
-
-struct flaw {
-  struct slice what; /* a text of the policy */
-  const char *why;   /* the rest of a sentence about it */
-  struct slice more; /* a second text that ends the sentence, if any */
-};
 
 static const struct flaw no_flaw;
 
@@ -225,6 +220,17 @@ static struct flaw allow_check(const struct policy *p, const struct statement *s
   return f.why ? f : conditions_can_fail(s);
 }
 
+static struct flaw allow_is_idle(const struct policy *p, const struct statement *s) {
+  const json_t *one;
+  if (!s->allow || s->not_action) return no_flaw;
+  struct flaw f = variables_check(p, s->resource);
+  for (size_t n = 0; !f.why && (one = one_or_many(s->action, n)); n++) {
+    f = action_exists(one);
+    if (!f.why) f = action_can_hold(s, one);
+  }
+  return f;
+}
+
 /* The words go into XML, JSON and the log, so nothing but printable ASCII is quoted. */
 static const char *quote(struct slice text, char out[QUOTE_BYTES_MAX + 1]) {
   size_t len = MIN(text.len, (size_t)QUOTE_BYTES_MAX);
@@ -238,8 +244,9 @@ static void flaw_print(const struct policy *p, unsigned statement, struct flaw f
                        char words[POLICY_FLAW_BYTES]) {
   char name[QUOTE_BYTES_MAX + 1], what[sizeof name], more[sizeof name];
   struct slice sid = policy_sid(p, statement);
-  snprintf(words, POLICY_FLAW_BYTES, "Statement %u%s%s%s cannot work as written: %s %s%s%s",
-           statement + 1, sid.len ? " (" : "", quote(sid, name), sid.len ? ")" : "",
+  snprintf(words, POLICY_FLAW_BYTES, "Statement %u%s%s%s%s: %s %s%s%s", statement + 1,
+           sid.len ? " (" : "", quote(sid, name), sid.len ? ")" : "",
+           p->dialect == DIALECT_MINIO ? ", in the dialect minio" : " cannot work as written",
            quote(f.what, what), f.why, f.more.len ? " " : "", quote(f.more, more));
 }
 
@@ -258,13 +265,8 @@ bool policy_warning_next(const struct policy *p, unsigned *cursor, char words[PO
   while (p && *cursor < p->count) {
     const unsigned i = (*cursor)++;
     const struct statement *s = &p->statements[i];
-    const json_t *one;
-    if (!s->allow || s->not_action) continue;
-    struct flaw f = variables_check(p, s->resource);
-    for (size_t n = 0; !f.why && (one = one_or_many(s->action, n)); n++) {
-      f = action_exists(one);
-      if (!f.why) f = action_can_hold(s, one);
-    }
+    const struct flaw f =
+        p->dialect == DIALECT_MINIO ? minio_statement_warning(p, s) : allow_is_idle(p, s);
     if (!f.why) continue;
     flaw_print(p, i, f, words);
     return true;
@@ -289,14 +291,19 @@ bool policy_flaw_next_user(const struct policy *p, struct policy_denied *d) {
 
 /* Policies are read again and again, and thousands may share one flaw, which is too many for
  * log_limited. A bit for each hash remembers what was said; untouched pages cost no memory. */
-void policy_flaw_warn(const struct policy *p, const char *kind, const char *name) {
+static void warn_once(const char *kind, const char *name, const char *words) {
   static uint8_t warned[WARNED_BITS / 8];
-  char words[POLICY_FLAW_BYTES];
   uint8_t hash[SHA256_LEN];
-  if (!policy_flaw_find(p, words)) return;
   hmac_sha256(slice_str(name), slice_str(words), hash);
   uint32_t at = load_be32(hash) % WARNED_BITS;
   uint8_t bit = (uint8_t)(1u << at % 8);
   if (__atomic_fetch_or(&warned[at / 8], bit, __ATOMIC_RELAXED) & bit) return;
   log_warn("policy", "%s %s: %s", kind, name, words);
+}
+
+void policy_flaw_warn(const struct policy *p, const char *kind, const char *name) {
+  char words[POLICY_FLAW_BYTES];
+  if (policy_flaw_find(p, words)) warn_once(kind, name, words);
+  for (unsigned at = 0; p && p->dialect == DIALECT_MINIO && policy_warning_next(p, &at, words);)
+    warn_once(kind, name, words);
 }

@@ -21,6 +21,17 @@
 #define POLICY_HEADER_KEY(X, name, traits) X("s3:" name, header, name, traits)
 #define POLICY_WITH_ACL (POLICY_NEW_OBJECT | POLICY_NEW_BUCKET | POLICY_SETS_ACL)
 
+/* Where MinIO gives a key another value than AWS does, that value stands under the key with one of
+ * these characters before it (minio_keys.c). The top bits of a set of keys ask for such values. */
+#define POLICY_MINIO_VIEW "="
+#define POLICY_VERIFIED_VIEW "!"
+#define POLICY_KEYS_MAX 60
+#define POLICY_SET_AWS ((UINT64_C(1) << POLICY_KEYS_MAX) - 1)
+#define POLICY_SET_MINIO_USER (UINT64_C(1) << 60)
+#define POLICY_SET_MINIO_ORIGIN (UINT64_C(1) << 61)
+#define POLICY_SET_MINIO_REQUEST (UINT64_C(1) << 62)
+#define POLICY_SET_MINIO_TAGS (UINT64_C(1) << 63)
+
 /* X(name, SOURCE, argument, the traits of which an action needs one to have the key) */
 #define POLICY_KEYS(X) POLICY_CALLER_KEYS(X) POLICY_S3_KEYS(X)
 

@@ -68,7 +68,10 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
     return;
   }
   if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, true));
+    const bool hidden = err == ERR_NO_SUCH_BUCKET && !s3_may_know_missing_bucket(op);
+    if (hidden)
+      s3_op_note_reason(op, "the bucket does not exist, and no policy allows the request");
+    s3_answer_error(op, hidden ? S3E_ACCESS_DENIED : s3_op_error(op, err, true));
     return;
   }
   op->bucket = *info;
@@ -166,6 +169,7 @@ void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *k
   struct s3_op *op = s3_op_begin(s3, req);
   if (!op || !s3_limits_admit_address(op)) return;
   op->identity = s3_identity_ref(key);
+  op->is_relayed = true;
   op->auth.scheme = S3_SCHEME_BASIC;
   op->auth.access_key = slice_str(key->access_key);
   route_authenticated(op);

@@ -5,6 +5,7 @@
 
 #include "server/http/token.h"
 #include "server/s3/authorize/values.h"
+#include "server/s3/meta/acl.h"
 
 const char *s3_action_for_version(const struct s3_op *op, const char *action) {
   static const struct {
@@ -35,6 +36,7 @@ static bool grants_owner_alone(const struct s3_op *op, const struct http_header 
 /* An ACL that admits only the writer and the bucket's owner needs no right. Many clients send
  * one with every write. */
 static bool brings_acl(const struct s3_op *op) {
+  if (s3_acl_is_ignored(op)) return false;
   for (unsigned i = 0; i < op->req->header_count && !op->authorize.fields; i++) {
     const struct http_header *h = &op->req->headers[i];
     if (slice_starts_with(h->name, SLICE_LIT("x-amz-grant-")) && !grants_owner_alone(op, h))
@@ -60,7 +62,7 @@ unsigned s3_actions_further(const struct s3_op *op, const char *ret[S3_FURTHER_A
       ret[n++] = "s3:PutObjectLegalHold";
   } else if (s3_operation_is(op, "CreateBucket")) {
     if (brings_acl(op)) ret[n++] = "s3:PutBucketAcl";
-    if (http_header_find(op->req, "x-amz-object-ownership").data)
+    if (http_header_find(op->req, "x-amz-object-ownership").data && !s3_acl_is_ignored(op))
       ret[n++] = "s3:PutBucketOwnershipControls";
     if (http_slice_is(http_header_find(op->req, "x-amz-bucket-object-lock-enabled"), "true")) {
       ret[n++] = "s3:PutBucketObjectLockConfiguration";

@@ -1,6 +1,7 @@
 /* authorize.c: see authorize.h. */
 #include "server/s3/authorize/authorize.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/policy/policy_actions.h"
@@ -28,6 +29,11 @@ static bool may_passes(struct s3_may *m) {
   return m->deny_only ? !may_denied(m, m->action) : may_action(m, m->action, m->key);
 }
 
+/* MinIO tells exactly those callers that a key is missing who would be allowed to read it. */
+static bool follows_minio(const struct s3_op *op, const struct bucket_info *bucket) {
+  return bucket->dialect == DIALECT_MINIO || s3_identity_follows_minio(op->identity);
+}
+
 /* A caller that may list a key may learn that it is missing. */
 static bool may_know(struct s3_may *m, struct slice key) {
   struct slice whole = {NULL, 0};
@@ -48,7 +54,8 @@ static void may_report(struct s3_may *m, int err) {
   if (err == 0 && !may_passes(m) && !m->explained) {
     may_note(m, m->action);
     /* A denied PUT or DELETE is denied whether or not the key exists. */
-    bool told = m->missing < 0 && may_is_of_object(m->action) && may_know(m, m->key);
+    bool told = m->missing < 0 && may_is_of_object(m->action) &&
+                !follows_minio(m->op, &m->bucket) && may_know(m, m->key);
     err = told ? m->missing : ERR_REFUSED;
   }
   may_end(m, err);
@@ -157,9 +164,12 @@ static struct s3_may may_of_target(struct s3_op *op) {
 }
 
 static bool authorize_may_know(struct s3_op *op) {
+  const bool minio = follows_minio(op, &op->bucket);
+  if (minio && !s3_operation_is(op, "GetObjectAttributes")) return true;
   struct s3_may m = may_of_target(op);
   may_collect(&m, no_tags);
-  bool may = may_know(&m, op->key);
+  bool may =
+      minio ? m.values.err == 0 && may_action(&m, "s3:ListBucket", op->key) : may_know(&m, op->key);
   s3_values_free(&m.values);
   return may;
 }
@@ -215,19 +225,46 @@ bool s3_may_see(struct s3_op *op, const struct row *row, const char *action) {
   return may;
 }
 
+/* Judges by the caller's own policies. Root needs no Allow, except that of its credential. */
+static bool caller_may(struct s3_op *op, const char *bucket, const char *action) {
+  struct s3_may m = {.op = op, .key = op->key};
+  snprintf(m.bucket.name, sizeof m.bucket.name, "%s", bucket);
+  may_collect(&m, no_tags);
+  const enum policy_verdict verdict =
+      m.values.err < 0 ? POLICY_DENY : may_caller(&m, action, m.key);
+  s3_values_free(&m.values);
+  return verdict == POLICY_ALLOW || (verdict == POLICY_NOTHING && op->identity->principal->is_root);
+}
+
+bool s3_may_list_no_buckets(struct s3_op *op) {
+  return !s3_identity_follows_minio(op->identity) || caller_may(op, "", "s3:ListAllMyBuckets");
+}
+
+bool s3_may_know_missing_bucket(struct s3_op *op) {
+  if (!op->route->action || op->route->asks_itself || op->s3->is_internal) return true;
+  if (!op->identity) return op->s3->config->server.dialect != DIALECT_MINIO;
+  return !s3_identity_follows_minio(op->identity) ||
+         caller_may(op, op->bucket_name, op->route->action);
+}
+
 bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
   static const char *const listing[] = {"s3:ListBucket", "s3:GetBucketLocation"};
   const struct s3_identity *i = op->identity;
-  const bool by_list = i->policy.kind == KEY_POLICY_BUCKETS;
-  if (!by_list && s3_identity_owns(i, bucket)) return true;
-  if (!by_list && i->principal->grant_count == 0) return false;
+  const bool by_list = i->policy.kind == KEY_POLICY_BUCKETS, owns = s3_identity_owns(i, bucket);
+  if (!by_list && owns && !s3_identity_follows_minio(i)) return true;
+  if (!by_list && !owns && i->principal->grant_count == 0) return false;
   struct s3_may m = {.op = op, .bucket = *bucket, .any_listing = true};
   bool may = false;
   may_collect(&m, no_tags);
-  for (size_t n = 0; n < ARRAY_LEN(listing) && !may; n++)
-    may = may_caller(&m, listing[n], m.key) == POLICY_ALLOW;
+  for (size_t n = 0; n < ARRAY_LEN(listing) && !may; n++) {
+    const enum policy_verdict verdict = may_caller(&m, listing[n], m.key);
+    may = verdict == POLICY_ALLOW || (verdict == POLICY_NOTHING && owns);
+  }
   m.bucket.name[0] = 0;
-  may = may || (!by_list && may_caller(&m, "s3:ListAllMyBuckets", m.key) == POLICY_ALLOW);
+  if (!may && !by_list)
+    may = s3_identity_follows_minio(i)
+              ? caller_may(op, "", "s3:ListAllMyBuckets")
+              : may_caller(&m, "s3:ListAllMyBuckets", m.key) == POLICY_ALLOW;
   may = may && m.values.err == 0;
   s3_values_free(&m.values);
   return may;
@@ -300,6 +337,8 @@ static void authorize_in_bucket(struct s3_op *op) {
 }
 
 static bool authorize_bare(struct s3_op *op) {
+  /* MinIO filters the list of buckets, even for a caller that is denied s3:ListAllMyBuckets. */
+  if (op->route->on == S3_ON_SERVICE && s3_identity_follows_minio(op->identity)) return true;
   struct s3_may m = may_of_target(op);
   may_collect(&m, no_tags);
   bool may = m.values.err == 0 && may_without_bucket(&m, op->route->action);
@@ -315,9 +354,19 @@ static void authorize_decide(struct s3_op *op, struct slice body) {
     authorize_done(op, authorize_bare(op) ? 0 : ERR_REFUSED);
 }
 
+/* A bucket of the dialect minio is open to all origins unless the configuration names some. */
+static void cors_default(struct s3_op *op) {
+  if (op->bucket.dialect != DIALECT_MINIO || op->req->review || op->settings->cors ||
+      op->is_relayed)
+    return;
+  op->req->review = s3_cors_open_answer;
+  op->req->review_arg = "*";
+}
+
 /* The body is read before the decision only if a policy asks about its contents. The limit is the
  * largest of those operations, and the handler applies its own afterwards. */
 static void authorize_begin(struct s3_op *op) {
+  if (op->settings) cors_default(op);
   if (op->settings && op->settings->cors) (void)s3_cors_answer(op->settings->cors, op->req, false);
   if (s3_values_need_body(op, may_keys_used(op, op->settings)))
     s3_body_read(op, S3_TAGS_XML_BYTES_MAX, authorize_decide);
@@ -335,15 +384,16 @@ void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
 
 /* ---- OPTIONS, which clients do not sign ---- */
 
-/* Answers if server.cors_origins allows the request. */
+/* Answers if server.cors_origins or the bucket's dialect allows the request. */
 static bool preflight_open(struct s3_op *op) {
-  if (!s3_cors_open_to(op->s3->config->server.cors_origins, op->req)) return false;
+  if (!s3_cors_open_to(op->req->review_arg, op->req)) return false;
   s3_answer(op, 200, (struct slice){NULL, 0});
   return true;
 }
 
 static void preflight_configured(struct s3_op *op) {
   struct slice none = {NULL, 0};
+  cors_default(op);
   if (!op->settings->cors && preflight_open(op)) return;
   if (!op->settings->cors)
     s3_answer_error_words(op, S3E_ACCESS_FORBIDDEN,

@@ -30,6 +30,10 @@ bool s3_may_see(struct s3_op *op, const struct row *row, const char *action);
 /* Returns whether ListBuckets shows this bucket: the caller owns it, or its key or a named policy
  * lets it list this one or all. The caller is not anonymous. */
 bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket);
+/* MinIO answers 403 in place of an empty list of buckets, and in place of NoSuchBucket, unless the
+ * caller has the right for the request. These return false where kofn must do the same. */
+bool s3_may_list_no_buckets(struct s3_op *op);
+bool s3_may_know_missing_bucket(struct s3_op *op);
 
 /* Authorizes the request for its route's action and those of actions.h, after the bucket was looked
  * up. Calls `next`, now or later, or answers with the error. */

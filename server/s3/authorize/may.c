@@ -2,6 +2,7 @@
 #include "server/s3/authorize/may.h"
 
 #include "server/policy/policy_actions.h"
+#include "server/s3/authorize/minio.h"
 #include "server/s3/format/tags.h"
 
 #define ARN_S3 "arn:aws:s3:::"
@@ -55,6 +56,7 @@ bool may_is_of_object(const char *action) {
 }
 
 enum s3_acls may_acls(const struct s3_may *m) {
+  if (m->bucket.dialect == DIALECT_MINIO) return S3_ACLS_NONE;
   return s3_acls_in(m->op->s3, m->settings->text[S3_SECTION_OWNERSHIP]);
 }
 
@@ -95,8 +97,12 @@ void may_collect(struct s3_may *m, struct slice stored_tags) {
                                .version = m->named ? &m->version : NULL,
                                .item_etag = m->item_etag,
                                .stored_tags = stored_tags,
-                               .copied_tags = m->copied_tags};
-  s3_values_collect(&m->values, &subject, may_keys_used(m->op, m->settings));
+                               .copied_tags = m->copied_tags,
+                               .is_source = m->action && !m->is_target,
+                               .any_listing = m->any_listing};
+  const uint64_t keys = may_keys_used(m->op, m->settings);
+  s3_values_collect(&m->values, &subject, keys);
+  if (keys) s3_minio_values_add(&m->values, &subject, keys);
   if (m->given) s3_values_override(&m->values, m->given);
 }
 
@@ -118,28 +124,53 @@ static bool mends_policy(const char *action) {
          strcmp(action, "s3:DeleteBucketPolicy") == 0;
 }
 
-/* What policies are asked; the resource stands in `arn`. */
-static struct policy_request may_request(const struct s3_may *m, const char *action,
-                                         struct slice key, uint8_t arn[MAY_ARN_BYTES_MAX]) {
-  struct slice name = slice_str(m->bucket.name);
+/* What policies are asked, and the texts to which that points. */
+struct question {
+  struct policy_request r;
+  struct s3_minio_check minio; /* zero unless a policy of that dialect takes part */
+  uint8_t arn[MAY_ARN_BYTES_MAX], path[MAY_ARN_BYTES_MAX];
+};
+
+/* Writes "bucket/key", and returns its length. */
+static size_t path_write(struct slice bucket, struct slice key, uint8_t *out) {
+  if (bucket.len > 0) memcpy(out, bucket.data, bucket.len);
+  out[bucket.len] = '/';
+  if (key.len > 0) memcpy(out + bucket.len + 1, key.data, key.len);
+  return bucket.len + 1 + key.len;
+}
+
+static const struct policy_request *question_for_minio(struct question *q, const char *action) {
+  q->r.minio.action = slice_str(action);
+  q->r.minio.action_row = policy_action_row(q->r.minio.action);
+  return &q->r;
+}
+
+static void question_init(struct question *q, const struct s3_may *m, const char *action,
+                          struct slice key) {
+  const struct slice name = slice_str(m->bucket.name);
   size_t len = strlen(ARN_S3);
   /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
-  memcpy(arn, ARN_S3, len);
-  if (name.len > 0) memcpy(arn + len, name.data, name.len);
-  len += name.len;
-  if (key.len > 0) {
-    arn[len++] = '/';
-    memcpy(arn + len, key.data, key.len);
-    len += key.len;
-  }
-  return (struct policy_request){.principal = principal_of(m->op->identity),
+  memcpy(q->arn, ARN_S3, len);
+  len += path_write(name, key, q->arn + len) - (key.len == 0);
+  q->r = (struct policy_request){.principal = principal_of(m->op->identity),
                                  .action = slice_str(action),
                                  .action_row = policy_action_row(slice_str(action)),
-                                 .resource = slice_of(arn, len),
+                                 .resource = slice_of(q->arn, len),
                                  .values = m->values.items,
                                  .value_count = m->values.count,
                                  .by_name = mends_policy(action),
                                  .any_listing = m->any_listing};
+  q->minio = (struct s3_minio_check){NULL};
+  if (!s3_identity_has_minio_policy(m->op->identity) &&
+      !(m->settings && m->settings->policy_dialect == DIALECT_MINIO))
+    return;
+  q->minio = s3_minio_check_for(m->op, action);
+  if (q->minio.on_bucket) key.len = 0;
+  q->r.minio.on_bucket = key.len == 0;
+  /* MinIO drops the slashes at the beginning of a key. */
+  while (key.len > 1 && key.data[0] == '/') key = slice_of(key.data + 1, key.len - 1);
+  q->r.minio.path = slice_of(q->path, path_write(name, key, q->path));
+  question_for_minio(q, q->minio.action);
 }
 
 static bool decided(struct s3_may *m, enum reason_source source, bool allowed) {
@@ -154,16 +185,20 @@ static enum policy_verdict caller_verdict(struct s3_may *m, const struct policy_
 }
 
 enum policy_verdict may_caller(struct s3_may *m, const char *action, struct slice key) {
-  uint8_t arn[MAY_ARN_BYTES_MAX];
-  const struct policy_request r = may_request(m, action, key, arn);
-  return caller_verdict(m, &r);
+  struct question q;
+  question_init(&q, m, action, key);
+  return caller_verdict(m, &q.r);
 }
 
 /* `why` keeps an earlier Allow unless the bucket's policy denies. */
 static enum policy_verdict bucket_verdict(struct s3_may *m, const struct policy_request *r) {
   const struct s3_settings *c = m->settings;
   unsigned statement = 0;
-  enum policy_verdict verdict = c->policy ? policy_judge(c->policy, r, &statement) : POLICY_NOTHING;
+  if (!c->policy) return POLICY_NOTHING;
+  /* MinIO gives a user nothing that a bucket allows to all. */
+  struct policy_request asked = *r;
+  asked.by_name |= s3_identity_follows_minio(m->op->identity);
+  enum policy_verdict verdict = policy_judge(c->policy, &asked, &statement);
   if (verdict == POLICY_NOTHING || (verdict == POLICY_ALLOW && m->why.allowed)) return verdict;
   /* Under RestrictPublicBuckets a public policy admits only the owner. */
   if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&
@@ -187,18 +222,33 @@ static bool may_import(struct s3_may *m, const struct policy_request *r) {
   return own.allowed || (i->principal->is_root && decided(m, REASON_ROOT, true));
 }
 
-bool may_action(struct s3_may *m, const char *action, struct slice key) {
-  if (m->op->s3->is_internal) return true;
-  uint8_t arn[MAY_ARN_BYTES_MAX];
-  const struct policy_request r = may_request(m, action, key, arn);
-  if (!r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &r);
-  const bool root = m->op->identity && m->op->identity->principal->is_root;
+static bool may_decide(struct s3_may *m, const char *action, const struct policy_request *r) {
+  const struct s3_identity *i = m->op->identity;
+  const bool root = i && i->principal->is_root, minio = m->bucket.dialect == DIALECT_MINIO;
   const bool owner = m->foreign && may_is_of_object(action) ? m->mine || root : asks_as_owner(m);
-  if (caller_verdict(m, &r) == POLICY_DENY) return false;
-  if (!(owner && r.by_name) && bucket_verdict(m, &r) == POLICY_DENY) return false;
+  if (minio && !i && s3_minio_needs_signature(m->op)) return decided(m, REASON_ANONYMOUS, false);
+  if (caller_verdict(m, r) == POLICY_DENY) return false;
+  if (!(owner && r->by_name) && bucket_verdict(m, r) == POLICY_DENY) return false;
   if (m->why.allowed) return true;
   if (owner) return decided(m, root ? REASON_ROOT : REASON_OWNER, true);
+  if (minio && i) return decided(m, REASON_MINIO_BUCKET, false);
   return may_acl_allows(m, action) && decided(m, REASON_ACL, true);
+}
+
+static bool caller_denies(struct s3_may *m, struct question *q, const char *minio_action) {
+  return minio_action && m->op->identity &&
+         s3_identity_denies(m->op->identity, question_for_minio(q, minio_action), &m->why);
+}
+
+bool may_action(struct s3_may *m, const char *action, struct slice key) {
+  if (m->op->s3->is_internal) return true;
+  struct question q;
+  question_init(&q, m, action, key);
+  if (!q.r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &q.r);
+  if (!may_decide(m, action, &q.r))
+    return q.minio.or_else && may_decide(m, action, question_for_minio(&q, q.minio.or_else));
+  if (q.minio.and_also) return may_decide(m, action, question_for_minio(&q, q.minio.and_also));
+  return !caller_denies(m, &q, q.minio.undenied);
 }
 
 bool may_without_bucket(struct s3_may *m, const char *action) {
@@ -213,9 +263,10 @@ bool may_without_bucket(struct s3_may *m, const char *action) {
 
 bool may_denied(struct s3_may *m, const char *action) {
   if (m->op->s3->is_internal) return false;
-  uint8_t arn[MAY_ARN_BYTES_MAX];
   const struct s3_identity *i = m->op->identity;
-  const struct policy_request r = may_request(m, action, m->key, arn);
-  return (i && s3_identity_denies(i, &r, &m->why)) ||
-         (m->settings && bucket_verdict(m, &r) == POLICY_DENY);
+  struct question q;
+  question_init(&q, m, action, m->key);
+  return (i && s3_identity_denies(i, &q.r, &m->why)) ||
+         (m->settings && bucket_verdict(m, &q.r) == POLICY_DENY) ||
+         caller_denies(m, &q, q.minio.undenied);
 }

@@ -2,6 +2,7 @@
  *
  *   the credential's limit > a Deny anywhere > an Allow anywhere > owner > ACL > no
  *
+ * A bucket of the dialect minio has neither owner nor ACL, and its policy is for anonymous callers.
  * Each call that judges leaves the reason in `why`. */
 #ifndef KOFN_SERVER_S3_AUTHORIZE_MAY_H
 #define KOFN_SERVER_S3_AUTHORIZE_MAY_H

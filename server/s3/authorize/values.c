@@ -289,7 +289,8 @@ static const struct {
                     {from_request_tags, "PutObjectTagging"}, {from_new_bucket, "CreateBucket"}};
 
 bool s3_values_need_body(const struct s3_op *op, uint64_t keys) {
-  for (keys >>= CALLER_ROWS; keys; keys &= keys - 1)
+  if (keys & POLICY_SET_MINIO_TAGS && s3_operation_is(op, "PutObjectTagging")) return true;
+  for (keys = (keys & POLICY_SET_AWS) >> CALLER_ROWS; keys; keys &= keys - 1)
     for (size_t i = 0; i < ARRAY_LEN(body_readers); i++)
       if (body_readers[i].from == sources[__builtin_ctzll(keys)].from &&
           s3_operation_is(op, body_readers[i].operation))
@@ -301,7 +302,7 @@ void s3_values_collect(struct s3_values *v, const struct s3_subject *s, uint64_t
   s3_values_free(v);
   if (!keys) return;
   s3_values_of_caller(v, keys, s->op->identity, s->op->req, env_wall_ms(s->op->s3->objects->env));
-  for (keys >>= CALLER_ROWS; keys; keys &= keys - 1) {
+  for (keys = (keys & POLICY_SET_AWS) >> CALLER_ROWS; keys; keys &= keys - 1) {
     int row = __builtin_ctzll(keys);
     bool is_stored =
         sources[row].from == from_existing_tags || sources[row].from == from_bucket_owner;

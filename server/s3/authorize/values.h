@@ -18,6 +18,8 @@ struct s3_subject {
   struct slice item_etag;               /* the <ETag> of a key in DeleteObjects */
   struct slice stored_tags;             /* the object's tags, once its row has been read */
   struct slice copied_tags;             /* the tags that a copy takes from its source */
+  bool is_source;                       /* It is not the request's own target. */
+  bool any_listing;                     /* see policy_request */
 };
 
 /* Replaces the contents of `v` with the values of `keys`, a set from policy_keys_used. An op

@@ -8,6 +8,7 @@
 #include "server/s3/bucket/region.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
@@ -54,11 +55,43 @@ static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *
          strcmp(info->owner, op->identity->principal->name) == 0;
 }
 
+static void bucket_put_repaired(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (err == 0) {
+    op->bucket = *info;
+    log_info("s3", "the bucket %s now has the dialect minio", op->bucket_name);
+  }
+  if (err == ERR_INVALID)
+    log_warn("s3", "the bucket %s keeps the dialect aws, because MinIO would refuse its policy",
+             op->bucket_name);
+  if (err == 0 || err == ERR_INVALID)
+    s3_settings_need(op, bucket_put_again);
+  else
+    s3_answer_error(op, s3_op_error(op, err, true));
+}
+
+/* MinIO's buckets have no owner, so it tells every caller that the bucket is its own. */
+static void bucket_put_exists(struct s3_op *op) {
+  const enum dialect dialect = s3_bucket_dialect_repaired(op);
+  const bool minio = dialect == DIALECT_MINIO || s3_identity_follows_minio(op->identity);
+  if (!bucket_is_callers(op, &op->bucket))
+    s3_answer_error(op, minio ? S3E_BUCKET_OWNED_BY_YOU : S3E_BUCKET_EXISTS);
+  else if (dialect == op->bucket.dialect)
+    s3_settings_need(op, bucket_put_again);
+  else if (s3_bucket_dialect_change(op->s3->objects, &op->bucket, dialect, bucket_put_repaired,
+                                    op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (info) op->bucket = *info;
-  if (err == ERR_BUCKET_EXISTS && info && bucket_is_callers(op, info))
-    s3_settings_need(op, bucket_put_again);
+  if (err == ERR_BUCKET_EXISTS && info)
+    bucket_put_exists(op);
+  else if (err == ERR_REFUSED)
+    s3_answer_error_words(
+        op, S3E_INVALID_REQUEST,
+        "A bucket cannot have a dialect until every host runs kofn 0.4.0 or later.");
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else
@@ -107,6 +140,7 @@ static enum s3_error bucket_put_headers(struct s3_op *op) {
   if (locked.data && !http_slice_is(locked, "true") && !http_slice_is(locked, "false"))
     return S3E_INVALID_ARGUMENT;
   put->lock = locked.data && http_slice_is(locked, "true");
+  if (s3_acl_is_ignored(op)) return S3E_NONE;
   put->ownership = http_header_find(req, "x-amz-object-ownership");
   bool enforced = slice_eq(put->ownership, slice_str(kinds[0]));
   enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, put->ownership);
@@ -195,6 +229,7 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
   const struct s3_new_bucket wanted = {.name = slice_str(op->bucket_name),
                                        .owner = slice_str(op->identity->principal->canonical_id),
                                        .pool = (unsigned)pool,
+                                       .dialect = s3_bucket_dialect_for(op),
                                        .lock = put->lock,
                                        .location = location,
                                        .acl = put->acl,
@@ -224,6 +259,7 @@ void s3_bucket_put(struct s3_op *op) {
 void s3_bucket_head(struct s3_op *op) {
   http_header_add_slice(op->req, SLICE_LIT("x-amz-bucket-region"), s3_region_of(op, &op->bucket));
   http_header_add(op->req, "x-kofn-pool", op->s3->objects->map->pools[op->bucket.pool].name);
+  http_header_add(op->req, "x-kofn-dialect", dialect_name(op->bucket.dialect));
   s3_answer(op, 200, (struct slice){NULL, 0});
 }
 

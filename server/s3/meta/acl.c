@@ -1,6 +1,7 @@
 /* acl.c: see acl.h. */
 #include "server/s3/meta/acl.h"
 
+#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
@@ -18,7 +19,16 @@ enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership) {
   return ownership.data || s3->config->server.acls ? S3_ACLS_ALL : S3_ACLS_CANNED;
 }
 
+bool s3_acl_is_ignored(const struct s3_op *op) {
+  if (!op->route->lookup) return s3_bucket_dialect_for(op) == DIALECT_MINIO;
+  const enum dialect dialect = op->bucket.dialect;
+  if (op->import.on) return false; /* A copy keeps what its source has stored. */
+  return s3_identity_follows_minio(op->identity) ||
+         (dialect == DIALECT_UNSET ? op->s3->config->server.dialect : dialect) == DIALECT_MINIO;
+}
+
 enum s3_acls s3_acls_of(const struct s3_op *op) {
+  if (op->bucket.dialect == DIALECT_MINIO) return S3_ACLS_CANNED;
   return s3_acls_in(op->s3, op->settings->text[S3_SECTION_OWNERSHIP]);
 }
 
@@ -242,6 +252,10 @@ enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner
                             : s3_acl_document(op, acls, body, slice_str(owner), ret_acl);
   else if (!refused && !ret_acl->data)
     refused = S3E_MISSING_SECURITY_HEADER;
+  if (s3_acl_is_ignored(op) && (refused ? refused == S3E_ACL_NOT_SUPPORTED : ret_acl->len > 0))
+    return s3_refuse(
+        op, S3E_NOT_IMPLEMENTED,
+        "In the dialect minio, every ACL is private. Use a bucket policy to grant access.");
   return refused ? refused : acl_check(op, *ret_acl);
 }
 
@@ -255,8 +269,8 @@ bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
   struct slice ownership = op->settings->text[S3_SECTION_OWNERSHIP];
   bool given = slice_eq(ownership, SLICE_LIT(S3_OWNER_PREFERRED)) &&
                slice_eq(acl, SLICE_LIT("bucket-owner-full-control"));
-  return op->identity && !op->import.on && s3_acls_of(op) == S3_ACLS_ALL &&
-         !s3_identity_owns(op->identity, &op->bucket) && !given;
+  return op->identity && !op->import.on && !s3_acl_is_ignored(op) &&
+         s3_acls_of(op) == S3_ACLS_ALL && !s3_identity_owns(op->identity, &op->bucket) && !given;
 }
 
 enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl) {
@@ -310,7 +324,7 @@ static void grant_write(struct byte_writer *w, const struct s3_op *op, const cha
 
 void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *owner,
                   struct slice acl) {
-  struct slice left = s3_grants_begin(acl);
+  struct slice left = s3_grants_begin(op->bucket.dialect == DIALECT_MINIO ? SLICE_LIT("") : acl);
   struct s3_grant grant;
   xml_prolog(w);
   xml_open(w, "AccessControlPolicy", XML_S3_NAMESPACE);

@@ -25,6 +25,8 @@ enum s3_acls { S3_ACLS_NONE, S3_ACLS_CANNED, S3_ACLS_ALL };
 /* `ownership` is the bucket's section of that name. */
 enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership);
 enum s3_acls s3_acls_of(const struct s3_op *op);
+/* Returns whether the request follows MinIO, which ignores the ACL of a new object or bucket. */
+bool s3_acl_is_ignored(const struct s3_op *op);
 
 /* The functions below yield an ACL as the text of access/grants.h, which lives as long as the op.
  * It is empty for `private`, and its data is NULL if the request names none. An error has its

@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
+#include "server/s3/request/op.h"
 #include "storage/object/bucket/settings.h"
 
 struct dialect_change {
@@ -13,6 +14,24 @@ struct dialect_change {
   bucket_cb cb;
   void *arg;
 };
+
+enum dialect s3_bucket_dialect_for(const struct s3_op *op) {
+  const struct config *config = op->s3->config;
+  const enum dialect own = s3_identity_dialect(op->identity, config);
+  if (own == DIALECT_MINIO || config->server.dialect != DIALECT_MINIO) return own;
+  /* A user without policies could not use a bucket of which it is not the owner. */
+  return op->identity->principal->needs_policy ? DIALECT_MINIO : DIALECT_AWS;
+}
+
+enum dialect s3_bucket_dialect_repaired(const struct s3_op *op) {
+  const struct s3_identity *i = op->identity;
+  if (!i || op->bucket.dialect != DIALECT_UNSET || op->s3->config->server.dialect != DIALECT_MINIO)
+    return op->bucket.dialect;
+  const bool repairs = strcmp(op->bucket.owner, i->principal->canonical_id) == 0 &&
+                       !s3_identity_is_limited(i) &&
+                       object_layer_level(op->s3->objects) >= LEVEL_DIALECTS;
+  return repairs ? s3_identity_dialect(i, op->s3->config) : DIALECT_UNSET;
+}
 
 static int change_check(void *arg, struct slice document, struct byte_writer *ret) {
   const struct dialect_change *c = arg;

@@ -1,10 +1,20 @@
-/* dialect.h: changes the dialect of a bucket, and keeps its settings as they were written. */
+/* dialect.h: which dialect a bucket gets, and how that changes. */
 #ifndef KOFN_SERVER_S3_META_DIALECT_H
 #define KOFN_SERVER_S3_META_DIALECT_H
 
 #include "storage/object/object.h"
 
-/* If this returns 0, cb runs once, later. Its errors are those of bucket_settings_change_dialect,
+struct s3_op;
+
+/* Returns the dialect of a bucket that the request creates. */
+enum dialect s3_bucket_dialect_for(const struct s3_op *op);
+/* Returns the dialect that op->bucket has after CreateBucket or PutBucketPolicy. A host in MinIO's
+ * place may have buckets from before there were dialects. Such a bucket gets the dialect minio when
+ * the user who created it repeats its init script. */
+enum dialect s3_bucket_dialect_repaired(const struct s3_op *op);
+
+/* Changes the dialect, and keeps the settings as they were written.
+ * If this returns 0, cb runs once, later. Its errors are those of bucket_settings_change_dialect,
  * and ERR_INVALID if the bucket's policy is not valid in the new dialect. */
 _must_check_ int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
                                           enum dialect dialect, bucket_cb cb, void *arg);

@@ -12,6 +12,7 @@
 #include "server/s3/format/notification.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/events.h"
 #include "server/s3/meta/lifecycle_header.h"
@@ -153,13 +154,15 @@ static void ownership_write(const struct s3_op *op, struct slice text, struct by
 static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
   struct policy *policy;
   const char *why = NULL;
-  int err = policy_parse(body, DIALECT_AWS, &policy, &why);
+  int err = policy_parse(body, s3_bucket_dialect_repaired(op), &policy, &why);
   op->refusal = why;
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_POLICY);
   bool within = policy_within(policy, slice_str(op->bucket_name));
   bool public = policy_is_public(policy), others = policy_allows_others(policy);
+  const size_t len = policy_text_len(policy);
   char flaw[POLICY_FLAW_BYTES];
   bool flawed = policy_flaw_find(policy, flaw);
+  if (within && !flawed) policy_flaw_warn(policy, "bucket", op->bucket_name);
   policy_free(policy);
   op->refusal = within ? NULL : "Policy has invalid resource";
   if (others) op->refusal = "Allow with NotPrincipal is not supported";
@@ -169,7 +172,7 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
     s3_op_note_reason(op, "the policy is public, and the bucket has BlockPublicPolicy");
     return S3E_ACCESS_DENIED;
   }
-  put_bytes(w, body);
+  put_bytes(w, slice_of(body.data, len));
   return S3E_NONE;
 }
 
@@ -180,7 +183,8 @@ static int policy_load(struct s3_settings *settings, struct slice text) {
 
 static void policy_status_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
   const struct s3_settings *c = op->settings;
-  bool acl = s3_grants_public(c->text[S3_SECTION_ACL]) && !c->ignore_acls;
+  bool acl = s3_grants_public(c->text[S3_SECTION_ACL]) && !c->ignore_acls &&
+             op->bucket.dialect != DIALECT_MINIO;
   xml_prolog(w);
   xml_open(w, "PolicyStatus", XML_S3_NAMESPACE);
   xml_bool(w, "IsPublic", acl || (c->policy && policy_is_public(c->policy)));

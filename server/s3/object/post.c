@@ -314,7 +314,8 @@ static enum s3_error post_collect(struct post_op *p) {
     op->refusal = "The name of a field is no name of a header.";
     return S3E_INVALID_ARGUMENT;
   }
-  enum s3_error refused = field.data ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
+  enum s3_error refused =
+      field.data && !s3_acl_is_ignored(op) ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
   if (!refused)
     refused = s3_attrs_collect(op, p->form.fields, p->form.field_count,
                                S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_RETAIN);

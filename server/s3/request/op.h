@@ -99,6 +99,7 @@ struct s3_op {
 
   /* Authentication. */
   struct s3_auth auth;
+  bool is_relayed;              /* by s3_handle_as, as for the console */
   struct s3_identity *identity; /* the client; NULL: the request has no credentials */
   struct throttle_ticket address_ticket, user_ticket; /* see limits.h */
 
