@@ -2,7 +2,9 @@
  *
  * An entry says all about its subject, so a field that it leaves out goes back to its default. The
  * exceptions keep what the cluster has, because they cannot go back: a canonical id, a secret, and
- * a bucket's owner, pool, location, versioning and object lock. A dialect is kept too. What the catalog does not name stays, unless the plan prunes. A user that may not make buckets gets that right only by name. */
+ * a bucket's owner, pool, location, versioning and object lock. So does a dialect, whose loss could
+ * widen rights. What the catalog does not name stays, unless the plan prunes. A user that may not
+ * make buckets gets that right only by name. */
 #ifndef KOFN_SERVER_CATALOG_PLAN_H
 #define KOFN_SERVER_CATALOG_PLAN_H
 

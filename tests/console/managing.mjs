@@ -90,6 +90,24 @@ export async function bucketList(person, page) {
   await person.role('row', /^list-safe Object lock root cold /).waitFor();
 }
 
+export async function minioBucket(person) {
+  const body = JSON.stringify({ name: 'moved', dialect: 'minio' });
+  assert((await fetch(`${host.admin}/admin/v1/buckets`, { method: 'POST', body })).ok);
+  await s3('PUT', '/moved/x', 'public');
+  await person.opens('moved');
+  await person.follow('Settings');
+  const region = person.region('Policy');
+  await person.sees('Dialect minio', region);
+  const statement = [{ Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::moved/*' }];
+  await region.getByRole('textbox').fill(JSON.stringify({ Version: '2012-10-17', statement }));
+  await person.press(/^Add/, region);
+  await person.confirm('Add');
+  await person.press('Save', region);
+  await person.sees('Saved', region);
+  await person.sees(/Statement 1/, region);
+  assert.equal(await (await fetch(`${host.s3}/moved/x`)).text(), 'public');
+}
+
 export async function settings(person, page) {
   const save = async (title, answer = 'Saved') => {
     await person.press('Save', person.region(title));

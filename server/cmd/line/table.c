@@ -411,7 +411,7 @@ const struct cmd cmd_table[] = {
            {AT(pool), "--pool", "POOL", "the default pool unless given"},
            {AT(versioning), "--versioning", NULL, "keeps what is overwritten or deleted."},
            {AT(lock), "--lock", NULL, "turns on object lock, and with it versioning for good."},
-           {AT(dialect), "--dialect", "DIALECT", "aws or minio: whose access rules the bucket follows"},
+           {AT(dialect), "--dialect", "DIALECT", "aws or minio: whose access rules apply"},
            {AT(scan), "--scan", NULL,
             "reads the ACL of every version, not only of the first ones. It exits 1 if a check is "
             "incomplete."},
