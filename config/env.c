@@ -4,14 +4,15 @@
  *   KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY: the user named "root", added where missing
  *
  * A variable that begins with a section's name and names no field is an error: a mistyped override
- * must not be ignored. Others are left alone: test harnesses and container platforms set their own
- * (a Kubernetes service "kofn" brings KOFN_SERVICE_HOST and KOFN_PORT). */
+ * must not be ignored. Others are left alone: test harnesses set their own, and so does Kubernetes
+ * (service_link.h). */
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/service_link.h"
 #include "config/schema.h"
 
 #define ENV_PREFIX "KOFN_"
@@ -36,6 +37,7 @@ static bool env_name(const char *variable, char out[ENV_NAME_BYTES_MAX]) {
   const char *equals = strchr(variable, '=');
   if (!equals || strncmp(variable, ENV_PREFIX, strlen(ENV_PREFIX)) != 0) return false;
   if (strncmp(variable, ENV_TEST_PREFIX, strlen(ENV_TEST_PREFIX)) == 0) return false;
+  if (env_is_service_link(variable)) return false;
   size_t len = (size_t)(equals - variable);
   for (unsigned i = 0; i < ARRAY_LEN(env_ignored); i++) {
     if (slice_eq(slice_of(variable, len), slice_str(env_ignored[i]))) return false;

@@ -185,9 +185,11 @@ void config_print(const struct config *s, void *stdio_file) {
   print_fields(f, s, SECTION_DRIVE, s, "  ", "  ");
   fputs("repair:\n", f);
   print_fields(f, s, SECTION_REPAIR, s, "  ", "  ");
-  fputs("encryption:\n", f);
-  print_fields(f, s, SECTION_ENCRYPTION, s, "  ", "  ");
-  if (s->encryption.key_count > 0) fputs("  keys:\n", f);
+  if (s->encryption.key_count > 0) {
+    fputs("encryption:\n", f);
+    print_fields(f, s, SECTION_ENCRYPTION, s, "  ", "  ");
+    fputs("  keys:\n", f);
+  }
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     print_fields(f, s, SECTION_CIPHER_KEYS, &s->encryption.keys[i], "    - ", "      ");
   if (s->webhook_count > 0) fputs("webhooks:\n", f);

@@ -175,7 +175,7 @@ _must_check_ int raw_check(struct raw *raw, struct config *s);
 /* Checks those of hosts and pools alone. */
 _must_check_ int raw_check_topology(struct raw *raw, struct config *s);
 
-/* Reads a FIELD_NETWORKS, or refuses it at `p` and names the bad item (networks.c). */
+/* Reads a FIELD_NETWORKS, or refuses it at `p` and names the bad item (values.c). */
 #define NETWORKS_RANGE "a list of up to %d such as 10.0.0.0/8, 192.0.2.7 or fd00::/8"
 _must_check_ int networks_parse(struct raw *raw, const struct place *p, const char *text,
                                 struct ip_nets *ret_nets);

@@ -87,6 +87,8 @@ def wrong_values(kind, low, high):
         return [(v, "true or false") for v in plain + ["2", '""', "auto", "truex"]]
     if kind == "SWITCH":
         return [(v, "auto, on or off") for v in plain + ['""', "maybe", "2"]]
+    if kind == "DIALECT":
+        return [(v, "aws or minio") for v in plain + ['""', "ceph"]]
     if kind == "LEVEL":
         return [(v, "debug, info, warn or error") for v in plain + ["loud", '""', "information", "1"]]
     if kind == "TECHNIQUE":
@@ -329,7 +331,9 @@ def test_every_field(cfg, text, table):
                          ("[{name: k1}]", "keys[0].file: is missing")]:
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {value}"])).refused(at, "encryption.keys", words)
         count += 1
-    seen |= {("ENCRYPTION", "keys")} | {("CIPHER_KEYS", f) for f in good}
+    for value, words in (("perhaps", "is neither"), ("true", "needs a key")):
+        cfg.write("\n".join([*lines, "encryption:", f"  automatic: {value}"])).refused(at, "automatic", words)
+    seen |= {("ENCRYPTION", "keys"), ("ENCRYPTION", "automatic")} | {("CIPHER_KEYS", f) for f in good}
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
                                  *(("SERVER", f, f + ": %s") for f in ("access_log", "audit_log", "console_share_url")),
@@ -507,6 +511,17 @@ def test_round_trip(cfg, text):
     again = printed(cfg)
     assert again.replace("trash_delay: 0ms", "trash_delay: 0s") == other, again
     ok("`config print` is taken back and printed the same")
+
+
+def test_service_links_are_ignored(cfg, text):
+    """Kubernetes sets these for Services named kofn-server, kofn-cluster and so on."""
+    links = {"PORT": "tcp://10.0.0.1:9000", "SERVICE_HOST": "10.0.0.1", "SERVICE_PORT": "9000", "SERVICE_PORT_S3": "1",
+             "PORT_9000_TCP": "tcp://10.0.0.1:9000", "PORT_9000_TCP_PORT": "9000", "PORT_53_UDP_ADDR": "10.0.0.1"}
+    cfg.write(text)
+    env = {f"KOFN_{service}_{name}": value for name, value in links.items()
+           for service in ("SERVER", "SERVER_TLS", "CLUSTER", "USERS_5", "ROOT")}
+    assert printed(cfg, env) == printed(cfg, {})
+    assert "no such field" in kofn("config", "print", cfg.path, env={"KOFN_SERVER_PORT": "9000"}, ends=2)
 
 
 def test_environment(cfg, text):
