@@ -305,8 +305,19 @@ static void logging_check(const struct catalog_case *c) {
     refuse(c, "logging", "the bucket `%s` has a default retention", name);
 }
 
+static void encryption_check(const struct catalog_case *c) {
+  const json_t *rule = json_object_get(c->to, "encryption");
+  const char *key = catalog_text(rule, "key");
+  if (strcmp(catalog_text(rule, "blocked_types"), "SSE-C") == 0) {
+    level_check(c, "encryption", LEVEL_DIALECTS);
+    if (!json_object_get(rule, "algorithm")) return;
+  }
+  if (!s3_sse_key_find(c->ground->config, slice_str(key)))
+    refuse(c, "encryption", "encryption.keys of the configuration has no key%s%s",
+           key[0] ? " named " : "", key);
+}
+
 static void bucket_check(const struct catalog_case *c) {
-  const char *key = catalog_text(json_object_get(c->to, "encryption"), "key");
   const json_t *grant;
   size_t i;
   if (!c->from || json_object_get(catalog_entry(c->wanted, c->section, c->name), "owner"))
@@ -318,9 +329,7 @@ static void bucket_check(const struct catalog_case *c) {
   pool_check(c);
   if (c->from) lasting_check(c);
   dialect_order_check(c);
-  if (is_set_anew(c, "encryption") && !s3_sse_key_find(c->ground->config, slice_str(key)))
-    refuse(c, "encryption", "encryption.keys of the configuration has no key%s%s",
-           key[0] ? " named " : "", key);
+  if (is_set_anew(c, "encryption")) encryption_check(c);
   policy_field_check(c);
   if (is_set_anew(c, "notifications")) notifications_check(c);
   if (is_set_anew(c, "replication")) replication_check(c);

@@ -116,6 +116,8 @@ static int encryption_check(struct slice xml, struct byte_writer *w, char *why) 
   struct s3_sse_rule rule;
   const char *words = NULL;
   const enum s3_error e = s3_sse_rule_read(xml, &rule, w, &words);
+  if (e == S3E_MALFORMED_XML || (!e && rule.implied && !rule.blocks_client))
+    return refuse(why, "`algorithm` is missing");
   return refuse_s3(why, e, e == S3E_INVALID_ARGUMENT ? "a key needs the algorithm aws:kms" : words);
 }
 

@@ -33,6 +33,7 @@ def main():
         stop(c, c.hosts[0], signal.SIGTERM)
         start(c, c.hosts[0])
         c.make_bucket(B)
+        expect(c.request("PUT", f"/{B}?encryption", blocking("SSE-C"), host=0), 501)
         expect(c.request("PUT", f"/{B}?encryption", blocking("NONE"), host=0), 200)
         assert expect(c.put(B, "k", b"x", host=1), 200).headers["x-amz-server-side-encryption"] == "AES256"
 

@@ -94,7 +94,7 @@ enum s3_error s3_sse_client_read(const struct http_header *headers, unsigned cou
 
 struct slice s3_sse_key_name(struct slice id) {
   const struct slice arn = SLICE_LIT("arn:aws:kms:");
-  if (id.len <= arn.len || !slice_starts_with(id, arn)) return id;
+  if (!id.data || id.len <= arn.len || !slice_starts_with(id, arn)) return id;
   return slice_of(id.data + arn.len, id.len - arn.len);
 }
 
@@ -139,7 +139,7 @@ static const struct config_cipher_key *server_key_of(const struct config *s, str
 
 static enum s3_error read_rule(const struct config *s, const struct s3_sse_rule *rule,
                                struct s3_sse *ret) {
-  if (rule->kind == S3_SSE_NONE) return S3E_NONE;
+  if (rule->kind == S3_SSE_NONE || (rule->implied && s->encryption.key_count == 0)) return S3E_NONE;
   const struct config_cipher_key *key = s3_sse_key_find(s, slice_str(rule->name));
   if (key) {
     server_use(key, rule->kind, ret);
@@ -285,42 +285,46 @@ enum s3_error s3_sse_open(const struct config *s, struct slice text, const struc
 
 /* ---- a bucket's rule ---- */
 
-/* A released host cannot load a rule that has this element, and would close the bucket. It is
- * therefore stored inside a comment. */
+/* The oldest release cannot load a rule with BlockedEncryptionTypes, and would close the bucket. An
+ * element that blocks nothing is therefore stored inside a comment. */
 #define HIDDEN_BEGIN "<!--"
 #define HIDDEN_END "-->"
 
-static void blocked_write(const struct xml_node *blocked, struct byte_writer *w) {
-  put_bytes(w, SLICE_LIT(HIDDEN_BEGIN));
+static void blocked_write(const struct xml_node *blocked, bool client, struct byte_writer *w) {
+  if (!client) put_bytes(w, SLICE_LIT(HIDDEN_BEGIN));
   xml_open(w, "BlockedEncryptionTypes", NULL);
-  if (blocked->child) xml_text(w, "EncryptionType", SLICE_LIT("NONE"));
+  if (blocked->child) xml_text(w, "EncryptionType", slice_str(client ? "SSE-C" : "NONE"));
   xml_close(w, "BlockedEncryptionTypes");
-  put_bytes(w, SLICE_LIT(HIDDEN_END));
+  if (!client) put_bytes(w, SLICE_LIT(HIDDEN_END));
 }
 
-static enum s3_error blocked_check(const struct xml_node *blocked, const char **ret_words) {
+/* Returns false if the element names an unknown type. */
+static bool blocked_read(const struct xml_node *blocked, struct s3_sse_rule *rule) {
   for (const struct xml_node *n = blocked ? blocked->child : NULL; n; n = n->next) {
     if (slice_eq(xml_trimmed(n), SLICE_LIT("SSE-C")))
-      return refuse(S3E_NOT_IMPLEMENTED, "Blocking SSE-C is not offered by this server.",
-                    ret_words);
-    if (!slice_eq(xml_trimmed(n), SLICE_LIT("NONE"))) return S3E_MALFORMED_XML;
+      rule->blocks_client = true;
+    else if (!slice_eq(xml_trimmed(n), SLICE_LIT("NONE")))
+      return false;
   }
-  return S3E_NONE;
+  return true;
 }
 
-static void rule_write(const struct xml_node *rule, struct slice kind, struct slice id,
+static void rule_write(const struct xml_node *node, const struct s3_sse_rule *rule, struct slice id,
                        struct byte_writer *w) {
-  const struct xml_node *blocked = xml_child(rule, "BlockedEncryptionTypes");
-  struct slice bucket_key = xml_child_text(rule, "BucketKeyEnabled");
+  const struct xml_node *blocked = xml_child(node, "BlockedEncryptionTypes");
+  struct slice bucket_key = xml_child_text(node, "BucketKeyEnabled");
   xml_prolog(w);
   xml_open(w, "ServerSideEncryptionConfiguration", XML_S3_NAMESPACE);
   xml_open(w, "Rule", NULL);
-  xml_open(w, "ApplyServerSideEncryptionByDefault", NULL);
-  xml_text(w, "SSEAlgorithm", kind);
-  if (id.data) xml_text(w, "KMSMasterKeyID", id);
-  xml_close(w, "ApplyServerSideEncryptionByDefault");
+  /* A rule that only blocks SSE-C stays so, because it must also work without keys. */
+  if (!rule->implied || !rule->blocks_client) {
+    xml_open(w, "ApplyServerSideEncryptionByDefault", NULL);
+    xml_text(w, "SSEAlgorithm", slice_str(kinds[rule->kind]));
+    if (id.data) xml_text(w, "KMSMasterKeyID", id);
+    xml_close(w, "ApplyServerSideEncryptionByDefault");
+  }
   if (bucket_key.data) xml_text(w, "BucketKeyEnabled", bucket_key);
-  if (blocked) blocked_write(blocked, w);
+  if (blocked) blocked_write(blocked, rule->blocks_client, w);
   xml_close(w, "Rule");
   xml_close(w, "ServerSideEncryptionConfiguration");
 }
@@ -347,12 +351,12 @@ enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct
     return S3E_MALFORMED_XML;
   const struct xml_node *blocked = xml_child(rule, "BlockedEncryptionTypes");
   const struct xml_node *node = xml_child(rule, "ApplyServerSideEncryptionByDefault");
-  enum s3_error refused = node || blocked ? blocked_check(blocked, ret_words) : S3E_MALFORMED_XML;
-  if (refused) return refused;
+  if (!node && !blocked) return S3E_MALFORMED_XML;
   struct slice kind = node ? xml_child_text(node, "SSEAlgorithm") : slice_str(kinds[S3_SSE_SERVER]);
   struct slice id = node ? xml_child_text(node, "KMSMasterKeyID") : (struct slice){NULL, 0};
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   *ret = (struct s3_sse_rule){.kind = kms ? S3_SSE_KMS : S3_SSE_SERVER, .implied = !node};
+  if (!blocked_read(blocked, ret)) return S3E_MALFORMED_XML;
   if (slice_eq(kind, SLICE_LIT("aws:kms:dsse")))
     return refuse(S3E_NOT_IMPLEMENTED, "aws:kms:dsse is not offered by this server.", ret_words);
   if (ret->kind == S3_SSE_SERVER && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER])))
@@ -362,8 +366,9 @@ enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct
                   "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
                   ret_words);
   id = s3_sse_key_name(id);
+  if (id.data && memchr(id.data, ':', id.len)) return S3E_KMS_NOT_FOUND;
   if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND;
   if (id.data) memcpy(ret->name, id.data, id.len);
-  if (w) rule_write(rule, kind, id, w);
+  if (w) rule_write(rule, ret, id, w);
   return S3E_NONE;
 }

@@ -42,6 +42,13 @@ static enum s3_error sse_check_origin(const struct s3_op *op, const struct s3_ss
   return S3E_INVALID_ARGUMENT;
 }
 
+static enum s3_error sse_check_blocked(struct s3_op *op) {
+  if (op->sse.kind != S3_SSE_CLIENT || !op->settings->sse.blocks_client) return S3E_NONE;
+  op->refusal =
+      "The bucket's encryption configuration blocks writes with a customer-provided key (SSE-C).";
+  return S3E_ACCESS_DENIED;
+}
+
 /* Writes the attribute of a new object or upload. It is sealed once every host can open that. */
 static struct slice sse_attr(struct s3_op *op) {
   uint8_t salt[S3_SSE_SALT_LEN];
@@ -62,6 +69,7 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
   enum s3_error refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
   if (!refused) refused = sse_check_origin(op, &op->sse, &words);
   op->refusal = words;
+  if (!refused) refused = sse_check_blocked(op);
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, op->sse.name);
   if (refused || op->sse.kind == S3_SSE_NONE) return refused;
   struct slice text = sse_attr(op);
@@ -102,6 +110,8 @@ static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *p
 
 enum s3_error s3_sse_upload(struct s3_op *op, struct slice attr) {
   enum s3_error refused = sse_look(op, attr, S3_SSE_CUSTOMER, &op->sse);
+  /* An upload that began before the block takes no more parts, but can be completed. */
+  if (!refused && op->req->method == HTTP_M_PUT) refused = sse_check_blocked(op);
   if (!refused) s3_seal_key(&op->sse, &op->bucket.uuid, op->key, attr, &op->sse.object);
   return refused;
 }
@@ -175,10 +185,14 @@ enum s3_error s3_sse_take_rule(struct s3_op *op, struct slice body, struct byte_
   enum s3_error refused = s3_sse_rule_read(body, &rule, w, &words);
   op->refusal = words;
   if (refused) return refused;
+  if (rule.blocks_client && object_layer_level(op->s3->objects) < LEVEL_DIALECTS) {
+    op->refusal = "Blocking SSE-C needs all hosts to be upgraded.";
+    return S3E_NOT_IMPLEMENTED;
+  }
   if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return S3E_NONE;
   if (op->s3->config->encryption.key_count > 0) return S3E_KMS_NOT_FOUND;
   if (rule.implied) { /* The client has asked for no encryption, and there is none. */
-    w->len = 0;
+    if (!rule.blocks_client) w->len = 0;
     return S3E_NONE;
   }
   op->refusal = S3_SSE_NO_KEYS;

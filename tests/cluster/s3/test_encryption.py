@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from forms import multipart, post
+from program import kofn
 from sse import AES, KIB, KMS, MARK, MIB, RULE, S3, B, blocking, client_key, of, reads, says, source_key, stored
 from uploads import Upload, code_of
 from wire import expect, running, xml_of
@@ -183,10 +184,49 @@ def test_versions(c):
             (text, got.headers)
 
 
+def test_key_id_in_minios_form(c):
+    name, arn = "x-amz-server-side-encryption-aws-kms-key-id", "arn:aws:kms:"
+    c.make_bucket("arns")
+    asked = {**KMS, name: arn + "k2"}
+    says(expect(c.put("arns", "k", b"x", headers=asked), 200), KMS)
+    says(expect(post(c, multipart([("key", "form"), *asked.items()], b"x"), bucket="arns", auth=True), 204), KMS)
+    rule = RULE.format("<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>{}</KMSMasterKeyID>")
+    for wrong in (arn, arn + "k9", arn + arn + "k2"):
+        for answer in (c.put("arns", "k", b"x", headers={**KMS, name: wrong}),
+                       c.request("PUT", "/arns?encryption", rule.format(wrong))):
+            assert b"KMS.NotFoundException" in expect(answer, 400).body
+    expect(c.request("PUT", "/arns?encryption", rule.format(arn + "k2")), 200)
+    says(expect(c.put("arns", "k", b"x"), 200), KMS)
+
+
+@pytest.mark.parametrize(("keys", "default"), [((), False), (("k1",), False), (("k1",), True)])
+def test_blocks_sse_c(work, keys, default):
+    """The rule goes through the catalog, and then refuses every write with a client's key, but no read"""
+    with running("1 host", cipher_keys=keys) as c:
+        key = client_key("a")
+        c.make_bucket(B)
+        expect(c.put(B, "old", b"x", headers=key), 200)
+        begun = Upload(c, B, "parts", key)
+        expect(c.request("PUT", f"/{B}?encryption", blocking("SSE-C", AES if default else NO_DEFAULT)), 200)
+        shown = c.request("GET", f"/{B}?encryption").body
+        (work / "catalog").write_text(kofn(c, "catalog", "export").stdout)
+        expect(c.request("DELETE", f"/{B}?encryption"), 204)
+        kofn(c, "catalog", "apply", work / "catalog")
+        assert c.request("GET", f"/{B}?encryption").body == shown and b">SSE-C<" in shown
+        copy = {"x-amz-copy-source": f"{B}/old", **source_key("a")}
+        for answer in (c.put(B, "k", b"x", headers=key), c.put(B, "k", b"", headers=copy | key),
+                       c.request("POST", f"/{B}/k?uploads", headers=key), begun.ask("PUT", "partNumber=1", b"x", key),
+                       begun.ask("PUT", "partNumber=1", b"", copy | key),
+                       post(c, multipart([("key", "k"), *key.items()], b"x"), bucket=B, auth=True)):
+            assert b"SSE-C" in expect(answer, 403, "AccessDenied").body
+        assert c.get(B, "old", headers=key).body == b"x"
+        expect(c.put(B, "k", b"", headers=copy), 200)
+        assert ("x-amz-server-side-encryption" in expect(c.put(B, "k", b"x"), 200).headers) == bool(keys)
+
+
 def test_blocks_nothing(c):
     """BlockedEncryptionTypes NONE is taken and shown again, with or without a default"""
     c.make_bucket("unblocked")
-    expect(c.request("PUT", "/unblocked?encryption", blocking("SSE-C")), 501)
     expect(c.request("PUT", "/unblocked?encryption", blocking("ALL")), 400, "MalformedXML")
     for rule in (NO_DEFAULT, AES):
         expect(c.request("PUT", "/unblocked?encryption", blocking("NONE", rule)), 200)
