@@ -73,9 +73,20 @@ static const char *read_file(const char *path, const char *(*parse)(BIO *, struc
   return fault;
 }
 
+/* OpenSSL loads a key on any curve, and fails only in each handshake. */
+static bool curve_is_served(const EVP_PKEY *key) {
+  char name[64];
+  if (!EVP_PKEY_get_group_name(key, name, sizeof name, NULL)) return false;
+  const int curve = OBJ_txt2nid(name);
+  return curve == NID_X9_62_prime256v1 || curve == NID_secp384r1 || curve == NID_secp521r1;
+}
+
 /* Does what a handshake will do, so that a weak key or digest is refused now. */
 static const char *try_out(SSL_CTX *ctx, const struct tls_pair *pair) {
   if (EVP_PKEY_is_a(pair->key, "DSA")) return "no cipher of kofn works with a DSA key";
+  if ((EVP_PKEY_is_a(pair->key, "EC") || EVP_PKEY_is_a(pair->key, "SM2")) &&
+      !curve_is_served(pair->key))
+    return "TLS lacks the key's curve; use P-256, P-384 or P-521";
   SSL *ssl = SSL_new(ctx);
   bool ok = ssl && SSL_use_cert_and_key(ssl, pair->cert, pair->key, pair->chain, 1) == 1;
   SSL_free(ssl);

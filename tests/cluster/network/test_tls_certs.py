@@ -60,6 +60,17 @@ def test_names(work):
             assert served(c.hosts[0].s3_port, name) == pairs[index].der, name
 
 
+def test_curves(work):
+    c = Cluster(work / "check", hosts=1, drives_per_host=3)
+    c.server = f"tls: [{{cert_file: {work}/cert, key_file: {work}/key}}]"
+    c.write_config(c.hosts[0])
+    for curve, status in (("P-384", 0), ("P-521", 0), ("P-224", 2), ("brainpoolP256r1", 2), ("secp256k1", 2)):
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-nodes",
+                        "-subj", "/CN=a", "-keyout", "key", "-out", "cert"], cwd=work, check=True, capture_output=True)
+        says(kofn("config", "check", c.hosts[0].config, ends=None), status, "key's curve" if status else "valid until")
+    says(kofn("server", "--config", c.hosts[0].config, ends=None), 2, "key's curve")
+
+
 def test_renewal(work):
     short, linked = Pair(work / "short", days=10), Pair(work / "linked")
     with running("1 host", tls=True) as c:
