@@ -8,11 +8,13 @@
 #include "config/schema.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
+#include "server/cmd/preflight.h"
 #include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/files.h"
 #include "server/cmd/setup/offer.h"
 
 #define LINE_BYTES 8192
+#define TRIAL_SECRET "stands-in-for-a-secret"
 
 struct init {
   const struct cmd_args *a;
@@ -139,8 +141,8 @@ static int init_choose_pool(struct init *in) {
 /* ---- the files ---- */
 
 /* Returns the file for the caller to free, or NULL. `server` comes last, so that lines can be
- * appended to it. */
-static char *init_text(const struct init *in, const char *host_id) {
+ * appended to it. With `secret`, the text has that in place of the files of the secrets. */
+static char *init_text(const struct init *in, const char *host_id, const char *secret) {
   const struct files *f = &in->files;
   bool v6 = false;
   char *text = NULL;
@@ -155,12 +157,13 @@ static char *init_text(const struct init *in, const char *host_id) {
       "cluster: {name: ",
       out);
   sketch_print_text(in->sketch.cluster_name, out);
-  fputs(", secret_file: ", out);
-  sketch_print_text(f->secret, out);
+  fputs(secret ? ", secret: " : ", secret_file: ", out);
+  sketch_print_text(secret ? secret : f->secret, out);
   fputs("}\n", out);
   sketch_print(&in->sketch, in->pool.shape, out);
-  fputs("users:\n  - {name: root, access_key: " FILES_ROOT_KEY ", secret_key_file: ", out);
-  sketch_print_text(f->root_key, out);
+  fputs("users:\n  - {name: root, access_key: " FILES_ROOT_KEY, out);
+  fputs(secret ? ", secret_key: " : ", secret_key_file: ", out);
+  sketch_print_text(secret ? secret : f->root_key, out);
   fprintf(out, "}\nserver:\n  s3_listen: \"%s:9000\"\n", v6 ? "" : "0.0.0.0");
   if (f->state_dir[0]) {
     fputs("  state_dir: ", out);
@@ -172,14 +175,38 @@ static char *init_text(const struct init *in, const char *host_id) {
   return text;
 }
 
+/* Checks the file as `kofn config check` will on this host, before anything is written. */
+static int init_check_host(const struct init *in, const struct config_host *host) {
+  struct config *c = NULL;
+  struct config_error e = {"out of memory"};
+  char *text = init_text(in, host->id, TRIAL_SECRET);
+  int result = CMD_OK;
+  fflush(stdout);
+  if (!text || config_from_text(in->files.config, slice_str(text), &c, &e) < 0)
+    result = refuse(&e);
+  else if (preflight_config(c, &e) < 0)
+    result = cmd_misused("init",
+                         "%s could not start: %s. The port after a host is for the other hosts, "
+                         "not for clients; leave it out to get 9001",
+                         host->address, e.text);
+  config_free(c);
+  free(text);
+  return result;
+}
+
+static void print_warning(const char *words) {
+  printf("warning: %s\n", words);
+}
+
 /* Reads the file as a host would, with the secrets that were there before. */
 static bool init_write(struct init *in, const struct config *c) {
   struct files *f = &in->files;
   struct config *checked = NULL;
-  char *trial = init_text(in, c->hosts[0].id), *text = init_text(in, NULL);
+  char *trial = init_text(in, c->hosts[0].id, NULL), *text = init_text(in, NULL, NULL);
   snprintf(f->error.text, sizeof f->error.text, "out of memory");
   const bool ok = trial && text && files_write_secrets(f) &&
                   config_from_text(f->config, slice_str(trial), &checked, &f->error) == 0 &&
+                  preflight_secrets(checked, true, print_warning, &f->error) == 0 &&
                   files_write_config(f, text);
   config_free(checked);
   free(trial);
@@ -261,6 +288,25 @@ static int init_consent(struct init *in) {
                      in->files.error.text);
 }
 
+static int init_finish(struct init *in, const struct config *c) {
+  unsetenv("KOFN_SERVER_HOST"); /* It would make every check that of the same host. */
+  for (unsigned i = 0; i < c->host_count; i++)
+    if (init_check_host(in, &c->hosts[i]) != CMD_OK) return CMD_REFUSED;
+  if (in->a->dry_run) {
+    char *text = init_text(in, NULL, NULL);
+    printf("A dry run writes nothing. %s would be:\n\n%s", in->files.config, text ? text : "");
+    free(text);
+    return CMD_OK;
+  }
+  if (init_write(in, c)) {
+    print_next(in, c);
+    return CMD_OK;
+  }
+  fflush(stdout);
+  advice_print("see `kofn help init`", "kofn init: %s", in->files.error.text);
+  return CMD_FAILED;
+}
+
 static int init_run(struct init *in) {
   struct config *c = NULL;
   struct cluster_map *map = NULL;
@@ -269,20 +315,8 @@ static int init_run(struct init *in) {
   if (result == CMD_OK) result = init_gather(in);
   if (result == CMD_OK) result = init_choose_pool(in);
   if (result != CMD_OK) return result;
-  if (in->a->dry_run) {
-    char *text = init_text(in, NULL);
-    printf("A dry run writes nothing. %s would be:\n\n%s", in->files.config, text ? text : "");
-    free(text);
-    return CMD_OK;
-  }
   if (sketch_build(&in->sketch, in->pool.shape, &c, &map) < 0) return refuse(&in->sketch.error);
-  if (init_write(in, c)) {
-    print_next(in, c);
-  } else {
-    fflush(stdout);
-    advice_print("see `kofn help init`", "kofn init: %s", in->files.error.text);
-    result = CMD_FAILED;
-  }
+  result = init_finish(in, c);
   cluster_map_free(map);
   config_free(c);
   return result;

@@ -27,24 +27,39 @@ _printf_(2, 3) static bool refuse(struct sketch *s, const char *fmt, ...) {
 
 /* ---- reading ---- */
 
-/* Appends a text to `items`; one with {1..4}, or MinIO's {1...4}, once for each number. */
-static bool expand(struct sketch *s, const char *text, json_t *items) {
+/* Inserts `text` into `items` at `at`, once for each number of its first range. */
+static bool expand_range(struct sketch *s, const char *text, json_t *items, size_t at) {
   const char *open = strchr(text, '{');
   char *dots = NULL, *close = NULL;
-  if (!open)
-    return json_array_append_new(items, json_string(text)) == 0 ||
-           refuse(s, "`%.300s` is not in UTF-8", text);
   const long first = strtol(open + 1, &dots, 10);
   const size_t dot_count = strspn(dots, ".");
   const long last = strtol(dots + dot_count, &close, 10);
-  if (!isdigit((unsigned char)open[1]) || dot_count < 2 || *close != '}' || last < first ||
-      last - first >= CONFIG_DRIVES_MAX || strchr(close, '{'))
+  if (!isdigit((unsigned char)open[1]) || dot_count < 2 || *close != '}' || last < first)
     return refuse(s, "`%.300s`: braces hold one range, such as {1..4}", text);
+  if ((size_t)(last - first) + json_array_size(items) > CONFIG_DRIVES_MAX)
+    return refuse(s, "`%.300s`: ranges stand for %d names at most", text, CONFIG_DRIVES_MAX);
   const int width = open[1] == '0' ? (int)(dots - open - 1) : 0;
-  for (long i = 0; i <= last - first; i++)
-    if (json_array_append_new(items, json_sprintf("%.*s%0*ld%s", (int)(open - text), text, width,
-                                                  first + i, close + 1)) < 0)
-      return refuse(s, "`%.300s` is not in UTF-8", text);
+  for (long i = 0; i <= last - first; i++) {
+    json_t *item =
+        json_sprintf("%.*s%0*ld%s", (int)(open - text), text, width, first + i, close + 1);
+    if (json_array_insert_new(items, at++, item) < 0) return refuse(s, "out of memory");
+  }
+  return true;
+}
+
+/* Fills `items` with a text; one with {1..4}, or MinIO's {1...4}, once for each number. */
+static bool expand(struct sketch *s, const char *text, json_t *items) {
+  if (json_array_append_new(items, json_string(text)) < 0)
+    return refuse(s, "`%.300s` is not in UTF-8", text);
+  for (size_t at = 0; at < json_array_size(items);) {
+    const char *item = json_string_value(json_array_get(items, at));
+    if (!strchr(item, '{'))
+      at++;
+    else if (expand_range(s, item, items, at + 1))
+      json_array_remove(items, at);
+    else
+      return false;
+  }
   return true;
 }
 
@@ -113,7 +128,7 @@ static bool add_host(struct sketch *s, const char *text, bool has_drives, json_t
   size_t i;
   if (!host)
     return refuse(s, "`%.300s` is no host, such as n1, n1.example.com or 10.0.0.1:9001%s", text,
-                  strchr(text, '/') && !strstr(text, "//") ? ", and a drive begins with /" : "");
+                  strchr(text, '/') ? ", and a drive begins with /" : "");
   json_array_foreach(s->hosts, i, other) {
     if (strcasecmp(text_of(other, "name"), text_of(host, "name")) != 0 ||
         number_of(other, "port") != number_of(host, "port"))
@@ -128,9 +143,19 @@ static bool add_host(struct sketch *s, const char *text, bool has_drives, json_t
          refuse(s, "a cluster has %d hosts at most", CONFIG_HOSTS_MAX);
 }
 
+/* MinIO names its drives by URLs. Their port is that of S3, so the advice leaves it out. */
+static bool refuse_url(struct sketch *s, const char *url) {
+  const char *host = strstr(url, "://") + strlen("://"), *path = strchrnul(host, '/');
+  const size_t len = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":/");
+  const bool has_path = path[0] && path[1];
+  return refuse(s, "`%.300s` is no host but a URL; write `%.*s%s%.300s`", url, (int)len, host,
+                has_path ? ":" : "", has_path ? path : "");
+}
+
 /* Takes HOST, HOST:/PATH or /PATH. `owners` holds the lists that a /PATH goes to. */
 static bool add_item(struct sketch *s, char *item, json_t *owners) {
-  char *path = item[0] == '/' ? item : strstr(item, "://") ? NULL : strstr(item, ":/");
+  if (item[0] != '/' && strstr(item, "://")) return refuse_url(s, item);
+  char *path = item[0] == '/' ? item : strstr(item, ":/");
   bool ok = true;
   if (path != item) {
     json_t *names = json_array();

@@ -28,6 +28,7 @@ def files(work):
     ("n1 n2 /d1 /d2", "2+2 +50 % +1 host or 2 drives +1 drive"), ("n{1...3} /d1", "2+1 +67 % +1 host +1 host"),
     ("--hosts n1,n2,n3 --drives /d1,/d2", "4+2 +67 % +1 host or 2 drives +1 host or 2 drives"),
     ("n{1..4} /d1", "3+1 +75 % +1 host +1 host"), ("n{1..6} /d1", "4+2 +67 % +2 hosts +1 host"),
+    ("n{1..3}:/r{1..2}/d{1..1}", "4+2 +67 % +1 host or 2 drives +1 host or 2 drives"),
     ("n{1..12} /d1", "8+4 +67 % +4 hosts +3 hosts"), ("n1 n2 /d1 n3:/a,/b,/c,/d", "2+1 +33 % +1 host +1 host")])
 def test_recommends(work, args, row):
     said = init(work, *args.split(), "--dry-run")
@@ -56,6 +57,10 @@ def test_refuses(work):
                          ("cannot reach", "localhost", "n2", "/d"), ("one range", "/d{a..b}"),
                          ("needs as many drives", *THREE, "/d", "--pool", "4+2"), ("K+M", "/d", "--pool", "4"),
                          ("would lose data", "n1", "n2", "/a", "/b", "--pool", "3+1"),
+                         ("n2:9000 could not start", "n1", "n2:9000", "n3", "/d"),
+                         ("server.admin_listen", "localhost:{9001..9003}", "/d", "--dry-run"),
+                         ("URL; write `n{1...4}:/d{1...2}`", "http://n{1...4}:9000/d{1...2}"),
+                         ("1024 names at most", "/r{1..40}/d{1..40}"),
                          ("cluster.name", "/d", "--name", "a b")):
         assert words in init(work, *args, ends=2) and not (work / "etc").exists()
 
