@@ -12,6 +12,8 @@
 #include "server/s3/meta/new_bucket.h"
 
 #define RETRY_MS 1000
+#define SCAN_PAGE 1000
+#define SCAN_NAMED_MAX 20
 #define POLICY_TEXT_BYTES 768
 #define STATEMENT \
   "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},\"Action\":[%s],\"Resource\":"
@@ -43,15 +45,56 @@ struct first_buckets {
   uint64_t started_wall_ms;
   bool stopping;
   unsigned pending, missing, count;
+  struct {
+    char after[S3_BUCKET_NAME_MAX + 1];
+    unsigned found;
+  } scan;
   struct first_bucket buckets[];
 };
 
+/* ---- buckets without a dialect ---- */
+
+static void scan_listed(void *arg, int err, const struct bucket_info *buckets, unsigned count,
+                        bool truncated) {
+  struct first_buckets *t = arg;
+  t->pending--;
+  if (t->stopping) return;
+  for (unsigned i = 0; err == 0 && i < count; i++) {
+    const char *name = buckets[i].name;
+    snprintf(t->scan.after, sizeof t->scan.after, "%s", name);
+    if (buckets[i].dialect == DIALECT_UNSET && t->scan.found++ < SCAN_NAMED_MAX)
+      log_warn("server",
+               "the bucket %s follows AWS's access rules, so its ACLs and policy may grant more "
+               "than in MinIO; run `kofn bucket set %s --dialect minio`, or keep the rules with "
+               "--dialect aws",
+               name, name);
+  }
+  if (err < 0 || truncated)
+    env_timer_start(t->worker->objects.env, &t->again, err < 0 ? RETRY_MS : 0);
+  else if (t->scan.found > SCAN_NAMED_MAX)
+    log_warn("server", "%u more buckets follow AWS's access rules; see `kofn bucket list`",
+             t->scan.found - SCAN_NAMED_MAX);
+}
+
+static void scan_page(struct env_timer *timer) {
+  struct first_buckets *t = container_of(timer, struct first_buckets, again);
+  t->pending++;
+  bucket_list(&t->worker->objects, slice_str(t->scan.after), (struct slice){NULL, 0}, SCAN_PAGE,
+              scan_listed, t);
+}
+
+/* ---- the buckets of the configuration ---- */
+
 static void round_step_done(struct first_buckets *t) {
   if (--t->pending > 0 || t->stopping) return;
-  if (t->missing > 0)
+  if (t->missing > 0) {
     env_timer_start(t->worker->objects.env, &t->again, RETRY_MS);
-  else
-    __atomic_store_n(&t->worker->host->buckets_made, true, __ATOMIC_RELEASE);
+    return;
+  }
+  __atomic_store_n(&t->worker->host->buckets_made, true, __ATOMIC_RELEASE);
+  if (t->worker->host->config->server.dialect != DIALECT_MINIO) return;
+  t->again.fire = scan_page;
+  env_timer_start(t->worker->objects.env, &t->again, 0);
 }
 
 static void bucket_made(void *arg, int err, const struct bucket_info *info) {
@@ -63,8 +106,10 @@ static void bucket_made(void *arg, int err, const struct bucket_info *info) {
     log_info("server", "made the bucket %s%s%s", w->name, b->policy[0] ? ", open to anyone: " : "",
              b->policy[0] ? w->anonymous : "");
   else if (!b->exists && !b->task->stopping)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server", "cannot make the bucket %s yet: %s",
-                w->name, err_words(err));
+    log_limited(
+        LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server", "cannot make the bucket %s yet: %s",
+        w->name,
+        err == ERR_REFUSED ? "the dialect minio needs all hosts to be upgraded" : err_words(err));
   else if (b->exists && b->failed && (w->versioning || w->lock || b->policy[0]) && info &&
            info->created_ms >= b->task->started_wall_ms)
     log_warn("server", "the bucket %s may be half made: check its versioning, lock and policy",
@@ -141,6 +186,7 @@ static void policy_write(struct first_bucket *b) {
 
 int first_buckets_start(struct worker *w, struct first_buckets **ret_task) {
   const struct config *s = w->host->config;
+  if (s->bucket_count == 0 && s->server.dialect != DIALECT_MINIO) return 0;
   struct first_buckets *t = calloc(1, sizeof *t + s->bucket_count * sizeof *t->buckets);
   if (!t) return -ENOMEM;
   t->worker = w;
@@ -150,7 +196,7 @@ int first_buckets_start(struct worker *w, struct first_buckets **ret_task) {
     t->buckets[i] = (struct first_bucket){.task = t, .wanted = &s->buckets[i]};
     policy_write(&t->buckets[i]);
   }
-  t->again.fire = round_begin;
+  t->again.fire = t->count > 0 ? round_begin : scan_page;
   env_timer_start(w->objects.env, &t->again, 0);
   *ret_task = t;
   return 0;

@@ -140,7 +140,7 @@ static int worker_open_servers(struct worker *w) {
     err = users_root_start(&w->objects, &w->users_root);
     if (err < 0) return err;
   }
-  if (s->bucket_count > 0) err = first_buckets_start(w, &w->first_buckets);
+  err = first_buckets_start(w, &w->first_buckets);
   if (err < 0) return err;
   bool sweeps = true;
 #ifdef KOFN_TEST_SWITCHES
