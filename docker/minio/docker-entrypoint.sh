@@ -3,7 +3,8 @@
 set -eu
 
 case ${1:-} in
-  '' | /opt/bitnami/scripts/minio/run.sh) ;;
+  '') set -- ;;
+  /opt/bitnami/scripts/minio/run.sh) shift ;;
   server | gateway | -*) exec minio "$@" ;;
   *) exec "$@" ;;
 esac
@@ -11,9 +12,11 @@ esac
 # Early releases of Bitnami's image had their volume at /data.
 data=/data
 if grep -q ' /bitnami[/ ]' /proc/self/mountinfo; then data=/bitnami/minio/data; fi
-set -- server "${MINIO_DATA_DIR:-$data}"
-if [ "${MINIO_SCHEME:-}" = https ]; then set -- "$@" --certs-dir /certs; fi
-unset MINIO_DATA_DIR MINIO_SCHEME
+if [ "${MINIO_DATA_DIR_FILE:-}" ]; then MINIO_DATA_DIR=$(cat "$MINIO_DATA_DIR_FILE"); fi
+set -- server "$@" "${MINIO_DATA_DIR:-$data}"
+certs=${MINIO_CERTS_DIR:-/certs}
+if [ -e "$certs/public.crt" ]; then set -- "$@" --certs-dir "$certs"; fi
+unset MINIO_DATA_DIR MINIO_DATA_DIR_FILE MINIO_CERTS_DIR
 if [ -z "${MINIO_ROOT_USER:-}${MINIO_ROOT_USER_FILE:-}${MINIO_ACCESS_KEY:-}${MINIO_ACCESS_KEY_FILE:-}" ]; then
   export MINIO_ROOT_USER=minio
 fi

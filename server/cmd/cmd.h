@@ -28,7 +28,7 @@ struct cmd_args {
   const char *output, *peer_address, *policy, *prefix, *secret_file, *timeout, *to, *user;
   const char *dry_run, *lock, *versioning; /* flags */
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
-  const char *certs_dir, *console_address, *quiet, *s3_address;
+  const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
   const char *context, *dialect, *expires, *group, *key_name;
   const char *bandwidth, *from, *from_cacert, *profile;
   const char *deletes, *objects_only, *plan, *verify, *verify_bytes; /* flags */

@@ -23,7 +23,7 @@
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
 #include "server/minio/minio.h"
-#include "server/start/minio_env.h"
+#include "server/start/minio_variables.h"
 #include "server/start/start.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
@@ -248,10 +248,18 @@ static void server_warn(const char *words) {
   log_warn("server", "%s", words);
 }
 
+static void server_note_options(const struct cmd_args *a, struct start_notes *notes) {
+  struct start_names names = {""};
+  for (const struct cmd_given *g = a->given; g < a->given + a->given_count; g++)
+    if (g->option == CMD_AT(without_effect)) start_names_add(&names, g->value);
+  if (names.text[0]) start_note(notes, "these options of MinIO have no effect: %s", names.text);
+}
+
 static int server_config(const struct cmd_args *a, struct start_notes *notes,
                          struct config **ret_config, struct config_error *ret_error) {
+  server_note_options(a, notes);
   if (a->config) {
-    minio_env_note_ignored("this host has a configuration file", notes);
+    minio_variables_note("this host has a configuration file", notes);
     return config_load(a->config, ret_config, ret_error);
   }
   const struct start_options options = {.dirs = a->words,

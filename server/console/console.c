@@ -8,6 +8,7 @@
 #include "server/admin/handlers.h"
 #include "server/console/op.h"
 #include "server/identity/operator.h"
+#include "server/minio/health.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/authenticate.h"
 
@@ -64,6 +65,12 @@ static void console_api(struct console *c, struct http_request *req, struct slic
   admin_answer_words(req, 404, "no such page");
 }
 
+/* MinIO's console answers 200 for any path, so health checks that ask the wrong port are common. */
+static bool console_health(const struct console *c, struct http_request *req) {
+  return slice_starts_with(req->path, SLICE_LIT(MINIO_HEALTH_PREFIX)) &&
+         minio_health_takes(c->worker, req);
+}
+
 static void console_handle(void *arg, struct http_request *req) {
   const struct slice api = SLICE_LIT("/api/");
   http_header_add(req, "X-Content-Type-Options", "nosniff");
@@ -73,7 +80,7 @@ static void console_handle(void *arg, struct http_request *req) {
     console_session(arg, req);
   else if (slice_starts_with(req->path, api))
     console_api(arg, req, behind(req->path, api.len));
-  else
+  else if (!console_health(arg, req))
     console_file(req);
 }
 

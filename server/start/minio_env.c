@@ -1,4 +1,4 @@
-/* minio_env.c: see minio_env.h. Source: the settings that MinIO's and Bitnami's manuals list. */
+/* minio_env.c: see minio_env.h. */
 #include "server/start/minio_env.h"
 
 #include <dirent.h>
@@ -11,71 +11,17 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "config/base/next_step.h"
-#include "config/trim.h"
 #include "server/s3/request/params.h"
+#include "server/start/minio_value.h"
+#include "server/start/minio_variables.h"
 
-#define PREFIX "MINIO_"
-#define FILE_SUFFIX "_FILE"
 #define WEBHOOK "MINIO_NOTIFY_WEBHOOK_"
-#define NAME_BYTES 160
-#define VALUE_BYTES_MAX 16384
 #define SMALL_DISK_BYTES (UINT64_C(20) << 30)
-
-struct variable {
-  char name[NAME_BYTES]; /* with _FILE if the value is from a file */
-  char *text;            /* NULL: not set */
-};
 
 struct translation {
   struct raw *raw;
   struct start_notes *notes;
 };
-
-/* ---- values ---- */
-
-static const char *env_text(const char *name) {
-  const char *text = getenv(name);
-  return text && trim(slice_str(text)).len > 0 ? text : NULL;
-}
-
-static void variable_free(struct variable *v) {
-  if (v->text) explicit_bzero(v->text, strlen(v->text));
-  free(TAKE(v->text));
-}
-
-static int variable_keep(struct variable *v, const char *text, struct config_error *e) {
-  const struct slice meant = trim(slice_str(text));
-  variable_free(v);
-  v->text = strndup((const char *)meant.data, meant.len);
-  return v->text ? 0 : start_refuse(e, "out of memory");
-}
-
-/* Leaves `v` as it is if the variable is not set. */
-static int variable_read(const char *name, struct variable *v, struct config_error *e) {
-  char path[PATH_MAX];
-  struct variable in_file = {""};
-  size_t len = 0;
-  snprintf(in_file.name, sizeof in_file.name, "%.150s" FILE_SUFFIX, name);
-  const char *file = env_text(in_file.name), *plain = env_text(name);
-  if (file) snprintf(path, sizeof path, "%s%s", file[0] == '/' ? "" : "/run/secrets/", file);
-  int err = file ? value_read_file(path, VALUE_BYTES_MAX, &in_file.text, &len) : -ENOENT;
-  if (err == -ENOENT && !file && !plain) return 0;
-  if (err == -ENOENT && plain) {
-    snprintf(v->name, sizeof v->name, "%s", name);
-    return variable_keep(v, plain, e);
-  }
-  if (err < 0)
-    return start_refuse(e, "environment: %s: %s: %s", in_file.name, path,
-                        next_file_error(err, path).text);
-  memcpy(v->name, in_file.name, sizeof v->name);
-  if (len == 0 || strlen(in_file.text) < len)
-    err = start_refuse(e, "environment: %s: %s holds no text in UTF-8", v->name, path);
-  else
-    err = variable_keep(v, in_file.text, e);
-  variable_free(&in_file);
-  return err;
-}
 
 /* ---- fields ---- */
 
@@ -89,26 +35,26 @@ static int set_server(struct translation *t, const char *field, const char *text
   return set(t, SECTION_SERVER, &t->raw->singles[SECTION_SERVER], field, text, from);
 }
 
-static int take_text(struct translation *t, const char *field, struct variable *v) {
+static int take_text(struct translation *t, const char *field, struct minio_value *v) {
   return set_server(t, field, v->text, v->name);
 }
 
-static int take_port(struct translation *t, const char *field, struct variable *v) {
+static int take_port(struct translation *t, const char *field, struct minio_value *v) {
   char address[80];
   snprintf(address, sizeof address, ":%.64s", v->text);
   return set_server(t, field, address, v->name);
 }
 
 /* MinIO starts with a URL here, and then matches no request with it. */
-static int take_domain(struct translation *t, const char *field, struct variable *v) {
+static int take_domain(struct translation *t, const char *field, struct minio_value *v) {
   if (!strpbrk(v->text, ":/_*")) return take_text(t, field, v);
   start_note(t->notes, "%s is no list of hostnames, and has no effect", v->name);
   return 0;
 }
 
-static int take_browser(struct translation *t, const char *field, struct variable *v) {
+static int take_browser(struct translation *t, const char *field, struct minio_value *v) {
   bool on;
-  if (value_parse_bool(v->text, &on) < 0)
+  if (minio_parse_bool(v->text, &on) < 0)
     return start_refuse(t->raw->error, "environment: %s: must be on or off", v->name);
   return on ? 0 : set_server(t, field, "off", v->name);
 }
@@ -130,7 +76,7 @@ static int bucket_add(struct translation *t, const char *name, const char *anony
 }
 
 /* The value is like "photos:download,logs". */
-static int take_buckets(struct translation *t, const char *field, struct variable *v) {
+static int take_buckets(struct translation *t, const char *field, struct minio_value *v) {
   int err = 0;
   for (char *left = v->text, *name; err == 0 && (name = strsep(&left, ",; \n"));) {
     char *colon = strchr(name, ':');
@@ -141,38 +87,32 @@ static int take_buckets(struct translation *t, const char *field, struct variabl
   return err;
 }
 
-/* To ignore this file would be to start with another password than the one in it. */
-static int refuse_env_file(struct translation *t, const char *field, struct variable *v) {
-  return start_refuse(t->raw->error,
-                      "environment: MINIO_CONFIG_ENV_FILE: `kofn server` reads no such file; set "
-                      "its variables instead, in Compose with env_file");
+static int take_encryption(struct translation *t, const char *field, struct minio_value *v) {
+  bool on;
+  if (minio_parse_bool(v->text, &on) < 0)
+    return start_refuse(t->raw->error, "environment: %s: must be on or off", v->name);
+  struct raw_item *item = &t->raw->singles[SECTION_ENCRYPTION];
+  return set(t, SECTION_ENCRYPTION, item, field, on ? "true" : "false", v->name);
 }
 
-/* A later row overrides an earlier one. Rows without `take` are read by minio_env_add_keys. */
-static const struct {
-  const char *name;
-  int (*take)(struct translation *t, const char *field, struct variable *v);
-  const char *field; /* of the section `server` */
-} variables[] = {
-    {"MINIO_CONFIG_ENV", refuse_env_file},
-    {"MINIO_ACCESS_KEY"},
-    {"MINIO_SECRET_KEY"},
-    {"MINIO_ROOT_USER"},
-    {"MINIO_ROOT_PASSWORD"},
-    {"MINIO_KMS_SECRET_KEY"},
-    {"MINIO_DEFAULT_BUCKETS", take_buckets},
-    {"MINIO_DOMAIN", take_domain, "domain"},
-    {"MINIO_REGION", take_text, "region"},
-    {"MINIO_REGION_NAME", take_text, "region"},
-    {"MINIO_SITE_REGION", take_text, "region"},
-    {"MINIO_API_CORS_ALLOW_ORIGIN", take_text, "cors_origins"},
-    {"MINIO_SERVER_URL", take_text, "console_share_url"},
-    {"MINIO_API_PORT_NUMBER", take_port, "s3_listen"},
-    {"MINIO_ADDRESS", take_text, "s3_listen"},
-    {"MINIO_CONSOLE_PORT_NUMBER", take_port, "console_listen"},
-    {"MINIO_CONSOLE_ADDRESS", take_text, "console_listen"},
-    {"MINIO_BROWSER", take_browser, "console_listen"},
-};
+/* A session may be shorter than asked for, but never longer. */
+static int take_session(struct translation *t, const char *field, struct minio_value *v) {
+  const int at = schema_field_find(SECTION_SERVER, field, strlen(field));
+  const uint64_t max_ms = schema_field_at(SECTION_SERVER, (unsigned)at)->max;
+  char text[24];
+  uint64_t ms;
+  if (minio_parse_duration(v->text, &ms) < 0)
+    return start_refuse(t->raw->error, "environment: %s: must be a time such as 1h30m", v->name);
+  snprintf(text, sizeof text, "%llums", (unsigned long long)MIN(ms, max_ms));
+  return set_server(t, field, text, v->name);
+}
+
+typedef int (*take_fn)(struct translation *t, const char *field, struct minio_value *v);
+static const take_fn takers[MINIO_EFFECTS] = {
+    [OBEY_TEXT] = take_text,       [OBEY_PORT] = take_port,
+    [OBEY_DOMAIN] = take_domain,   [OBEY_BROWSER] = take_browser,
+    [OBEY_BUCKETS] = take_buckets, [OBEY_ENCRYPTION] = take_encryption,
+    [OBEY_SESSION] = take_session};
 
 /* ---- webhooks: WEBHOOK + a key + "_ID", or without an id for the one named "_" ---- */
 
@@ -182,9 +122,9 @@ static const struct {
 
 static int webhook_add(struct translation *t, const char *enable, const char *suffix) {
   struct raw_list *list = &t->raw->lists[SECTION_WEBHOOKS];
-  char name[NAME_BYTES];
+  char name[MINIO_NAME_BYTES];
   bool on;
-  if (value_parse_bool(env_text(enable), &on) < 0)
+  if (minio_parse_bool(minio_env_text(enable), &on) < 0)
     return start_refuse(t->raw->error, "environment: %s: must be on or off", enable);
   if (!on) return 0;
   if (list->count == CONFIG_WEBHOOKS_MAX)
@@ -195,7 +135,7 @@ static int webhook_add(struct translation *t, const char *enable, const char *su
   if (err == 0) err = set(t, SECTION_WEBHOOKS, item, "format", "minio", enable);
   for (size_t i = 1; err == 0 && i < ARRAY_LEN(webhook_keys); i++) {
     snprintf(name, sizeof name, WEBHOOK "%s%.100s", webhook_keys[i].key, suffix);
-    const char *text = env_text(name);
+    const char *text = minio_env_text(name);
     if (text)
       err = set(t, SECTION_WEBHOOKS, item, webhook_keys[i].field, text, name);
     else if (i == 1)
@@ -213,56 +153,14 @@ static const char *webhook_suffix(const char *name, const char *key) {
   return !name[0] || name[0] == '_' ? name : NULL;
 }
 
-/* Finds the next MINIO_* variable that is set. */
-static bool name_next(char *const **at, char name[NAME_BYTES]) {
-  while (**at) {
-    const char *entry = *(*at)++;
-    snprintf(name, NAME_BYTES, "%.*s", (int)MIN(strcspn(entry, "="), (size_t)NAME_BYTES - 1),
-             entry);
-    if (strncmp(name, PREFIX, strlen(PREFIX)) == 0 && env_text(name)) return true;
-  }
-  return false;
-}
-
 static int webhooks_add(struct translation *t) {
-  char name[NAME_BYTES];
+  char name[MINIO_NAME_BYTES];
   int err = 0;
-  for (char *const *at = environ; err == 0 && name_next(&at, name);) {
+  for (char *const *at = environ; err == 0 && minio_name_next(&at, name);) {
     const char *suffix = webhook_suffix(name, "ENABLE");
     if (suffix) err = webhook_add(t, name, suffix);
   }
   return err;
-}
-
-/* ---- which variables there are ---- */
-
-static bool is_known(const char *name) {
-  for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
-    const size_t len = strlen(variables[i].name);
-    if (strncmp(name, variables[i].name, len) != 0) continue;
-    if (!name[len] || strcmp(name + len, FILE_SUFFIX) == 0) return true;
-  }
-  for (size_t i = 0; i < ARRAY_LEN(webhook_keys); i++)
-    if (webhook_suffix(name, webhook_keys[i].key)) return true;
-  return false;
-}
-
-bool minio_env_given(void) {
-  char name[NAME_BYTES];
-  for (char *const *at = environ; name_next(&at, name);)
-    if (is_known(name)) return true;
-  return false;
-}
-
-void minio_env_note_ignored(const char *why_all, struct start_notes *notes) {
-  char name[NAME_BYTES], names[START_NOTE_BYTES - 2 * NAME_BYTES] = "";
-  size_t len = 0;
-  for (char *const *at = environ; len < sizeof names && name_next(&at, name);)
-    if (why_all || !is_known(name))
-      len += (size_t)snprintf(names + len, sizeof names - len, "%s%s", len ? ", " : "", name);
-  if (len > 0)
-    start_note(notes, "these variables have no effect, because %s: %s",
-               why_all ? why_all : "kofn does not know them", names);
 }
 
 /* ---- directories as buckets ---- */
@@ -315,10 +213,10 @@ static int reserve_fit(struct translation *t, const struct dirs *volumes) {
 
 /* ACLs have no effect in the dialect minio, so a host that asks for them keeps kofn's default. */
 static int dialect_set(struct translation *t) {
-  _cleanup_(variable_free) struct variable acls = {""};
+  _cleanup_(minio_value_free) struct minio_value acls = {""};
   bool on = false;
   if (getenv("KOFN_SERVER_DIALECT")) return 0;
-  int err = variable_read("KOFN_SERVER_ACLS", &acls, t->raw->error);
+  int err = minio_value_read("KOFN_SERVER_ACLS", &acls, t->raw->error);
   if (err < 0) return err;
   if (!acls.text || value_parse_bool(acls.text, &on) < 0 || !on)
     return set_server(t, "dialect", "minio", NULL);
@@ -340,10 +238,11 @@ static int defaults_set(struct translation *t) {
 int minio_env_translate(struct raw *raw, const struct dirs *volumes, struct start_notes *notes) {
   struct translation t = {raw, notes};
   int err = defaults_set(&t);
-  for (size_t i = 0; err == 0 && i < ARRAY_LEN(variables); i++) {
-    _cleanup_(variable_free) struct variable v = {""};
-    if (variables[i].take) err = variable_read(variables[i].name, &v, raw->error);
-    if (err == 0 && v.text) err = variables[i].take(&t, variables[i].field, &v);
+  for (const struct minio_variable *row = minio_variables; err == 0 && row->name; row++) {
+    _cleanup_(minio_value_free) struct minio_value v = {""};
+    if (!takers[row->effect]) continue;
+    err = minio_value_read(row->name, &v, raw->error);
+    if (err == 0 && v.text) err = takers[row->effect](&t, row->words, &v);
   }
   if (err == 0) err = webhooks_add(&t);
   if (err == 0 && volumes) err = reserve_fit(&t, volumes);
@@ -354,10 +253,10 @@ int minio_env_translate(struct raw *raw, const struct dirs *volumes, struct star
 
 /* ---- keys ---- */
 
-static int credential_read(const char *older, const char *name, size_t len_max, struct variable *v,
-                           struct config_error *e) {
-  int err = variable_read(name, v, e);
-  if (err == 0 && !v->text) err = variable_read(older, v, e);
+static int credential_read(const char *older, const char *name, size_t len_max,
+                           struct minio_value *v, struct config_error *e) {
+  int err = minio_value_read(name, v, e);
+  if (err == 0 && !v->text) err = minio_value_read(older, v, e);
   if (err < 0 || !v->text) return err;
   bool fits = v->text[0] && strlen(v->text) <= len_max;
   for (const char *c = v->text; *c; c++) fits &= (unsigned char)*c >= 0x20 && *c != 0x7f;
@@ -366,7 +265,7 @@ static int credential_read(const char *older, const char *name, size_t len_max, 
 }
 
 static int root_add(struct config *s, struct start_notes *notes, struct config_error *e) {
-  _cleanup_(variable_free) struct variable user = {""}, secret = {""};
+  _cleanup_(minio_value_free) struct minio_value user = {""}, secret = {""};
   int err =
       credential_read("MINIO_ACCESS_KEY", "MINIO_ROOT_USER", CONFIG_ACCESS_KEY_BYTES_MAX, &user, e);
   if (err == 0)
@@ -394,7 +293,7 @@ static int root_add(struct config *s, struct start_notes *notes, struct config_e
 }
 
 /* The value is NAME:BASE64. */
-static int cipher_key_add(struct config *s, const struct variable *v, struct config_error *e) {
+static int cipher_key_add(struct config *s, const struct minio_value *v, struct config_error *e) {
   struct config_cipher_key *keys = reallocarray(s->encryption.keys, 1, sizeof *keys);
   if (!keys) return start_refuse(e, "out of memory");
   assert(s->encryption.key_count == 0); /* Only a file could have others. */
@@ -414,10 +313,10 @@ static int cipher_key_add(struct config *s, const struct variable *v, struct con
 
 int minio_env_add_keys(struct config *s, struct start_notes *notes,
                        struct config_error *ret_error) {
-  struct variable key = {""};
+  struct minio_value key = {""};
   int err = root_add(s, notes, ret_error);
-  if (err == 0) err = variable_read("MINIO_KMS_SECRET_KEY", &key, ret_error);
+  if (err == 0) err = minio_value_read("MINIO_KMS_SECRET_KEY", &key, ret_error);
   if (err == 0 && key.text) err = cipher_key_add(s, &key, ret_error);
-  variable_free(&key);
+  minio_value_free(&key);
   return err;
 }

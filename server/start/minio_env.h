@@ -1,17 +1,11 @@
 /* minio_env.h: translates the variables of MinIO, and of Bitnami's image of it, into fields.
  *
- * An empty variable counts as unset. NAME_FILE names a file that holds the value of NAME; a
- * relative name lies in /run/secrets. */
+ * minio_variables.h says which they are, and minio_value.h reads them. */
 #ifndef KOFN_SERVER_START_MINIO_ENV_H
 #define KOFN_SERVER_START_MINIO_ENV_H
 
 #include "config/schema.h"
 #include "server/start/volumes.h"
-
-/* Returns whether a variable that kofn translates is set. */
-bool minio_env_given(void);
-/* Names the MINIO_* variables that have no effect. With a reason `why_all`, that is all of them. */
-void minio_env_note_ignored(const char *why_all, struct start_notes *notes);
 
 /* Sets the fields, with MinIO's defaults where they differ from kofn's. Directories in `volumes`,
  * which may be NULL, become buckets. */

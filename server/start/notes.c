@@ -6,6 +6,11 @@
 
 #include "config/base/err.h"
 
+void start_names_add(struct start_names *names, const char *name) {
+  const size_t len = strlen(names->text);
+  snprintf(names->text + len, sizeof names->text - len, "%s%s", len ? ", " : "", name);
+}
+
 void start_note(struct start_notes *notes, const char *fmt, ...) {
   if (notes->count == START_NOTES_MAX) return;
   va_list args;

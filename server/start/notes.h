@@ -12,6 +12,12 @@ struct start_notes {
   char lines[START_NOTES_MAX][START_NOTE_BYTES];
 };
 
+/* A list with commas for one note. What does not fit is cut off. */
+struct start_names {
+  char text[START_NOTE_BYTES - 256];
+};
+void start_names_add(struct start_names *names, const char *name);
+
 /* Keeps a warning, unless there are too many. */
 void start_note(struct start_notes *notes, const char *fmt, ...) _printf_(2, 3);
 void start_notes_log(const struct start_notes *notes);

@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "server/start/minio_env.h"
+#include "server/start/minio_variables.h"
 #include "server/start/state_place.h"
 
 #define CONTAINER_S3 ":9000"
@@ -22,7 +23,7 @@ struct start {
   struct start_notes *notes;
   struct config_error *error;
   struct dirs dirs, drives; /* `drives` is empty unless `dirs` are volumes */
-  bool container, minio;
+  bool container, minio, ignores_minio;
 };
 
 /* ---- the directories ---- */
@@ -46,14 +47,14 @@ static int start_dirs(struct start *st) {
     err = dirs_add(&st->dirs, st->options->dirs[i], st->error);
   if (err == 0) err = dirs_probe(&st->dirs, &use, st->error);
   if (err < 0) return err;
-  st->minio = minio_env_given();
+  st->minio = minio_variables_given();
   if (use == DIRS_NEW && (st->container || st->minio))
     use = state_remembers(&st->dirs) ? DIRS_DRIVES : DIRS_VOLUMES;
   /* A shell may have these variables for its clients. They must not change an older store's key. */
-  const bool unmeant = st->minio && use == DIRS_DRIVES && !st->container;
-  minio_env_note_ignored(unmeant ? "these drives were first started without them" : NULL,
-                         st->notes);
-  st->minio &= !unmeant;
+  st->ignores_minio = use == DIRS_DRIVES && !st->container;
+  minio_variables_note(st->ignores_minio ? "these drives were first started without them" : NULL,
+                       st->notes);
+  st->minio &= !st->ignores_minio;
   return use == DIRS_VOLUMES ? volumes_open(&st->dirs, &st->drives, st->error) : 0;
 }
 
@@ -148,7 +149,12 @@ static int start_finish(const struct start *st, struct config *s) {
   int err = start_listeners(st, s);
   if (st->options->quiet) s->server.log_level = LOG_WARN;
   if (err == 0 && st->options->json) err = replace(&s->server.log_format, "json", st->error);
+  if (err == 0 && !st->ignores_minio) err = minio_variables_check(s, st->error);
   if (err == 0 && st->minio) err = minio_env_add_keys(s, st->notes, st->error);
+  if (err == 0 && s->encryption.automatic && s->encryption.key_count == 0)
+    err = start_refuse(st->error, "environment: %s: needs a key in MINIO_KMS_SECRET_KEY",
+                       getenv("KOFN_ENCRYPTION_AUTOMATIC") ? "KOFN_ENCRYPTION_AUTOMATIC"
+                                                           : "MINIO_KMS_AUTO_ENCRYPTION");
   return err < 0 || st->drives.count > 0 ? err : state_place_choose(s, st->error);
 }
 

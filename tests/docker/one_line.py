@@ -92,7 +92,7 @@ def check_web_app(project):
 
 
 def check_directories(project):
-    assert re.search("know them: MINIO_(PROMETHEUS_AUTH_TYPE|UPDATE), MINIO_", log_of(project.id("minio")))
+    assert re.search("such setting: MINIO_(PROMETHEUS_AUTH_TYPE|UPDATE), MINIO_", log_of(project.id("minio")))
     docker("exec", project.id("minio"), "kofn", "status")
 
 

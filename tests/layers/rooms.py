@@ -99,7 +99,7 @@ USES = {
     "server/admin/replicate": ["server/admin/request"],
     "server/admin": ["server/admin/catalog", "server/admin/replicate",
                      "server/admin/access", "server/admin/bucket", "server/admin/metrics", "server/lost"],
-    "server/console": ["server/admin"],
+    "server/console": ["server/minio"],
     "server/start": ["server/s3/request", "storage/cluster"],
     "server/minio/admin": ["server/admin/health", "server/directory"],
     "server/minio": ["server/admin", "server/minio/admin"],

@@ -6,7 +6,7 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/line/table.h"
 
-static const char **member_of(struct cmd_args *a, size_t option) {
+const char **cmd_member_of(struct cmd_args *a, size_t option) {
   return (const char **)(void *)((char *)a + option);
 }
 
@@ -31,9 +31,9 @@ static int take(const struct cmd_option *list, const struct cmd_option *one, str
     const char *equals = strchr(*arg, '=');
     const char *value = !o->value ? o->name : equals ? equals + 1 : *++arg;
     if (!value) return cmd_misused(a->command, "%s needs a value", o->name);
-    if (o->value && !o->repeats && *member_of(a, o->at))
+    if (o->value && !o->repeats && *cmd_member_of(a, o->at))
       return cmd_misused(a->command, "%s is given twice", o->name);
-    *member_of(a, o->at) = value;
+    *cmd_member_of(a, o->at) = value;
     a->given[a->given_count++] = (struct cmd_given){o->at, value};
   }
   a->words[a->word_count] = NULL;
@@ -42,6 +42,7 @@ static int take(const struct cmd_option *list, const struct cmd_option *one, str
 
 /* Flags go first, so that an option whose value was forgotten does not get a flag in its place. */
 static int take_options(const struct cmd *c, struct cmd_args *a) {
+  if (c->minio_options && cmd_minio_options_take(a) != CMD_OK) return CMD_REFUSED;
   if (c->admin && take(cmd_admin_options, NULL, a) != CMD_OK) return CMD_REFUSED;
   if (c->any_values) return take(c->options, NULL, a);
   for (int valued = 0; valued < 2; valued++)
@@ -52,7 +53,7 @@ static int take_options(const struct cmd *c, struct cmd_args *a) {
 
 static unsigned either_count(const struct cmd_form *f, struct cmd_args *a) {
   unsigned count = 0;
-  for (const size_t *at = f->either; *at; at++) count += *member_of(a, *at) != NULL;
+  for (const size_t *at = f->either; *at; at++) count += *cmd_member_of(a, *at) != NULL;
   return count;
 }
 
@@ -131,7 +132,7 @@ static int refuse_option(const struct cmd *c, const struct cmd_form *f,
 
 static int check_options(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
   for (const struct cmd_option *o = c->options; !c->lenient && o && o->name; o++)
-    if (*member_of(a, o->at) && !cmd_form_lists(f, o->at)) return refuse_option(c, f, o);
+    if (*cmd_member_of(a, o->at) && !cmd_form_lists(f, o->at)) return refuse_option(c, f, o);
   for (unsigned i = 0; i < a->word_count; i++)
     if (a->words[i][0] == '-' && a->words[i][1] &&
         !(traits_at(f, i) & (WORD_DASHED | WORD_LITERAL)))

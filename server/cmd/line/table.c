@@ -77,9 +77,11 @@ const struct cmd cmd_table[] = {
             "serves HTTPS if DIR has public.crt and private.key."},
            {AT(quiet), "--quiet", NULL, "logs only warnings and errors."},
            {AT(json), "--json", NULL, "logs JSON."}),
+   .minio_options = true,
    .notes = {"In a container, S3 and the console listen on all addresses, and the host keeps its "
              "state in a DIR. MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and other variables of MinIO "
-             "work with DIR too.",
+             "work with DIR too, and so do its options. One that asks for a protection that "
+             "kofn lacks stops the start.",
              "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits "
              "0. With server.tls, SIGHUP reads the certificates again. Exit status: 0 stopped, 1 "
              "failed while running, 2 refused to start.",

@@ -62,9 +62,10 @@ struct cmd {
   const char *about;                    /* before the verbs and options in the help */
   const char *notes[CMD_NOTES_MAX + 1]; /* paragraphs after them */
   const char *example;                  /* lines after those, printed as they are */
-  const char *admin; /* whose address ADMIN is; NULL if the command asks no admin port */
-  bool any_values;   /* The value of an option may be the name of another, as in --prefix --to. */
-  bool lenient;      /* Every form takes all options, and ignores those that it does not list. */
+  const char *admin;  /* whose address ADMIN is; NULL if the command asks no admin port */
+  bool any_values;    /* The value of an option may be the name of another, as in --prefix --to. */
+  bool lenient;       /* Every form takes all options, and ignores those that it does not list. */
+  bool minio_options; /* It also takes the options of `minio server`. */
 };
 
 extern const struct cmd cmd_table[];
@@ -81,6 +82,10 @@ bool cmd_form_lists(const struct cmd_form *f, size_t at);
  * what may follow. */
 void cmd_form_print(FILE *out, const struct cmd *c, const struct cmd_form *f, bool whole);
 void cmd_help_print(const struct cmd *c);
+
+const char **cmd_member_of(struct cmd_args *a, size_t option);
+/* Takes the options of `minio server` out of the words. Returns the exit status. */
+int cmd_minio_options_take(struct cmd_args *a);
 
 /* Checks the arguments after the command's name, which it reorders, and runs the form that they
  * select. argv[argc] is NULL. Returns the exit status. */

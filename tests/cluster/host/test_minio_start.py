@@ -24,6 +24,7 @@ from wire import Wire, eventually, expect
 SCRIPTS = pathlib.Path(__file__).resolve().parents[3] / "docker/minio"
 ROOT = {"MINIO_ROOT_USER": "minio", "MINIO_ROOT_PASSWORD": "minio123"}
 KMS_KEY = "my-key:" + base64.b64encode(bytes(range(32))).decode()
+SSE = "x-amz-server-side-encryption"
 PAGE = {"Origin": "https://app.example.com"}
 ASKS = {**PAGE, "Access-Control-Request-Method": "PUT", "Access-Control-Request-Headers": "Content-Type"}
 
@@ -86,7 +87,8 @@ def host(receiver):
                        MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY="on", MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY=receiver.url,
                        MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_PRIMARY="Token t", KOFN_WEBHOOKS_0_DELAY="0s",
                        MINIO_NOTIFY_WEBHOOK_ENABLE="off", MINIO_SITE_REGION="",
-                       MINIO_PROMETHEUS_AUTH_TYPE="not-for-the-log").running() as started:
+                       MINIO_PROMETHEUS_AUTH_TYPE="not-for-the-log", MINIO_TYPO="x",
+                       MINIO_PORT="tcp://127.0.0.1:9000", MINIO_SERVICE_HOST="127.0.0.1").running() as started:
             yield started
 
 
@@ -100,7 +102,8 @@ def test_the_first_request_finds_the_buckets(host):
 
 def test_the_log_names_what_has_no_effect(host):
     log = host.log_text()
-    assert "kofn does not know them: MINIO_PROMETHEUS_AUTH_TYPE\n" in log and "not-for-the-log" not in log
+    assert "kofn does not know them: MINIO_TYPO\n" in log
+    assert "kofn has no such setting: MINIO_PROMETHEUS_AUTH_TYPE\n" in log and "not-for-the-log" not in log
     assert "data1/seeded are no objects" in log and "index are no" not in log
     assert "pool default: 2+2" in log
 
@@ -120,8 +123,22 @@ def test_health_checks_beside_a_bucket_named_minio(host):
     for check in ("live", "ready", "cluster", "cluster/read", "cluster?maintenance=true"):
         for method in ("GET", "HEAD"):
             assert not expect(host.bare(method, f"/minio/health/{check}"), 200).body
-    for words, status in ((["ready", "local"], 0), (["alias", "set", "local", "secret"], 2), (["ready", "other"], 2)):
-        done = subprocess.run([SCRIPTS / "mc", *words], env=host.env, capture_output=True, text=True, timeout=60)
+
+
+def test_health_checks_on_the_console_port(host):
+    for path, status in (("health/live", 200), ("health/cluster", 200), ("admin/v3/info", 404)):
+        with contextlib.closing(http.client.HTTPConnection(host.address, host.console_port, timeout=60)) as connection:
+            connection.request("GET", f"/minio/{path}")
+            assert connection.getresponse().status == status
+
+
+def test_health_checks_with_mc(host, work):
+    store = f"http://127.0.0.1:{host.s3_port} minio secret"
+    for line, status in (("mc ready local", 0), (f"mc alias set local {store} && mc ready -q local/", 0),
+                         (f"mc config host add mine {store} --api S3v4 && mc ready mine --cluster-read", 0),
+                         ("mc alias set local secret", 2), ("mc ready other", 2), ("mc mb local/secret", 2)):
+        done = subprocess.run(["sh", "-c", line], env={**host.env, "MC_CONFIG_DIR": work}, capture_output=True,
+                              text=True, timeout=60)
         assert done.returncode == status and "secret" not in done.stderr, done
 
 
@@ -131,7 +148,7 @@ def test_pages_need_no_cors_rule(host):
         assert allowed["Access-Control-Allow-Origin"] == "*"
         assert allowed["Access-Control-Allow-Headers"] == "content-type"
         assert "Access-Control-Allow-Credentials" not in allowed
-    for path, status in (("/all/page", 200), ("/index/page", 403), ("/missing/page", 404)):
+    for path, status in (("/all/page", 200), ("/index/page", 403), ("/missing/page", 403)):
         assert "ETag" in expect(host.bare("PUT", path, PAGE, b"x"), status).headers["Access-Control-Expose-Headers"]
     rules = (b"<CORSConfiguration><CORSRule><AllowedOrigin>https://other.example.com</AllowedOrigin>"
              b"<AllowedMethod>PUT</AllowedMethod></CORSRule></CORSConfiguration>")
@@ -253,10 +270,80 @@ def test_many_directories_do_not_hide_the_default_password(work):
     (["d"], {"MINIO_DEFAULT_BUCKETS": "My_Bucket"}, 'no bucket can be called "My_Bucket"'),
     (["d"], {"MINIO_DEFAULT_BUCKETS": "photos:open"}, 'MINIO_DEFAULT_BUCKETS: "open" is not none'),
     (["d"], {"MINIO_NOTIFY_WEBHOOK_ENABLE_A": "on"}, "MINIO_NOTIFY_WEBHOOK_ENDPOINT_A is missing"),
-    (["d"], {"MINIO_CONFIG_ENV_FILE": __file__}, "env_file"),
+    (["d"], {"MINIO_CONFIG_ENV_FILE": SCRIPTS / "minio"}, "env_file"),
+    (["d", "-sftp=address=:8022"], {}, "no FTP or SFTP"),
+    (["d", "--interface", "lo"], {}, "cannot bind to a device"),
+    (["d", "-address", "--quiet"], {}, "--address needs a value"),
+    (["d", "--json=perhaps"], {}, "true or false"),
+    (["d", "-compact"], {}, "no option `-compact`"),
 ])
 def test_refusals_name_their_cause(work, words, env, said):
     assert said in kofn("server", *words, env=ROOT | env, cwd=work, ends=2)
+
+
+@pytest.mark.parametrize(("name", "value", "said"), [
+    ("API_ROOT_ACCESS", "off", "root's key"), ("API_ROOT_ACCESS", "true", "any value but `on`"),
+    ("DISTRIBUTED_MODE_ENABLED", "Yes", "needs a file"), ("ARGS", "http://n{1...4}/d", "needs a file"),
+    ("KMS_AUTO_ENCRYPTION", "Enabled", "needs a key"), ("KMS_AUTO_ENCRYPTION", "perhaps", "on or off"),
+    ("KMS_KES_ENDPOINT", "https://kes.invalid", "MINIO_KMS_SECRET_KEY"), ("WORM", "T", "Object Lock"),
+    ("IDENTITY_LDAP_SERVER_ADDR", "ldap.invalid:636", "no such sign-in"), ("SCHEME", "HTTPS", "public.crt"),
+    ("IDENTITY_OPENID_CONFIG_URL_SSO", "https://sso.invalid", "KOFN_OPENID_0_ISSUER"),
+    ("POLICY_PLUGIN_URL", "http://opa.invalid", "as policies"), ("AUDIT_WEBHOOK_ENABLE_a", "1", "AUDIT_LOG"),
+    ("STORAGE_CLASS_STANDARD", "EC:3", "KOFN_POOLS_0_M"), ("BROWSER_SESSION_DURATION", "5", "such as 1h30m"),
+])
+def test_a_missing_protection_stops_the_start(work, name, value, said):
+    (work / "value").write_text(value + "\n")
+    for env in ({f"MINIO_{name}": value}, {f"MINIO_{name}_FILE": "value"}):
+        host = Container(work, BINARY, "server", "d{1...4}", **ROOT, **env, MINIO_IDENTITY_OPENID_ENABLE="off")
+        refusal = kofn(*host.command[1:], env=host.env, cwd=work, ends=2)
+        assert f"MINIO_{name}" in refusal and said in refusal, refusal
+
+
+def test_harmless_options_and_variables(work):
+    """Among them are the defaults of MinIO's image, whose files are missing."""
+    env = {"ROOT_USER_FILE": "access_key", "ROOT_PASSWORD_FILE": "secret_key", "ACCESS_KEY_FILE": "access_key",
+           "SECRET_KEY_FILE": "secret_key", "KMS_SECRET_KEY_FILE": "kms_master_key", "CONFIG_ENV_FILE": "config.env",
+           "KMS_MASTER_KEY_FILE": "kms_master_key", "API_ROOT_ACCESS": "on", "DISTRIBUTED_MODE_ENABLED": "no",
+           "KMS_AUTO_ENCRYPTION": "F", "AUDIT_WEBHOOK_ENABLE": "disabled", "AUDIT_WEBHOOK_ENDPOINT": "http://a.invalid",
+           "IDENTITY_OPENID_CONFIG_URL_A": "http://a.invalid", "IDENTITY_OPENID_ENABLE_A": "off", "SCHEME": "http",
+           "STORAGE_CLASS_STANDARD": "EC:1", "BROWSER_SESSION_DURATION": "8760h30m", "VOLUMES": work / "d{1...2}"}
+    words = ("minio", "-C", work, "--compat", "server", "-idle-timeout", "5m", "-json", "--quiet=false", "-S", work)
+    with Container(work, *words, key=("minioadmin",) * 2, **{f"MINIO_{n}": v for n, v in env.items()}).running() as h:
+        assert h.buckets() == []
+    assert 'no effect: C, compat, idle-timeout"' in h.log_text() and "pool default: 1+1" in h.log_text()
+
+
+def test_auto_encryption_covers_every_write(work):
+    def start(switch):
+        return Container(work, "minio", "server", work / "d", **ROOT, MINIO_KMS_SECRET_KEY=KMS_KEY,
+                         MINIO_KMS_AUTO_ENCRYPTION=switch, MINIO_DEFAULT_BUCKETS="box").running()
+
+    with start("off") as host:
+        assert SSE not in expect(host.signed("PUT", "/box/old", b"x"), 200).headers
+    with start("on") as host:
+        form = "".join(f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\nform\r\n'
+                       for name in ("key", "file")) + "--b--\r\n"
+        basic = {"Authorization": "Basic " + base64.b64encode(":".join(host.key).encode()).decode()}
+        expect(host.bare("POST", "/box", {"Content-Type": "multipart/form-data; boundary=b", **basic}, form), 204)
+        expect(host.signed("PUT", "/box/put", b"x"), 200)
+        expect(host.signed("PUT", "/box/copy", x_amz_copy_source="box/old"), 200)
+        assert host.signed("POST", "/box/parts", query=[("uploads", None)]).headers[SSE] == "aws:kms"
+        for key in ("form", "put", "copy"):
+            assert expect(host.signed("GET", f"/box/{key}"), 200).headers[SSE] == "aws:kms"
+        assert host.signed("PUT", "/box/own", b"x", x_amz_server_side_encryption="AES256").headers[SSE] == "AES256"
+
+
+def test_the_log_warns_of_buckets_without_a_dialect(work):
+    """Only the last two starts have the dialect minio."""
+    for bucket, env in (("with-acls", {"KOFN_SERVER_ACLS": "true"}), ("told-aws", {"KOFN_SERVER_DIALECT": "aws"}),
+                        ("both", {"KOFN_SERVER_ACLS": "true", "KOFN_SERVER_DIALECT": "minio"}), ("plain", {})):
+        (work / "log").unlink(missing_ok=True)
+        with Container(work, "minio", "server", work / "d", **ROOT, **env, MINIO_DEFAULT_BUCKETS=bucket).running() as h:
+            assert bucket in h.buckets()
+            assert ("keeps server.dialect at aws" in h.log_text()) == (bucket == "with-acls")
+            if bucket == "plain":
+                eventually("the last warning", lambda h=h: "set with-acls" in h.log_text())
+    assert re.findall(r"`kofn bucket set (\S+) --dialect minio`", h.log_text()) == ["told-aws", "with-acls"]
 
 
 def test_a_cluster_makes_its_buckets_and_tells_its_quorum(work):
