@@ -73,7 +73,9 @@ static int option_take(const struct minio_option *o, const char *value, struct c
   }
   const char **member = cmd_member_of(a, o->at);
   if (!o->flag && *member) return cmd_misused(a->command, "--%s is given twice", o->name);
-  if (on) *member = o->flag ? o->name : value;
+  if (!on) return CMD_OK;
+  *member = o->flag ? o->name : value;
+  a->given[a->given_count++] = (struct cmd_given){o->at, *member};
   return CMD_OK;
 }
 
