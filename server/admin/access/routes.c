@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "server/admin/access/handlers.h"
+#include "server/directory/minio_json.h"
 
 struct call {
   struct worker *worker;
@@ -65,9 +66,9 @@ static void call_body_read(void *arg, int err, size_t len) {
                 admin_words("the body cannot be read, or is longer than %zu bytes", c->body_max));
     return;
   }
-  const size_t flags =
-      c->request.dialect == DIALECT_MINIO ? JSON_DISABLE_EOF_CHECK : JSON_REJECT_DUPLICATES;
-  c->request.in = json_loadb((const char *)c->body, len, flags, &where);
+  c->request.in = c->request.dialect == DIALECT_MINIO
+                      ? minio_json_load(slice_of(c->body, len), &where)
+                      : json_loadb((const char *)c->body, len, JSON_REJECT_DUPLICATES, &where);
   if (json_is_object(c->request.in))
     call_start(c);
   else if (c->request.in || c->request.kind != DIRECTORY_POLICIES) /* `where` may quote a secret */

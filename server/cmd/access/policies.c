@@ -5,6 +5,7 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "server/cmd/access/ask.h"
+#include "server/directory/minio_json.h"
 
 #define POLICY_FILE_BYTES_MAX (1u << 20)
 
@@ -20,8 +21,9 @@ static json_t *document_read(const char *path, enum dialect dialect) {
     return NULL;
   }
   const size_t mark = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-  const size_t flags = dialect == DIALECT_MINIO ? JSON_DISABLE_EOF_CHECK : JSON_REJECT_DUPLICATES;
-  json_t *doc = json_loadb(text + mark, len - mark, flags, &where);
+  json_t *doc = dialect == DIALECT_MINIO
+                    ? minio_json_load(slice_of(text + mark, len - mark), &where)
+                    : json_loadb(text + mark, len - mark, JSON_REJECT_DUPLICATES, &where);
   if (!doc && memchr(text, 0, len))
     cmd_misused("policy", "%s is not in UTF-8", path);
   else if (!doc)
@@ -58,10 +60,12 @@ int cmd_policy_list(const struct cmd_args *a) {
   if (a->json) print_json(doc);
   json_array_foreach(json_object_get(doc, "policies"), i, p) {
     if (a->json) break;
-    printf("%s (%s)\n", text_of(p, "name"),
-           flag_of(p, "builtin")      ? "built in"
-           : flag_of(p, "unreadable") ? "UNREADABLE: it denies everything"
-                                      : access_dialect_of(p));
+    const bool is_minio = strcmp(access_dialect_of(p), "minio") == 0;
+    printf("%s%s\n", text_of(p, "name"),
+           flag_of(p, "builtin")      ? " (built in)"
+           : flag_of(p, "unreadable") ? " (UNREADABLE: it denies everything)"
+           : is_minio                 ? " (minio)"
+                                      : "");
     access_print_warnings(p, text_of(p, "name"));
   }
   json_decref(doc);

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/directory/minio_json.h"
 #include "server/s3/request/answer.h"
 
 #define WORDS_BYTES 1024
@@ -180,18 +181,16 @@ void madmin_answer_encrypted(struct madmin_call *call, json_t *doc) {
 
 /* ---- the request ---- */
 
-/* As in MinIO, the last of a repeated field counts, and whatever follows the object is ignored. */
 static void read_json(struct madmin_call *call, struct slice text) {
   const struct slice mark = SLICE_LIT("\xEF\xBB\xBF"); /* mc sends a policy's file as it is. */
   json_error_t why = {.line = 1, .text = "an object is expected"};
   if (slice_starts_with(text, mark)) text = slice_of(text.data + mark.len, text.len - mark.len);
-  if (text.len)
-    call->body = json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, &why);
+  if (text.len) call->body = minio_json_load(text, &why);
   if (json_is_object(call->body))
     call->next(call);
   else
     madmin_refuse(call, MADMIN_BAD_JSON, "the body is no JSON object: line %d: %s", why.line,
-                  why.text);
+                  call->body ? "it is a list" : why.text);
 }
 
 static void read_with_key(struct madmin_call *call) {

@@ -27,6 +27,9 @@ static bool take_policy(json_t *in, json_t *policy, bool is_new) {
     return false;
   if (absent || madmin_document_inherits(policy, is_new))
     return json_object_set_new(in, "policy", json_string("readwrite")) == 0;
+  if (json_is_object(policy) && !madmin_document_field(policy, "Statement") &&
+      json_object_set_new(policy, "Statement", json_array()) < 0) /* It allows nothing. */
+    return false;
   char *text = json_dumps(policy, JSON_COMPACT | JSON_ENCODE_ANY);
   const bool taken = json_object_set_new(in, "policy", json_string(text)) == 0;
   free(text);
