@@ -106,3 +106,33 @@ export async function rights(person, page) {
   }
   assert.equal((await s3('GET', '/team/plan')).text, 'secret');
 }
+
+export async function dialects(person) {
+  await person.opens('moved', {});
+  await person.follow('Policies');
+  await person.press('New policy');
+  await person.field('Name').fill('moved');
+  const Statement = [{ Effect: 'Allow', Action: 's3:GetObjct', Resource: 'arn:aws:s3:::moved/*' }];
+  await person.field('Policy (JSON)').fill(JSON.stringify({ Version: '2012-10-17', Statement }));
+  await person.press('Create');
+  await person.sees('Saved, with warnings');
+  await person.confirm('Close');
+  await person.role('row', /^moved Statement 1.*s3:GetObjct/).waitFor();
+  await person.audit('warnings');
+  await person.press('Edit moved');
+  const editor = person.field('Policy (JSON)');
+  await editor.fill((await editor.inputValue()).replace('Objct', 'Object'));
+  await person.field('Dialect').selectOption('minio');
+  await person.confirm('Save');
+  await person.role('row', /^moved ?MinIO dialect Edit/).waitFor();
+
+  await person.follow('Users');
+  await person.press('New user');
+  await person.field('Name').fill('mover');
+  await person.field('Dialect').selectOption('minio');
+  await person.confirm('Create');
+  await person.sees('MinIO dialect', person.region('mover'));
+  await person.press('Delete mover');
+  await person.sees('A bucket policy that names this user will apply to any new user of the same name.');
+  await person.confirm('Delete');
+}

@@ -114,7 +114,7 @@ def test_a_user_is_made_anew_after_kofn_user_rm(c, root):
     assert add_user(root, "bert") is None
     kofn(c, "user", "rm", "bert")
     assert add_user(root, "bert") is None
-    assert Admin(c, "bert", SECRET).ask("GET", "user-info", accessKey="bert")["status"] == "enabled"
+    assert Admin(c, "bert", SECRET).ask("GET", "list-service-accounts") == {"accounts": None}
 
 
 def test_info_and_quota(c, root):
@@ -165,3 +165,32 @@ def test_the_rest_is_refused_by_name_and_the_bucket_minio_works(c, root):
         expect(root.send("PUT", "/minio/" + key, b"an object"), 200)
         assert expect(root.send("GET", "/minio/" + key), 200).body == b"an object"
     assert root.ask("GET", "info")["mode"] == "online"
+
+
+def test_restart_succeeds_and_stop_does_not(c, root):
+    assert root.ask("POST", "service", action="restart", type="2")["results"] == [{"host": c.hosts[0].id}]
+    assert root.ask("POST", "service", action="stop") == "NotImplemented"
+    assert add_user(root, "rita") is None
+    assert Admin(c, "rita", SECRET).ask("POST", "service", action="restart") == "AccessDenied"
+
+
+def test_a_built_in_policy_is_accepted_with_its_own_rights(root):
+    def write(name, *statements):
+        return root.ask("PUT", "add-canned-policy", {"Version": "2012-10-17", "Statement": statements}, name=name)
+
+    everything = allowing("s3:*")["Statement"][0]
+    assert write("consoleAdmin", everything, {"Sid": "", "Effect": "Allow", "Action": "admin:*"}) is None
+    assert write("readonly", *allowing("s3:GetObject", "s3:GetBucketLocation")["Statement"]) is None
+    for narrower in ({"Resource": "arn:aws:s3:::box/*"}, {"Effect": "Deny"}, {"Action": "s3:Get*"}, {"Action": [1]},
+                     {"condition": {"Bool": {"aws:SecureTransport": "true"}}}):
+        assert write("readwrite", everything | narrower) == "XMinioIAMActionNotAllowed"
+    assert write("consoleAdmin", everything) == "XMinioIAMActionNotAllowed" and b"another name" in root.answer.body
+
+
+def test_what_is_missing_has_minios_words(root):
+    for request, kind in (("GET group", "group"), ("PUT set-group-status", "group"), ("GET user-info", "user"),
+                          ("DELETE remove-user", "user"), ("GET info-canned-policy", "canned policy"),
+                          ("GET info-service-account", "service account"),
+                          ("DELETE delete-service-account", "service account")):
+        root.ask(*request.split(), group="absent", accessKey="absent", name="absent", status="enabled")
+        assert f"{kind} does not exist" in json.loads(expect(root.answer, 404).body)["Message"]

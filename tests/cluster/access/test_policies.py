@@ -53,7 +53,8 @@ def test_commands(c, work):
     for name in (anna, "ben"):
         kofn(c, "user", "add", name)
     assert "policy read: created" in kofn(c, "policy", "create", "read", file)
-    assert "policy read: changed" in kofn(c, "policy", "create", "read", "-", text=kofn(c, "policy", "show", "read"))
+    shown = kofn(c, "policy", "show", "read").stdout
+    assert "policy read: changed" in kofn(c, "policy", "create", "read", "-", text=shown)
     assert "line 2, column" in kofn(c, "policy", "create", "bad", "-", text='{\n"Statement": }', ends=2)
     assert "is built in" in kofn(c, "policy", "create", "readonly", file, ends=1)
     assert "is no admin action" in kofn(c, "policy", "create", "bad", "-", text=policy(deny("admin:Heel")), ends=1)
@@ -73,7 +74,8 @@ def test_commands(c, work):
                                                          "read,writeonly", anna]
     assert "groups: staff" in kofn(c, "user", "list")
     assert kofn(c, "policy", "explain", anna, "s3:GetObject", "arn:aws:s3:::box/a", host=2) == (
-        "allowed: statement 1 (Read) of policy read, through group staff, allows s3:GetObject\n")
+        "allowed: statement 1 (Read) of policy read, through group staff, allows s3:GetObject\n"
+        "dialects: user aws, policy aws, bucket aws\n")
     assert kofn(c, "policy", "explain", "ben", "getobject", "box/a").startswith("denied: no policy, ownership or ACL")
     assert kofn(c, "policy", "explain", "root", "admin:Heal").startswith("allowed: root")
     for words, fault in ((("explain", anna, "s3:GetObject", "box"), "is about an object"),
