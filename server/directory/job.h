@@ -81,8 +81,8 @@ bool job_take_label(struct job *j, const char *field, char *out, size_t cap);
 bool job_take_flag(struct job *j, const char *field, bool *out);
 /* Takes the results of parsing a policy. It stands in policies.c. */
 bool job_check_policy(struct job *j, int err, const char *why, const struct policy *parsed);
-/* Adds "dialect" and any "warnings" about a policy's text to `entry`, and returns `entry`. It stands
- * in policies.c. */
+/* Adds "dialect" and any "warnings" about a policy's text to `entry`, and returns `entry`. It
+ * stands in policies.c. */
 json_t *job_describe_policy(struct job *j, json_t *entry, const char *text, enum dialect dialect);
 /* Replaces *dialect if the request names one, and checks that all hosts know the result. */
 bool job_take_dialect(struct job *j, enum dialect *dialect);

@@ -6,7 +6,7 @@
 
 #include "config/base/base.h"
 
-/* Returns a field as MinIO finds it: the last of that name, in any case. A null counts as absent. */
+/* Returns a field as MinIO finds it: the last of that name, in any case. A null is absent. */
 json_t *madmin_document_field(json_t *object, const char *name);
 /* Returns whether an inline policy leaves a service account all rights of its user. MinIO's test
  * for a new account is stricter than that for a change. */

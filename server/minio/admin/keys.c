@@ -27,8 +27,10 @@ static bool take_policy(json_t *in, json_t *policy, bool is_new) {
     return false;
   if (absent || madmin_document_inherits(policy, is_new))
     return json_object_set_new(in, "policy", json_string("readwrite")) == 0;
-  if (json_is_object(policy) && !madmin_document_field(policy, "Statement") &&
-      json_object_set_new(policy, "Statement", json_array()) < 0) /* It allows nothing. */
+  /* Any other document without statements allows nothing. The parser wants a Version in it. */
+  const json_t *statements = madmin_document_field(policy, "Statement");
+  if (json_is_object(policy) && !json_is_object(statements) && json_array_size(statements) == 0 &&
+      json_object_set_new(policy, "Version", json_string("2012-10-17")) < 0)
     return false;
   char *text = json_dumps(policy, JSON_COMPACT | JSON_ENCODE_ANY);
   const bool taken = json_object_set_new(in, "policy", json_string(text)) == 0;

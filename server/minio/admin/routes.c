@@ -132,11 +132,11 @@ static void route_authorize(struct madmin_call *call) {
   route->run(call);
 }
 
-/* Decrypting is costly, so it comes before the verdict only if a condition may need the body. */
+/* Decrypting is costly, so it comes before the verdict only if the caller may set an expiry. */
 static void route_has_body(struct s3_op *op, struct slice body) {
   struct madmin_call *call = madmin_call_new(op);
   if (!call) return;
-  if (route_of(op)->expiry && s3_identity_keys_used(op->identity) != 0)
+  if (route_of(op)->expiry && !s3_identity_is_limited(op->identity))
     madmin_read_encrypted(call, route_authorize);
   else
     route_authorize(call);

@@ -75,7 +75,7 @@ def test_a_user_manages_only_itself(c, root):
     assert json.loads(anna.answer.body)["Message"] == "Access Denied."
     for method, name in (("GET", "info-service-account"), ("POST", "update-service-account"),
                          ("DELETE", "delete-service-account")):
-        assert anna.ask(method, name, accessKey=of_root["accessKey"]) == "XMinioInvalidIAMCredentials"
+        assert anna.ask(method, name, sealed={}, accessKey=of_root["accessKey"]) == "XMinioInvalidIAMCredentials"
     assert anna.ask("PUT", "add-service-account", sealed={"targetUser": c.access_key}) == "AccessDenied"
     # A body that is no envelope shows that the refusal comes before any key is derived.
     for request in ("GET info", "GET get-bucket-quota", "PUT set-bucket-quota", "PUT add-user", "GET list-users",

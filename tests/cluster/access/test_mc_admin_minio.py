@@ -58,8 +58,8 @@ def user(store, name, document=None):
 
 
 def account(store, name, **fields):
-    assert succeeds(Admin(store), "PUT", "add-service-account",
-                    sealed={"accessKey": name, "secretKey": SECRET, **fields}), name
+    root, body = Admin(store), {"accessKey": name, "secretKey": SECRET, **fields}
+    assert succeeds(root, "PUT", "add-service-account", sealed=body), (name, root.answer.body)
     return Admin(store, name, SECRET)
 
 
