@@ -314,9 +314,33 @@ static void parts_read(struct job *job) {
     parts_compare(job);
 }
 
+/* Another store may drop or reword a header, as MinIO does with Expires. Only where the target keeps
+ * no versions is an object sent again for its metadata. */
+static void headers_differ(struct job *job, unsigned groups) {
+  char names[256];
+  facts_differing_headers(written(&job->facts[SOURCE]), written(&job->facts[TARGET]), names,
+                          sizeof names);
+  const bool lasts =
+      groups == FACTS_HEADERS && !traits_of(job->copy, TARGET)->exact &&
+      (!(newest_only(job->copy) || job_key_is_folder(job)) || strcmp(names, "expires") == 0);
+  if (lasts)
+    job_report(job, COPY_UNSUPPORTED, "the target has not kept this metadata as it was sent: %s",
+               names);
+  else
+    job_report(job, COPY_DIFFERS, "the two differ in the metadata: %s", names);
+  job_end_step(job, STEP_DONE);
+}
+
+/* An import leaves out a checksum that the copy's bytes and parts do not give. */
+static bool checksum_was_left_out(const struct job *job) {
+  return !job->copy->replica && facts_checksum(written(&job->facts[SOURCE])).value.data &&
+         !facts_checksum(written(&job->facts[TARGET])).value.data;
+}
+
 static void pair_compare(struct job *job) {
   const bool exact = traits_of(job->copy, TARGET)->exact;
-  const unsigned groups = pair_differences(job, write_groups(job) | (exact ? FACTS_CHECKSUM : 0));
+  const unsigned groups = pair_differences(
+      job, write_groups(job) | (exact && !checksum_was_left_out(job) ? FACTS_CHECKSUM : 0));
   uint64_t size = 0;
   if (xml_number(job_fact(job, TARGET, "content-length"), INT64_MAX, &size) == 0 &&
       size != job->version[SOURCE]->size)
@@ -325,6 +349,8 @@ static void pair_compare(struct job *job) {
     pair_differs(job, "their ETag");
   else if (copy_is_in_clear(job))
     pair_differs(job, "their encryption");
+  else if (groups & FACTS_HEADERS)
+    headers_differ(job, groups);
   else if (groups)
     pair_differs(job, facts_group_words(groups));
   else if (exact)
@@ -341,6 +367,9 @@ static bool target_has_another(const struct job *job) {
 }
 
 static void target_described(struct job *job) {
+  if (job->facts[TARGET].len && checksum_was_left_out(job))
+    job_report(job, COPY_NOTE,
+               "the copy has no checksum; an import leaves out one that does not fit the bytes");
   if (job->facts[TARGET].len == 0 || (job->copy->replica && target_has_another(job)))
     check_missing(job);
   else if (job->copy->mode == COPY_WRITE)

@@ -99,6 +99,8 @@ struct copy {
   /* May be NULL. Returns whether a version that the target lacks has `arrived` in an earlier run.
    * It is then a conflict, and is not copied again. */
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
+  /* May be NULL. Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
+  void (*key_used)(struct copy *copy, struct slice name);
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */

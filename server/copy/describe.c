@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "server/copy/write.h"
 #include "server/xml/read.h"
 
 static bool has_no_such_thing(const struct remote_call *call) {
@@ -13,6 +14,8 @@ static bool has_no_such_thing(const struct remote_call *call) {
 }
 
 static void describe_end(struct job *job) {
+  if (job->side == SOURCE && job->copy->key_used && job_fact(job, SOURCE, FACT_SSE).data)
+    job->copy->key_used(job->copy, write_key_name(job));
   if (!job->facts[job->side].failed) {
     job->then(job);
     return;

@@ -103,6 +103,10 @@ enum outcome job_outcome(struct job *job, const struct ask *ask) {
     job_report_failure(job, ask);
     return STEP_DONE;
   }
+  if (ask->side == TARGET && job->checksum_is_spare && !job->copy->replica &&
+      (code_in(call, " BadDigest ") ||
+       (call->status == 400 && strcasestr(call->words, "checksum"))))
+    return STEP_RESEND;
   if (code_in(call, " BadDigest XAmzContentChecksumMismatch ")) {
     snprintf(job->words, sizeof job->words, "its bytes do not match the source's ETag or checksum");
     return STEP_SUSPECT;
@@ -170,6 +174,8 @@ void job_clear(struct job *job) {
     job->facts[side] = (struct byte_writer){NULL};
     layout_free(&job->layout[side]);
   }
+  job->checksum_is_spare = false;
+  job->checksum_refusals = 0;
   job->beneath = (struct slice){0};
   byte_writer_free(&job->bytes);
   remote_call_reset(&job->ask.call);

@@ -14,6 +14,7 @@ enum outcome {
   STEP_STOP,    /* No later version may be written. That has been reported. */
   STEP_AGAIN,   /* The key is to be listed again. job->words say why. */
   STEP_SUSPECT, /* Likewise, but if that does not help, only this version is left behind. */
+  STEP_RESEND, /* The target may have refused only the checksum. The version is to be sent again. */
 };
 
 struct part {
@@ -43,6 +44,8 @@ struct job {
   struct layout layout[2];
   struct slice beneath;     /* the id of the newer version that it goes beneath, or empty */
   struct byte_writer bytes; /* of a small object, or a document that is being sent */
+  bool checksum_is_spare; /* It is being sent with a checksum, and its ETag checks the bytes too. */
+  unsigned checksum_refusals;
 
   /* The id of the copy of the "null" version, if a long history has been searched for it, or "". */
   char null_copy[JOB_ID_BYTES];

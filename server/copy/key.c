@@ -532,6 +532,12 @@ static void key_stop(struct key *k) {
 /* Returns false if the job pauses. */
 static bool key_take_outcome(struct key *k) {
   struct job *job = &k->job;
+  if (job->outcome == STEP_RESEND) {
+    job->bytes_done = k->bytes_before - job->version[SOURCE]->size;
+    k->in_step = true;
+    send_again(job);
+    return false;
+  }
   if (job->wrote) k->tries = k->suspicions = 0;
   job->wrote = false;
   if (job->outcome == STEP_DONE && k->unasked && job->was_present) key_begin_again(k);

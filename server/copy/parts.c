@@ -268,6 +268,9 @@ static void upload_create(void *arg) {
   struct upload *u = arg;
   struct job *job = u->job;
   struct remote_call *call = parts_address(job, &job->ask, NULL, 0);
+  uint8_t md5[MD5_LEN];
+  job->checksum_is_spare =
+      u->checksum.value.data && write_etag_digest(job, md5) && (!u->own_parts || u->checks_whole);
   job_mark_import(job, call);
   write_describe(job, call);
   if (u->checksum.value.data) {

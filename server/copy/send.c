@@ -28,6 +28,7 @@ static bool put_prepare(struct job *job, struct ask *ask, const uint8_t *md5) {
   uint8_t stated[MD5_LEN];
   char text[CHECKSUM_TEXT_MAX + 1];
   const bool is_md5 = write_etag_digest(job, stated);
+  job->checksum_is_spare = is_md5 && checksum.value.data;
   write_describe(job, call);
   write_identify(job, call, !is_md5);
   if (checksum.value.data) remote_call_header(call, checksum_header(checksum.kind), checksum.value);
@@ -164,6 +165,14 @@ void send_version(struct job *job) {
     write_identify(job, ask_prepare(&job->ask, job->copy, TARGET, job->key), false);
     job_send(job, REMOTE_DELETE, put_answered);
   }
+}
+
+void send_again(struct job *job) {
+  job->checksum_refusals++;
+  job->checksum_is_spare = false;
+  layout_free(&job->layout[SOURCE]);
+  byte_writer_free(&job->bytes);
+  send_version(job);
 }
 
 /* ---- deletions ---- */

@@ -6,6 +6,8 @@
 
 /* Writes the source's version at hand, unless it is unwanted. */
 void send_version(struct job *job);
+/* Reads and sends it once more after STEP_RESEND. */
+void send_again(struct job *job);
 /* Deletes the target's version at hand, or its key, once the source has confirmed that it is gone.
  * It only reports the version if it may not delete. */
 void send_deletion(struct job *job);

@@ -14,8 +14,16 @@ bool write_etag_digest(const struct job *job, uint8_t ret_md5[MD5_LEN]) {
   return !is_kms(job) && etag_digest(job_fact(job, SOURCE, "etag"), ret_md5);
 }
 
+/* MinIO's CopyObject keeps the checksum of an upload's parts on a copy that has no parts. Any other
+ * wrong checksum shows in the target's refusals, of which one may be due to a bad transfer. */
+static bool checksum_is_wrong(const struct job *job) {
+  return job->checksum_refusals >= 2 || (facts_checksum(written(&job->facts[SOURCE])).composite &&
+                                         !etag_parts(job_fact(job, SOURCE, "etag")));
+}
+
 struct stated_checksum write_checksum(const struct job *job) {
-  if (!traits_of(job->copy, TARGET)->exact) return (struct stated_checksum){.composite = false};
+  if (!traits_of(job->copy, TARGET)->exact || checksum_is_wrong(job))
+    return (struct stated_checksum){.composite = false};
   return facts_checksum(written(&job->facts[SOURCE]));
 }
 
@@ -34,8 +42,7 @@ unsigned write_groups(const struct job *job) {
   return groups;
 }
 
-/* Returns the name at the end of an ARN. */
-static struct slice key_name(const struct job *job) {
+struct slice write_key_name(const struct job *job) {
   struct slice id = job_fact(job, SOURCE, FACT_KMS_KEY);
   if (!slice_starts_with(id, SLICE_LIT("arn:"))) return id;
   size_t at = id.len;
@@ -45,7 +52,7 @@ static struct slice key_name(const struct job *job) {
 
 void write_describe(const struct job *job, struct remote_call *call) {
   const bool exact = traits_of(job->copy, TARGET)->exact;
-  const struct slice key = key_name(job), redirect = job_fact(job, SOURCE, FACT_REDIRECT);
+  const struct slice key = write_key_name(job), redirect = job_fact(job, SOURCE, FACT_REDIRECT);
   facts_put(written(&job->facts[SOURCE]), write_groups(job), &call->headers);
   if (redirect.data && !exact) remote_call_header(call, FACT_REDIRECT, redirect);
   if (!job_fact(job, SOURCE, FACT_SSE).data) return;
@@ -83,7 +90,7 @@ void write_identify(const struct job *job, struct remote_call *call, bool with_e
 /* An object whose key the target lacks gets the target's first key. */
 enum outcome write_judge(struct job *job, const struct ask *ask) {
   struct copy_state *s = job->copy->state;
-  const struct slice key = key_name(job);
+  const struct slice key = write_key_name(job);
   if (strcmp(ask->call.code, "KMS.NotFoundException") != 0 || !key.len)
     return job_outcome(job, ask);
   snprintf(s->unknown_key, sizeof s->unknown_key, "%.*s", (int)key.len, key.data);
@@ -104,5 +111,8 @@ void write_committed(struct job *job, const struct remote_call *call) {
   }
   if (traits_of(copy, TARGET)->exact && job_fact(job, SOURCE, FACT_REDIRECT).data)
     job_report(job, COPY_NOTE, "its website redirect is left out");
+  if (traits_of(copy, TARGET)->exact && checksum_is_wrong(job))
+    job_report(job, COPY_NOTE,
+               "its checksum at the source is not that of its bytes, and is left out");
   if (copy->arrived) copy->arrived(copy, &version);
 }

@@ -11,6 +11,8 @@
 bool write_etag_digest(const struct job *job, uint8_t ret_md5[MD5_LEN]);
 /* Returns the source's checksum, if the target is to get it. */
 struct stated_checksum write_checksum(const struct job *job);
+/* Returns the name of the source's KMS key, without the rest of an ARN. It may be empty. */
+struct slice write_key_name(const struct job *job);
 /* Returns the groups of facts that the target is to get. */
 unsigned write_groups(const struct job *job);
 

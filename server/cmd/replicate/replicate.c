@@ -350,7 +350,7 @@ static void causes_advise(const struct causes *c, const json_t *target) {
   else if (c->differs)
     sentence_add(&s,
                  "`kofn replicate resync %s` sends tags and locks again, but shortens no lock; if "
-                 "an object's bytes differ, write it anew",
+                 "an object's bytes or metadata differ, write it anew",
                  bucket);
   else
     sentence_add(&s, "copying again will not change that, for the reasons above");

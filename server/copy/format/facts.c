@@ -251,16 +251,38 @@ static bool facts_have(struct slice facts, struct slice name, struct slice value
   return false;
 }
 
+static bool fact_is_lacked(struct slice facts, struct slice name, struct slice value) {
+  if (group_of(name) == FACTS_HOLD && http_slice_is(value, "off")) return false;
+  if (slice_eq(name, SLICE_LIT("content-type")) && http_slice_is(value, "binary/octet-stream"))
+    return false; /* It is what a store says of an object without a type. */
+  return !facts_have(facts, name, value);
+}
+
 static unsigned facts_lack(struct slice facts, struct slice of, unsigned groups) {
   unsigned lacking = 0;
   for (struct slice name, value; remote_headers_next(&of, &name, &value);) {
     const unsigned group = group_of(name) & groups;
-    if (group == FACTS_HOLD && http_slice_is(value, "off")) continue;
-    if (slice_eq(name, SLICE_LIT("content-type")) && http_slice_is(value, "binary/octet-stream"))
-      continue; /* It is what a store says of an object without a type. */
-    if (group && !facts_have(facts, name, value)) lacking |= group;
+    if (group && fact_is_lacked(facts, name, value)) lacking |= group;
   }
   return lacking;
+}
+
+static bool header_is_lacked(struct slice facts, struct slice of, struct slice header) {
+  for (struct slice name, value; remote_headers_next(&of, &name, &value);)
+    if (slice_eq(name, header) && fact_is_lacked(facts, name, value)) return true;
+  return false;
+}
+
+void facts_differing_headers(struct slice a, struct slice b, char *out, size_t cap) {
+  out[0] = 0;
+  for (unsigned of_b = 0; of_b < 2; of_b++)
+    for (struct slice lines = of_b ? b : a, name, value;
+         remote_headers_next(&lines, &name, &value);) {
+      const size_t len = strlen(out);
+      if (group_of(name) == FACTS_HEADERS && fact_is_lacked(of_b ? a : b, name, value) &&
+          !(of_b && header_is_lacked(b, a, name)))
+        snprintf(out + len, cap - len, "%s%.*s", len ? ", " : "", (int)name.len, name.data);
+    }
 }
 
 /* A store may add a checksum of its own, and may or may not show the count of parts. */

@@ -41,6 +41,8 @@ bool facts_add_acl_xml(struct byte_writer *facts, struct slice xml);
 void facts_put(struct slice facts, unsigned groups, struct byte_writer *headers);
 /* Returns those of `groups` in which the two differ. */
 unsigned facts_differ(struct slice a, struct slice b, unsigned groups);
+/* Writes the names of the FACTS_HEADERS in which the two differ, as many as fit. */
+void facts_differing_headers(struct slice a, struct slice b, char *out, size_t cap);
 /* Names the first of some groups, such as "the tags". */
 const char *facts_group_words(unsigned groups);
 /* Writes the document of PutObjectTagging. */

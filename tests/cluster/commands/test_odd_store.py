@@ -7,6 +7,7 @@ import xml.etree.ElementTree as ET
 
 import pytest
 
+import checksums
 import sites
 from cluster import Cluster
 from odd_store import SSE, Bucket, Handler, Version, odd_store
@@ -89,6 +90,26 @@ def test_what_cannot_be_copied_is_named(c, odd):
         ("failed", "large"), ("failed", "parts"), ("failed", "small"), ("unsupported", "secret")]
     assert_imported(c, "bad", good)
     assert [e.text for e in ET.fromstring(c.request("GET", "/bad?uploads").body).findall(".//{*}Key")] == ["client"]
+
+
+def test_a_wrong_checksum_is_left_out_if_the_etag_is_right(c, odd):
+    bucket = odd.buckets.setdefault("sums", Bucket())
+    for algorithm in checksums.ALGORITHMS:
+        for shape, parts in (("small", [b"x"]), ("large", [bytes(300_000)]), ("parts", [b"x", b"y"])):
+            bucket.add(Version(f"{algorithm}-{shape}-full", parts, checksums.full(algorithm, b"other")))
+            bucket.add(Version(f"{algorithm}-{shape}-composite", parts, checksums.composite(algorithm, [b"a", b"b"])))
+    bucket.add(Version("malformed", [b"x"], {checksums.header("CRC32"): "!" * 8}))
+    notes = sorted(("note", v.key) for v in bucket.versions)
+    bucket.add(Version("right", [b"x"], checksums.sent("SHA256", b"x")))
+    assert run(c, odd, "sums") == notes == run(c, odd, "sums", "--verify=bytes")
+    assert checksums.stored(c, "right") == checksums.full("SHA256", b"x")
+
+    wrong, other = checksums.full("CRC32", b"other"), hashlib.md5(b"other").hexdigest()
+    bad = [bucket.add(Version("bad", [b"x"], wrong, etag=other)),
+           bucket.add(Version("bad-parts", [b"x", b"y"], wrong, etag=f"{other}-2")),
+           bucket.add(Version("no-md5", [b"x"], wrong | {SSE: "aws:kms"}))]
+    assert run(c, odd, "sums", ends=1) == [("failed", v.key) for v in bad] + notes
+    assert [c.head("sums", v.key).status for v in bad] == [404] * 3
 
 
 def test_a_key_with_more_versions_than_a_window(c, odd):

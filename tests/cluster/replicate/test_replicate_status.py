@@ -145,6 +145,19 @@ def test_a_clear_object_is_no_copy_of_an_encrypted_one(work):
 
 @real_minio.needed
 @pytest.mark.unshare("--net")
+def test_a_header_that_the_target_drops_is_named(work):
+    with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
+        minio_as_remote(c, minio)
+        kofn(c, "bucket", "create", B, "--versioning")
+        expect(c.put(B, "k", "x", headers={"Expires": "0"}), 200)
+        kofn(c, "replicate", "add", B, "far")
+        wait(c)
+        said = kofn(c, "replicate", "verify", ends=1)
+        assert "as it was sent: expires\n" in said and "resync" not in said
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
 def test_the_rights_that_the_manual_lists(work):
     pair = "copier", "a secret of the copier"
     actions = ["s3:Get*", "s3:List*", "s3:PutObject*", "s3:DeleteObject", "s3:AbortMultipartUpload"]
