@@ -65,9 +65,7 @@ static bool is_key_policy(const char *text) {
 #define POLICY_NAME \
   .valid = link_name_valid, .wants = "a name of 1 to 128 of A-Z a-z 0-9 . _ - @ + = :"
 #define USER_OR_ID .valid = is_user_or_id, .wants = "the name or canonical id of a user"
-#define BUCKET_NAME   \
-  .valid = is_bucket, \
-  .wants = "a name of 3 to 63 of a-z 0-9 . - between a letter or digit at each end"
+#define BUCKET_NAME .valid = is_bucket, .wants = "a name of " S3_BUCKET_NAME_RULE
 #define SHORT_NAME .valid = is_name, .wants = "a name of up to 63 bytes"
 #define DISPLAY .usual = "", .valid = is_display, .wants = "up to 128 bytes in one line"
 #define ENABLED "enabled", CATALOG_BOOL, .usual = "true"

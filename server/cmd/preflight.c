@@ -104,8 +104,7 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
   for (const struct config_bucket *b = s->buckets; b < s->buckets + s->bucket_count; b++)
     if (!s3_bucket_name_valid(slice_str(b->name)))
       return say(ret_error,
-                 "buckets: no bucket can be called \"%s\": a name has 3 to 63 of a-z 0-9 . - with "
-                 "a letter or digit at each end, and is no IP address",
+                 "buckets: no bucket can be called \"%s\": a name has " S3_BUCKET_NAME_RULE,
                  b->name);
   for (unsigned i = 0; i < s->provider_count; i++) {
     const struct config_provider *p = &s->providers[i];

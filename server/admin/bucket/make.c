@@ -127,10 +127,9 @@ static void make_body(void *arg, int err, size_t len) {
   op->wanted =
       (struct s3_new_bucket){.pool = (unsigned)found, .versioning = versioning, .lock = lock};
   if (!s3_bucket_name_valid(slice_str(op->name)))
-    make_refuse(op, 400,
-                admin_words("no bucket can be called `%.70s`: a name has 3 to 63 of a-z 0-9 . - "
-                            "with a letter or digit at each end, and is no IP address",
-                            op->name));
+    make_refuse(
+        op, 400,
+        admin_words("no bucket can be called `%.70s`: a name has " S3_BUCKET_NAME_RULE, op->name));
   else if (dialect && dialect_parse(slice_str(dialect), &op->wanted.dialect) < 0)
     make_refuse(op, 400, admin_words("the dialect is aws or minio, not `%.64s`", dialect));
   else if (found < 0)

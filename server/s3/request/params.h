@@ -26,5 +26,9 @@ _must_check_ int s3_params_parse(struct s3_op *op);
 struct slice s3_param(const struct s3_op *op, const char *name);
 
 bool s3_bucket_name_valid(struct slice name);
+/* That rule for a message, behind "a name has". */
+#define S3_BUCKET_NAME_RULE                                                                       \
+  "3 to 63 of a-z 0-9 . - with a letter or digit at each end and around each dot; IP addresses, " \
+  "the prefix xn-- and the suffix -s3alias are reserved"
 
 #endif
