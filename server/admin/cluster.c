@@ -77,13 +77,18 @@ static json_t *s3_json(const struct config *s) {
                             (int)(strrchr(named, ':') - named), named, port);
   json_t *url =
       s->server.console_share_url ? admin_text(s->server.console_share_url) : json_incref(own);
-  json_t *keys = json_array(), *webhooks = json_array();
+  json_t *keys = json_array(), *webhooks = json_array(), *formats = json_object();
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     json_array_append_new(keys, admin_text(s->encryption.keys[i].name));
-  for (unsigned i = 0; i < s->webhook_count; i++)
+  for (unsigned i = 0; i < s->webhook_count; i++) {
     json_array_append_new(webhooks, admin_text(s->webhooks[i].name));
-  return json_pack("{s:o, s:o, s:o, s:o, s:o}", "url", url, "own_url", own, "region",
-                   admin_text(s->server.region), "encryption_keys", keys, "webhooks", webhooks);
+    json_object_set_new(formats, s->webhooks[i].name, admin_text(s->webhooks[i].format));
+  }
+  return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o}", "url", url, "own_url", own, "region",
+                   admin_text(s->server.region), "encryption_keys", keys, "webhooks", webhooks,
+                   "webhook_formats", formats, "encryption_automatic", s->encryption.automatic,
+                   "cors_origins",
+                   admin_text(s->server.cors_origins ? s->server.cors_origins : ""));
 }
 
 /* ---- the route ---- */

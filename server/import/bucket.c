@@ -115,12 +115,11 @@ static void encryption_read(struct import_bucket *b, const char *field,
     json_object_del(rule, "blocked_types");
   }
   if (strncmp(key, KMS_ARN, strlen(KMS_ARN)) == 0) key += strlen(KMS_ARN);
+  if (catalog_text(rule, "algorithm")[0]) import_use(b->found, b->found->kms_keys, slice_str(key));
   if (import_list_has(b->keys, slice_str(key))) {
     import_put(b->found, rule, "key", json_string(key));
   } else if (key[0]) {
-    import_note(b->found, CATALOG_BUCKETS, b->name,
-                "encryption.keys has no key named %s, so the first one takes its place", key);
-    json_object_del(rule, "key");
+    json_object_del(rule, "key"); /* needs.h names it. */
   }
 }
 
@@ -175,6 +174,9 @@ static void notification_read(struct import_bucket *b, const struct xml_node *no
     if (value) import_put(b->found, rule, prefix ? "prefix" : "suffix", string_of(value->text));
   }
   const struct slice webhook = catalog_rule_webhook(rule);
+  /* A webhook cannot stand in for MinIO's other targets, such as Kafka. */
+  if (!b->of_minio || strstr(catalog_text(rule, "webhook"), ":webhook"))
+    import_use(b->found, b->found->webhooks, webhook);
   if (!import_list_has(b->webhooks, webhook))
     LEAVE(b, "%s is left out: the configuration has no webhook `%.*s`", what, TEXT(webhook));
   else if (json_array_size(json_object_get(rule, "events")))

@@ -12,12 +12,14 @@
 
 int import_found_open(struct import_found *f) {
   *f = (struct import_found){catalog_new(), catalog_new(), json_object(), json_object(),
-                             json_object()};
-  return f->catalog && f->named && f->left && f->notes && f->warnings ? 0 : -ENOMEM;
+                             json_object(), json_object(), json_object()};
+  return f->catalog && f->named && f->left && f->notes && f->warnings && f->kms_keys && f->webhooks
+             ? 0
+             : -ENOMEM;
 }
 
 void import_found_close(struct import_found *f) {
-  json_t *all[] = {f->catalog, f->named, f->left, f->notes, f->warnings};
+  json_t *all[] = {f->catalog, f->named, f->left, f->notes, f->warnings, f->kms_keys, f->webhooks};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *f = (struct import_found){0};
 }
@@ -25,6 +27,11 @@ void import_found_close(struct import_found *f) {
 void import_put(struct import_found *f, json_t *into, const char *name, json_t *value) {
   if (name ? json_object_set_new(into, name, value) : json_array_append_new(into, value))
     f->err = -ENOMEM;
+}
+
+void import_use(struct import_found *f, json_t *names, struct slice name) {
+  const char *text = name.len ? (const char *)name.data : "";
+  if (json_object_setn_new_nocheck(names, text, name.len, json_true()) < 0) f->err = -ENOMEM;
 }
 
 /* ---- remarks ---- */
@@ -194,7 +201,7 @@ void import_drop(struct import_found *f, enum catalog_section section, const cha
 }
 
 /* A name may have dots too, so the path "buckets.a.b" is tried as a field first. */
-bool import_drop_problem(struct import_found *f, const json_t *problem) {
+bool import_drop_problem(struct import_found *f, const json_t *problem, bool anyway) {
   const char *where = catalog_text(problem, "where"), *cause = catalog_text(problem, "cause");
   char name[CATALOG_WORDS_BYTES];
   for (unsigned n = 0; n < CATALOG_SECTIONS; n++) {
@@ -208,10 +215,11 @@ bool import_drop_problem(struct import_found *f, const json_t *problem) {
     if (dot && !json_object_get(entry, dot + 1) && catalog_entry(f->named, s, where + len + 1))
       *TAKE(dot) = '.';
     if (!catalog_entry(f->named, s, name)) return false;
-    if (dot && may_lack(s, dot + 1)) {
+    if (dot && (may_lack(s, dot + 1) ||
+                (anyway && s == CATALOG_BUCKETS && json_object_get(entry, dot + 1)))) {
       import_leave(f, s, name, "%s: %s", dot + 1, cause);
       json_object_del(entry, dot + 1);
-    } else if (s == CATALOG_BUCKETS) {
+    } else if (s == CATALOG_BUCKETS && !anyway) {
       return false;
     } else if (catalog_entry(f->catalog, s, name)) {
       import_drop(f, s, name, NULL, cause);

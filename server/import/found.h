@@ -20,8 +20,10 @@ struct import_found {
    * The value is false for an entry that kofn cannot take. */
   json_t *named;
   /* These hold {"kind", "name", "why"}, each once. A note says what kofn has in another form. A
-   * warning is about a policy that kofn has just as the source does. */
+   * warning is about a policy that means the same on both sides. */
   json_t *left, *notes, *warnings;
+  /* the sets of names that the source uses; the key "" stands for any key */
+  json_t *kms_keys, *webhooks;
   int err; /* the first -ENOMEM; the caller checks it at the end */
 };
 
@@ -37,6 +39,8 @@ void import_warn(struct import_found *f, enum catalog_section section, const cha
                  const char *fmt, ...) _printf_(4, 5);
 /* Takes `value`, and sets a member of `into`, or appends to it if `name` is NULL. */
 void import_put(struct import_found *f, json_t *into, const char *name, json_t *value);
+/* Adds a name to f->kms_keys or f->webhooks. */
+void import_use(struct import_found *f, json_t *names, struct slice name);
 bool import_list_has(const json_t *list, struct slice text);
 
 /* Returns the entry in the catalog's one form, or NULL with the fault of its field. `field` is ""
@@ -55,7 +59,7 @@ void import_add(struct import_found *f, enum catalog_section section, const char
 void import_drop(struct import_found *f, enum catalog_section section, const char *name,
                  const json_t *spared, const char *why);
 /* Leaves out what a problem of a plan names. It returns false if the objects cannot be copied
- * without that, or if the problem names no entry. */
-bool import_drop_problem(struct import_found *f, const json_t *problem);
+ * without that, or if the problem names no entry. With `anyway`, only the latter counts. */
+bool import_drop_problem(struct import_found *f, const json_t *problem, bool anyway);
 
 #endif

@@ -77,7 +77,7 @@ static json_t *policy_link(struct export *e, const char *name) {
     memcpy(other + strlen(other), "_", 2);
   if (!catalog_entry(e->f->named, CATALOG_POLICIES, other)) {
     entry_add(e, CATALOG_POLICIES, other, json_incref(own));
-    import_note(e->f, CATALOG_POLICIES, name,
+    import_warn(e->f, CATALOG_POLICIES, name,
                 "the source has redefined this built-in policy, so its holders get %s", other);
   }
   return json_string(other);

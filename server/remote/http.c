@@ -29,7 +29,7 @@ struct http_remote {
   struct url url;
   bool virtual_host;
   struct signer signer;
-  char *texts[3]; /* of the signer */
+  char *texts[3]; /* the access key, its secret and the token */
   BIO *ca;        /* NULL: the system's certificates */
   uint64_t stall_ms;
   struct list attempts;
@@ -216,6 +216,17 @@ static bool attempt_headers(struct attempt *a, struct byte_writer *lines) {
   return good;
 }
 
+static bool attempt_sign(struct attempt *a, struct slice target, struct byte_writer *lines) {
+  struct http_remote *r = a->remote;
+  const struct remote_caller *caller = a->call->caller;
+  if (caller && !caller->access_key) return !lines->failed;
+  r->signer.access_key = caller ? caller->access_key : r->texts[0];
+  r->signer.secret_key = caller ? caller->secret_key : r->texts[1];
+  r->signer.session_token = caller ? NULL : r->texts[2];
+  return sign_request(&r->signer, remote_method_name(a->call->method), target,
+                      env_wall_ms(env_of(r)), lines);
+}
+
 #define SET(option, value) (libcurl.easy_setopt(a->easy, CURLOPT_##option, value) == CURLE_OK)
 
 /* Objects go without a SHA-256, which would cost more than all else. They have their MD5. */
@@ -239,9 +250,7 @@ static bool attempt_address(struct attempt *a) {
     remote_headers_add(&lines, SLICE_LIT("x-amz-content-sha256"),
                        slice_str(body_length(call) ? SIGV4_UNSIGNED_PAYLOAD : SIGV4_EMPTY_SHA256));
     if (call->headers.len) put_bytes(&lines, slice_of(call->headers.data, call->headers.len));
-    good = sign_request(&r->signer, remote_method_name(call->method),
-                        slice_of(url.data + target_at, url.len - target_at - 1),
-                        env_wall_ms(env_of(r)), &lines) &&
+    good = attempt_sign(a, slice_of(url.data + target_at, url.len - target_at - 1), &lines) &&
            attempt_headers(a, &lines) && SET(URL, url.data) && SET(HTTPHEADER, a->headers);
   }
   byte_writer_free(&url);
@@ -371,9 +380,9 @@ static int http_configure(struct http_remote *r, const struct remote_config *con
 
   const bool token = config->session_token && config->session_token[0];
   r->signer.region = region;
-  r->signer.access_key = r->texts[0] = strdup(config->access_key);
-  r->signer.secret_key = r->texts[1] = strdup(config->secret_key);
-  if (token) r->signer.session_token = r->texts[2] = strdup(config->session_token);
+  r->texts[0] = strdup(config->access_key);
+  r->texts[1] = strdup(config->secret_key);
+  if (token) r->texts[2] = strdup(config->session_token);
   if (!r->texts[0] || !r->texts[1] || (token && !r->texts[2]) || !multi_open(&r->multi))
     return -ENOMEM;
   return 0;

@@ -34,6 +34,11 @@ enum remote_method { REMOTE_GET, REMOTE_HEAD, REMOTE_PUT, REMOTE_POST, REMOTE_DE
 struct remote;
 struct remote_writable;
 
+/* Another key pair than the remote's. Without an access key, the request is not signed. */
+struct remote_caller {
+  const char *access_key, *secret_key;
+};
+
 /* One request. The caller embeds and zeroes it, and frees it with remote_call_reset. */
 struct remote_call {
   /* The request. The slices are not encoded, stay the caller's and must live until `done`. */
@@ -41,7 +46,8 @@ struct remote_call {
   struct byte_writer query;   /* see remote_call_param */
   struct byte_writer headers; /* see remote_call_header */
   struct slice body;
-  bool head_only;          /* remote_read sends HEAD */
+  const struct remote_caller *caller; /* NULL: the remote's own. Only for remote_open's stores. */
+  bool head_only;                     /* remote_read sends HEAD */
   bool once;               /* It is repeated only if the store has surely not carried it out. */
   size_t answer_bytes_max; /* of `answer`; 0: the default */
   /* Runs exactly once, later, never inside a call of this header. It may reuse or free the call. */

@@ -9,6 +9,8 @@
 #include "server/catalog/write.h"
 #include "server/import/bucket.h"
 #include "server/import/merge.h"
+#include "server/import/needs.h"
+#include "server/import/paths.h"
 #include "server/import/policy.h"
 #include "server/import/users.h"
 #include "tests/fuzz/fuzz.h"
@@ -67,8 +69,15 @@ static void bucket_read(struct import_found *f, struct slice input, bool of_mini
   import_add(f, CATALOG_BUCKETS, b.name, b.entry);
 }
 
+static void configuration_read(struct import_found *f, struct slice input) {
+  JSON *variables = json_object();
+  WRITER yaml = {.max = BYTES_MAX};
+  import_variables_parse(f, input, variables);
+  import_needs_check(f, &(struct import_needs){.variables = variables, .of_minio = true}, &yaml);
+}
+
 static void found_check(struct import_found *f) {
-  JSON *none = catalog_new();
+  JSON *none = catalog_new(), *paths = json_object();
   WRITER text = {.max = CATALOG_BYTES_MAX};
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   _cleanup_(import_merge_free) struct import_merge m = {none, none};
@@ -76,6 +85,7 @@ static void found_check(struct import_found *f) {
   json_t *key;
   json_object_foreach(catalog_entries(f->catalog, CATALOG_KEYS), name, key) {
     const char *user = catalog_text(key, "user");
+    import_paths_find(f, f->catalog, name, "one", paths);
     FUZZ_CHECK(strcmp(user, "root") == 0 || catalog_entry(f->catalog, CATALOG_USERS, user));
   }
   import_policies_warn(f);
@@ -93,6 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (zip_open(input, &zip) == 0 && zip_read(&zip, SLICE_LIT("a"), &file) < 0) return 0;
   bucket_read(&f, input, true);
   bucket_read(&f, input, false);
+  configuration_read(&f, input);
   export_make(input, &export);
   if (import_users_read(&f, slice_of(export.data, export.len), "admin", "a secret") == 0 || !f.err)
     found_check(&f);

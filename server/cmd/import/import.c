@@ -1,7 +1,7 @@
 /* import.c: puts the steps of `kofn import` in order.
  *
  *   read the source's users and settings -> plan them -+-> --plan:   count
- *                                                      +-> --verify: compare
+ *                                                      +-> --verify: compare objects and access
  *                                                      +-> users, versioning, lock, encryption
  *                                                          -> objects -> the other settings
  *
@@ -27,18 +27,28 @@ static bool lacks_keys(const struct import_run *r) {
   return json_array_size(json_object_get(r->s3, "encryption_keys")) == 0;
 }
 
-static int keys_check(struct import_run *r, const struct copy_progress *whole) {
-  if (whole->encrypted == 0 || !lacks_keys(r)) return CMD_OK;
-  return import_report_error(r, CMD_REFUSED,
-                             "nothing is copied, because the source has %llu encrypted version%s, "
-                             "and kofn has no encryption.keys; see `kofn config fields encryption`",
-                             (unsigned long long)whole->encrypted,
-                             whole->encrypted == 1 ? "" : "s");
+static void keys_check(struct import_run *r, const struct copy_progress *whole) {
+  if (whole->encrypted && lacks_keys(r) && !r->refusal[0])
+    snprintf(r->refusal, sizeof r->refusal,
+             "the source has %llu encrypted version%s, and kofn has no encryption.keys; see `kofn "
+             "config fields encryption`",
+             (unsigned long long)whole->encrypted, whole->encrypted == 1 ? "" : "s");
+}
+
+/* `sum` may be NULL. */
+static int refuse(struct import_run *r, const struct sentence *sum, json_t *totals) {
+  import_report_found(r, totals);
+  if (sum) say(r, sum);
+  return import_report_error(r, CMD_REFUSED, "%s, because %s",
+                             r->a->plan ? "an import would be refused" : "nothing is copied",
+                             r->refusal);
 }
 
 /* Ends the text with what differs, and returns the exit status. */
-static int verdict(struct import_run *r, struct sentence *s, const char *none, const char *some) {
-  import_report_found(r);
+static int verdict(struct import_run *r, struct sentence *s, const char *none, const char *some,
+                   json_t *totals) {
+  import_report_found(r, totals);
+  if (r->found.err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
@@ -94,8 +104,10 @@ static int run_plan(struct import_run *r, const json_t *changes, json_t *totals)
   json_object_set(totals, "free_bytes",
                   known ? json_object_get(summary, "free_bytes") : json_null());
   json_object_set_new(totals, "needed_bytes", json_integer(needed));
-  const int status = verdict(r, &s, "Everything has a counterpart", "Things that will stay behind");
-  if (keys_check(r, &whole) != CMD_OK) return CMD_REFUSED;
+  keys_check(r, &whole);
+  if (r->refusal[0]) return refuse(r, &s, totals);
+  const int status =
+      verdict(r, &s, "Everything has a counterpart", "Things that will stay behind", totals);
   return known && needed <= room ? status : CMD_FAILED;
 }
 
@@ -128,9 +140,10 @@ static int run_verify(struct import_run *r, const json_t *changes, json_t *total
   int status = import_target_open(r);
   if (status == CMD_OK && has_bar) status = import_walk(r, COPY_COUNT, true, NULL, &whole);
   if (status == CMD_OK) status = import_walk(r, mode, false, has_bar ? &whole : NULL, &sum);
+  if (status == CMD_OK && !r->a->objects_only) status = import_access_compare(r, totals);
   if (status != CMD_OK) return status;
   sum_words(&s, mode, &sum, totals);
-  return verdict(r, &s, "Nothing differs", "Differences");
+  return verdict(r, &s, "Nothing differs", "Differences", totals);
 }
 
 /* ---- the import ---- */
@@ -141,7 +154,8 @@ static int run_import(struct import_run *r, json_t *totals) {
   struct copy_progress whole = {0}, sum;
   struct sentence s = {""};
   int status = counts ? import_walk(r, COPY_COUNT, true, NULL, &whole) : CMD_OK;
-  if (status == CMD_OK) status = keys_check(r, &whole);
+  if (status == CMD_OK) keys_check(r, &whole);
+  if (r->refusal[0]) return refuse(r, NULL, totals);
   if (status == CMD_OK && may_refuse && r->report.findings)
     status = import_report_error(r, CMD_FAILED,
                                  "nothing is copied, because what cannot be read may be encrypted");
@@ -151,7 +165,7 @@ static int run_import(struct import_run *r, json_t *totals) {
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
   if (status != CMD_OK) return status;
   sum_words(&s, COPY_WRITE, &sum, totals);
-  return verdict(r, &s, "Nothing is left behind", "Things left behind");
+  return verdict(r, &s, "Nothing is left behind", "Things left behind", totals);
 }
 
 /* ---- the command ---- */
@@ -186,6 +200,7 @@ static int run_steps(struct import_run *r) {
   if (status == CMD_OK) status = import_settings_read(r);
   if (status == CMD_OK) status = import_source_read(r);
   if (status == CMD_OK) status = import_settings_plan(r, &changes);
+  if (status == CMD_OK && r->refusal[0] && !r->a->plan) status = refuse(r, NULL, totals);
   /* From here on there are uploads to abort and a key to remove. A second signal ends it all. */
   sigaction(SIGINT, &stop, NULL);
   sigaction(SIGTERM, &stop, NULL);
@@ -206,6 +221,7 @@ static int run_on_loop(struct import_run *r) {
   err = cpu_lanes_start(MIN(uv_available_parallelism(), 8), &lanes);
   if (err == 0) err = env_uv_open(&loop, lanes, BUFFER_BYTES, &r->env);
   if (err == 0) {
+    r->began_ms = uv_now(&loop);
     status = run_steps(r);
     uv_run(&loop, UV_RUN_NOWAIT);
     env_uv_close(r->env);
@@ -225,8 +241,9 @@ int cmd_import(const struct cmd_args *a) {
   if (status == CMD_OK && import_found_open(&r.found) < 0)
     status = import_report_error(&r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(&r);
-  json_t *all[] = {r.profile,        r.status,        r.s3, r.cluster, r.base, r.ended, r.usage,
-                   r.report.buckets, r.report.changes};
+  json_t *all[] = {
+      r.profile,        r.status,         r.s3,      r.cluster,        r.base, r.ended, r.usage,
+      r.report.buckets, r.report.changes, r.offered, r.needs.variables};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   import_found_close(&r.found);
   return status;

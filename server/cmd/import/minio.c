@@ -26,12 +26,45 @@ bool import_minio_lacks_kms(struct import_run *r) {
          call.answer.len && memmem(call.answer.data, call.answer.len, "KMS", strlen("KMS"));
 }
 
+static bool encrypted_read(struct import_run *r, const char *path, struct byte_writer *text) {
+  struct envelope_key key;
+  CALL call = {0};
+  return import_minio_ask(r, path, &call) == 200 && envelope_head(answer_of(&call), &key) >= 0 &&
+         envelope_derive(&key, slice_str(text_of(r->profile, "secret_key"))) >= 0 &&
+         envelope_open(&key, answer_of(&call), text) >= 0;
+}
+
+static json_t *json_read(struct import_run *r, const char *path) {
+  CALL call = {0};
+  if (import_minio_ask(r, path, &call) != 200) return NULL;
+  return json_loadb((const char *)call.answer.data, call.answer.len, 0, NULL);
+}
+
+/* ---- the configuration ---- */
+
+/* Only the servers' information has the variables that belong to no subsystem. */
+void import_minio_config_read(struct import_run *r) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
+  _cleanup_(catalog_unrefp) json_t *info = json_read(r, "admin/v3/info");
+  json_t *server, *variables = r->needs.variables = json_object();
+  bool known = false;
+  size_t i;
+  json_array_foreach(json_object_get(info, "servers"), i, server) {
+    if (json_object_update(variables, json_object_get(server, "minio_env_vars")) == 0) known = true;
+  }
+  if (!known && !import_minio_lacks_kms(r))
+    import_note(&r->found, CATALOG_BUCKETS, "*",
+                "MinIO does not show whether it has MINIO_KMS_AUTO_ENCRYPTION; if so, kofn needs "
+                "encryption.automatic");
+  if (encrypted_read(r, "admin/v3/config", &text))
+    import_variables_parse(&r->found, slice_of(text.data, text.len), variables);
+  if (text.data) explicit_bzero(text.data, text.len);
+}
+
 /* ---- keys that the lists hide ---- */
 
 void import_minio_usage_read(struct import_run *r) {
-  CALL call = {0};
-  if (import_minio_ask(r, "admin/v3/datausageinfo", &call) == 200)
-    r->usage = json_loadb((const char *)call.answer.data, call.answer.len, 0, NULL);
+  r->usage = json_read(r, "admin/v3/datausageinfo");
 }
 
 /* No list shows a/b while there is a key a, whatever its prefix. The scanner of a MinIO with one
@@ -51,13 +84,7 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
 
 static json_t *attachments_read(struct import_run *r) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
-  struct envelope_key key;
-  CALL call = {0};
-  if (import_minio_ask(r, "admin/v3/idp/builtin/policy-entities", &call) != 200 ||
-      envelope_head(answer_of(&call), &key) < 0 ||
-      envelope_derive(&key, slice_str(text_of(r->profile, "secret_key"))) < 0 ||
-      envelope_open(&key, answer_of(&call), &text) < 0)
-    return NULL;
+  if (!encrypted_read(r, "admin/v3/idp/builtin/policy-entities", &text)) return NULL;
   return json_loadb((const char *)text.data, text.len, 0, NULL);
 }
 

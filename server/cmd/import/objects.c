@@ -129,6 +129,11 @@ static void walk_found(struct copy *copy, const struct copy_finding *f) {
                 catalog_words("%s", f->words)));
 }
 
+static void walk_key_used(struct copy *copy, struct slice name) {
+  struct import_found *f = &container_of(copy, struct walk, copy)->r->found;
+  import_use(f, f->kms_keys, name);
+}
+
 static void walk_arrived(struct copy *copy, const struct copy_candidate *version) {
   ledger_add(&container_of(copy, struct walk, copy)->ledger, version);
 }
@@ -168,7 +173,8 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
                           .mode = mode,
                           .deletes = r->a->deletes,
                           .fits_target = r->a->objects_only,
-                          .found = walk_found};
+                          .found = walk_found,
+                          .key_used = walk_key_used};
   w->over = false;
   if (mode == COPY_WRITE) walk_ledger_open(w);
   int err = copy_open(&w->copy);

@@ -45,12 +45,23 @@ void import_report_finding(struct import_run *r, const char *finding, json_t *it
   item_report(r, finding, item);
 }
 
-void import_report_found(struct import_run *r) {
+void import_report_found(struct import_run *r, json_t *totals) {
+  _cleanup_(byte_writer_free) struct byte_writer yaml = {.max = CATALOG_BYTES_MAX};
   const char *id;
   json_t *item;
+  r->needs.s3 = r->s3;
+  r->needs.of_minio = r->of_minio;
+  import_needs_check(&r->found, &r->needs, &yaml);
   json_object_foreach(r->found.warnings, id, item) item_report(r, "note", json_incref(item));
   json_object_foreach(r->found.notes, id, item) import_report_finding(r, "note", json_incref(item));
   json_object_foreach(r->found.left, id, item) import_report_finding(r, "left", json_incref(item));
+  json_object_set_new(totals, "configuration",
+                      yaml.len ? json_stringn((const char *)yaml.data, yaml.len) : json_null());
+  if (yaml.len && !r->a->json)
+    printf(
+        "\n# Add this to the configuration of every host, and restart the hosts. If the file has\n"
+        "# one of these sections already, add the lines at the end of that section.\n%.*s\n",
+        (int)yaml.len, (const char *)yaml.data);
 }
 
 void import_report_change(struct import_run *r, const json_t *change, bool made) {

@@ -11,6 +11,7 @@
 #include "server/cmd/import/ledger.h"
 #include "server/copy/copy.h"
 #include "server/import/merge.h"
+#include "server/import/needs.h"
 
 #define ADVICE_IMPORT "`kofn help import` says how it is used"
 #define CALL _cleanup_(remote_call_reset) struct remote_call
@@ -19,7 +20,8 @@ struct import_run {
   const struct cmd_args *a;
   struct env_uv *env;
   uint64_t bytes_per_second;
-  json_t *profile; /* of the source; see import_profile_read */
+  uint64_t began_ms; /* by the loop's clock */
+  json_t *profile;   /* of the source; see import_profile_read */
   struct remote *source;
   struct remote_writable *target;
 
@@ -29,6 +31,9 @@ struct import_run {
   json_t *base;        /* see import/merge.h */
 
   struct import_found found;
+  json_t *offered; /* found.catalog before the plan has left anything out */
+  struct import_needs needs;
+  char refusal[2 * CATALOG_WORDS_BYTES]; /* why kofn cannot take the source's settings, or "" */
   bool of_minio, knows_users;
   json_t *usage; /* what MinIO's scanner has counted, or NULL */
   json_t *ended; /* the set of the buckets whose walk has reached its end */
@@ -56,6 +61,8 @@ _must_check_ int import_source_read(struct import_run *r);
 int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call);
 /* Returns true only if the source is known to have no keys for SSE-S3 and SSE-KMS. */
 bool import_minio_lacks_kms(struct import_run *r);
+/* Fills r->needs.variables, and notes what the key may not read. */
+void import_minio_config_read(struct import_run *r);
 /* Sets r->usage. */
 void import_minio_usage_read(struct import_run *r);
 /* Notes in r->found if MinIO has counted more keys than the bucket's whole list has shown. */
@@ -74,7 +81,7 @@ bool import_target_knows_pair(struct import_run *r);
 /* settings.c: reads r->cluster and r->base. */
 _must_check_ int import_settings_read(struct import_run *r);
 /* Changes nothing. It leaves out what kofn would refuse, and returns the changes that remain. The
- * caller owns them. */
+ * caller owns them. If no import can do without what is left out, it sets r->refusal. */
 _must_check_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
 _must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
 /* Opens the ledger of a bucket, which lies beside the base. A failure stands in l->err. */
@@ -84,6 +91,9 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
  * for the bar, or NULL. A quiet walk reports only failures. */
 _must_check_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
                              const struct copy_progress *whole, struct copy_progress *ret_sum);
+
+/* access.c: compares who may read what, and adds "access" to `totals`. r->target must be open. */
+_must_check_ int import_access_compare(struct import_run *r, json_t *totals);
 
 /* report.c: each of these prints at once, as text or as a piece of one JSON document. A finding
  * makes the exit status 1. `item` has "kind", "name" and "why", and for an object "key" and perhaps
@@ -98,8 +108,8 @@ json_t *import_report_counts(const struct copy_progress *p);
 void import_report_words(struct sentence *s, enum copy_mode mode, const struct copy_progress *p);
 /* Prints why the run ends, and returns `status`. */
 int import_report_error(struct import_run *r, int status, const char *fmt, ...) _printf_(3, 4);
-/* Names what r->found has left out and noted. */
-void import_report_found(struct import_run *r);
+/* Names what r->found has left out and noted, and prints the configuration that kofn lacks. */
+void import_report_found(struct import_run *r, json_t *totals);
 /* Ends the report, and returns `status`. `totals`, which it takes, has further members for JSON. */
 int import_report_end(struct import_run *r, int status, json_t *totals);
 /* Takes the bar off the terminal, so that a line can be printed. */

@@ -185,23 +185,31 @@ static bool pair_is_there(struct import_run *r, const char *where) {
          json_object_del(catalog_entries(r->found.catalog, CATALOG_KEYS), access_key) == 0;
 }
 
-static int problems_drop(struct import_run *r, const json_t *problems) {
+static void refusal_keep(struct import_run *r, const json_t *problem) {
+  if (!r->refusal[0])
+    snprintf(r->refusal, sizeof r->refusal, "of %s: %s", text_of(problem, "where"),
+             text_of(problem, "cause"));
+}
+
+/* Returns false if another plan would get no further. */
+static bool problems_drop(struct import_run *r, const json_t *problems) {
   _cleanup_(catalog_unrefp) json_t *before = json_deep_copy(r->found.catalog);
-  const json_t *problem = NULL, *one;
+  const json_t *one;
   size_t i;
-  if (r->of_minio && number_of(r->status, "level") < LEVEL_DIALECTS)
-    return import_report_error(r, CMD_REFUSED,
-                               "nothing is copied, because kofn cannot follow MinIO's access rules "
-                               "until every host runs this release");
-  json_array_foreach(problems, i, one) {
-    if (!pair_is_there(r, text_of(one, "where")) && !import_drop_problem(&r->found, one))
-      problem = one;
+  if (r->of_minio && number_of(r->status, "level") < LEVEL_DIALECTS) {
+    snprintf(r->refusal, sizeof r->refusal,
+             "kofn cannot follow MinIO's access rules until every host runs this release");
+    return false;
   }
-  if (!problem && !json_equal(before, r->found.catalog)) return CMD_OK;
-  if (!problem) problem = json_array_get(problems, 0);
-  return import_report_error(r, CMD_REFUSED, "%s, because of %s: %s",
-                             r->a->plan ? "an import would be refused" : "nothing is copied",
-                             text_of(problem, "where"), text_of(problem, "cause"));
+  json_array_foreach(problems, i, one) {
+    if (pair_is_there(r, text_of(one, "where")) || import_drop_problem(&r->found, one, false))
+      continue;
+    refusal_keep(r, one);
+    import_drop_problem(&r->found, one, true);
+  }
+  if (!json_equal(before, r->found.catalog)) return true;
+  refusal_keep(r, json_array_get(problems, 0));
+  return false;
 }
 
 static void lost_base_note(struct import_run *r) {
@@ -228,8 +236,8 @@ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
       if (m.lacks_base) lost_base_note(r);
       return CMD_OK;
     }
-    const int status = problems ? problems_drop(r, problems) : report_failed(r, report);
-    if (status != CMD_OK) return status;
+    if (!problems) return report_failed(r, report);
+    if (!problems_drop(r, problems)) return CMD_OK;
   }
 }
 

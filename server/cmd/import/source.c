@@ -92,7 +92,9 @@ static int buckets_choose(struct import_run *r, json_t *names) {
     const size_t len = strlen(name) - (name[0] && name[strlen(name) - 1] == '/');
     CALL call = {.bucket = slice_of(name, len), .head_only = true};
     if (!s3_bucket_name_valid(call.bucket))
-      return import_report_error(r, CMD_REFUSED, "`%s` is no name that a bucket can have", name);
+      return import_report_error(
+          r, CMD_REFUSED, "`%s` is no name that a bucket can have: a name has " S3_BUCKET_NAME_RULE,
+          name);
     if (!remote_read_now(r->source, &call) && call.status == 404)
       return import_report_error(r, CMD_REFUSED, "the source has no bucket `%s`", name);
     if (json_object_setn_new(names, name, len, json_true()) < 0) return CMD_FAILED;
@@ -168,6 +170,19 @@ static int dialect_read(struct import_run *r, struct import_bucket *b) {
   return CMD_OK;
 }
 
+/* The origins are a setting of the whole server, so one bucket without CORS rules tells. */
+static int cors_probe(struct import_run *r, const struct import_bucket *b) {
+  if (!json_object_get(b->entry, "dialect") || json_object_get(b->entry, "cors") ||
+      r->needs.cors_open || r->needs.cors_restricted)
+    return CMD_OK;
+  CALL call = {.bucket = slice_str(b->name), .head_only = true};
+  remote_call_header(&call, "origin", SLICE_LIT("https://kofn-import.invalid"));
+  if (!remote_read_now(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
+  r->needs.cors_open = remote_call_answer(&call, "access-control-allow-origin").len > 0;
+  r->needs.cors_restricted = !r->needs.cors_open;
+  return CMD_OK;
+}
+
 /* `export` is NULL if there is none. */
 static int bucket_read(struct import_run *r, const char *name, const struct zip *export,
                        const json_t *users) {
@@ -194,6 +209,7 @@ static int bucket_read(struct import_run *r, const char *name, const struct zip 
     import_leave(&r->found, CATALOG_BUCKETS, name,
                  "its quota is unknown, because MinIO does not export its buckets to this key");
   }
+  if (status == CMD_OK) status = cors_probe(r, &b);
   if (status == CMD_OK) import_add(&r->found, CATALOG_BUCKETS, name, TAKE(entry));
   return status;
 }
@@ -294,10 +310,13 @@ int import_source_read(struct import_run *r) {
   if (status == CMD_OK) status = buckets_list(r, names);
   if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
+  if (status == CMD_OK && r->of_minio && !r->a->objects_only) import_minio_config_read(r);
   if (status == CMD_OK && r->of_minio) import_minio_usage_read(r);
   if (status == CMD_OK)
     status = r->a->objects_only ? buckets_name(r, names) : buckets_read(r, names);
   import_policies_warn(&r->found);
+  r->offered = json_deep_copy(r->found.catalog);
+  if (!r->offered) r->found.err = -ENOMEM;
   if (status == CMD_OK && r->found.err < 0)
     return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   return status;

@@ -223,6 +223,8 @@ class OddStore(http.server.ThreadingHTTPServer):
         path, _, text = target.partition("?")
         name, _, key = urllib.parse.unquote(path[1:]).partition("/")
         query = dict(urllib.parse.parse_qsl(text, keep_blank_values=True))
+        if "authorization" not in headers:
+            return error(403, "AccessDenied")
         if not name:
             return document("ListAllMyBucketsResult", tag("Buckets", *(
                 tag("Bucket", tag("Name", name)) for name in self.buckets)))

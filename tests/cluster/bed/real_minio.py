@@ -11,27 +11,34 @@ import urllib.parse
 
 import pytest
 
+import madmin
+from policies import policy
+from program import kofn
 from sign import UNSIGNED, Signed
 from wire import eventually
 
 PORT = 9000
 ROOT = "operator-root", "a secret for this test"
+SECRET = ROOT[1]  # of the users that add_user makes
+ADMIN = "/minio/admin/v3/"
 needed = pytest.mark.skipif(not (shutil.which("minio") and shutil.which("mc")), reason="minio and mc are not in PATH")
 
 
 def request(port, pair, method, target, body=b"", headers=None, ca_file=None, region="us-east-1"):
-    """Sends a signed request to a store on this machine, and returns its status and body."""
+    """Sends a request to a store on this machine, signed unless `pair` is None, and returns its status and body."""
     path, _, query = target.partition("?")
     params = urllib.parse.parse_qsl(query, keep_blank_values=True)
-    store = types.SimpleNamespace(hosts=[types.SimpleNamespace(address="127.0.0.1", s3_port=port)],
-                                  access_key=pair[0], secret_key=pair[1])
-    signed = Signed(store, method, path, params, headers=headers)
-    signed.region = region
-    signed.sign(UNSIGNED)
+    if pair:
+        store = types.SimpleNamespace(hosts=[types.SimpleNamespace(address="127.0.0.1", s3_port=port)],
+                                      access_key=pair[0], secret_key=pair[1])
+        signed = Signed(store, method, path, params, headers=headers)
+        signed.region = region
+        signed.sign(UNSIGNED)
+        headers = signed.headers
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60) if not ca_file else \
         http.client.HTTPSConnection("127.0.0.1", port, timeout=60, context=ssl.create_default_context(cafile=ca_file))
     with contextlib.closing(connection):
-        connection.request(method, path + "?" * bool(params) + urllib.parse.urlencode(params), body, signed.headers)
+        connection.request(method, path + "?" * bool(params) + urllib.parse.urlencode(params), body, headers or {})
         answer = connection.getresponse()
         return answer.status, answer.read()
 
@@ -41,6 +48,7 @@ class Minio:
     url = f"http://127.0.0.1:{PORT}"
 
     def __init__(self, work, ca_file, env):
+        self.work = work
         self.options = {"ca_file": ca_file, "region": env.get("MINIO_SITE_REGION", "us-east-1")}
         self.env = {"PATH": os.environ["PATH"], "HOME": str(work), "MINIO_CI_CD": "1", "MINIO_UPDATE": "off",
                     "MINIO_BROWSER": "off", "MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1],
@@ -55,6 +63,21 @@ class Minio:
         status, answer = request(PORT, ROOT, method, target, body, headers, **self.options)
         assert status < 300, (target, status, answer)
         return answer
+
+    def attach(self, user, policies):
+        self.ask("PUT", f"{ADMIN}set-user-or-group-policy?policyName={policies}&userOrGroup={user}&isGroup=false")
+
+    def add_user(self, name, rights):
+        """`rights` names a policy, or has the statements of a new one that is named like the user."""
+        self.ask("PUT", f"{ADMIN}add-user?accessKey={name}",
+                 madmin.encrypt(ROOT[1], {"secretKey": SECRET, "status": "enabled"}))
+        if not isinstance(rights, str):
+            self.ask("PUT", f"{ADMIN}add-canned-policy?name={name}", policy(*rights))
+        self.attach(name, rights if isinstance(rights, str) else name)
+
+    def import_into(self, c, *words, pair=ROOT, ends=0):
+        env = {"KOFN_IMPORT_ACCESS_KEY": pair[0], "KOFN_IMPORT_SECRET_KEY": pair[1], "HOME": self.work}
+        return kofn(c, "import", "--from", self.url, *words, env=env, ends=ends)
 
     def is_up(self):
         with contextlib.suppress(OSError):

@@ -23,7 +23,7 @@ buckets:
     cors: [{{origins: ["https://example.com"], methods: [GET]}}]
     policy: {policy(allow("s3:GetObject", Resource="arn:aws:s3:::photos/*", Principal="*"))}
   logs: {{public_access_block: {{block_public_acls: true}}, ownership: BucketOwnerEnforced}}
-  vault: {{object_lock: true, retention: {{mode: GOVERNANCE, days: 1}}}}
+  vault: {{dialect: minio, object_lock: true, retention: {{mode: GOVERNANCE, days: 1}}}}
 """
 
 

@@ -116,7 +116,7 @@ Test(import, an_entry_that_is_left_out_takes_its_dependants_along) {
       "[{'where': 'policies.p.q'}, {'where': 'buckets.a.b.quota'}, "
       "{'where': 'buckets.a.b.encryption'}]");
   for (size_t i = 0; i < 3; i++)
-    cr_expect_eq(import_drop_problem(&f, json_array_get(problems, i)), i < 2);
+    cr_expect_eq(import_drop_problem(&f, json_array_get(problems, i), false), i < 2);
   JSON *rest = catalog_of("{users: {v: {}}, buckets: {a.b: {encryption: AES256}}}");
   cr_expect(json_equal(f.catalog, rest));
   expect_left(&f, "it needs the user u");

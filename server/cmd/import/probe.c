@@ -1,0 +1,143 @@
+/* probe.c: see probe.h. */
+#include "server/cmd/import/probe.h"
+
+#include "server/identity/rights.h"
+#include "server/identity/users_cache.h"
+#include "server/remote/transport.h"
+
+#define TARGET_BYTES_MAX (32u << 10)
+
+enum verdict { ALLOWED, DENIED, UNKNOWN, FAILED };
+
+static const char *const side_names[] = {"the source", "kofn"};
+
+/* A store says that a key or setting is missing only to a caller who has passed its check. */
+static enum verdict verdict_of(const struct remote_call *call) {
+  if (call->status / 100 == 2 || call->status == 404 || call->status == 416) return ALLOWED;
+  if (call->status == 401 || call->status == 403 || strstr(call->code, "Token")) return DENIED;
+  return call->err < 0 || (remote_call_may_pass(call) && call->status != 500) ? FAILED : UNKNOWN;
+}
+
+static json_t *request_words(const struct probe_lane *lane) {
+  _cleanup_(byte_writer_free) struct byte_writer target = {.max = TARGET_BYTES_MAX};
+  remote_call_target(&lane->sides[0].call, true, &target);
+  if (target.failed) return json_string("a request");
+  return catalog_words("%s %.*s", lane->sides[0].call.head_only ? "HEAD" : "GET",
+                       (int)target.len - (target.data[target.len - 1] == '='),
+                       (const char *)target.data);
+}
+
+static void lane_report(const struct probe_lane *lane, const char *finding, const char *words) {
+  const char *key = lane->caller.access_key;
+  _cleanup_(catalog_unrefp) json_t *request = request_words(lane);
+  import_report_finding(
+      lane->probes->r, finding,
+      json_pack(
+          "{s:s, s:s, s:s?, s:O, s:i, s:i, s:o}", "kind", "access", "name",
+          lane->bucket[0] ? lane->bucket : "*", "access_key", key, "request", request,
+          "source_status", lane->sides[0].call.status, "status", lane->sides[1].call.status, "why",
+          catalog_words("%s %s%s: %s", request ? json_string_value(request) : "",
+                        key ? "with the access key " : "without a key", key ? key : "", words)));
+}
+
+/* Such an answer is usually the same for all callers, so it is named once. */
+static void unknown_note(const struct probe_lane *lane, unsigned side) {
+  _cleanup_(catalog_unrefp) json_t *request = request_words(lane);
+  import_note(&lane->probes->r->found, CATALOG_BUCKETS, lane->bucket[0] ? lane->bucket : "*",
+              "access is not compared for %s, because %s answers %d %s",
+              request ? json_string_value(request) : "", side_names[side],
+              lane->sides[side].call.status, lane->sides[side].call.code);
+}
+
+static void lane_judge(const struct probe_lane *lane) {
+  struct probes *p = lane->probes;
+  const struct remote_call *source = &lane->sides[0].call, *kofn = &lane->sides[1].call;
+  const enum verdict theirs = verdict_of(source), ours = verdict_of(kofn);
+  const unsigned worse = ours > theirs;
+  char words[2 * REMOTE_WORDS_BYTES];
+  if (MAX(theirs, ours) == FAILED) {
+    snprintf(words, sizeof words, "the comparison of access ends here; %s: %s", side_names[worse],
+             lane->sides[worse].call.words);
+    if (!p->given_up) lane_report(lane, "failed", words);
+    p->given_up = true;
+    return;
+  }
+  if (MAX(theirs, ours) == UNKNOWN && MIN(theirs, ours) == ALLOWED) {
+    unknown_note(lane, worse);
+    return;
+  }
+  p->compared++;
+  if ((theirs == ALLOWED) == (ours == ALLOWED)) return;
+  p->different++;
+  snprintf(words, sizeof words, "the source %s it (%d), and kofn %s it (%d)",
+           theirs == ALLOWED ? "allows" : "denies", source->status,
+           ours == ALLOWED ? "allows" : "denies", kofn->status);
+  lane_report(lane, "differs", words);
+}
+
+/* A 500 of MinIO lasts, so only other failures are worth the remote's patience. */
+static void side_answered(struct remote_call *call) {
+  struct probe_side *side = container_of(call, struct probe_side, call);
+  struct probe_lane *lane = side->lane;
+  struct import_run *r = lane->probes->r;
+  if (call->once && verdict_of(call) == FAILED && !import_stopped) {
+    call->once = false;
+    remote_read(side == lane->sides ? r->source : remote_of(r->target), call);
+    return;
+  }
+  if (--lane->running > 0) return;
+  lane_judge(lane);
+  remote_call_reset(&lane->sides[0].call);
+  remote_call_reset(&lane->sides[1].call);
+  uv_stop(env_uv_loop(r->env)); /* The loop must not go on to wait for other events. */
+}
+
+static void side_send(struct probe_lane *lane, unsigned side, struct remote *remote,
+                      const struct probe *probe) {
+  struct remote_call *call = &lane->sides[side].call;
+  lane->sides[side].lane = lane;
+  *call = (struct remote_call){.bucket = slice_str(lane->bucket),
+                               .key = slice_str(lane->key),
+                               .query.max = TARGET_BYTES_MAX,
+                               .caller = &lane->caller,
+                               .head_only = probe->head,
+                               .once = true,
+                               .done = side_answered};
+  if (probe->query) put_bytes(&call->query, slice_str(probe->query));
+  if (probe->prefix) remote_call_param(call, "prefix", slice_str(probe->prefix));
+  if (probe->version_id) remote_call_param(call, "versionId", slice_str(probe->version_id));
+  if (probe->key && !probe->query) remote_call_header(call, "range", SLICE_LIT("bytes=0-0"));
+  remote_read(remote, call);
+}
+
+static struct probe_lane *lane_await(struct probes *p) {
+  for (;;) {
+    for (unsigned i = 0; i < PROBE_LANES; i++)
+      if (!p->lanes[i].running) return &p->lanes[i];
+    uv_run(env_uv_loop(p->r->env), UV_RUN_ONCE);
+  }
+}
+
+void probes_await_caches(const struct probes *p) {
+  uv_loop_t *loop = env_uv_loop(p->r->env);
+  const uint64_t fresh_ms = p->r->began_ms + USERS_CACHE_FRESH_MS + RIGHTS_REUSE_MS;
+  if (uv_now(loop) < fresh_ms) uv_sleep((unsigned)(fresh_ms - uv_now(loop)));
+  uv_update_time(loop);
+}
+
+void probe_send(struct probes *p, const struct probe *probe) {
+  struct probe_lane *lane = lane_await(p);
+  if (p->given_up || import_stopped) return;
+  lane->probes = p;
+  lane->caller = probe->caller;
+  lane->bucket = probe->bucket;
+  lane->running = 2;
+  snprintf(lane->key, sizeof lane->key, "%s", probe->key ? probe->key : "");
+  side_send(lane, 0, p->r->source, probe);
+  side_send(lane, 1, remote_of(p->r->target), probe);
+}
+
+void probes_finish(struct probes *p) {
+  for (unsigned i = 0; i < PROBE_LANES; i++)
+    while (p->lanes[i].running) uv_run(env_uv_loop(p->r->env), UV_RUN_ONCE);
+}

@@ -1,0 +1,47 @@
+/* probe.h: sends the same read-only request to the source and to kofn, and reports it if one side
+ * allows what the other denies. Up to PROBE_LANES requests are in flight on each side. */
+#ifndef KOFN_SERVER_CMD_IMPORT_PROBE_H
+#define KOFN_SERVER_CMD_IMPORT_PROBE_H
+
+#include "server/cmd/import/run.h"
+
+#define PROBE_LANES 16
+#define PROBE_KEY_BYTES_MAX 1024
+
+/* `caller` and `bucket` must live until probes_finish. The rest is copied, and may be NULL. */
+struct probe {
+  struct remote_caller caller;
+  const char *bucket;
+  const char *query; /* encoded */
+  const char *key, *version_id, *prefix;
+  bool head;
+};
+
+struct probe_lane {
+  struct probe_side {
+    struct remote_call call;
+    struct probe_lane *lane;
+  } sides[2]; /* the source's, then kofn's */
+  struct probes *probes;
+  struct remote_caller caller;
+  const char *bucket;
+  char key[PROBE_KEY_BYTES_MAX + 1];
+  unsigned running;
+};
+
+/* The caller zeroes it and sets `r`. */
+struct probes {
+  struct import_run *r;
+  uint64_t compared, different;
+  bool given_up; /* A store is unavailable. That has been reported, and nothing more is sent. */
+  struct probe_lane lanes[PROBE_LANES];
+};
+
+/* Waits until no host has cached the rights from before an import that has just ended. */
+void probes_await_caches(const struct probes *p);
+/* Runs the loop until a lane is free, and starts the probe there. */
+void probe_send(struct probes *p, const struct probe *probe);
+/* Runs the loop until all probes have ended. */
+void probes_finish(struct probes *p);
+
+#endif

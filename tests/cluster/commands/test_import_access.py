@@ -1,0 +1,183 @@
+"""test_import_access.py: after `kofn import` from a real MinIO, callers have their rights and applications work.
+
+A test in a namespace has a process of its own, so the checks that share a MinIO are steps of one test."""
+import json
+import re
+import subprocess
+
+import pytest
+
+import checksums
+import real_minio
+from evaluation import on
+from policies import allow, deny, policy
+from program import kofn
+from real_minio import ADMIN, PORT, ROOT, SECRET, request
+from webhooks import add_webhooks, rule
+from wire import eventually, expect, running
+
+pytestmark = [real_minio.needed, pytest.mark.unshare("--net")]
+
+ACL = {"x-amz-acl": "public-read"}
+SUSPEND = b"<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"
+BOX = on(allow, "s3:*", "box", "box/*")
+BUCKETS = {
+    "box": [], "secret": [],
+    "links": [on(allow, ["s3:Get*", "s3:List*"], "links/*")],
+    "drop": [on(allow, "s3:*", "drop/*")],
+    "site": [on(allow, "s3:GetObject", "site/*"), on(deny, "s3:GetObject", "site/priv/*")],
+    "intranet": [on(allow, ["s3:GetObject", "s3:PutObject"], "intranet/*"),
+                 on(deny, "s3:*", "intranet/*", Condition={"NotIpAddress": {"aws:SourceIp": "192.0.2.0/24"}})]}
+USERS = {
+    "stranger": [on(allow, "s3:GetObject", "other/*")],
+    "except": [{"Effect": "Allow", "Action": "s3:*", "NotResource": ["arn:aws:s3:::secret/*"]}],
+    "no-policy": [BOX, on(deny, ["s3:PutBucketPolicy", "s3:DeleteBucketPolicy"], "box")],
+    "plain": [on(allow, ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"], "box/*")],
+    "idle-deny": [BOX, on(deny, ["s3:DeleteBucket", "s3:DeleteObject"], "box")],
+    "priv": [BOX, on(deny, "s3:GetObject", "box/${aws:username}/*", "box/none/*.pdf")],
+    "writeonly": [on(allow, "s3:PutObject", "drop/*")],  # It redefines the built-in policy.
+    "reader": "readonly", "worker": "readwrite"}
+
+
+def public(*statements):
+    return policy(*(statement | {"Principal": "*"} for statement in statements)).encode()
+
+
+REQUESTS = [
+    (None, "GET", "/drop"), (None, "GET", "/links"), (None, "PUT", "/drop?versioning", SUSPEND),
+    (None, "DELETE", "/drop?lifecycle"), (None, "DELETE", "/drop"), (None, "GET", "/site/a"),
+    (None, "GET", "/site/priv/a"), ("stranger", "GET", "/site/priv/a"), ("stranger", "PUT", "/intranet/a"),
+    ("except", "GET", "/secret"), ("except", "PUT", "/secret?policy", public(on(allow, "s3:GetObject", "secret/*"))),
+    ("no-policy", "PUT", "/box?acl", b"", ACL), (None, "GET", "/box"),
+    ("no-policy", "PUT", "/box/a?acl", b"", ACL), (None, "GET", "/box/a"),
+    ("plain", "HEAD", "/box/none"), ("plain", "PUT", "/box/new", b"x", ACL), (None, "GET", "/box/new"),
+    ("idle-deny", "DELETE", "/box/new"), ("writeonly", "PUT", "/box/new"), ("reader", "GET", "/box/a?versionId=null")]
+
+
+def status(port, user, *words):
+    return request(port, user and (user, SECRET), *words)[0]
+
+
+def check_verify(minio, c):
+    said = minio.import_into(c, "--verify")
+    assert "Nothing differs" in said and f"with {len(USERS) + 1} access keys" in said
+    kofn(c, "catalog", "apply", "-", text=json.dumps({
+        "policies": {"priv": json.loads(policy(BOX))}, "buckets": {"site": {}}}))
+    report = json.loads(minio.import_into(c, "--verify", "--json", ends=1).stdout)
+    found = {(f["access_key"], f["request"], f["source_status"], f["status"])
+             for f in report["findings"] if f["kind"] == "access"}
+    assert found >= {("priv", "GET /box/priv/a", 403, 206), ("priv", "GET /box/priv/a?versionId=null", 403, 206),
+                     ("priv", "GET /box/none/kofn-verify-probe.pdf", 403, 404), (None, "GET /site/a", 206, 403)}
+    assert {one[0] for one in found} == {"priv", None} and report["access"]["different"] == len(found)
+    minio.import_into(c, "--force")
+
+
+def check_withdrawals(minio, c, port):
+    minio.ask("DELETE", "/site?policy")
+    minio.mc("admin", "policy", "detach", "m", "plain", "--user", "plain")
+    minio.import_into(c)
+    eventually("the policy is detached", lambda: status(port, "plain", "GET", "/box/a") == 403)
+    assert status(port, None, "GET", "/site/a") == status(port, "plain", "PUT", "/mine") == 403
+
+    too_long = "n" * 200
+    minio.ask("PUT", f"{ADMIN}add-canned-policy?name={too_long}", policy(on(deny, "s3:*", "box/*")).encode())
+    minio.attach("reader", f"readonly,{too_long}")
+    assert "user reader: it is disabled in kofn" in minio.import_into(c, ends=1)
+    eventually("the user is disabled", lambda: status(port, "reader", "GET", "/box/a") == 403)
+    minio.attach("reader", "readonly")
+    minio.ask("DELETE", f"{ADMIN}remove-canned-policy?name={too_long}")
+    minio.import_into(c)
+    eventually("the user is enabled", lambda: status(port, "reader", "GET", "/box/a") == 200)
+
+
+def check_copied_upload(minio, c):
+    """MinIO's CopyObject keeps the checksum of the parts."""
+    minio.ask("PUT", "/sums")
+    begun = minio.ask("POST", "/sums/upload?uploads", headers={"x-amz-checksum-algorithm": "CRC32"})
+    target = "/sums/upload?uploadId=" + re.search("<UploadId>(.*?)<", begun.decode())[1]
+    minio.ask("PUT", f"{target}&partNumber=1", b"x", checksums.sent("CRC32", b"x"))
+    minio.ask("POST", target, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"
+              f"<ETag>{checksums.digest('MD5', b'x').hex()}</ETag><ChecksumCRC32>{checksums.text('CRC32', b'x')}"
+              "</ChecksumCRC32></Part></CompleteMultipartUpload>")
+    minio.ask("PUT", "/sums/final", headers={"x-amz-copy-source": "sums/upload"})
+    for words in ((), ("--verify=bytes",)):
+        said = minio.import_into(c, "--bucket", "sums", *words)
+        assert "note: object sums/final" in said and "sums/upload" not in said and "Nothing" not in said
+    assert c.get("sums", "final").body == b"x"
+
+
+def test_rights(work):
+    with real_minio.started(work) as minio, running("1 host") as c:
+        port = c.hosts[0].s3_port
+        for bucket, statements in BUCKETS.items():
+            for path in ("", "/a", "/priv/a"):
+                minio.ask("PUT", f"/{bucket}{path}", path.encode())
+            if statements:
+                minio.ask("PUT", f"/{bucket}?policy", public(*statements))
+        for name, statements in USERS.items():
+            minio.add_user(name, statements)
+
+        minio.import_into(c, "--bucket", "drop", pair=("worker", SECRET), ends=1)  # The admin API is closed to it.
+        assert c.request("HEAD", "/drop").headers["x-kofn-dialect"] == "minio"
+        said = minio.import_into(c)
+        assert "note: bucket site: Statement" in said and "writeonly-minio" in said and "readonly-minio" not in said
+        check_verify(minio, c)
+        assert [(one, status(port, *one)) for one in REQUESTS] == [(one, status(PORT, *one)) for one in REQUESTS]
+        check_withdrawals(minio, c, port)
+        check_copied_upload(minio, c)
+        minio.ask("PUT", "/logs-s3alias")
+        assert "the suffix -s3alias are reserved" in minio.import_into(c, ends=1)
+
+
+def paste(c, snippet):
+    """Does what the snippet's comments say."""
+    host, snippet = c.hosts[0], snippet.replace("/etc/kofn", str(c.dir))
+    for command in re.findall(r"# (\(umask.*)", snippet):
+        subprocess.run(command, shell=True, check=True)
+    (c.dir / "hook.secret").touch(0o600)
+    (c.dir / "hook.secret").write_text("the-token")
+    rest, head, server = snippet.partition("server:\n")
+    c.stop()
+    c.write_config(host)
+    host.config.write_text(host.config.read_text().replace(head, head + server) + rest)
+    c.start()
+
+
+def test_missing_configuration(work):
+    url = f"{real_minio.Minio.url}/events?a=b"
+    env = {"MINIO_KMS_SECRET_KEY": f"disk-key:{'A' * 43}=", "MINIO_KMS_AUTO_ENCRYPTION": "on",
+           "MINIO_NOTIFY_WEBHOOK_ENABLE_hook": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook": url,
+           "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_hook": "the-token"}
+    with real_minio.started(work, **env) as minio, running("1 host") as c:
+        minio.mc("admin", "config", "set", "m", "api", "cors_allow_origin=https://a.test,https://*.b.test")
+        minio.add_user("worker", "readwrite")
+        for path in ("/box", "/box/a", "/vault"):
+            minio.ask("PUT", path)
+        minio.mc("encrypt", "set", "sse-s3", "m/vault")
+        minio.ask("PUT", "/box?notification", "<NotificationConfiguration>"
+                  f"{rule('arn:minio:sqs::hook:webhook', ['ObjectRemoved:*'])}</NotificationConfiguration>")
+
+        said = minio.import_into(c, "--plan", ends=2)
+        snippet = json.loads(minio.import_into(c, "--plan", "--json", ends=2).stdout)["configuration"]
+        for words in ("create bucket vault", "create user worker", "It fits", "would be refused", snippet, url):
+            assert words in said
+        assert "the-token" not in said
+        assert "the source restricts CORS" in minio.import_into(c, "--plan", pair=("worker", SECRET), ends=2)
+
+        c.stop()
+        add_webhooks(c.hosts[0], f'name: hook, url: "{url}"')
+        assert "the webhook hook lacks `format: minio`" in minio.import_into(c.start(), "--plan", ends=2)
+
+        paste(c, snippet)
+        assert "Nothing is left behind" in " ".join(minio.import_into(c).split())
+        assert "Nothing differs" in minio.import_into(c, "--verify")
+        sse = "x-amz-server-side-encryption"
+        named = {sse: "aws:kms", f"{sse}-aws-kms-key-id": "arn:aws:kms:disk-key"}
+        assert request(c.hosts[0].s3_port, ROOT, "PUT", "/box/named", b"", named)[0] == 200
+        assert expect(c.put("box", "plain", b""), 200).headers[sse] == "aws:kms"
+        assert ["access-control-allow-origin" in c.get("box", "a", headers={"origin": origin}).headers
+                for origin in ("https://www.b.test", "https://c.test")] == [True, False]
+
+        minio.attach("worker", "consoleAdmin")
+        minio.mc("admin", "config", "set", "m", "api", "root_access=off")
+        assert "MinIO has root access off" in minio.import_into(c, "--plan", pair=("worker", SECRET))
