@@ -97,7 +97,8 @@ bool catalog_is_document(const json_t *value) {
 
 /* The text is normalized as the directory stores it, or every plan would show a change. */
 json_t *catalog_policy_entry(struct slice text, enum dialect dialect) {
-  _cleanup_(catalog_unrefp) json_t *loaded = json_loadb((const char *)text.data, text.len, 0, NULL);
+  _cleanup_(catalog_unrefp) json_t *loaded =
+      json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, NULL);
   json_object_del(loaded, "dialect");
   char *stored = loaded ? json_dumps(loaded, JSON_COMPACT) : NULL;
   json_t *entry = catalog_document_of(stored ? slice_str(stored) : text);

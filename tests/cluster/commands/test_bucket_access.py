@@ -104,9 +104,9 @@ def test_create_with_a_dialect(c):
 
 
 def test_restore_obeys_a_deny(c):
-    def operator(name, denied):
+    def operator(name, denied, dialect="aws"):
         actions = allow(["admin:StartBatchJob", "admin:InspectData"])
-        admin(c, "PUT", f"policies?name={name}", json.loads(policy(actions, denied)))
+        admin(c, "PUT", f"policies?name={name}", json.loads(policy(actions, denied)) | {"dialect": dialect})
         admin(c, "POST", "users", {"name": name, "policies": [name]})
         return Visitor(c, *new_key(c, name))
 
@@ -121,6 +121,8 @@ def test_restore_obeys_a_deny(c):
     for method, path in (("POST", route), ("POST", route + "&dry_run=true"),
                          ("GET", "buckets/access?bucket=box&versions=1"), ("PUT", "buckets?bucket=box&dialect=minio")):
         expect(outsider.send(method, f"host/admin/v1/{path}"), 403)
+    moved = operator("moved", deny("s3:*", Resource="arn:aws:s3:::box/*"), "minio")
+    expect(moved.send("POST", f"host/admin/v1/{route}"), 403)
     expect(operator("idle", deny("admin:*")).send("POST", f"host/admin/v1/{route}"), 403)
     answer = expect(operator("batch", deny("s3:PutObject")).send("POST", f"host/admin/v1/{route}"), 200)
     assert {k["key"]: k["outcome"] for k in json.loads(answer.body)["keys"]} == {
