@@ -278,7 +278,7 @@ static void refuse_unknown(struct reader *r, const struct catalog_shape *record,
 }
 
 /* An empty value is what a template leaves of an unset variable. A key must not get a random secret
- * or lose its limit by that, a lifecycle rule must not lose its filter, nor an entry its dialect. */
+ * or lose its limit by that. Nor may a lifecycle rule lose its filter, or an entry its dialect. */
 static void read_member(struct reader *r, const struct catalog_shape *field,
                         const yaml_node_t *node, json_t *record) {
   const bool is_limit = field->kind == CATALOG_DOCUMENT && field->valid;

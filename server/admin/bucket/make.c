@@ -49,7 +49,7 @@ static void make_done(void *arg, int err, const struct bucket_info *info) {
                           "lock", op->wanted.lock, "dialect", dialect_name(info->dialect)));
 }
 
-/* A bucket that is made for a user must be usable by that user, which only the dialect aws grants. */
+/* A bucket for a user is aws by default, because only that dialect gives an owner access. */
 static enum dialect make_dialect(const struct make_op *op) {
   const bool for_user = op->owner[0] && strcmp(op->owner, S3_ROOT_NAME) != 0;
   const enum dialect of_host = op->worker->host->config->server.dialect;
