@@ -7,7 +7,7 @@
 #include "config/base/base.h"
 
 enum dialect {
-  DIALECT_UNSET, /* Nobody has chosen one, so AWS's rules apply. */
+  DIALECT_UNSET, /* None was chosen, so AWS's rules apply. */
   DIALECT_AWS,
   DIALECT_MINIO,
 };

@@ -13,7 +13,7 @@ static bool resource_fits(const struct policy *p, const struct statement *s, str
   for (unsigned i = 0; i < s->resource_count; i++) {
     const struct slice pattern = s->resources[i].pattern;
     const size_t plain = s->resources[i].plain_len;
-    if (path.len < plain || memcmp(pattern.data, path.data, plain) != 0) continue;
+    if (path.len < plain || (plain > 0 && memcmp(pattern.data, path.data, plain) != 0)) continue;
     if (pattern.len == plain + 1 && pattern.data[plain] == '*') return true;
     if (minio_matches(slice_of(pattern.data + plain, pattern.len - plain),
                       slice_of(path.data + plain, path.len - plain), MINIO_LIKE, r) ||

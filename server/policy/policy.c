@@ -469,6 +469,7 @@ static bool minio_within(const struct policy *p, struct slice bucket) {
     for (size_t i = 0; i <= bucket.len && r->pattern.data[i] != '*'; i++) {
       const uint8_t c = r->pattern.data[i];
       if (c != '?' && (i < bucket.len ? c != bucket.data[i] : c != '/' && c != 0)) return false;
+      if (c == 0) break;
     }
   }
   return true;

@@ -18,36 +18,47 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct policy_value values[] = {{SLICE_LIT("aws:sourceip"), value},
                                   {SLICE_LIT("aws:username"), value},
                                   {SLICE_LIT("s3:prefix"), value},
+                                  {SLICE_LIT("=aws:username"), value},
+                                  {SLICE_LIT("=aws:sourceip"), value},
+                                  {SLICE_LIT("=aws:currenttime"), value},
+                                  {SLICE_LIT("=s3:max-keys"), value},
                                   {SLICE_LIT("s3:max-keys"), value},
                                   {SLICE_LIT("aws:currenttime"), value},
                                   {SLICE_LIT("s3:existingobjecttag/k"), value},
                                   {SLICE_LIT("aws:securetransport"), SLICE_LIT("false")}};
-  struct policy_request r = {.principal = {.name = value, .access_key = value},
-                             .action = slice_of(what, action.len),
-                             .resource = slice_of(where, resource.len),
-                             .values = values,
-                             .value_count = ARRAY_LEN(values)};
-  for (int identity = 0; identity < 2; identity++) {
+  struct policy_request r = {
+      .principal = {.name = value, .access_key = value},
+      .action = slice_of(what, action.len),
+      .resource = slice_of(where, resource.len),
+      .values = values,
+      .value_count = ARRAY_LEN(values),
+      .minio = {.action = slice_of(what, action.len), .path = slice_of(where, resource.len)}};
+  for (int kind = 0; kind < 4; kind++) {
+    const bool identity = kind % 2;
+    const enum dialect dialect = kind < 2 ? DIALECT_AWS : DIALECT_MINIO;
     struct policy *p = NULL;
     const char *why = NULL;
     struct slice own = slice_of(text, json.len);
-    int err = identity ? policy_parse_identity(own, DIALECT_AWS, &p, &why)
-                       : policy_parse(own, DIALECT_AWS, &p, &why);
+    int err = identity ? policy_parse_identity(own, dialect, &p, &why)
+                       : policy_parse(own, dialect, &p, &why);
     FUZZ_CHECK(err == 0 || err == ERR_INVALID || err == ERR_TOO_LARGE);
     FUZZ_CHECK((err == 0) == (p != NULL));
     if (err < 0) {
       FUZZ_CHECK(why && why[0]);
       continue;
     }
+    r.principal.anonymous = dialect == DIALECT_MINIO;
     enum policy_verdict verdict = policy_eval(p, &r);
     struct policy_request indexed = r;
-    indexed.action_row = policy_action_row(r.action);
+    indexed.minio.action_row = policy_action_row(r.action);
+    if (dialect == DIALECT_AWS) indexed.action_row = indexed.minio.action_row;
     FUZZ_CHECK(verdict == policy_eval(p, &indexed));
     FUZZ_CHECK(identity ? !policy_is_public(p) : true);
     char flaw[POLICY_FLAW_BYTES] = "";
     const bool flawed = policy_flaw_find(p, flaw);
     FUZZ_CHECK(flawed == (flaw[0] != 0));
     for (const char *c = flaw; *c; c++) FUZZ_CHECK(*c >= ' ' && *c <= '~');
+    for (unsigned at = 0; policy_warning_next(p, &at, flaw);) FUZZ_CHECK(flaw[0]);
     (void)policy_wants_tags(p);
     (void)policy_within(p, value);
     policy_free(p);

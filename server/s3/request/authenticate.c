@@ -92,14 +92,23 @@ static enum s3_error auth_v4_header(struct s3_op *op, struct slice credentials) 
   return auth_fault(op, f, a->words, false);
 }
 
+static const char v2_refusal[] =
+    "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.";
+
+/* By default, only a caller that comes from MinIO may sign a header with version 2. */
+static bool auth_v2_is_refused(const struct s3_op *op) {
+  const struct config *config = op->s3->config;
+  return op->auth.scheme == S3_SCHEME_V2 && !op->auth.v2.presigned &&
+         config->server.sigv2_header != CONFIG_ON &&
+         !(op->identity && s3_identity_dialect(op->identity, config) == DIALECT_MINIO);
+}
+
 static enum s3_error auth_v2_header(struct s3_op *op, struct slice credentials) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
-  if (!op->s3->config->server.sigv2_header)
-    return auth_refuse(op, S3E_INVALID_REQUEST,
-                       "The authorization mechanism you have provided is not supported. Please use "
-                       "AWS4-HMAC-SHA256.");
+  if (op->s3->config->server.sigv2_header == CONFIG_OFF)
+    return auth_refuse(op, S3E_INVALID_REQUEST, v2_refusal);
   enum sigv4_fault f = sigv2_parse_header(&r, credentials, op->s3->sub_resource, a);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
@@ -465,6 +474,8 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
   /* The client is gone; this only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);
+  else if ((err == 0 || err == ERR_NOT_FOUND) && auth_v2_is_refused(op))
+    auth_answer(op, S3E_INVALID_REQUEST, v2_refusal, (struct slice){NULL, 0});
   else if (err == ERR_NOT_FOUND)
     auth_unknown(op);
   else if (token_error(err))

@@ -1,0 +1,108 @@
+"""What the dialect minio means for buckets, where it meets the dialect aws, and where kofn is stricter than MinIO."""
+import functools
+import json
+
+import pytest
+
+from directory import admin, new_key
+from generated_rights import ARN, Endpoint
+from madmin import Admin
+from policies import allow, deny, policy
+from program import kofn
+from wire import expect, running
+
+PUBLIC_READ = {"x-amz-acl": "public-read"}
+PAGE = {"origin": "https://app.test", "access-control-request-method": "PUT"}
+
+
+@pytest.fixture(scope="module")
+def c():
+    with running("1 host") as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def s3(c):
+    return Endpoint(c.hosts[0].s3_port, (c.access_key, c.secret_key))
+
+
+def mc_user(s3, name, *statements):
+    """Returns a function that sends requests as that user."""
+    mc, secret = Admin(s3), "a-long-secret"
+    assert not mc.ask("PUT", "add-canned-policy", policy(*statements).encode(), name=name)
+    assert not mc.ask("PUT", "add-user", sealed={"secretKey": secret, "status": "enabled"}, accessKey=name)
+    assert not mc.ask("PUT", "set-user-or-group-policy", policyName=name, userOrGroup=name, isGroup="false")
+    return functools.partial(s3.send, (name, secret))
+
+
+def test_creating_a_bucket_grants_nothing(s3):
+    app = mc_user(s3, "writer", allow(["s3:CreateBucket", "s3:PutObject"]))
+    expect(app("PUT", "/drop", "", PUBLIC_READ), 200)
+    expect(app("PUT", "/drop/a", "", PUBLIC_READ, "x"), 200)
+    expect(app("POST", "/drop/b", signing="form"), 204)
+    assert s3.as_root("HEAD", "/drop").headers["x-kofn-dialect"] == "minio"
+    for asked in (("GET", "/drop/a"), ("GET", "/drop/b"), ("DELETE", "/drop/a"), ("GET", "/drop"), ("GET", "/"),
+                  ("DELETE", "/drop", "policy")):
+        expect(app(*asked), 403)
+        expect(s3.send(None, *asked), 403)
+    for path in ("/drop", "/drop/a"):
+        expect(s3.send(s3.root, "PUT", path, "acl", PUBLIC_READ), 501)
+        s3.as_root("PUT", path, "acl", {"x-amz-acl": "private"})
+
+
+def test_a_bucket_changes_its_dialect(c, s3):
+    s3.as_root("PUT", "/both")
+    s3.as_root("PUT", "/both/acl", "", PUBLIC_READ, "x")
+    s3.as_root("PUT", "/both", "policy", body=policy(allow("s3:GetObject", Resource=ARN + "both/p*", Principal="*"),
+                                                     deny("s3:PutObject", Principal="*")))
+    for dialect, statuses in (("minio", [403, 404, 200, 200]), ("aws", [200, 403, 403, 403])):
+        kofn(c, "bucket", "set", "both", "--dialect", dialect)
+        answers = [s3.send(None, "GET", "/both/acl"), s3.send(None, "GET", "/both/p", "", PAGE),
+                   s3.send(s3.root, "PUT", "/both/new"), s3.send(None, "OPTIONS", "/both/new", "", PAGE)]
+        assert [answer.status for answer in answers] == statuses
+        assert answers[1].headers["access-control-allow-origin"] == ("*" if dialect == "minio" else None)
+    assert "this Deny applies only to anonymous callers" in c.hosts[0].log_text()
+
+
+def test_a_minio_user_in_a_native_bucket(s3):
+    app = mc_user(s3, "visitor", allow("s3:*", Resource=ARN + "native/own/*"))
+    s3.as_root("PUT", "/native")
+    s3.as_root("PUT", "/native", "policy", body=policy(
+        allow(Resource=ARN + "native/all/*", Principal="*"),
+        deny("s3:*", Resource=ARN + "native/own/no", Principal="*"),
+        allow(Resource=ARN + "native/named/*", Principal={"AWS": "arn:aws:iam:::user/visitor"})))
+    for name, status in {"own/a": 200, "own/no": 403, "all/a": 403, "named/a": 200}.items():
+        expect(app("PUT", "/native/" + name, "", PUBLIC_READ), status)
+    expect(s3.send(None, "GET", "/native/own/a"), 403)
+    expect(app("GET", "/native/own/missing", signing="version 2"), 404)
+    expect(s3.send(s3.root, "GET", "/native/own/a", signing="version 2"), 400)
+
+
+def test_each_policy_keeps_its_dialect(c, s3):
+    s3.as_root("PUT", "/mixed")
+    theirs = policy(allow(Resource=ARN + "mixed/*"), deny("s3:DeleteObject", Resource=ARN + "mixed/theirs"))
+    assert not Admin(s3).ask("PUT", "add-canned-policy", theirs.encode(), name="theirs")
+    admin(c, "PUT", "policies?name=ours", json.loads(policy(deny("s3:DeleteObject", Resource=ARN + "mixed/ours"))))
+    admin(c, "POST", "users", {"name": "mixed", "policies": ["theirs", "ours"]})
+    app = functools.partial(s3.send, new_key(c, "mixed"))
+    expect(app("GET", "/mixed"), 200)
+    assert [app("DELETE", "/mixed/" + name, query).status for name in ("theirs", "ours")
+            for query in ("", "versionId=null")] == [403, 403, 403, 204]
+
+
+def test_a_header_proves_nothing(c, s3):
+    kofn(c, "bucket", "create", "claims", "--dialect", "minio")
+    app = mc_user(s3, "claimant", allow("s3:PutObject"), *(allow(action, Condition=terms) for action, terms in {
+        "s3:GetObject": {"StringEquals": {"s3:ExistingObjectTag/level": "low"}},
+        "s3:ListBucket": {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}},
+        "s3:DeleteObject": {"IpAddress": {"aws:SourceIp": "192.0.2.7"}}}.items()))
+    low = {"x-amz-tagging": "level=low"}
+    s3.as_root("PUT", "/claims/low", "", low)
+    s3.as_root("PUT", "/claims/secret")
+    expect(app("GET", "/claims/low"), 200)
+    expect(app("GET", "/claims/secret", "", low), 403)
+    expect(app("PUT", "/claims/copy", "", low | {"x-amz-copy-source": "claims/secret"}), 403)
+    for name, form in {"x-forwarded-for": "{}, 10.0.0.1", "x-real-ip": "{}", "forwarded": 'by=p;For="{}:80"'}.items():
+        expect(app("GET", "/claims", "", {name: form.format("127.0.0.2")}), 200)
+        expect(app("GET", "/claims", "", {name: form.format("192.0.2.7")}), 403)
+        expect(app("DELETE", "/claims/low", "", {name: form.format("192.0.2.7")}), 403)

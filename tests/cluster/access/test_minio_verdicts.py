@@ -1,0 +1,145 @@
+"""A real MinIO judges generated policies and requests, and kofn must agree after each of the three ways of moving in.
+
+KOFN_RIGHTS_SEED chooses other policies and requests."""
+import collections
+import contextlib
+import json
+import os
+import random
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import real_minio
+from generated_rights import BUCKETS, FOLDERS, Endpoint, document, request
+from madmin import Admin
+from program import kofn
+from real_minio import ROOT
+from single import Single
+
+SEED = int(os.environ.get("KOFN_RIGHTS_SEED", "1"))
+USERS, GROUPS, REQUESTS = 24, 4, 4000
+SECRET = "a-secret-of-this-test"
+PUBLIC = BUCKETS[:-1]  # These have a policy.
+
+
+def each(function, items):
+    with ThreadPoolExecutor(12) as pool:
+        return list(pool.map(function, items))
+
+
+def admin(store, *args, **more):
+    client = Admin(store)
+    client.ask(*args, **more)
+    assert client.answer.status < 300, (args, more, client.answer.body)
+
+
+class Site:
+    """The documents of one seed. MinIO has accepted each, so kofn must accept it too."""
+
+    def __init__(self, minio):
+        self.r, self.minio = random.Random(SEED), minio
+        self.users = [f"user{n}" for n in range(USERS)]
+        self.groups = {f"group{n}": self.r.sample(self.users, 3) for n in range(GROUPS)} | {"disabled": ["user9"]}
+        self.named = {name: self.accepted() for name in [*self.users, *self.groups]}
+        self.accounts = {f"{user[:8]}-key": (user, self.accepted() if n % 3 else None)
+                         for n, user in enumerate([*self.users[:7], ROOT[0]])}
+        self.sessions = {user: json.dumps(self.accepted()) if n % 3 else None for n, user in enumerate(self.users[1:8])}
+        self.of_buckets = {}
+
+    def accepted(self, bucket=None, not_action=False):
+        while True:
+            doc = document(self.r, bucket, not_action)
+            if len(json.dumps(doc)) < 2000 and (
+                    self.minio.send(ROOT, "PUT", "/" + bucket, "policy", body=json.dumps(doc)).status == 204 if bucket
+                    else not Admin(self.minio).ask("PUT", "add-canned-policy", doc, name="trial")):
+                return doc
+
+    def add_user(self, store, name, policy=None):
+        if not policy:
+            admin(store, "PUT", "add-canned-policy", self.named[name], name=name)
+        admin(store, "PUT", "add-user", sealed={"secretKey": SECRET, "status": "enabled"}, accessKey=name)
+        admin(store, "PUT", "set-user-or-group-policy", policyName=policy or name, userOrGroup=name, isGroup="false")
+
+    def add_group(self, store, name):
+        admin(store, "PUT", "add-canned-policy", self.named[name], name=name)
+        admin(store, "PUT", "update-group-members", {"group": name, "members": self.groups[name]})
+        admin(store, "PUT", "set-user-or-group-policy", policyName=name, userOrGroup=name, isGroup="true")
+
+    def add_account(self, store, name):
+        user, policy = self.accounts[name]
+        admin(store, "PUT", "add-service-account", sealed={"targetUser": user, "accessKey": name, "secretKey": SECRET}
+              | ({"policy": policy} if policy else {}))
+
+    def add_bucket(self, store, bucket, key):
+        assert store.send(key, "PUT", "/" + bucket, "", {"x-amz-bucket-object-lock-enabled": "true"}).status == 200
+        for path in (f"/{bucket}/{folder}a" for folder in FOLDERS):
+            store.versions[path] = store.put(path, {"x-amz-acl": "public-read"} if bucket in PUBLIC else {})
+
+    def set_up(self, store, creator=ROOT):
+        """Sends what an init script sends. `creator` makes the buckets that get a policy."""
+        each(lambda name: self.add_user(store, name, name), ["readwrite", "readonly", "writeonly"])
+        each(lambda name: self.add_user(store, name), self.users)
+        each(lambda name: self.add_group(store, name), self.groups)
+        for name in self.accounts:
+            self.add_account(store, name)
+        admin(store, "PUT", "set-group-status", group="disabled", status="disabled")
+        each(lambda bucket: self.add_bucket(store, bucket, creator if bucket in PUBLIC else ROOT), BUCKETS)
+        self.of_buckets = self.of_buckets or {bucket: self.accepted(bucket) for bucket in PUBLIC}
+        each(lambda name: store.as_root("PUT", "/" + name, "policy", body=json.dumps(self.of_buckets[name])), PUBLIC)
+
+    def keys(self, store):
+        keys = {name: (name, SECRET) for name in [*self.users, *self.accounts, "readonly", "writeonly"]}
+        keys |= {f"{user}-session": store.assume_role(keys[user], policy) for user, policy in self.sessions.items()}
+        return keys | {f"anonymous{n}": None for n in range(8)}
+
+    def policies_of(self, caller, one):
+        user = caller.split("-")[0]
+        names = [user, *(group for group, members in self.groups.items() if user in members)]
+        return json.dumps([*map(self.named.get, names), self.accounts.get(caller), self.sessions.get(user),
+                           self.of_buckets.get(one.path.split("/")[1])])
+
+
+def host(work, name, env):
+    (work / name / "data").mkdir(parents=True)
+    return Single(work / name, [work / name / "data"],
+                  {"KOFN_SERVER_ANONYMOUS": "false", "KOFN_SERVER_CONSOLE_LISTEN": "off", **env}).running()
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_three_ways_in(work):
+    with real_minio.started(work) as source, contextlib.ExitStack() as stack:
+        native = {"KOFN_ROOT_ACCESS_KEY": ROOT[0], "KOFN_ROOT_SECRET_KEY": ROOT[1]}
+        hosts = {way: stack.enter_context(host(work, way, env)) for way, env in {
+            "image": {"MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1]}, "mc": native, "import": {}}.items()}
+        minio = Endpoint(real_minio.PORT, ROOT)
+        stores = {way: Endpoint(h.s3_port, ROOT) for way, h in hosts.items()}
+        site = Site(minio)
+        site.set_up(minio)
+        stores["import"].versions = minio.versions
+        each(lambda step: step(), [
+            lambda: site.set_up(stores["image"]), lambda: site.set_up(stores["mc"], ("readwrite", SECRET)),
+            lambda: kofn("import", "--from", source.url, f"127.0.0.1:{hosts['import'].admin_port}",
+                         env={"KOFN_IMPORT_ACCESS_KEY": ROOT[0], "KOFN_IMPORT_SECRET_KEY": ROOT[1], "HOME": work})])
+
+        # MinIO exports no users while a policy has NotAction, so these come after the import.
+        late = {f"late{n}": site.accepted(not_action=True) for n in range(6)}
+        site.named |= late
+        site.users += late
+        each(lambda pair: site.add_user(*pair), [(store, name) for store in (minio, *stores.values()) for name in late])
+
+        keys = site.keys(minio)
+        cases = [(site.r.choice(list(keys)), request(site.r, number)) for number in range(REQUESTS)]
+        expected = each(lambda case: minio.verdict(keys[case[0]], case[1]), cases)
+        allowed, counts = sum(map(bool, expected)), collections.Counter()
+        for way, store in stores.items():
+            keys = site.keys(store)
+            got = each(lambda case, s=store, k=keys: s.verdict(k[case[0]], case[1]), cases)
+            for case, theirs, ours in zip(cases, expected, got, strict=True):
+                if ours != theirs:
+                    counts[way, "allows more" if ours - theirs else "allows less"] += 1
+                    print(f"{way}: MinIO {theirs}, kofn {ours}: {case}\n  {site.policies_of(*case)}")
+        print(f"seed {SEED}: MinIO allows {allowed} of {REQUESTS}; differences: {dict(counts)}")
+        assert REQUESTS * .15 < allowed < REQUESTS * .85
+        assert all(not counts[way, "allows more"] and counts[way, "allows less"] * 500 < allowed for way in stores)
