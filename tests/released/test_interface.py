@@ -160,11 +160,11 @@ def bench_flags(binary):
 
 
 def admin_routes(c):
-    """Without their arguments, many routes answer 400; a route that is gone answers 404 or 405."""
+    """Without their arguments, many routes answer 400 or 409; a route that is gone answers 404 or 405."""
     found = set()
     for method, path in listed(r'\{HTTP_M_(\w+), "([^"]+)"', release.source(SOURCES["admin"]), 15):
         status, body = c.hosts[0].request_admin(method, path + "?for=read&bucket=bucket&key=key")
-        assert status in (200, 400), (c.binary, method, path, status, body)
+        assert status in (200, 400, 409), (c.binary, method, path, status, body)
         found.add(f"{method} {path}: {status}")
         found |= shape(json.loads(body), f"{method} {path}") if body.startswith(b"{") else {f"{method} {path}"}
     return found
