@@ -289,6 +289,20 @@ bool policy_flaw_next_user(const struct policy *p, struct policy_denied *d) {
   return false;
 }
 
+bool policy_next_excluded(const struct policy *p, struct policy_excluded *e) {
+  for (; p && e->statement < p->count; e->statement++, e->next = 0) {
+    const struct statement *s = &p->statements[e->statement];
+    while (s->allow == s->not_resource && e->next < s->resource_count) {
+      const struct slice pattern = s->resources[e->next++].pattern;
+      const uint8_t *slash = memchr(pattern.data, '/', pattern.len);
+      const size_t skip = slash ? (size_t)(slash + 1 - pattern.data) : 0;
+      e->keys = slice_of(pattern.data + skip, pattern.len - skip);
+      if (e->keys.len > 0) return true;
+    }
+  }
+  return false;
+}
+
 /* Policies are read again and again, and thousands may share one flaw, which is too many for
  * log_limited. A bit for each hash remembers what was said; untouched pages cost no memory. */
 static void warn_once(const char *kind, const char *name, const char *words) {

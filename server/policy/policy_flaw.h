@@ -28,6 +28,16 @@ struct policy_denied {
 /* Moves on to the next such user, or returns false behind the last. */
 bool policy_flaw_next_user(const struct policy *p, struct policy_denied *d);
 
+/* The object keys in a Resource of a Deny, or in a NotResource of an Allow. The caller zeroes this
+ * before the first. */
+struct policy_excluded {
+  struct slice keys; /* a pattern that is not empty; it points into the policy */
+  unsigned statement, next;
+};
+
+/* Moves on to the next such pattern, or returns false behind the last. `p` may be NULL. */
+bool policy_next_excluded(const struct policy *p, struct policy_excluded *e);
+
 /* Logs the flaw of a policy in use, once in the life of the process. `kind` is "bucket" or "key".
  * Any thread may call this, and `p` may be NULL. */
 void policy_flaw_warn(const struct policy *p, const char *kind, const char *name);

@@ -4,8 +4,10 @@
 
 #include <stdlib.h>
 
+#include "server/s3/authorize/replication.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/dialect.h"
+#include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/settings_table.h"
 #include "server/s3/request/answer.h"
@@ -74,6 +76,8 @@ static void setting_put_body(struct s3_op *op, struct slice body) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   enum s3_error refused = setting->parse(op, body, &w);
   struct slice text = slice_of(w.data, w.len);
+  if (!refused && setting->parse == s3_replication_take)
+    refused = s3_authorize_replication(op, text);
   int status = setting->put_no_content ? 204 : 200;
   if (refused == S3E_NOT_IMPLEMENTED && !setting->section)
     s3_answer_not_offered(op);

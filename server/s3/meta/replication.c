@@ -48,6 +48,12 @@ uint64_t s3_replication_store(const struct s3 *s3, const struct s3_replication *
   return written_ms;
 }
 
+bool s3_replication_is_administrator(const struct s3_op *op) {
+  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
+  return op->s3->config->server.anonymous ||
+         operator_judge(&asks, S3_REPLICATION_ACTION, false, NULL) == POLICY_ALLOW;
+}
+
 /* An identity provider may give its people any name, so the list means kofn's own users. */
 static bool remote_is_open_to(const struct s3_op *op, const struct config_remote *remote) {
   const struct s3_identity *i = op->identity;
@@ -57,9 +63,7 @@ static bool remote_is_open_to(const struct s3_op *op, const struct config_remote
     if (slice_eq(word, SLICE_LIT("*")) ||
         (!i->principal->is_external && slice_eq(word, slice_str(i->principal->name))))
       return true;
-  const struct operator_asks asks = {i, op->req, env_wall_ms(op->s3->objects->env)};
-  return op->s3->config->server.anonymous ||
-         operator_judge(&asks, S3_REPLICATION_ACTION, false, NULL) == POLICY_ALLOW;
+  return s3_replication_is_administrator(op);
 }
 
 static enum s3_error target_check(struct s3_op *op, const struct s3_replication_target *target) {

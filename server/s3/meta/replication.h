@@ -33,5 +33,7 @@ void s3_replication_show(const struct s3_op *op, struct slice text, struct byte_
 
 /* Adds x-amz-replication-status to the answer of a GET or HEAD, if a rule fits the version. */
 void s3_replication_header(struct s3_op *op, const struct row *row);
+/* Returns whether the caller, who is not anonymous, has S3_REPLICATION_ACTION. */
+bool s3_replication_is_administrator(const struct s3_op *op);
 
 #endif

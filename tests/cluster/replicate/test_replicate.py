@@ -14,10 +14,12 @@ import pytest
 import sites
 from cluster import Cluster
 from heal_bed import metric
+from policies import allow, deny, policy
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets, walk
 from uploads import Upload
+from user_keys import Key, basic
 from wire import CLUSTERS, Wire, auth_line, eventually, expect, head, running, xml_of
 
 pytest.importorskip("boto3")
@@ -129,6 +131,21 @@ def test_an_empty_status_disables_an_option(c):
     expect(set_rules(c, "ruled", rule("far/b12", more=options)), 200)
     assert c.request("GET", "/ruled?replication").body.count(b"<Status>Disabled</Status>") == 2
     expect(c.request("DELETE", "/ruled?replication"), 204)
+
+
+def test_a_rule_copies_only_what_its_author_may_read(c):
+    expect(c.request("PUT", "/hers", user="alice"), 200)
+    for limit, refused, taken in (
+            ([allow(), deny("s3:*", Resource="arn:aws:s3:::hers/private/*")], ["", "pri", "private/a"], ["public/"]),
+            ([allow(), deny("s3:GetObject", Resource="arn:aws:s3:::hers/*.pem")], ["", "public/"], []),
+            ([allow(), deny("s3:DeleteObject"), deny("s3:*", Resource="arn:aws:s3:::other/*")], [], [""]),
+            ([allow("s3:Put*"), allow(Resource="arn:aws:s3:::hers/public/*")], ["", "pub"], ["public/a"])):
+        made = Key(c, "alice", policy(*limit))
+        for prefix in refused + taken:
+            answer = set_rules(c, "hers", rule("far/b12", prefix), headers=basic(made.key, made.secret), auth=False)
+            assert b"lacks s3:GetObject" in answer.body if prefix in refused else answer.status == 200, (limit, prefix)
+    assert "the replication rules of user alice copy every object" in c.hosts[0].log_text()
+    expect(c.request("DELETE", "/hers"), 204)
 
 
 def test_a_bucket_is_no_copy_of_itself(c):
