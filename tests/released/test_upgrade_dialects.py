@@ -83,7 +83,7 @@ def host_in_minios_place():
 
         install(c, host, release.BINARY)
         done = kofn(*host.command[1:], binary=release.BINARY, ends=None)
-        assert done.returncode > 0 and "newer release" in done.stderr, done
+        assert done.returncode > 0 and "the drive's index cannot be read" in done.stderr, done
 
 
 def main():
