@@ -94,10 +94,10 @@ static struct flaw values_can_match(const struct statement *s) {
 }
 
 /* In an Allow, an unknown claim matters only if its condition then always holds. */
-static struct flaw claims_check(const struct statement *s) {
+static struct flaw claims_check(const struct statement *s, const json_t *conditions) {
   const char *name, *key;
   json_t *keys, *values;
-  json_object_foreach((json_t *)(uintptr_t)s->condition, name, keys) {
+  json_object_foreach((json_t *)(uintptr_t)conditions, name, keys) {
     json_object_foreach(keys, key, values) {
       if (is_unknown_claim(slice_str(key)) &&
           (!s->allow || policy_cond_holds_without(name, values)))
@@ -200,7 +200,7 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
   struct flaw f = principals_check(s);
   if (!f.why) f = variables_check(p, s->resource);
   if (!f.why) f = values_check(p, s);
-  if (!f.why) f = claims_check(s);
+  if (!f.why) f = claims_check(s, s->condition);
   if (!f.why) f = values_can_match(s);
   if (!f.why && s->not_action) f = action_can_hold(s, s->action);
   for (size_t i = 0; !f.why && !s->not_action && (one = one_or_many(s->action, i)); i++) {
@@ -213,7 +213,7 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
 static struct flaw allow_check(const struct policy *p, const struct statement *s) {
   const json_t *one;
   struct flaw f = s->not_resource ? variables_check(p, s->resource) : no_flaw;
-  if (!f.why) f = claims_check(s);
+  if (!f.why) f = claims_check(s, s->condition);
   if (!f.why) f = values_can_match(s);
   for (size_t i = 0; !f.why && s->not_action && (one = one_or_many(s->action, i)); i++)
     f = action_exists(one);
@@ -251,9 +251,12 @@ static void flaw_print(const struct policy *p, unsigned statement, struct flaw f
 }
 
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
-  for (unsigned i = 0; p && p->dialect != DIALECT_MINIO && i < p->count; i++) {
+  for (unsigned i = 0; p && i < p->count; i++) {
     const struct statement *s = &p->statements[i];
-    struct flaw f = s->allow ? allow_check(p, s) : deny_check(p, s);
+    /* All that MinIO accepts must pass, but it refuses an unknown claim too. */
+    struct flaw f = p->dialect == DIALECT_MINIO ? claims_check(s, s->minio.aws_conditions)
+                    : s->allow                  ? allow_check(p, s)
+                                                : deny_check(p, s);
     if (!f.why) continue;
     flaw_print(p, i, f, words);
     return true;

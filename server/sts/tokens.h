@@ -36,8 +36,8 @@ struct tokens_issued {
   char name[CONFIG_NAME_BYTES_MAX + 1], canonical_id[CONFIG_CANONICAL_ID_LEN + 1];
   char text[TOKEN_TEXT_BYTES_MAX + 1];
 };
-/* ERR_REFUSED concerns a provider's caller, and ERR_INVALID the session policy; `why` explains both.
- * The other errors are ERR_TOO_LARGE, ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+/* `why` explains ERR_REFUSED, of a provider's caller, and ERR_INVALID, of the session policy. The
+ * other errors are ERR_TOO_LARGE, ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
 typedef void (*tokens_issue_cb)(void *arg, int err, const char *why,
                                 const struct tokens_issued *issued);
 

@@ -128,6 +128,8 @@ def test_deny_of_a_claim(c):
         status, text = c.hosts[0].request_admin("PUT", "/admin/v1/policies?name=idle",
                                                 json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
         assert status == 400 and b"is no claim" in text
+    misspelt = {"Version": "2012-10-17", "Statement": [deny_reading("emial", "x")]}
+    assert Admin(c).ask("PUT", "add-canned-policy", misspelt, name="idle") == "XMinioMalformedIAMPolicy"
 
 
 def test_policies_of_minio(c):
