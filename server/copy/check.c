@@ -314,8 +314,8 @@ static void parts_read(struct job *job) {
     parts_compare(job);
 }
 
-/* Another store may drop or reword a header, as MinIO does with Expires. Only where the target keeps
- * no versions is an object sent again for its metadata. */
+/* Another store may drop or reword a header, as MinIO does with Expires. Only where the target
+ * keeps no versions is an object sent again for its metadata. */
 static void headers_differ(struct job *job, unsigned groups) {
   char names[256];
   facts_differing_headers(written(&job->facts[SOURCE]), written(&job->facts[TARGET]), names,

@@ -110,10 +110,6 @@ static void encryption_read(struct import_bucket *b, const char *field,
   json_t *rule = json_object_get(b->entry, field);
   const char *key = catalog_text(rule, "key");
   if (err < 0) b->found->err = err;
-  if (strcmp(catalog_text(rule, "blocked_types"), "SSE-C") == 0) {
-    LEAVE(b, "its encryption blocks SSE-C, which kofn cannot do");
-    json_object_del(rule, "blocked_types");
-  }
   if (strncmp(key, KMS_ARN, strlen(KMS_ARN)) == 0) key += strlen(KMS_ARN);
   if (catalog_text(rule, "algorithm")[0]) import_use(b->found, b->found->kms_keys, slice_str(key));
   if (import_list_has(b->keys, slice_str(key))) {

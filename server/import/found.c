@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "server/catalog/document.h"
 #include "server/catalog/parse.h"
 #include "server/catalog/write.h"
 #include "server/identity/builtin.h"
@@ -135,6 +136,24 @@ static bool may_lack(enum catalog_section section, const char *field) {
          strcmp(field, "dialect") != 0;
 }
 
+/* Returns false if the bucket lacks the field. Without a policy's Deny, public ACLs could open more
+ * than they do at the source. */
+static bool setting_remove(struct import_found *f, const char *name, json_t *bucket,
+                           const char *field) {
+  static const char block[] = "public_access_block";
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
+  const json_t *policy = strcmp(field, "policy") == 0 ? json_object_get(bucket, field) : NULL;
+  if (policy && catalog_document_write(policy, &text) < 0) f->err = -ENOMEM;
+  if (text.len && memmem(text.data, text.len, "Deny", strlen("Deny")) &&
+      catalog_dialect(bucket) != DIALECT_MINIO) {
+    if (!json_object_get(bucket, block)) import_put(f, bucket, block, json_object());
+    import_put(f, json_object_get(bucket, block), "ignore_public_acls", json_true());
+    import_leave(f, CATALOG_BUCKETS, name,
+                 "it ignores public ACLs, because a policy with a Deny is left out");
+  }
+  return json_object_del(bucket, field) == 0;
+}
+
 void import_add(struct import_found *f, enum catalog_section section, const char *name,
                 json_t *entry) {
   struct import_fault fault;
@@ -142,7 +161,7 @@ void import_add(struct import_found *f, enum catalog_section section, const char
   if (!entry) f->err = -ENOMEM;
   while (entry && !(settled = import_entry_settle(section, name, entry, &fault))) {
     import_leave(f, section, name, "%s%s%s", fault.field, fault.field[0] ? ": " : "", fault.words);
-    if (!may_lack(section, fault.field) || json_object_del(entry, fault.field) < 0) break;
+    if (!may_lack(section, fault.field) || !setting_remove(f, name, entry, fault.field)) break;
   }
   json_decref(entry);
   if (settled && !leave_if_lacking(f, section, name, settled))
@@ -218,7 +237,7 @@ bool import_drop_problem(struct import_found *f, const json_t *problem, bool any
     if (dot && (may_lack(s, dot + 1) ||
                 (anyway && s == CATALOG_BUCKETS && json_object_get(entry, dot + 1)))) {
       import_leave(f, s, name, "%s: %s", dot + 1, cause);
-      json_object_del(entry, dot + 1);
+      setting_remove(f, name, entry, dot + 1);
     } else if (s == CATALOG_BUCKETS && !anyway) {
       return false;
     } else if (catalog_entry(f->catalog, s, name)) {

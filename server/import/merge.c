@@ -158,8 +158,8 @@ static void entry_decide(const struct sides *s) {
                          : "it was removed from kofn after an import; " FORCE);
 }
 
-/* What an earlier run has imported and this one must leave out would keep rights that the source may
- * have taken away. The base records the change, so a run that can take the entry enables it again. */
+/* An imported entry that this run must leave out would keep rights that the source may have taken
+ * away. The base records the change, so a run that can take the entry enables it again. */
 static void entry_disable(const struct sides *s) {
   if (!s->cluster || s->section == CATALOG_POLICIES || s->section == CATALOG_BUCKETS) return;
   import_leave(s->f, s->section, s->name, "it is disabled in kofn until it can be imported again");

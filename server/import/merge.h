@@ -11,7 +11,7 @@
 enum import_stage {
   IMPORT_WHOLE,
   /* users, and the settings that decide how objects are stored; the others would expire, refuse,
-   * announce or publish them while they arrive. A policy that a bucket has already is updated too. */
+   * announce or publish them while they arrive. An existing bucket policy is updated too. */
   IMPORT_BEFORE_COPY,
   IMPORT_AFTER_COPY, /* all settings of the buckets in `ended` */
 };

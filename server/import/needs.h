@@ -1,7 +1,7 @@
 /* needs.h: finds the configuration that kofn lacks to serve the source's applications.
  *
- * A missing protection (allowed origins, automatic encryption) is named as left behind, and anything
- * else as a note. No secret of the source is written anywhere. */
+ * A missing protection (allowed origins, automatic encryption) is named as left behind, and
+ * anything else as a note. A webhook's token is never printed. */
 #ifndef KOFN_SERVER_IMPORT_NEEDS_H
 #define KOFN_SERVER_IMPORT_NEEDS_H
 
@@ -11,7 +11,7 @@ struct import_needs {
   const json_t *s3;  /* kofn's side: "s3" of GET /admin/v1/cluster */
   json_t *variables; /* MinIO's configuration as far as it is known, by the variables' names */
   bool of_minio;
-  /* how the source's buckets of the dialect minio answer an origin that nobody has listed */
+  /* how the source's buckets of the dialect minio answer a made-up origin */
   bool cors_open, cors_restricted;
 };
 

@@ -74,6 +74,13 @@ Test(import, settings_that_kofn_lacks_are_named) {
        "<S><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm>"
        "<KMSMasterKeyID>other</KMSMasterKeyID></ApplyServerSideEncryptionByDefault></Rule></S>",
        "{'encryption': {'algorithm': 'aws:kms'}}", ""},
+      {"encryption",
+       "<S><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>"
+       "</ApplyServerSideEncryptionByDefault><BlockedEncryptionTypes>"
+       "<EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule></S>",
+       "{'encryption': {'algorithm': 'AES256', 'blocked_types': 'SSE-C'}}", ""},
+      {"policy", "{\"Statement\": {\"Effect\": \"Deny\"}}",
+       "{'public_access_block': {'ignore_public_acls': true}}", "ignores public ACLs"},
       {"acl",
        "<A><Owner><ID>o</ID></Owner><AccessControlList><Grant><Grantee><URI>s3/LogDelivery</URI>"
        "</Grantee><Permission>WRITE</Permission></Grant></AccessControlList></A>",
