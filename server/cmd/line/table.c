@@ -493,7 +493,7 @@ const struct cmd cmd_table[] = {
             "copies nothing, and says how much there is, whether it fits, and what kofn cannot "
             "take."},
            {AT(verify), "--verify", NULL,
-            "copies nothing, and compares users, settings and every version on both sides."},
+            "copies nothing, and compares users, settings, read access and every version."},
            {AT(verify_bytes), "--verify=bytes", NULL, "also reads every version on both sides."},
            {AT(deletes), "--delete", NULL,
             "also deletes the imported versions, users, keys, groups and policies that the source "
