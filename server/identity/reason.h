@@ -23,7 +23,7 @@ enum reason_source {
   REASON_ANY_USER,
   REASON_ANONYMOUS,
   REASON_DISABLED_GROUP,
-  REASON_MINIO_BUCKET, /* Nothing allows it, and the bucket's dialect leaves that to the caller's policies. */
+  REASON_MINIO_BUCKET, /* Only the caller's own policies could allow it. */
 };
 
 /* The pointers are borrowed from the identity and the bucket's settings. */

@@ -1,8 +1,8 @@
 /* minio.h: policies in MinIO's dialect, as the files of this module share them.
  *
  * The parser accepts every document that MinIO accepts. An action or a condition that only AWS
- * knows is accepted too, and keeps AWS's meaning. docs/use/dialects.md lists the rules, and the test
- * cluster.minio_verdicts compares them with a real MinIO. */
+ * knows is accepted too, and keeps AWS's meaning. docs/use/dialects.md lists the rules, and the
+ * test cluster.minio_verdicts compares them with a real MinIO. */
 #ifndef KOFN_SERVER_POLICY_MINIO_H
 #define KOFN_SERVER_POLICY_MINIO_H
 

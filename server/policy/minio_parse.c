@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "server/policy/minio.h"
+#include "server/policy/minio_json.h"
 #include "server/policy/policy_actions.h"
 #include "server/policy/policy_cond.h"
 #include "server/policy/policy_keys.h"
@@ -176,7 +177,8 @@ static const char *document_read(struct policy *p, const json_t *list) {
   if (text.len > 0 && !slice_eq(text, SLICE_LIT("2012-10-17")) &&
       !slice_eq(text, SLICE_LIT("2008-10-17")))
     return "The policy must contain a valid version string";
-  if (!list && text.len == 0) return "Missing required field Statement";
+  if (!list && text.len == 0 && !json_object_get(p->json, "Statement") && !field_of(p->json, "ID"))
+    return "Missing required field Statement";
   while ((one = one_or_many(list, p->count))) {
     const char *why = statement_read(p, one, &p->statements[p->count++]);
     if (why) return why == no_memory ? why : policy_statement_blame(one, p->count, why);
@@ -186,8 +188,8 @@ static const char *document_read(struct policy *p, const json_t *list) {
 
 int minio_policy_read(struct slice text, bool identity, struct policy **ret_policy,
                       const char **ret_why) {
-  json_error_t end;
-  json_t *json = json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, &end);
+  json_error_t fault;
+  json_t *json = minio_json_load(text, &fault);
   const json_t *list = field_of(json, "Statement");
   struct policy *p =
       calloc(1, sizeof *p + MAX(json_array_size(list), (size_t)1) * sizeof *p->statements);
@@ -195,12 +197,8 @@ int minio_policy_read(struct slice text, bool identity, struct policy **ret_poli
     json_decref(json);
     return -ENOMEM;
   }
-  *p = (struct policy){.refs = 1,
-                       .dialect = DIALECT_MINIO,
-                       .text_len = (size_t)end.position,
-                       .json = json,
-                       .of_bucket = !identity,
-                       .is_new = true};
+  *p = (struct policy){
+      .refs = 1, .dialect = DIALECT_MINIO, .json = json, .of_bucket = !identity, .is_new = true};
   const char *why = document_read(p, list);
   if (why) {
     policy_free(p);

@@ -1,5 +1,5 @@
-/* minio_warn.c: finds the parts of a statement that MinIO's rules ignore or read in another way than
- * their author would expect. They are no reason to refuse the policy, because MinIO accepts it. */
+/* minio_warn.c: finds the parts of a statement that MinIO's rules ignore or read in another way
+ * than their author would expect. The policy is accepted nevertheless, as MinIO accepts it. */
 #include "server/policy/minio.h"
 #include "server/policy/policy_actions.h"
 

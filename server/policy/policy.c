@@ -241,7 +241,6 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
   p->refs = 1;
   p->dialect = dialect;
   p->of_bucket = !identity;
-  p->text_len = text.len;
   p->json = json;
   p->is_new |= json_object_get(json, "ID") || strstr(plain, ARN_KMS) ||
                strcasestr(plain, "\"" POLICY_KEY_CLAIM) ||
@@ -409,8 +408,13 @@ enum dialect policy_dialect(const struct policy *p) {
   return p->dialect;
 }
 
-size_t policy_text_len(const struct policy *p) {
-  return p->text_len;
+void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w) {
+  json_t *strict = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  char *understood = json_equal(strict, p->json) ? NULL : json_dumps(p->json, JSON_COMPACT);
+  w->failed |= !strict && !understood;
+  put_bytes(w, understood ? slice_str(understood) : text);
+  json_decref(strict);
+  free(understood);
 }
 
 struct slice policy_sid(const struct policy *p, unsigned statement) {

@@ -8,7 +8,7 @@
 #ifndef KOFN_SERVER_POLICY_POLICY_H
 #define KOFN_SERVER_POLICY_POLICY_H
 
-#include "config/base/base.h"
+#include "config/base/bytes.h"
 #include "config/dialect.h"
 
 #define POLICY_BYTES_MAX 20480
@@ -69,8 +69,9 @@ enum policy_verdict policy_eval(const struct policy *p, const struct policy_requ
 enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
                                  unsigned *ret_statement);
 enum dialect policy_dialect(const struct policy *p);
-/* Returns how much of the parsed text is the policy. MinIO ignores what follows the document. */
-size_t policy_text_len(const struct policy *p);
+/* Writes `text`, from which `p` was parsed. If that is no strict JSON, which MinIO's dialect
+ * allows, it writes the document as it was understood. */
+void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w);
 /* Returns the Sid of a statement, which may be empty. */
 struct slice policy_sid(const struct policy *p, unsigned statement);
 /* Returns whether releases before LEVEL_HOLDERS can parse the policy. `p` may be NULL. */

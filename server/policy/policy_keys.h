@@ -18,6 +18,7 @@
 #define POLICY_KEY_EXISTING_TAG "s3:existingobjecttag/"
 #define POLICY_KEY_GROUPS "aws:groups"
 #define POLICY_KEY_CLAIM "jwt:"
+#define POLICY_KEY_ID_HEADER "x-amz-server-side-encryption-aws-kms-key-id"
 #define POLICY_HEADER_KEY(X, name, traits) X("s3:" name, header, name, traits)
 #define POLICY_WITH_ACL (POLICY_NEW_OBJECT | POLICY_NEW_BUCKET | POLICY_SETS_ACL)
 
@@ -87,7 +88,8 @@
   POLICY_HEADER_KEY(X, "x-amz-metadata-directive", POLICY_NEW_OBJECT)                          \
   POLICY_HEADER_KEY(X, "x-amz-object-ownership", POLICY_NEW_BUCKET)                            \
   POLICY_HEADER_KEY(X, "x-amz-server-side-encryption", POLICY_NEW_OBJECT)                      \
-  POLICY_HEADER_KEY(X, "x-amz-server-side-encryption-aws-kms-key-id", POLICY_NEW_OBJECT)       \
+  X("s3:x-amz-server-side-encryption-aws-kms-key-id", key_id, POLICY_KEY_ID_HEADER,            \
+    POLICY_NEW_OBJECT)                                                                         \
   POLICY_HEADER_KEY(X, "x-amz-server-side-encryption-customer-algorithm",                      \
                     POLICY_NEW_OBJECT | POLICY_READS)                                          \
   POLICY_HEADER_KEY(X, "x-amz-storage-class", POLICY_NEW_OBJECT)                               \

@@ -36,7 +36,6 @@ struct statement {
 struct policy {
   unsigned refs;
   enum dialect dialect;
-  size_t text_len;
   json_t *json;
   struct resource *resources; /* of all statements */
   bool is_new;                /* see policy_suits_old_hosts */

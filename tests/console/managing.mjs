@@ -119,6 +119,8 @@ export async function settings(person, page) {
     ['CORS', 'MalformedXML', 'Website', 'https://example.org/', /example.org</],
   ];
   await person.opens('rules');
+  await s3('PUT', '/rules?encryption', '<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes>' +
+    '<EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>');
   await person.follow('Settings');
   for (const [title, error, label, value] of editors) {
     const editor = person.region(title).getByRole('textbox');
@@ -133,6 +135,7 @@ export async function settings(person, page) {
   await person.field('Encrypt new objects').selectOption('With a named key (SSE-KMS)');
   await person.field('Key name').fill('first');
   await save('Encryption');
+  assert.match((await s3('GET', '/rules?encryption')).text, /SSE-C/);
   assert.equal((await s3('PUT', '/rules/open/x', 'public')).headers['x-amz-server-side-encryption'], 'aws:kms');
   await page.reload();
   assert.equal(await person.field('Key name').inputValue(), 'first');

@@ -32,8 +32,10 @@ async function encryption(bucket) {
   showKey();
   return form([field(say.kind, kind), keyField], words.save, () => {
     const named = !keyField.hidden && key.value ? leaf('KMSMasterKeyID', key.value) : '';
-    const rule = tag('Rule', tag('ApplyServerSideEncryptionByDefault', leaf('SSEAlgorithm', kind.value), named));
-    return writeSetting(bucket, 'encryption', kind.value && tag('ServerSideEncryptionConfiguration', rule));
+    const blocks = xml?.querySelector('EncryptionType')?.textContent === 'SSE-C';
+    const rule = (kind.value && tag('ApplyServerSideEncryptionByDefault', leaf('SSEAlgorithm', kind.value), named)) +
+      (blocks ? tag('BlockedEncryptionTypes', leaf('EncryptionType', 'SSE-C')) : '');
+    return writeSetting(bucket, 'encryption', rule && tag('ServerSideEncryptionConfiguration', tag('Rule', rule)));
   });
 }
 

@@ -178,6 +178,8 @@ static bool authorize_may_know(struct s3_op *op) {
  * have no say. The grant WRITE includes the new object's ACL and tags, but not its lock. */
 static bool may_bring(struct s3_may *m, const char *action) {
   if (may_caller(m, action, m->key) == POLICY_DENY) return false;
+  if (!m->settings && s3_identity_follows_minio(m->op->identity))
+    return may_without_bucket(m, action);
   if (!m->settings || may_action(m, action, m->key)) return true;
   return may_is_of_object(action) && may_acl_allows(m, "s3:PutObject") && !may_denied(m, action);
 }

@@ -23,8 +23,8 @@ static bool operation_needs(const struct s3_op *op, const char *action) {
 
 /* ---- actions ---- */
 
-/* AWS checks `action` in addition to an operation's own. MinIO does not, so the check of `implied_by`
- * is repeated in its place. */
+/* AWS checks `action` in addition to an operation's own. MinIO does not, so the check of
+ * `implied_by` is repeated in its place. */
 static const struct {
   const char *own, *action, *implied_by;
 } implied[] = {
@@ -101,7 +101,9 @@ static void give_request(struct s3_values *v, const struct s3_subject *s) {
     give(v, "s3:delimiter", SLICE_LIT("/"));
   }
   for (unsigned i = 0, count = v->count; i < count; i++) {
-    const struct policy_value aws = v->items[i];
+    struct policy_value aws = v->items[i];
+    if (slice_eq(aws.key, SLICE_LIT("s3:" POLICY_KEY_ID_HEADER)))
+      aws.value = s3_header_or_field(s->op, POLICY_KEY_ID_HEADER); /* with its ARN */
     if (s->any_listing && slice_eq(aws.key, SLICE_LIT("s3:prefix"))) continue;
     if (slice_starts_with(aws.key, SLICE_LIT("s3:")) && has_same_value(s->op, aws.key))
       s3_values_append(v, SLICE_LIT(POLICY_MINIO_VIEW), aws.key, aws.value);

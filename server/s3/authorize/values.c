@@ -102,6 +102,10 @@ static void from_header(const struct lookup *l) {
   give(l, s3_header_or_field(l->op, l->argument));
 }
 
+static void from_key_id(const struct lookup *l) {
+  give(l, s3_sse_key_name(s3_header_or_field(l->op, l->argument)));
+}
+
 static void from_param(const struct lookup *l) {
   give(l, s3_param(l->op, l->argument));
 }

@@ -159,7 +159,7 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_POLICY);
   bool within = policy_within(policy, slice_str(op->bucket_name));
   bool public = policy_is_public(policy), others = policy_allows_others(policy);
-  const size_t len = policy_text_len(policy);
+  policy_text_write(policy, body, w);
   char flaw[POLICY_FLAW_BYTES];
   bool flawed = policy_flaw_find(policy, flaw);
   if (within && !flawed) policy_flaw_warn(policy, "bucket", op->bucket_name);
@@ -172,8 +172,8 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
     s3_op_note_reason(op, "the policy is public, and the bucket has BlockPublicPolicy");
     return S3E_ACCESS_DENIED;
   }
-  put_bytes(w, slice_of(body.data, len));
-  return S3E_NONE;
+  return w->len > POLICY_BYTES_MAX ? s3_refuse(op, S3E_MALFORMED_POLICY, "The policy is too large")
+                                   : S3E_NONE;
 }
 
 static int policy_load(struct s3_settings *settings, struct slice text) {

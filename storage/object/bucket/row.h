@@ -2,7 +2,7 @@
  *
  * Every state of a bucket has an ETag of its own, so that If-Match is a compare-and-swap. The row's
  * attributes: uuid, pool, state, created, owner, `location` where one was asked for, `versioning`
- * and `dialect` once they were set, `config` where there is a document (settings.h), and `revived` on an
+ * and `dialect` once set, `config` where there is a document (settings.h), and `revived` on an
  * ACTIVE row that follows a DELETING one until all drives have been told (push.h). A bucket that
  * has been ordered to move has `move`, and `move-waits` while something holds it up.
  * `pool` means the first pool of that name, unless `pool-number` names a later one. */

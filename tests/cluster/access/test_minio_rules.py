@@ -37,6 +37,7 @@ def mc_user(s3, name, *statements):
 
 def test_creating_a_bucket_grants_nothing(s3):
     app = mc_user(s3, "writer", allow(["s3:CreateBucket", "s3:PutObject"]))
+    expect(app("PUT", "/drop", "", {"x-amz-bucket-object-lock-enabled": "true"}), 403)
     expect(app("PUT", "/drop", "", PUBLIC_READ), 200)
     expect(app("PUT", "/drop/a", "", PUBLIC_READ, "x"), 200)
     expect(app("POST", "/drop/b", signing="form"), 204)
@@ -106,3 +107,20 @@ def test_a_header_proves_nothing(c, s3):
         expect(app("GET", "/claims", "", {name: form.format("127.0.0.2")}), 200)
         expect(app("GET", "/claims", "", {name: form.format("192.0.2.7")}), 403)
         expect(app("DELETE", "/claims/low", "", {name: form.format("192.0.2.7")}), 403)
+
+
+def test_a_bucket_policy_is_stored_as_json(c, s3):
+    kofn(c, "bucket", "create", "loose", "--dialect", "minio")
+    text = policy(allow("s3:GetObject", Resource=ARN + "loose/*", Principal="*"))
+    s3.as_root("PUT", "/loose", "policy", body=text + "\nEOF")
+    assert json.loads(s3.as_root("GET", "/loose", "policy").body) == json.loads(text)
+    expect(s3.send(s3.root, "PUT", "/loose", "policy", body=text.replace("loose", "loos")), 400)
+
+
+def test_a_deny_sees_both_forms_of_a_key_id(s3):
+    name = "x-amz-server-side-encryption-aws-kms-key-id"
+    s3.as_root("PUT", "/keyed")
+    s3.as_root("PUT", "/keyed", "policy",
+               body=policy(deny("s3:PutObject", Principal="*", Condition={"StringEquals": {"s3:" + name: "old"}})))
+    for key in ("old", "arn:aws:kms:old"):
+        expect(s3.send(s3.root, "PUT", "/keyed/a", "", {"x-amz-server-side-encryption": "aws:kms", name: key}), 403)

@@ -1,4 +1,4 @@
-/* minio_test.c: which documents MinIO's dialect accepts, how they are judged, and their warnings. */
+/* minio_test.c: what MinIO's dialect accepts, how that is judged, and its warnings. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -23,7 +23,6 @@ static struct policy *parse(const char *statement) {
   const int err = (statement[1] == 'P' ? policy_parse : policy_parse_identity)(
       slice_str(json), DIALECT_MINIO, &p, &why);
   cr_assert_eq(err, p ? 0 : ERR_INVALID);
-  cr_assert(!p || policy_text_len(p) == strlen(json) - strlen(" rest"));
   return p;
 }
 
@@ -84,6 +83,7 @@ Test(minio_policy, conditions) {
     const char *statement;
     bool applies;
   } cases[] = {
+      {ALL IF("Null", "aws:Referer", "true") "}],'Statement':[{" ALL, false},
       {ALL IF("Null", "aws:Referer", "true"), false},
       {ALL IF("StringLike", "aws:Referer", "'*'"), true},
       {ALL IF("StringLike", "s3:prefix", "'*'"), false},

@@ -3,8 +3,8 @@
  * Whatever follows the first value is ignored, and bytes that are not UTF-8 are replaced. The last
  * of a repeated field counts. A repeated Statement is different: each of its statements keeps the
  * fields, such as a Condition, that the earlier list had at the same index. */
-#ifndef KOFN_SERVER_DIRECTORY_MINIO_JSON_H
-#define KOFN_SERVER_DIRECTORY_MINIO_JSON_H
+#ifndef KOFN_SERVER_POLICY_MINIO_JSON_H
+#define KOFN_SERVER_POLICY_MINIO_JSON_H
 
 #include <jansson.h>
 

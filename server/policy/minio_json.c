@@ -1,6 +1,6 @@
 /* minio_json.c: see minio_json.h. jansson checks the syntax first. A second pass then takes the
  * request, the policy and each statement field by field, and leaves deeper values to jansson. */
-#include "server/directory/minio_json.h"
+#include "server/policy/minio_json.h"
 
 #include <strings.h>
 
