@@ -167,6 +167,13 @@ static void minio_user(struct s3_values *v, const struct s3_identity *caller) {
     s3_values_add(v, POLICY_MINIO_VIEW "aws:username", slice_str(name));
   }
   s3_values_add(v, POLICY_MINIO_VIEW "aws:principaltype", slice_str(type));
+  const char *claim;
+  json_t *claims = who ? who->claims : NULL, *value;
+  json_object_foreach(claims, claim, value) { /* MinIO ignores all lists but that of groups. */
+    if (json_is_string(value))
+      s3_values_append(v, SLICE_LIT(POLICY_MINIO_VIEW POLICY_KEY_CLAIM), slice_str(claim),
+                       slice_str(json_string_value(value)));
+  }
 }
 
 /* Returns the first client that a proxy's header names, without its port; or an empty text. */

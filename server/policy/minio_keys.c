@@ -14,7 +14,7 @@
 #define OF_REQUEST(key) POLICY_MINIO_VIEW key, POLICY_SET_MINIO_REQUEST
 #define OF_TAGS(key) POLICY_MINIO_VIEW key, POLICY_SET_MINIO_TAGS
 #define REQUEST(key) key, OF_REQUEST(key)
-#define CLAIM(name) "jwt:" name, "jwt:" name, 0, VARIABLE
+#define CLAIM(name) "jwt:" name, OF_USER("jwt:" name), VARIABLE
 
 static const struct minio_key keys[] = {
     {"aws:username", OF_USER("aws:username"), ALWAYS},
@@ -63,7 +63,7 @@ static const struct minio_key keys[] = {
     {CLAIM("family_name")},
     {CLAIM("gender")},
     {CLAIM("given_name")},
-    {CLAIM("groups")},
+    {"jwt:groups", "jwt:groups", 0, VARIABLE},
     {CLAIM("iss")},
     {CLAIM("jti")},
     {CLAIM("middle_name")},

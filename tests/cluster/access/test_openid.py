@@ -136,6 +136,8 @@ def test_policies_of_minio(c):
     """They see the claim `groups`, can deny the exchange, and give the session policy their dialect"""
     store(c, "theirs", deny_reading("groups", "/guests"), dialect="minio")
     assert [read_status(c, policy="readonly,theirs", groups=[name]) for name in ("/guests", "/staff")] == [403, 200]
+    store(c, "scoped", allow(Condition={"StringEquals": {"jwt:scope": "read"}}), dialect="minio")
+    assert [read_status(c, policy="scoped", scope=scope) for scope in ("read", ["read"])] == [200, 403]
     store(c, "brief", {"Effect": "Deny", "Action": "sts:AssumeRoleWithWebIdentity",
                        "Condition": {"NumericGreaterThan": {"sts:DurationSeconds": "1000"}}}, dialect="minio")
     assert [exchange(c, c.sso.token(policy="brief"), DurationSeconds=s).status for s in (1000, 1001)] == [200, 403]

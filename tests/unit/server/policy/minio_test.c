@@ -29,7 +29,7 @@ static struct policy *parse(const char *statement) {
 /* An action outside S3 has no path. */
 static bool applies(const char *statement, const char *action, const char *path) {
   const struct policy_value values[] = {{SLICE_LIT("=aws:username"), SLICE_LIT("ann")},
-                                        {SLICE_LIT("jwt:name"), SLICE_LIT("*")},
+                                        {SLICE_LIT("=jwt:name"), SLICE_LIT("*")},
                                         {SLICE_LIT("=aws:sourceip"), SLICE_LIT("192.0.2.7")},
                                         {SLICE_LIT("aws:sourceip"), SLICE_LIT("10.0.0.1")},
                                         {SLICE_LIT("jwt:groups"), SLICE_LIT("a")},
