@@ -127,8 +127,10 @@ int catalog_entry_settle(enum catalog_section section, const char *name, json_t 
   int err;
   switch (section) {
     case CATALOG_POLICIES:
-      if (builtin_policy_find(name) >= 0)
-        return refuse(ret_fault, NULL, "this policy is built in; attach it without declaring it");
+      if (builtin_policy_find(name) >= 0 && catalog_dialect(entry) != DIALECT_MINIO)
+        return refuse(ret_fault, NULL,
+                      "this policy is built in; attach it without declaring it, or override it "
+                      "with `dialect: minio`");
       return named_policy_settle(entry, ret_fault);
     case CATALOG_KEYS:
       if (strcmp(catalog_text(entry, "policy"), "readwrite") == 0) json_object_del(entry, "policy");

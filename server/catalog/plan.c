@@ -12,6 +12,7 @@
 #include "server/catalog/document.h"
 #include "server/catalog/rules.h"
 #include "server/catalog/write.h"
+#include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 
 struct planner {
@@ -125,6 +126,10 @@ static json_t *fields_changed(struct planner *p) {
 }
 
 static void change_add(struct planner *p, const char *action, json_t *fields) {
+  if (p->c.section == CATALOG_POLICIES && builtin_policy_find(p->c.name) >= 0)
+    put(p, p->c.plan->warnings, NULL,
+        catalog_words("policies.%s: %s", p->c.name,
+                      p->c.to ? BUILTIN_OVERRIDE_WARNING : BUILTIN_RESTORE_WARNING));
   put(p, p->c.plan->changes, NULL,
       json_pack("{s:s, s:s, s:s, s:o}", "action", action, "kind", catalog_entry_nouns[p->c.section],
                 "name", p->c.name, "fields", fields));

@@ -9,7 +9,7 @@
  * GROUPS    CHANGE takes enabled and policies, and makes the group if there is none. An entry adds
  *           name, created and members.
  * POLICIES  CHANGE takes the document itself, and makes the policy if there is none. An entry has
- *           name, builtin and document.
+ *           name, builtin and document. With "overridden", that is the override (builtin.h).
  *
  * Users, keys and policies also take and show "dialect". For a policy it stands beside Version and
  * Statement, or alone to keep the stored document. Entries and answers may have "warnings".

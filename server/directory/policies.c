@@ -24,23 +24,30 @@ json_t *job_describe_policy(struct job *j, json_t *entry, const char *text, enum
   return entry;
 }
 
-/* A built-in policy has no dialect of its own. It is read in that of its user. */
+static void describe_stored(struct job *j, json_t *entry, const char *name,
+                            const struct policy_record *p) {
+  job_describe_policy(j, entry, p->document, p->dialect);
+  if (builtin_policy_find(name) < 0) return;
+  if (!json_object_get(entry, "warnings")) json_object_set_new(entry, "warnings", json_array());
+  job_append(j, json_object_get(entry, "warnings"), json_string(BUILTIN_OVERRIDE_WARNING));
+}
+
+/* A built-in document has no dialect of its own. It is read in that of its user. */
 static void list_one(struct job *j, const char *name, json_t *list) {
   const int builtin = builtin_policy_find(name);
+  const struct slice stored = job_read(j, POLICY_KEY_PREFIX, name);
   struct policy_record p;
-  const char *text = builtin >= 0 ? builtin_policies[builtin].document : NULL;
+  if (!stored.data && builtin < 0) return;
+  const char *text = stored.data ? NULL : builtin_policies[builtin].document;
   p.created_ms = 0;
-  if (builtin < 0) {
-    const struct slice stored = job_read(j, POLICY_KEY_PREFIX, name);
-    if (!stored.data) return;
-    if (policy_record_parse(stored, &p) == 0) text = p.document;
-  }
+  if (stored.data && policy_record_parse(stored, &p) == 0) text = p.document;
   json_t *document = text ? json_loads(text, 0, NULL) : NULL;
   json_t *entry =
       json_pack("{s:s, s:b, s:o?}", "name", name, "builtin", builtin >= 0, "document", document);
   if (p.created_ms) json_object_set_new(entry, "created", json_integer((json_int_t)p.created_ms));
   if (!document) json_object_set_new(entry, "unreadable", json_true());
-  if (document && builtin < 0) job_describe_policy(j, entry, text, p.dialect);
+  if (stored.data && builtin >= 0) json_object_set_new(entry, "overridden", json_true());
+  if (stored.data && document) describe_stored(j, entry, name, &p);
   job_append(j, list, entry);
 }
 
@@ -52,16 +59,27 @@ void policies_list(struct job *j) {
   json_t *list = json_array();
   if (name) list_one(j, name, list);
   for (int i = 0; !name && i < BUILTIN_POLICIES; i++) list_one(j, builtin_policies[i].name, list);
-  for (size_t i = 0; i < json_array_size(names); i++)
-    list_one(j, json_string_value(json_array_get(names, i)), list);
+  for (size_t i = 0; i < json_array_size(names); i++) {
+    const char *stored = json_string_value(json_array_get(names, i));
+    if (builtin_policy_find(stored) < 0) list_one(j, stored, list);
+  }
   if (json_array_size(list) == 0) job_refuse(j, 404, "no such policy");
   job_answer_list(j, "policies", list);
 }
 
-static bool has_own_name(struct job *j) {
-  return job_has_link_name(j) &&
-         (builtin_policy_find(j->r.name) < 0 ||
-          job_refuse(j, 409, "%s is built in and stays as it is; choose another name", j->r.name));
+static void refuse_not_stored(struct job *j) {
+  if (builtin_policy_find(j->r.name) < 0)
+    job_refuse(j, 404, "no such policy");
+  else
+    job_refuse(j, 409, "%s is built in and has no override to change or remove", j->r.name);
+}
+
+static bool check_override(struct job *j, enum dialect dialect) {
+  return builtin_policy_find(j->r.name) < 0 || dialect == DIALECT_MINIO ||
+         job_refuse(j, 409,
+                    "%s is built in, and only a policy of the dialect minio can override it; "
+                    "choose another name",
+                    j->r.name);
 }
 
 bool job_check_policy(struct job *j, int err, const char *why, const struct policy *parsed) {
@@ -97,7 +115,7 @@ void policies_change(struct job *j) {
                             .dialect = users_config(j->users)->server.dialect};
   const bool only_dialect =
       j->r.dialect == DIALECT_UNSET && job_has(j, "dialect") && json_object_size(j->r.in) == 1;
-  if (!job_needs(j, "admin:CreatePolicy") || !has_own_name(j)) return;
+  if (!job_needs(j, "admin:CreatePolicy") || !job_has_link_name(j)) return;
   if (!job_needs_level(j, "named policies")) return;
   const struct slice text = job_read(j, POLICY_KEY_PREFIX, j->r.name);
   if (text.data && j->r.verb == DIRECTORY_CREATE)
@@ -105,15 +123,15 @@ void policies_change(struct job *j) {
   else if (text.data && policy_record_parse(text, &p) < 0)
     job_refuse(j, 409, "the policy cannot be read; remove it and make it anew");
   else if (!text.data && only_dialect)
-    job_refuse(j, 404, "no such policy");
-  if (j->status != 0 || !job_take_dialect(j, &p.dialect)) return;
+    refuse_not_stored(j);
+  if (j->status != 0 || !job_take_dialect(j, &p.dialect) || !check_override(j, p.dialect)) return;
   if ((!only_dialect && !take_document(j, p.document)) || !check_document(j, &p)) return;
   const char *done = text.data ? "changed" : "created";
   policy_record_write(&p, &j->text);
   job_audit_policy(j, text.data ? "ChangePolicy" : "CreatePolicy", j->r.name, NULL, p.document,
                    p.dialect);
   job_write(j, POLICY_KEY_PREFIX, j->r.name, done, NULL);
-  job_describe_policy(j, j->answer, p.document, p.dialect);
+  describe_stored(j, j->answer, j->r.name, &p);
 }
 
 struct holders {
@@ -156,14 +174,16 @@ static void refuse_if_attached(struct job *j) {
   }
   if (h.unnamed) snprintf(more, sizeof more, " and %zu more", h.unnamed);
   if (h.names[0])
-    job_refuse(j, 409, "the policy is attached to %s%s; detach it first, or use --force", h.names,
-               more);
+    job_refuse(j, 409, "the policy is attached to %s%s; detach it first, or use --force%s", h.names,
+               more, builtin_policy_find(j->r.name) < 0 ? "" : " to restore the built-in policy");
 }
 
 void policies_remove(struct job *j) {
-  if (!job_needs(j, "admin:DeletePolicy") || !has_own_name(j)) return;
-  if (!job_read(j, POLICY_KEY_PREFIX, j->r.name).data) job_refuse(j, 404, "no such policy");
+  if (!job_needs(j, "admin:DeletePolicy") || !job_has_link_name(j)) return;
+  if (!job_read(j, POLICY_KEY_PREFIX, j->r.name).data) refuse_not_stored(j);
   if (j->status == 0 && j->r.only_unattached) refuse_if_attached(j);
   job_audit(j, "RemovePolicy", j->r.name, NULL, NULL);
   job_write(j, POLICY_KEY_PREFIX, j->r.name, "removed", NULL);
+  if (builtin_policy_find(j->r.name) >= 0)
+    json_object_set_new(j->answer, "warnings", json_pack("[s]", BUILTIN_RESTORE_WARNING));
 }

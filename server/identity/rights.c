@@ -39,7 +39,7 @@ struct want {
   const char *group; /* through which a policy comes */
   char key[USERS_KEY_BYTES_MAX];
   uint64_t began_ms;
-  struct known *known; /* NULL until it has been read, and for a built-in policy */
+  struct known *known; /* NULL unless it has been read */
   bool answered;
 };
 
@@ -147,7 +147,8 @@ static void want_read(void *arg, int err, struct slice text, const char *etag) {
 static void want_ask(struct want *w) {
   struct load *l = w->load;
   struct rights *r = l->rights;
-  w->answered = !r->o || (!w->is_group && builtin_policy_find(w->to.name) >= 0);
+  const bool builtin = !w->is_group && builtin_policy_find(w->to.name) >= 0;
+  w->answered = !r->o || (builtin && l->principal->dialect != DIALECT_MINIO);
   if (w->answered) return;
   w->known = known_find(r, w->key, RIGHTS_REUSE_MS);
   w->answered = w->known != NULL;
@@ -166,11 +167,12 @@ static int want_apply(struct want *w) {
   const int builtin = w->is_group ? -1 : builtin_policy_find(w->to.name);
   const struct rights *r = w->load->rights;
   const bool minio = p->dialect == DIALECT_MINIO;
-  if (builtin >= 0)
-    return principal_add_grant(p, (minio ? r->builtin_minio : r->builtin)[builtin], w->to.name,
-                               w->group);
+  if (k) p->read_ms = MIN(p->read_ms, k->read_ms);
+  if (builtin >= 0) {
+    struct policy *standard = (minio ? r->builtin_minio : r->builtin)[builtin];
+    return principal_add_grant(p, k && !k->absent ? k->policy : standard, w->to.name, w->group);
+  }
   if (!k) return 0;
-  p->read_ms = MIN(p->read_ms, k->read_ms);
   bool another = w->to.id != RIGHTS_ANY_ID && k->id != RIGHTS_ANY_ID && k->id != w->to.id;
   if (k->absent || another) return 0;
   if (!w->is_group) return principal_add_grant(p, k->policy, w->to.name, w->group);

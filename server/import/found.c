@@ -99,6 +99,17 @@ json_t *import_entry_settle(enum catalog_section section, const char *name, cons
   return NULL;
 }
 
+static bool is_builtin(enum catalog_section section, const char *name) {
+  return section == CATALOG_POLICIES && builtin_policy_find(name) >= 0;
+}
+
+/* A built-in policy needs no entry, but must not stand in for an override that is left out. */
+static bool is_lacking(const struct import_found *f, enum catalog_section section,
+                       const char *name) {
+  return !catalog_entry(f->catalog, section, name) &&
+         (!is_builtin(section, name) || catalog_entry(f->named, section, name));
+}
+
 /* Returns the name of an entry that this one refers to and that was left out, or NULL. */
 static const char *lacked_by(const struct import_found *f, const json_t *entry,
                              enum catalog_section *ret_section) {
@@ -109,8 +120,7 @@ static const char *lacked_by(const struct import_found *f, const json_t *entry,
     *ret_section = (enum catalog_section)s;
     json_array_foreach(json_object_get(entry, catalog_section_names[s]), i, link) {
       const char *name = json_string_value(link);
-      if (s == CATALOG_POLICIES && builtin_policy_find(name) >= 0) continue;
-      if (!catalog_entry(f->catalog, *ret_section, name)) return name;
+      if (is_lacking(f, *ret_section, name)) return name;
     }
   }
   *ret_section = CATALOG_USERS;
@@ -189,7 +199,7 @@ static bool is_spared(const struct import_found *f, const json_t *spared, const 
     const enum catalog_section s = (enum catalog_section)n;
     json_array_foreach(json_object_get(entry, catalog_section_names[s]), i, link) {
       const char *name = json_string_value(link);
-      if (!catalog_entry(f->catalog, s, name) && catalog_entry(spared, s, name) &&
+      if (is_lacking(f, s, name) && (catalog_entry(spared, s, name) || is_builtin(s, name)) &&
           !import_list_has(json_object_get(is, catalog_section_names[s]), slice_str(name)))
         return false;
     }

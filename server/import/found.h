@@ -11,9 +11,6 @@
 
 #include "server/catalog/model.h"
 
-/* A built-in policy that the source has redefined gets this behind its name. */
-#define IMPORT_REDEFINED_SUFFIX "-minio"
-
 struct import_found {
   json_t *catalog;
   /* The sections of this one hold every name that the source has, also those that are left out.

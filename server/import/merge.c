@@ -181,15 +181,21 @@ static bool policy_stays_attached(const struct sides *s, enum catalog_section ho
   return false;
 }
 
-/* The source never had such a policy, so its removal needs no --delete. */
+/* Release 0.3.0 imported built-in policies as NAME-minio. The source never had such a policy, so its removal needs no --delete. */
 static bool is_unused_stand_in(const struct sides *s) {
   char name[64];
   for (unsigned i = 0; s->section == CATALOG_POLICIES && i < BUILTIN_POLICIES; i++) {
-    snprintf(name, sizeof name, "%s" IMPORT_REDEFINED_SUFFIX, builtin_policies[i].name);
+    snprintf(name, sizeof name, "%s-minio", builtin_policies[i].name);
     if (strcmp(name, s->name) == 0)
       return !policy_stays_attached(s, CATALOG_GROUPS) && !policy_stays_attached(s, CATALOG_USERS);
   }
   return false;
+}
+
+static void entry_delete(const struct sides *s) {
+  if (s->cluster)
+    import_put(s->f, catalog_entries(s->m->gone, s->section), s->name, json_incref(s->cluster));
+  json_object_del(catalog_entries(s->m->next, s->section), s->name);
 }
 
 static void entry_gone(const struct sides *s) {
@@ -201,13 +207,28 @@ static void entry_gone(const struct sides *s) {
                       : !deletes                    ? "--delete removes it"
                       : !unchanged && !s->m->force  ? "it was changed in kofn, so it needs --force"
                                                     : NULL;
-  if (s->cluster && stays) {
+  if (s->cluster && stays)
     import_leave(s->f, s->section, s->name, "the source no longer has it; %s", stays);
-    return;
+  else
+    entry_delete(s);
+}
+
+/* Deals with kofn's overrides of built-in policies that the source has in their default form. To
+ * remove one changes the policy, and so needs no --delete. */
+static void overrides_reset(struct import_merge *m, struct import_found *f) {
+  struct sides s = {m, f, CATALOG_POLICIES};
+  if (!m->knows_users || m->stage == IMPORT_AFTER_COPY) return;
+  json_object_foreach(catalog_entries(m->cluster, s.section), s.name, s.cluster) {
+    if (builtin_policy_find(s.name) < 0 || catalog_entry(f->named, s.section, s.name)) continue;
+    s.base = catalog_entry(m->base, s.section, s.name);
+    if (m->force || has_base(&s, DOCUMENT)) {
+      entry_delete(&s);
+    } else {
+      m->lacks_base |= !s.base;
+      import_drop(f, s.section, s.name, m->cluster,
+                  "kofn overrides this built-in policy, and the source does not; " FORCE);
+    }
   }
-  if (s->cluster)
-    import_put(s->f, catalog_entries(s->m->gone, s->section), s->name, json_incref(s->cluster));
-  json_object_del(catalog_entries(s->m->next, s->section), s->name);
 }
 
 static void section_merge(struct import_merge *m, struct import_found *f,
@@ -230,6 +251,7 @@ static void section_sweep(struct import_merge *m, struct import_found *f,
   if (!known || m->stage == IMPORT_AFTER_COPY) return;
   json_object_foreach(catalog_entries(m->base, section), s.name, s.base) {
     s.cluster = catalog_entry(m->cluster, section, s.name);
+    if (catalog_entry(m->gone, section, s.name)) continue;
     if (!catalog_entry(f->named, section, s.name)) entry_gone(&s);
     if (json_is_false(catalog_entry(f->named, section, s.name))) entry_disable(&s);
   }
@@ -241,6 +263,7 @@ int import_merge(struct import_merge *m, struct import_found *f) {
   m->gone = catalog_new();
   m->next = json_deep_copy(m->base);
   if (!m->wanted || !m->gone || !m->next) return -ENOMEM;
+  overrides_reset(m, f);
   for (unsigned s = m->stage == IMPORT_AFTER_COPY ? CATALOG_BUCKETS : 0; s < CATALOG_SECTIONS; s++)
     section_merge(m, f, (enum catalog_section)s);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) section_sweep(m, f, (enum catalog_section)s);

@@ -24,7 +24,6 @@ static const char *const file_names[FILES] = {"policies",        "users",       
 struct export {
   struct import_found *f;
   json_t *files[FILES];
-  json_t *own_names; /* of the built-in policies that the source has redefined */
   json_t *groups_of; /* a list for each user */
   const char *root;  /* NULL: unknown */
 };
@@ -54,33 +53,20 @@ static void entry_add(struct export *e, enum catalog_section section, const char
 
 /* ---- policies and groups ---- */
 
-/* kofn's built-in policies cannot change, so MinIO's get another name where they differ. */
+/* The export has the built-in policies too. One that differs from kofn's becomes an override. */
 static void policy_add(struct export *e, const char *name, json_t *policy) {
   const int builtin = builtin_policy_find(name);
-  if (builtin < 0) {
-    entry_add(e, CATALOG_POLICIES, name, policy);
-    return;
+  if (builtin >= 0) {
+    _cleanup_(catalog_unrefp) json_t *ours =
+        json_loads(builtin_policies[builtin].document, 0, NULL);
+    _cleanup_(catalog_unrefp) json_t *sorted = import_policy_sorted(ours);
+    if (json_equal(sorted, policy)) {
+      json_decref(policy);
+      return;
+    }
+    import_warn(e->f, CATALOG_POLICIES, name, BUILTIN_OVERRIDE_WARNING);
   }
-  _cleanup_(catalog_unrefp) json_t *ours = json_loads(builtin_policies[builtin].document, 0, NULL);
-  _cleanup_(catalog_unrefp) json_t *sorted = import_policy_sorted(ours);
-  if (!json_equal(sorted, policy)) import_put(e->f, e->own_names, name, TAKE(policy));
-  json_decref(policy);
-}
-
-/* Returns the name in kofn of a policy that is attached. */
-static json_t *policy_link(struct export *e, const char *name) {
-  json_t *own = json_object_get(e->own_names, name);
-  char other[64];
-  if (!own) return json_string(name);
-  snprintf(other, sizeof other, "%s" IMPORT_REDEFINED_SUFFIX, name);
-  while (json_object_get(e->files[POLICIES], other) && strlen(other) + 1 < sizeof other)
-    memcpy(other + strlen(other), "_", 2);
-  if (!catalog_entry(e->f->named, CATALOG_POLICIES, other)) {
-    entry_add(e, CATALOG_POLICIES, other, json_incref(own));
-    import_warn(e->f, CATALOG_POLICIES, name,
-                "the source has redefined this built-in policy, so its holders get %s", other);
-  }
-  return json_string(other);
+  entry_add(e, CATALOG_POLICIES, name, policy);
 }
 
 /* Returns an entry with the policies of a mapping. MinIO passes over those that are gone. */
@@ -91,7 +77,7 @@ static json_t *holder_of(struct export *e, const json_t *mapping, bool enabled) 
     const struct slice word = trim(slice_of(at, len));
     _cleanup_(catalog_unrefp) json_t *name = json_stringn((const char *)word.data, word.len);
     if (json_object_get(e->files[POLICIES], json_string_value(name)))
-      import_put(e->f, links, NULL, policy_link(e, json_string_value(name)));
+      import_put(e->f, links, NULL, TAKE(name));
     at += len;
   }
   return json_pack("{s:b, s:o}", "enabled", enabled, "policies", links);
@@ -187,9 +173,9 @@ static void export_read(struct export *e, const char *secret_key) {
 
 int import_users_read(struct import_found *f, struct slice archive, const char *access_key,
                       const char *secret_key) {
-  struct export e = {f, .own_names = json_object(), .groups_of = json_object()};
+  struct export e = {f, .groups_of = json_object()};
   struct zip zip;
-  int err = e.own_names && e.groups_of ? zip_open(archive, &zip) : -ENOMEM;
+  int err = e.groups_of ? zip_open(archive, &zip) : -ENOMEM;
   for (unsigned i = 0; err == 0 && i < FILES; i++)
     err = file_load(&zip, file_names[i], &e.files[i]);
   if (err == 0 && !e.files[POLICIES]) err = ERR_CORRUPT;
@@ -198,7 +184,6 @@ int import_users_read(struct import_found *f, struct slice archive, const char *
     e.root = access_key;
   if (err == 0) export_read(&e, secret_key);
   for (unsigned i = 0; i < FILES; i++) json_decref(e.files[i]);
-  json_decref(e.own_names);
   json_decref(e.groups_of);
   return err < 0 ? err : f->err;
 }

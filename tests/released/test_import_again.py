@@ -20,6 +20,7 @@ def fill(minio):
     minio.ask("PUT", "/drop?policy", policy(on(allow, "s3:*", "drop/*", Principal="*")))
     for name, rights in (("reader", "readonly"), ("member", "readwrite"), ("app", [on(allow, "s3:*", "box/*")])):
         minio.add_user(name, rights)
+    minio.add_user("writeonly", [on(allow, "s3:GetObject", "drop/*")])  # It overrides the built-in policy.
     minio.mc("admin", "group", "add", "m", "paused", "member")
     minio.mc("admin", "group", "disable", "m", "paused")
     limit = minio.work / "limit.json"
@@ -47,7 +48,7 @@ def check_repair(minio, has_state):
             expect(c.request("GET", path, auth=False), 403)
         expect(c.delete("box", "upload"), 204)
         users = kofn(c, "user", "list")
-        assert "readonly-minio" not in users and "disabled" not in users, users
+        assert "only-minio" not in users and "disabled" not in users, users
         assert "Nothing differs" in minio.import_into(c, "--verify")
 
 

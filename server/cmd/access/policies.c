@@ -52,6 +52,13 @@ int cmd_policy_set(const struct cmd_args *a) {
   return access_change_dialect(a, "policies?name=");
 }
 
+static const char *label_of(const json_t *policy) {
+  if (flag_of(policy, "unreadable")) return " (UNREADABLE: it denies everything)";
+  if (flag_of(policy, "overridden")) return " (built in, overridden for the dialect minio)";
+  if (flag_of(policy, "builtin")) return " (built in)";
+  return strcmp(access_dialect_of(policy), "minio") == 0 ? " (minio)" : "";
+}
+
 int cmd_policy_list(const struct cmd_args *a) {
   json_t *doc = access_ask(a, "GET", "policies", NULL, NULL);
   const json_t *p;
@@ -60,12 +67,7 @@ int cmd_policy_list(const struct cmd_args *a) {
   if (a->json) print_json(doc);
   json_array_foreach(json_object_get(doc, "policies"), i, p) {
     if (a->json) break;
-    const bool is_minio = strcmp(access_dialect_of(p), "minio") == 0;
-    printf("%s%s\n", text_of(p, "name"),
-           flag_of(p, "builtin")      ? " (built in)"
-           : flag_of(p, "unreadable") ? " (UNREADABLE: it denies everything)"
-           : is_minio                 ? " (minio)"
-                                      : "");
+    printf("%s%s\n", text_of(p, "name"), label_of(p));
     access_print_warnings(p, text_of(p, "name"));
   }
   json_decref(doc);
@@ -83,7 +85,8 @@ int cmd_policy_show(const struct cmd_args *a) {
     fprintf(stderr, "kofn: the policy cannot be read; remove it and make it anew\n");
   if (shown && !a->json) { /* stdout stays a document that `policy create` takes. */
     fprintf(stderr, "dialect: %s\n",
-            flag_of(entry, "builtin") ? "that of each user" : access_dialect_of(entry));
+            flag_of(entry, "builtin") && !flag_of(entry, "overridden") ? "that of each user"
+                                                                       : access_dialect_of(entry));
     access_print_warnings(entry, NULL);
   }
   json_decref(doc);

@@ -18,6 +18,7 @@
 #include "server/catalog/write.h"
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/import/run.h"
+#include "server/identity/builtin.h"
 #include "storage/protocol/level.h"
 
 /* ---- the base ---- */
@@ -248,8 +249,10 @@ static int deletion_make(struct import_run *r, struct import_merge *m, const jso
   const char *name = text_of(change, "name");
   _cleanup_(catalog_unrefp) json_t *answer = NULL;
   char path[ADMIN_PATH_BYTES_MAX];
-  snprintf(path, sizeof path, "/admin/v1/%s?%s=", catalog_section_names[section],
-           section == CATALOG_KEYS ? "access_key" : "name");
+  /* A built-in policy stays attached when its override is removed. */
+  const bool is_override = section == CATALOG_POLICIES && builtin_policy_find(name) >= 0;
+  snprintf(path, sizeof path, "/admin/v1/%s?%s%s=", catalog_section_names[section],
+           is_override ? "force=true&" : "", section == CATALOG_KEYS ? "access_key" : "name");
   const int status = cmd_path_append(path, sizeof path, name)
                          ? cmd_ask(r->a->address, "DELETE", path, NULL, &answer)
                          : ERR_TOO_LARGE;

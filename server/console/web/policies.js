@@ -79,7 +79,8 @@ function askPolicy(policy) {
 }
 
 function policyRow(policy, holders) {
-  const { name, builtin } = policy;
+  const { name, overridden } = policy;
+  const builtin = policy.builtin && !overridden;
   const view = () => dialog(name, h('pre.names', { tabindex: 0 }, indent(policy.document)));
   return [
     [h('strong', name), builtin && badge(say.builtin), dialectBadge(policy), warningsOf(policy)], someOf(holders(name)),
@@ -87,7 +88,7 @@ function policyRow(policy, holders) {
       !builtin && may('CreatePolicy')
         ? button(words.edit, () => askPolicy(policy), { 'aria-label': words.editNamed(name) })
         : button(say.view, view, { 'aria-label': say.viewNamed(name) }),
-      switches(policy, name, `policies?name=${encode(name)}&force=true`, say.warning,
+      switches(policy, name, `policies?name=${encode(name)}&force=true`, overridden ? say.restores : say.warning,
         { mayDisable: false, mayDelete: !builtin && may('DeletePolicy') })),
   ];
 }

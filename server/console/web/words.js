@@ -397,6 +397,7 @@ export const words = {
     right: 'Allow',
     rights: { read: 'Reading', write: 'Reading, writing and deleting files', all: 'Everything, also its settings' },
     warning: 'What this policy allows or denies no longer counts.',
+    restores: 'The built-in policy of this name applies again wherever it is attached. It may allow more.',
   },
   health: {
     verdicts: {

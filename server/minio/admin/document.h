@@ -11,7 +11,5 @@ json_t *madmin_document_field(json_t *object, const char *name);
 /* Returns whether an inline policy leaves a service account all rights of its user. MinIO's test
  * for a new account is stricter than that for a change. */
 bool madmin_document_inherits(json_t *document, bool is_new);
-/* Returns whether a document certainly allows the same as that of a built-in policy. */
-bool madmin_document_is_equivalent(json_t *document, json_t *builtin);
 
 #endif

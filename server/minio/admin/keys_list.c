@@ -4,6 +4,7 @@
  *   info   the key -> [its user's principal -> each of that one's policies] -> answer */
 #include <stdlib.h>
 
+#include "server/identity/builtin.h"
 #include "server/minio/admin/document.h"
 #include "server/minio/admin/handlers.h"
 
@@ -140,11 +141,21 @@ static json_t *limit_of(const char *text) {
   return policy_of(statements);
 }
 
+/* Returns a reference to the document that applies to the key's user. */
+static json_t *document_in_effect(const struct madmin_call *call, json_t *policy) {
+  const int builtin = policy ? builtin_policy_find(madmin_text(policy, "name")) : -1;
+  if (builtin >= 0 && !json_is_true(json_object_get(call->kept, "uses_overrides")))
+    return json_loads(builtin_policies[builtin].document, 0, NULL);
+  return json_incref(json_object_get(policy, "document"));
+}
+
 static void info_has_policy(struct madmin_call *call, json_t *policy) {
   json_t *all = json_object_get(call->kept, "statements");
-  json_t *more = madmin_document_field(json_object_get(policy, "document"), "Statement");
+  json_t *document = document_in_effect(call, policy);
+  json_t *more = madmin_document_field(document, "Statement");
   if (json_is_object(more)) json_array_append(all, more);
   if (json_is_array(more)) json_array_extend(all, more);
+  json_decref(document);
   const json_t *name = json_array_get(json_object_get(call->kept, "policies"), call->at++);
   if (name)
     madmin_peek(call, DIRECTORY_POLICIES, json_string_value(name), info_has_policy);
@@ -163,6 +174,8 @@ static void info_has_principal(void *arg, int err, struct principal *user) {
   for (unsigned i = 0; err == 0 && i < user->grant_count; i++)
     if (user->grants[i].name && !names_have(names, user->grants[i].name))
       json_array_append_new(names, json_string(user->grants[i].name));
+  if (err == 0 && !user->is_root && user->dialect == DIALECT_MINIO)
+    json_object_set_new(call->kept, "uses_overrides", json_true());
   if (err == 0) principal_unref(user);
   json_object_set_new(call->kept, "policies", names);
   json_object_set_new(call->kept, "statements", json_array());

@@ -1,5 +1,4 @@
 /* policies.c: `mc admin policy create`, `ls`, `info` and `rm`. */
-#include "server/minio/admin/document.h"
 #include "server/minio/admin/handlers.h"
 
 static const char *name_asked(const struct madmin_call *call) {
@@ -40,15 +39,8 @@ void madmin_policy_info(struct madmin_call *call) {
 static void add_has_policy(struct madmin_call *call, json_t *policy) {
   const enum directory_verb verb = policy ? DIRECTORY_CHANGE : DIRECTORY_CREATE;
   json_t *stored = json_object_get(policy, "document");
-  const bool builtin = json_is_true(json_object_get(policy, "builtin"));
-  if (builtin ? madmin_document_is_equivalent(call->body, stored)
-              : madmin_entry_is_minio(policy) && json_equal(stored, call->body))
+  if (madmin_entry_is_minio(policy) && json_equal(stored, call->body))
     madmin_done(call, NULL);
-  else if (builtin)
-    madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
-                  "%s is built in and cannot be replaced by a document with other rights; create "
-                  "and attach yours under another name",
-                  name_asked(call));
   else
     madmin_ask(call,
                (struct directory_request){DIRECTORY_POLICIES, verb, name_asked(call),

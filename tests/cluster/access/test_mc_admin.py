@@ -174,19 +174,6 @@ def test_restart_succeeds_and_stop_does_not(c, root):
     assert Admin(c, "rita", SECRET).ask("POST", "service", action="restart") == "AccessDenied"
 
 
-def test_a_built_in_policy_is_accepted_with_its_own_rights(root):
-    def write(name, *statements):
-        return root.ask("PUT", "add-canned-policy", {"Version": "2012-10-17", "Statement": statements}, name=name)
-
-    everything = allowing("s3:*")["Statement"][0]
-    assert write("consoleAdmin", everything, {"Sid": "", "Effect": "Allow", "Action": "admin:*"}) is None
-    assert write("readonly", *allowing("s3:GetObject", "s3:GetBucketLocation")["Statement"]) is None
-    for narrower in ({"Resource": "arn:aws:s3:::box/*"}, {"Effect": "Deny"}, {"Action": "s3:Get*"}, {"Action": [1]},
-                     {"condition": {"Bool": {"aws:SecureTransport": "true"}}}):
-        assert write("readwrite", everything | narrower) == "XMinioIAMActionNotAllowed"
-    assert write("consoleAdmin", everything) == "XMinioIAMActionNotAllowed" and b"another name" in root.answer.body
-
-
 def test_what_is_missing_has_minios_words(root):
     for request, kind in (("GET group", "group"), ("PUT set-group-status", "group"), ("GET user-info", "user"),
                           ("DELETE remove-user", "user"), ("GET info-canned-policy", "canned policy"),

@@ -90,6 +90,27 @@ def check_withdrawals(minio, c, port):
     eventually("the user is enabled", lambda: status(port, "reader", "GET", "/box/a") == 200)
 
 
+def check_overrides(minio, c, port):
+    default = policy(on(allow, "s3:PutObject", "*"))
+    kofn(c, "policy", "rm", "writeonly", "--force")
+    minio.add_user("late", "writeonly")
+    minio.attach("plain", "writeonly")
+    said = minio.import_into(c, ends=1)
+    assert all(f"user {name}: it needs the policy writeonly" in said for name in ("late", "plain")), said
+    minio.import_into(c, "--force")
+
+    minio.ask("PUT", f"{ADMIN}add-canned-policy?name=writeonly", default)
+    assert "policy writeonly" in minio.import_into(c, "--verify", ends=1)
+    assert "deleted policy writeonly" in minio.import_into(c)
+    eventually("the default applies", lambda: status(port, "late", "PUT", "/box/late") == 200)
+
+    kofn(c, "policy", "create", "readonly", "-", "--dialect", "minio", text=policy(BOX))
+    minio.add_user("later", "readonly")
+    said = minio.import_into(c, ends=1)
+    assert "kofn overrides this built-in policy" in said and "user later: it needs the policy readonly" in said
+    assert "deleted policy readonly" in minio.import_into(c, "--force")
+
+
 def check_copied_upload(minio, c):
     """MinIO's CopyObject keeps the checksum of the parts."""
     minio.ask("PUT", "/sums")
@@ -120,10 +141,11 @@ def test_rights(work):
         minio.import_into(c, "--bucket", "drop", pair=("worker", SECRET), ends=1)  # The admin API is closed to it.
         assert c.request("HEAD", "/drop").headers["x-kofn-dialect"] == "minio"
         said = minio.import_into(c)
-        assert "note: bucket site: Statement" in said and "writeonly-minio" in said and "readonly-minio" not in said
+        assert "note: bucket site: Statement" in said and "policy writeonly: this overrides" in said
         check_verify(minio, c)
         assert [(one, status(port, *one)) for one in REQUESTS] == [(one, status(PORT, *one)) for one in REQUESTS]
         check_withdrawals(minio, c, port)
+        check_overrides(minio, c, port)
         check_copied_upload(minio, c)
         minio.ask("PUT", "/logs-s3alias")
         assert "the suffix -s3alias are reserved" in minio.import_into(c, ends=1)

@@ -119,6 +119,14 @@ Test(rights, what_cannot_be_parsed_denies) {
   cr_assert_lt(verdict_later(), 0);
 }
 
+Test(rights, an_unreadable_override_denies_in_the_dialect_minio) {
+  store("policy/readwrite", "damaged");
+  cr_assert_eq(verdict("KEY1"), POLICY_ALLOW);
+  store("user/anna", USER("\"policies\":{\"readwrite\":0},\"dialect\":\"minio\""));
+  cr_assert_eq(verdict_later(), POLICY_DENY);
+  cr_assert_str_eq(reason, "policy readwrite cannot be read, and may deny it");
+}
+
 static void lose_drives_at_policy(struct fake_cluster *c, struct fake_peer *p,
                                   const struct peer_request *req) {
   if (!slice_eq(req->key, SLICE_LIT("policy/p"))) return;
