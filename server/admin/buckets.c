@@ -15,6 +15,12 @@
 #define PAGE USAGE_BUCKETS_MAX
 #define MIB 1048576.0
 
+struct name {
+  bool given;
+  char text[BUCKET_NAME_BYTES_MAX + 1]; /* empty if nothing can have that name */
+};
+_Static_assert(CONFIG_NAME_BYTES_MAX <= BUCKET_NAME_BYTES_MAX, "a user's name fits too");
+
 struct buckets_op {
   struct worker *worker;
   struct object_layer *o;
@@ -23,16 +29,17 @@ struct buckets_op {
     bool pending, force;
     unsigned pool;
   } order;
+  struct name user; /* to look for in the buckets' policies */
   bool truncated;
   unsigned count, next; /* `next` is the bucket whose register is being read */
   struct bucket_row rows[PAGE];
   struct {
     unsigned pending;
-    struct lock_read {
+    struct settings_read {
       struct buckets_op *op;
-      bool known, on;
+      bool known, locked, names_user;
     } of[PAGE];
-  } locks;
+  } reads;
   struct measured instances[2 * PAGE]; /* each bucket's own, followed by its copy if it has one */
 };
 
@@ -207,17 +214,20 @@ static void report_measured(void *arg) {
   for (const struct bucket_row *row = op->rows; row < op->rows + op->count; row++) {
     const struct bucket_info *b = &row->info;
     const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
-    const struct lock_read *lock = &op->locks.of[row - op->rows];
+    const struct settings_read *read = &op->reads.of[row - op->rows];
     json_array_append_new(
         list, json_pack("{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:s}", "name",
                         admin_text(b->name), "owner", admin_text(b->owner), "created",
                         (json_int_t)b->created_ms, "versioning", versioning[b->versioning], "lock",
-                        lock->known ? json_boolean(lock->on) : json_null(), "pool",
+                        read->known ? json_boolean(read->locked) : json_null(), "pool",
                         pools[b->pool].name, "target", pools[copy ? b->move.pool : b->pool].name,
                         "phase", phases[b->move.phase], "holds", use_json(own), "copied",
                         use_json(copy), "waits", admin_text(row->move_waits), "queued",
                         strcmp(row->move_waits, MOVE_WAITS_TURN) == 0, "dialect",
                         dialect_name(b->dialect)));
+    if (op->user.given && read->known)
+      json_object_set_new(json_array_get(list, (size_t)(row - op->rows)), "names_user",
+                          json_boolean(read->names_user));
   }
   const char *next = op->truncated ? op->rows[op->count - 1].info.name : "";
   json_t *doc = json_pack("{s:o, s:o, s:s}", "buckets", list, "next", admin_text(next),
@@ -228,28 +238,30 @@ static void report_measured(void *arg) {
   free(op);
 }
 
-static void report_lock_known(struct buckets_op *op) {
-  if (--op->locks.pending == 0) op_measure(op, report_measured);
+static void report_read_ended(struct buckets_op *op) {
+  if (--op->reads.pending == 0) op_measure(op, report_measured);
 }
 
 static void report_has_settings(void *arg, int err, struct s3_settings *settings) {
-  struct lock_read *lock = arg;
-  lock->known = err == 0;
-  lock->on = err == 0 && settings->lock.on;
+  struct settings_read *read = arg;
+  read->known = err == 0;
+  read->locked = err == 0 && settings->lock.on;
+  read->names_user =
+      err == 0 && policy_names_user(settings->policy, slice_str(read->op->user.text));
   s3_settings_unref(settings);
-  report_lock_known(lock->op);
+  report_read_ended(read->op);
 }
 
-/* Only a bucket with versioning can have object lock, so the others' settings are not read. */
+/* Only a bucket with versioning can have object lock, so the others' settings are read only to look for a user. */
 static void report_begin(struct buckets_op *op) {
-  op->locks.pending = 1;
+  op->reads.pending = 1;
   for (unsigned i = 0; i < op->count; i++) {
-    op->locks.of[i] = (struct lock_read){.op = op, .known = true};
-    if (op->rows[i].info.versioning == VERSIONING_OFF) continue;
-    op->locks.pending++;
-    s3_settings_get(&op->worker->s3, &op->rows[i].info, report_has_settings, &op->locks.of[i]);
+    op->reads.of[i] = (struct settings_read){.op = op, .known = true};
+    if (op->rows[i].info.versioning == VERSIONING_OFF && !op->user.given) continue;
+    op->reads.pending++;
+    s3_settings_get(&op->worker->s3, &op->rows[i].info, report_has_settings, &op->reads.of[i]);
   }
-  report_lock_known(op);
+  report_read_ended(op);
 }
 
 /* ---- the registers ---- */
@@ -308,11 +320,6 @@ static void op_has_page(void *arg, int err, const struct bucket_info *buckets, u
 
 /* ---- the request ---- */
 
-struct name {
-  bool given;
-  char text[BUCKET_NAME_BYTES_MAX + 1]; /* empty if nothing can have that name */
-};
-
 static struct name name_param(const struct http_request *req, const char *param) {
   struct name n;
   size_t len = 0;
@@ -334,6 +341,7 @@ void admin_buckets(struct worker *w, struct http_request *req) {
   op->worker = w;
   op->o = &w->objects;
   op->req = req;
+  op->user = name_param(req, "user");
   op->order.force = strcmp(force.text, "true") == 0;
   if (orders && (!bucket.given || !pool.given)) {
     op_refuse(op, 400, admin_words("the parameters are bucket, pool and perhaps force=true"));

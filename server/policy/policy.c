@@ -324,6 +324,13 @@ static bool principal_fits(const json_t *principal, const struct policy_principa
   return false;
 }
 
+bool policy_names_user(const struct policy *p, struct slice name) {
+  const struct policy_principal user = {.name = name};
+  for (unsigned i = 0; p && i < p->count; i++)
+    if (principal_fits(p->statements[i].principal, &user, true)) return true;
+  return false;
+}
+
 static bool resource_fits(const struct statement *s, struct slice arn,
                           const struct policy_request *variables) {
   for (unsigned i = 0; i < s->resource_count; i++) {

@@ -83,6 +83,8 @@ bool policy_is_public(const struct policy *p);
 bool policy_admits_anonymous(const struct policy *p);
 /* Returns whether the policy has an Allow with NotPrincipal, which S3 refuses. */
 bool policy_allows_others(const struct policy *p);
+/* Returns whether a Principal or NotPrincipal has this user's name. `p` may be NULL. */
+bool policy_names_user(const struct policy *p, struct slice name);
 /* Returns whether a condition needs the object's current tags. */
 bool policy_wants_tags(const struct policy *p);
 /* Returns the condition keys that the policy mentions, also as variables. Bit i stands for row i of

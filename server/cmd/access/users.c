@@ -46,6 +46,37 @@ static int remove_keys(const struct cmd_args *a) {
   return result;
 }
 
+/* Returns whether the host has read the policy of every bucket in the page. */
+static bool page_warn(const json_t *page, const char *user) {
+  const json_t *bucket;
+  size_t i;
+  bool complete = true;
+  json_array_foreach(json_object_get(page, "buckets"), i, bucket) {
+    complete = complete && json_object_get(bucket, "names_user");
+    if (flag_of(bucket, "names_user"))
+      fprintf(stderr, "warning: the policy of the bucket %s names %s\n", text_of(bucket, "name"),
+              user);
+  }
+  return complete;
+}
+
+static void warn_of_bucket_policies(const char *address, const char *user) {
+  json_t *page = NULL;
+  bool complete = true;
+  do {
+    char path[ADMIN_PATH_BYTES_MAX];
+    snprintf(path, sizeof path, "/admin/v1/buckets?from=%s&user=", text_of(page, "next"));
+    json_decref(TAKE(page));
+    if (!cmd_path_append(path, sizeof path, user) ||
+        cmd_ask(address, "GET", path, NULL, &page) != 200 || !page_warn(page, user))
+      complete = false;
+  } while (text_of(page, "next")[0]);
+  if (!complete)
+    fprintf(stderr, "warning: not every bucket policy could be searched for %s%s%s\n", user,
+            text_of(page, "error")[0] ? ": " : "", text_of(page, "error"));
+  json_decref(page);
+}
+
 int cmd_user_add(const struct cmd_args *a) {
   const char *name = a->words[0];
   enum dialect dialect;
@@ -211,7 +242,9 @@ int cmd_key_list(const struct cmd_args *a) {
 int cmd_user_change(const struct cmd_args *a) {
   int result = change(a, "users?name=");
   if (result != CMD_OK || strcmp(a->verb, "rm") != 0) return result;
-  return remove_keys(a);
+  result = remove_keys(a);
+  warn_of_bucket_policies(a->address, a->words[0]);
+  return result;
 }
 
 int cmd_key_change(const struct cmd_args *a) {

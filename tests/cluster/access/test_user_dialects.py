@@ -151,3 +151,14 @@ def test_defaults_of_a_minio_host():
         key, _ = new_key(c, "anna", key=anna, policy=OBJECTS)
         assert dialect(c, "keys", key) == "minio"
         assert admin(c, "PUT", f"keys?access_key={key}", {"policy": "box=readonly"}, key=anna)["dialect"] == "aws"
+
+
+def test_removing_a_user_names_the_buckets_that_name_it(c):
+    kofn(c, "user", "add", "ida+1")
+    principals = {"by-arn": "arn:aws:iam:::user/ida+1", "by-name": ["root", "ida+1"], "longer": "ida+12", "open": "*"}
+    for bucket, principal in principals.items():
+        c.make_bucket(bucket)
+        document = policy(allow("s3:GetObject", Principal={"AWS": principal}, Resource=f"arn:aws:s3:::{bucket}/*"))
+        kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {bucket: {"policy": json.loads(document)}}}))
+    assert kofn(c, "user", "rm", "ida+1").stderr.splitlines()[1:] == [
+        f"warning: the policy of the bucket {bucket} names ida+1" for bucket in ("by-arn", "by-name")]
