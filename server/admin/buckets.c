@@ -252,7 +252,8 @@ static void report_has_settings(void *arg, int err, struct s3_settings *settings
   report_read_ended(read->op);
 }
 
-/* Only a bucket with versioning can have object lock, so the others' settings are read only to look for a user. */
+/* Only a bucket with versioning can have object lock, so the others' settings are read only to look
+ * for a user. */
 static void report_begin(struct buckets_op *op) {
   op->reads.pending = 1;
   for (unsigned i = 0; i < op->count; i++) {

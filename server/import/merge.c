@@ -181,7 +181,8 @@ static bool policy_stays_attached(const struct sides *s, enum catalog_section ho
   return false;
 }
 
-/* Release 0.3.0 imported built-in policies as NAME-minio. The source never had such a policy, so its removal needs no --delete. */
+/* Release 0.3.0 imported built-in policies as NAME-minio. The source never had such a policy, so
+ * its removal needs no --delete. */
 static bool is_unused_stand_in(const struct sides *s) {
   char name[64];
   for (unsigned i = 0; s->section == CATALOG_POLICIES && i < BUILTIN_POLICIES; i++) {

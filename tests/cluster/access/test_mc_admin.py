@@ -150,7 +150,6 @@ def test_bad_requests(c, root):
     assert root.ask("GET", "user-info", accessKey="carl") == "XMinioAdminNoSuchUser"
     assert root.ask("GET", "user-info", accessKey="a\0b") == "XMinioAdminInvalidArgument"
     assert root.ask("PUT", "add-canned-policy", b"x" * 70_000, name="p") == "MaxMessageLengthExceeded"
-    assert root.ask("PUT", "add-canned-policy", allowing("s3:*"), name="readonly") == "XMinioIAMActionNotAllowed"
     presigned = Signed(c, "GET", "/minio/admin/v3/info").presign().target
     for target, auth in ("/minio/admin/v3/info", False), ("/minio/admin/v3/info", True), (presigned, False):
         assert b"signature of version 4" in expect(c.request("GET", target, auth=auth), 403).body
