@@ -217,12 +217,13 @@ struct config {
     char *access_log;         /* a path or "stderr"; NULL: none */
     char *access_log_format;  /* "text" or "json" */
     enum config_switch allow_plain_sse_c;
-    bool allow_plain_basic;          /* HTTP Basic from beyond loopback without TLS */
-    uint64_t lifecycle_day_ms;       /* how long a day of a lifecycle rule is */
-    bool sigv2_query;                /* URLs that are signed with version 2 */
-    enum config_switch sigv2_header; /* Authorization headers of version 2 */
-    bool acls;                       /* allow all ACLs in buckets without ownership controls */
-    enum dialect dialect;            /* of new policies, and of the buckets that root creates */
+    bool allow_plain_basic;    /* HTTP Basic from beyond loopback without TLS */
+    uint64_t lifecycle_day_ms; /* how long a day of a lifecycle rule is */
+    bool sigv2_query;          /* URLs that are signed with version 2 */
+    bool sigv2_header;         /* Authorization headers of version 2 */
+    bool sigv2_minio;          /* the same, only from callers of the dialect minio */
+    bool acls;                 /* allow all ACLs in buckets without ownership controls */
+    enum dialect dialect;      /* of new policies, and of the buckets that root creates */
     struct ip_nets trusted_proxies;
     /* The limits of server/throttle; 0: none. */
     unsigned user_requests_max, address_requests_max;

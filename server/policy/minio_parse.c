@@ -61,13 +61,20 @@ static const char *aws_action_read(const json_t *pattern, struct statement *s) {
                                  : blame("Policy has invalid action", json_string_value(pattern));
 }
 
-/* MinIO checks the names only in the Action of a user's policy. */
+static bool has_bucket_resource(const struct statement *s) {
+  const json_t *list = field_of(s->json, "Resource"), *one;
+  for (size_t i = 0; (one = one_or_many(list, i)); i++)
+    if (!policy_like(SLICE_LIT("*/*"), json_slice(one))) return true;
+  return false;
+}
+
+/* MinIO accepts any name in NotAction, and in a bucket's policy beside the bucket's own ARN. */
 static const char *actions_read(const struct policy *p, struct statement *s) {
-  const bool checked = !p->of_bucket && !s->not_action;
+  const bool checked = !s->not_action && !(p->of_bucket && has_bucket_resource(s));
   const char *why = NULL;
   const json_t *one;
   for (size_t i = 0; !why && (one = one_or_many(s->action, i)); i++) {
-    s->minio.has_star |= checked && slice_eq(json_slice(one), SLICE_LIT("*"));
+    s->minio.has_star |= checked && !p->of_bucket && slice_eq(json_slice(one), SLICE_LIT("*"));
     if (minio_action_exists(json_slice(one))) continue;
     if (checked)
       why = aws_action_read(one, s);

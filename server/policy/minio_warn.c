@@ -5,6 +5,10 @@
 
 static const struct flaw no_flaw;
 
+static bool covers(const struct statement *s, const char *action) {
+  return minio_action_listed(s, slice_str(action)) != s->not_action;
+}
+
 static struct flaw fields_check(const struct policy *p, const struct statement *s) {
   static const char *const names[] = {"Sid",      "Effect",      "Action",   "NotAction",
                                       "Resource", "NotResource", "Condition"};
@@ -87,8 +91,7 @@ static struct flaw actions_check(const struct policy *p, const struct statement 
                  : "is denied on all resources, not only on the statement's; write s3:*"};
   for (size_t i = 0; !f.why && !s->not_action && (one = one_or_many(s->action, i)); i++)
     f = action_check(s, json_slice(one), kinds);
-  if (!f.why && p->of_bucket && kinds & POLICY_ON_BUCKET &&
-      minio_action_listed(s, SLICE_LIT("s3:PutBucketPolicy")) != s->not_action)
+  if (!f.why && p->of_bucket && kinds & POLICY_ON_BUCKET && covers(s, "s3:PutBucketPolicy"))
     f = (struct flaw){SLICE_LIT("it"), "lets anonymous callers replace the bucket's policy"};
   return f;
 }
@@ -99,6 +102,10 @@ struct flaw minio_statement_warning(const struct policy *p, const struct stateme
   if (!f.why) f = variables_check(s->resource);
   for (const struct minio_condition *c = s->minio.conditions; c && !f.why; c = c->next) {
     f = (struct flaw){slice_str(c->key->name), minio_condition_warning(c)};
+    if (strcmp(c->key->name, "s3:ExistingObjectTag") == 0 &&
+        (covers(s, "s3:PutObject") || covers(s, "s3:PutObjectTagging") ||
+         covers(s, "s3:DeleteObject")))
+      f.why = "has the tags that the client sends, not the object's, in writes and deletes";
     if (!f.why) f = variables_check(c->values);
   }
   return f.why ? f : actions_check(p, s);

@@ -451,6 +451,12 @@ bool policy_is_public(const struct policy *p) {
   return false;
 }
 
+bool policy_concerns_users(const struct policy *p) {
+  for (unsigned i = 0; i < p->count; i++)
+    if (!p->statements[i].allow || !principal_is_all(p->statements[i].principal)) return true;
+  return false;
+}
+
 bool policy_admits_anonymous(const struct policy *p) {
   for (unsigned i = 0; i < p->count; i++) {
     const struct statement *s = &p->statements[i];

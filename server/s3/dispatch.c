@@ -68,7 +68,9 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
     return;
   }
   if (err < 0) {
-    const bool hidden = err == ERR_NO_SUCH_BUCKET && !s3_may_know_missing_bucket(op);
+    const bool hidden =
+        err == ERR_NO_SUCH_BUCKET &&
+        !s3_may_know_missing_bucket(op, op->bucket_name, op->key, op->route->action);
     if (hidden)
       s3_op_note_reason(op, "the bucket does not exist, and no policy allows the request");
     s3_answer_error(op, hidden ? S3E_ACCESS_DENIED : s3_op_error(op, err, true));

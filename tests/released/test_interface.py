@@ -164,7 +164,8 @@ def admin_routes(c):
     found = set()
     for method, path in listed(r'\{HTTP_M_(\w+), "([^"]+)"', release.source(SOURCES["admin"]), 15):
         status, body = c.hosts[0].request_admin(method, path + "?for=read&bucket=bucket&key=key")
-        assert status in (200, 400, 409) or b" has no " in body, (c.binary, method, path, status, body)
+        lacks_setting = status == 404 and b" has no " in body
+        assert status in (200, 400, 409) or lacks_setting, (c.binary, method, path, status, body)
         found.add(f"{method} {path}: {status}")
         found |= shape(json.loads(body), f"{method} {path}") if body.startswith(b"{") else {f"{method} {path}"}
     return found

@@ -7,6 +7,7 @@
 #include "server/policy/policy_actions.h"
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"
+#include "server/s3/authorize/minio.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -228,8 +229,8 @@ bool s3_may_see(struct s3_op *op, const struct row *row, const char *action) {
 }
 
 /* Judges by the caller's own policies. Root needs no Allow, except that of its credential. */
-static bool caller_may(struct s3_op *op, const char *bucket, const char *action) {
-  struct s3_may m = {.op = op, .key = op->key};
+static bool caller_may(struct s3_op *op, const char *bucket, struct slice key, const char *action) {
+  struct s3_may m = {.op = op, .key = key};
   snprintf(m.bucket.name, sizeof m.bucket.name, "%s", bucket);
   may_collect(&m, no_tags);
   const enum policy_verdict verdict =
@@ -239,14 +240,18 @@ static bool caller_may(struct s3_op *op, const char *bucket, const char *action)
 }
 
 bool s3_may_list_no_buckets(struct s3_op *op) {
-  return !s3_identity_follows_minio(op->identity) || caller_may(op, "", "s3:ListAllMyBuckets");
+  return !s3_identity_follows_minio(op->identity) ||
+         caller_may(op, "", op->key, "s3:ListAllMyBuckets");
 }
 
-bool s3_may_know_missing_bucket(struct s3_op *op) {
-  if (!op->route->action || op->route->asks_itself || op->s3->is_internal) return true;
+bool s3_may_know_missing_bucket(struct s3_op *op, const char *bucket, struct slice key,
+                                const char *action) {
+  if (op->route->asks_itself || op->s3->is_internal) return true;
   if (!op->identity) return op->s3->config->server.dialect != DIALECT_MINIO;
-  return !s3_identity_follows_minio(op->identity) ||
-         caller_may(op, op->bucket_name, op->route->action);
+  if (!action) action = "s3:DeleteObject"; /* DeleteObjects has no action of its own. */
+  if (!s3_identity_follows_minio(op->identity) || caller_may(op, bucket, key, action)) return true;
+  const char *other = s3_minio_check_for(op, action).or_else;
+  return other && caller_may(op, bucket, key, other);
 }
 
 bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
@@ -265,7 +270,7 @@ bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
   m.bucket.name[0] = 0;
   if (!may && !by_list)
     may = s3_identity_follows_minio(i)
-              ? caller_may(op, "", "s3:ListAllMyBuckets")
+              ? caller_may(op, "", op->key, "s3:ListAllMyBuckets")
               : may_caller(&m, "s3:ListAllMyBuckets", m.key) == POLICY_ALLOW;
   may = may && m.values.err == 0;
   s3_values_free(&m.values);
@@ -278,6 +283,9 @@ bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
 static enum s3_error authorize_further(struct s3_op *op) {
   const char *needed[S3_FURTHER_ACTIONS_MAX], *attributes = "s3:GetObjectAttributes";
   if (op->import.on) return s3_import_check(op);
+  if (s3_minio_refuses_key(op))
+    return s3_refuse(op, S3E_INVALID_ARGUMENT,
+                     "In the dialect minio, no segment of a key may be empty, . or ..");
   if (!s3_operation_is(op, "GetObjectAttributes"))
     return authorize_more(op, needed, s3_actions_further(op, needed), NULL, no_tags);
   enum s3_error refused = authorize_more(op, NULL, 0, attributes, no_tags);
@@ -310,7 +318,8 @@ static void authorize_refuse(struct s3_op *op, const char *reason) {
 /* The client names the owner that it expects, lest it writes to a stranger's bucket. */
 static bool is_expected_owner(const struct s3_op *op) {
   struct slice expected = http_header_find(op->req, "x-amz-expected-bucket-owner");
-  return !expected.data || slice_eq(expected, slice_str(op->bucket.owner));
+  return !expected.data || follows_minio(op, &op->bucket) ||
+         slice_eq(expected, slice_str(op->bucket.owner));
 }
 
 static void authorize_in_bucket(struct s3_op *op) {

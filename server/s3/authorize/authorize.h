@@ -33,7 +33,8 @@ bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket);
 /* MinIO answers 403 in place of an empty list of buckets, and in place of NoSuchBucket, unless the
  * caller has the right for the request. These return false where kofn must do the same. */
 bool s3_may_list_no_buckets(struct s3_op *op);
-bool s3_may_know_missing_bucket(struct s3_op *op);
+bool s3_may_know_missing_bucket(struct s3_op *op, const char *bucket, struct slice key,
+                                const char *action);
 
 /* Authorizes the request for its route's action and those of actions.h, after the bucket was looked
  * up. Calls `next`, now or later, or answers with the error. */

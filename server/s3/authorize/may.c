@@ -168,7 +168,8 @@ static void question_init(struct question *q, const struct s3_may *m, const char
   if (q->minio.on_bucket) key.len = 0;
   q->r.minio.on_bucket = key.len == 0;
   /* MinIO drops the slashes at the beginning of a key. */
-  while (key.len > 1 && key.data[0] == '/') key = slice_of(key.data + 1, key.len - 1);
+  while (m->bucket.dialect == DIALECT_MINIO && key.len > 1 && key.data[0] == '/')
+    key = slice_of(key.data + 1, key.len - 1);
   q->r.minio.path = slice_of(q->path, path_write(name, key, q->path));
   question_for_minio(q, q->minio.action);
 }
@@ -247,7 +248,8 @@ bool may_action(struct s3_may *m, const char *action, struct slice key) {
   if (!q.r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &q.r);
   if (!may_decide(m, action, &q.r))
     return q.minio.or_else && may_decide(m, action, question_for_minio(&q, q.minio.or_else));
-  if (q.minio.and_also) return may_decide(m, action, question_for_minio(&q, q.minio.and_also));
+  if (q.minio.and_also && !may_decide(m, action, question_for_minio(&q, q.minio.and_also)))
+    return false;
   return !caller_denies(m, &q, q.minio.undenied);
 }
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "server/http/token.h"
 #include "server/policy/minio.h"
 #include "server/policy/policy_keys.h"
 #include "server/s3/format/tags.h"
@@ -41,14 +42,28 @@ static struct s3_minio_check attributes_check(const struct s3_op *op) {
   return (struct s3_minio_check){"s3:GetObjectAttributes", .and_also = "s3:GetObject"};
 }
 
+/* Returns the further action that a header of the request needs, or NULL. */
+static const char *action_of_header(const struct s3_op *op, const char *action) {
+  static const struct {
+    const char *operation, *header, *value, *action;
+  } rows[] = {{"PutObject", "x-amz-replication-status", "replica", "s3:ReplicateObject"},
+              {"DeleteObject", "x-amz-replication-status", "replica", "s3:ReplicateDelete"},
+              {"DeleteBucket", "x-minio-force-delete", "true", "s3:ForceDeleteBucket"}};
+  for (size_t i = 0; operation_needs(op, action) && i < ARRAY_LEN(rows); i++)
+    if (operation_is(op, rows[i].operation) &&
+        http_slice_is(http_header_find(op->req, rows[i].header), rows[i].value))
+      return rows[i].action;
+  return NULL;
+}
+
 struct s3_minio_check s3_minio_check_for(const struct s3_op *op, const char *action) {
   if (is(action, "s3:ListBucket")) return (struct s3_minio_check){action};
   if (operation_is(op, "GetObjectAttributes")) return attributes_check(op);
-  if (is(action, "s3:GetObject") || is(action, "s3:PutObject"))
-    return (struct s3_minio_check){action};
+  if (is(action, "s3:GetObject")) return (struct s3_minio_check){action};
   if (operation_is(op, "DeleteBucketCors")) return (struct s3_minio_check){"s3:DeleteBucketCors"};
-  const char *instead = minio_action_instead(slice_str(action));
+  const char *instead = is(action, "s3:PutObject") ? NULL : minio_action_instead(slice_str(action));
   struct s3_minio_check c = {instead ? instead : action};
+  c.and_also = action_of_header(op, c.action);
   c.on_bucket = is(instead, "s3:GetBucketPolicy") || is(instead, "s3:PutBucketPolicy");
   if (is(action, "s3:ListBucketVersions")) c.or_else = "s3:ListBucket";
   if (is(action, "s3:DeleteObjectVersion")) c.undenied = action;
@@ -59,7 +74,19 @@ struct s3_minio_check s3_minio_check_for(const struct s3_op *op, const char *act
 }
 
 bool s3_minio_needs_signature(const struct s3_op *op) {
-  return operation_is(op, "PostObject") || operation_is(op, "PutObjectRetention");
+  return operation_is(op, "PostObject") || operation_is(op, "PutObjectRetention") ||
+         operation_is(op, "PutBucketLogging") || operation_is(op, "PutBucketCors");
+}
+
+bool s3_minio_refuses_key(const struct s3_op *op) {
+  static const char *const odd[] = {"*//*", ".",    "..",    "./*",   "../*",
+                                    "*/.",  "*/..", "*/./*", "*/../*"};
+  const struct s3_identity *i = op->identity;
+  if (op->bucket.dialect != DIALECT_MINIO || !operation_needs(op, "s3:PutObject")) return false;
+  if (i && i->principal->is_root && !s3_identity_is_limited(i)) return false;
+  for (size_t n = 0; n < ARRAY_LEN(odd); n++)
+    if (policy_like(slice_str(odd[n]), op->key)) return true;
+  return false;
 }
 
 /* ---- the values of condition keys ---- */
@@ -116,6 +143,13 @@ static void give_each_tag(struct s3_values *v, const char *key, const struct s3_
     s3_values_append(v, slice_str(key), tags->tags[i].key, tags->tags[i].value);
 }
 
+/* kofn turns such a parameter of a presigned URL into a header, and MinIO does not. */
+static bool has_tags_in_query(const struct s3_op *op) {
+  for (unsigned i = 0; i < op->params.count; i++)
+    if (http_slice_is(op->params.items[i].name, "x-amz-tagging")) return true;
+  return false;
+}
+
 /* MinIO has one set of tags for a request, which serves as the existing and as the requested ones.
  * A few operations take it from the object, and all others from what the client sends. */
 static int give_tags(struct s3_values *v, const struct s3_subject *s, struct s3_tags *stored,
@@ -126,7 +160,7 @@ static int give_tags(struct s3_values *v, const struct s3_subject *s, struct s3_
                           operation_is(op, "HeadObject") || operation_is(op, "GetObjectTagging") ||
                           operation_is(op, "DeleteObjectTagging");
   struct slice text = in_body ? op->whole_body.verified : SLICE_LIT("");
-  if (op->route && !in_body && !op->authorize.fields)
+  if (op->route && !in_body && !op->authorize.fields && !has_tags_in_query(op))
     text = http_header_find(op->req, "x-amz-tagging");
   s3_tags_init(stored, S3_OBJECT_TAGS_MAX);
   s3_tags_init(sent, S3_OBJECT_TAGS_MAX);

@@ -21,6 +21,9 @@ struct s3_minio_check {
 struct s3_minio_check s3_minio_check_for(const struct s3_op *op, const char *action);
 /* Returns whether MinIO refuses the operation to anonymous callers, whatever the policy says. */
 bool s3_minio_needs_signature(const struct s3_op *op);
+/* Returns whether the request would write a key with "..", "." or an empty segment. MinIO has no
+ * such keys, so its policies rely on a prefix being a folder that no key can leave. */
+bool s3_minio_refuses_key(const struct s3_op *op);
 /* Adds MinIO's values of `keys` to those of AWS, which `v` must have already. */
 void s3_minio_values_add(struct s3_values *v, const struct s3_subject *s, uint64_t keys);
 

@@ -34,9 +34,13 @@ static bool may_read_rule(struct s3_op *op, const struct s3_replication_rule *ru
   struct s3_may m = {
       .op = op, .bucket = op->bucket, .settings = op->settings, .action = "s3:GetObject"};
   may_collect(&m, (struct slice){NULL, 0});
+  struct s3_values tags = {NULL};
   for (const struct s3_tag *tag = rule->tags; tag < rule->tags + rule->tag_count; tag++)
-    s3_values_append(&m.values, SLICE_LIT(POLICY_KEY_EXISTING_TAG), tag->key, tag->value);
-  bool allowed = m.values.err == 0 && may_read_sample(&m, rule->prefix, SLICE_LIT("*"));
+    s3_values_append(&tags, SLICE_LIT(POLICY_KEY_EXISTING_TAG), tag->key, tag->value);
+  s3_values_override(&m.values, &tags);
+  bool allowed =
+      tags.err == 0 && m.values.err == 0 && may_read_sample(&m, rule->prefix, SLICE_LIT("*"));
+  s3_values_free(&tags);
   for (unsigned n = 0; allowed && n < i->principal->grant_count; n++)
     allowed = may_read_excluded(&m, rule->prefix, i->principal->grants[n].policy, samples);
   for (size_t n = 0; allowed && n < ARRAY_LEN(others); n++)

@@ -43,7 +43,8 @@ static void bucket_put_again(struct s3_op *op) {
   if (elsewhere)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
   else if (other_acl || (put->lock && !op->settings->lock.on))
-    s3_answer_error(op, S3E_BUCKET_EXISTS);
+    s3_answer_error(
+        op, op->bucket.dialect == DIALECT_MINIO ? S3E_BUCKET_OWNED_BY_YOU : S3E_BUCKET_EXISTS);
   else if (put->tags.data)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
   else
@@ -57,17 +58,25 @@ static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *
 
 static void bucket_put_repaired(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  if (err == 0) {
-    op->bucket = *info;
-    log_info("s3", "the bucket %s now has the dialect minio", op->bucket_name);
-  }
+  if (err == 0) log_info("s3", "the bucket %s now has the dialect minio", op->bucket_name);
   if (err == ERR_INVALID)
-    log_warn("s3", "the bucket %s keeps the dialect aws, because MinIO would refuse its policy",
-             op->bucket_name);
+    log_warn("s3",
+             "the bucket %s keeps AWS's rules, because MinIO's would ignore a part of its policy; "
+             "choose with `kofn bucket set %s --dialect minio` or `aws`",
+             op->bucket_name, op->bucket_name);
   if (err == 0 || err == ERR_INVALID)
-    s3_settings_need(op, bucket_put_again);
+    bucket_put_again(op);
   else
     s3_answer_error(op, s3_op_error(op, err, true));
+}
+
+/* Applications send CreateBucket at every start too, so it must never lift a Deny. */
+static void bucket_put_repair(struct s3_op *op) {
+  if (op->settings->policy && policy_concerns_users(op->settings->policy))
+    bucket_put_repaired(op, ERR_INVALID, NULL);
+  else if (s3_bucket_dialect_change(op->s3->objects, &op->bucket, DIALECT_MINIO,
+                                    bucket_put_repaired, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
 /* MinIO's buckets have no owner, so it tells every caller that the bucket is its own. */
@@ -76,11 +85,8 @@ static void bucket_put_exists(struct s3_op *op) {
   const bool minio = dialect == DIALECT_MINIO || s3_identity_follows_minio(op->identity);
   if (!bucket_is_callers(op, &op->bucket))
     s3_answer_error(op, minio ? S3E_BUCKET_OWNED_BY_YOU : S3E_BUCKET_EXISTS);
-  else if (dialect == op->bucket.dialect)
-    s3_settings_need(op, bucket_put_again);
-  else if (s3_bucket_dialect_change(op->s3->objects, &op->bucket, dialect, bucket_put_repaired,
-                                    op) < 0)
-    s3_answer_error(op, S3E_SLOW_DOWN);
+  else
+    s3_settings_need(op, dialect == op->bucket.dialect ? bucket_put_again : bucket_put_repair);
 }
 
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {

@@ -30,7 +30,8 @@ static bool service_shows(struct s3_op *op, const struct bucket_info *bucket) {
 static void service_list_answer(struct s3_op *op, bool truncated) {
   struct service_list *l = op->state;
   struct byte_writer w = l->out; /* `l` ends with the op */
-  if (l->found == 0 && !l->tells_region && !op->is_relayed && !s3_may_list_no_buckets(op)) {
+  const bool of_all = l->prefix.len + l->region.len + s3_param(op, "continuation-token").len == 0;
+  if (l->found == 0 && of_all && !op->is_relayed && !s3_may_list_no_buckets(op)) {
     byte_writer_free(&w);
     s3_op_note_reason(op, "no policy allows s3:ListAllMyBuckets, or the list of some bucket");
     s3_answer_error(op, S3E_ACCESS_DENIED);

@@ -222,6 +222,14 @@ static enum s3_error acl_check(struct s3_op *op, struct slice acl) {
   return refused;
 }
 
+/* MinIO's own ACL has this one grant without an id, and clients send it back. */
+static bool is_minio_private(const struct xml_node *list) {
+  const struct xml_node *grant = xml_child(list, NULL);
+  const struct xml_node *grantee = grant ? xml_child(grant, "Grantee") : NULL;
+  return grantee && !xml_next(grant, NULL) && !xml_child(grantee, "URI") &&
+         s3_grant_permission(xml_child_text(grant, "Permission")) == S3_GRANT_FULL;
+}
+
 enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
                               struct slice owner, struct slice *ret_acl) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
@@ -231,6 +239,10 @@ enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice 
   const struct xml_node *list = xml_child(doc.root, "AccessControlList");
   const struct xml_node *said = xml_child(doc.root, "Owner");
   if (!xml_is(doc.root, "AccessControlPolicy") || !list) return S3E_MALFORMED_ACL;
+  if (is_minio_private(list) && op->route && s3_acl_is_ignored(op)) {
+    *ret_acl = SLICE_LIT("");
+    return S3E_NONE;
+  }
   if (said && xml_child(said, "ID") && !slice_eq(xml_child_text(said, "ID"), owner)) {
     s3_op_note_reason(op, "the ACL names another owner, and ownership cannot be given away");
     return S3E_ACCESS_DENIED;

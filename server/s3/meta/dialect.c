@@ -5,11 +5,13 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/policy/policy_flaw.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/op.h"
 #include "storage/object/bucket/settings.h"
 
 struct dialect_change {
+  struct bucket_info bucket;
   enum dialect dialect;
   bucket_cb cb;
   void *arg;
@@ -37,7 +39,13 @@ static int change_check(void *arg, struct slice document, struct byte_writer *re
   const struct dialect_change *c = arg;
   struct s3_settings *settings = NULL;
   if (document.len == 0) return 0;
-  const int err = s3_settings_parse(document, c->dialect, &settings);
+  char flaw[POLICY_FLAW_BYTES];
+  int err = s3_settings_parse(document, c->dialect, &settings);
+  /* PutBucketPolicy and the catalog must accept the result. */
+  const bool differs = (c->dialect == DIALECT_MINIO) != (c->bucket.dialect == DIALECT_MINIO);
+  const struct policy *p = err == 0 && differs ? settings->policy : NULL;
+  if (p && (policy_flaw_find(p, flaw) || !policy_within(p, slice_str(c->bucket.name))))
+    err = ERR_INVALID;
   s3_settings_unref(settings);
   put_bytes(ret, document);
   return err == ERR_CORRUPT ? ERR_INVALID : err;
@@ -53,7 +61,7 @@ int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *b
                              enum dialect dialect, bucket_cb cb, void *arg) {
   struct dialect_change *c = malloc(sizeof *c);
   if (!c) return -ENOMEM;
-  *c = (struct dialect_change){dialect, cb, arg};
+  *c = (struct dialect_change){*bucket, dialect, cb, arg};
   bucket_settings_change_dialect(o, bucket, dialect, change_check, change_done, c);
   return 0;
 }

@@ -92,6 +92,8 @@ static void settings_get_look(struct settings_get *g);
 
 static void settings_found_bucket(void *arg, int err, const struct bucket_info *info) {
   struct settings_get *g = arg;
+  /* The caller would combine the old dialect with a policy that is read in the new one. */
+  if (err == 0 && info->dialect != g->bucket.dialect) err = ERR_SLOW_DOWN;
   if (err < 0) {
     settings_get_report(g, err, NULL);
     return;

@@ -106,7 +106,8 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
     return;
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
-  if (expected.data && !slice_eq(expected, slice_str(info->owner))) {
+  if (expected.data && info->dialect != DIALECT_MINIO &&
+      !slice_eq(expected, slice_str(info->owner))) {
     s3_op_note_reason(op,
                       "the source has another owner than x-amz-source-expected-bucket-owner names");
     s3_answer_error(op, S3E_ACCESS_DENIED);
@@ -121,6 +122,12 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
 
 static void source_bucket_found(void *arg, int err, const struct bucket_info *info) {
   struct s3_copy_source *source = arg;
+  if (err == ERR_NO_SUCH_BUCKET &&
+      !s3_may_know_missing_bucket(source->op, source->bucket, source->key, "s3:GetObject")) {
+    s3_op_note_reason(source->op, "the source's bucket does not exist, and no policy allows it");
+    s3_answer_error(source->op, S3E_ACCESS_DENIED);
+    return;
+  }
   if (err < 0) {
     source_configured(source, err, NULL);
     return;

@@ -99,7 +99,7 @@ static const char v2_refusal[] =
 static bool auth_v2_is_refused(const struct s3_op *op) {
   const struct config *config = op->s3->config;
   return op->auth.scheme == S3_SCHEME_V2 && !op->auth.v2.presigned &&
-         config->server.sigv2_header != CONFIG_ON &&
+         !config->server.sigv2_header &&
          !(op->identity && s3_identity_dialect(op->identity, config) == DIALECT_MINIO);
 }
 
@@ -107,9 +107,10 @@ static enum s3_error auth_v2_header(struct s3_op *op, struct slice credentials) 
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
-  if (op->s3->config->server.sigv2_header == CONFIG_OFF)
-    return auth_refuse(op, S3E_INVALID_REQUEST, v2_refusal);
   enum sigv4_fault f = sigv2_parse_header(&r, credentials, op->s3->sub_resource, a);
+  if (!op->s3->config->server.sigv2_header &&
+      (f != SIGV4_OK || !op->s3->config->server.sigv2_minio))
+    return auth_refuse(op, S3E_INVALID_REQUEST, v2_refusal);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
   return auth_fault(op, f, a->words, false);

@@ -124,3 +124,29 @@ def test_a_deny_sees_both_forms_of_a_key_id(s3):
                body=policy(deny("s3:PutObject", Principal="*", Condition={"StringEquals": {"s3:" + name: "old"}})))
     for key in ("old", "arn:aws:kms:old"):
         expect(s3.send(s3.root, "PUT", "/keyed/a", "", {"x-amz-server-side-encryption": "aws:kms", name: key}), 403)
+
+
+def test_odd_keys_and_headers_of_minio(c, s3):
+    kofn(c, "bucket", "create", "odd", "--dialect", "minio")
+    app = mc_user(s3, "odd", allow(["s3:PutObject", "s3:Delete*"], Resource=[ARN + "odd", ARN + "odd/open/*"]))
+    expect(app("DELETE", "/odd", "", {"x-minio-force-delete": "true"}), 403)
+    for name, status in {"..a/b./": 200, "../shut": 400, "./a": 400, "a//b": 400, "a/..": 400}.items():
+        expect(app("PUT", "/odd/open/" + name), status)
+    for method in ("PUT", "DELETE"):
+        expect(app(method, "/odd/open/a", "", {"x-amz-replication-status": "REPLICA"}), 403)
+    s3.as_root("PUT", "/odd", "policy", body=policy(deny("s3:ListBucket", Resource=ARN + "odd/*", Principal="*")))
+    assert "not valid in that dialect" in kofn(c, "bucket", "set", "odd", "--dialect", "aws", ends=2)
+
+
+def test_creating_a_bucket_again_lifts_no_deny(c, s3):
+    for bucket in ("plain", "guarded", "chosen"):
+        s3.as_root("PUT", "/" + bucket)
+    s3.as_root("PUT", "/guarded", "policy", body=policy(deny("s3:DeleteObject", Principal="*")))
+    kofn(c, "bucket", "set", "chosen", "--dialect", "aws")
+    c.hosts[0].kill()
+    c.hosts[0].start({"KOFN_SERVER_DIALECT": "minio"})
+    c.wait_ready()
+    for bucket, dialect in {"plain": "minio", "guarded": "aws", "chosen": "aws"}.items():
+        s3.as_root("PUT", "/" + bucket)
+        assert s3.as_root("HEAD", "/" + bucket).headers["x-kofn-dialect"] == dialect
+    assert "the bucket guarded keeps AWS's rules" in c.hosts[0].log_text()

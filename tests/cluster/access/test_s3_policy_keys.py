@@ -13,7 +13,7 @@ from user_keys import Key
 from wire import Wire, expect, running, xml_of
 
 TABLE = SOURCE / "server/policy/policy_keys.h"
-HEADER_KEYS = re.findall(r'POLICY_HEADER_KEY\(X, "(.*?)"', TABLE.read_text())
+HEADER_KEYS = re.findall(r'(?:POLICY_HEADER_KEY\(X,|POLICY_KEY_ID_HEADER) "(.*?)"', TABLE.read_text())
 EVERYTHING = {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}
 tested = set()
 

@@ -158,7 +158,8 @@ def test_flaws(c, ann, bob):
     assert "Statement 2 (<x>) cannot" in refused.stderr
     judged = set(re.findall(r'\{"(s3:\w+)"', (SOURCE / "server/policy/policy_actions.c").read_text()))
     text = "".join(p.read_text() for p in (SOURCE / "server/s3").rglob("*.c") if "format" not in p.parts[-2:])
-    asked = set(re.findall(r'"(s3:[A-Z]\w+)"(?!,\s+NOT_BUILT)', text)) - {"s3:DeleteBucketCors"}  # only MinIO's
+    asked = set(re.findall(r'"(s3:[A-Z]\w+)"(?!,\s+NOT_BUILT)', text))
+    asked -= {"s3:DeleteBucketCors", "s3:ForceDeleteBucket", "s3:ReplicateObject", "s3:ReplicateDelete"}  # MinIO's
     assert judged == asked, judged ^ asked
 
 

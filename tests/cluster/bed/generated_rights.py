@@ -42,6 +42,8 @@ TEXTS = {
     "s3:object-lock-mode": ["GOVERNANCE"], "s3:object-lock-legal-hold": ["ON"]}
 NUMBERS = {"s3:max-keys": [5, "20"], "s3:object-lock-remaining-retention-days": [10], "s3:signatureAge": [900000],
            "aws:EpochTime": [1], "aws:CurrentTime": [1]}
+PRIVATE = ("<AccessControlPolicy><Owner><ID></ID></Owner><AccessControlList><Grant><Grantee/>"
+           "<Permission>FULL_CONTROL</Permission></Grant></AccessControlList></AccessControlPolicy>")
 RETENTION = "<Retention><Mode>{}</Mode><RetainUntilDate>{}</RetainUntilDate></Retention>"
 ORDERS = ["Equals", "NotEquals", "LessThan", "LessThanEquals", "GreaterThan", "GreaterThanEquals"]
 
@@ -112,7 +114,8 @@ def request(r, number):
     old, new, source = f"{bucket}/{folder}a", f"{bucket}/{folder}{number}", f"/{r.choice(BUCKETS)}/{folder}a"
     version, lock = r.choice(["", "&versionId=ID"]), lock_headers(r.choice([2, 40]))
     brought = r.choice([{}, {"x-amz-acl": "public-read"}, {"x-amz-grant-read": "id=1"}, {"x-amz-tagging": "level=low"},
-                        lock, {"x-amz-object-lock-legal-hold": "ON"}, {"x-amz-storage-class": "REDUCED_REDUNDANCY"}])
+                        lock, {"x-amz-object-lock-legal-hold": "ON"}, {"x-amz-storage-class": "REDUCED_REDUNDANCY"},
+                        {"x-amz-expected-bucket-owner": "123"}])
     copies = {"x-amz-copy-source": urllib.parse.quote(source[1:]) + version.replace("&", "?")}
     listing = "&".join(some(r, [f"prefix={folder}", "delimiter=/", f"max-keys={r.choice([5, 50])}", ""], 3))
     setting = r.choice(["location", "policy", "policyStatus", "acl", "cors", "versioning", "tagging", "lifecycle",
@@ -143,7 +146,10 @@ def request(r, number):
         Request("PUT", r.choice([old, bucket]), "acl", {"x-amz-acl": "public-read"}),
         *[Request("GET", bucket, listing + r.choice(["", "&list-type=2", "&versions"]))] * 3,
         *[Request("GET", bucket, setting)] * 2,
-        Request("GET", "/"),
+        Request("GET", "/", r.choice(["", "max-buckets=100"])),
+        r.choice([Request("PUT", new, "x-amz-tagging=level=low", body="x", signing="query"),
+                  Request("PUT", new, "", {"x-amz-copy-source": f"{bucket}-not/a"}),
+                  Request("PUT", old, "acl", body=PRIVATE), Request("GET", bucket + "-not", "versions")]),
         # These change nothing if they are allowed: the bucket exists and is not empty, or the body is no document.
         Request(r.choice(["HEAD", "DELETE", "PUT"]), bucket),
         Request("PUT", bucket, "", {"x-amz-bucket-object-lock-enabled": "true", "x-amz-acl": "public-read"}),
@@ -234,9 +240,11 @@ class Endpoint:
         if answer.code() == "AccessDenied" or (answer.status == 403 and not answer.body):
             return set()
         # Both stores refuse these to an anonymous caller, but with different errors.
-        if not key and answer.status >= 400 and (one.signing == "form" or "-not" in path or answer.code() == OWNED):
+        if not key and answer.status >= 400 and (one.signing == "form" or "-not" in str(one) or answer.code() == OWNED):
             return set()
         assert answer.status in (200, 204, 400, 404, 409, 501), (one, answer)
         assert one.signing != "trailer" or answer.status == 200, answer
         got = {"an answer", *re.findall("<Bucket><Name>(.*?)<", answer.body.decode())}
-        return got | ({"success"} if answer.status < 300 and path.count("/") > 1 else set())
+        # Only kofn has CORS rules, and lets a bucket's creator create it again.
+        comparable = one.query != "cors" and (one.method, one.query, path.count("/")) != ("PUT", "", 1)
+        return got | ({"success"} if answer.status < 300 and comparable else set())

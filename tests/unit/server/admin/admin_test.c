@@ -30,7 +30,8 @@ static void expect(const struct admin_route *r, bool monitors, bool inspects) {
   static struct s3_identity user_key = {.principal = &anna}, root_key = {.principal = &boss},
                             reader_key = {.principal = &boss, .policy.kind = KEY_POLICY_READONLY};
   const struct operator_asks user = {&user_key}, reader = {&reader_key}, root = {&root_key};
-  const bool any_key = monitors || r->run_keyed; /* The directory judges for itself. */
+  /* The directory judges for itself. */
+  const bool any_key = monitors || (r->run_keyed && !r->action);
   /* Behind a proxy, the user of a local connection is not known. */
   static struct http_request far, near = {.origin = {.local = true, .proxied = true}};
   const bool opened = monitors || inspects;

@@ -57,7 +57,8 @@ Test(minio_policy, actions_and_resources) {
       {ALLOW("s3:*") ON("b"), "s3:ListBucket", "b/", true},
       {ALLOW("s3:*") ON("?"), "s3:ListBucket", "b/", false},
       {PUBLIC ALLOW("s3:*") ON("b/*"), "s3:ListBucket", "b/", false},
-      {PUBLIC ALLOW("s3:getobject") ON("b/*"), "s3:GetObject", "b/k", false},
+      {PUBLIC ALLOW("s3:getobject") ON("b*"), "s3:GetObject", "b/k", false},
+      {PUBLIC DENY("s3:getobject") ON("b/*"), "s3:GetObject", "b/k", true},
       {"'Principal':{'AWS':'ann'}," ALL, "s3:GetObject", "b/k", false},
       {ALLOW("s3:*") ",'NotResource':'arn:aws:s3:::b/*'", "s3:PutBucketPolicy", "b/", false},
       {DENY("s3:GetObjectVersion") ON("b/*"), "s3:GetObject", "b/k", true},
@@ -106,6 +107,7 @@ Test(minio_policy, conditions) {
 Test(minio_policy, refusals_name_the_cause) {
   static const char *const cases[][2] = {
       {DENY("s3:DeleteObjekt") ON("*"), "Statement 1: Policy has invalid action: s3:DeleteObjekt"},
+      {PUBLIC DENY("s3:GetObjekt") ON("b/*"), "s3:GetObjekt"},
       {DENY("s3:DeleteObject"), "Resource"},
       {ALLOW("s3:*") ",'Resource':'photos'", "photos"},
       {ALL IF("StringEquals", "aws:usrname", "'a'"), "aws:usrname"},
@@ -125,6 +127,7 @@ Test(minio_policy, warns_of_what_is_ignored) {
       {PUBLIC ALL, "replace the bucket's policy"},
       {"'Principal':{'AWS':'ann'}," ALL, "has no effect"},
       {ALL ",'Conditions':{}", "ignore the field Conditions"},
+      {ALL IF("StringEquals", "s3:ExistingObjectTag/a", "'b'"), "that the client sends"},
       {ALL IF("Null", "s3:versionid", "false"), "never Null"},
       {ALL IF("StringEquals", "aws:groups", "'a'"), "OpenID"},
       {ALLOW("s3:*") ON("b/${aws:Username}"), "${aws:Username} never"},
