@@ -156,6 +156,16 @@ static const char *statement_read(const struct policy *p, const json_t *json, st
   return why ? why : conditions_read(s);
 }
 
+/* For these actions, the keys for requested tags have the object's tags too. */
+static bool sees_stored_tags(const struct statement *s) {
+  static const char *const actions[] = {"s3:GetObject", "s3:GetObjectTagging",
+                                        "s3:DeleteObjectTagging"};
+  for (const struct minio_condition *c = s->minio.conditions; c; c = c->next)
+    for (size_t i = 0; c->key->set == POLICY_SET_MINIO_TAGS && i < ARRAY_LEN(actions); i++)
+      if (minio_action_listed(s, slice_str(actions[i])) != s->not_action) return true;
+  return false;
+}
+
 /* Collects the resources without the beginning of their ARNs, and the condition keys. */
 static const char *policy_index(struct policy *p) {
   size_t count = 1; /* An empty one ends the list. */
@@ -164,9 +174,10 @@ static const char *policy_index(struct policy *p) {
   char *plain = next ? json_dumps(p->json, JSON_COMPACT) : NULL;
   if (!plain) return no_memory;
   p->keys = minio_keys_in(plain);
-  p->wants_tags = p->keys & POLICY_SET_MINIO_TAGS || strcasestr(plain, POLICY_KEY_EXISTING_TAG);
+  p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != NULL;
   free(plain);
   for (struct statement *s = p->statements; s < p->statements + p->count; s++) {
+    p->wants_tags |= sees_stored_tags(s);
     s->resources = next;
     for (unsigned i = 0; i < s->resource_count; i++) {
       const char *text = json_string_value(one_or_many(s->resource, i));

@@ -104,6 +104,15 @@ Test(minio_policy, conditions) {
                  cases[i].statement);
 }
 
+Test(minio_policy, tags_of_writes_need_no_read_of_the_object) {
+  struct policy *writes =
+      parse(ALLOW("s3:PutObject") ON("*") IF("Null", "s3:RequestObjectTag/a", "false"));
+  struct policy *all = parse(ALL IF("Null", "s3:RequestObjectTag/a", "false"));
+  cr_expect(!policy_wants_tags(writes) && policy_wants_tags(all));
+  policy_free(writes);
+  policy_free(all);
+}
+
 Test(minio_policy, refusals_name_the_cause) {
   static const char *const cases[][2] = {
       {DENY("s3:DeleteObjekt") ON("*"), "Statement 1: Policy has invalid action: s3:DeleteObjekt"},
