@@ -29,17 +29,19 @@ def document(bucket: str) -> dict[str, Any]:
         {"Effect": "Deny", "Action": "s3:*", "Resource": f"{arn}/private/*"}]}
 
 
-def populate(subject: subjects.Kofn, users: int, policies: int) -> dict[str, str]:
+def populate(subject: subjects.Kofn, users: int, policies: int, dialect: str) -> dict[str, str]:
     """Returns a key of the user who is measured."""
     host, file = subject.cluster.hosts[0], subject.cluster.dir / "catalog.yaml"
     groups, last = policies // POLICIES_OF_GROUP, GROUPS_OF_USER * POLICIES_OF_GROUP - 1
     file.write_text(json.dumps({
-        "policies": {f"p{p}": document(subjects.BUCKET if p == last else f"team-{p}") for p in range(policies)},
-        "groups": {f"g{g}": {"policies": [f"p{g * POLICIES_OF_GROUP + n}" for n in range(POLICIES_OF_GROUP)]}
-                   for g in range(groups)},
-        "users": {f"u{u}": {"groups": [f"g{(u + n) % groups}" for n in range(GROUPS_OF_USER)]} for u in range(users)}}))
+        "policies": {f"{dialect}{p}": document(subjects.BUCKET if p == last else f"team-{p}") | {"dialect": dialect}
+                     for p in range(policies)},
+        "groups": {f"{dialect}{g}": {"policies": [f"{dialect}{g * POLICIES_OF_GROUP + n}"
+                                                  for n in range(POLICIES_OF_GROUP)]} for g in range(groups)},
+        "users": {f"{dialect}{u}": {"groups": [f"{dialect}{(u + n) % groups}" for n in range(GROUPS_OF_USER)],
+                                    "dialect": dialect} for u in range(users)}}))
     kofn(host, "catalog", "apply", file)
-    return dict(json.loads(kofn(host, "key", "create", "u0", "--json").stdout))
+    return dict(json.loads(kofn(host, "key", "create", f"{dialect}0", "--json").stdout))
 
 
 def assume_role(subject: subjects.Kofn, key: dict[str, str], policy: Any = None) -> tuple[str, str]:
@@ -63,12 +65,14 @@ def caller(root: subjects.Kofn, name: str, pair: str, token: str = "") -> subjec
 def measure(bench: "Bench") -> Table:
     root = bench.start(subjects.kofn(bench.dir, bench.binary, "one", "rights"))
     shrink = 20 if bench.args.quick else 1
-    key = populate(root, USERS // shrink, POLICIES // shrink)
+    key = populate(root, USERS // shrink, POLICIES // shrink, "aws")
+    moved = populate(root, 1, GROUPS_OF_USER * POLICIES_OF_GROUP, "minio")
     bench.fill(root, SIZE)
     root.cluster.wait_whole()
     others = [caller(root, "a user in five groups", f"{key['access_key']}:{key['secret_key']}"),
               caller(root, "that user's token", *assume_role(root, key)),
-              caller(root, "the same with a session policy", *assume_role(root, key, document(subjects.BUCKET)))]
+              caller(root, "the same with a session policy", *assume_role(root, key, document(subjects.BUCKET))),
+              caller(root, "such a user in the dialect minio", f"{moved['access_key']}:{moved['secret_key']}")]
     base, *rounds = bench.rounds_of([root, *others], "GET", SIZE, CONNECTIONS, sign=True)
     return (f"rights: CPU time of one host for a GET of 4 KiB, with {USERS // shrink:,} users and "
             f"{POLICIES // shrink:,} policies", ["caller", "µs as root", "µs", "more"],
