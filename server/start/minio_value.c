@@ -117,3 +117,8 @@ int minio_parse_duration(const char *text, uint64_t *ret_ms) {
   *ret_ms = (uint64_t)MIN(sum_ms, DURATION_MS_MAX);
   return 0;
 }
+
+bool minio_duration_fits_a_day(const char *text) {
+  uint64_t ms;
+  return minio_parse_duration(text, &ms) == 0 && ms <= 24ull * 60 * 60 * 1000;
+}

@@ -28,5 +28,7 @@ void minio_value_free(struct minio_value *v);
 /* These two fail with ERR_INVALID. A duration is like 12h, 1.5h or 1h30m. */
 _must_check_ int minio_parse_bool(const char *text, bool *ret_on);
 _must_check_ int minio_parse_duration(const char *text, uint64_t *ret_ms);
+/* Returns whether the text is a valid duration of at most 24 hours. */
+bool minio_duration_fits_a_day(const char *text);
 
 #endif

@@ -93,6 +93,9 @@ const struct minio_variable minio_variables[] = {
      "relies on it"},
     {"MINIO_WORM", STOP_UNLESS_OFF,
      "kofn locks objects by bucket; use Object Lock with a default retention instead"},
+    {"MINIO_API_STALE_UPLOADS_EXPIRY", STOP_IF_OVER_A_DAY,
+     "kofn aborts an idle multipart upload after 24h; remove the variable, and to keep uploads "
+     "longer give their bucket a lifecycle rule with AbortIncompleteMultipartUpload"},
     {"MINIO_STS_DURATION", STOP_IF_SET,
      "in kofn the caller chooses how long temporary credentials last; remove the variable, and "
      "for the console set MINIO_BROWSER_SESSION_DURATION"},
@@ -170,6 +173,8 @@ static bool value_stops(enum minio_effect effect, const char *text, const struct
       return !parity_is_met(text, s);
     case STOP_IF_NO_TLS:
       return strcasecmp(text, "http") != 0 && s->server.tls_count == 0;
+    case STOP_IF_OVER_A_DAY:
+      return !minio_duration_fits_a_day(text);
     default:
       return true;
   }
@@ -207,7 +212,8 @@ void minio_variables_note(const char *why_all, struct start_notes *notes) {
   for (char *const *at = environ; found_next(&at, &f);) {
     if (why_all || !f.row)
       start_names_add(&others, f.name);
-    else if (f.row->effect == HARMLESS || f.row->effect == STOP_IF_URL)
+    else if (f.row->effect == HARMLESS || f.row->effect == STOP_IF_URL ||
+             f.row->effect == STOP_IF_OVER_A_DAY)
       start_names_add(&harmless, f.name);
   }
   names_note(&harmless, "kofn has no such setting", notes);

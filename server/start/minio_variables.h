@@ -24,6 +24,7 @@ enum minio_effect {
   STOP_IF_URL,
   STOP_IF_MORE_PARITY,
   STOP_IF_NO_TLS,
+  STOP_IF_OVER_A_DAY,
   MINIO_EFFECTS,
 };
 

@@ -290,6 +290,7 @@ def test_refusals_name_their_cause(work, words, env, said):
     ("IDENTITY_OPENID_CONFIG_URL_SSO", "https://sso.invalid", "KOFN_OPENID_0_ISSUER"),
     ("POLICY_PLUGIN_URL", "http://opa.invalid", "as policies"), ("AUDIT_WEBHOOK_ENABLE_a", "1", "AUDIT_LOG"),
     ("STORAGE_CLASS_STANDARD", "EC:3", "KOFN_POOLS_0_M"), ("BROWSER_SESSION_DURATION", "5", "such as 1h30m"),
+    ("API_STALE_UPLOADS_EXPIRY", "24h1m", "lifecycle rule"),
 ])
 def test_a_missing_protection_stops_the_start(work, name, value, said):
     (work / "value").write_text(value + "\n")
@@ -303,6 +304,7 @@ def test_harmless_options_and_variables(work):
     """Among them are the defaults of MinIO's image, whose files are missing."""
     env = {"ROOT_USER_FILE": "access_key", "ROOT_PASSWORD_FILE": "secret_key", "ACCESS_KEY_FILE": "access_key",
            "SECRET_KEY_FILE": "secret_key", "KMS_SECRET_KEY_FILE": "kms_master_key", "CONFIG_ENV_FILE": "config.env",
+           "API_STALE_UPLOADS_EXPIRY": "24h",
            "KMS_MASTER_KEY_FILE": "kms_master_key", "API_ROOT_ACCESS": "on", "DISTRIBUTED_MODE_ENABLED": "no",
            "KMS_AUTO_ENCRYPTION": "F", "AUDIT_WEBHOOK_ENABLE": "disabled", "AUDIT_WEBHOOK_ENDPOINT": "http://a.invalid",
            "IDENTITY_OPENID_CONFIG_URL_A": "http://a.invalid", "IDENTITY_OPENID_ENABLE_A": "off", "SCHEME": "http",
