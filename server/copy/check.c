@@ -250,7 +250,7 @@ static void pair_amend(struct job *job) {
   job_send(job, REMOTE_PUT, amend_answered);
 }
 
-/* ---- comparing ---- */
+/* ---- comparing the bytes ---- */
 
 static void bytes_read(struct pump *pump) {
   struct job *job = pump->job;
@@ -294,6 +294,119 @@ static void bytes_compare(struct job *job) {
   }
 }
 
+static void facts_agree(struct job *job) {
+  if (job->copy->mode == COPY_COMPARE_BYTES)
+    bytes_compare(job);
+  else
+    pair_agrees(job);
+}
+
+/* ---- a checksum that the copy lacks ---- */
+
+/* An import leaves out a wrong checksum and keeps no record of that, so a comparison computes it
+ * from the source's bytes. Not every store says whether it is that of all bytes or that of the
+ * parts' checksums, so one pass computes both. */
+struct summing {
+  struct job *job;
+  struct stated_checksum stated;
+  struct checksum whole, part, composite;
+  struct pump pump;
+  unsigned parts_done;
+};
+
+static void lost_checksum_judge(struct job *job, bool is_wrong) {
+  if (is_wrong) {
+    job_report(job, COPY_NOTE, "the copy has no checksum, because the source's is wrong");
+    job->bytes_done = 0; /* The progress must not count a second pass over the bytes. */
+    facts_agree(job);
+  } else {
+    job_report(job, COPY_DIFFERS, "the two differ in the checksum, which the copy lacks");
+    job_end_step(job, STEP_DONE);
+  }
+}
+
+static void summing_free(struct summing *s) {
+  if (!s) return;
+  checksum_abort(&s->whole);
+  checksum_abort(&s->part);
+  checksum_abort(&s->composite);
+  pump_free(&s->pump);
+  free(s);
+}
+
+static void summing_lacks_memory(struct job *job, struct summing *s) {
+  summing_free(s);
+  job_report(job, COPY_FAILED, "there is not enough memory");
+  job_end_step(job, STEP_STOP);
+}
+
+static bool ends_as_stated(const struct summing *s, struct checksum *c) {
+  uint8_t sum[CHECKSUM_LEN_MAX];
+  char text[CHECKSUM_TEXT_MAX + 1];
+  checksum_end(c, sum);
+  checksum_encode(s->stated.kind, sum, text);
+  return slice_eq(slice_str(text), s->stated.value);
+}
+
+/* An object without parts is read as one part. */
+static void part_read(struct summing *s, void (*done)(struct pump *pump)) {
+  const struct layout *layout = &s->job->layout[SOURCE];
+  const struct part all = {.size = s->job->version[SOURCE]->size};
+  const struct part *part = layout->count ? &layout->parts[s->parts_done] : &all;
+  if (checksum_begin(&s->part, s->stated.kind) < 0) {
+    summing_lacks_memory(s->job, s);
+    return;
+  }
+  pump_free(&s->pump);
+  s->pump = (struct pump){.job = s->job,
+                          .side = SOURCE,
+                          .offset = part->offset,
+                          .length = part->size,
+                          .sums = {&s->whole, &s->part},
+                          .done = done};
+  pump_start(&s->pump);
+}
+
+static void part_summed(struct pump *pump) {
+  struct summing *s = container_of(pump, struct summing, pump);
+  uint8_t sum[CHECKSUM_LEN_MAX];
+  checksum_end(&s->part, sum);
+  checksum_update(&s->composite, sum, checksum_len(s->stated.kind));
+  if (!pump->failed && ++s->parts_done < s->job->layout[SOURCE].count) {
+    part_read(s, part_summed);
+    return;
+  }
+  if (pump->failed)
+    job_end_step(s->job, pump_judge(pump));
+  else
+    lost_checksum_judge(s->job, !ends_as_stated(s, &s->whole) && !ends_as_stated(s, &s->composite));
+  summing_free(s);
+}
+
+static void lost_checksum_check(struct job *job) {
+  const struct stated_checksum stated = facts_checksum(written(&job->facts[SOURCE]));
+  const bool has_parts = etag_parts(job_fact(job, SOURCE, "etag")) > 0;
+  /* A checksum of parts is wrong without parts, and cannot be checked without their sizes. */
+  if (stated.composite && (!has_parts || !job->layout[SOURCE].count)) {
+    lost_checksum_judge(job, !has_parts);
+    return;
+  }
+  struct summing *s = malloc(sizeof *s);
+  if (s) *s = (struct summing){job, stated};
+  if (!s || checksum_begin(&s->whole, stated.kind) < 0 ||
+      checksum_begin(&s->composite, stated.kind) < 0)
+    summing_lacks_memory(job, s);
+  else
+    part_read(s, part_summed);
+}
+
+static bool checksum_was_left_out(const struct job *job) {
+  return !job->copy->replica && facts_checksum(written(&job->facts[SOURCE])).value.data &&
+         !facts_checksum(written(&job->facts[TARGET])).value.data;
+}
+
+/* ---- comparing the facts ---- */
+
 static void parts_compare(struct job *job) {
   const struct layout *source = &job->layout[SOURCE], *target = &job->layout[TARGET];
   bool same = source->count == target->count;
@@ -301,10 +414,10 @@ static void parts_compare(struct job *job) {
     same = source->parts[i].size == target->parts[i].size;
   if (!same)
     pair_differs(job, "their parts");
-  else if (job->copy->mode == COPY_COMPARE_BYTES)
-    bytes_compare(job);
+  else if (checksum_was_left_out(job))
+    lost_checksum_check(job);
   else
-    pair_agrees(job);
+    facts_agree(job);
 }
 
 static void parts_read(struct job *job) {
@@ -329,12 +442,6 @@ static void headers_differ(struct job *job, unsigned groups) {
   else
     job_report(job, COPY_DIFFERS, "the two differ in the metadata: %s", names);
   job_end_step(job, STEP_DONE);
-}
-
-/* An import leaves out a checksum that the copy's bytes and parts do not give. */
-static bool checksum_was_left_out(const struct job *job) {
-  return !job->copy->replica && facts_checksum(written(&job->facts[SOURCE])).value.data &&
-         !facts_checksum(written(&job->facts[TARGET])).value.data;
 }
 
 static void pair_compare(struct job *job) {
@@ -367,9 +474,9 @@ static bool target_has_another(const struct job *job) {
 }
 
 static void target_described(struct job *job) {
-  if (job->facts[TARGET].len && checksum_was_left_out(job))
+  if (job->copy->mode == COPY_WRITE && job->facts[TARGET].len && checksum_was_left_out(job))
     job_report(job, COPY_NOTE,
-               "the copy has no checksum; an import leaves out one that does not fit the bytes");
+               "the copy has no checksum; --verify checks whether the source's is wrong");
   if (job->facts[TARGET].len == 0 || (job->copy->replica && target_has_another(job)))
     check_missing(job);
   else if (job->copy->mode == COPY_WRITE)

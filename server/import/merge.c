@@ -9,6 +9,7 @@
 #include "config/base/hex.h"
 #include "server/catalog/document.h"
 #include "server/identity/builtin.h"
+#include "server/identity/principal.h"
 
 #define FORCE "--force takes the source's"
 #define DOCUMENT "document" /* the one field of a policy */
@@ -75,8 +76,19 @@ static bool field_differs(const struct sides *s, const char *field) {
   return !same(value_of(s->source, field), value_of(s->cluster, field));
 }
 
+/* Ownership has no effect in the dialect minio. Root and imported users do not rely on it, and an
+ * owner that has only a canonical id is no user. */
+static bool locks_owner_out(const struct sides *s, const char *field) {
+  const char *owner = catalog_text(s->cluster, "owner");
+  return strcmp(field, "dialect") == 0 && is_minio(s->source) && owner[0] &&
+         strcmp(owner, S3_ROOT_NAME) != 0 && !canonical_id_valid(owner) &&
+         !catalog_entry(s->m->base, CATALOG_USERS, owner) &&
+         !is_minio(catalog_entry(s->m->cluster, CATALOG_USERS, owner));
+}
+
 static bool is_operators(const struct sides *s, const char *field) {
-  return s->cluster && !s->m->force && field_differs(s, field) && !has_base(s, field);
+  return s->cluster && !s->m->force && field_differs(s, field) &&
+         (!has_base(s, field) || locks_owner_out(s, field));
 }
 
 /* Returns the field whose value in kofn keeps this one from following the source, or NULL. A policy
@@ -92,6 +104,13 @@ static const char *held_by(const struct sides *s, const char *field) {
 }
 
 static void held_name(const struct sides *s, const char *field, const char *by) {
+  if (locks_owner_out(s, by)) {
+    import_leave(
+        s->f, s->section, s->name,
+        "%s stays, because the owner %s would lose its access in the dialect minio; " FORCE, field,
+        catalog_text(s->cluster, "owner"));
+    return;
+  }
   if (by == field) {
     import_leave(s->f, s->section, s->name, "%s has another value in kofn; " FORCE, field);
     return;
@@ -258,6 +277,22 @@ static void section_sweep(struct import_merge *m, struct import_found *f,
   }
 }
 
+/* Names the buckets that imported users created in kofn before it had dialects. */
+static void later_buckets_note(const struct import_merge *m, struct import_found *f) {
+  const char *name;
+  json_t *bucket;
+  json_object_foreach(catalog_entries(m->cluster, CATALOG_BUCKETS), name, bucket) {
+    const char *owner = catalog_text(bucket, "owner");
+    if (catalog_dialect(bucket) == DIALECT_UNSET &&
+        !catalog_entry(f->named, CATALOG_BUCKETS, name) &&
+        is_minio(catalog_entry(f->catalog, CATALOG_USERS, owner)))
+      import_note(f, CATALOG_BUCKETS, name,
+                  "the imported user %s created it in kofn, and it follows AWS's rules, so public "
+                  "ACLs take effect; run `kofn bucket set %s --dialect minio`",
+                  owner, name);
+  }
+}
+
 int import_merge(struct import_merge *m, struct import_found *f) {
   import_merge_free(m);
   m->wanted = catalog_new();
@@ -268,6 +303,7 @@ int import_merge(struct import_merge *m, struct import_found *f) {
   for (unsigned s = m->stage == IMPORT_AFTER_COPY ? CATALOG_BUCKETS : 0; s < CATALOG_SECTIONS; s++)
     section_merge(m, f, (enum catalog_section)s);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) section_sweep(m, f, (enum catalog_section)s);
+  if (m->knows_buckets) later_buckets_note(m, f);
   return f->err;
 }
 

@@ -10,6 +10,7 @@
 #include "config/schema.h"
 #include "config/trim.h"
 #include "config/url.h"
+#include "server/catalog/document.h"
 
 #define NAME_BYTES 256
 #define FOLDER "/etc/kofn/"
@@ -230,12 +231,25 @@ static void cors_check(struct check *c) {
   }
 }
 
+/* ---- root's new buckets ---- */
+
+/* An imported access key of root has the dialect minio, but one in the configuration has none. */
+static void dialect_check(struct check *c) {
+  if (!c->needs->has_root_pair || catalog_dialect(c->needs->s3) == DIALECT_MINIO) return;
+  NOTE(c,
+       "kofn's configuration has the key pair of MinIO's root. Buckets that it creates will follow "
+       "AWS's rules, in which the ACL public-read publishes an object; set server.dialect");
+  line_put(c, "server", "  dialect: minio");
+}
+
+/* The section `server` comes first, because a file from `kofn init` ends with it. */
 void import_needs_check(struct import_found *f, const struct import_needs *needs,
                         struct byte_writer *yaml) {
   struct check c = {f, needs, yaml, ""};
+  dialect_check(&c);
+  cors_check(&c);
   encryption_check(&c);
   webhooks_check(&c);
-  cors_check(&c);
   if (strcmp(variable(&c, "MINIO_API_ROOT_ACCESS"), "off") == 0)
     import_note(f, CATALOG_USERS, "root",
                 "MinIO has root access off, which is not carried over; `kofn key list` shows the "

@@ -11,6 +11,7 @@ struct import_needs {
   const json_t *s3;  /* kofn's side: "s3" of GET /admin/v1/cluster */
   json_t *variables; /* MinIO's configuration as far as it is known, by the variables' names */
   bool of_minio;
+  bool has_root_pair; /* kofn's configuration has the key pair of MinIO's root. */
   /* how the source's buckets of the dialect minio answer a made-up origin */
   bool cors_open, cors_restricted;
 };

@@ -20,6 +20,7 @@ def fill(minio):
     minio.ask("PUT", "/drop?policy", policy(on(allow, "s3:*", "drop/*", Principal="*")))
     for name, rights in (("reader", "readonly"), ("member", "readwrite"), ("app", [on(allow, "s3:*", "box/*")])):
         minio.add_user(name, rights)
+    minio.add_user("maker", "readwrite")
     minio.add_user("writeonly", [on(allow, "s3:GetObject", "drop/*")])  # It overrides the built-in policy.
     minio.mc("admin", "group", "add", "m", "paused", "member")
     minio.mc("admin", "group", "disable", "m", "paused")
@@ -31,6 +32,8 @@ def fill(minio):
 def check_repair(minio, has_state):
     with running("1 host", binary=release.BINARY) as c:
         assert "readonly-minio" in minio.import_into(c)
+        assert "DISABLED" in kofn(c, "user", "list")
+        assert real_minio.request(c.hosts[0].s3_port, ("maker", real_minio.SECRET), "PUT", "/made")[0] == 200
         install(c, c.hosts[0], release.TODAY)
         start(c, c.hosts[0])
         wait_for_todays_level(c)
@@ -48,7 +51,9 @@ def check_repair(minio, has_state):
             expect(c.request("GET", path, auth=False), 403)
         expect(c.delete("box", "upload"), 204)
         users = kofn(c, "user", "list")
-        assert "only-minio" not in users and "disabled" not in users, users
+        assert "only-minio" not in users and "DISABLED" not in users, users
+        assert "`kofn bucket set made --dialect minio`" in minio.import_into(c, "--verify")
+        kofn(c, "bucket", "set", "made", "--dialect", "minio")
         assert "Nothing differs" in minio.import_into(c, "--verify")
 
 

@@ -190,6 +190,8 @@ static void sum_report(const struct comparison *c, size_t buckets, json_t *total
   sentence_add_count(&s, (long long)buckets, "bucket");
   sentence_add(&s, ", without a key and with ");
   sentence_add_count(&s, (long long)json_object_size(c->secrets), "access key");
+  sentence_add(&s, "; %llu differ%s", (unsigned long long)c->probes.different,
+               c->probes.different == 1 ? "s" : "");
   sentence_add(&s, ". Not compared: writes%s.",
                c->r->knows_users ? "" : ", and users, because the source does not show them");
   if (!c->r->a->json) sentence_print("access: ", &s);

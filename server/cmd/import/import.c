@@ -142,6 +142,8 @@ static int run_verify(struct import_run *r, const json_t *changes, json_t *total
   if (status == CMD_OK) status = import_walk(r, mode, false, has_bar ? &whole : NULL, &sum);
   if (status == CMD_OK && !r->a->objects_only) status = import_access_compare(r, totals);
   if (status != CMD_OK) return status;
+  if (r->a->objects_only && !r->a->json)
+    puts("access: not compared, nor are users and settings, because of --objects-only.");
   sum_words(&s, mode, &sum, totals);
   return verdict(r, &s, "Nothing differs", "Differences", totals);
 }

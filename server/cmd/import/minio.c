@@ -3,6 +3,7 @@
  * Those answers are only a help. If the key lacks the right to them, the run does without. */
 #include "server/cmd/import/run.h"
 #include "server/minio/admin/envelope.h"
+#include "server/start/minio_value.h"
 
 #define ANSWER_BYTES_MAX (64u << 20)
 #define QUICK_TRIES 2 /* The first may meet a connection that MinIO has closed. */
@@ -42,6 +43,53 @@ static json_t *json_read(struct import_run *r, const char *path) {
 
 /* ---- the configuration ---- */
 
+#define NO_PLUGIN \
+  "kofn asks no other service whether a request is allowed; write its rules as policies"
+#define NO_AUDIT "kofn sends its logs to no service; collect server.access_log and server.audit_log"
+
+/* The external services that MinIO may use. Without one that decides access, rights differ. */
+static const struct service {
+  const char *subsystem, *address, *what, *advice;
+  bool decides_access;
+} services[] = {
+    {"POLICY_PLUGIN", "URL", "a policy plugin", NO_PLUGIN, true},
+    {"POLICY_OPA", "URL", "a policy plugin", NO_PLUGIN, true},
+    {"IDENTITY_OPENID", "CONFIG_URL", "an OpenID provider", "see `kofn config fields openid`"},
+    {"IDENTITY_LDAP", "SERVER_ADDR", "an LDAP server", "use kofn's users, or OpenID"},
+    {"IDENTITY_PLUGIN", "URL", "an identity plugin", "use kofn's users, or OpenID"},
+    {"AUDIT_WEBHOOK", "ENDPOINT", "an audit target", NO_AUDIT},
+    {"AUDIT_KAFKA", "BROKERS", "an audit target", NO_AUDIT},
+};
+
+/* The name of a target may follow that of the address, and then follows that of its switch too. */
+static bool service_is_used(const struct service *s, json_t *variables) {
+  char address[MINIO_NAME_BYTES], enable[2 * MINIO_NAME_BYTES];
+  const char *name;
+  json_t *value;
+  snprintf(address, sizeof address, "MINIO_%s_%s", s->subsystem, s->address);
+  json_object_foreach(variables, name, value) {
+    bool on;
+    if (strncmp(name, address, strlen(address)) != 0 || !json_string_length(value)) continue;
+    snprintf(enable, sizeof enable, "MINIO_%s_ENABLE%s", s->subsystem, name + strlen(address));
+    if (minio_parse_bool(text_of(variables, enable), &on) < 0 || on) return true;
+  }
+  return false;
+}
+
+static void unimported_settings_name(struct import_run *r) {
+  const char *expiry = text_of(r->needs.variables, "MINIO_API_STALE_UPLOADS_EXPIRY");
+  if (expiry[0] && !minio_duration_fits_a_day(expiry))
+    import_note(&r->found, CATALOG_BUCKETS, "*",
+                "MinIO has stale_uploads_expiry=%s, and kofn aborts an idle multipart upload after "
+                "24h, unless a lifecycle rule with AbortIncompleteMultipartUpload covers it",
+                expiry);
+  for (const struct service *s = services; s < services + ARRAY_LEN(services); s++)
+    if (service_is_used(s, r->needs.variables))
+      (s->decides_access ? import_leave : import_note)(&r->found, CATALOG_BUCKETS, "*",
+                                                       "MinIO has %s, which is not imported: %s",
+                                                       s->what, s->advice);
+}
+
 /* Only the servers' information has the variables that belong to no subsystem. */
 void import_minio_config_read(struct import_run *r) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
@@ -59,6 +107,7 @@ void import_minio_config_read(struct import_run *r) {
   if (encrypted_read(r, "admin/v3/config", &text))
     import_variables_parse(&r->found, slice_of(text.data, text.len), variables);
   if (text.data) explicit_bzero(text.data, text.len);
+  unimported_settings_name(r);
 }
 
 /* ---- keys that the lists hide ---- */

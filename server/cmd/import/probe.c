@@ -49,6 +49,34 @@ static void unknown_note(const struct probe_lane *lane, unsigned side) {
               lane->sides[side].call.status, lane->sides[side].call.code);
 }
 
+/* Compares two answers to ListBuckets, in the buckets that both stores have. */
+static void names_judge(const struct probe_lane *lane) {
+  struct probes *p = lane->probes;
+  _cleanup_(catalog_unrefp) json_t *theirs = json_object(), *ours = json_object();
+  _cleanup_(byte_writer_free) struct byte_writer token = {.max = TARGET_BYTES_MAX};
+  bool of_minio = false, differs = false;
+  char words[REMOTE_WORDS_BYTES];
+  const char *name;
+  json_t *unused;
+  for (unsigned side = 0; side < 2; side++) {
+    if (!import_bucket_page_parse(answer_of(&lane->sides[side].call), side ? ours : theirs, &token,
+                                  &of_minio) ||
+        token.len) {
+      unknown_note(lane, side);
+      return;
+    }
+  }
+  json_object_foreach(catalog_entries(p->r->found.catalog, CATALOG_BUCKETS), name, unused) {
+    const bool in_theirs = json_object_get(theirs, name), in_ours = json_object_get(ours, name);
+    if (in_theirs == in_ours || !catalog_entry(p->r->cluster, CATALOG_BUCKETS, name)) continue;
+    snprintf(words, sizeof words, "only %s lists the bucket %s", side_names[in_ours], name);
+    lane_report(lane, "differs", words);
+    differs = true;
+  }
+  p->compared++;
+  p->different += differs;
+}
+
 static void lane_judge(const struct probe_lane *lane) {
   struct probes *p = lane->probes;
   const struct remote_call *source = &lane->sides[0].call, *kofn = &lane->sides[1].call;
@@ -62,8 +90,12 @@ static void lane_judge(const struct probe_lane *lane) {
     p->given_up = true;
     return;
   }
-  if (MAX(theirs, ours) == UNKNOWN && MIN(theirs, ours) == ALLOWED) {
+  if (MAX(theirs, ours) == UNKNOWN && (source->status != kofn->status || kofn->status >= 500)) {
     unknown_note(lane, worse);
+    return;
+  }
+  if (!lane->bucket[0] && theirs == ALLOWED && ours == ALLOWED) {
+    names_judge(lane);
     return;
   }
   p->compared++;

@@ -13,8 +13,14 @@ void import_bar_clear(struct import_run *r) {
 }
 
 static void item_print(const char *finding, const json_t *item) {
-  printf("%s: %s ", finding, text_of(item, "kind"));
-  print_text(text_of(item, "name"));
+  const char *kind = text_of(item, "kind"), *name = text_of(item, "name");
+  printf("%s: ", json_object_get(item, "warning") ? "warning" : finding);
+  if (strcmp(kind, "bucket") == 0 && strcmp(name, "*") == 0) {
+    printf("server");
+  } else {
+    printf("%s ", kind);
+    print_text(name);
+  }
   if (json_object_get(item, "key")) putchar('/');
   print_text(text_of(item, "key"));
   if (json_object_get(item, "version_id")) printf(", version ");
@@ -52,7 +58,10 @@ void import_report_found(struct import_run *r, json_t *totals) {
   r->needs.s3 = r->s3;
   r->needs.of_minio = r->of_minio;
   import_needs_check(&r->found, &r->needs, &yaml);
-  json_object_foreach(r->found.warnings, id, item) item_report(r, "note", json_incref(item));
+  json_object_foreach(r->found.warnings, id, item) {
+    json_object_set_new(item, "warning", json_true());
+    item_report(r, "note", json_incref(item));
+  }
   json_object_foreach(r->found.notes, id, item) import_report_finding(r, "note", json_incref(item));
   json_object_foreach(r->found.left, id, item) import_report_finding(r, "left", json_incref(item));
   json_object_set_new(totals, "configuration",
@@ -60,7 +69,8 @@ void import_report_found(struct import_run *r, json_t *totals) {
   if (yaml.len && !r->a->json)
     printf(
         "\n# Add this to the configuration of every host, and restart the hosts. If the file has\n"
-        "# one of these sections already, add the lines at the end of that section.\n%.*s\n",
+        "# one of these sections already, add the lines at the end of that section.\n"
+        "# A host without a file takes MinIO's own variables instead.\n%.*s\n",
         (int)yaml.len, (const char *)yaml.data);
 }
 

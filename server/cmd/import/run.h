@@ -56,6 +56,10 @@ _must_check_ int import_profile_read(struct import_run *r);
 
 /* source.c: connects to the source, and fills r->found. */
 _must_check_ int import_source_read(struct import_run *r);
+/* Adds an answer to ListBuckets to the set `names`, and leaves the next page's token in `token`. It
+ * sets *of_minio if the answer has MinIO's owner, and returns false if it is no such list. */
+bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_writer *token,
+                              bool *of_minio);
 
 /* minio.c: sends a GET, and returns its status, or 0 if no answer has come that lasts. */
 int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call);

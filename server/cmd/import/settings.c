@@ -19,6 +19,7 @@
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/import/run.h"
 #include "server/identity/builtin.h"
+#include "server/identity/principal.h"
 #include "storage/protocol/level.h"
 
 /* ---- the base ---- */
@@ -72,7 +73,7 @@ static void base_keep(struct import_run *r, json_t *next) {
   const bool has_path = state_path(r, ".json", path);
   const int err = has_path ? base_write(next, path) : -ENOENT;
   if (err < 0)
-    import_note(&r->found, CATALOG_BUCKETS, "*",
+    import_note(&r->found, CATALOG_USERS, "*",
                 "a later run will not follow changed users and settings without --force, because "
                 "%s%s%s",
                 has_path ? path : "HOME is not set", has_path ? ": " : "",
@@ -181,9 +182,12 @@ static json_t *deletions_of(const json_t *gone) {
 /* A host that has MinIO's variables has the key pair of MinIO's root in its configuration. */
 static bool pair_is_there(struct import_run *r, const char *where) {
   const char *access_key = text_of(r->profile, "access_key");
-  return strncmp(where, "keys.", strlen("keys.")) == 0 &&
-         strcmp(where + strlen("keys."), access_key) == 0 && import_target_knows_pair(r) &&
-         json_object_del(catalog_entries(r->found.catalog, CATALOG_KEYS), access_key) == 0;
+  if (strncmp(where, "keys.", strlen("keys.")) != 0 ||
+      strcmp(where + strlen("keys."), access_key) != 0 || !import_target_knows_pair(r))
+    return false;
+  const json_t *key = catalog_entry(r->offered, CATALOG_KEYS, access_key);
+  r->needs.has_root_pair = strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0;
+  return json_object_del(catalog_entries(r->found.catalog, CATALOG_KEYS), access_key) == 0;
 }
 
 static void refusal_keep(struct import_run *r, const json_t *problem) {

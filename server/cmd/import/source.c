@@ -45,15 +45,14 @@ static int source_failed(struct import_run *r, const char *what, const struct re
 
 /* ---- which buckets ---- */
 
-/* Adds a page to the set `names`, and leaves the token of the next one in `token`. */
-static bool page_take(struct import_run *r, struct slice xml, json_t *names,
-                      struct byte_writer *token) {
+bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_writer *token,
+                              bool *of_minio) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   if (xml_read(xml, LIST_ELEMENTS_MAX, &doc) < 0 || !xml_is(doc.root, "ListAllMyBucketsResult"))
     return false;
   const struct xml_node *owner = xml_child(doc.root, "Owner");
   const struct xml_node *buckets = xml_child(doc.root, "Buckets");
-  if (owner && slice_eq(xml_child_text(owner, "ID"), SLICE_LIT(MINIO_OWNER))) r->of_minio = true;
+  if (owner && slice_eq(xml_child_text(owner, "ID"), SLICE_LIT(MINIO_OWNER))) *of_minio = true;
   for (const struct xml_node *n = buckets ? buckets->child : NULL; n; n = n->next) {
     const struct slice name = xml_child_text(n, "Name");
     if (name.len && json_object_setn_new(names, (const char *)name.data, name.len, json_true()) < 0)
@@ -74,7 +73,7 @@ static int buckets_list(struct import_run *r, json_t *names) {
       r->of_minio = true;
     if (!ok && r->a->bucket && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
     if (!ok) return source_failed(r, "the list of buckets", &call);
-    if (!page_take(r, answer_of(&call), names, &token)) break;
+    if (!import_bucket_page_parse(answer_of(&call), names, &token, &r->of_minio)) break;
     if (token.len == 0) return CMD_OK;
   }
   return import_report_error(r, CMD_FAILED,

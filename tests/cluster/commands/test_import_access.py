@@ -9,7 +9,9 @@ import pytest
 
 import checksums
 import real_minio
+from cluster import Cluster
 from evaluation import on
+from odd_store import odd_store
 from policies import allow, deny, policy
 from program import kofn
 from real_minio import ADMIN, PORT, ROOT, SECRET, request
@@ -60,7 +62,7 @@ def status(port, user, *words):
 
 def check_verify(minio, c):
     said = minio.import_into(c, "--verify")
-    assert "Nothing differs" in said and f"with {len(USERS) + 1} access keys" in said
+    assert "Nothing differs" in said and f"with {len(USERS) + 1} access keys; 0 differ" in said
     kofn(c, "catalog", "apply", "-", text=json.dumps({
         "policies": {"priv": json.loads(policy(BOX))}, "buckets": {"site": {}}}))
     report = json.loads(minio.import_into(c, "--verify", "--json", ends=1).stdout)
@@ -69,6 +71,10 @@ def check_verify(minio, c):
     assert found >= {("priv", "GET /box/priv/a", 403, 206), ("priv", "GET /box/priv/a?versionId=null", 403, 206),
                      ("priv", "GET /box/none/kofn-verify-probe.pdf", 403, 404), (None, "GET /site/a", 206, 403)}
     assert {one[0] for one in found} == {"priv", None} and report["access"]["different"] == len(found)
+    kofn(c, "policy", "create", "priv", "-", text=policy(BOX, on(allow, "s3:ListAllMyBuckets", "*")))
+    assert "GET / with the access key priv: only kofn lists the bucket secret" in minio.import_into(
+        c, "--verify", ends=1)
+    assert "access: not compared" in minio.import_into(c, "--verify", "--objects-only")
     minio.import_into(c, "--force")
 
 
@@ -141,7 +147,7 @@ def test_rights(work):
         minio.import_into(c, "--bucket", "drop", pair=("worker", SECRET), ends=1)  # The admin API is closed to it.
         assert c.request("HEAD", "/drop").headers["x-kofn-dialect"] == "minio"
         said = minio.import_into(c)
-        assert "note: bucket site: Statement" in said and "policy writeonly: this overrides" in said
+        assert "warning: bucket site: Statement" in said and "policy writeonly: this overrides" in said
         check_verify(minio, c)
         assert [(one, status(port, *one)) for one in REQUESTS] == [(one, status(PORT, *one)) for one in REQUESTS]
         check_withdrawals(minio, c, port)
@@ -158,7 +164,7 @@ def paste(c, snippet):
         subprocess.run(command, shell=True, check=True)
     (c.dir / "hook.secret").touch(0o600)
     (c.dir / "hook.secret").write_text("the-token")
-    rest, head, server = snippet.partition("server:\n")
+    head, server, rest = re.fullmatch(r"(server:\n)((?: [^\n]*\n)+)(.*)", snippet, re.DOTALL).groups()
     c.stop()
     c.write_config(host)
     host.config.write_text(host.config.read_text().replace(head, head + server) + rest)
@@ -203,3 +209,39 @@ def test_missing_configuration(work):
         minio.attach("worker", "consoleAdmin")
         minio.mc("admin", "config", "set", "m", "api", "root_access=off")
         assert "MinIO has root access off" in minio.import_into(c, "--plan", pair=("worker", SECRET))
+
+
+def test_a_cluster_in_use(work):
+    """It has the key pair of MinIO's root, and buckets of its own."""
+    with real_minio.started(work) as minio, Cluster(work / "kofn", hosts=1, drives_per_host=3) as c:
+        (c.dir / "secret_key").write_text(ROOT[1])
+        c.access_key, c.secret_key = ROOT
+        c.write_config(c.hosts[0])
+        kofn(c.start(), "catalog", "apply", "-", text=json.dumps({
+            "users": {"native": {}}, "buckets": {"hers": {"owner": "native"}, "prepared": {}}}))
+        for bucket in "hers", "prepared":
+            minio.ask("PUT", f"/{bucket}")
+        minio.ask("PUT", "/hers?policy", public(on(allow, "s3:GetObject", "hers/*")))
+
+        def are_minio():
+            return [c.request("HEAD", path).headers.get("x-kofn-dialect") == "minio" for path in ("/hers", "/prepared")]
+        for _ in range(2):
+            assert "bucket hers: dialect stays, because the owner native" in minio.import_into(c, ends=1)
+            assert are_minio() == [False, True] and c.request("GET", "/hers?policy").status == 404
+        assert "note: server: kofn's configuration has the key pair" in minio.import_into(c, "--force")
+        assert are_minio() == [True, True]
+        paste(c, json.loads(minio.import_into(c, "--plan", "--json").stdout)["configuration"])
+        assert "Nothing differs" in minio.import_into(c, "--verify")
+
+
+def test_settings_that_are_not_imported(work):
+    with odd_store() as service:
+        service.reply = lambda *_: (200, {}, b'{"result": true}')
+        with real_minio.started(work, MINIO_POLICY_PLUGIN_URL=service.url) as minio, running("1 host") as c:
+            minio.mc("admin", "config", "set", "m", "audit_webhook:idle", f"endpoint={service.url}", "enable=off")
+            said = minio.import_into(c, "--plan", ends=1)
+            assert "left: server: MinIO has a policy plugin" in said and "note: server" not in said
+            minio.mc("admin", "config", "set", "m", "api", "stale_uploads_expiry=168h")
+            minio.mc("admin", "config", "set", "m", "audit_webhook:used", f"endpoint={service.url}")
+            said = minio.import_into(c, "--plan", ends=1)
+            assert "stale_uploads_expiry=168h" in said and "MinIO has an audit target" in said

@@ -10,12 +10,13 @@ import pytest
 import checksums
 import sites
 from cluster import Cluster
-from odd_store import SSE, Bucket, Handler, Version, odd_store
+from odd_store import SSE, Bucket, Handler, Version, error, odd_store
 from program import kofn
 from scratch import scratch
 from wire import eventually, expect
 
 KEYS = ["a", "a b+c%", "a/../b", "a/b/", "line\n\x01<&>", "ü"]
+PAIR = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
 IMPORT = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
 
 
@@ -37,9 +38,8 @@ def c(odd):
 
 def run(c, odd, bucket, *words, ends=0):
     """Returns the kinds and keys of the findings."""
-    env = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
     odd.requests.clear()
-    done = kofn(c, "import", "--from", odd.url, "--bucket", bucket, "--json", *words, env=env, ends=ends)
+    done = kofn(c, "import", "--from", odd.url, "--bucket", bucket, "--json", *words, env=PAIR, ends=ends)
     assert {method for method, _ in odd.requests} <= {"GET", "HEAD"}
     return sorted((f["finding"], f["key"]) for f in json.loads(done.stdout)["findings"] if "key" in f)
 
@@ -110,6 +110,29 @@ def test_a_wrong_checksum_is_left_out_if_the_etag_is_right(c, odd):
            bucket.add(Version("no-md5", [b"x"], wrong | {SSE: "aws:kms"}))]
     assert run(c, odd, "sums", ends=1) == [("failed", v.key) for v in bad] + notes
     assert [c.head("sums", v.key).status for v in bad] == [404] * 3
+
+
+def test_a_right_checksum_that_the_copy_lacks_differs(c, odd):
+    bucket, parts = odd.buckets.setdefault("lost", Bucket()), [b"x", b"y"]
+    cases = [(bucket.add(Version("composite", parts)), checksums.composite("SHA256", parts)),
+             (bucket.add(Version("empty", [b""])), checksums.full("SHA1", b"")),
+             (bucket.add(Version("full", parts)), checksums.full("CRC32", b"xy")),
+             (bucket.add(Version("small", [b"x"])), checksums.full("SHA256", b"x"))]
+    assert run(c, odd, "lost") == []
+    for version, headers in cases:
+        version.headers |= headers
+    for option in "--verify", "--verify=bytes":
+        assert run(c, odd, "lost", option, ends=1) == [("differs", v.key) for v in bucket.versions]
+
+
+@pytest.mark.parametrize("status", [400, 500])
+def test_an_error_is_no_denial(c, odd, monkeypatch, status):
+    odd.buckets["errors"], reply = Bucket(), odd.reply
+    run(c, odd, "errors")
+    monkeypatch.setattr(odd, "reply", lambda method, target, headers, body: (
+        reply(method, target, headers, body) if "authorization" in headers else error(status, "Odd")))
+    said = kofn(c, "import", "--from", odd.url, "--bucket", "errors", "--verify", env=PAIR)
+    assert f"the source answers {status}" in said and "compared 0 reads" in said and "Nothing" not in said
 
 
 def test_a_key_with_more_versions_than_a_window(c, odd):
