@@ -19,6 +19,12 @@ static void problem(const struct catalog_case *c, const char *field, const char 
   catalog_problem_add(c->plan->problems, where, 0, cause);
 }
 
+static void warning(const struct catalog_case *c, const char *field, const char *words) {
+  json_array_append_new(c->plan->warnings,
+                        catalog_words("%s.%s%s%s: %s", catalog_section_names[c->section], c->name,
+                                      field ? "." : "", field ? field : "", words));
+}
+
 static _printf_(3, 4) void refuse(const struct catalog_case *c, const char *field, const char *fmt,
                                   ...) {
   char cause[CATALOG_WORDS_BYTES];
@@ -120,30 +126,35 @@ static void bucket_policy_check(const struct catalog_case *c, const struct polic
   }
 }
 
-static void policy_warn(const struct catalog_case *c, const char *field,
-                        const struct policy *policy) {
+/* Returns false after a refusal. An export of release 0.3.0 may have a policy with an unknown claim
+ * and must still restore, so that flaw is only a warning. */
+static bool statements_check(const struct catalog_case *c, const char *field,
+                             const struct policy *policy, bool changes) {
   char words[POLICY_FLAW_BYTES];
-  for (unsigned cursor = 0; policy_warning_next(policy, &cursor, words);)
-    json_array_append_new(c->plan->warnings,
-                          catalog_words("%s.%s%s: %s", catalog_section_names[c->section], c->name,
-                                        field ? ".policy" : "", words));
+  bool is_claim;
+  for (unsigned cursor = 0; policy_warning_next(policy, &cursor, words);) warning(c, field, words);
+  for (unsigned cursor = 0; policy_flaw_next(policy, &cursor, words, &is_claim);) {
+    if (is_claim && policy_dialect(policy) != DIALECT_MINIO) {
+      warning(c, field, words);
+    } else if (changes) {
+      refuse(c, field, "%s", words);
+      return false;
+    }
+  }
+  return true;
 }
 
 /* A stored policy that stays as it is gets its warnings, but is never refused. */
 static void policy_check(const struct catalog_case *c, const char *field, const json_t *document,
                          bool changes) {
   struct policy *policy = NULL;
-  char flaw[POLICY_FLAW_BYTES];
   const char *why = NULL;
   if (!catalog_is_document(document)) return;
   if (catalog_policy_parse(c->section, document, catalog_dialect(c->to), &policy, &why) < 0) {
     if (changes) refuse(c, field, "%s", why ? why : "out of memory");
     return;
   }
-  policy_warn(c, field, policy);
-  if (changes && policy_flaw_find(policy, flaw))
-    refuse(c, field, "%s", flaw);
-  else if (changes && c->section == CATALOG_BUCKETS)
+  if (statements_check(c, field, policy, changes) && changes && c->section == CATALOG_BUCKETS)
     bucket_policy_check(c, policy);
   if (field && !policy_suits_old_hosts(policy)) level_check(c, field, LEVEL_HOLDERS);
   policy_free(policy);
@@ -317,6 +328,11 @@ static void encryption_check(const struct catalog_case *c) {
            key[0] ? " named " : "", key);
 }
 
+static void acl_warn(const struct catalog_case *c, const char *field) {
+  if (catalog_dialect(c->to) == DIALECT_MINIO && json_object_get(c->to, field))
+    warning(c, field, "an ACL has no effect in the dialect minio; grant the access by a policy");
+}
+
 static void bucket_check(const struct catalog_case *c) {
   const json_t *grant;
   size_t i;
@@ -326,6 +342,8 @@ static void bucket_check(const struct catalog_case *c) {
     if (json_object_get(grant, "user"))
       reference_check(c, "grants", CATALOG_USERS, catalog_text(grant, "user"));
   }
+  acl_warn(c, "acl");
+  acl_warn(c, "grants");
   pool_check(c);
   if (c->from) lasting_check(c);
   dialect_order_check(c);

@@ -48,6 +48,7 @@ struct directory_request {
   const struct http_request *req;   /* for the conditions of the caller's policies; may be NULL */
   bool only_unattached;             /* REMOVE refuses a policy that a user or group has */
   enum dialect dialect; /* of a policy's document; if set, "dialect" in `in` is ignored */
+  bool flaws_checked; /* The caller has accepted the policy despite any flaw; see policy_flaw.h. */
 };
 
 /* All of it is valid until the callback returns; json_incref keeps `doc`. */

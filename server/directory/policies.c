@@ -74,19 +74,19 @@ static void refuse_not_stored(struct job *j) {
     job_refuse(j, 409, "%s is built in and has no override to change or remove", j->r.name);
 }
 
-static bool check_override(struct job *j, enum dialect dialect) {
+static bool check_override(struct job *j, enum dialect dialect, bool only_dialect) {
   return builtin_policy_find(j->r.name) < 0 || dialect == DIALECT_MINIO ||
          job_refuse(j, 409,
-                    "%s is built in, and only a policy of the dialect minio can override it; "
-                    "choose another name",
-                    j->r.name);
+                    "%s is built in, and only a policy of the dialect minio can override it%s",
+                    j->r.name, only_dialect ? "" : "; choose another name");
 }
 
 bool job_check_policy(struct job *j, int err, const char *why, const struct policy *parsed) {
   char flaw[POLICY_FLAW_BYTES];
   if (err == -ENOMEM) return job_refuse(j, 503, "out of memory");
   if (err < 0) return job_refuse(j, 400, "policy: %s", why);
-  return !policy_flaw_find(parsed, flaw) || job_refuse(j, 400, "policy: %s", flaw);
+  return j->r.flaws_checked || !policy_flaw_find(parsed, flaw) ||
+         job_refuse(j, 400, "policy: %s", flaw);
 }
 
 static bool take_document(struct job *j, char out[POLICY_BYTES_MAX + 1]) {
@@ -124,7 +124,9 @@ void policies_change(struct job *j) {
     job_refuse(j, 409, "the policy cannot be read; remove it and make it anew");
   else if (!text.data && only_dialect)
     refuse_not_stored(j);
-  if (j->status != 0 || !job_take_dialect(j, &p.dialect) || !check_override(j, p.dialect)) return;
+  if (j->status != 0 || !job_take_dialect(j, &p.dialect) ||
+      !check_override(j, p.dialect, only_dialect))
+    return;
   if ((!only_dialect && !take_document(j, p.document)) || !check_document(j, &p)) return;
   const char *done = text.data ? "changed" : "created";
   policy_record_write(&p, &j->text);

@@ -17,6 +17,7 @@
 #define WARNED_BITS (1u << 20)
 
 static const struct flaw no_flaw;
+static const char unknown_claim[] = "is no claim that policies can use";
 
 /* ---- variables, principals and values ---- */
 
@@ -44,7 +45,7 @@ static struct flaw variables_check(const struct policy *p, const json_t *texts) 
       if (!policy_variable_known(slice_of(at + 2, whole.len - 3)))
         return (struct flaw){whole, "is no variable that this server knows"};
       if (is_unknown_claim(slice_of(at + 2, strcspn(at + 2, ",}"))))
-        return (struct flaw){whole, "is no claim that policies can use"};
+        return (struct flaw){whole, unknown_claim};
     }
   }
   return no_flaw;
@@ -101,7 +102,7 @@ static struct flaw claims_check(const struct statement *s, const json_t *conditi
     json_object_foreach(keys, key, values) {
       if (is_unknown_claim(slice_str(key)) &&
           (!s->allow || policy_cond_holds_without(name, values)))
-        return (struct flaw){slice_str(key), "is no claim that policies can use"};
+        return (struct flaw){slice_str(key), unknown_claim};
     }
   }
   return no_flaw;
@@ -250,18 +251,27 @@ static void flaw_print(const struct policy *p, unsigned statement, struct flaw f
            quote(f.what, what), f.why, f.more.len ? " " : "", quote(f.more, more));
 }
 
-bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
-  for (unsigned i = 0; p && i < p->count; i++) {
+bool policy_flaw_next(const struct policy *p, unsigned *cursor, char words[POLICY_FLAW_BYTES],
+                      bool *ret_is_claim) {
+  while (p && *cursor < p->count) {
+    const unsigned i = (*cursor)++;
     const struct statement *s = &p->statements[i];
     /* All that MinIO accepts must pass, but it refuses an unknown claim too. */
     struct flaw f = p->dialect == DIALECT_MINIO ? claims_check(s, s->minio.aws_conditions)
                     : s->allow                  ? allow_check(p, s)
                                                 : deny_check(p, s);
     if (!f.why) continue;
+    *ret_is_claim = f.why == unknown_claim;
     flaw_print(p, i, f, words);
     return true;
   }
   return false;
+}
+
+bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
+  unsigned cursor = 0;
+  bool is_claim;
+  return policy_flaw_next(p, &cursor, words, &is_claim);
 }
 
 bool policy_warning_next(const struct policy *p, unsigned *cursor, char words[POLICY_FLAW_BYTES]) {

@@ -13,6 +13,10 @@
 /* Returns whether the policy has a flaw, and then names the first with its statement in `words`,
  * which are printable ASCII. `p` may be NULL. */
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]);
+/* Finds the next statement with a flaw, and says whether that is an unknown `jwt:` claim. `*cursor`
+ * begins at 0. */
+bool policy_flaw_next(const struct policy *p, unsigned *cursor, char words[POLICY_FLAW_BYTES],
+                      bool *ret_is_claim);
 
 /* Finds the next statement that deserves a warning but no refusal, such as an Allow that no request
  * can match, or one that its dialect ignores. `*cursor` begins at 0, and `p` may be NULL. */

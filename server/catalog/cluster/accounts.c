@@ -114,6 +114,7 @@ static void step_ask(struct account_step *s) {
                         : DIRECTORY_CHANGE,
       .name = creates && section >= CATALOG_USERS ? NULL : catalog_text(s->change, "name"),
       .only_existing = !creates,
+      .flaws_checked = true,
       .in = in};
   const int err =
       removes || in ? directory_start(s->c->users, &request, step_answered, s) : -ENOMEM;

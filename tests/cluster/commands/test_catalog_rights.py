@@ -5,7 +5,7 @@ import pytest
 
 from cluster import Cluster
 from directory import admin
-from policies import allow, policy
+from policies import allow, deny, policy
 from program import kofn
 from rescue_bed import Rescue
 from scratch import scratch
@@ -138,3 +138,18 @@ def test_user_made_again(c, name):
     apply(c, {"users": {name: {}}})
     expect(old.ask("GET", "/"), 403)
     expect(Key(c, name).ask("GET", f"/{name}/a"), 403)
+
+
+def test_an_unknown_claim_is_only_a_warning(c):
+    """An export of release 0.3.0 may have one."""
+    claim = deny("s3:*", Resource="arn:aws:s3:::claim/*", Condition={"StringEquals": {"jwt:department": "x"}})
+    said = apply(c, {"policies": {"claim": policy(claim)}, "keys": {"claim": {"user": "root", "policy": policy(claim)}},
+                     "buckets": {"claim": {"policy": policy(claim | {"Principal": "*"})}}})
+    assert said.count("jwt:department is no claim") == 3
+    assert "is no action" in apply(c, {"policies": {"claim": policy(claim, deny("s3:GetObjct"))}}, ends=2)
+
+
+def test_an_acl_without_effect_gets_a_warning(c):
+    said = apply(c, {"buckets": {"idle": {"dialect": "minio", "acl": "public-read"}, "open": {"acl": "public-read"},
+                                 "closed": {"dialect": "minio", "acl": "private"}}}, verb="plan")
+    assert "warning: buckets.idle.acl" in said and said.count("an ACL has no effect") == 1
