@@ -23,6 +23,10 @@ static const char *next_step(const struct cmd_args *a, int status, const char *w
   const char *missing = strstr(words, "no such ");
   if (status >= 500 || strstr(words, "every host")) return ADVICE_STATUS;
   if (strstr(words, "is attached to")) return "`kofn policy detach` takes it from a user or group";
+  if (strstr(words, "is built in") && strcmp(a->verb, "set") == 0)
+    return strstr(words, "no override")
+               ? "it follows each user's dialect, which `kofn user set NAME --dialect` changes"
+               : "`kofn policy rm` removes the override";
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
     const char *kind = rows[i].kind;
     if (missing ? strncmp(missing + strlen("no such "), kind, strlen(kind)) == 0
@@ -72,6 +76,9 @@ int access_finish(const struct cmd_args *a, json_t *doc, const char *what, const
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
+  else if (a->dialect)
+    printf("%s %s: %s; its dialect is %s\n", what, name, text_of(doc, "status"),
+           access_dialect_of(doc));
   else
     printf("%s %s: %s\n", what, name, text_of(doc, "status"));
   json_decref(doc);

@@ -25,7 +25,7 @@ static json_t *document_read(const char *path, enum dialect dialect) {
                     ? minio_json_load(slice_of(text + mark, len - mark), &where)
                     : json_loadb(text + mark, len - mark, JSON_REJECT_DUPLICATES, &where);
   if (!doc && memchr(text, 0, len))
-    cmd_misused("policy", "%s is not in UTF-8", path);
+    cmd_misused("policy", "%s is not in UTF-8; it looks like UTF-16, so save it as UTF-8", path);
   else if (!doc)
     cmd_misused("policy", "%s, line %d, column %d: %s", path, where.line, where.column, where.text);
   free(text);

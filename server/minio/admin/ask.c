@@ -46,6 +46,17 @@ static void log_warnings(const struct directory_result *result) {
              json_string_value(json_array_get(warnings, i)));
 }
 
+/* A script that calls `mc admin` usually calls `mc mb` too, and expects MinIO's rules there. */
+static void warn_once_of_dialect(const struct config *config) {
+  static bool warned;
+  if (config->server.dialect == DIALECT_MINIO ||
+      __atomic_exchange_n(&warned, true, __ATOMIC_RELAXED))
+    return;
+  log_warn("admin",
+           "mc admin is in use, but buckets that root creates follow AWS's rules, in which the ACL "
+           "public-read publishes an object; for MinIO's rules set server.dialect: minio");
+}
+
 static void ask_done(void *arg, const struct directory_result *result) {
   struct madmin_call *call = arg;
   const char *list = call->ask.list;
@@ -53,6 +64,7 @@ static void ask_done(void *arg, const struct directory_result *result) {
     admin_audit(call->worker, call->op->req, result->message,
                 &(struct admin_change){result->operation, slice_str(result->subject),
                                        result->of_user, result->document});
+  if (result->message && !list) warn_once_of_dialect(call->worker->host->config);
   if (result->message) log_warnings(result);
   json_t *found = list ? json_object_get(result->doc, list) : result->doc;
   /* A name that is not valid names nothing. */

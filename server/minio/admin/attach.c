@@ -32,12 +32,17 @@ static void link_settled(struct madmin_call *call) {
                       json_object_get(call->kept, "policies"), "updatedAt", now_json(call)));
 }
 
-static void link_changed(struct madmin_call *call, json_t *found) {
-  madmin_settle(call, link_settled);
-}
-
 static void link_refuse_idle(struct madmin_call *call) {
   madmin_refuse(call, MADMIN_ALREADY_APPLIED, "The specified policy change is already in effect.");
+}
+
+static void link_repaired(struct madmin_call *call) {
+  const bool is_idle = json_array_size(json_object_get(call->kept, "policies")) == 0;
+  madmin_settle(call, is_idle ? link_refuse_idle : link_settled);
+}
+
+static void link_applied(struct madmin_call *call, json_t *found) {
+  madmin_repair_user(call, json_object_get(call->kept, "user"), link_repaired);
 }
 
 static void link_has_holder(struct madmin_call *call, json_t *holder) {
@@ -48,6 +53,7 @@ static void link_has_holder(struct madmin_call *call, json_t *holder) {
                   is_user ? "user" : "group", r.name);
     return;
   }
+  if (is_user && attaches(call)) json_object_set(call->kept, "user", holder);
   const json_t *asked = json_object_get(call->body, "policies");
   json_t *due = json_array();
   for (size_t i = 0; i < json_array_size(asked); i++) {
@@ -56,17 +62,12 @@ static void link_has_holder(struct madmin_call *call, json_t *holder) {
       json_array_append(due, json_array_get(asked, i));
   }
   if (json_object_set_new(call->kept, "policies", due) == 0 && json_array_size(due) == 0) {
-    madmin_settle(call, link_refuse_idle);
+    link_applied(call, NULL);
     return;
   }
   r.in = json_pack("{s:O}", attaches(call) ? "add_policies" : "remove_policies",
                    json_object_get(call->kept, "policies"));
-  madmin_ask(call, r, link_changed);
-}
-
-static void link_find_holder(struct madmin_call *call) {
-  const struct directory_request r = link_request(call);
-  madmin_peek(call, r.kind, r.name, link_has_holder);
+  madmin_ask(call, r, link_applied);
 }
 
 static void link_has_body(struct madmin_call *call) {
@@ -74,10 +75,8 @@ static void link_has_body(struct madmin_call *call) {
   if (!madmin_text(call->body, "user")[0] == !madmin_text(call->body, "group")[0] ||
       json_array_size(json_object_get(call->body, "policies")) == 0)
     madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "name policies, and either a user or a group");
-  else if (attaches(call) && r.kind == DIRECTORY_USERS)
-    madmin_repair_user(call, r.name, link_find_holder);
   else
-    link_find_holder(call);
+    madmin_peek(call, r.kind, r.name, link_has_holder);
 }
 
 void madmin_policy_attach(struct madmin_call *call) {
@@ -95,8 +94,17 @@ static bool set_is_for_group(const struct madmin_call *call) {
   return strcmp(madmin_param(call, "isGroup"), "true") == 0;
 }
 
+static void set_repaired(struct madmin_call *call) {
+  madmin_done(call, NULL);
+}
+
+static void set_applied(struct madmin_call *call, json_t *found) {
+  madmin_repair_user(call, json_object_get(call->kept, "user"), set_repaired);
+}
+
 /* The list replaces all policies of the user or group. */
-static void set_policies(struct madmin_call *call) {
+static void set_policies(struct madmin_call *call, json_t *user) {
+  if (user) json_object_set(call->kept, "user", user);
   const bool is_group = set_is_for_group(call);
   json_t *names = json_array();
   for (const char *at = madmin_param(call, "policyName"); *(at += strspn(at, ", "));) {
@@ -109,16 +117,16 @@ static void set_policies(struct madmin_call *call) {
       (struct directory_request){is_group ? DIRECTORY_GROUPS : DIRECTORY_USERS, DIRECTORY_CHANGE,
                                  madmin_param(call, "userOrGroup"), .only_existing = true,
                                  .in = json_pack("{s:o}", "policies", names)},
-      madmin_done);
+      set_applied);
 }
 
 void madmin_policy_set(struct madmin_call *call) {
   if (madmin_caller_is_minio(call) && !madmin_may(call, "admin:AttachUserOrGroupPolicy"))
     madmin_deny(call, "no policy allows admin:AttachUserOrGroupPolicy");
   else if (set_is_for_group(call))
-    set_policies(call);
+    set_policies(call, NULL);
   else
-    madmin_repair_user(call, madmin_param(call, "userOrGroup"), set_policies);
+    madmin_peek(call, DIRECTORY_USERS, madmin_param(call, "userOrGroup"), set_policies);
 }
 
 /* ---- entities ---- */

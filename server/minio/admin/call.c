@@ -188,6 +188,8 @@ static void read_json(struct madmin_call *call, struct slice text) {
   if (text.len) call->body = minio_json_load(text, &why);
   if (json_is_object(call->body))
     call->next(call);
+  else if (text.len && memchr(text.data, 0, text.len))
+    madmin_refuse(call, MADMIN_BAD_JSON, "the body looks like UTF-16; save the file as UTF-8");
   else
     madmin_refuse(call, MADMIN_BAD_JSON, "the body is no JSON object: line %d: %s", why.line,
                   call->body ? "it is a list" : why.text);

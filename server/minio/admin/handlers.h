@@ -28,7 +28,8 @@ madmin_step madmin_key_list, madmin_key_list_bulk, madmin_key_info;
 
 /* These stand in repair.c. Each sets the dialect minio if that is due, and then runs `next`. */
 
-void madmin_repair_user(struct madmin_call *call, const char *name, madmin_step *next);
+/* `user` is the entry from before the command changed it, or NULL. */
+void madmin_repair_user(struct madmin_call *call, const json_t *user, madmin_step *next);
 /* `key` is the stored entry with its secret, and `asked` what the caller wanted to create. */
 void madmin_repair_key(struct madmin_call *call, const json_t *key, const json_t *asked,
                        madmin_step *next);

@@ -25,23 +25,17 @@ static void user_has_key(struct madmin_call *call, json_t *key) {
     repair_done(call, NULL);
 }
 
-static void user_found(struct madmin_call *call, json_t *user) {
-  if (json_is_false(json_object_get(user, "create_buckets")) && !madmin_entry_is_minio(user))
-    madmin_peek(call, DIRECTORY_KEYS, madmin_text(user, "name"), user_has_key);
-  else
-    repair_done(call, NULL);
-}
-
 static bool may_attach(const struct madmin_call *call) {
   const enum policy_verdict verdict = madmin_judge(call, "admin:AttachUserOrGroupPolicy");
   return verdict == POLICY_ALLOW ||
          (verdict == POLICY_NOTHING && madmin_may(call, "admin:UpdatePolicyAssociation"));
 }
 
-void madmin_repair_user(struct madmin_call *call, const char *name, madmin_step *next) {
+void madmin_repair_user(struct madmin_call *call, const json_t *user, madmin_step *next) {
   call->after_repair = next;
-  if (may_attach(call))
-    madmin_peek(call, DIRECTORY_USERS, name, user_found);
+  if (json_is_false(json_object_get(user, "create_buckets")) && !madmin_entry_is_minio(user) &&
+      may_attach(call))
+    madmin_peek(call, DIRECTORY_KEYS, madmin_text(user, "name"), user_has_key);
   else
     next(call);
 }

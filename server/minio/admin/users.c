@@ -116,24 +116,22 @@ static void add_repaired(struct madmin_call *call) {
 
 static void add_key_is_set(struct madmin_call *call, json_t *found) {
   if (json_object_get(call->kept, "key") && !is_caller(call, name_asked(call)))
-    madmin_repair_user(call, name_asked(call), add_repaired);
+    madmin_repair_user(call, json_object_get(call->kept, "user"), add_repaired);
   else
     madmin_done(call, NULL);
 }
 
-/* admin:CreateUser includes the first key only of a user that has no rights yet. For any other
- * user the caller needs the right to create keys. */
+/* admin:CreateUser includes the first key only of a new user. An existing one may own a bucket or
+ * be named in a bucket policy, so the caller needs the right to create keys. */
 static void add_create_key(struct madmin_call *call) {
   const json_t *user = json_object_get(call->kept, "user");
   const bool is_native = user && !madmin_entry_is_minio(user);
-  const bool has_rights = is_native || json_array_size(json_object_get(user, "policies")) > 0 ||
-                          json_array_size(json_object_get(user, "groups")) > 0;
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CREATE,
       .in = json_pack("{s:s, s:s, s:s, s:s, s:s}", "user", name_asked(call), "access_key",
                       name_asked(call), "secret_key", madmin_text(call->body, "secretKey"), "name",
                       is_native ? NATIVE_KEY_LABEL : "", "dialect", dialect_name(DIALECT_MINIO))};
-  if (call->only_own || has_rights)
+  if (call->only_own || user)
     madmin_ask(call, r, add_key_is_set);
   else
     madmin_ask_as_root(call, r, add_key_is_set);

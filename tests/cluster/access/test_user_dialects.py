@@ -29,8 +29,8 @@ def add_user(caller, name, secret=SECRET):
     return caller.ask("PUT", "add-user", sealed={"secretKey": secret, "status": "enabled"}, accessKey=name)
 
 
-def attach(caller, name):
-    return caller.ask("POST", "idp/builtin/policy/attach", sealed={"policies": ["readonly"], "user": name})
+def attach(caller, name, attached="readonly"):
+    return caller.ask("POST", "idp/builtin/policy/attach", sealed={"policies": [attached], "user": name})
 
 
 def old_user(c, name, attached="readonly"):
@@ -78,13 +78,26 @@ def test_what_changes_no_dialect(c):
     assert dialect(c, "users", "self") == dialect(c, "users", "native") == "aws"
 
 
+def test_only_a_successful_attach_repairs(c):
+    def replace(caller, name, attached):
+        return caller.ask("PUT", "set-user-or-group-policy", policyName=attached, userOrGroup=name, isGroup="false")
+
+    for name, command in ("by-attach", attach), ("by-set", replace):
+        old_user(c, name)
+        assert command(Admin(c), name, "absent") == "XMinioAdminNoSuchPolicy"
+        assert dialect(c, "users", name) == "aws"
+        command(Admin(c), name, "readwrite")
+        assert dialect(c, "users", name) == "minio"
+    assert c.hosts[0].log_text().count("set server.dialect: minio") == 1
+
+
 def test_adding_users_gives_no_key_of_an_existing_one(c):
     desk = Admin(c, *operator(c, "desk", "CreateUser"))
-    for name, fields in ("boss", {"policies": ["consoleAdmin"], "dialect": "minio"}), ("owner", {}):
+    for name, fields in (("boss", {"policies": ["consoleAdmin"], "dialect": "minio"}), ("owner", {}),
+                         ("bare", {"dialect": "minio"})):
         admin(c, "POST", "users", {"name": name, **fields})
         assert add_user(desk, name) == "AccessDenied" and b"admin:CreateServiceAccount" in desk.answer.body
-    admin(c, "POST", "users", {"name": "half-made", "dialect": "minio"})
-    assert add_user(desk, "half-made") is None
+    assert add_user(desk, "newcomer") is None
     assert add_user(Admin(c, *operator(c, "smith", "CreateUser", "CreateServiceAccount")), "boss") is None
 
 
@@ -104,14 +117,19 @@ def test_commands(c):
     for noun, kind, name in ("policy", "policies", "objects"), ("user", "users", "anna"), ("key", "keys", key):
         assert "aws or minio" in kofn(c, noun, "set", name, "--dialect", "ceph", ends=2)
         assert "no such" in kofn(c, noun, "set", "absent", "--dialect", "aws", ends=1)
-        kofn(c, noun, "set", name, "--dialect", "aws")
+        assert "its dialect is aws" in kofn(c, noun, "set", name, "--dialect", "aws")
         assert dialect(c, kind, name) == "aws"
         line = [line for line in c.hosts[0].log_text().splitlines() if f"Change{noun.title()}" in line][-1]
         assert name in line and "dialect" in line
     assert "will apply to any new user of the same name" in kofn(c, "user", "rm", "anna").stderr
 
 
-def test_refusals(c):
+def test_refusals(c, work):
+    assert "kofn user set" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=1)
+    root, wide = Admin(c), OBJECTS.encode("utf-16")
+    (work / "wide").write_bytes(wide)
+    assert "UTF-16" in kofn(c, "policy", "create", "wide", work / "wide", ends=2)
+    assert root.ask("PUT", "add-canned-policy", wide, name="wide") and b"UTF-16" in root.answer.body
     only_minio = policy(allow("s3:GetObject", Principal="*"))
     admin(c, "PUT", "policies?name=odd&dialect=minio", json.loads(only_minio))
     key, _ = new_key(c, "root", policy=only_minio, dialect="minio")
@@ -151,6 +169,7 @@ def test_defaults_of_a_minio_host():
         key, _ = new_key(c, "anna", key=anna, policy=OBJECTS)
         assert dialect(c, "keys", key) == "minio"
         assert admin(c, "PUT", f"keys?access_key={key}", {"policy": "box=readonly"}, key=anna)["dialect"] == "aws"
+        assert add_user(Admin(c), "app") is None and "set server.dialect" not in c.hosts[0].log_text()
 
 
 def test_removing_a_user_names_the_buckets_that_name_it(c):
