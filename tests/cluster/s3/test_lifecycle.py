@@ -192,18 +192,28 @@ def test_a_host_less(c):
 
 def test_abandoned_uploads():
     """In the dialect minio an upload expires a day after its last part, unless a rule covers it"""
-    with running("1 host", server="lifecycle_day: 5s") as c:
-        for bucket, dialect in (("a-native", "aws"), ("b-ruled", "minio"), ("c-plain", "minio")):
+    day_s = 5
+    with running("1 host", server=f"lifecycle_day: {day_s}s") as c:
+        for bucket, dialect in (("a-native", "aws"), ("b-ruled", "minio"), ("c-plain", "aws")):
             kofn(c, "bucket", "create", bucket, "--dialect", dialect)
         set_rules(c, "b-ruled", "<Rule><Prefix>slow/</Prefix><Status>Enabled</Status><AbortIncompleteMultipartUpload>"
                   "<DaysAfterInitiation>1000</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>")
-        kept = [Upload(c, "a-native", "k"), Upload(c, "b-ruled", "slow/k"), Upload(c, "c-plain", "busy")]
+        kept = [Upload(c, "a-native", "k"), Upload(c, "b-ruled", "slow/k")]
+        written = time.time()
+        busy = Upload(c, "c-plain", "busy")
         abandoned = [Upload(c, "b-ruled", "k"), Upload(c, "c-plain", "k")]
         abandoned[-1].put(1, b"x")
+        kofn(c, "bucket", "set", "c-plain", "--dialect", "minio")
+        stalled = False  # If the test itself pauses for a day, the busy upload may expire too.
 
         def have_expired():
-            kept[-1].put(1, b"x")
-            return all(upload.ask("GET").status == 404 for upload in abandoned)
+            nonlocal written, stalled
+            expired = all(upload.ask("GET").status == 404 for upload in abandoned)
+            previous, written = written, time.time()
+            answer = busy.ask("PUT", "partNumber=1", b"x")
+            stalled |= time.time() - previous >= day_s
+            assert stalled or answer.status == 200
+            return expired
         eventually("the abandoned uploads expire", have_expired)
         for upload in kept:
             expect(upload.ask("GET"), 200)
