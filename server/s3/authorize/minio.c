@@ -10,7 +10,7 @@
 #include "server/s3/format/tags.h"
 
 static bool is(const char *text, const char *other) {
-  return text && strcmp(text, other) == 0;
+  return text && other && strcmp(text, other) == 0;
 }
 
 /* An explanation has no operation. */
