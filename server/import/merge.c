@@ -233,6 +233,26 @@ static void entry_gone(const struct sides *s) {
     entry_delete(s);
 }
 
+static bool has_policy(const struct sides *s, const json_t *holder) {
+  return import_list_has(json_object_get(holder, "policies"), slice_str(s->name));
+}
+
+/* Returns a user that only kofn has, and to whom this override applies; or NULL. */
+static const char *holder_only_in_kofn(const struct sides *s) {
+  const char *name;
+  json_t *user;
+  json_object_foreach(catalog_entries(s->m->cluster, CATALOG_USERS), name, user) {
+    if (!is_minio(user) || catalog_entry(s->f->named, CATALOG_USERS, name)) continue;
+    if (has_policy(s, user)) return name;
+    const json_t *groups = json_object_get(user, "groups");
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+      const char *group = json_string_value(json_array_get(groups, i));
+      if (has_policy(s, catalog_entry(s->m->cluster, CATALOG_GROUPS, group))) return name;
+    }
+  }
+  return NULL;
+}
+
 /* Deals with kofn's overrides of built-in policies that the source has in their default form. To
  * remove one changes the policy, and so needs no --delete. */
 static void overrides_reset(struct import_merge *m, struct import_found *f) {
@@ -241,7 +261,15 @@ static void overrides_reset(struct import_merge *m, struct import_found *f) {
   json_object_foreach(catalog_entries(m->cluster, s.section), s.name, s.cluster) {
     if (builtin_policy_find(s.name) < 0 || catalog_entry(f->named, s.section, s.name)) continue;
     s.base = catalog_entry(m->base, s.section, s.name);
-    if (m->force || has_base(&s, DOCUMENT)) {
+    const char *holder = m->force || !has_base(&s, DOCUMENT) ? NULL : holder_only_in_kofn(&s);
+    if (holder) {
+      char why[256];
+      snprintf(why, sizeof why,
+               "its override stays, because the user %s, whom the source lacks, would get the "
+               "built-in rights; " FORCE,
+               holder);
+      import_drop(f, s.section, s.name, m->cluster, why);
+    } else if (m->force || has_base(&s, DOCUMENT)) {
       entry_delete(&s);
     } else {
       m->lacks_base |= !s.base;

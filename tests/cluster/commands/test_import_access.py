@@ -107,6 +107,12 @@ def check_overrides(minio, c, port):
 
     minio.ask("PUT", f"{ADMIN}add-canned-policy?name=writeonly", default)
     assert "policy writeonly" in minio.import_into(c, "--verify", ends=1)
+    kofn(c, "user", "add", "local", "--dialect", "minio")
+    kofn(c, "policy", "attach", "writeonly", "--user", "local")
+    for options in ((), ("--delete",)):
+        assert "the user local, whom the source lacks" in minio.import_into(c, *options, ends=1)
+        assert status(port, "late", "PUT", "/box/late") == 403
+    kofn(c, "user", "rm", "local")
     assert "deleted policy writeonly" in minio.import_into(c)
     eventually("the default applies", lambda: status(port, "late", "PUT", "/box/late") == 200)
 
