@@ -13,8 +13,8 @@
 /* The caller owns `words` (config/words.h), which is NULL after an error. ERR_TOO_LARGE means that
  * more than USERS_LINKS_MAX exist. The other errors are ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
 typedef void (*existing_cb)(void *arg, int err, char *words);
-/* The names are the keys of a JSON object, which must live until `cb` has run, now or later. A
- * disabled group exists. */
+/* The names are the keys of a JSON object, which must live until `cb` has run. It runs once,
+ * perhaps inside this call. A disabled group counts as existing. */
 void existing_find(struct object_layer *o, json_t *names, bool are_groups, existing_cb cb,
                    void *arg);
 

@@ -145,9 +145,8 @@ static void give_each_tag(struct s3_values *v, const char *key, const struct s3_
 
 /* kofn turns such a parameter of a presigned URL into a header, and MinIO does not. */
 static bool has_tags_in_query(const struct s3_op *op) {
-  for (unsigned i = 0; i < op->params.count; i++)
-    if (http_slice_is(op->params.items[i].name, "x-amz-tagging")) return true;
-  return false;
+  const uintptr_t at = (uintptr_t)http_header_find(op->req, "x-amz-tagging").data;
+  return op->auth.hoisted && at - (uintptr_t)op->auth.hoisted < op->req->query.len;
 }
 
 /* MinIO has one set of tags for a request, which serves as the existing and as the requested ones.

@@ -106,7 +106,7 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
     return;
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
-  if (expected.data && info->dialect != DIALECT_MINIO &&
+  if (expected.data && info->dialect != DIALECT_MINIO && !s3_identity_follows_minio(op->identity) &&
       !slice_eq(expected, slice_str(info->owner))) {
     s3_op_note_reason(op,
                       "the source has another owner than x-amz-source-expected-bucket-owner names");

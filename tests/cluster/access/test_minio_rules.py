@@ -109,6 +109,14 @@ def test_a_header_proves_nothing(c, s3):
         expect(app("DELETE", "/claims/low", "", {name: form.format("192.0.2.7")}), 403)
 
 
+def test_a_parameter_hides_no_header(s3):
+    app = mc_user(s3, "tagger", allow(), deny("s3:PutObject", Condition={"Null": {"s3:RequestObjectTag/k": False}}))
+    expect(app("PUT", "/tagged"), 200)
+    for signing in ("header", "query"):
+        expect(app("PUT", "/tagged/a", "x-amz-tagging=", {"x-amz-tagging": "k=v"}, signing=signing), 403)
+    expect(app("PUT", "/tagged/a", "x-amz-tagging=k=v", signing="query"), 200)  # as in MinIO
+
+
 def test_a_bucket_policy_is_stored_as_json(c, s3):
     kofn(c, "bucket", "create", "loose", "--dialect", "minio")
     text = policy(allow("s3:GetObject", Resource=ARN + "loose/*", Principal="*"))
