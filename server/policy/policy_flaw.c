@@ -321,7 +321,7 @@ bool policy_next_excluded(const struct policy *p, struct policy_excluded *e) {
 static void warn_once(const char *kind, const char *name, const char *words) {
   static uint8_t warned[WARNED_BITS / 8];
   uint8_t hash[SHA256_LEN];
-  hmac_sha256(slice_str(name), slice_str(words), hash);
+  hmac_sha256(slice_of(name, strlen(name)), slice_str(words), hash);
   uint32_t at = load_be32(hash) % WARNED_BITS;
   uint8_t bit = (uint8_t)(1u << at % 8);
   if (__atomic_fetch_or(&warned[at / 8], bit, __ATOMIC_RELAXED) & bit) return;
