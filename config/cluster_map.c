@@ -13,6 +13,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_spread.h"
+#include "config/config.h"
 #include "config/partitions.h"
 
 #define SYSTEM_POOL_NAME "system"

@@ -7,7 +7,7 @@
 #ifndef KOFN_CONFIG_CLUSTER_MAP_H
 #define KOFN_CONFIG_CLUSTER_MAP_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 #define MAP_DRIVES_MAX CONFIG_DRIVES_MAX
 #define MAP_HOSTS_MAX CONFIG_HOSTS_MAX

@@ -10,6 +10,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_spread.h"
+#include "config/config.h"
 #include "config/partitions.h"
 
 struct merge {

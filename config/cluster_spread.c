@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "config/config.h"
+
 /* Drives of the pool by host and by zone, and the caps that placement works under. */
 struct spread {
   unsigned host_drives[MAP_HOSTS_MAX];

@@ -2,7 +2,7 @@
 #ifndef KOFN_CONFIG_MACHINE_H
 #define KOFN_CONFIG_MACHINE_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 /* Returns the one host whose address is an IP address of this machine other than loopback, else
  * the one whose address has the machine's hostname, else the one with that id; or NULL. It asks no

@@ -1,6 +1,8 @@
 /* partitions.c: see partitions.h. */
 #include "config/partitions.h"
 
+#include "config/config.h"
+
 /* Releases that know only PARTITIONS_USUAL can start a cluster of up to so many drives. */
 #define USUAL_DRIVES_MAX 256
 /* A layout travels in one frame of 4 MiB, together with the members. */

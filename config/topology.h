@@ -3,7 +3,7 @@
 #ifndef KOFN_CONFIG_TOPOLOGY_H
 #define KOFN_CONFIG_TOPOLOGY_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 #define TOPOLOGY_BYTES_MAX (128u << 10)
 

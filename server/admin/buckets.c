@@ -4,6 +4,7 @@
  *   move:    the register -> its instances -> measure -> poll -> does it fit? -> order -> report */
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
 #include "server/s3/meta/settings_document.h"

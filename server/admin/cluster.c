@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/moves.h"
 #include "storage/object/quota/weight.h"

@@ -3,6 +3,7 @@
  * Keys are hashed, so every slot of a pool is taken to hold the same number of bytes. */
 #include <stdio.h>
 
+#include "config/config.h"
 #include "config/partitions.h"
 #include "server/admin/draft.h"
 #include "storage/protocol/survival.h"

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
 #include "server/http/query.h"

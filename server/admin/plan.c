@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "config/cluster_members.h"
+#include "config/config.h"
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"

@@ -1,5 +1,6 @@
 /* replace.c: takes the order to replace a drive or a host, and says how far it is. Any host takes
  * it, also for one that is away (docs/recover/disk.md). */
+#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/host.h"
 

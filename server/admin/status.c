@@ -5,6 +5,7 @@
 
 #include "codec/xor/blocks.h"
 #include "config/cluster_spread.h"
+#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"

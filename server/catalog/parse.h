@@ -4,7 +4,7 @@
 #ifndef KOFN_SERVER_CATALOG_PARSE_H
 #define KOFN_SERVER_CATALOG_PARSE_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "server/catalog/model.h"
 
 /* How the parser gets at the file that a secret_key_file names. */

@@ -9,6 +9,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
+#include "config/config.h"
 #include "server/catalog/document.h"
 #include "server/catalog/rules.h"
 #include "server/catalog/write.h"

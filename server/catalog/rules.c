@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "config/config.h"
 #include "server/catalog/entry.h"
 #include "server/catalog/settings.h"
 #include "server/identity/builtin.h"

@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "config/base/next_step.h"
+#include "config/config.h"
 #include "config/trim.h"
 #include "server/access/sigv4.h"
 #include "server/cmd/advice.h"

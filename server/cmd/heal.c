@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "config/config.h"
 #include "server/cmd/answer.h"
 
 #define BAR_WIDTH 20

@@ -11,6 +11,7 @@
 
 #include "config/base/err.h"
 #include "config/base/next_step.h"
+#include "config/config.h"
 #include "config/trim.h"
 #include "server/fetch/fetch.h"
 #include "server/s3/request/params.h"

@@ -4,7 +4,7 @@
 #ifndef KOFN_SERVER_CMD_PREFLIGHT_H
 #define KOFN_SERVER_CMD_PREFLIGHT_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 typedef void (*preflight_warn_fn)(const char *words);
 

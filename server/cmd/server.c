@@ -14,6 +14,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/base/next_step.h"
+#include "config/config.h"
 #include "server/admin/admin.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"

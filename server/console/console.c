@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "config/url.h"
 #include "server/admin/admin.h"
 #include "server/admin/handlers.h"

@@ -6,7 +6,7 @@
 #define KOFN_SERVER_CONSOLE_SESSIONS_H
 
 #include "codec/sum/digest.h"
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "server/identity/identity.h"
 
 #define SESSIONS_MAX 1024

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "config/url.h"
 #include "server/console/op.h"
 #include "server/sts/token.h"

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/console/op.h"
 #include "server/openid/code_flow.h"
 #include "server/sts/tokens.h"

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/directory/job.h"
 #include "server/identity/users_root.h"
 #include "server/xml/read.h"

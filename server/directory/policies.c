@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/directory/job.h"
 #include "server/identity/builtin.h"
 

@@ -4,6 +4,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/config.h"
 #include "server/directory/job.h"
 
 #define NAME_RULE "name: 1 to 63 of A-Z a-z 0-9 . _ - @ +"

@@ -3,6 +3,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "server/s3/object/copy.h"
 
 /* The other hosts store the layout while this one does. */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "config/config.h"
 #include "server/s3/object/copy.h"
 #include "storage/net/chunk_server.h"
 

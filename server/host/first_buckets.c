@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
 #include "server/s3/meta/new_bucket.h"

@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/host/adopt.h"
 #include "server/host/clock_watch.h"
 #include "server/host/supervisor.h"

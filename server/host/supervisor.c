@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 
 #define MESSAGE_BYTES_MAX 512
 #define BEATS_PER_PERIOD 4

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/host/adopt.h"
 #include "server/host/first_buckets.h"
 #include "server/host/worker_run.h"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 
 struct s3_identity *s3_identity_new(struct principal *principal) {
   struct s3_identity *i = calloc(1, sizeof *i);

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/log.h"
+#include "config/config.h"
 #include "server/identity/rights.h"
 #include "server/identity/users_cache.h"
 #include "server/identity/users_record.h"

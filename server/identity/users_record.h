@@ -20,7 +20,7 @@
 #define KOFN_SERVER_IDENTITY_USERS_RECORD_H
 
 #include "config/base/bytes.h"
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "config/key_policy.h"
 #include "server/policy/policy.h"
 

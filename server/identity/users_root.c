@@ -7,6 +7,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/base/log.h"
 #include "server/identity/identity.h"
 #include "storage/object/doc/doc.h"
 

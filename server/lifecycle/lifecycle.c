@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/lifecycle/walk.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/changes.h"

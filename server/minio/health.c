@@ -1,6 +1,7 @@
 /* health.c: see health.h. */
 #include "server/minio/health.h"
 
+#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/http/query.h"
 

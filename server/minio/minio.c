@@ -1,6 +1,7 @@
 /* minio.c: see minio.h. */
 #include "server/minio/minio.h"
 
+#include "config/config.h"
 #include "server/minio/admin/routes.h"
 #include "server/minio/health.h"
 #include "server/s3/request/virtual_host.h"

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 
 #define DRAIN_TICK_MS 200
 #define DRAIN_WATCH_MS 2000 /* between the lists of a host without the lease */

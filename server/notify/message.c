@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "server/notify/queue.h"
 #include "storage/object/feed/change.h"
 

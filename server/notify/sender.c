@@ -14,6 +14,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "server/fetch/fetch.h"
 #include "server/notify/drain.h"
 #include "server/notify/message.h"

@@ -5,7 +5,7 @@
 #ifndef KOFN_SERVER_NOTIFY_SENDER_H
 #define KOFN_SERVER_NOTIFY_SENDER_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "storage/loop/env_uv.h"
 #include "storage/object/layer.h"
 

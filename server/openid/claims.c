@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "config/config.h"
 #include "config/trim.h"
 #include "config/words.h"
 #include "server/identity/users_record.h"

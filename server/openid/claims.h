@@ -4,7 +4,8 @@
 
 #include <jansson.h>
 
-#include "config/config.h"
+#include "config/base/config_types.h"
+#include "config/dialect.h"
 
 #define CLAIMS_NAME_BYTES_MAX 255 /* of a subject or user; OpenID Connect allows `sub` no more */
 

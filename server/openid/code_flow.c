@@ -5,6 +5,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "config/words.h"
 #include "server/openid/base64url.h"
 #include "server/xml/write.h"

@@ -4,6 +4,8 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "config/config.h"
+
 void discovery_url(const struct config_provider *provider, char out[DISCOVERY_URL_BYTES]) {
   int len = (int)strlen(provider->issuer);
   if (provider->issuer[len - 1] == '/') len--;

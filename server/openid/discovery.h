@@ -4,7 +4,7 @@
 #ifndef KOFN_SERVER_OPENID_DISCOVERY_H
 #define KOFN_SERVER_OPENID_DISCOVERY_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "config/url.h"
 
 #define DISCOVERY_PATH "/.well-known/openid-configuration"

@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 
 #define PROVIDER_PAUSE_MS 1000 /* from the beginning of one round to that of the next */
 #define PROVIDER_GRACE_MS (UINT64_C(24) * 3600 * 1000)

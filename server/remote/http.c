@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "config/url.h"
 #include "server/fetch/fetch.h"
 #include "server/http/pem.h"

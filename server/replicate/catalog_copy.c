@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/catalog/cluster/sealed.h"
 #include "storage/object/doc/doc.h"
 

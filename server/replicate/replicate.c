@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/replicate/local.h"
 #include "server/s3/dispatch.h"
 

@@ -1,6 +1,8 @@
 /* report.c: see report.h. */
 #include "server/replicate/report.h"
 
+#include "config/config.h"
+
 #define CLOCKS_MS 1000 /* that the host which took a change may be ahead */
 
 static const struct s3_progress *progress_of(const struct replicator *r, struct s3_target_key key) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "codec/sum/digest.h"
+#include "config/config.h"
 #include "server/s3/meta/import.h"
 #include "server/xml/write.h"
 #include "storage/protocol/instance.h"

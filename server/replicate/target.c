@@ -6,6 +6,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
+#include "config/config.h"
 #include "server/replicate/record.h"
 
 #define TURN_MS 500

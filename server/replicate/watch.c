@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/format/cors.h"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/config.h"
 #include "server/start/minio_value.h"
 
 static const char no_cluster[] =

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/base/log.h"
 
 void start_names_add(struct start_names *names, const char *name) {
   const size_t len = strlen(names->text);

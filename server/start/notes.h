@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_START_NOTES_H
 #define KOFN_SERVER_START_NOTES_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 #define START_NOTES_MAX 16
 #define START_NOTE_BYTES 1536

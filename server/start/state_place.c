@@ -13,6 +13,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/config.h"
 #include "storage/cluster/state_dir.h"
 
 #define NAME_LEN 16

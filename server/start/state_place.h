@@ -4,7 +4,7 @@
 #ifndef KOFN_SERVER_START_STATE_PLACE_H
 #define KOFN_SERVER_START_STATE_PLACE_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 /* Sets server.state_dir, unless the environment has. */
 _must_check_ int state_place_choose(struct config *s, struct config_error *ret_error);

@@ -4,6 +4,7 @@
 #include "server/sts/keyring.h"
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/identity/users_record.h"
 #include "storage/object/doc/doc.h"
 

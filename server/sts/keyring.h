@@ -7,7 +7,7 @@
 #define KOFN_SERVER_STS_KEYRING_H
 
 #include "codec/sum/digest.h"
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "storage/object/object.h"
 
 struct keyring {

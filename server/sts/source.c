@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "config/words.h"
 #include "server/openid/claims.h"
 

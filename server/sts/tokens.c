@@ -6,6 +6,7 @@
 
 #include "config/base/cache.h"
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/identity/users_cache.h"
 #include "server/sts/existing.h"
 #include "server/sts/keyring.h"

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 
 #include "config/base/err.h"
+#include "config/base/log.h"
+#include "config/config.h"
 
 /* The cause of a refusal may pass while the files stay: a start date, or a lack of descriptors. */
 #define RETRY_S 5

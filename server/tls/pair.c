@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/base/next_step.h"
+#include "config/config.h"
 #include "server/http/pem.h"
 
 const char *tls_error_take(void) {

@@ -4,7 +4,7 @@
 
 #include <openssl/ssl.h>
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 #define TLS_FILE_BYTES_MAX (1 << 20)
 #define TLS_WORDS_BYTES 768

@@ -11,6 +11,7 @@
 
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "config/config.h"
 
 #define HOSTNAME_BYTES_MAX 253
 #define LABEL_BYTES_MAX 63

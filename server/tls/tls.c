@@ -6,6 +6,7 @@
 #include <openssl/rand.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 
 /* Every cipher is authenticated and has forward secrecy. The fastest stands first. */
 #define CIPHERS_1_2 "ECDHE+AES128+AESGCM:ECDHE+AES256+AESGCM:ECDHE+CHACHA20"

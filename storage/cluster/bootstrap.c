@@ -19,6 +19,7 @@
 #include "config/base/log.h"
 #include "config/base/next_step.h"
 #include "config/cluster_spread.h"
+#include "config/config.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/loop/env_uv.h"

@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
+#include "config/config.h"
 #include "config/partitions.h"
 #include "storage/cluster/impl.h"
 #include "storage/cluster/knock.h"

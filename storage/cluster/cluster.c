@@ -11,6 +11,7 @@
 #include "config/base/log.h"
 #include "config/base/next_step.h"
 #include "config/cluster_members.h"
+#include "config/config.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/cluster/knock.h"

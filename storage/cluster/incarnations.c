@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "storage/cluster/impl.h"
 #include "storage/loop/wall_clock.h"
 

@@ -15,6 +15,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/config.h"
 #include "storage/cluster/impl.h"
 #include "storage/loop/cpu_lanes.h"
 

@@ -2,7 +2,7 @@
 #ifndef KOFN_STORAGE_CLUSTER_KNOCK_H
 #define KOFN_STORAGE_CLUSTER_KNOCK_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 #define KNOCK_PATIENCE_S 10
 

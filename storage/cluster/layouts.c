@@ -8,6 +8,7 @@
  * again. The copies have a thread of their own, because a drive may hang. */
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "storage/cluster/impl.h"
 
 #define RETRY_NS 1000000000

@@ -11,6 +11,7 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/cluster_members.h"
+#include "config/config.h"
 #include "config/partitions.h"
 #include "storage/cluster/impl.h"
 

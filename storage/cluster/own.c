@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/config.h"
 #include "storage/cluster/impl.h"
 #include "storage/cluster/index_limit.h"
 #include "storage/loop/wall_clock.h"

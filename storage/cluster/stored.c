@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_members.h"
+#include "config/config.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/layout_file.h"
 #include "storage/cluster/state_dir.h"

@@ -12,7 +12,7 @@
 #ifndef KOFN_STORAGE_LOOP_CLOCKS_H
 #define KOFN_STORAGE_LOOP_CLOCKS_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 /* A host uses its own clock if that is this close to the median. It is half of
  * VERSION_FUTURE_MS_MAX, so hosts that err in opposite directions accept each other's stamps. */

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/log.h"
 #include "storage/net/peer_tcp_impl.h"
 #include "storage/protocol/maintain.h"
 

@@ -10,6 +10,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "storage/net/peer_tcp_impl.h"
 #include "storage/protocol/level.h"
 

@@ -9,6 +9,7 @@
 
 #include "codec/sum/checksum.h"
 #include "codec/sum/cipher.h"
+#include "config/dialect.h"
 #include "storage/object/body.h"
 #include "storage/object/layer.h"
 

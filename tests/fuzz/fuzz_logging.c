@@ -1,6 +1,7 @@
 /* fuzz_logging.c: a stored BucketLoggingStatus reads back the same, and its audit line is JSON. */
 #include <jansson.h>
 
+#include "config/base/log.h"
 #include "server/s3/format/logging.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,6 +1,7 @@
 /* fuzz_openid.c: what a provider or a stranger sends: header, claims, signature and a document,
  * with 0xff between them. No input has a private key, so none may make a token that counts as
  * signed by a key which it has not brought itself. */
+#include "config/config.h"
 #include "server/openid/base64url.h"
 #include "server/openid/claims.h"
 #include "server/openid/discovery.h"

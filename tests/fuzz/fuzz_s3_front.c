@@ -9,6 +9,7 @@
 #include <expat.h>
 
 #include "codec/sum/digest.h"
+#include "config/config.h"
 #include "server/s3/dispatch.h"
 #include "server/s3/request/op.h"
 #include "tests/fuzz/http_bed.h"

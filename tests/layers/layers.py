@@ -35,6 +35,9 @@ SIMULATED = ("storage/object", "storage/maintain", "storage/protocol")
 PURE = {("codec",): re.compile(IMPURE.pattern.replace("|pthread", "")), SIMULATED: IMPURE}
 PURE_EXCEPTIONS = {"codec/xor/calibrate.c"}  # It needs a clock to measure the kernels.
 
+# A new configuration field recompiles every file that includes config/config.h, so only these headers may.
+CONFIG_HEADERS = {"config/schema.h", "server/rescue/rescue.h"}
+
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 INTERNAL = re.compile(r"[Ii]nternal to ([a-z/]+[a-z])/")
 
@@ -77,6 +80,8 @@ def include_fault(root, path, quote, name):
             return f'includes "{name}", which is no path from the root'
         if not may_use(path, name):
             return f'includes "{name}" against the arrows'
+        if name == "config/config.h" and path.endswith(".h") and path not in CONFIG_HEADERS:
+            return f'includes "{name}": a header includes "config/base/config_types.h" instead'
         with open(os.path.join(root, name), encoding="utf-8") as f:
             internal = INTERNAL.search(re.sub(r"\n \*", "", f.read(4000)))
         if internal and not inside(path, [internal.group(1)]):
@@ -166,6 +171,7 @@ def self_test():
     clean = {
         "config/base.h": "/* base.h */\n", "config/secret.h": "/* secret.h: Internal to config/. */\n",
         "config/settings.c": '#include "config/secret.h"\n#include <yaml.h>\n#include <unistd.h>\n',
+        "config/config.h": "", "config/print.c": '#include "config/config.h"\n',
         "codec/codec.h": '#include "config/base.h"\n', "codec/xor/calibrate.c": "#include <time.h>\n",
         "storage/protocol/peer.h": '#include "codec/codec.h"\n/* time() and "rand()" in words are fine */\n',
         "storage/object/get.c": '#include "storage/protocol/peer.h"\nint x = env->time(env) + hedge_time(1);\n',
@@ -181,6 +187,7 @@ def self_test():
         ("storage/drive/a.c", '#include "storage/net/peer.h"\n', "against the arrows"),
         ("storage/net/a.c", '  #  include "server/cmd/main.c"\n', "against the arrows"),
         ("codec/a.c", '#include "config/secret.h"\n', "internal to config/"),
+        ("codec/a.h", '#include "config/config.h"\n', "config_types.h"),
         ("codec/a.c", '#include "codec.h"\n', "no path from the root"),
         ("codec/a.c", '#include "tests/x.c"\n', "against the arrows"),
         ("storage/object/a.c", "#include <uv.h>\n", "only storage/loop,"),

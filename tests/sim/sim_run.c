@@ -3,6 +3,7 @@
  * drives and by fewer; and each key's history must be linearizable. See sim.h.
  *
  * A failed run is left where it stands: its memory is not given back. */
+#include "config/config.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_feed.h"
 #include "tests/sim/sim_quota.h"

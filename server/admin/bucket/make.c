@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"

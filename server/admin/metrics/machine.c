@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "config/base/fd_limit.h"
+#include "config/config.h"
 #include "server/admin/metrics/metrics.h"
 #include "server/host/clock_watch.h"
 

@@ -1,4 +1,5 @@
 /* replication.c: the metrics of replication, by remote. Every host gives the same gauges. */
+#include "config/config.h"
 #include "server/admin/metrics/metrics.h"
 #include "server/replicate/report.h"
 

@@ -1,4 +1,5 @@
 /* tls.c: the metrics of the certificates and handshakes of this host. */
+#include "config/config.h"
 #include "server/admin/metrics/metrics.h"
 
 static void metrics_certificates(struct worker *w, struct byte_writer *out) {

@@ -1,4 +1,5 @@
 /* webhooks.c: the metrics of notifications. The senders run on the admin port's loop. */
+#include "config/config.h"
 #include "server/admin/metrics/metrics.h"
 #include "server/notify/sender.h"
 

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/replicate/claim.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/replicate/replicate.h"

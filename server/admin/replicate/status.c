@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/replicate/report.h"
 #include "server/s3/request/params.h"

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/replicate/report.h"
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "config/base/hex.h"
+#include "config/config.h"
 #include "server/access/sigv4.h"
 #include "server/http/local_user.h"
 #include "server/http/token.h"

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/catalog/cluster/change.h"
 #include "server/catalog/cluster/file.h"
 #include "server/catalog/cluster/read.h"

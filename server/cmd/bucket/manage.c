@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/dialect.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/bucket/anonymous.h"
 #include "server/cmd/bucket/commands.h"

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/catalog/plan.h"
 #include "server/cmd/import/run.h"
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "config/config.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/replicate/commands.h"

@@ -5,7 +5,7 @@
 #include <limits.h>
 #include <sys/types.h>
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 #define FILES_DIR "/etc/kofn"
 #define FILES_ROOT_KEY "KOFNROOT"

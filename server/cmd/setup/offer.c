@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "config/machine.h"
 #include "server/cmd/answer.h"
 #include "storage/drive/index/reserve.h"

@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 struct sketch {
   const char *cluster_name;

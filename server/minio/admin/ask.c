@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "config/base/log.h"
+#include "config/config.h"
 #include "server/identity/operator.h"
 #include "server/identity/users_cache.h"
 

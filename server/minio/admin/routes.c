@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "config/config.h"
 #include "server/identity/operator.h"
 #include "server/minio/admin/handlers.h"
 #include "server/s3/dispatch.h"

@@ -6,6 +6,7 @@
  *   remove   look at the user -> remove its keys -> remove it
  *
  * Each step can be repeated, so the same command finishes what a failure has left half done. */
+#include "config/config.h"
 #include "server/minio/admin/handlers.h"
 
 #define SECRET_BYTES_MIN 8

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/policy/policy_actions.h"
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"

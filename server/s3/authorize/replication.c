@@ -1,6 +1,7 @@
 /* replication.c: see replication.h. */
 #include "server/s3/authorize/replication.h"
 
+#include "config/base/log.h"
 #include "server/policy/policy_flaw.h"
 #include "server/policy/policy_keys.h"
 #include "server/s3/authorize/may.h"

@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/log.h"
+#include "config/config.h"
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"

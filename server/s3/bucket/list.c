@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/request/answer.h"
 #include "storage/protocol/instance.h"

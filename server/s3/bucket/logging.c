@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/settings_document.h"

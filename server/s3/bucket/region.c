@@ -1,6 +1,8 @@
 /* region.c: see region.h. */
 #include "server/s3/bucket/region.h"
 
+#include "config/config.h"
+
 static struct slice region_asked(const struct s3_op *op) {
   return op->auth.scheme == S3_SCHEME_V4 ? op->auth.v4.region
                                          : slice_str(op->s3->config->server.region);

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "config/base/log.h"
 #include "server/s3/authorize/replication.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/dialect.h"

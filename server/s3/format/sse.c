@@ -5,6 +5,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/http/http.h"
 #include "server/s3/format/error.h"
 #include "server/xml/read.h"

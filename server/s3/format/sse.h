@@ -14,7 +14,7 @@
 
 #include "codec/sum/cipher.h"
 #include "config/base/bytes.h"
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "server/s3/format/error.h"
 #include "storage/object/object.h"
 

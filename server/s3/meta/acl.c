@@ -1,6 +1,7 @@
 /* acl.c: see acl.h. */
 #include "server/s3/meta/acl.h"
 
+#include "config/config.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/request/answer.h"

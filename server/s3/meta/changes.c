@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "server/notify/message.h"
 #include "server/s3/format/notification.h"
 #include "server/s3/meta/replication.h"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/policy/policy_flaw.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/op.h"

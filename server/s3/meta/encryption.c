@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "config/base/log.h"
+#include "config/config.h"
 #include "server/s3/format/sse_seal.h"
 #include "storage/object/get/manifest.h"
 

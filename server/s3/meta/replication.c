@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "config/words.h"
 #include "server/identity/operator.h"
 #include "server/s3/replication/board.h"

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/policy/policy_flaw.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "storage/protocol/instance.h"
 
 /* A version gets its time a moment before the drives enter it into the feed. */

@@ -6,7 +6,7 @@
 #ifndef KOFN_SERVER_S3_REPLICATION_RULES_H
 #define KOFN_SERVER_S3_REPLICATION_RULES_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "server/s3/format/tags.h"
 #include "server/xml/read.h"
 

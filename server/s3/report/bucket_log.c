@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/log_limit.h"
+#include "config/config.h"
 #include "server/s3/format/log_line.h"
 #include "server/s3/format/logging.h"
 #include "server/s3/meta/changes.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 
 static int logs_open_one(const char *field, const char *to, struct log_file **ret_file) {
   int err = to ? log_file_open(to[0] == '/' ? to : NULL, ret_file) : 0;

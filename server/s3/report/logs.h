@@ -2,8 +2,9 @@
 #ifndef KOFN_SERVER_S3_REPORT_LOGS_H
 #define KOFN_SERVER_S3_REPORT_LOGS_H
 
+#include "config/base/config_types.h"
+#include "config/base/log.h"
 #include "config/base/log_file.h"
-#include "config/config.h"
 
 #define S3_AUDIT_LINE_BYTES_MAX (128u << 10) /* The largest policy fits, however it is escaped. */
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "config/base/hex.h"
+#include "config/config.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"

@@ -1,6 +1,7 @@
 /* limits.c: see limits.h. */
 #include "server/s3/request/limits.h"
 
+#include "config/config.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "config/config.h"
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/error_details.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/config.h"
 #include "server/http/query.h"
 #include "server/identity/operator.h"
 #include "server/s3/request/answer.h"

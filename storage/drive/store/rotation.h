@@ -6,7 +6,7 @@
 #ifndef KOFN_STORAGE_DRIVE_STORE_ROTATION_H
 #define KOFN_STORAGE_DRIVE_STORE_ROTATION_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 enum rotation { ROTATION_NO, ROTATION_UNKNOWN, ROTATION_YES };
 

@@ -5,7 +5,7 @@
 #ifndef KOFN_STORAGE_DRIVE_STORE_SPIN_UP_H
 #define KOFN_STORAGE_DRIVE_STORE_SPIN_UP_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 
 /* Answers for each drive as rotation_find does. A path that is NULL or missing keeps `told`. */
 void spin_up_drives(const char *const *paths, unsigned count, enum config_switch told,

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/cluster_members.h"
 #include "config/cluster_spread.h"
+#include "config/config.h"
 
 #define DRIVES_PER_HOST_MAX 16
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "config/topology.h"
 
 #define HOST(id, more, drives) "{id: " id ", address: '" id ":1', " more "drives: [" drives "]},"

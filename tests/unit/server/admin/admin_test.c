@@ -3,6 +3,8 @@
 
 #include <criterion/criterion.h>
 
+#include "config/config.h"
+
 static const char *const monitored[] = {"/health/live", "/health/ready", "/metrics", NULL};
 static const char *const inspected[] = {"/admin/v1/status",
                                         "/admin/v1/heal",

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/catalog/parse.h"
 #include "server/catalog/plan.h"
 #include "server/catalog/settings.h"

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "config/config.h"
 #include "server/host/capacity.h"
 
 #define GIB (UINT64_C(1) << 30)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/identity/users_cache.h"
 #include "server/identity/users_record.h"
 #include "server/policy/policy.h"

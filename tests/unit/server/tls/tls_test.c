@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <unistd.h>
 
+#include "config/config.h"
 #include "server/tls/self_signed.h"
 
 #define DAY(n) (INT64_C(1800000000) + (n) * (int64_t)TLS_DAY_S)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "tests/unit/storage/net/net_bed.h"
 
 void cluster_bed_sh(const struct cluster_bed *b, const char *fmt, ...) {

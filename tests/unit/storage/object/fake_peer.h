@@ -9,6 +9,7 @@
 #define KOFN_TESTS_UNIT_STORAGE_OBJECT_FAKE_PEER_H
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "storage/object/object.h"
 #include "tests/unit/storage/object/fake_drive.h"
 

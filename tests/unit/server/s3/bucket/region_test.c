@@ -4,6 +4,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "config/config.h"
+
 static struct cluster_map map = {
     .pools = {{.name = "system"}, {.name = "fast"}, {.name = "eu-north-1"}}, .pool_count = 3};
 static struct object_layer objects = {.map = &map};

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "config/config.h"
 #include "server/http/http.h"
 #include "server/s3/format/error.h"
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/s3/replication/board.h"
 
 #define ON(name) "<" name "><Status>Enabled</Status></" name ">"

@@ -1,6 +1,7 @@
 /* secure_test.c: what an encrypted transport changes for a request. */
 #include <criterion/criterion.h>
 
+#include "config/config.h"
 #include "server/s3/request/op.h"
 #include "server/s3/request/virtual_host.h"
 
