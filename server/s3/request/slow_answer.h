@@ -13,7 +13,7 @@
 
 #include "server/s3/request/op.h"
 
-#define S3_SLOW_AFTER_MS 1000
+#define S3_SLOW_AFTER_MS 5000
 #define S3_SLOW_EVERY_MS 5000
 
 /* Call when nothing can be refused quickly any more. Headers of the answer that must be there in

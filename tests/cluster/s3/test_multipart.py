@@ -3,6 +3,7 @@ upload and what does not, lists, conditions, versions, races, killed hosts; and 
 what is gone."""
 import concurrent.futures
 import hashlib
+import os
 import random
 import signal
 import time
@@ -309,9 +310,10 @@ def test_late(c):
         up = Upload(c, "one", key)
         up.put(1, b"first")
         with Wire(c.hosts[1].s3_port) as w:
-            w.send(head("PUT", up.path(f"partNumber=2&uploadId={up.id}"), auth_line(c), f"Content-Length: {MIB}")
-                   + BIG[0][:MIB // 2])
-            time.sleep(0.3)
+            w.send(head("PUT", up.path(f"partNumber=2&uploadId={up.id}"), auth_line(c), f"Content-Length: {MIB}",
+                        "Expect: 100-continue"))
+            expect(w.answer("PUT"), 100)
+            w.send(BIG[0][:MIB // 2])
             assert end(up).status in (200, 204)
             time.sleep(1)  # by now all drives know
             w.send(BIG[0][MIB // 2:MIB])
@@ -351,11 +353,12 @@ def test_users(c):
 
 
 def test_slow(c):
-    """A completion that takes longer than a second begins its answer, and says in the body how it ended"""
+    """A completion beside a host that hangs says how it ended"""
     for key, headers, code in (("slow", {}, None), ("slow", {"If-None-Match": "*"}, "PreconditionFailed")):
         up = Upload(c, "one", key)
         up.put(1, BIG[0])
         up.put(2, SMALL)
+        c.wait_whole()
         c.hosts[2].kill(signal.SIGSTOP)
         try:
             began = time.monotonic()
@@ -369,11 +372,39 @@ def test_slow(c):
     assert expect(c.get("one", "slow"), 200).body == BIG[0] + SMALL
 
 
+@pytest.mark.parametrize(("condition", "code"), [("If-Match", None), ("If-None-Match", "PreconditionFailed")])
+def test_answer_begins_after_five_seconds(condition, code):
+    """An answer that begins early lacks its status and version id, so a short stall must not begin it"""
+    with running(server="peer_timeout: 1h") as c, Wire(c.hosts[0].s3_port) as w:
+        c.make_bucket("one")
+        expect(c.put("one", "k", b"old"), 200)
+        up = Upload(c, "one", "k")
+        up.put(1, SMALL)
+        body = up.listing(None).encode()
+        w.send(head("POST", up.path(f"uploadId={up.id}"), auth_line(c), f"Content-Length: {len(body)}",
+                    f"{condition}: *", "Expect: 100-continue"))
+        expect(w.answer(), 100)
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGSTOP)
+            os.waitpid(host.pid, os.WUNTRACED)
+        began = time.monotonic()
+        w.send(body)
+        w.more()
+        assert time.monotonic() - began > 4, w.data
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGCONT)
+        a = expect(w.answer(), 200)
+        assert "Content-Length" not in a.headers and a.body.count(b"<?xml") == 1, a
+        gave_up = time.monotonic() - began > 7  # A host drops a peer that has been silent for ten seconds.
+        assert code_of(a) == code or (gave_up and code_of(a) == "ServiceUnavailable"), a
+
+
 def test_killed(c):
     """A host is killed between parts and during the completion: what was answered holds, and it can be completed
     after"""
     up = Upload(c, "one", "killed")
     up.put(1, BIG[0], host=2)
+    c.wait_whole()
     c.hosts[2].kill(signal.SIGKILL)
     up.put(2, BIG[1], host=0)
     up.put(3, BIG[2], host=1)
@@ -387,6 +418,7 @@ def test_killed(c):
         up = Upload(c, "one", f"killed/{i}")
         for n in (1, 2, 3):
             up.put(n, BIG[n - 1])
+        c.wait_whole()
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             job = pool.submit(up.complete, host=2)
             time.sleep(0.003 * i)
@@ -406,19 +438,24 @@ def test_killed(c):
 
 def test_space(c):
     """Nothing stays on the drives of what was aborted, replaced or deleted"""
-    def used():
-        return sum(sum(chunk_files(d).values()) for h in c.hosts for d in h.drives)
+    def chunks():
+        return {d / name: size for h in c.hosts for d in h.drives for name, size in chunk_files(d).items()}
+
+    def used(without=()):
+        return sum(size for path, size in chunks().items() if path not in without)
 
     def settles(what, bound):
         eventually(f"{what} frees its space", lambda: used() <= bound, timeout=150)
 
+    c.wait_whole()
     time.sleep(3)
-    before = used()
+    older = chunks()
+    before = sum(older.values())
     up = Upload(c, "one", "space")
     for n in range(1, 4):
         up.put(n, BIG[n - 1])
     up.put(1, BIG[1])
-    assert used() > before + 3 * PART
+    assert used(without=older) > 3 * PART
     expect(up.abort(), 204)
     settles("an abort", before)
     up = Upload(c, "one", "space")

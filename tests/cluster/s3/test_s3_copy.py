@@ -176,7 +176,7 @@ def test_many(c):
 
 
 def test_long_one(c):
-    """A copy that takes longer than a second says so with blanks, and its end in the body"""
+    """A copy that takes longer than five seconds says so with blanks, and its end in the body"""
     data = bytes_of(1 << 20) * 160
     expect(c.put("one", "long", data), 200)
     a = expect(copy(c, "one/long", "two", "long", timeout=120), 200)
