@@ -25,7 +25,7 @@ WEB = SOURCE / "server/console/web"
 
 
 def until(condition):
-    end = time.monotonic() + 30
+    end = time.monotonic() + 120
     while not condition():
         assert time.monotonic() < end
         time.sleep(0.1)

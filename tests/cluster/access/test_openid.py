@@ -41,10 +41,10 @@ def c():
         add_providers(
             c.hosts[0],
             {"name": "sso", "issuer": c.sso.issuer, "client_id": "kofn", "client_secret": "s:cret", "session_max": "2h",
-             "user_claim": "sub", "policy_claim": "policy", "groups_claim": "realm_access.roles"},
+             "user_claim": "sub", "policy_claim": "policy", "groups_claim": "realm_access.roles", "timeout": "30s"},
             {"name": "k8s", "issuer": c.k8s.issuer, "audiences": ["other", "sts.amazonaws.com"], "refresh": "1s",
              "discovery_url": f"{c.k8s.url}/.well-known/openid-configuration", "ca_file": str(c.ca_file),
-             "token_file": str(c.dir / "token"),
+             "token_file": str(c.dir / "token"), "timeout": "30s",
              "rules": [{"claim": "kubernetes.io.namespace", "value": "lakehouse-*", "policies": ["readwrite"]}]},
             {"name": "shaky", "issuer": c.shaky.issuer, "audiences": "kofn", "policy_claim": "policy",
              "timeout": "30s"})

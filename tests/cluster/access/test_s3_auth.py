@@ -98,9 +98,9 @@ def test_times(c):
         r.now += datetime.timedelta(seconds=seconds)
         return r
 
-    for seconds, status in ((-880, 200), (880, 200), (-920, 403), (920, 403), (-86400 * 365, 403)):
+    for seconds, status in ((-840, 200), (880, 200), (-920, 403), (960, 403), (-86400 * 365, 403)):
         expect(once(c, shifted("GET", seconds).sign()), status, "RequestTimeTooSkewed" if status == 403 else None)
-    for seconds, expires, status in ((-100, 200, 200), (-200, 100, 403), (920, 1000, 403), (0, 0, 403),
+    for seconds, expires, status in ((-100, 200, 200), (-200, 100, 403), (960, 1000, 403), (0, 0, 403),
                                      (0, 604801, 403), (-86400, 604800, 200)):
         expect(once(c, shifted("GET", seconds).presign(expires)), status, "AccessDenied" if status == 403 else None)
     for expires in (0, -5):

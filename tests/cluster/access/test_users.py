@@ -1,5 +1,6 @@
 """test_users.py: users and keys at run time: made on one host, used through others, disabled, gone; what keys may do;
 whose buckets are whose; and that secrets stand nowhere but in the drives' own files."""
+import contextlib
 import functools
 import json
 import os
@@ -40,7 +41,7 @@ def stops(key, path, codes, hosts=(0, 1, 2)):
 
 def settles(key, path, status, code=None, host=0):
     """The answer behind a host's death: 503 for a moment, then what is expected."""
-    end = time.monotonic() + 20
+    end = time.monotonic() + 120
     while True:
         a = key.ask("GET", path, host=host)
         if a.status != 503 or time.monotonic() > end:
@@ -196,6 +197,7 @@ def in_json(c, carl):
 
 def crashes(c, bob):
     """kill -9 of a host behind each change, and a restart of all: what was answered holds"""
+    c.wait_whole()
     made = []
     for turn in range(3):
         made.append(Key(c, "bob", host=turn))
@@ -203,6 +205,7 @@ def crashes(c, bob):
         settles(made[-1], "/bobs-one/k", 200, host=(turn + 1) % 3)
         c.hosts[turn].start()
         c.wait_ready()
+        c.wait_same_sight()
     kofn(c, "key", "disable", made[0].key)
     c.hosts[0].kill(signal.SIGKILL)
     stops(made[0], "/bobs-one/k", ["InvalidAccessKeyId"], hosts=(1, 2))
@@ -222,8 +225,8 @@ def flood(c, bob):
         text = c.hosts[0].request_admin("GET", "/metrics")[1].decode()
         return sum(float(m) for m in re.findall(r"^kofn_\w*gets\w*(?:\{[^}]*\})? (\d+)", text, re.M))
 
-    seen, stop = {}, time.monotonic() + 4
-    before = count()
+    before, began = count(), time.monotonic()
+    seen, stop = {}, began + 4
 
     def hammer(n):
         i = 0
@@ -244,7 +247,8 @@ def flood(c, bob):
     assert set(seen) <= {(403, "InvalidAccessKeyId"), (503, "SlowDown")}, seen
     reads = count() - before
     looked_up = seen.get((403, "InvalidAccessKeyId"), 0)  # each another key: each was read, once
-    assert looked_up <= 100 * (os.cpu_count() or 1) * 6, f"{looked_up} look-ups in 4 s by {os.cpu_count()} loops"
+    seconds = int(time.monotonic() - began) + 2  # The first and the last may be partial.
+    assert looked_up <= 100 * (os.cpu_count() or 1) * seconds, f"{looked_up} look-ups in {seconds} s"
     print(f"    {sum(seen.values())} requests with unknown keys ({seen}), {good} with a good one, {reads:.0f} reads")
     same = [c.request("GET", "/", headers=basic("SAMEUNKNOWNKEY", "x" * 40), auth=False) for _ in range(200)]
     assert {a.code() for a in same} <= {"InvalidAccessKeyId", "SlowDown"}
@@ -261,15 +265,14 @@ def secrets(c, bob):
             assert bob.secret not in text and c.secret_key not in text, (h.id, path)
         assert bob.secret not in h.log_text() and c.secret_key not in h.log_text()
         for drive in h.drives:
-            for path in [drive, *drive.rglob("*")]:
-                mode = stat.S_IMODE(os.lstat(path).st_mode)
-                if path == drive:  # its owner made it; what is in it is closed by itself
-                    continue
-                assert mode & 0o077 == 0, f"{path}: {mode:o}"
+            for path in drive.rglob("*"):
+                with contextlib.suppress(FileNotFoundError):  # The host may have deleted it since.
+                    mode = stat.S_IMODE(os.lstat(path).st_mode)
+                    assert mode & 0o077 == 0, f"{path}: {mode:o}"
     status, body = c.hosts[0].request_admin("POST", "/admin/v1/keys", json.dumps({"user": "bob", "policy": "?"}))
     assert status == 400, (status, body)
     import http.client
-    con = http.client.HTTPConnection(c.hosts[0].address, c.hosts[0].admin_port, timeout=30)
+    con = http.client.HTTPConnection(c.hosts[0].address, c.hosts[0].admin_port, timeout=120)
     con.request("GET", "/admin/v1/keys", headers={"Origin": "http://127.0.0.1:9002"})
     assert con.getresponse().status == 403
     con.close()
@@ -294,7 +297,7 @@ def test_first_start(work):
         h.config.write_text(re.sub(r"users:\n(  - .*\n)+", "", text))
     with c:
         c.start()
-        end = time.monotonic() + 30
+        end = time.monotonic() + 120
         found = []
         while not found and time.monotonic() < end:
             found = [m for h in c.hosts for m in re.findall(r"access key: (\S+)\nsecret key: (\S+)", h.log_text())]

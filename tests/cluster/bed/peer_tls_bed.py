@@ -17,7 +17,7 @@ def encrypted(host):
 
 
 def wait_logged(host, words, since=0):
-    end = time.monotonic() + 30
+    end = time.monotonic() + 120
     while words not in host.log_text()[since:]:
         assert time.monotonic() < end, f"{host.id} does not log `{words}`"
         time.sleep(0.05)

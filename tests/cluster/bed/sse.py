@@ -73,13 +73,14 @@ def stored(c):
 
 
 def reads(c, objects, hosts=(0, 1, 2)):
+    dice = random.Random(str(hosts))
     for key, (data, headers) in objects.items():
-        host = random.choice(hosts)
+        host = dice.choice(hosts)
         assert expect(c.get(B, key, headers=headers, host=host), 200).body == data, (key, host)
         expect(c.head(B, key, headers=headers, host=host), 200)
         if len(data) > 100:
-            first = random.randrange(len(data) - 50)
-            last = min(len(data) - 1, first + random.choice((1, 49, 70000, 2 * MIB)))
+            first = dice.randrange(len(data) - 50)
+            last = min(len(data) - 1, first + dice.choice((1, 49, 70000, 2 * MIB)))
             got = expect(c.get(B, key, headers={**headers, "Range": f"bytes={first}-{last}"}, host=host), 206)
             assert got.body == data[first:last + 1], (key, first, last)
 

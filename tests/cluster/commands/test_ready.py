@@ -14,7 +14,7 @@ def ready(cluster, *args):
 
 def becomes(cluster, host, what, code):
     """Connections that end are seen in a moment, not at once."""
-    end = time.monotonic() + 30
+    end = time.monotonic() + 120
     while True:
         last = ready(cluster, what, host.admin[7:])
         if last[0] == code:

@@ -7,7 +7,7 @@ import signal
 import pytest
 
 from cluster import SOURCE
-from heal_bed import away, start, stored, whole
+from heal_bed import away, says, start, stored, whole
 from program import kofn
 from wire import eventually
 
@@ -30,11 +30,18 @@ def glance(c, wanted, host=0):
     return eventually(f"a status with {wanted}", look)
 
 
+def check(c, ends, begins):
+    """Waits for a verdict of --check. A status leaves out the drives that answer late."""
+    said = eventually(begins, lambda: (s := kofn(c, "status", "--check", ends=None)).startswith(begins) and s)
+    assert said.returncode == ends, said
+    return said
+
+
 def test_healthy(c):
     text = glance(c, r"^  state: healthy; can lose 1 host or 1 drive\n  space: .* usable: 200.0 KiB used, about .* "
                      r"free\n   data: 1 object in 1 bucket\n")
     assert len(re.findall(r"(?m)^  n\d/d1 +up( +[\d.]+ \w+){3}$", text)) == 3, text
-    assert kofn(c, "status", "--check") == "OK: healthy; can lose 1 host or 1 drive\n"
+    assert check(c, 0, "OK: healthy; can lose 1") == "OK: healthy; can lose 1 host or 1 drive\n"
     doc = json.loads(kofn(c, "status", "--json"))
     least = min(d["free_bytes"] for h in doc["hosts"] for d in h["drives"])
     assert doc["summary"]["free_bytes"] == pytest.approx(2 * least, rel=0.2), "2+1 stores 2 of 3 drives' bytes"
@@ -50,8 +57,8 @@ def test_pulled_disk(c):
     for host in (2, 0):
         text = glance(c, "^" + re.escape(re.sub(r"local/[\w/-]+", "n3/d1", shown)), host)
         assert re.search(r"n3/d1 +DOWN\n +its directory is empty or gone", text), text
-    assert kofn(c, "status", "--check", ends=1).startswith("WARNING: degraded; drive n3/d1 is down")
-    assert "taken out of service" in kofn(c, "status", "--verbose")
+    check(c, 1, "WARNING: degraded; drive n3/d1 is down")
+    says(c, "taken out of service", "status", "--verbose")
 
     disk.mkdir()
     kofn(c, *shlex.split(re.search(r"`kofn (.*)`", text)[1]))
@@ -59,7 +66,7 @@ def test_pulled_disk(c):
     assert r"key\xc2\x9b" in kofn(c, "heal", "list"), "a terminal would obey U+009B"
     kofn(c, "heal", "bandwidth", "auto")
     glance(c, "state: healthy")
-    assert re.search(r"task heal +of n3/d1: [1-9]", kofn(c, "status", "--verbose", host=2))
+    says(c, r"task heal +of n3/d1: [1-9]", "status", "--verbose", host=2)
 
 
 def test_an_order_that_still_waits(c):
@@ -77,7 +84,7 @@ def test_an_order_that_still_waits(c):
     kofn(c, "drive", "check", "n2/d1")
     text = glance(c, r"state: healthy.*note: an order to replace n2/d1 still waits")
     kofn(c, *shlex.split(re.search(r"`kofn ([^`]*--cancel)`", text)[1]))
-    assert "still waits" not in kofn(c, "status")
+    glance(c, "state: healthy(?!.*still waits)")
 
 
 def test_another_secret(c):
@@ -95,7 +102,7 @@ def test_hosts_away(c):
         glance(c, r"DEGRADED; cannot lose another drive\nproblem: host n2 is down: .*`systemctl status kofn`")
         with away(c, c.hosts[2]):
             glance(c, r"DATA UNAVAILABLE.*\nproblem: host n2 and host n3 are down\n.*cannot be counted")
-            assert kofn(c, "status", "--check", ends=2).startswith("CRITICAL: data unavailable")
+            check(c, 2, "CRITICAL: data unavailable")
             assert kofn(c, "status", "--check", host=2, ends=2).startswith("CRITICAL: no status")
             kofn(c, "status", host=2, ends=1)
             plan = kofn(c, "drive", "destroyed", "n2/d1", ends=2)
@@ -115,7 +122,7 @@ def test_one_host():
             disk.rename(disk.with_suffix(".shelf"))
         start(c, host)
         glance(c, "READ-ONLY; writes fail; .*\nproblem: drive n1/d1 and drive n1/d2 are down")
-        assert kofn(c, "status", "--check", ends=2).startswith("CRITICAL: read-only")
+        check(c, 2, "CRITICAL: read-only")
         assert "drive destroyed" not in kofn(c, "status", "--verbose")
         host.kill(signal.SIGTERM)
         start(c, host, env={"KOFN_CLUSTER_REPLACE_AFTER": "1s"})

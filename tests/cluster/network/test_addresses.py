@@ -58,7 +58,7 @@ def test_second_address(work):
             stack.enter_context(socket.create_server(first, family=socket.AF_INET6, backlog=backlog))
             stack.enter_context(socket.create_connection(first))  # With a full queue, the kernel drops each SYN.
         c = stack.enter_context(configured(
-            "1 host", f'name: off, url: "http://hook.test:{receivers["off"].port}"',
+            "1 host", f'name: off, url: "http://hook.test:{receivers["off"].port}", timeout: 30s',
             f'name: hung, url: "http://hook.test:{receivers["hung"].port}", timeout: 1s'))
         notifying(c.start(), "box", rule("off"), rule("hung"))
         expect(c.put("box", "k", b""), 200)

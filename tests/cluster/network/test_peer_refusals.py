@@ -91,10 +91,20 @@ def n3_stopped(n3):
     n3.kill(signal.SIGTERM)
 
 
+def stored(c):
+    """What the drives hold, without the promises and tombstones that they remove in their own time."""
+    c.wait_whole()
+    seen = remains.settled(c, without=remains.FORGETFUL)
+    for _, tables in seen.values():
+        for name, rows in tables.items():
+            tables[name] = {k: v for k, v in rows.items() if b"between-" not in k}
+    return seen
+
+
 def test_garbage(c, n3):
     """Bytes that are no frames, frames that are wrong, handshakes that go wrong, silence."""
     turns, n1 = random.Random(9), c.hosts[0]
-    before, marks = remains.settled(c), Marks(c.hosts)
+    before, marks = stored(c), Marks(c.hosts)
     real = socket.create_connection(("127.0.0.1", n1.peer_port), timeout=60)
     with real:
         real.sendall(frame(HELLO, struct.pack(">HH", 1, 1) + bytes(300)))  # a HELLO of the right version, else nonsense
@@ -152,10 +162,7 @@ def test_garbage(c, n3):
         assert len(marks.lines(h)) < len(cases) + 20, f"{h.id} logs {len(marks.lines(h))} lines"
     for h in c.hosts:
         c.wait_sight(h, c.hosts)
-    after = remains.settled(c)
-    for _, tables in after.values():  # the buried tombstones of what was put meanwhile
-        tables["purge"] = {k: v for k, v in tables["purge"].items() if b"between-" not in k}
-    assert not (changes := remains.difference(before, after)), changes
+    assert not (changes := remains.difference(before, stored(c))), changes
     ok(f"{len(cases)} kinds of garbage and {len(silent)} silent strangers on the peer port: only their connections "
        f"ended")
 

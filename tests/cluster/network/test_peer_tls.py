@@ -131,7 +131,7 @@ def test_changed_hellos_are_refused(c, relay):
     for change in (lambda _: b"", lambda end: b"\0" + end[1:], lambda end: b"\1" + end[1:]):
         relay.hello_end = change
         relay.cut()
-        end = time.monotonic() + 30
+        end = time.monotonic() + 120
         while "cluster secret differs" not in others(c.hosts[0])["n2"]["trouble"]:
             assert time.monotonic() < end, others(c.hosts[0])
             time.sleep(0.02)

@@ -352,10 +352,11 @@ def say_case(p, case, number):
     """Sends the case as a client of its own would, and reads what comes."""
     data = render(case.text, f"/{BUCKET}/target-{number}", p.auth, f"marker-{number}").encode("latin-1")
     got = b""
-    with Wire(p.port, timeout=QUIET_S) as w:
+    with p.client() as w:
         w.send(data)
         if not case.end:  # the proxy ends the connection behind this, if it is still in step with what was sent
             w.send(head("GET", f"/{BUCKET}/id-0", p.auth, "Connection: close"))
+        w.sock.settimeout(QUIET_S)
         with contextlib.suppress(Closed, TimeoutError):
             while True:
                 got += w.receive()

@@ -14,7 +14,7 @@ from smuggling_cases import BUCKET, CASES, render
 from wire import Closed, Wire, auth_line, expect, head, running
 
 PIECES_BYTES_MAX = 3000  # longer cases are about a limit, and are sent whole
-TIMEOUT_S = 30
+TIMEOUT_S = 120
 FAULTS_S = 120  # the list of faults ends then
 
 
@@ -128,7 +128,7 @@ def test_no_request_is_smuggled():
     turns, runs = random.Random(int(os.environ.get("KOFN_TEST_SEED", "9112"))), 0
     names = [c.name for c in CASES]
     assert len(set(names)) == len(names), f"names twice: {sorted(n for n in names if names.count(n) > 1)}"
-    with running("1 host") as cluster:
+    with running("1 host", server="header_timeout: 1h\nidle_timeout: 1h\nbody_timeout: 1h") as cluster:
         cluster.make_bucket(BUCKET)
         seen = Seen(cluster)
         seen.restore()

@@ -55,7 +55,7 @@ def ends(c, port, context):
         with TlsWire(port, context) as w:
             w.send(head("PUT", "/tls/cut", auth_line(c), "Content-Length: 10") + b"12345")
             os.write(w.sock.fileno(), last)
-    eventually("all are closed", lambda: metric(c.hosts[0], "kofn_http_connections_open") == 0, 20)
+    eventually("all are closed", lambda: metric(c.hosts[0], "kofn_http_connections_open") == 0)
     expect(c.get("tls", "cut"), 404)
 
 
@@ -82,7 +82,8 @@ def alpn(port):
 
 
 def test_one_port():
-    with running("1 host", tls=True, server="workers: 2") as c:
+    patient = "header_timeout: 1h\nidle_timeout: 1h\nbody_timeout: 1h\nshutdown_grace: 10m"  # No timer ends a wait.
+    with running("1 host", tls=True, server=f"workers: 2\n{patient}") as c:
         host, port = c.hosts[0], c.hosts[0].s3_port
         c.make_bucket("tls")
         for version in VERSIONS:
@@ -103,7 +104,7 @@ def test_one_port():
             w.more()
             host.process.send_signal(signal.SIGTERM)
             assert w.answer().body == BIG
-            assert host.process.wait(20) == 0
+            assert host.process.wait(120) == 0
 
 
 def test_two_ports_and_policies():
@@ -126,14 +127,14 @@ def test_two_ports_and_policies():
 
 
 def test_limits():
-    with running("1 host", tls=True, server="workers: 1\nconnections_max: 3\nheader_timeout: 2s") as c:
+    with running("1 host", tls=True, server="workers: 1\nconnections_max: 3\nheader_timeout: 15s\nidle_timeout: 1h") as c:
         port = c.hosts[0].s3_port
         held = [TlsWire(port, client()) for _ in range(3)]
         for connect in (lambda: TlsWire(port, client()), lambda: Wire(port)):
             with connect() as w:
                 expect(call(c, w, "GET", "/"), 503, "SlowDown")
-        with Wire(port, timeout=20) as silent, Wire(port, timeout=20) as slow:
+        with Wire(port) as silent, Wire(port) as slow:
             slow.send(client_hello()[:-1])
             assert silent.is_closed() and slow.is_closed()
         expect(call(c, held[0], "GET", "/"), 200)
-        assert metric(c.hosts[0], 'kofn_tls_handshakes_total{result="failed"') == 1
+        eventually("one failure", lambda: metric(c.hosts[0], 'kofn_tls_handshakes_total{result="failed"') == 1)

@@ -48,7 +48,7 @@ def get(c, source, *lines, preface=b""):
 
 @pytest.fixture(scope="module")
 def c():
-    server = 'trusted_proxies: [127.0.1.0/24, 10.0.0.0/9, "fd00::/8"]\nheader_timeout: 3s\nworkers: 1\n'
+    server = 'trusted_proxies: [127.0.1.0/24, 10.0.0.0/9, "fd00::/8"]\nheader_timeout: 1h\nworkers: 1\n'
     with running("1 host", server=server + f"s3_tls_listen: 127.0.0.1:{TLS_PORT}", tls=True) as c:
         c.tls = False  # The cluster's own client uses the plain port.
         c.make_bucket("signed")
@@ -161,11 +161,15 @@ def test_bad_prefaces(c):
             assert w.is_closed()
     for length in range(len(v2(CLIENT)) + 1):
         From(PROXY, host.s3_port, v2(CLIENT)[:length]).close()
-    with From(PROXY, host.s3_port, v1(CLIENT)[:-1]) as w:
-        assert w.is_closed()
     eventually("no connection", lambda: b"\nkofn_http_connections_open 0" in host.request_admin("GET", "/metrics")[1])
     for why in ("malformed", "too long", "incomplete"):
-        assert f"from {PROXY} is {why}" in host.log_text(), why
+        eventually(why, lambda why=why: f"from {PROXY} is {why}" in host.log_text())
+
+
+def test_unfinished_preface_times_out():
+    with running("1 host", server=f"trusted_proxies: [{PROXY}]\nheader_timeout: 1s") as c, \
+            From(PROXY, c.hosts[0].s3_port, v1(CLIENT)[:-1]) as w:
+        assert w.is_closed()
 
 
 def test_configuration(c):

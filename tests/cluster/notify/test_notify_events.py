@@ -64,7 +64,7 @@ def test_hang_up(c, r):
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         time.sleep(i / 10000)
         connection.close()
-    eventually("objects and events agree", lambda: set(c.list_keys("plain")) == {e.key for e in r.of("plain")}, 30)
+    eventually("objects and events agree", lambda: set(c.list_keys("plain")) == {e.key for e in r.of("plain")})
 
 
 @pytest.mark.after("test_message")
@@ -154,6 +154,8 @@ def test_lost(c, r):
     for bucket in ("lost-plain", "lost-kept"):
         notifying(c, bucket, rule(events=["ObjectRemoved:*"]), versioned=bucket == "lost-kept")
         versions[bucket] = expect(c.put(bucket, "k", bytes(3 << 20)), 200).headers.get("x-amz-version-id")
+    c.wait_whole()
+    for bucket in versions:
         for _, chunk in chunks_of(c, "k", bucket):
             chunk.unlink()
     kofn(c, "scrub", "start", "--wait")

@@ -21,8 +21,14 @@ def r():
 
 @pytest.fixture(scope="module")
 def c(r):
-    with configured("1 host", f'name: hook, url: "{r.url}", delay: 0s, timeout: 2s') as c:
+    with configured("1 host", f'name: hook, url: "{r.url}", delay: 0s, timeout: 30s') as c:
         yield c.start()
+
+
+@pytest.fixture(scope="module")
+def short_timeout(c):
+    assert c.stop() == [0]
+    c.wait_ready([c.hosts[0].start({"KOFN_WEBHOOKS_0_TIMEOUT": "2s"})])
 
 
 def test_pauses(c, r):
@@ -54,6 +60,7 @@ def test_forms(c, r):
 
 
 @pytest.mark.after("test_pauses")
+@pytest.mark.usefixtures("short_timeout")
 def test_status_decides(c, r):
     """A 2xx takes the event, also behind a 1xx, or if its body is cut, forbidden or never ends"""
     answers = [b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nContent-Length: 7\r\n\r\n" + OK,
@@ -76,6 +83,7 @@ def test_refused_event(c, r):
     assert [e.object["size"] for e in r.wait("picky", 12)[10:]] == [1, 2]
 
 
+@pytest.mark.usefixtures("short_timeout")
 def test_hanging(c, r):
     """A receiver that hangs holds up neither writes nor a shutdown"""
     notifying(c, "hung")

@@ -132,7 +132,8 @@ def test_new_owner(c):
     c.make_bucket("taken", user="bob", host=0)
     c.get("source", "k", host=0)
     eventually("a loss", lambda: total(c.hosts[0], "kofn_bucket_log_lost_total") == 1)
-    assert not c.list_keys("taken", host=0) and "another owner" in c.hosts[0].log_text()
+    eventually("its reason", lambda: "another owner" in c.hosts[0].log_text())
+    assert not c.list_keys("taken", host=0)
 
 
 def test_full_and_stop():

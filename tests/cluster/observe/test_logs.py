@@ -57,7 +57,7 @@ def test_switches(c, log):
     assert c.get(B, "quiet").headers["x-amz-request-id"] not in log.read_text()
     kofn(c, "log", "--level", "DEBUG", "--format=text")
     c.get(B, 'a" user=x\n\\')
-    assert 'key="a\\" user=x\\x0a\\\\"\n' in log.read_text()
+    eventually("the key", lambda: 'key="a\\" user=x\\x0a\\\\"\n' in log.read_text())
     kofn(c, "log", "--format", "json", "--access-format", "json")
     about(log, c.get(B, 'a"\n\\é'), level="debug", host="n1", code="NoSuchKey", key='a"\n\\\\xc3\\xa9')
     for pad in range(7):
@@ -102,7 +102,7 @@ def test_sign_ins(c, log):
     about(log, sign_in(c, c.secret_key, c.access_key), reason="InvalidAccessKeyId", access_key_start=c.secret_key[:4])
     for _ in range(100):
         c.request("GET", "/", headers={"Authorization": "AWS4-HMAC-SHA256 x"}, auth=False)
-    assert total(c.hosts[0], "kofn_sign_in_failures_total") == 102
+    eventually("all are counted", lambda: total(c.hosts[0], "kofn_sign_in_failures_total") == 102)
     assert 10 <= len(lines(log, message="sign-in failed")) <= 11 + time.monotonic() - started
 
 
@@ -134,6 +134,7 @@ def test_support(c, log):
     assert checked_page(files["metrics.txt"])["kofn_build_info"] and "serving S3" in files["log.txt"]
     kofn(c, "log", "--level", "debug")
     last = [c.get(B, "\1" * 900) for _ in range(300)][-1]
+    about(log, last)
     recent = packed("--output", "again.tar")["log.txt"]
     assert 500_000 < len(recent) <= 512 << 10 and last.headers["x-amz-request-id"] in recent
     assert all(json.loads(line) for line in recent.splitlines())
@@ -157,8 +158,9 @@ def test_failures():
             with contextlib.suppress(ConnectionResetError):
                 while w.sock.recv(1 << 20):
                     pass
-        assert lines(log, message="request failed", status="200", code="IncompleteAnswer", key="large")
-        assert total(c.hosts[0], "kofn_s3_broken_answers_total") == 1
+        eventually("its line", lambda: lines(log, message="request failed", status="200", code="IncompleteAnswer",
+                                             key="large"))
+        eventually("its count", lambda: total(c.hosts[0], "kofn_s3_broken_answers_total") == 1)
         for answer in [expect(c.get(B, "large", host=0), 503) for _ in range(120)]:
             line = about(log, answer, level="error", status="503", user="root", bucket=B, operation="GetObject")
             assert "drives" in line["cause"] and [d[:2] for d in line["drives_away"].split(",")] == ["n2", "n3"], line

@@ -34,6 +34,7 @@ def test_answers(c, host):
         w.send(head("GET", "/", "no colon"))
         expect(w.answer("GET"), 400)
     eventually("40 GETs", lambda: total(host, f"{TOOK}_count", operation="GetObject") == 40)
+    eventually("the refusal", lambda: total(host, f"{TOOK}_count", operation="Unknown"))
     assert total(host, f"{TOOK}_count", operation="Unknown") == total(host, "kofn_s3_responses_total", code="400") == 1
     assert total(host, "kofn_s3_responses_total", code="404") == 20
     assert total(host, "kofn_s3_request_errors_total", operation="GetObject", **{"class": "4xx"}) == 20

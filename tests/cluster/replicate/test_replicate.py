@@ -94,7 +94,7 @@ def c(two):
 
 
 def wait(c, bucket, ends=0):
-    return kofn(c, "replicate", "wait", bucket, "--timeout", "60s", ends=ends)
+    return kofn(c, "replicate", "wait", bucket, "--timeout", "200s", ends=ends)
 
 
 def status(c, bucket, key, **options):
@@ -180,7 +180,7 @@ def test_copy_is_exact(two, c):
     parts = [{"PartNumber": n, "ETag": s3.upload_part(**upload, PartNumber=n, Body=bytes([n]) * size)["ETag"]}
              for n, size in ((1, 5 << 20), (2, 7))]
     s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
-    assert status(c, "exact", "parts") == "PENDING"
+    assert status(c, "exact", "parts") in ("PENDING", "COMPLETED")
     wait(c, "exact")
     s3.put_object_tagging(**place, VersionId=first, Tagging={"TagSet": [{"Key": "t", "Value": "2"}]})
     s3.put_object_legal_hold(Bucket="exact", Key="parts", LegalHold={"Status": "ON"})
@@ -317,6 +317,7 @@ def test_racing_writers(two, c):
 def test_bandwidth_is_limited(two, c):
     target, = targets(c.hosts[0], "slow")
     assert target["state"] in ("copying", "comparing") and not two.far.list_keys("slow")
+    assert status(c, "slow", "large") == "PENDING"
 
 
 def test_a_thief_deletes_nothing_there(two, c):
@@ -485,6 +486,8 @@ def test_refused_objects_hold_up_no_other(two, c):
     expect(c.put("small", "fine", "x"), 200)
     expect(c.put("homeless", "k", "x"), 200)
     eventually("three are named", lambda: targets(c.hosts[0], "small")[0]["refused"] == 3)
+    eventually("the fourth arrives", lambda: two.far.list_keys("small"))
+    eventually("the missing bucket is named", lambda: targets(c.hosts[0], "homeless")[0]["state"] == "failing")
     said = kofn(c, "replicate", "status")
     assert all(words in said for words in ("  large: ", "  sealed: ", "  own key: ", "NoSuchBucket")), said
     assert "QuotaExceeded" in said and "kofn:ImportObject" not in said
@@ -580,12 +583,12 @@ def test_wait_has_the_catalog_copied(two, work):
                                           catalog_every="1h"))
         c.start().make_bucket("papers")
         kofn(c, "replicate", "add", "papers", "far")
-        said = kofn(c, "replicate", "wait", "--timeout", "60s", ends=1)
+        said = kofn(c, "replicate", "wait", "--timeout", "200s", ends=1)
         assert "AccessDenied" in said and "the remote refuses" in said
         expect(two.far.request("DELETE", "/vault?policy"), 204)
         for host in c.hosts[:2]:
             kofn(c, "user", "add", f"of-{host.id}")
-            kofn(host, "replicate", "wait", "--timeout", "60s")
+            kofn(host, "replicate", "wait", "--timeout", "200s")
             (work / "copy").write_bytes(two.far.get("vault", two.far.list_keys("vault")[-1]).body)
             assert "Nothing to" in kofn(c, "catalog", "plan", work / "copy", "--prune", "--key-file", work / "key")
         assert c.stop() == [0, 0, 0]

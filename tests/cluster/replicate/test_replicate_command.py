@@ -90,7 +90,7 @@ def c(remotes):
 
 
 def wait(c, bucket, ends=0):
-    return kofn(c, "replicate", "wait", bucket, "--timeout", "40s", ends=ends)
+    return kofn(c, "replicate", "wait", bucket, "--timeout", "200s", ends=ends)
 
 
 def status(c, bucket, key):

@@ -1,11 +1,13 @@
-"""test_replicate_faults.py: clients write while hosts die on both sides and the link breaks; the sites end equal."""
+"""test_replicate_faults.py: clients write while hosts die on both sides and the link breaks; the sites end equal.
+
+KOFN_TEST_SEED chooses other writes."""
 import concurrent.futures
 import contextlib
 import itertools
 import json
+import os
 import random
 import threading
-import time
 
 import pytest
 
@@ -40,7 +42,7 @@ def write(c, number, seed, stop):
 
 @contextlib.contextmanager
 def load(c):
-    seed, stop = random.randrange(1 << 30), threading.Event()
+    seed, stop = int(os.environ.get("KOFN_TEST_SEED", "1")), threading.Event()
     print(f"seed {seed}")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         writers = [pool.submit(write, c, number, seed, stop) for number in range(2)]
@@ -66,7 +68,7 @@ def suffer(c, link, kill_far):
     """The bucket has objects before it gets its rule."""
     kofn(c, "bucket", "create", B, "--versioning")
     with load(c):
-        time.sleep(0.5)
+        eventually("some objects", lambda: len(c.list_keys(B)) > 10)
         kofn(c, "replicate", "add", B, "far")
         for _ in range(ROUNDS):
             copying_host(c)
@@ -167,7 +169,9 @@ def test_writes_while_a_rule_spreads():
         s3, keys = sites.client_of(c, 1), []
         s3.put_object(Bucket=B, Key="old")
         ruled = pool.submit(sites.set_rules, c, B, sites.rule(f"far/{B}"))
-        while not ruled.done():
+        last = False
+        while not last:
+            last = ruled.done()
             keys.append(f"{len(keys):04}")
             s3.put_object(Bucket=B, Key=keys[-1])
         expect(ruled.result(), 200)

@@ -1,5 +1,6 @@
 """test_encryption.py: encryption at rest on three hosts: no plain byte of what was asked to be encrypted stands on a
 drive, the right key reads it from any host and with one killed, and every other way to ask is refused."""
+import contextlib
 import hashlib
 
 import pytest
@@ -8,7 +9,7 @@ from forms import multipart, post
 from program import kofn
 from sse import AES, KIB, KMS, MARK, MIB, RULE, S3, B, blocking, client_key, of, reads, says, source_key, stored
 from uploads import Upload, code_of
-from wire import expect, running, xml_of
+from wire import eventually, expect, running, xml_of
 
 CLEAR = b"<-- in clear: the search finds it -->"
 
@@ -18,7 +19,7 @@ def on_drives(c, mark):
     found = []
     for h in c.hosts:
         for path in (p for d in h.drives for p in d.rglob("*") if p.is_file()):
-            with open(path, "rb") as f:
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:  # The host may have deleted it since.
                 left = b""
                 while piece := f.read(8 * MIB):
                     if mark in left + piece:
@@ -57,6 +58,7 @@ def test_nothing_in_clear(c):
     says(expect(c.put(B, "by rule", of(4000)), 200), S3)
     objects["by rule"] = of(4000), {}
     reads(c, objects)
+    c.wait_whole()
     assert len({p.parents[0] for p in on_drives(c, CLEAR)}) >= 2, "the search is no good"
     assert not (found := on_drives(c, MARK)), found
     c.hosts[2].kill()
@@ -259,7 +261,7 @@ def test_keys_change(c):
         assert expect(c.get(B, key, host=1), 200).body == of(4000), key
     refused = expect(c.get(B, "s3/1", host=1), 503, "ServiceUnavailable")
     assert b"lacks the key" in refused.body, refused.body
-    assert 'key="k1"' in lacks.log_text() and "encryption.keys" in lacks.log_text()
+    eventually("its line", lambda: 'key="k1"' in lacks.log_text() and "encryption.keys" in lacks.log_text())
     assert expect(c.get(B, "s3/1", host=0), 200).body == of(1)
 
 

@@ -150,8 +150,8 @@ def test_uploads(c):
     c.make_bucket("uploads")
     abort = "<Rule><ID>u</ID><Filter><Prefix>old/</Prefix></Filter><Status>Enabled</Status>" \
             "<AbortIncompleteMultipartUpload>" \
-            "<DaysAfterInitiation>2</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>"
-    set_rules(c, "uploads", abort)
+            "<DaysAfterInitiation>{}</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>"
+    set_rules(c, "uploads", abort.format(1000))
 
     def begin(key):
         a = expect(c.request("POST", f"/uploads/{key}?uploads", b""), 200)
@@ -165,6 +165,7 @@ def test_uploads(c):
     expect(c.request("PUT", f"/uploads/old/1?partNumber=1&uploadId={old}", b"x" * 100000), 200)
     assert "x-amz-abort-date" not in begin("young/1")[0].headers
     assert there() == ["old/1", "young/1"]
+    set_rules(c, "uploads", abort.format(2))
     eventually("the old upload goes", lambda: there() == ["young/1"])
     expect(c.request("PUT", f"/uploads/old/1?partNumber=2&uploadId={old}", b"x"), 404, "NoSuchUpload")
 

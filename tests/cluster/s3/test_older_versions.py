@@ -4,7 +4,6 @@ hosts."""
 import itertools
 import re
 import threading
-import time
 
 import pytest
 
@@ -264,8 +263,10 @@ def test_one_down(c):
     """With a host away all of it goes on"""
     b = "/tagged"
     old, _ = put(c, f"{b}/down"), put(c, f"{b}/down")
+    c.wait_whole()
     c.hosts[2].kill()
-    time.sleep(1)
+    for host in c.hosts[:2]:
+        c.wait_sight(host, c.hosts[2:], up=False)
     path = f"{b}/down?versionId={old}"
     expect(c.request("PUT", f"{path}&tagging", tagging(a=1), host=0), 200)
     assert b"<Key>a</Key>" in expect(c.request("GET", f"{path}&tagging", host=1), 200).body

@@ -50,7 +50,7 @@ def check(c):
         list(threads.map(put, BODIES))
         list(threads.map(get, list(BODIES) * 3))
         for path in chunk_files(c):
-            with path.open("rb") as f:
+            with contextlib.suppress(FileNotFoundError), path.open("rb") as f:  # put_whole may have left garbage.
                 os.posix_fadvise(f.fileno(), 256 << 10, 0, os.POSIX_FADV_DONTNEED)
         list(threads.map(get, BODIES))
     assert crc_failures(c) == 0

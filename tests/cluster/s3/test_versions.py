@@ -273,6 +273,7 @@ def test_host_away(c):
     make(c, "away")
     old = [put(c, "away", f"k{i}", b"old%d" % i) for i in range(8)]
     other = [put(c, "away", f"k{i}", b"other%d" % i) for i in range(8)]
+    c.wait_whole()
     c.hosts[2].kill()
     new = {}
     for i in range(8):
