@@ -84,9 +84,9 @@ int cmd_policy_show(const struct cmd_args *a) {
   else if (doc)
     fprintf(stderr, "kofn: the policy cannot be read; remove it and make it anew\n");
   if (shown && !a->json) { /* stdout stays a document that `policy create` takes. */
-    fprintf(stderr, "dialect: %s\n",
-            flag_of(entry, "builtin") && !flag_of(entry, "overridden") ? "that of each user"
-                                                                       : access_dialect_of(entry));
+    const bool is_stored = !flag_of(entry, "builtin") || flag_of(entry, "overridden");
+    if (is_stored && strcmp(access_dialect_of(entry), "minio") == 0)
+      fprintf(stderr, "dialect: minio\n");
     access_print_warnings(entry, NULL);
   }
   json_decref(doc);
