@@ -13,7 +13,7 @@ import unittest.mock
 import release
 import routes
 from program import kofn
-from wire import expect, running
+from wire import eventually, expect, running
 
 # Each line runs as it stands, with the admin address behind it. {secret} is a file that holds a secret.
 ADMIN_COMMANDS = f"""status
@@ -79,6 +79,9 @@ SOURCES = {
         "admin": "server/admin/admin.c", "fields": "config/schema.c"},
     3: {"bench": "server/bench/{}_options.c", "admin": "server/admin/admin.c", "fields": "config/schema.c"},
 }[release.LEVEL]
+# These fields are empty or null on an idle host, and filled while a drive lags or background work runs.
+TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives_not_heard|waits|seconds_left"
+                       r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
 
 # The fields that `kofn config print` leaves out unless they are given.
 CONFIG = """cluster: {{secret: a-secret-of-sixteen-bytes}}
@@ -100,7 +103,9 @@ def listed(pattern, text, least):
 
 
 def shape(value, path):
-    """Returns the path and type of every value in a JSON document."""
+    """Returns the path and type of every value in a JSON document, but not the content of a transient field."""
+    if TRANSIENT.search(path):
+        return {f"{path}: list" if isinstance(value, list) else path}
     if isinstance(value, dict):
         return {fact for name, inner in value.items() for fact in shape(inner, f"{path}.{name}")}
     if isinstance(value, list):
@@ -231,10 +236,18 @@ def run_commands(root):
     return found
 
 
+def has_counted(host):
+    """Until the drives have counted their objects, some fields are null and some metrics are absent."""
+    return any(pool["whole"] for pool in host.admin_json("/admin/v1/status")["pools"])
+
+
 def offered_by(binary, root, table):
     with running(hosts=1, drives_per_host=3, binary=binary) as c:
         expect(c.request("PUT", "/bucket"), 200)
         c.put_whole("bucket", "key", b"x")
+        if release.LEVEL > 1:
+            c.wait_whole()
+            eventually("the count", lambda: has_counted(c.hosts[0]))
         if binary == release.TODAY:
             fields(c)
         return commands(c) | bench_flags(binary) | admin_routes(c) | metrics(c) | s3_routes(table) | run_commands(root)
