@@ -19,6 +19,9 @@ SKIPPED = 77  # the exit status if every test was skipped
 INSIDE = "KOFN_TEST_IN_NAMESPACE"
 ALL_TESTS = pytest.StashKey()  # of a file, also those that were not selected
 
+# On a busy machine a host can stall for longer than the default of 5 s. A test of that timer sets its own value.
+Cluster.peer_timeout = "20s"
+
 
 @pytest.fixture
 def work():

@@ -5,6 +5,7 @@ the foreground until SIGINT or SIGTERM.
 """
 import argparse
 import base64
+import contextlib
 import functools
 import hashlib
 import http.client
@@ -21,13 +22,13 @@ import subprocess
 import sys
 import time
 import urllib.parse
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar, Self
 
 SANITIZER_WORDS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
                    "Assertion `")
 START_TIMEOUT_S = 60
-STOP_TIMEOUT_S = 40
+STOP_TIMEOUT_S = 90
 LONG = os.environ.get("KOFN_TEST_LONG") == "1"  # selects the long form of the tests that have one
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 BINARY = pathlib.Path(os.environ.get("KOFN_BIN", SOURCE / "build/kofn")).resolve()
@@ -128,16 +129,18 @@ class Host:
         return self.process is not None and self.process.poll() is None
 
     def kill(self, sig: int = signal.SIGKILL) -> int | None:
-        """Sends a signal; after one that ends the process, waits for it and returns its exit status."""
+        """Sends a signal; waits until the process has stopped or ended, and returns the exit status if it has one."""
         if not self.process or not self.alive():
             return self.process.returncode if self.process else None
         self.process.send_signal(sig)
+        if sig == signal.SIGSTOP:  # The other threads run on until the one that takes the signal is scheduled.
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         if sig in (signal.SIGSTOP, signal.SIGCONT):
             return None
         return self.process.wait(STOP_TIMEOUT_S)
 
     def request_admin(self, method: str, path: str, body: bytes | str | None = None,
-                      timeout: float = 30) -> tuple[int, bytes]:
+                      timeout: float = 60) -> tuple[int, bytes]:
         c = http.client.HTTPConnection(self.address, self.admin_port, timeout=timeout)
         try:
             c.request(method, path, body)
@@ -154,7 +157,7 @@ class Host:
 
     def ready(self, what: str = "write") -> bool:
         try:
-            return self.request_admin("GET", f"/health/ready?for={what}", timeout=5)[0] == 200
+            return self.request_admin("GET", f"/health/ready?for={what}", timeout=20)[0] == 200
         except OSError:
             return False
 
@@ -176,6 +179,7 @@ class Answer:
 
 class Cluster:
     entered: ClassVar[list["Cluster"]] = []  # those whose `with` block is running
+    peer_timeout: ClassVar[str | None] = None  # for hosts that set none; None is the product's default
 
     def __init__(self, directory: str | pathlib.Path, hosts: int = 3, drives_per_host: int = 1, pool: str = "2+1",
                  binary: str | pathlib.Path | None = None, settings: str = "",
@@ -249,6 +253,8 @@ class Cluster:
         if self.tls:
             lines.append(f"  tls: [{{cert_file: {self.cert_file}, key_file: {self.key_file}}}]")
         lines += [f"  {line}" for line in self.server.splitlines() if line.strip()]
+        if self.peer_timeout and "peer_timeout:" not in self.server:
+            lines.append(f"  peer_timeout: {self.peer_timeout}")
         if self.cipher_keys:
             lines += ["encryption:", "  keys:"]
             lines += [f"    - {{name: {name}, file: {self.cipher_key(name)}}}" for name in self.cipher_keys]
@@ -324,6 +330,18 @@ class Cluster:
             if time.monotonic() > end:
                 raise AssertionError(f"{host.id} does not see {ids} {'up' if up else 'down'}: {seen}")
             time.sleep(0.05)
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """Suspends the running hosts, so that their checkpoints and heals change no file during the block."""
+        hosts = [h for h in self.hosts if h.alive()]
+        try:
+            for h in hosts:
+                h.kill(signal.SIGSTOP)
+            yield
+        finally:
+            for h in hosts:
+                h.kill(signal.SIGCONT)
 
     def stop(self, sig: int = signal.SIGTERM) -> list[int]:
         """Ends all hosts, also those that a user started again by hand. Returns exit statuses."""

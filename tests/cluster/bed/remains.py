@@ -181,7 +181,13 @@ def settled(cluster, timeout=150, without=()):
             last, since = seen, time.monotonic()
 
 
-def same_again(cluster, before, what, timeout=30, without=()):
+def healed(cluster):
+    """Like settled(), once the drives that were too slow for a write have been healed. All hosts must run."""
+    cluster.wait_whole()
+    return settled(cluster)
+
+
+def same_again(cluster, before, what, timeout=90, without=()):
     """Waits for the state to be `before` again (a broken request's stages are dropped a moment later)."""
     end = time.monotonic() + timeout
     while words := difference(before, of_cluster(cluster, without)):

@@ -3,7 +3,7 @@ import contextlib
 import pathlib
 import signal
 
-from cluster import BINARY, Host, free_ports
+from cluster import BINARY, Cluster, Host, free_ports
 from wire import eventually
 
 
@@ -19,6 +19,8 @@ class Single(Host):
                     "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",
                     "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{self.s3_port}",
                     "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{self.admin_port}", **(env or {})}
+        if Cluster.peer_timeout:
+            self.env.setdefault("KOFN_SERVER_PEER_TIMEOUT", Cluster.peer_timeout)
 
     @property
     def command(self):

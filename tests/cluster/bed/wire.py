@@ -4,6 +4,7 @@ Wire is one connection: it sends what it is given and reads answers strictly, so
 or a byte too many is noticed by the test and not healed by a client library.
 """
 import contextlib
+import pathlib
 import re
 import socket
 import time
@@ -178,6 +179,16 @@ def eventually(what, check, timeout=60):
         assert time.monotonic() < end, f"{what}: still {seen!r} after {timeout} s"
         time.sleep(0.05)
     return seen
+
+
+def wait_read(sock):
+    """Waits until the process at the other end of an IPv4 loopback connection has read all that was sent."""
+    ours, theirs = (f"{address[1]:04X}" for address in (sock.getsockname(), sock.getpeername()))
+
+    def shows(local, remote, queues):
+        return re.search(rf":{local} \w+:{remote} 01 {queues} ", pathlib.Path("/proc/net/tcp").read_text())
+    eventually("our send queue is empty", lambda: shows(ours, theirs, r"0+:\w+"))
+    eventually("its receive queue is empty", lambda: shows(theirs, ours, r"\w+:0+"))
 
 
 CLUSTERS = {"1 host": {"hosts": 1, "drives_per_host": 3, "pool": "2+1"}, "3 hosts": {"hosts": 3, "pool": "2+1"}}

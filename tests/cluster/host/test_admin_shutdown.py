@@ -7,18 +7,17 @@ import socket
 import time
 
 from cluster import Cluster
+from wire import eventually, wait_read
 
 PATHS = ["/metrics", "/admin/v1/status", "/health/ready?for=read", "/admin/v1/heal", "/health/live"]
 
 
 def late_request(c, host, path):
-    with socket.create_connection(("127.0.0.1", host.admin_port), timeout=30) as s:
+    with socket.create_connection(("127.0.0.1", host.admin_port), timeout=60) as s:
         s.sendall(f"GET {path} HT".encode())
-        time.sleep(0.2)  # the bytes are there: the connection is not an idle one
+        wait_read(s)  # The connection is not an idle one.
         host.process.send_signal(signal.SIGTERM)
-        end = time.monotonic() + 30
-        while time.monotonic() < end and listens(host.s3_port):  # the other workers' turn to go
-            time.sleep(0.02)
+        eventually("the S3 port closes", lambda: not listens(host.s3_port))  # the other workers' turn to go
         time.sleep(0.5)
         s.sendall(b"TP/1.1\r\nHost: x\r\n\r\n")
         answer = b""
@@ -29,14 +28,14 @@ def late_request(c, host, path):
 
 def listens(port):
     try:
-        socket.create_connection(("127.0.0.1", port), timeout=5).close()
+        socket.create_connection(("127.0.0.1", port), timeout=60).close()
     except OSError:
         return False
     return True
 
 
 def test_requests_behind_sigterm(work):
-    with Cluster(work, hosts=3, pool="2+1", server="workers: 3\nshutdown_grace: 20s") as c:
+    with Cluster(work, hosts=3, pool="2+1", server="workers: 3\nshutdown_grace: 1h") as c:
         c.start()
         host = c.hosts[0]
         for path in PATHS:

@@ -52,14 +52,15 @@ def run_command(command, env=None):
 
 def refused(c, what, words, host=None, env=None, command=None):
     """Starts a host, which must end with status 2 and one line that has all the words; nothing may have changed."""
-    before = disk(c)
     host = host or c.hosts[0]
-    r = run_command(command or host.command, env)
+    with c.paused():
+        before = disk(c)
+        r = run_command(command or host.command, env)
+        after = disk(c)
     said = r.stdout + r.stderr
     assert r.returncode == 2, f"{what}: exit status {r.returncode}: {said[-2000:]}"
     lines = [line for line in said.splitlines() if all(w in line for w in words)]
     assert lines, f"{what}: no line has {words}:\n{said[-2000:]}"
-    after = disk(c)
     for old, new in zip(before, after, strict=True):
         names = sorted(k for k in old.keys() | new.keys() if old.get(k) != new.get(k))
         assert not names, f"{what}: changed {names[:5]}"
@@ -78,7 +79,7 @@ def edit(host, *changes):
 def c():
     with running("3 hosts", drives_per_host=2) as c:
         fill(c)
-        remains.settled(c)
+        remains.healed(c)
         yield c
         c.stop()
         c.start().wait_ready()  # After all refusals the cluster serves what it held.
