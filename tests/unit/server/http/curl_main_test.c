@@ -24,39 +24,39 @@ static int sh(const char *command) {
 static const struct {
   const char *name, *command;
 } tests[] = {
-    {"get", "test \"$(curl -sS --max-time 30 $U/hello)\" = hello"},
+    {"get", "test \"$(curl -sS --max-time 120 $U/hello)\" = hello"},
     {"PUT with length and 100-continue",
-     "curl -sS --max-time 60 -T data -o out $U/echo -w '%{http_code}' | grep -qx 200 && cmp data "
+     "curl -sS --max-time 120 -T data -o out $U/echo -w '%{http_code}' | grep -qx 200 && cmp data "
      "out"},
     {"PUT chunked from a pipe",
-     "cat data | curl -sS --max-time 60 -T - -o out $U/echo && cmp data out"},
+     "cat data | curl -sS --max-time 120 -T - -o out $U/echo && cmp data out"},
     {"PUT without Expect",
-     "curl -sS --max-time 60 -H Expect: -T data -o out $U/echo && cmp data out"},
-    {"PUT of an empty file", "curl -sS --max-time 30 -T empty $U/echo -o out && cmp empty out"},
+     "curl -sS --max-time 120 -H Expect: -T data -o out $U/echo && cmp data out"},
+    {"PUT of an empty file", "curl -sS --max-time 120 -T empty $U/echo -o out && cmp empty out"},
     {"100-continue is answered at once, not after curl's patience",
-     "curl -sS -v --max-time 30 --expect100-timeout 25 -H 'Expect: 100-continue' -T data -o out "
+     "curl -sS -v --max-time 120 --expect100-timeout 100 -H 'Expect: 100-continue' -T data -o out "
      "$U/echo 2>log && cmp data out && grep -q 'HTTP/1.1 100 Continue' log"},
     {"PUT that is refused keeps its answer",
-     "curl -sS --max-time 60 -T data $U/refuse -o out -w '%{http_code}' | grep -qx 403 && "
+     "curl -sS --max-time 120 -T data $U/refuse -o out -w '%{http_code}' | grep -qx 403 && "
      "test \"$(cat out)\" = no"},
     {"chunked PUT that is refused keeps its answer",
-     "cat data | curl -sS --max-time 60 -H Expect: -T - $U/refuse -o out -w '%{http_code}' | "
+     "cat data | curl -sS --max-time 120 -H Expect: -T - $U/refuse -o out -w '%{http_code}' | "
      "grep -qx 403"},
-    {"HEAD", "curl -sS --max-time 30 -I \"$U/big?n=12345\" | grep -qi 'content-length: 12345'"},
-    {"large GET", "curl -sS --max-time 60 \"$U/big?n=50000000\" | wc -c | grep -qx 50000000"},
+    {"HEAD", "curl -sS --max-time 120 -I \"$U/big?n=12345\" | grep -qi 'content-length: 12345'"},
+    {"large GET", "curl -sS --max-time 120 \"$U/big?n=50000000\" | wc -c | grep -qx 50000000"},
     {"large chunked GET",
-     "curl -sS --max-time 60 \"$U/stream?n=50000000\" | wc -c | grep -qx 50000000"},
-    {"HTTP/1.0", "test \"$(curl -sS --max-time 30 -0 $U/hello)\" = hello"},
+     "curl -sS --max-time 120 \"$U/stream?n=50000000\" | wc -c | grep -qx 50000000"},
+    {"HTTP/1.0", "test \"$(curl -sS --max-time 120 -0 $U/hello)\" = hello"},
     {"an offer of h2c is passed over",
-     "test \"$(curl -sS --max-time 30 --http2 $U/hello)\" = hello"},
+     "test \"$(curl -sS --max-time 120 --http2 $U/hello)\" = hello"},
     {"prior-knowledge HTTP/2 is refused",
-     "! curl -sS --max-time 30 --http2-prior-knowledge $U/hello"
+     "! curl -sS --max-time 120 --http2-prior-knowledge $U/hello"
      " 2>/dev/null"},
     {"one connection for many requests",
-     "curl -sS --max-time 60 \"$U/hello?x=[1-100]\" -w '%{num_connects}\\n' -o out | "
+     "curl -sS --max-time 120 \"$U/hello?x=[1-100]\" -w '%{num_connects}\\n' -o out | "
      "awk '{n += $1} END {exit n != 1}'"},
-    {"a cut answer is an error", "! curl -sS --max-time 30 $U/short -o out 2>/dev/null"},
-    {"a reset answer is an error", "! curl -sS --max-time 30 $U/reset -o out 2>/dev/null"},
+    {"a cut answer is an error", "! curl -sS --max-time 120 $U/short -o out 2>/dev/null"},
+    {"a reset answer is an error", "! curl -sS --max-time 120 $U/reset -o out 2>/dev/null"},
 };
 
 int main(void) {

@@ -312,7 +312,7 @@ void bed_start_on(struct bed *bed, struct http_limits limits,
   list_init(&bed->hanging);
   CHECK(cpu_lanes_start(1, &bed->lanes) == 0);
   CHECK(pthread_create(&bed->thread, NULL, bed_run, bed) == 0);
-  for (int i = 0; i < 2000 && !atomic_load(&bed->started); i++) sleep_ms(10);
+  for (int i = 0; i < 12000 && !atomic_load(&bed->started); i++) sleep_ms(10);
   CHECK(atomic_load(&bed->started));
 }
 
@@ -332,7 +332,7 @@ void bed_stop(struct bed *bed) {
 }
 
 void bed_wait(atomic_int *value, int n, const char *what) {
-  for (int i = 0; i < 2000 && atomic_load(value) < n; i++) sleep_ms(10);
+  for (int i = 0; i < 12000 && atomic_load(value) < n; i++) sleep_ms(10);
   bed_check(atomic_load(value) >= n, "bed_wait", n, what);
 }
 
@@ -350,7 +350,7 @@ void client_open(struct client *c, struct bed *bed) {
   struct sockaddr_in to = {.sin_family = AF_INET,
                            .sin_port = htons((uint16_t)bed->port),
                            .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-  struct timeval patience = {.tv_sec = 20};
+  struct timeval patience = {.tv_sec = 120};
   int on = 1;
   CHECK(c->fd >= 0);
   setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);

@@ -50,7 +50,7 @@ void bed_start_on(struct bed *bed, struct http_limits limits,
 void bed_stop(struct bed *bed);
 void bed_want(struct bed *bed, enum bed_want want);
 struct http_stats bed_stats(struct bed *bed);
-/* Waits until *value is at least n; ends the process after 20 s. */
+/* Waits until *value is at least n; ends the process after two minutes. */
 void bed_wait(atomic_int *value, int n, const char *what);
 uint8_t bed_byte(uint64_t offset);
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "tests/unit/server/http/http_bed.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 
 #define PUT_CHUNKED "PUT /echo?r=2 HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
 
@@ -426,6 +427,7 @@ static const struct {
 };
 
 int main(void) {
+  idle_clock_start();
   bed_start(&bed, bed_limits());
   for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
     printf("http: %s\n", tests[i].name);

@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
 #include "tests/unit/server/http/http_bed.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 
 #define GET_HANG "GET /hang HTTP/1.1\r\nHost: h\r\n\r\n"
 
@@ -74,7 +74,7 @@ static void death_in_the_body(void) {
       client_kill(&c);
     else
       client_close(&c);
-    for (int k = 0; k < 2000 && atomic_load(&bed.body_err) == 0; k++) usleep(10000);
+    for (int k = 0; k < 2000 && atomic_load(&bed.body_err) == 0; k++) idle_clock_sleep(10);
     CHECK(atomic_load(&bed.body_err) == ERR_CLIENT_GONE);
     bed_stop(&bed);
   }
@@ -92,7 +92,7 @@ static void death_in_the_answer(void) {
     client_say(&c, heads[i]);
     CHECK(recv(c.fd, some, sizeof some, 0) > 0);
     client_kill(&c);
-    for (int k = 0; k < 2000 && atomic_load(&bed.sink_err) == 0; k++) usleep(10000);
+    for (int k = 0; k < 2000 && atomic_load(&bed.sink_err) == 0; k++) idle_clock_sleep(10);
     CHECK(atomic_load(&bed.sink_err) == ERR_CLIENT_GONE);
     bed_stop(&bed);
   }
@@ -149,7 +149,7 @@ static void body_timeout(void) {
   client_open(&c, &bed);
   client_say(&c, "PUT /hang HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\n");
   bed_wait(&bed.hung, 1, "the request");
-  usleep(900000);
+  idle_clock_sleep(900);
   bed_want(&bed, BED_RELEASE);
   client_say(&c, "abc");
   expect_text(&c, 200, "released");
@@ -157,28 +157,16 @@ static void body_timeout(void) {
   bed_stop(&bed);
 }
 
-static uint64_t now_ms(void) {
-  struct timespec t;
-  clock_gettime(CLOCK_MONOTONIC, &t);
-  return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 #define DAWDLE_LIMIT_MS 2000
+#define DAWDLE_PAUSE_MS 50
 
-/* Reads slowly for three times the limit. False: this thread was not run for so long that the
- * server may have been right to give up. */
-static bool dawdle(struct client *c) {
+/* Reads slowly for three times the limit. */
+static void dawdle(struct client *c) {
   static uint8_t piece[100000];
-  uint64_t start = now_ms(), last = start;
-  while (last - start < 3 * DAWDLE_LIMIT_MS) {
-    ssize_t n = recv(c->fd, piece, sizeof piece, 0);
-    uint64_t now = now_ms();
-    if (now - last > DAWDLE_LIMIT_MS / 2) return false;
-    CHECK(n > 0);
-    last = now;
-    usleep(50000);
+  for (unsigned ms = 0; ms < 3 * DAWDLE_LIMIT_MS; ms += DAWDLE_PAUSE_MS) {
+    CHECK(recv(c->fd, piece, sizeof piece, 0) > 0);
+    idle_clock_sleep(DAWDLE_PAUSE_MS);
   }
-  return true;
 }
 
 /* A client that reads nothing is cut off; one that reads slowly is not. */
@@ -190,22 +178,18 @@ static void slow_readers(void) {
   bed_start(&bed, limits);
   client_open(&c, &bed);
   client_say(&c, "GET /big?n=100000000 HTTP/1.1\r\nHost: h\r\n\r\n");
-  for (int k = 0; k < 2000 && atomic_load(&bed.sink_err) == 0; k++) usleep(10000);
+  for (int k = 0; k < 2000 && atomic_load(&bed.sink_err) == 0; k++) idle_clock_sleep(10);
   CHECK(atomic_load(&bed.sink_err) == ERR_TIMEOUT);
   client_close(&c);
 
-  bool whole = false;
-  for (int attempt = 0; attempt < 5 && !whole; attempt++) {
-    atomic_store(&bed.sink_err, 0);
-    client_open(&c, &bed);
-    int small = 65536;
-    setsockopt(c.fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
-    client_say(&c, "GET /big?n=100000000 HTTP/1.1\r\nHost: h\r\n\r\n");
-    whole = dawdle(&c);
-    if (whole) CHECK(atomic_load(&bed.sink_err) == 0);
-    client_kill(&c);
-  }
-  CHECK(whole);
+  atomic_store(&bed.sink_err, 0);
+  client_open(&c, &bed);
+  int small = 65536;
+  setsockopt(c.fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
+  client_say(&c, "GET /big?n=100000000 HTTP/1.1\r\nHost: h\r\n\r\n");
+  dawdle(&c);
+  CHECK(atomic_load(&bed.sink_err) == 0);
+  client_kill(&c);
   bed_stop(&bed);
 }
 
@@ -224,7 +208,7 @@ static void cancelled_reads(void) {
   atomic_store(&bed.body_err, 0);
   client_say(&c, "PUT /impatient HTTP/1.1\r\nHost: h\r\nContent-Length: 6\r\n\r\nabc");
   expect_text(&c, 200, "enough");
-  for (int k = 0; k < 2000 && atomic_load(&bed.body_err) == 0; k++) usleep(10000);
+  for (int k = 0; k < 2000 && atomic_load(&bed.body_err) == 0; k++) idle_clock_sleep(10);
   CHECK(atomic_load(&bed.body_err) == ERR_CANCELLED);
   client_say(&c, "defGET /hello HTTP/1.1\r\nHost: h\r\n\r\n");
   expect_text(&c, 200, "hello");
@@ -280,7 +264,7 @@ static void drain(void) {
   CHECK(atomic_load(&bed.hung) == 1);
   client_close(&idle);
   client_close(&busy);
-  for (int k = 0; k < 2000 && !atomic_load(&bed.drained); k++) usleep(10000);
+  for (int k = 0; k < 2000 && !atomic_load(&bed.drained); k++) idle_clock_sleep(10);
   CHECK(atomic_load(&bed.drained));
   bed_stop(&bed);
 }
@@ -296,7 +280,7 @@ static void abort_all(void) {
   bed_wait(&bed.handled, 3, "the requests");
   bed_want(&bed, BED_DRAIN);
   bed_want(&bed, BED_ABORT);
-  for (int k = 0; k < 2000 && !atomic_load(&bed.drained); k++) usleep(10000);
+  for (int k = 0; k < 2000 && !atomic_load(&bed.drained); k++) idle_clock_sleep(10);
   CHECK(atomic_load(&bed.drained));
   CHECK(atomic_load(&bed.gone) == 1);
   CHECK(atomic_load(&bed.body_err) == ERR_CLIENT_GONE);
@@ -340,6 +324,7 @@ static const struct {
 };
 
 int main(void) {
+  idle_clock_start();
   for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
     printf("http life: %s\n", tests[i].name);
     fflush(stdout);

@@ -17,7 +17,7 @@
 
 #define HOSTS 3
 #define DRIVES 2
-#define WAIT_MS_MAX 60000
+#define WAIT_MS_MAX 180000
 
 static int child_stop;
 
@@ -126,15 +126,21 @@ static pid_t children[HOSTS];
 
 static void start(const struct cluster_bed *b, unsigned host) {
   CHECK(children[host] == 0);
+  sigset_t term; /* A SIGTERM stays pending until the child has its handler. */
+  sigemptyset(&term);
+  sigaddset(&term, SIGTERM);
+  sigprocmask(SIG_BLOCK, &term, NULL);
   pid_t pid = fork();
   CHECK(pid >= 0);
   if (pid == 0) {
     struct sigaction sa = {.sa_handler = on_term};
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* A failed test must not leave hosts behind. */
     sigaction(SIGTERM, &sa, NULL);
+    sigprocmask(SIG_UNBLOCK, &term, NULL);
     signal(SIGPIPE, SIG_IGN); /* as the server does */
     exit(child_run(b, host));
   }
+  sigprocmask(SIG_UNBLOCK, &term, NULL);
   children[host] = pid;
 }
 

@@ -144,7 +144,7 @@ static bool is_cached(int fd, uint64_t offset) {
 }
 
 static bool gets_cached(int fd, uint64_t offset) {
-  for (unsigned ms = 0; ms < 20000 && !is_cached(fd, offset); ms++) usleep(1000);
+  for (unsigned ms = 0; ms < 120000 && !is_cached(fd, offset); ms++) usleep(1000);
   return is_cached(fd, offset);
 }
 

@@ -11,6 +11,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define THREADS 4
@@ -397,6 +398,7 @@ static void check_cold(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   setvbuf(stdout, NULL, _IOLBF, 0);
   log_setup(LOG_ERROR, NULL);
   check_many_threads();

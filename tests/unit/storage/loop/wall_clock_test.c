@@ -82,13 +82,18 @@ Test(wall_clock, two_hosts_within_trust_take_each_others_stamps) {
   cr_assert(2 * CLOCKS_TRUST_MS <= VERSION_FUTURE_MS_MAX);
 }
 
+static bool shows_own_clock(void) {
+  const uint64_t before = wall_clock_own_ms(), shown = wall_clock_ms();
+  return before <= shown && shown <= wall_clock_own_ms();
+}
+
 /* Our clock is right and all others are an hour ahead: the process follows them, at once. */
 Test(wall_clock, what_is_heard_counts) {
   uint64_t own = wall_clock_own_ms();
-  cr_assert_lt(wall_clock_ms() - own, 1000);
+  cr_assert(shows_own_clock());
   heard(1, 0); /* nonsense */
   heard(2, UINT64_MAX);
-  cr_assert_lt(wall_clock_ms() - own, 1000);
+  cr_assert(shows_own_clock());
   for (unsigned i = 0; i < 3; i++) heard(i, own + (uint64_t)HOUR_MS);
   cr_assert_geq(wall_clock_ms(), own + (uint64_t)HOUR_MS - 1000);
   cr_assert_lt(wall_clock_own_ms(), own + 60000, "what we tell others stays ours");

@@ -9,6 +9,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/loop/listen.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/net/toy_host.h"
 
 #define TEST(name) printf("%s\n", name), fflush(stdout)
@@ -321,7 +322,7 @@ static void test_memory_is_bounded(struct toy_host *n) {
   toy_hold(toy, true);
   CHECK(pthread_create(&thread, NULL, send_stages, &s) == 0);
   CHECK(toy_wait(&toy->counts.in_flight, fit));
-  usleep(200000);
+  idle_clock_sleep(200);
   CHECK(toy_get(&toy->counts.in_flight) == fit); /* not one more */
   struct raw other = shaken(n);                  /* what needs no buffer goes on */
   raw_frame(&other, FRAME_PING, 0, (struct slice){0}, (struct slice){0});
@@ -349,7 +350,7 @@ static void test_calls_are_bounded(struct toy_host *n) {
   toy_hold(toy, true);
   for (uint32_t i = 0; i < 600; i++) send_request(&r, i, 2, &req);
   CHECK(toy_wait(&toy->counts.in_flight, 256));
-  usleep(100000);
+  idle_clock_sleep(100);
   CHECK(toy_get(&toy->counts.in_flight) == 256);
   toy_hold(toy, false);
   bool seen[600] = {false};
@@ -405,7 +406,7 @@ static void test_strangers_are_bounded(struct toy_host *n) {
     if (err == 0) break;
     CHECK(tries < 1000);
     raw_close(&good);
-    usleep(5000);
+    idle_clock_sleep(5);
   }
   raw_close(&good);
 }
@@ -424,7 +425,7 @@ static void test_a_peer_that_does_not_read(struct toy_host *n) {
   bool dead = false;
   for (unsigned i = 0; i < 400 && !dead; i++) { /* the write's deadline is ten seconds */
     CHECK(ask(&other, i, 2, &small_read) == 0);
-    usleep(50000);
+    idle_clock_sleep(50);
     int so_error = 0;
     socklen_t len = sizeof so_error;
     CHECK(getsockopt(r.fd, SOL_SOCKET, SO_ERROR, &so_error, &len) == 0);
@@ -536,6 +537,7 @@ static void test_refusals(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   static struct toy_host n;
   bed_map(&client_map, 0, NULL, NULL);
   bed_policy_open(&client_policy, &client_map, "s3cret");

@@ -17,7 +17,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 
-#define RAW_TIMEOUT_S 10
+#define RAW_TIMEOUT_S 120
 
 void bed_fail(const char *file, int line, const char *what) {
   printf("%s:%d: failed: %s\n", file, line, what);

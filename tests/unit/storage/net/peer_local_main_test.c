@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/peer_local.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 
 #define CHECK(cond)                                                      \
   do {                                                                   \
@@ -351,6 +352,7 @@ static void test_cold_page(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   test_cold_page();
   test_warm();
   test_many_calls();

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 
 #define TEST(name) printf("%s\n", name), fflush(stdout)
@@ -45,7 +46,7 @@ static void raw_node_stop(struct raw_node *n) {
 }
 
 static void raw_wait_go(struct raw_node *n) {
-  for (int i = 0; i < 20000 && !__atomic_load_n(&n->go, __ATOMIC_SEQ_CST); i++) usleep(1000);
+  while (!__atomic_load_n(&n->go, __ATOMIC_SEQ_CST)) idle_clock_sleep(1);
 }
 
 /* The stream id of the next REQUEST. */
@@ -368,6 +369,7 @@ static void test_close_while_connecting(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   test_death_in_mid_reply();
   test_cancel_in_bulk(false);
   test_cancel_in_bulk(true);

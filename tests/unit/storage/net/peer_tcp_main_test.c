@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
 
@@ -151,7 +152,7 @@ static void test_deadline_and_cancel(struct client *c, struct toy_host *n) {
   ask(c, &b, 2, &req); /* while the drive has it */
   for (uint64_t end = uv_hrtime() + WAIT_NS; toy_get(&toy->counts.in_flight) == 0;) {
     CHECK(uv_hrtime() < end);
-    uv_run(&c->loop, UV_RUN_NOWAIT);
+    run_for(c, 1);
   }
   peer_cancel(&b.call);
   run_until(c, &b.done);
@@ -162,7 +163,7 @@ static void test_deadline_and_cancel(struct client *c, struct toy_host *n) {
   CHECK(toy_wait(&toy->counts.in_flight, 0));
 
   ask(c, &d, 2, &req); /* answered while the loop rests: then cancel comes late or wins, once */
-  usleep(100000);
+  idle_clock_sleep(100);
   peer_cancel(&d.call);
   run_until(c, &d.done);
   CHECK(d.done_count == 1);
@@ -330,6 +331,7 @@ static void test_refusals(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   test_real_server(CONFIG_AUTO);
   test_real_server(CONFIG_ON);
   test_comes_back();

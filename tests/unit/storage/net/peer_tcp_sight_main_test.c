@@ -6,6 +6,7 @@
 #include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
 #include "storage/protocol/level.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
 
@@ -168,6 +169,7 @@ static void test_close_ends_a_waiting_call(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   signal(SIGPIPE, SIG_IGN); /* as the server does */
   test_replaced_disk_is_down_before_the_next_pong();
   test_greeting_ends_the_pause();

@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/resolver.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
 
@@ -174,6 +175,7 @@ static void release_all(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   resolver_use(ns_lookup);
   test_answers();
   test_asks_anew();

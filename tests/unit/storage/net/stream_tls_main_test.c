@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/stream_tls.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
 
@@ -141,6 +142,7 @@ static void test_auto_serves_an_older_host(void) {
 }
 
 int main(void) {
+  idle_clock_start();
   signal(SIGPIPE, SIG_IGN); /* as the server does */
   test_addresses();
   stages_fill();

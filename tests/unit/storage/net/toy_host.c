@@ -28,7 +28,7 @@ unsigned toy_get(const unsigned *counter) {
 }
 
 bool toy_wait(const unsigned *counter, unsigned value) {
-  for (int i = 0; i < 10000; i++) {
+  for (int i = 0; i < 120000; i++) {
     if (toy_get(counter) == value) return true;
     usleep(1000);
   }

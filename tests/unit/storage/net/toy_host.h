@@ -59,7 +59,7 @@ void toy_host_stop(struct toy_host *n);
 
 void toy_hold(struct toy *t, bool hold);
 unsigned toy_get(const unsigned *counter);
-/* Waits (at most ten seconds) until the counter is `value`. */
+/* Waits (at most two minutes) until the counter is `value`. */
 bool toy_wait(const unsigned *counter, unsigned value);
 
 #endif

@@ -20,6 +20,7 @@
 #include "config/base/bytes.h"
 #include "storage/drive/store/logged_state.h"
 #include "storage/drive/store/store_files.h"
+#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define CHECK BED_CHECK
@@ -169,7 +170,8 @@ static void disk_cut(void) {
     memcpy(left, f->synced, len);
     for (size_t at = 0; at < len; at += SECTOR_BYTES)
       if (draw(8) < kept_in_8) memcpy(left + at, f->written + at, MIN(len - at, SECTOR_BYTES));
-    int fd = file_open(&after_cut, i, O_WRONLY | O_CREAT | O_TRUNC);
+    int fd = file_open(&after_cut, i, O_WRONLY | O_CREAT); /* O_TRUNC would free every page. */
+    CHECK(ftruncate(fd, (off_t)len) == 0);
     CHECK(write(fd, left, len) == (ssize_t)len && close(fd) == 0);
   }
   disk.cuts++;
@@ -553,7 +555,7 @@ static void an_idle_index_empties_its_log(void) {
     CHECK(waited_ms < 60000 && store_begin(store, false, &txn) == 0);
     layered = txn->store == store;
     store_abort(txn);
-    usleep(20000);
+    idle_clock_sleep(20);
   }
   CHECK(transact(store, LOGGED) == 0); /* The ring begins anew. */
   store->ops->close(store);
@@ -581,6 +583,7 @@ static void overwrites_leave_no_keys_to_step_over(void) {
 }
 
 int main(int argc, char **argv) {
+  idle_clock_start();
   if (argc > 1) seed = strtoull(argv[1], NULL, 10);
   for (size_t i = 0; i < sizeof noise; i++) noise[i] = (uint8_t)draw(256);
   damage_is_no_end();

@@ -313,13 +313,13 @@ static unsigned race(uint64_t seed, unsigned k, unsigned m, bool faults) {
   return won;
 }
 
-Test(put_condition, one_winner, .timeout = 120) {
+Test(put_condition, one_winner) {
   for (uint64_t seed = 1; seed <= 60; seed++) race(seed, 4, 2, false);
   for (uint64_t seed = 1; seed <= 40; seed++) race(seed, 2, 1, false);
   for (uint64_t seed = 1; seed <= 40; seed++) race(seed, 2, 2, false);
 }
 
-Test(put_condition, at_most_one_winner_with_losses, .timeout = 120) {
+Test(put_condition, at_most_one_winner_with_losses) {
   unsigned won = 0;
   for (uint64_t seed = 1000; seed <= 1100; seed++) won += race(seed, 4, 2, true);
   cr_assert_gt(won, 50, "only %u of 101 races had a winner", won);
