@@ -16,18 +16,26 @@ static void *copy_of(const void *data, size_t len) {
   return p;
 }
 
-static int key_order(const struct fake_key *k, const struct id128 *bucket, struct slice key) {
+static int key_order(struct list *link, const struct id128 *bucket, struct slice key) {
+  const struct fake_key *k = container_of(link, struct fake_key, link);
   int c = memcmp(k->bucket.bytes, bucket->bytes, sizeof bucket->bytes);
   return c != 0 ? c : slice_cmp(slice_of(k->key, k->len), key);
 }
 
+/* Returns the first key that is not below this one, or the head of the list. */
+static struct list *key_seek(struct fake_drive *d, const struct id128 *bucket, struct slice key) {
+  struct list *at = d->last_seek;
+  while (at->prev != &d->keys && key_order(at->prev, bucket, key) >= 0) at = at->prev;
+  while (at != &d->keys && key_order(at, bucket, key) < 0) at = at->next;
+  d->last_seek = at;
+  return at;
+}
+
 struct fake_key *fake_drive_key(struct fake_drive *d, const struct id128 *bucket,
                                 struct slice key) {
-  list_foreach(it, &d->keys) {
-    struct fake_key *k = container_of(it, struct fake_key, link);
-    if (key_order(k, bucket, key) == 0) return k;
-  }
-  return NULL;
+  struct list *at = key_seek(d, bucket, key);
+  if (at == &d->keys || key_order(at, bucket, key) != 0) return NULL;
+  return container_of(at, struct fake_key, link);
 }
 
 static struct fake_key *key_make(struct fake_drive *d, const struct peer_request *req) {
@@ -41,11 +49,7 @@ static struct fake_key *key_make(struct fake_drive *d, const struct peer_request
   k->pool = req->pool;
   k->partition = req->partition;
   list_init(&k->rows);
-  struct list *at = d->keys.next;
-  while (at != &d->keys &&
-         key_order(container_of(at, struct fake_key, link), &req->bucket, req->key) < 0)
-    at = at->next;
-  list_push_back(at, &k->link);
+  list_push_back(key_seek(d, &req->bucket, req->key), &k->link);
   return k;
 }
 
@@ -501,6 +505,7 @@ void fake_drive_open(struct fake_drive *d, struct fake_bed *bed, unsigned index)
   d->index = index;
   d->epoch = PLACEMENT_EPOCH_FIRST;
   list_init(&d->keys);
+  d->last_seek = &d->keys;
   list_init(&d->blobs);
   list_init(&d->buckets);
   list_init(&d->heals);

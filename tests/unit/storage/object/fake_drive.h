@@ -73,6 +73,7 @@ struct fake_drive {
   uint64_t inline_max_bytes;
   bool full; /* refuses new data: ERR_NO_SPACE */
   struct list keys, blobs, buckets, heals;
+  struct list *last_seek;                /* in `keys`; the next search starts here */
   struct version *floors[MAP_POOLS_MAX]; /* by partition; made when first raised */
 };
 

@@ -244,6 +244,10 @@ STANDS_FOR("fdatasync", int, own_fdatasync, (int fd)) {
   struct file *f = call_begin(fd);
   return f ? (int)call_end(f, true, 0) : 0;
 }
+/* Space that is only reserved is invisible here, and reserving it at each start is slow. */
+STANDS_FOR("fallocate", int, own_fallocate, (int fd, int mode, off_t offset, off_t len)) {
+  return mode == FALLOC_FL_KEEP_SIZE ? 0 : (int)syscall(SYS_fallocate, fd, mode, offset, len);
+}
 STANDS_FOR("fsync", int, own_fsync, (int fd)) {
   return own_fdatasync(fd);
 }
