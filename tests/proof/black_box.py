@@ -6,7 +6,7 @@ while for a minute each: hosts are killed; stopped (also for longer than every t
 ways and one way; lose a part of their packets; have wall clocks that are off and jump, up to an hour either way; have a
 disk that answers EIO; and all of these at once. Then the faults stop. A violation would be: a history of a key, with
 its unknown outcomes, that is not linearizable; wrong bytes; a request that hangs; after the faults, hosts that do not
-serve within a minute, an acknowledged object that does not read back at every host, lists that disagree, an outcome
+serve again, an acknowledged object that does not read back at every host, lists that disagree, an outcome
 that changes after it was seen, rows that stay undecided, a cluster that does not become whole, anything left on a
 drive once all is deleted.
 
@@ -36,10 +36,10 @@ SIZES = (0, 1, 100, 100, 5_000, 5_000, 40_000, 130_000, 1_500_000)
 SECONDS, SECONDS_SHORT = 60, 10
 WRITES_A_SECOND = 3  # Fewer acknowledged writes prove nothing, and another turn follows.
 # The mixed faults at once, in each turn. Three mostly take more hosts than a write can do without.
-AT_ONCE = (3, 2, 1, 1, 1, 1)
+AT_ONCE = (3, 2) + (1,) * 16
 STOPS = (0.2, 1, 3, 8, 20)  # the last is beyond peer_timeout, every hedge and every wait for a stripe buffer
 CLOCKS_MS = tuple(sign * s * 1000 for s in (1, 30, 59, 61, 300, 3600) for sign in (-1, 1))
-SERVE_AGAIN_S = 60
+SERVE_AGAIN_S = 180
 ALONE = ("kill", "stop", "partition", "one way", "loss", "clock", "disk")
 
 

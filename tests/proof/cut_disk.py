@@ -24,7 +24,7 @@ SIZES = {"ext4": 192 << 20, "xfs": 320 << 20}
 MAKE = {"ext4": ["mkfs.ext4", "-q", "-F", "-m", "0", "-b", "4096"], "xfs": ["mkfs.xfs", "-q", "-f"]}
 CHECK = {"ext4": ["e2fsck", "-f", "-n"], "xfs": ["xfs_repair", "-n"]}
 CLONE_NEWNS, MS_REC, MS_PRIVATE, MS_NOATIME = 0x00020000, 0x4000, 1 << 18, 1024
-UNMOUNT_S = 20
+UNMOUNT_S = 120
 
 libc = ctypes.CDLL(None, use_errno=True)
 

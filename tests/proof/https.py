@@ -28,9 +28,9 @@ OVERFLOW_MAX = 64  # connections beyond that which a loop keeps for their 503
 HANDSHAKE_KIB_MAX = 256  # OpenSSL takes a hello of up to 128 KiB.
 
 
-def load(c, context, number, stop):
-    """Writes and reads back. Odd numbers connect anew each time. Returns its requests and the certificates seen."""
-    requests, seen = 0, set()
+def load(c, context, number, stop, seen):
+    """Writes and reads back. Odd numbers connect anew each time. Adds certificates to `seen`; returns its requests."""
+    requests = 0
     while not stop.is_set():
         with TlsWire(c.hosts[0].s3_port, context) as w:
             seen.add(w.sock.getpeercert(True))
@@ -43,7 +43,7 @@ def load(c, context, number, stop):
                 requests += 2
                 if number % 2:
                     break
-    return requests, seen
+    return requests
 
 
 def change(c, pair, turn):
@@ -64,15 +64,17 @@ def changes_under_load(directory, count):
     with running("1 host", tls=True) as c, concurrent.futures.ThreadPoolExecutor(8) as pool:
         c.make_bucket("load")
         contexts = [client(c.ca_file, *(p.cert for p in pairs), version=v) for v in VERSIONS]
-        clients = [pool.submit(load, c, contexts[i // 4], i, stop) for i in range(8)]
+        seen = [set() for _ in range(8)]
+        clients = [pool.submit(load, c, contexts[i // 4], i, stop, seen[i]) for i in range(8)]
         try:
+            eventually("every client is connected", lambda: all(seen))
             for turn, pair in enumerate(pairs):
                 change(c, pair, turn)
+            eventually("the load sees a change", lambda: all(len(s) > 1 for s in seen[1::2]))
         finally:
             stop.set()
-        results = [f.result() for f in clients]
-    assert all(len(seen) > 1 for _, seen in results[1::2]), "the load saw no change"
-    return sum(requests for requests, _ in results)
+            requests = sum(f.result() for f in clients)
+    return requests
 
 
 def descriptors(host):
@@ -97,7 +99,7 @@ def slow_handshakes(host, hello, idle):
     """Holds more connections than the host allows until it has closed them. Returns its peak descriptors and KiB."""
     record = b"\x16\x03\x01\x40\x00"
     huge = record + b"\x01\x02\x00\x00" + bytes(16380) + (record + bytes(16384)) * 6 + record
-    wires, peaks, end = [], (0, 0), time.monotonic() + 30
+    wires, peaks, end = [], (0, 0), time.monotonic() + 120
     for data in itertools.islice(itertools.cycle((b"", hello[:10], hello, huge)), 2 * CONNECTIONS_MAX):
         with contextlib.suppress(ConnectionResetError):
             wires.append((Wire(host.s3_port), data))
@@ -116,7 +118,8 @@ def slow_handshakes(host, hello, idle):
 
 def bad_handshakes(rounds):
     began = time.monotonic()
-    with running("1 host", tls=True, server=f"workers: 1\nconnections_max: {CONNECTIONS_MAX}\nheader_timeout: 2s") as c:
+    server = f"workers: 1\nconnections_max: {CONNECTIONS_MAX}\nheader_timeout: 10s\nidle_timeout: 10m"
+    with running("1 host", tls=True, server=server) as c:
         host, hello, cut, peaks = c.hosts[0], client_hello(), 0, []
         good = TlsWire(host.s3_port, c.trust())
         idle, before = descriptors(host), memory_kib(host)

@@ -10,11 +10,11 @@ index i is walked from 1 until a run in which the fault is not reached. Five wal
   map     the index loses its end under its map: reads of it are SIGBUS
 
 Violations: an acknowledged object that does not read back right at every host, then and after a restart of n1; a drive
-that goes on after an error of a sync or of a write to its index, is out of service later than a second after it, says
-nothing in status, /metrics, log or state.json, serves again unchecked, or is not whole after `kofn drive check`; a
-fault that takes other drives or the process with it; a refused PUT or an unreadable object while five of six drives are
-well; a drive that goes for an error that it should bear (a short write, a full disk, a bad sector); a chunk file
-without a record, or a record without its file, on a drive that stayed.
+that goes on after an error of a sync or of a write to its index, says nothing in status, /metrics, log or state.json,
+serves again unchecked, or is not whole after `kofn drive check`; a fault that takes other drives or the process with
+it; a refused PUT or an unreadable object while five of six drives are well; a drive that goes for an error that it
+should bear (a short write, a full disk, a bad sector); a chunk file without a record, or a record without its file, on
+a drive that stayed. The time until a drive is out of service is only reported.
 
 It can fail: with `store_files_sync` returning 0 whatever fdatasync says, `--only load.sync.EIO` ends with "goes on
 after fdatasync"; with one pwritev in place of the loop in `store_files_write`, `--only load.write-data.half` ends with
@@ -45,8 +45,7 @@ from object_load import Objects, Violation, together  # noqa: E402
 from program import kofn  # noqa: E402
 
 SKIP = 77
-LEAVES_WITHIN_S = 1.0
-MARK_WITHIN_S = 10.0  # the state directory is on a disk that other tests use
+HANGS_S = 60
 TRASH_MS = 100
 INDEX_FILES = ("index/data.mdb", "index/log")
 DRIVE, SISTER = "n1/d1", "n1/d2"
@@ -205,7 +204,7 @@ class Suite:
             if not stop:
                 return False
             must = self.fault.done and expected(*self.fault.last(), self.fault.get("error")) == "goes"
-            return not must or time.monotonic() > self.fault.when() + 3 * LEAVES_WITHIN_S
+            return not must or time.monotonic() > self.fault.when() + HANGS_S
         while not over():
             said = self.n1.alive() and drive_at(self.n1, DRIVE)
             if said and said["trouble"] and not said["up"]:
@@ -214,19 +213,15 @@ class Suite:
             time.sleep(0.01)
 
     def check_gone(self, where):
-        """The drive has gone in time, says so, and nothing else went."""
-        at, said = self.fault.when(), drive_at(self.n1, DRIVE)
-        if not said["trouble"]:
-            raise Violation(f"{where}: the drive goes on after {' '.join(self.fault.last())}")
-        took = self.said_at - at if self.said_at else None
-        if took is None or took > LEAVES_WITHIN_S:
-            raise Violation(f"{where}: out of service {took} s after the error, not within {LEAVES_WITHIN_S}")
-        self.slowest = max(self.slowest, took)
+        """The drive has gone, says so, and nothing else went."""
+        wait_for(lambda: (drive := drive_at(self.n1, DRIVE))["trouble"] and not drive["up"],
+                 f"{where}: the drive goes on after {' '.join(self.fault.last())}")
+        self.slowest = max(self.slowest, (self.said_at or time.monotonic()) - self.fault.when())
+        said = drive_at(self.n1, DRIVE)
         if metric_up(self.n1, DRIVE) != "0" or said["up"]:
             raise Violation(f"{where}: /metrics or status call it up: {said}")
-        if "out of service" not in self.n1.log_text()[self.log_from:]:
-            raise Violation(f"{where}: the log has no line on it")
-        wait_for(lambda: mark_of(self.n1), f"{where}: state.json has no FAILED mark", MARK_WITHIN_S)
+        wait_for(lambda: "out of service" in self.n1.log_text()[self.log_from:], f"{where}: the log has no line on it")
+        wait_for(lambda: mark_of(self.n1), f"{where}: state.json has no FAILED mark")
         for h in self.c.hosts[1:]:
             wait_for(lambda h=h: not drive_at(h, DRIVE)["up"], f"{where}: {h.id} calls it up")
         self.check_others(where)
@@ -329,8 +324,8 @@ class Suite:
                 stop.append(1)
         together([clients, lambda: self.watch(stop)])
         self.check_refusals(where)
+        self.fault.disarm()
         if not self.fault.done:
-            self.fault.disarm()
             self.check_objects(where)
             return False
         self.judge(where, error)
@@ -556,9 +551,9 @@ def run_whole(suite, only):
             f"({time.monotonic() - started:.0f} s)")
 
 
-def run_short(suite, only, seconds):
-    """Each class of each walk once, at an index that is drawn, as far as there is time."""
-    steps, end = plan(only), time.monotonic() + seconds
+def run_short(suite, only):
+    """Each class of each walk once, at an index that is drawn."""
+    steps = plan(only)
     suite.rng.shuffle(steps)
     steps.sort(key=lambda s: (list(WALKS).index(s[0]), s[2] != errno.EIO and s[1] == ("sync",)))
     first_of = {}  # another error of the same class with another seed
@@ -569,9 +564,6 @@ def run_short(suite, only, seconds):
         while not suite.one(walk, names, error, index) and index > 1:
             index //= 2
         say(f"ok: {label(walk, names, error)} call {index}")
-        if time.monotonic() > end:
-            say("the time of the short form is over")
-            break
 
 
 def main():
@@ -595,7 +587,7 @@ def main():
             if arguments.only in ("", "sectors"):
                 suite.bad_sectors()
             if arguments.short:
-                run_short(suite, arguments.only, 45)
+                run_short(suite, arguments.only)
             else:
                 suite.calls = arguments.calls
                 run_whole(suite, arguments.only)

@@ -21,6 +21,7 @@ import time
 import suite
 from cluster import Cluster
 from suite import say
+from wire import eventually
 from workload import Workload
 
 BUCKET = "kills"
@@ -29,6 +30,7 @@ SLOTS, PROCESSES, THREADS = 12, 3, 3
 SIZES = (0, 1, 100, 5_000, 40_000, 130_000, 1_000_000, 1_500_000, 3_000_000, 9_000_000)
 SIZE_WEIGHTS = (2, 2, 6, 6, 6, 6, 3, 2, 1, 1)
 WRITES_BETWEEN, WAIT_S = 15, 3  # from one kill to the next: so many acknowledged writes, or so long
+WRITES_A_KILL = 3  # Fewer on average prove nothing, so the next kill waits for them however slow the machine is.
 KINDS = {"one": 60, "busiest": 20, "two": 12, "all six": 5, "one stays away": 8}
 
 
@@ -92,6 +94,8 @@ class Kills:
             if h is not self.away and not h.alive():
                 raise AssertionError(f"{h.id} ended by itself with {h.process.returncode}:\n{h.log_text()[-3000:]}")
         assert not self.w.shared.faults.value, "a client saw a violation: it says so above"
+        needed = WRITES_A_KILL * (sum(self.count.values()) + 1)
+        eventually("writes are acknowledged", lambda: self.w.shared.acknowledged.value > needed, 180)
 
     def run(self):
         total = 0
@@ -136,7 +140,6 @@ def run(arguments, directory):
         statuses = c.stop()
         assert statuses == [0] * 6, f"exit statuses after SIGTERM: {statuses}"
     acknowledged = w.shared.acknowledged.value
-    assert acknowledged > until * 3, f"{acknowledged} acknowledged writes prove nothing"
     kinds = ", ".join(f"{n} {kind}" for kind, n in kills.count.items() if n)
     unknown = sum(len([op for op in history if not op.sure]) for history in w.histories.values())
     return (f"{until} times `kill -9` under load ({kinds}: {kills.processes} processes), then all six",

@@ -40,6 +40,7 @@ import pathlib
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -69,13 +70,13 @@ CHECKPOINT_CLASSES = ("index write", "index sync", "meta page")
 SEGMENT_STEPS = ("segment create", "hole", "append", "segment sync", "directory sync", "log write", "log sync",
                  "reply", "segment unlink")  # the first hole tests the file system
 SEGMENT_STEPS_SHORT = (("segment create", False), ("directory sync", True), ("reply", False), ("segment unlink", True))
-SEGMENT_FIRES_S = 30  # These calls must come.
+SEGMENT_FIRES_S = 120  # These calls must come.
 FIRES_S = 2.5  # a call that has not come by then: cut anyway
 START_CALLS = 24
 OLD_KEYS = 15
 ROWS_CHECKED = 8
 FULL_CHECK_EVERY = 25
-EXIT_S = 20
+EXIT_S = 120
 
 
 def say(words):
@@ -468,7 +469,7 @@ def format_cuts(base, library, images, kinds, calls):
                 disk = Disk(kind, host.dir / "fs", images)
                 host.drives = [disk.path / "d1"]
                 host.drives[0].mkdir()
-                os.sync()
+                subprocess.run(["sync", "--file-system", disk.path], check=True)
                 configure(cluster, host)
                 control = CutAt(host.dir / "cut_at", disk.path, library)
                 control.arm(CLASSES, True, n, [disk.path])

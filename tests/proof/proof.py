@@ -1,4 +1,4 @@
-"""proof.py: `./run proof`: the suites that try to make kofn lose data on a real machine, one after another.
+"""proof.py: `./run proof`: the suites that try to make kofn lose data on a real machine.
 
 A suite is tests/proof/<name>.py. It is told what to test through the environment (KOFN_BIN, KOFN_SWITCHES_BIN,
 KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `--seed`, and ends with
@@ -10,6 +10,7 @@ KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `--seed`, and ends 
 `--write` puts the results into docs/evidence.md; suites that did not run now keep their item there.
 """
 import argparse
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -27,8 +28,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 SUITES = ("kills", "pulls", "power_cuts", "io_errors", "full_drive", "heal", "members", "black_box", "storms",
           "https", "tls_scan", "proxies", "alerts")
+# These mostly wait, so their short forms run beside the others. The whole forms report times, and run one at a time.
+WAITING = ("heal", "members", "https", "tls_scan", "proxies", "alerts")
 SKIPPED = 77
-LIMIT_S = {True: 600, False: 7200}  # short, whole: a suite that takes longer hangs
+LIMIT_S = {True: 1800, False: 7200}  # short, whole: a suite that takes longer hangs
 CLEANUP_S = 60
 FIELDS = ("done", "found", "seconds", "figures")
 
@@ -40,13 +43,23 @@ class Outcome:
 
 class Runner:
     def __init__(self, arguments):
-        self.arguments, self.child, self.stopped = arguments, None, False
+        self.arguments, self.children, self.stopped = arguments, [], False
 
     def stop(self, *_):
-        """SIGINT or SIGTERM: the suite that runs takes down what it put up, then we end."""
+        """SIGINT or SIGTERM: the suites that run take down what they put up, then we end."""
         self.stopped = True
-        if self.child and self.child.poll() is None:
-            self.child.terminate()
+        for child in self.children:
+            child.terminate()
+
+    def run_lane(self, suites):
+        return [self.run(suite) for suite in suites if not self.stopped]
+
+    def run_all(self, suites):
+        beside = [suite for suite in suites if self.arguments.short and suite in WAITING]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            waiting = pool.submit(self.run_lane, beside)
+            outcomes = self.run_lane([suite for suite in suites if suite not in beside]) + waiting.result()
+        return sorted(outcomes, key=lambda o: suites.index(o.suite))
 
     def run(self, suite):
         program = HERE / f"{suite}.py"
@@ -56,15 +69,16 @@ class Runner:
         if self.arguments.seed:
             command += ["--seed", self.arguments.seed]
         started = time.monotonic()
-        self.child = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors="replace")
-        limit = threading.Timer(LIMIT_S[self.arguments.short], self.out_of_time, (suite, self.child))
+        child = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors="replace")
+        self.children.append(child)
+        limit = threading.Timer(LIMIT_S[self.arguments.short], self.out_of_time, (suite, child))
         limit.daemon = True
         limit.start()
         last = ""
-        for line in self.child.stdout:
+        for line in child.stdout:
             print(f"[{suite}] {line}", end="", flush=True)
             last = line.strip() or last
-        status = self.child.wait()
+        status = child.wait()
         limit.cancel()
         return self.judge(suite, status, last, time.monotonic() - started)
 
@@ -123,12 +137,10 @@ def main():
     for name in names:
         if name not in SUITES:
             parser.error(f"there is no suite `{name}`: {', '.join(SUITES)}")
-    runner, outcomes = Runner(arguments), []
+    runner = Runner(arguments)
     for sig in (signal.SIGINT, signal.SIGTERM):
         signal.signal(sig, runner.stop)
-    for name in names:
-        if not runner.stopped:
-            outcomes.append(runner.run(name))
+    outcomes = runner.run_all(names)
     print_table(outcomes)
     for o in outcomes:
         if o.state == "skipped":

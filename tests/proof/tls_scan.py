@@ -21,8 +21,8 @@ GOOD_CIPHER = re.compile(r"(TLS_|ECDHE-).*(GCM|POLY1305)")  # forward secrecy, a
 
 
 def scan(port):
-    done = subprocess.run(["sslscan", "--xml=-", "--show-sigs", f"127.0.0.1:{port}"], capture_output=True, text=True,
-                          timeout=120, check=True)
+    done = subprocess.run(["sslscan", "--xml=-", "--show-sigs", "--timeout=60", f"127.0.0.1:{port}"],
+                          capture_output=True, text=True, timeout=600, check=True)
     return ElementTree.fromstring(done.stdout)
 
 
@@ -54,7 +54,7 @@ def lax_server(c):
     def serve():
         while True:
             with contextlib.suppress(OSError), listener.accept()[0] as client:
-                client.settimeout(1)
+                client.settimeout(60)
                 context.wrap_socket(client, server_side=True).close()
 
     threading.Thread(target=serve, daemon=True).start()
