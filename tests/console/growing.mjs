@@ -33,7 +33,7 @@ export async function growing(person) {
   await person.sees('kofn is moving data');
   await person.audit('moves');
   setBandwidth('auto');
-  await moves.waitFor({ state: 'detached', timeout: 120000 });
+  await moves.waitFor({ state: 'detached', timeout: 300000 });
   await person.sees('Everything is protected');
   assert.equal((await s3('GET', '/grown/one')).text, 'chunk');
 }

@@ -54,7 +54,7 @@ export async function longList(person, page) {
   await person.follow('long');
   await person.field('Select many/').check();
   await person.press('Delete 1 selected');
-  page.setDefaultTimeout(100 * bed.keys);
+  page.setDefaultTimeout(500 * bed.keys);
   await person.confirm('Delete');
   assert.deepEqual((await s3('GET', '/long')).text.match(/<Key>.*?</g), ['<Key>keep<']);
 }

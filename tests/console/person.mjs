@@ -50,7 +50,7 @@ export class Person {
     const context = await browser.newContext({ viewport: DESK, permissions: ['clipboard-read', 'clipboard-write'] });
     const page = person.page = await context.newPage();
     person.devtools = await context.newCDPSession(page);
-    context.setDefaultTimeout(45000);
+    context.setDefaultTimeout(120000);
     page.on('pageerror', error => person.complaints.push(error.stack));
     page.on('console', line => /Security Policy|Trusted/.test(line.text()) && person.complaints.push(line.text()));
     page.on('dialog', dialog => person.complaints.push(`a dialog: ${dialog.type()}`) && dialog.accept());

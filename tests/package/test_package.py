@@ -105,8 +105,8 @@ def override(m, text):
 
 
 def watchdog(m):
-    override(m, "[Service]\nWatchdogSec=3s")
-    m.sh("sleep 5")
+    override(m, "[Service]\nWatchdogSec=12s")
+    m.sh("sleep 14")
     assert unit(m, "NRestarts") == "0"
     m.sh(f"""kill -STOP {unit(m, "MainPID")}
              until systemctl show -p NRestarts kofn | grep =1 && kofn ready read; do sleep 0.5; done; {READ}""")

@@ -49,7 +49,7 @@ def objects():
     for body in (b"", b"x"):  # botocore waits for a 100 in both, and keeps the connection
         started = time.monotonic()
         s3.put_object(Bucket=BUCKET, Key="one", Body=body)
-        assert time.monotonic() - started < 30, "an answer that botocore cannot read"
+        assert time.monotonic() - started < 59, "botocore cannot read the answer, and waits for its minute"
     s3.delete_object(Bucket=BUCKET, Key="one")
     s3.put_object(Bucket=BUCKET, Key="small", Body=SMALL, ContentType="text/x-kofn", Metadata={"color": "green"},
                   CacheControl="no-store")

@@ -5,6 +5,7 @@ after a change of the commands, run this with an empty MinIO on loopback:
 
     PYTHONPATH=tests/s3 python3 tests/s3/clients/mc.py http://ROOT_USER:ROOT_PASSWORD@127.0.0.1:9000
 """
+import fcntl
 import functools
 import json
 import os
@@ -34,12 +35,15 @@ IGNORED_IN_LISTS = ("parentUser", "accountStatus", "impliedPolicy", "name")
 def program():
     """The path of MinIO's mc, or None. The name mc may also be Midnight Commander's."""
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "kofn-s3-mc"
-    for path in filter(None, map(shutil.which, (cache / "bin/mc", "mc", "mcli", "minio-client"))):
-        if "MinIO" in subprocess.run([path, "--version"], capture_output=True, text=True).stdout:
-            return path
-    if shutil.which("micromamba") and shutil.which("timeout"):
-        subprocess.run(["timeout", "120", "micromamba", "create", "-qy", "-p", cache, "-c", "conda-forge",
-                        RECORDED_WITH], capture_output=True)
+    cache.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{cache}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Another suite may be installing it.
+        for path in filter(None, map(shutil.which, (cache / "bin/mc", "mc", "mcli", "minio-client"))):
+            if "MinIO" in subprocess.run([path, "--version"], capture_output=True, text=True).stdout:
+                return path
+        if shutil.which("micromamba") and shutil.which("timeout"):
+            subprocess.run(["timeout", "600", "micromamba", "create", "-qy", "-p", cache, "-c", "conda-forge",
+                            RECORDED_WITH], capture_output=True)
     return shutil.which(cache / "bin/mc")
 
 

@@ -1,4 +1,5 @@
 """npm_kit.py: the clients of node: their packages are installed from npm, once per machine and week."""
+import fcntl
 import json
 import os
 import pathlib
@@ -16,12 +17,18 @@ NODE_LEAST = 18  # the current SDK wants 20 and says so; from 18 on it runs
 def packages():
     """The directory with node_modules, or why there is none."""
     root = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "kofn-s3-npm"
+    root.mkdir(parents=True, exist_ok=True)
+    with open(root / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Another suite may be installing them.
+        return install(root)
+
+
+def install(root):
     stamp = root / "stamp"
     if stamp.exists() and time.time() - stamp.stat().st_mtime < STALE_S:
         return root, None
     if not shutil.which("npm") or not shutil.which("node"):
         return root, "node or npm is not installed"
-    root.mkdir(parents=True, exist_ok=True)
     (root / "package.json").write_text(json.dumps({"name": "kofn-s3-clients", "version": "1.0.0", "private": True}))
     try:
         done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent",

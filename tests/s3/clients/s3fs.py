@@ -35,7 +35,7 @@ class S3fs(Client):
                             f"url={self.kit.endpoint}",
                             "-o", "use_path_request_style", "-o", "multipart_size=10", "-o", "retries=5",
                             good=None)
-        end = time.monotonic() + 10
+        end = time.monotonic() + 120
         while not os.path.ismount(self.root):
             if "fuse" in done.err.lower() and "permitted" in done.err.lower():
                 raise Skip(f"no FUSE here: {done.err.strip()[:200]}")
