@@ -29,7 +29,7 @@ ROOT = HERE.parent.parent
 SUITES = ("kills", "pulls", "power_cuts", "io_errors", "full_drive", "heal", "members", "black_box", "storms",
           "https", "tls_scan", "proxies", "alerts")
 # These mostly wait, so their short forms run beside the others. The whole forms report times, and run one at a time.
-WAITING = ("heal", "members", "https", "tls_scan", "proxies", "alerts")
+WAITING = ("pulls", "heal", "members", "https", "tls_scan", "proxies", "alerts")
 SKIPPED = 77
 LIMIT_S = {True: 1800, False: 7200}  # short, whole: a suite that takes longer hangs
 CLEANUP_S = 60
