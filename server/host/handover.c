@@ -10,6 +10,11 @@
 #define HANDOVER_PAUSE_MS 50
 #define HANDOVER_STALL_MS 5000
 
+/* A connected drive that has missed one poll may only be busy, and can still be healed. */
+static bool drive_serves(const struct state_poll *c, unsigned drive) {
+  return state_poll_votes(c, drive) || (!c->drives[drive].heard && c->o->peers[drive]->up);
+}
+
 /* Returns true if these objects need this host now, and will not once they are healed. Of this
  * host's drives, only the first holder counts them. */
 static bool tally_needs_us(const struct state_poll *c, unsigned drive, const struct heal_tally *t) {
@@ -18,8 +23,10 @@ static bool tally_needs_us(const struct state_poll *c, unsigned drive, const str
   const uint16_t *drives = placement_slots(c->placement, t->pool, t->partition);
   uint32_t ours = 0, theirs = 0;
   for (unsigned s = 0; s < pool->n; s++)
-    if (state_poll_votes(c, drives[s]))
-      *(c->o->peers[drives[s]]->local ? &ours : &theirs) |= 1u << s;
+    if (c->o->peers[drives[s]]->local)
+      ours |= (uint32_t)state_poll_votes(c, drives[s]) << s;
+    else
+      theirs |= (uint32_t)drive_serves(c, drives[s]) << s;
   ours &= ~t->missing;
   return ours && drives[__builtin_ctz(ours)] == drive && slots_count(theirs) >= pool->d &&
          slots_count(theirs & ~t->missing) < pool->d &&

@@ -1,9 +1,9 @@
 """Hosts restart one after the other under load. A stopping host waits for the heal that needs its chunks."""
 import signal
 
-from heal_bed import FILE, away, logs, start, stored
+from heal_bed import FILE, away, logs, start, status, stored
 from rolling import Load, restart
-from wire import running
+from wire import eventually, running
 
 
 def test_rolls():
@@ -35,3 +35,16 @@ def test_gives_up():
         c.wait_same_sight()
         assert c.hosts[1].kill(signal.SIGTERM) == 0
         logs(c.hosts[1], r"\d objects and parts cannot be read until this host is back")
+
+
+def test_silent_peer():
+    """a host that is connected but misses a poll is not taken for one that is away, for which no stop would wait"""
+    with stored(repair="bandwidth: 0") as (c, store):
+        stopping, late = c.hosts[1:]
+        with away(c, late):
+            store.fill("missed", 3, [FILE])
+        c.wait_same_sight()
+        eventually("the queue", lambda: status(stopping)["heal"]["queued"] >= 3)
+        late.kill(signal.SIGSTOP)
+        assert stopping.kill(signal.SIGTERM) == 0
+        assert "waiting for the heal of" in stopping.log_text()
