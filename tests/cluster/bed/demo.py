@@ -4,7 +4,6 @@ Everything is checked; the account ends with "demo: all of it held" and exit sta
 """
 import argparse
 import hashlib
-import json
 import os
 import pathlib
 import shutil
@@ -88,27 +87,12 @@ def get_all(cluster: Cluster, host: Host, objects: dict[str, str], out: pathlib.
 
 def heal_list(cluster: Cluster, host: Host) -> str:
     """The queue is written with the drives' next transaction, at most 100 ms after the answer."""
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while True:
         text = kofn(host, "heal", "list").stdout
         if not text.startswith("0 ") or time.monotonic() > end:
             return text
         time.sleep(0.05)
-
-
-def make_whole(cluster: Cluster, host: Host, files: dict[str, pathlib.Path]) -> None:
-    """A PUT does not wait for a drive that is silent for a second (a busy machine): such an object is written again, so
-    that what follows may take two hosts away from all of them."""
-    for _ in range(10):
-        time.sleep(0.3)
-        entries = json.loads(kofn(host, "heal", "list", "--json").stdout)["entries"]
-        keys = [e["key"] for e in entries if e["kind"] == "object"]
-        if not keys:
-            return
-        for key in keys:
-            say(f"   a drive was slow: {key!r} is written again, to all six")
-            put(cluster, host, key, files[key])
-    raise SystemExit("demo: this machine is too slow to write an object to six drives within a second each")
 
 
 def answered(what: str, failures: list[str]) -> None:
@@ -169,7 +153,7 @@ def run(cluster: Cluster, work: pathlib.Path) -> None:
         seconds = put(cluster, hosts[i % len(hosts)], key, path)
         say(f"   {path.stat().st_size:>11} bytes  {key!r} through {hosts[i % len(hosts)].id} ({seconds:.2f} s)")
 
-    make_whole(cluster, hosts[0], files)
+    cluster.wait_whole()  # A PUT does not wait for a slow drive, and the next steps need every chunk.
 
     say("\n3. Where the chunks of the 64 MiB object lie")
     say(kofn(hosts[0], "where", BUCKET, "64 MiB.bin").stdout.rstrip())

@@ -13,6 +13,9 @@ from wire import eventually, expect, running
 B = "heal"
 FILE = 100_000  # An object of this size has its chunks outside the index in every pool of these tests.
 FILES_ONLY = "append_max: 0"  # With this setting they are files, and not entries of segments.
+# A read of rows that lasts longer than purge_after fails, so a shorter time would turn a stall into a 503.
+PURGE_S = 8
+QUICK_PURGE = f"purge_after: {PURGE_S}s"
 SIZES = (0, 1, 3000, FILE, 700_000)
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 TAGS = "<Tagging><TagSet><Tag><Key>healed</Key><Value>yes</Value></Tag></TagSet></Tagging>"

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 import remains
-from heal_bed import B, stored
+from heal_bed import QUICK_PURGE, B, stored
 from program import kofn
 from wire import eventually
 
@@ -15,7 +15,7 @@ SLOW_BYTES_S = 256 << 10
 
 def pooled(**options):
     return stored(**{"drives_per_host": 2, "pools": POOLS, "settings": "trash_delay: 1s", "cipher_keys": ("k1",),
-                     "repair": "purge_after: 2s", **options})
+                     "repair": QUICK_PURGE, **options})
 
 
 def state(c, bucket=B):

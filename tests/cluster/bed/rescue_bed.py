@@ -63,16 +63,19 @@ class Rescue:
 class Stored:
     """Fills a cluster and stops it. `stale` are copies of its drives from before the last changes."""
 
-    def __init__(self, c):
+    def __init__(self, c, settle=lambda: None):
+        """`settle` runs before each stop, and waits for the heal if the release has one."""
         self.c, self.drives, self.want = c, c.hosts[0].drives, {}
         for bucket in ("names", "many", "vault", "parts", "changes", "versions", "gone"):
             c.make_bucket(bucket)
         self.before_copy()
+        settle()
         c.stop()
         self.stale = [shutil.copytree(d, c.dir / "stale" / d.name) for d in self.drives]
         c.start()
         self.after_copy()
         self.objects()
+        settle()
         c.stop()
         self.client_key = c.dir / "client_key"
         self.client_key.touch(mode=0o600)

@@ -54,6 +54,7 @@ def test_cached_read_hangs(work, call, gateway):
         c.make_bucket(B)
         store = Store(c)
         store.fill("k", 8, (1 << 20,))
+        whole(c)
 
         def read_all(through):
             for path, body in store.bodies.items():

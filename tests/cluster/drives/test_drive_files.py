@@ -59,11 +59,10 @@ def test_no_ack():
             copy_over(drive / "drive.id")  # That does no harm.
             c.put_whole(B, "before", bytes(FILE))
             host.kill(signal.SIGSTOP)
-            os.waitid(os.P_PID, host.pid, os.WSTOPPED)
             harm(drive)
             host.kill(signal.SIGCONT)
             expect(c.put(B, "after", bytes(size)), 503)
-            trouble = drives(host)["n1/d1"]["trouble"]
+            trouble = eventually("the drive is out", lambda h=host: drives(h)["n1/d1"].get("trouble"))
             assert words in trouble, trouble
 
 

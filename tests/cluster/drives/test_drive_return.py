@@ -9,7 +9,7 @@ import time
 
 import remains
 from failing_disk import build_preload
-from heal_bed import FILE, SIZES, B, away, drives, logs, says, start, status, stored, whole
+from heal_bed import FILE, QUICK_PURGE, SIZES, B, away, drives, logs, says, start, status, stored, whole
 from program import kofn
 from wire import eventually
 
@@ -69,6 +69,7 @@ def test_indexes():
             whole(c)
             good = remains.chunk_files(drive)
             doomed = store.put("doomed", FILE)
+            whole(c)
             with away(c, host):
                 store.check()
                 harm(drive / "index" / "data.mdb")
@@ -144,7 +145,6 @@ def test_order_during_a_check():
 def snapshot(host):
     """Copies the drive and the state directory of a running host, as the snapshot of a virtual machine does."""
     host.kill(signal.SIGSTOP)
-    os.waitid(os.P_PID, host.pid, os.WSTOPPED)
     shutil.copytree(host.dir, host.dir.with_suffix(".copy"))
     host.kill(signal.SIGCONT)
 
@@ -157,7 +157,7 @@ def restore(host, *names):
 
 def test_snapshots():
     """A snapshot of the latest boot is noticed by the state directory or by peers, and brings no purged key back"""
-    with stored(repair="purge_after: 3s") as (c, store):
+    with stored(repair=QUICK_PURGE) as (c, store):
         doomed = store.fill("old", 5, SIZES)
         for host in c.hosts[1:]:
             snapshot(host)

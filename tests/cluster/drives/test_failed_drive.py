@@ -55,6 +55,7 @@ def fail_by(c, objects, trigger, host):
     refused = 0
     for _ in range(10):
         assert objects.put(c.hosts[0]) == 200
+    c.wait_whole()
     trigger.touch()
     end = time.monotonic() + 60
     while drive_of(host, f"{host.id}/d1")["up"]:
@@ -96,6 +97,7 @@ def test_a_failed_sync_is_no_ack(work):
             host.kill(sig)
             host.start()
             c.wait_ready()
+            c.wait_same_sight()
             found = drive_of(host, "n1/d1")
             assert not found["up"] and "out of service" in found["trouble"], found
             assert not drive_of(c.hosts[1], "n1/d1")["up"], "a peer believes a drive that is out of service"

@@ -1,5 +1,4 @@
 """test_index_log.py: the log in front of a drive's index, and the index after many deletes."""
-import os
 import signal
 
 import log_file
@@ -43,7 +42,6 @@ def test_damaged_log():
             host.kill(signal.SIGCONT)
             store.fill("k", 8, (100,))
             host.kill(signal.SIGSTOP)
-            os.waitid(os.P_PID, host.pid, os.WSTOPPED)
             log, mark = bytearray(path.read_bytes()), remains.index_of(host.drives[0])["sys"].get(b"log")
             records = list(log_file.records(lambda length, at: bytes(log[at:at + length]), mark)) if mark else []
             if len(records) < 2:

@@ -19,6 +19,7 @@ NOBODY = 65534
 def store():
     with stored(drives_per_host=2, pool="4+2", repair="check_after: 200ms") as (_, store):
         store.fill("k", 12, (100, FILE))
+        whole(store.c)
         yield store
 
 
@@ -46,10 +47,10 @@ def ssd(host, name):
 def test_move(c, store):
     """The index follows the configuration with all that a killed host had acknowledged, and the counts do too"""
     host, disk = c.hosts[0], ssd(c.hosts[0], "ssd")
-    assert status(host)["summary"]["drives_may_fail"] == 2
+    eventually("two drives may fail", lambda: status(host)["summary"]["drives_may_fail"] == 2)
     move(c, host, disk)
     assert places(host) == {disk} and "lacks transactions" not in host.log_text()
-    assert status(host)["summary"]["drives_may_fail"] == 1
+    eventually("one drive may fail", lambda: status(host)["summary"]["drives_may_fail"] == 1)
     planned = plan(c, file_of(c), host=1)["pools"][-1]
     assert (planned["before"]["reads"]["drives"], planned["after"]["reads"]["drives"]) == (2, 1)
     assert "index_path counts as one drive" in kofn("config", "check", host.config)

@@ -7,6 +7,7 @@ import pytest
 
 import remains
 import segment_file
+from growing import start_waiting
 from heal_bed import FILE, B, away, each, flip, logs, says, stored, whole
 from plan_bed import add_host, apply, file_of
 from program import kofn
@@ -143,7 +144,8 @@ def test_moved():
     """Entries follow their slots to a new drive, and leave holes at the former one"""
     with stored(settings="trash_delay: 0s") as (c, store):
         store.fill("moved", 20, (FILE,))
-        new = add_host(c).start()
+        new = add_host(c)
+        start_waiting(new)
         apply(c, file_of(c), "--wait", "--force")
         c.wait_ready([new])
         only_living(c, store)

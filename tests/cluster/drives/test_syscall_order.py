@@ -22,7 +22,7 @@ import pytest
 import log_file
 import remains
 import strace
-from cluster import BINARY, START_TIMEOUT_S, STOP_TIMEOUT_S, free_ports
+from cluster import BINARY, START_TIMEOUT_S, STOP_TIMEOUT_S, Cluster, free_ports
 
 LAYOUTS = {3: ("2+1", 2), 6: ("4+2", 5)}  # directories -> what `kofn server DIR...` makes of them, W
 CHUNK_NAME = re.compile(r"/data/([0-9a-f]{2})/([0-9a-f]{32}\.\d+|segment)\.[0-9a-f]{16}$")
@@ -256,7 +256,7 @@ def record(work, drives, key, data):
             "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",
             "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{s3}", "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{admin}",
             "KOFN_DRIVE_RESERVE_BYTES": "64MiB", "KOFN_DRIVE_INDEX_MAP_BYTES": "256MiB",
-            "KOFN_REPAIR_BANDWIDTH": "0"}
+            "KOFN_REPAIR_BANDWIDTH": "0", "KOFN_SERVER_PEER_TIMEOUT": Cluster.peer_timeout}
     args = strace.command(trace, [BINARY, "server", *map(str, drives)])
     with open(log, "wb") as out:
         process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=env)

@@ -46,6 +46,7 @@ def test_a_wrong_clock(work, offset):
         for host in c.hosts:
             host.start({"KOFN_TEST_CLOCK_OFFSET_MS": str(offset)} if host.index == 1 else None)
         c.wait_ready()
+        c.wait_same_sight()
         c.make_bucket(BUCKET)
         through_all(c, f"n2 is off by {offset} ms")
         # the clock of n2 is set right, that of n3 goes wrong: while drives hold stamps of both
@@ -54,4 +55,5 @@ def test_a_wrong_clock(work, offset):
         c.hosts[1].start()
         c.hosts[2].start({"KOFN_TEST_CLOCK_OFFSET_MS": str(-offset)})
         c.wait_ready()
+        c.wait_same_sight()
         through_all(c, f"n2 right again, n3 {'behind' if offset > 0 else 'ahead'}")

@@ -246,7 +246,8 @@ def undecided(cluster):
 
 
 @pytest.mark.parametrize(("pool", "k", "w"), [("4+2", 4, 5), ("2+4", 2, 4)])
-def test_gateway_dies(work, pool, k, w):
+def test_gateway_dies(work, monkeypatch, pool, k, w):
+    monkeypatch.setenv("KOFN_TEST_NO_SWEEP", "1")  # The sweep would decide a row after 5 s, before it is counted.
     settings = "append_max: 56KiB"  # LARGE goes into segments with k = 4, and is staged with a smaller k.
     with Cluster(work / pool, hosts=7, pool=pool, settings=settings, binary=SWITCHES) as c:
         c.start()
@@ -257,8 +258,9 @@ def test_gateway_dies(work, pool, k, w):
         for n in (1, k, N - 1, N):
             for down in (UP, NO_ROW, ROW) if n < N else (UP, ROW):
                 keys += crash.scenario(n, down)
-        crash.gateway.start()
-        c.wait_ready()
+        monkeypatch.delenv("KOFN_TEST_NO_SWEEP")
+        c.stop()
+        c.start()
         for host in c.hosts:
             c.wait_sight(host, c.hosts)
         until("no row is undecided any more", lambda: undecided(c) == 0)

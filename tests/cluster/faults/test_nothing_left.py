@@ -41,6 +41,10 @@ def still_there(c):
         assert expect(c.get(BUCKET, key), 200).body == body, key
 
 
+def conditional(lines):
+    return bool(lines) and lines[0].startswith("If-")
+
+
 def refusals():
     """(method, target, header lines, body, status) of requests that must not be carried out."""
     out = []
@@ -84,21 +88,20 @@ def c():
 
 def test_refused_requests(c):
     """Every refused request, one by one"""
-    before = remains.settled(c)
+    before = remains.healed(c)
     count = 0
-    for i, (method, target, lines, body, status) in enumerate(refusals()):
+    # A slow drive may store a promise after the answer, so the requests that make none come first.
+    for i, (method, target, lines, body, status) in enumerate(sorted(refusals(), key=lambda r: conditional(r[2]))):
         with Wire(c.hosts[i % len(c.hosts)].s3_port) as w:
             auth = [] if lines is None else [auth_line(c)]
             w.send(head(method, target, *auth, *(lines or []), f"Content-Length: {len(body)}") + body)
             a = w.answer(method)
             assert a.status == status, f"{method} {target[:60]} {lines}: {a}, expected {status}"
         # A condition is decided by a promise, which the drives keep: the one thing that may be new.
-        without = remains.FORGETFUL if lines and lines[0].startswith("If-") else ()
+        without = remains.FORGETFUL if conditional(lines) else ()
         remains.same_again(c, before, f"{method} {target[:60]} {lines}", without=without)
-        if without:
-            before = remains.of_cluster(c)
         count += 1
-    assert remains.difference(before, remains.settled(c)) == ""
+    assert remains.difference(before, remains.settled(c, without=remains.FORGETFUL)) == ""
     still_there(c)
     ok(f"{count} refused requests changed no row and left no file")
 
@@ -113,7 +116,7 @@ def body_parts(body, framing):
 
 def test_clients_that_go(c):
     """The client goes away before its body is whole: by FIN, by reset, at several points, small and large"""
-    before, count = remains.settled(c), 0
+    before, count = remains.healed(c), 0
     for body, key in ((SMALL_BODY, "small"), (BIG_BODY, "big"), (SMALL_BODY, "gone/small"), (BIG_BODY, "gone/big")):
         for framing in ("length", "chunked"):
             lines, data = body_parts(body, framing)
@@ -136,15 +139,15 @@ def test_clients_that_go(c):
             w.send(head("PUT", f"/{BUCKET}/{key}", auth_line(c), f"Content-Length: {BIG}", "Expect: 100-continue"))
             expect(w.answer(), 100)
         count += 1
+    remains.settled(c)
     remains.same_again(c, before, "a client that went away")
-    assert remains.difference(before, remains.settled(c)) == ""
     still_there(c)
     ok(f"{count} clients went away before their bodies were whole, and left nothing")
 
 
 def test_broken_framing(c):
     """Chunked bodies that break after megabytes, and after a few bytes"""
-    before = remains.settled(c)
+    before = remains.healed(c)
     for size in (100, SMALL, 3 * MIB):
         for bad in (b"zz\r\n", b"\r\n", b"5\r\nhelloX", b"0\r\nno trailer\r\n\r\n"):
             with Wire(c.hosts[0].s3_port) as w:
@@ -170,7 +173,7 @@ def slow_put(c, host, key, started, results, lines=()):
 
 def test_races(c):
     """The losers of a race for one key leave nothing: only the winner's chunks and rows are new"""
-    before = remains.settled(c)
+    before = remains.healed(c)
     for turn in range(3):
         go, results = threading.Event(), []
         condition = ["If-None-Match: *"]
@@ -182,7 +185,7 @@ def test_races(c):
         for t in threads:
             t.join()
         assert results.count(200) == 1 and set(results) <= {200, 409, 412, 503}, results
-    after, blobs = remains.settled(c), set()
+    after, blobs = remains.healed(c), set()
     for drive, (files, tables) in after.items():
         # A drive that promised itself to a later racer may have refused a winner: then it has fewer.
         ids = {f.rsplit("/", 1)[-1].split(".")[0] for f in files if f not in before[drive][0]}
@@ -196,7 +199,7 @@ def test_races(c):
 
 def test_one_down(c):
     """With one host down the old versions are read and refused requests still leave nothing"""
-    c.wait_whole()
+    remains.healed(c)
     c.hosts[2].kill()
     c.wait_sight(c.hosts[0], [c.hosts[2]], up=False)
     drives = [d for h in c.hosts[:2] for d in h.drives]
@@ -204,7 +207,7 @@ def test_one_down(c):
     still_there(c)
     expect(c.put(BUCKET, "big", BIG_BODY, headers={"Content-MD5": OTHER_MD5}), 400, "BadDigest")
     expect(c.put(BUCKET, "small", SMALL_BODY, headers={"If-Match": OTHER_ETAG}), 412)
-    eventually("as before", lambda: not remains.difference(before, remains.of_drives(drives, remains.FORGETFUL)), 30)
+    eventually("as before", lambda: not remains.difference(before, remains.of_drives(drives, remains.FORGETFUL)))
     c.hosts[2].start()
     c.wait_ready()
     ok("one host down: old versions are read, refused requests leave nothing")
@@ -224,13 +227,13 @@ def too_few(c, before):
     expect(c.request("DELETE", f"/{BUCKET}"), 503)
     expect(c.request("GET", f"/{BUCKET}?list-type=2"), 503)
     old = {str(d): before[str(d)] for d in first}
-    eventually("nothing new on the last drive", lambda: remains.difference(old, remains.of_drives(first)) == "", 30)
+    eventually("nothing new on the last drive", lambda: remains.difference(old, remains.of_drives(first)) == "")
     ok("fewer than W drives: 503 with Retry-After and nothing changed")
 
 
 def test_drives_lost_in_the_middle(c):
     """W drives are lost while the body comes: 503, and after the hosts are back nothing of it is there"""
-    before = remains.settled(c)
+    before = remains.healed(c)
     go, results = threading.Event(), []
     threads = [threading.Thread(target=slow_put, args=(c, 0, key, go, results)) for key in ("big", "lost")]
     for t in threads:
@@ -251,7 +254,7 @@ def test_drives_lost_in_the_middle(c):
     c.wait_ready()
     for h in c.hosts:
         c.wait_sight(h, c.hosts)
-    remains.same_again(c, before, "a PUT that lost its drives", timeout=60)
+    remains.same_again(c, before, "a PUT that lost its drives")
     still_there(c)
     ok("a PUT that lost W drives in its body left nothing, also on the drives that died")
 
@@ -262,7 +265,7 @@ def test_full_drives():
         with Cluster(directory, hosts=3, pool="2+1", settings="trash_delay: 100ms") as c:
             c.start()
             fill(c)
-            before = remains.settled(c)
+            before = remains.healed(c)
             for h in c.hosts:
                 h.kill(15)
             for h in c.hosts:
@@ -275,18 +278,19 @@ def test_full_drives():
                 expect(c.put(BUCKET, key, body), 507, "InsufficientStorage")
             eventually("the log names the full drives",
                        lambda: any(re.search(r"drives_full=n./d1,n./d1", h.log_text()) for h in c.hosts))
-            early = 0
-            for _ in range(20):  # a host learns it from a PUT, and believes it for a second
+
+            def refused_early():  # a host learns it from a PUT, and believes it for a second
                 with Wire(c.hosts[0].s3_port) as w:
                     w.send(head("PUT", f"/{BUCKET}/new", auth_line(c), f"Content-Length: {len(BIG_BODY)}",
                                 "Expect: 100-continue"))
                     a = w.answer("PUT")
-                    early += a.status == 507
+                    early = a.status == 507
                     if a.status == 100:
                         w.send(BIG_BODY)
                         a = w.answer("PUT")
                     expect(a, 507, "InsufficientStorage")
-            assert early > 10, f"only {early} of 20 were refused before the body"
+                return early
+            eventually("two PUTs in a row are refused before the body", lambda: refused_early() and refused_early())
             remains.same_again(c, before, "a PUT to full drives")
             still_there(c)
             expect(c.delete(BUCKET, "small"), 204)

@@ -76,8 +76,8 @@ def test_queue():
         assert metric(n2, "kofn_heal_whole") == metric(n2, "kofn_pool_reads_survive", "default") == 0
         listed = json.loads(kofn(c, "heal", "list", "--json"))["entries"]
         assert sorted(f"/{B}/{e['key']}" for e in listed if e["bucket"] == B) == sorted(paths)
-        assert re.search(r"\[\.{20}\] 1100 objects .*to repair; paused",
-                         on_terminal(c, "heal", "watch", "--timeout", "0s"))
+        eventually("the bar", lambda: re.search(r"\[\.{20}\] 1100 objects .*to repair; paused",
+                                                on_terminal(c, "heal", "watch", "--timeout", "0s")))
 
         began = time.monotonic()
         kofn(c, "heal", "bandwidth", "100KiB/s", host=2)

@@ -66,12 +66,13 @@ class Queue:
     def settle(self, hosts, when, silent=()):
         """Every host lists exactly what is wanted. The flags and the queue ride the next transaction: a moment is
         given, and afterwards it must stay so."""
-        end = time.monotonic() + WAIT_S
+        unheard = sorted(f"{h.id}/d1" for h in silent)
         for host in hosts:
-            while (found := self.listed(host))[0] != self.want:
-                assert time.monotonic() < end, f"{when}, at {host.id}: {self.difference(found[0])}"
+            end = time.monotonic() + WAIT_S
+            while (found := self.listed(host))[0] != self.want or sorted(found[1]["drives_not_heard"]) != unheard:
+                assert time.monotonic() < end, \
+                    f"{when}, at {host.id}: {self.difference(found[0])}; not heard: {found[1]['drives_not_heard']}"
                 time.sleep(0.1)
-            assert sorted(found[1]["drives_not_heard"]) == sorted(f"{h.id}/d1" for h in silent), found[1]
         print(f"{when}: {len(self.want)} keys to be healed, the same at {len(hosts)} hosts")
 
     def difference(self, found):

@@ -3,7 +3,23 @@ import itertools
 import shutil
 import time
 
-from heal_bed import FILE, SIZES, TAGS, VERSIONING, B, away, drives, each, logs, metric, says, stored, whole
+from heal_bed import (
+    FILE,
+    PURGE_S,
+    QUICK_PURGE,
+    SIZES,
+    TAGS,
+    VERSIONING,
+    B,
+    away,
+    drives,
+    each,
+    logs,
+    metric,
+    says,
+    stored,
+    whole,
+)
 from program import kofn
 from purge_bed import counts, wait_counts
 from wire import eventually, expect
@@ -31,7 +47,7 @@ def make_versioned(store, bucket):
 
 def test_records():
     """Tombstones, promises, marks, uploads, registers and buckets go, but not while a drive is away; versions stay"""
-    with stored(repair="purge_after: 3s", settings="trash_delay: 0s") as (c, store):
+    with stored(repair=QUICK_PURGE, settings="trash_delay: 0s") as (c, store):
         make_versioned(store, "versions")
         hidden = store.put("hidden", FILE, "versions") + "&tagging"
         store.delete("/versions/hidden")
@@ -48,11 +64,12 @@ def test_records():
         litter(store, "gone", "gone-versions")
         store.begin("forgotten", (FILE,), "gone")
         missed = store.fill("missed", 10)
+        whole(c)
         with away(c, c.hosts[2]):
             for path in (*missed, "/gone", "/gone-versions"):
                 store.delete(path)
-            time.sleep(6)
-            assert metric(c.hosts[0], "kofn_purge_waiting") >= len(missed)
+            time.sleep(1.5 * PURGE_S)
+            eventually("the deletions wait", lambda: metric(c.hosts[0], "kofn_purge_waiting") >= len(missed))
             assert c.list_keys(B) == ["kept"]
         wait_counts(c, before)
         assert metric(c.hosts[0], "kofn_purge_rows_total") >= 30
@@ -63,7 +80,7 @@ def test_records():
 def test_full_index():
     """A full index warns, refuses PUTs and readiness, takes deletes, is used again, and shrinks by a compact"""
     with stored("1 host", settings="index_map_bytes: 16MiB\ninline_max: 64KiB\ntrash_delay: 0s",
-                repair="purge_after: 3s") as (c, store):
+                repair=QUICK_PURGE) as (c, store):
         host, names, paths = c.hosts[0], itertools.count(), []
         index = host.drives[0] / "index" / "data.mdb"
 

@@ -2,6 +2,7 @@
 import json
 import os
 import signal
+import time
 
 import pytest
 
@@ -41,6 +42,7 @@ def store():
 
 def test_on_read(c, store):
     """A read has a damaged, cut or missing chunk rebuilt, and each drive logs that once a minute"""
+    began = time.monotonic()
     for i in range(8):
         store.put(f"read{i}", FILE)
     whole(c)
@@ -52,7 +54,8 @@ def test_on_read(c, store):
     assert "damaged" in kofn(c, "where", B, "read0")
     for i in range(8):
         read_until_mended(store, f"read{i}")
-    assert 1 <= sum(h.log_text().count("will be rebuilt") for h in c.hosts) <= 6
+    logged = sum(h.log_text().count("will be rebuilt") for h in c.hosts)
+    assert 1 <= logged <= 6 * (1 + (time.monotonic() - began) // 60)
     assert sum(metric(h, "kofn_damaged_chunks_total") for h in c.hosts) >= 8
 
 
@@ -67,7 +70,7 @@ def test_on_scrub(c, store):
         wait_mended(c, f"parity{i}")
     whole(c)
     assert kofn(c, "scrub", "start", "--drive", "n2/d1", "--wait").count(" 0 to mend") == 1
-    assert drives(c.hosts[0])["n1/d1"]["scrub"] == scrubs["n1/d1"]
+    assert eventually("an answer", lambda: drives(c.hosts[0])["n1/d1"].get("scrub")) == scrubs["n1/d1"]
     assert metric(c.hosts[0], "kofn_scrub_finished_timestamp_seconds") > 0
 
 
@@ -166,7 +169,7 @@ def test_resumed():
         store.fill("k", 800)
         kofn(c, "scrub", "start", "--drive", "n1/d1")
         says(c, r"is being scrubbed: 0 of 80\d rows", "scrub", "status")
-        kofn(c, "heal", "bandwidth", "50KiB")
+        kofn(c, "heal", "bandwidth", "20KiB")
         read = eventually("a page", lambda: scrub()["rows_read"])
         with away(c, *c.hosts):
             pass

@@ -106,7 +106,7 @@ def make_source(c):
 
 def slow_streams(c):
     """64 PUTs and 64 GETs at once, over all hosts"""
-    before = remains.settled(c)
+    before = remains.healed(c)
     idle = [own_memory(h) for h in c.hosts]
     most = list(idle)
     streams = []
@@ -145,7 +145,8 @@ def given_back(c):
 
 @pytest.fixture(scope="module")
 def c():
-    with running("3 hosts", server=f"buffer_bytes: {BUFFERS // MIB}MiB") as c:
+    timers = "header_timeout: 1h\nidle_timeout: 1h\nbuffer_wait: 1h"
+    with running("3 hosts", server=f"buffer_bytes: {BUFFERS // MIB}MiB\n{timers}") as c:
         c.make_bucket(BUCKET)
         expect(c.put(BUCKET, "small", b"small"), 200)
         print(f"   memory of fresh hosts: {mib(own_memory(h) for h in c.hosts)} MiB", flush=True)

@@ -64,6 +64,7 @@ class Container(Single):
         return re.findall("<Name>(.*?)</Name>", expect(self.signed("GET", "/"), 200).body.decode())
 
     def printed_key(self):
+        eventually("the key pair is printed", lambda: "secret key" in self.log_text())
         self.key = re.findall(r"access key: (\S+)\nsecret key: (\S+)", self.log_text())[-1]
 
 
@@ -188,7 +189,6 @@ def test_events_as_minio_sends_them(host, receiver):
 
 def test_a_new_container_finds_its_keys_and_has_kofns_defaults(work):
     with Container(work, BINARY, "server", work / "d{1...3}").running() as first:
-        eventually("the key pair is printed", lambda: "secret key" in first.log_text())
         first.printed_key()
         expect(first.signed("PUT", "/photos"), 200)
         expect(first.signed("PUT", "/photos/key", b"bytes"), 200)

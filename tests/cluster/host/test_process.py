@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 
+from heal_bed import logs
 from metrics_page import checked_page
 from single import Single
 
@@ -70,6 +71,7 @@ def test_affinity(work):
         drive.mkdir()
         host.log.unlink(missing_ok=True)
         with host.running():
+            logs(host, f", {workers} workers")
             threads = sum("worker" in line and f", {workers} workers" in line for line in host.log_text().splitlines())
             assert threads == 1 and words in host.log_text(), host.log_text()
             limit = checked_page(host.metrics())["kofn_buffer_bytes_max"][()]

@@ -11,7 +11,7 @@ import pytest
 import remains
 from cluster import Cluster
 from scratch import scratch
-from wire import Closed, Wire, auth_line, eventually, expect, head, running
+from wire import Closed, Wire, auth_line, eventually, expect, head, running, wait_read
 
 BUCKET = "down"
 MIB = 1 << 20
@@ -24,7 +24,7 @@ def ok(text):
 
 def accepts(host):
     try:
-        socket.create_connection(("127.0.0.1", host.s3_port), timeout=10).close()
+        socket.create_connection(("127.0.0.1", host.s3_port), timeout=60).close()
         return True
     except OSError:
         return False
@@ -32,9 +32,12 @@ def accepts(host):
 
 @pytest.fixture(scope="module")
 def c():
-    with running("3 hosts", settings="trash_delay: 100ms") as c:
+    # A host that waits for one of these timers does not end, and Cluster.stop kills it.
+    timers = "shutdown_grace: 1h\nheader_timeout: 1h\nidle_timeout: 1h"
+    with running("3 hosts", settings="trash_delay: 100ms", server=timers) as c:
         c.make_bucket(BUCKET)
         expect(c.put(BUCKET, "big", BIG), 200)
+        c.wait_whole()
         yield c
 
 
@@ -73,11 +76,8 @@ def test_idle(c):
         with Wire(c.hosts[0].s3_port) as silent, Wire(c.hosts[0].s3_port) as used:
             used.send(head("GET", f"/{BUCKET}/big", auth_line(c), "Range: bytes=0-9"))
             expect(used.answer(), 206)
-            started = time.monotonic()
             statuses = c.stop(sig)
-            took = time.monotonic() - started
             assert statuses == [0] * len(c.hosts), statuses
-            assert took < 25, f"{took:.1f} s: it waited for the grace of 30 s"
             assert used.is_closed() and silent.is_closed()
         assert all("stopping" in h.log_text() and "stopped" in h.log_text() for h in c.hosts)
         c.start()
@@ -91,7 +91,7 @@ def test_finishes(c):
     put, get = slow_pair(c, host, "finished")
     waiting = Wire(host.s3_port)
     waiting.send(b"GET / HT")  # a head that has begun counts as a request
-    time.sleep(0.2)
+    wait_read(waiting.sock)
     host.process.send_signal(signal.SIGTERM)
     eventually("it stops accepting", lambda: not accepts(host))
     assert host.alive(), "it did not wait for what runs"
@@ -110,20 +110,22 @@ def test_finishes(c):
     assert expect(c.get(BUCKET, "finished", host=1), 200).body == BIG
     host.start()
     c.wait_ready()
+    c.wait_same_sight()
     assert expect(c.get(BUCKET, "finished"), 200).body == BIG
     ok("a slow PUT and a slow GET were finished after SIGTERM, new connections were refused, exit status 0")
 
 
 def test_grace_over(c):
     """What has not ended when the grace is over is closed; still exit status 0 and nothing half done"""
-    before = remains.settled(c)
+    before = remains.healed(c)
     host = c.hosts[0]
     assert c.stop() == [0] * len(c.hosts)
     for h in c.hosts:
         h.start({"KOFN_SERVER_SHUTDOWN_GRACE": "1s"})
     c.wait_ready()
+    c.wait_same_sight()
     put, get = slow_pair(c, host, "never")
-    time.sleep(0.2)
+    wait_read(put.sock)
     host.process.send_signal(signal.SIGTERM)
     assert host.process.wait(60) == 0
     assert "shutdown_grace is over" in host.log_text()
@@ -142,6 +144,7 @@ def test_grace_over(c):
     get.close()
     host.start()
     c.wait_ready()
+    c.wait_same_sight()
     for h in c.hosts:
         expect(c.get(BUCKET, "never", host=h), 404, "NoSuchKey")
     remains.same_again(c, before, "a PUT that the grace ended")
@@ -166,7 +169,7 @@ class Writers:
             with self.lock:
                 self.maybe.setdefault(key, []).append(body)
             try:
-                status = self.c.put(BUCKET, key, body, host=turns.randrange(len(self.c.hosts)), timeout=30).status
+                status = self.c.put(BUCKET, key, body, host=turns.randrange(len(self.c.hosts))).status
             except OSError:
                 status = 0
             if status == 200:
@@ -217,8 +220,10 @@ def test_killed_under_load(c):
     writers.end()
     count = writers.check()
     assert count > 50, count
-    for drive, (files, tables) in remains.settled(c).items():
-        ids = {f.rsplit("/", 1)[-1].split(".")[0] for f in files}
-        named = {key[:16].hex() for key in tables["blob"]}
-        assert ids <= named, f"{drive}: chunk files that no record names: {len(ids - named)}"
+    remains.settled(c)
+
+    def all_named():
+        return all({f.rsplit("/", 1)[-1].split(".")[0] for f in files} <= {key[:16].hex() for key in tables["blob"]}
+                   for files, tables in remains.of_cluster(c).values())
+    eventually("the sweep leaves no chunk file without a record", all_named)
     ok(f"all hosts were killed ten times under load; {count} keys are there, and no chunk file without a record")

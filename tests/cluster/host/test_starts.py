@@ -7,9 +7,9 @@ import subprocess
 import time
 
 from cluster import BINARY, free_ports
-from heal_bed import away, logs, metric, stored, whole
+from heal_bed import B, away, logs, metric, stored, whole
 from scratch import scratch
-from wire import eventually
+from wire import eventually, expect, running
 
 NOBODY = 65534
 
@@ -28,7 +28,7 @@ def test_first_start():
 def test_purge_after_differs():
     """drives keep a tombstone for as long as a round of any host may last"""
     pools = [("default", "1+1", ", drives: [n1/d1, n2/d1]")]
-    with stored(pools=pools, repair="purge_after: 1s") as (c, store):
+    with running(pools=pools, repair="purge_after: 1s", server="workers: 1") as c:
         def restart_gateway(purge_after):
             c.repair = f"purge_after: {purge_after}"
             with away(c, c.hosts[2]):
@@ -39,7 +39,9 @@ def test_purge_after_differs():
             return sum(metric(h, "kofn_purge_rows_total") for h in c.hosts[:2])
 
         restart_gateway("5m")
-        store.delete(store.put("k", 1))
+        c.make_bucket(B, host=2)  # The requests of the other hosts fail if a round takes a second.
+        expect(c.put(B, "k", b"x", host=2), 200)
+        expect(c.delete(B, "k", host=2), 204)
         time.sleep(5)
         assert not purged()
         logs(c.hosts[0], "host n3 has a longer repair.purge_after")

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from cluster import START_TIMEOUT_S, Cluster
+from cluster import START_TIMEOUT_S, STOP_TIMEOUT_S, Cluster
 from scratch import scratch
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
@@ -89,7 +89,7 @@ def test_life(c):
         stuck_worker(first, s)
         os.kill(first.pid, signal.SIGTERM)
         assert "EXTEND_TIMEOUT_USEC=660000000" in hear(s, "STOPPING=1")
-    assert first.kill(signal.SIGTERM) == 0
+    assert first.process.wait(STOP_TIMEOUT_S) == 0
 
 
 @pytest.mark.after("test_life")

@@ -59,9 +59,12 @@ def test_half_gone():
         said = kofn(c, "lost", "list", host=1)
         assert "0 lost, 42 waiting" in said and "kept/new  (an undecided write, version " in said, said
         assert "kept/other  (an undecided write, version theirs)" in said, said
-        assert "warning: some keys answer 503" in kofn(c, "status", host=1)
-        said = kofn(c, "status", "--verbose", host=1)
-        assert said.count("(an undecided write") == 10 and "`kofn lost list` names them all" in said, said
+        says(c, "warning: some keys answer 503", "status", host=1)
+
+        def names_ten():  # A status names only the keys that it finds in half a second.
+            said = kofn(c, "status", "--verbose", host=1)
+            return said.count("(an undecided write") == 10 and "`kofn lost list` names them all" in said
+        eventually("the status names ten", names_ten)
         assert "forgotten" not in kofn(c, "lost", "forget", "--yes", host=1)
         start(c, c.hosts[0])
         whole(c)

@@ -38,7 +38,7 @@ def edit_index(drive, pattern, replacement):
 def s():
     # The chunks that are damaged here are files, and smaller ones lie in segments.
     with running(**SHAPE, settings="trash_delay: 1h\nappend_max: 64KiB") as c:
-        yield Stored(c)
+        yield Stored(c, c.wait_whole)
 
 
 def test_whole(s):
@@ -162,7 +162,7 @@ def test_doubted():
         c.make_bucket("bucket")
         c.put_whole("bucket", "doubted", b"old")
         c.stop()
-        host.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "3"})
+        host.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "3", "KOFN_TEST_NO_SWEEP": "1"})
         c.wait_ready()
         with contextlib.closing(c.connection(host)) as unanswered:
             unanswered.request("PUT", "/bucket/doubted", b"new", c.auth())

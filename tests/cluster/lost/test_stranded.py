@@ -57,6 +57,7 @@ def test_hosts():
     with stored() as (c, store):
         upload = fill(c, store)
         apply(c, file_of(c), "--wait")
+        whole(c)
         for host in c.hosts[1:]:
             host.kill()
         for host in c.hosts[1:]:

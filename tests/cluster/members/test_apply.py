@@ -1,6 +1,7 @@
 """test_apply.py: `kofn cluster apply` moves what the plan says, tells what it waits for, and can be turned round."""
 import pytest
 
+from growing import start_waiting
 from heal_bed import SIZES, away, metric, says, stored
 from plan_bed import add_host, apply, file_of, moves, plan, sized, slots, without
 from program import kofn
@@ -28,7 +29,8 @@ def test_turned_round(c, store):
 
 def test_grown(c, store):
     """a new drive is measured before it gets its share"""
-    new = add_host(c).start()
+    new = add_host(c)
+    start_waiting(new)
     half = plan(c, file_of(c))["drives"][0]["size"] // 2
     text = sized(sized(file_of(c), "n1/d1", half), "n2/d1", half)
     said = apply(c, text, "--wait")

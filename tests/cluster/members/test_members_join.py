@@ -38,5 +38,6 @@ def test_a_host_joins_and_one_leaves():
         c.wait_whole()
         assert b'"n3' not in n1.request_admin("GET", "/metrics")[1]
         assert "host n3" not in restart(n1).replace('"host n3', "")
+        all_see(staying)
         n2.kill()
         reads(c, new)

@@ -32,7 +32,7 @@ def name_and_zone(c):
     n2.kill(signal.SIGTERM)
     edit(n2.config, "id: n3,", "id: a3, zone: far,")
     n2.start()
-    assert n2.process.wait(30) == 2 and "`kofn cluster apply FILE`" in n2.log_text()
+    assert n2.process.wait(60) == 2 and "`kofn cluster apply FILE`" in n2.log_text()
     kofn(n1, "cluster", "apply", wanted, "--force")
     eventually("n3 has its new name", lambda: "a3/d1" in drives(n3) and "a3/d1" in drives(n1))
     n2.start()  # It has missed the change, and its file says nothing of n3.

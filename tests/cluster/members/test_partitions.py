@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from cluster import Cluster, free_ports
+from growing import start_waiting
 from heal_bed import SIZES, B, Store, away, chunks_of, start, stored, whole
 from move_bed import move
 from plan_bed import add_host, apply, file_of, moves, slots
@@ -50,7 +51,8 @@ def test_contradicted(c, store):
 
 def test_grown(c, store):
     """a new host learns the number, and gets its share"""
-    new = add_host(c).start()
+    new = add_host(c)
+    start_waiting(new)
     assert "WARNING" not in apply(c, file_of(c), "--wait")
     assert list(slots(c).values()) == [8192 * 3 // 4] * 4 and "partitions: 8192" in moves(c)["topology"]
     c.wait_ready([new])

@@ -1,13 +1,13 @@
 """test_replace_after.py: the slots of a host that stays away move by themselves, and its old rows never count again."""
 import signal
 
-from heal_bed import SIZES, B, logs, metric, start, stored
+from heal_bed import QUICK_PURGE, SIZES, B, logs, metric, start, stored
 from plan_bed import apply, file_of, slots
 from wire import eventually
 
 
 def test_an_absent_drive_is_given_up_and_returns():
-    with stored("3 hosts", hosts=4, repair="purge_after: 2s") as (c, store):
+    with stored("3 hosts", hosts=4, repair=QUICK_PURGE) as (c, store):
         mover, second, _, absent = c.hosts
         paths = store.fill("k", 60, SIZES[:4])
         c.wait_whole(mover)

@@ -42,6 +42,7 @@ def test_kills():
             with away(c, next(victims)):
                 store.delete(paths[kills])
             c.wait_ready()
+            c.wait_same_sight()
             kills += 1
         assert kills >= 2 and state(c)["pool"] == "copies"
         store.check()

@@ -2,7 +2,7 @@
 import contextlib
 
 import remains
-from heal_bed import FILE, SIZES, B, away, says
+from heal_bed import FILE, SIZES, B, away, says, whole
 from move_bed import blobs, move, pooled
 from program import kofn
 from wire import eventually, expect
@@ -34,6 +34,7 @@ def test_other_drives():
     with pooled(pools=[*pools, ("pair", "1+1", ", drives: [n1/d1, n2/d1]")]) as (c, store):
         store.fill("k", 20, SIZES)
         store.complete(*store.begin("parts", (FILE,)))
+        whole(c)
         with away(c, c.hosts[2]):
             kofn(c, "bucket", "move", B, "cold")
             says(c, "copying to cold.*\n  waiting: a drive of the new pool is away", "bucket", "status")
@@ -57,6 +58,7 @@ def test_missed_states():
         return [len(remains.index_of(d)["bkt"]) for d in host.drives]
     with pooled() as (c, store):
         store.fill("k", 100, (FILE,))
+        whole(c)
         kofn(c, "heal", "bandwidth", "64KiB")
         with away(c, c.hosts[2]):
             kofn(c, "bucket", "move", B, "copies")
