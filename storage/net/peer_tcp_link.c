@@ -367,8 +367,9 @@ static bool tick_flights(struct peer_host *h, uint64_t now) {
   list_foreach_safe(l, &h->flights) {
     struct flight *f = container_of(l, struct flight, link);
     uint64_t since = MAX(f->started_ms, h->active_ms);
-    if (f->on == h->stream && now - since >= MAX(f->timeout_ms, (uint32_t)PEER_SILENCE_MS_MIN))
-      silent = true;
+    /* The short deadline of a CONTROL frame, such as the status page's, must not end the calls. */
+    uint32_t least_ms = f->call ? PEER_SILENCE_MS_MIN : PEER_PING_SILENCE_MS;
+    if (f->on == h->stream && now - since >= MAX(f->timeout_ms, least_ms)) silent = true;
     if (f->call) {
       suspect_if_overdue(f, now);
       tick_latency(f, now);

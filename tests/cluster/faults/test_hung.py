@@ -14,6 +14,7 @@ from cluster import Cluster
 
 BUCKET = "hung"
 WAIT_S = 60
+PING_SILENCE_S = 10
 SIZES = [0, 100, 200_000, 3_000_000]
 
 
@@ -111,3 +112,12 @@ def test_one_and_two_hosts_hang(work):
         hung = Hung(c)
         hung.one()
         hung.two()
+
+
+def test_status_drops_no_connection(work):
+    """A status waits a second for a host. The connection, which carries the requests too, lasts until a PING fails."""
+    with Cluster(work, server="peer_timeout: 1h") as c:
+        began = time.monotonic()
+        c.start().hosts[2].kill(signal.SIGSTOP)
+        c.wait_sight(c.hosts[0], c.hosts[2:], up=False)
+        assert time.monotonic() - began >= PING_SILENCE_S
