@@ -3,7 +3,12 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "config/base/fd_limit.h"
 #include "server/http/conn.h"
@@ -57,6 +62,41 @@ static int table_uid(const char *path, const char *local, const char *remote) {
   return uid;
 }
 
+/* Like table_uid, but asks the kernel for the one socket (sock_diag), whereas reading the table
+ * takes longer with every socket of the machine. A sandbox or the kernel may not offer this. */
+static int diag_uid(const struct sockaddr_in *local, const struct sockaddr_in *remote) {
+  const struct {
+    struct nlmsghdr head;
+    struct inet_diag_req_v2 body;
+  } request = {{.nlmsg_len = sizeof request,
+                .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                .nlmsg_flags = NLM_F_REQUEST},
+               {.sdiag_family = AF_INET,
+                .sdiag_protocol = IPPROTO_TCP,
+                .id = {.idiag_sport = local->sin_port,
+                       .idiag_dport = remote->sin_port,
+                       .idiag_src = {local->sin_addr.s_addr},
+                       .idiag_dst = {remote->sin_addr.s_addr},
+                       .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}}};
+  struct {
+    struct nlmsghdr head;
+    struct inet_diag_msg body;
+  } reply;
+  struct sockaddr_nl sender = {0};
+  socklen_t sender_len = sizeof sender;
+  const int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
+  if (fd < 0) return ERR_NOT_FOUND;
+  ssize_t len = send(fd, &request, sizeof request, 0);
+  len = len < 0 ? len
+                : recvfrom(fd, &reply, sizeof reply, 0, (struct sockaddr *)&sender, &sender_len);
+  close(fd);
+  if (len != sizeof reply || sender.nl_pid != 0 || reply.head.nlmsg_type != SOCK_DIAG_BY_FAMILY)
+    return ERR_NOT_FOUND;
+  /* The kernel may also answer with a listener, or with a closed socket and uid 0. */
+  const bool open = reply.body.idiag_state == TCP_ESTABLISHED && reply.body.idiag_inode != 0;
+  return open ? (int)reply.body.idiag_uid : ERR_NOT_FOUND;
+}
+
 static int conn_uid(const struct http_conn *conn) {
   struct sockaddr_storage peer = {0}, self = {0};
   int peer_len = sizeof peer, self_len = sizeof self;
@@ -65,6 +105,10 @@ static int conn_uid(const struct http_conn *conn) {
   if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &peer_len) < 0 ||
       uv_tcp_getsockname(tcp, (struct sockaddr *)&self, &self_len) < 0)
     return ERR_NOT_FOUND;
+  if (peer.ss_family == AF_INET) {
+    const int uid = diag_uid((struct sockaddr_in *)&peer, (struct sockaddr_in *)&self);
+    if (uid >= 0) return uid;
+  }
   if (end_text(&peer, local) && end_text(&self, remote))
     return table_uid("/proc/net/tcp", local, remote);
   if (end6_text(&peer, local) && end6_text(&self, remote))

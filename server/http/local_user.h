@@ -5,8 +5,8 @@
 #include "server/http/http.h"
 
 /* The user id that owns the other end of a connection over loopback, as the kernel lists it
- * (/proc/net/tcp, tcp6); negative where it comes from elsewhere or is not listed. Reads a file of
- * the kernel's, once for each connection. */
+ * (/proc/net/tcp, tcp6); negative where it comes from elsewhere or is not listed. Asks the
+ * kernel once for each connection. */
 int http_peer_uid(const struct http_request *req);
 
 #endif
