@@ -342,6 +342,10 @@ int feed_scan_start(struct feed_scan *s) {
     s->drives[i].scan = s;
     s->drives[i].answers = known && o->used[i] && o->peers[i]->up && !o->peers[i]->suspect;
   }
+  /* A drive that is only slow is asked too if the scan would fail without it. */
+  if (known && !scan_covers(s, MAP_POOL_SYSTEM, true))
+    for (unsigned i = 0; i < s->drive_count; i++)
+      s->drives[i].answers = o->used[i] && o->peers[i]->up;
   scan_ask(s);
   return 0;
 }

@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import http.server
 import json
+import signal
 import threading
 import time
 import urllib.parse
@@ -218,6 +219,24 @@ def test_status_counts_the_targets_that_it_does_not_name(remotes, work):
         c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(work / "seven.json")})
         c.wait_ready()
         eventually("the count", lambda: "7 targets need attention" in kofn(c, "status", ends=None))
+
+
+def test_status_waits_for_slow_drives(remotes, work):
+    with Cluster(work / "slow", server="peer_timeout: 1h\nworkers: 1") as c, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        sites.add_remotes(c, *remotes)
+        c.start().make_bucket("papers")
+        kofn(c, "replicate", "add", "papers", "picky")
+        kofn(c, "replicate", "status")  # The host's next regular round is two seconds away.
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGSTOP)
+        pool.submit(c.get, "papers", "k")
+        time.sleep(1.5)  # A drive that owes an answer for a second counts as slow.
+        asked = pool.submit(kofn, c, "replicate", "status")
+        concurrent.futures.wait([asked], 0.5)
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGCONT)
+        assert "papers -> picky/papers" in asked.result()
 
 
 def lag(host):
