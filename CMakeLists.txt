@@ -8,7 +8,16 @@ set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
-  set(CMAKE_BUILD_TYPE RelWithDebInfo)
+  set(CMAKE_BUILD_TYPE Quick)
+endif()
+
+# The build type Quick saves compile time: the codec gets -O2, the path of a request -O1, and all other code -Og. Its
+# debug information has only line numbers. The packages, the image and the benchmarks use -O2 throughout.
+set(CMAKE_C_FLAGS_QUICK "-O1 -g1 -DNDEBUG")
+set(request_path codec config/base storage/drive storage/loop storage/net storage/object storage/protocol server/access
+  server/http server/identity server/policy server/s3 server/throttle server/tls server/xml)
+if(CMAKE_BUILD_TYPE STREQUAL "Quick" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
+  add_compile_options(-Wno-maybe-uninitialized -Wno-format-truncation) # Below -O2 these are often false.
 endif()
 
 option(KOFN_TESTS "build the unit tests and the binary with test switches" ON)
@@ -71,20 +80,41 @@ if(NOT KOFN_SANITIZE STREQUAL "")
 endif()
 target_link_libraries(kofn_options INTERFACE Threads::Threads)
 
+# These headers are precompiled. clang-tidy runs without them, so it finds an #include that a file lacks.
+set(common_headers <assert.h> <errno.h> <inttypes.h> <pthread.h> <stdatomic.h> <stdio.h> <stdlib.h>
+  ${CMAKE_SOURCE_DIR}/config/base/base.h)
+set(server_headers <jansson.h> <uv.h>)
+
 # kofn_library(FOLDER DEPENDENCY...) makes the static library kofn_FOLDER of all C files below FOLDER.
 function(kofn_library folder)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.c)
-  list(REMOVE_ITEM sources ${CMAKE_SOURCE_DIR}/server/cmd/line/main.c)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${folder}/*.c)
+  list(REMOVE_ITEM sources server/cmd/line/main.c)
+  list(JOIN request_path "|" pattern)
+  set(other ${sources})
+  list(FILTER sources INCLUDE REGEX "^(${pattern})/")
+  list(REMOVE_ITEM other ${sources})
   add_library(kofn_${folder} STATIC ${sources})
   target_link_libraries(kofn_${folder} PUBLIC kofn_options ${ARGN})
+  target_precompile_headers(kofn_${folder} PRIVATE ${common_headers} ${${folder}_headers})
+  if(other)
+    # These files need a target of their own, because gcc crashes on a header that was precompiled with another -O.
+    add_library(kofn_${folder}_other OBJECT ${other})
+    target_link_libraries(kofn_${folder}_other PRIVATE kofn_options ${ARGN})
+    target_precompile_headers(kofn_${folder}_other PRIVATE ${common_headers} ${${folder}_headers})
+    target_compile_options(kofn_${folder}_other PRIVATE $<$<CONFIG:Quick>:-Og>)
+    target_sources(kofn_${folder} PRIVATE $<TARGET_OBJECTS:kofn_${folder}_other>)
+  endif()
 endfunction()
 
 kofn_library(config PkgConfig::YAML)
 kofn_library(codec kofn_config PkgConfig::ISAL PkgConfig::CRYPTO PkgConfig::XXHASH)
+target_compile_options(kofn_codec PRIVATE $<$<OR:$<CONFIG:Quick>,$<BOOL:${KOFN_SANITIZE}>>:-O2>)
 kofn_library(storage kofn_codec PkgConfig::LMDB PkgConfig::UV PkgConfig::JANSSON PkgConfig::SSL)
-kofn_library(server kofn_storage kofn_llhttp PkgConfig::EXPAT PkgConfig::CJOSE PkgConfig::ARGON2 ${CMAKE_DL_LIBS})
 # libcurl is loaded at its first use (server/fetch/libcurl.h), so only its headers are needed here.
-target_include_directories(kofn_server SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
+add_library(kofn_curl INTERFACE)
+target_include_directories(kofn_curl SYSTEM INTERFACE ${CURL_INCLUDE_DIRS})
+kofn_library(server kofn_storage kofn_llhttp kofn_curl PkgConfig::EXPAT PkgConfig::CJOSE PkgConfig::ARGON2
+  ${CMAKE_DL_LIBS})
 include(server/console/embed.cmake)
 
 add_executable(kofn server/cmd/line/main.c)

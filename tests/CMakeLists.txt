@@ -8,6 +8,16 @@ set(PYCACHE PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache PYTHONDONTWRITEBYTEC
 # Optimising test code takes far longer than running it. The libraries under test keep the flags of the build type.
 add_compile_options(-O0)
 
+# mold links the test programs in less than half of the time of GNU ld.
+include(CheckLinkerFlag)
+find_program(MOLD mold)
+if(MOLD)
+  check_linker_flag(C -fuse-ld=mold MOLD_WORKS)
+endif()
+if(MOLD_WORKS)
+  add_link_options(-fuse-ld=mold LINKER:--no-fork,--no-threads)
+endif()
+
 # tests/unit mirrors the rooms. The file unit/server/xml/read_test.c is the Criterion program server.xml.read_test
 # and the test unit.server.xml.read_test. A file named *_main_test.c has a main of its own, so that it also runs
 # under TSan, where Criterion does not start. The other C files of a folder are its test bed, and a test is linked with
@@ -24,6 +34,13 @@ function(kofn_link_unit target source)
   endforeach()
   target_link_libraries(${target} PUBLIC kofn_${top})
 endfunction()
+
+if(TARGET PkgConfig::CRITERION)
+  file(CONFIGURE OUTPUT empty.c CONTENT "")
+  add_library(unit_headers OBJECT EXCLUDE_FROM_ALL empty.c)
+  target_link_libraries(unit_headers PRIVATE kofn_options PkgConfig::CRITERION)
+  target_precompile_headers(unit_headers PRIVATE <criterion/criterion.h> ${common_headers})
+endif()
 
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit unit/*.[ch])
 foreach(source ${unit_sources})
@@ -51,6 +68,8 @@ foreach(source ${unit_sources})
   target_compile_options(${name} PRIVATE -Wno-missing-prototypes -Wno-shadow)
   if(name MATCHES "^codec")
     target_compile_options(${name} PRIVATE -O1) # These compute reference results byte by byte.
+  elseif(NOT name MATCHES "_main_test$")
+    target_precompile_headers(${name} REUSE_FROM unit_headers)
   endif()
   set_tests_properties(unit.${name} PROPERTIES
     LABELS unit TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
@@ -105,7 +124,8 @@ list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lan
 list(FILTER sim_sources EXCLUDE REGEX "/storage/maintain/(operator/.*|lost/(scan|label))\\.c$")
 add_executable(kofn-sim EXCLUDE_FROM_ALL ${sim_sources})
 target_compile_definitions(kofn-sim PRIVATE KOFN_SIM_MUTANTS)
-target_compile_options(kofn-sim PRIVATE -UNDEBUG $<$<CONFIG:RelWithDebInfo,Release>:-O1>)
+target_compile_options(kofn-sim PRIVATE -UNDEBUG $<$<CONFIG:Quick,RelWithDebInfo,Release>:-O1>)
+target_precompile_headers(kofn-sim PRIVATE ${common_headers})
 target_link_libraries(kofn-sim PRIVATE kofn_codec)
 add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target kofn-sim)
 set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 600)
@@ -152,13 +172,14 @@ add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURC
 add_test(NAME tree.imports COMMAND ${Python3_EXECUTABLE} tidy/imports.py)
 add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
 set_tests_properties(tree.layers tree.tidy tree.imports tree.manual PROPERTIES LABELS tree
-  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1")
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+  ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1;PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
 
 add_subdirectory(released)
 add_subdirectory(proof)
 
 # These tests sweep many cases or faults and take more than half of the processor time. `./run test` leaves them and
-# the released tests to `./run test --all`, which CI runs.
+# the released tests to `./run test --all`.
 set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_errors cluster.crash_points cluster.degraded
   cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow

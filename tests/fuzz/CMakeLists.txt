@@ -15,10 +15,13 @@ if(KOFN_FUZZ_COVERAGE)
   target_link_options(kofn_options INTERFACE -fprofile-instr-generate -fcoverage-mapping)
 endif()
 
+add_library(corpus_main OBJECT corpus_main.c)
+target_link_libraries(corpus_main PRIVATE kofn_options)
+
 # kofn_fuzz(NAME LAYER FILE...) links fuzz_NAME.c and the FILEs of its test bed with the library kofn_LAYER.
 function(kofn_fuzz name layer)
   set(programs fuzz_corpus_${name})
-  add_executable(fuzz_corpus_${name} fuzz_${name}.c ${ARGN} corpus_main.c)
+  add_executable(fuzz_corpus_${name} fuzz_${name}.c ${ARGN} $<TARGET_OBJECTS:corpus_main>)
   if(KOFN_FUZZ)
     add_executable(fuzz_${name} EXCLUDE_FROM_ALL fuzz_${name}.c ${ARGN})
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)

@@ -136,7 +136,11 @@ def check(root):
 
 def symbols(root, build):
     """Returns (source file, symbol, whether the file defines it) for the external symbols of kofn's libraries."""
-    objects = {f"CMakeFiles/kofn_{path.split('/')[0]}.dir/{path}.o": path for path in sources(root)
+    def newest_object(path):
+        return max(glob.glob(f"CMakeFiles/kofn_*.dir/{path}.o", root_dir=build),
+                   key=lambda name: os.path.getmtime(os.path.join(build, name)))
+
+    objects = {newest_object(path): path for path in sources(root)
                if path.endswith(".c") and path != "server/cmd/line/main.c" and os.path.dirname(path) in rooms.USES}
     table = subprocess.check_output(["nm", "-APg", "--quiet", *objects], cwd=build, text=True)
     return [(objects[words[0][:-1]], words[1], words[2] not in "Uwv") for words in map(str.split, table.splitlines())]

@@ -2,7 +2,8 @@
 
 clang-tidy is the only slow one. It checks the files that changed since they last passed, the newest change first,
 stops after TIDY_BUDGET_S and names the files that it left out. A change to a header counts for every file that
-includes it. With --all it checks every file and has no budget.
+includes it. With --all it checks every file and has no budget. With --since it has no budget either, and checks the
+files that differ from that commit, each header through one file that includes it.
 
 A tool that cannot be installed is named in a line that begins with "skipped: ". Any finding gives exit status 1.
 """
@@ -89,11 +90,30 @@ def newest_first(sources):
     return sorted(sources, key=lambda s: 0 if dirty.intersection(inputs_of(s)) else age.get(s, 0))
 
 
-def clang_tidy(tool, everything):
+def changed_since(commit, sources):
+    """Returns the sources that differ from the commit, and for each header that differs one source that includes it."""
+    diff = run("git", "diff", "--name-only", commit, "--")
+    if diff.returncode:
+        sys.exit(f"--since {commit}: {diff.stdout.splitlines()[0]}")
+    changed = {*diff.stdout.split(), *run("git", "ls-files", "--others", "--exclude-standard").stdout.split()}
+    if ".clang-tidy" in changed:
+        return sources
+    chosen = []
+    for source in sorted(sources, key=lambda s: (s not in changed, s[:-1] + "h" not in changed)):
+        if changed.intersection(inputs_of(source)):
+            chosen.append(source)
+            changed.difference_update(inputs_of(source))
+    print(f"skipped: clang-tidy on the {len(sources) - len(chosen)} of {len(sources)} files that did not change")
+    return chosen
+
+
+def clang_tidy(tool, everything, since):
     passed = CACHE / "clang-tidy"
     passed.mkdir(parents=True, exist_ok=True)
     # clang-tidy checks a file once for each program that compiles it. The first entry is the product's own.
     commands = {entry["file"]: entry for entry in reversed(json.loads(text_of("build/compile_commands.json")))}
+    for entry in commands.values():  # Without the precompiled header, a missing #include is an error.
+        entry["command"] = re.sub(r" -Winvalid-pch .*cmake_pch\.h\S*", "", entry["command"])
     for source in files("*.c"):  # CMake does not know the programs that scripts compile.
         path = str(ROOT / source)
         commands.setdefault(path, {"directory": str(ROOT), "file": path,
@@ -106,15 +126,16 @@ def clang_tidy(tool, everything):
         stamp = passed / hashlib.sha256(inputs.encode()).hexdigest()
         if not everything and stamp.exists():
             return True
-        if not everything and time.monotonic() > end:
+        if not everything and not since and time.monotonic() > end:
             left_out.append(source)
             return True
-        if not passes(tool, "--quiet", "-p", passed, source):
+        if not passes(tool, "--quiet", "--extra-arg=-Werror=implicit-function-declaration",
+                      "--extra-arg=-Wno-unknown-warning-option", "-p", passed, source):
             return False
         stamp.touch()
         return True
 
-    sources = newest_first(files("*.c"))
+    sources = changed_since(since, files("*.c")) if since else newest_first(files("*.c"))
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(check, sources))
     if left_out:
@@ -126,7 +147,9 @@ def clang_tidy(tool, everything):
 
 def main():
     parser = argparse.ArgumentParser(prog="./run lint", description=__doc__.partition("\n")[0])
-    parser.add_argument("--all", action="store_true", help="run clang-tidy on every file, however long it takes")
+    scope = parser.add_mutually_exclusive_group()
+    scope.add_argument("--all", action="store_true", help="run clang-tidy on every file, however long it takes")
+    scope.add_argument("--since", metavar="COMMIT", help="run clang-tidy on the files that differ from this commit")
     args = parser.parse_args()
     os.chdir(ROOT)
     checks = {
@@ -135,7 +158,7 @@ def main():
         "mypy": lambda tool: passes(tool, "--config-file", "tests/mypy.ini"),
         "shellcheck": lambda tool: passes(tool, "run", ".ci/run", "docker/minio/minio", "docker/minio/mc",
                                           *files("*.sh")),
-        "clang-tidy": lambda tool: clang_tidy(tool, args.all),
+        "clang-tidy": lambda tool: clang_tidy(tool, args.all, args.since),
     }
     failed = []
     for name, check in checks.items():
