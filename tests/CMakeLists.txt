@@ -171,7 +171,8 @@ add_test(NAME tree.layers COMMAND ${Python3_EXECUTABLE} layers/layers.py ${CMAKE
 add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURCE_DIR})
 add_test(NAME tree.imports COMMAND ${Python3_EXECUTABLE} tidy/imports.py)
 add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
-set_tests_properties(tree.layers tree.tidy tree.imports tree.manual PROPERTIES LABELS tree
+add_test(NAME tree.ci COMMAND ${Python3_EXECUTABLE} -m pytest -p no:cacheprovider ci)
+set_tests_properties(tree.layers tree.tidy tree.imports tree.manual tree.ci PROPERTIES LABELS tree
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1;PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
 
