@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "tests/unit/server/http/http_bed.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 
 #define PUT_CHUNKED "PUT /echo?r=2 HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
 

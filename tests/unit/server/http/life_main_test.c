@@ -8,7 +8,7 @@
 
 #include "config/base/err.h"
 #include "tests/unit/server/http/http_bed.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 
 #define GET_HANG "GET /hang HTTP/1.1\r\nHost: h\r\n\r\n"
 

@@ -11,8 +11,8 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
-#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/drive/drive_bed.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 
 #define THREADS 4
 #define KEYS_PER_THREAD 60

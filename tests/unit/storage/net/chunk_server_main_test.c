@@ -9,7 +9,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/loop/listen.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 #include "tests/unit/storage/net/toy_host.h"
 
 #define TEST(name) printf("%s\n", name), fflush(stdout)

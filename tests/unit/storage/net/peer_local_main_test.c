@@ -6,7 +6,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/peer_local.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 
 #define CHECK(cond)                                                      \
   do {                                                                   \

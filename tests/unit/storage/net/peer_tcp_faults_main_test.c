@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 
 #define TEST(name) printf("%s\n", name), fflush(stdout)

@@ -6,7 +6,7 @@
 #include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
 #include "storage/protocol/level.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
 

@@ -9,7 +9,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/resolver.h"
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
 

@@ -20,8 +20,8 @@
 #include "config/base/bytes.h"
 #include "storage/drive/store/logged_state.h"
 #include "storage/drive/store/store_files.h"
-#include "tests/unit/storage/clock/idle_clock.h"
 #include "tests/unit/storage/drive/drive_bed.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 
 #define CHECK BED_CHECK
 #define TABLES 3

@@ -2,7 +2,7 @@
  *
  * It uses raw system calls and relaxed atomics, so that ThreadSanitizer does not take the clock
  * for synchronisation between the threads under test. */
-#include "tests/unit/storage/clock/idle_clock.h"
+#include "tests/unit/storage/loop/idle_clock.h"
 
 #include <dirent.h>
 #include <dlfcn.h>

@@ -7,8 +7,8 @@
  *
  * The clock does not see other processes. Condition variables with a timed wait must use
  * CLOCK_MONOTONIC. */
-#ifndef KOFN_TESTS_UNIT_STORAGE_CLOCK_IDLE_CLOCK_H
-#define KOFN_TESTS_UNIT_STORAGE_CLOCK_IDLE_CLOCK_H
+#ifndef KOFN_TESTS_UNIT_STORAGE_LOOP_IDLE_CLOCK_H
+#define KOFN_TESTS_UNIT_STORAGE_LOOP_IDLE_CLOCK_H
 
 /* Call this once, at the start of main. */
 void idle_clock_start(void);
