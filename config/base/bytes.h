@@ -14,7 +14,7 @@ struct byte_reader {
 };
 
 static inline struct byte_reader byte_reader_of(struct slice s) {
-  return (struct byte_reader){s.data, s.data + s.len, false};
+  return (struct byte_reader){s.data, s.len ? s.data + s.len : s.data, false};
 }
 static inline size_t byte_reader_left(const struct byte_reader *r) {
   return (size_t)(r->end - r->at);
