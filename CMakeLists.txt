@@ -108,7 +108,7 @@ endfunction()
 
 kofn_library(config PkgConfig::YAML)
 kofn_library(codec kofn_config PkgConfig::ISAL PkgConfig::CRYPTO PkgConfig::XXHASH)
-target_compile_options(kofn_codec PRIVATE $<$<OR:$<CONFIG:Quick>,$<BOOL:${KOFN_SANITIZE}>>:-O2>)
+target_compile_options(kofn_codec PRIVATE $<$<CONFIG:Quick>:-O2>)
 kofn_library(storage kofn_codec PkgConfig::LMDB PkgConfig::UV PkgConfig::JANSSON PkgConfig::SSL)
 # libcurl is loaded at its first use (server/fetch/libcurl.h), so only its headers are needed here.
 add_library(kofn_curl INTERFACE)
