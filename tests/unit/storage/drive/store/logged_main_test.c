@@ -384,34 +384,47 @@ static enum ending ending_draw(unsigned direct_in) {
 
 static atomic_bool readers_stop;
 
-static void *reader_main(void *store) {
+/* A reader keeps LMDB from reusing pages. One that lagged by many more transactions than this would
+ * fill the narrow tree. */
+#define READER_LAG_MAX 80
+
+struct reader {
+  pthread_t thread;
+  struct store *store;
+  atomic_uint number; /* of the last state that it has checked */
+};
+
+static void *reader_main(void *arg) {
+  struct reader *r = arg;
   while (!readers_stop) {
-    (void)check_store(store);
+    atomic_store_explicit(&r->number, check_store(r->store), memory_order_relaxed);
     usleep(draw(300));
   }
   return NULL;
 }
 
 static void readers_see_whole_states(const struct plan *p, unsigned count) {
-  pthread_t readers[2];
   struct store_txn *old = NULL;
   case_begin(p);
   struct store *store = store_open(&bed, false);
+  struct reader readers[2] = {{.store = store}, {.store = store}};
   readers_stop = false;
   for (unsigned i = 0; i < 2; i++)
-    CHECK(pthread_create(&readers[i], NULL, reader_main, store) == 0);
+    CHECK(pthread_create(&readers[i].thread, NULL, reader_main, &readers[i]) == 0);
   for (unsigned i = 0, old_number = 0; i < count; i++) {
     CHECK(transact(store, ending_draw(40)) == 0);
     CHECK(check_store(store) == acked);
     if (old) check_all(old, &states[old_number]);
-    if (draw(i < count / 2 && p == &narrow ? 60 : 5)) continue; /* It holds its part of the ring. */
+    while (acked - MIN(readers[0].number, readers[1].number) > READER_LAG_MAX) usleep(300);
+    if (draw(i < count / 2 && p == &narrow ? 60 : 5) && acked - old_number < READER_LAG_MAX)
+      continue; /* It holds its part of the ring. */
     store_abort(old);
     CHECK(store_begin(store, false, &old) == 0);
     old_number = acked;
   }
   store_abort(old);
   readers_stop = true;
-  for (unsigned i = 0; i < 2; i++) pthread_join(readers[i], NULL);
+  for (unsigned i = 0; i < 2; i++) pthread_join(readers[i].thread, NULL);
   store->ops->close(store);
   case_end();
 }
