@@ -42,8 +42,7 @@ SUITES = (
     Suite("packages", 150, 300, "tests/package/ config/package/ CMakeLists.txt server/cmd/setup/ docs/start/install.md "
           "docs/deploy/three-hosts.md docs/run/service.md"),
     Suite("long", 140, 250, "tests/cluster/ storage/"),
-    Suite("threads", 220, 300, "storage/loop/ storage/drive/store/ server/host/ tests/cluster/bed/tsan.supp "
-          "tests/cluster/faults/test_chaos.py"),
+    Suite("threads", 220, 300, "storage/loop/ storage/drive/store/ server/host/ tests/cluster/faults/test_chaos.py"),
     Suite("compilers", 330, 400, "tests/arm64/ codec/ CMakeLists.txt"),
     Suite("simulator", 200, 250, "tests/sim/ storage/object/ storage/drive/ storage/protocol/ storage/maintain/"),
     Suite("helm", 30, 120, "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py docs/deploy/kubernetes.md"),
@@ -109,7 +108,7 @@ def choose(reasons, cores, elapsed_s=TESTS_S, tests_s=TESTS_S):
             cpu_left_s -= suite.cpu_s
             plan[suite] = True, reason
         else:
-            plan[suite] = False, f"NO TIME within {LIMIT_S // 60} minutes, although {reason}; run `.ci/run {suite.name}`"
+            plan[suite] = False, f"NO TIME in {LIMIT_S // 60} minutes, although {reason}; run `.ci/run {suite.name}`"
     return plan
 
 

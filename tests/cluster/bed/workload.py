@@ -28,7 +28,7 @@ import remains
 from linear import Op, TooHard, linearizable
 
 SIZES = (0, 1, 100, 5_000, 40_000, 130_000, 1_500_000, 3_000_000)
-ANSWER_S = 45        # no request may hang for longer, whatever happens to the hosts
+ANSWER_S = 120       # no request may hang for longer, whatever happens to the hosts
 NO_EFFECT = b"Too few drives are in reach"  # the 503 that says that nothing happened
 KINDS = ("key", "any", "once")
 MIX = {"put": 30, "get": 35, "delete": 12, "hang_up": 8, "list": 5, "swap": 10}

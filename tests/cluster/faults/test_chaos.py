@@ -18,7 +18,7 @@ import signal
 import threading
 import time
 
-from cluster import LONG, SOURCE, Cluster
+from cluster import LONG, Cluster
 from failing_disk import build_preload
 from wire import eventually, expect
 from workload import ANSWER_S, Workload
@@ -31,7 +31,7 @@ BUCKET = "chaos"
 LOOP_READS = ("preadv2", "splice")  # Only an event loop makes these calls.
 REPORT = re.compile(r"Sanitizer|runtime error|Assertion")
 # By default, TSan takes I/O on any two sockets for synchronisation, which would hide races between event loops.
-TSAN_OPTIONS = f"io_sync=0 suppressions='{SOURCE}/tests/cluster/bed/tsan.supp'"
+TSAN_OPTIONS = "io_sync=0"
 
 
 def watch(c, stop):

@@ -127,7 +127,8 @@ def test_two_ports_and_policies():
 
 
 def test_limits():
-    with running("1 host", tls=True, server="workers: 1\nconnections_max: 3\nheader_timeout: 15s\nidle_timeout: 1h") as c:
+    with running("1 host", tls=True,
+                 server="workers: 1\nconnections_max: 3\nheader_timeout: 15s\nidle_timeout: 1h") as c:
         port = c.hosts[0].s3_port
         held = [TlsWire(port, client()) for _ in range(3)]
         for connect in (lambda: TlsWire(port, client()), lambda: Wire(port)):

@@ -9,7 +9,8 @@ POOLS = [("default", "2+1", ""), ("other", "1+2", "")]
 
 def test_moves():
     r = Receiver()
-    with configured("1 host", f'name: hook, url: "{r.url}", pause_max: 500ms, delay: 0s, timeout: 30s', pools=POOLS) as c:
+    with configured("1 host", f'name: hook, url: "{r.url}", pause_max: 500ms, delay: 0s, timeout: 30s',
+                    pools=POOLS) as c:
         host = c.start().hosts[0]
         notifying(c, "moving")
         answers = [expect(c.put("moving", "k", b"first"), 200)]
