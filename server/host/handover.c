@@ -21,15 +21,19 @@ static bool tally_needs_us(const struct state_poll *c, unsigned drive, const str
   if (!t->has_data || t->pool >= c->map->pool_count) return false;
   const struct map_pool *pool = &c->map->pools[t->pool];
   const uint16_t *drives = placement_slots(c->placement, t->pool, t->partition);
-  uint32_t ours = 0, theirs = 0;
-  for (unsigned s = 0; s < pool->n; s++)
-    if (c->o->peers[drives[s]]->local)
-      ours |= (uint32_t)state_poll_votes(c, drives[s]) << s;
-    else
+  uint32_t ours = 0, theirs = 0, heard = 0; /* Only `heard` can be relied on for a read. */
+  for (unsigned s = 0; s < pool->n; s++) {
+    const uint32_t vote = (uint32_t)state_poll_votes(c, drives[s]) << s;
+    if (c->o->peers[drives[s]]->local) {
+      ours |= vote;
+    } else {
+      heard |= vote;
       theirs |= (uint32_t)drive_serves(c, drives[s]) << s;
+    }
+  }
   ours &= ~t->missing;
   return ours && drives[__builtin_ctz(ours)] == drive && slots_count(theirs) >= pool->d &&
-         slots_count(theirs & ~t->missing) < pool->d &&
+         slots_count(heard & ~t->missing) < pool->d &&
          slots_count((ours | theirs) & ~t->missing) >= pool->d;
 }
 

@@ -1,6 +1,8 @@
 """Hosts restart one after the other under load. A stopping host waits for the heal that needs its chunks."""
 import signal
 
+import pytest
+
 from heal_bed import FILE, away, logs, start, status, stored
 from rolling import Load, restart
 from wire import eventually, running
@@ -37,14 +39,15 @@ def test_gives_up():
         logs(c.hosts[1], r"\d objects and parts cannot be read until this host is back")
 
 
-def test_silent_peer():
-    """a host that is connected but misses a poll is not taken for one that is away, for which no stop would wait"""
-    with stored(repair="bandwidth: 0") as (c, store):
-        stopping, late = c.hosts[1:]
+@pytest.mark.parametrize(("hosts", "pool", "silent"), [(3, "2+1", 2), (6, "4+2", 3)], ids=["lacks", "holds"])
+def test_silent_peer(hosts, pool, silent):
+    """a host that is connected but misses a poll may yet be healed, but a stop does not rely on its chunks"""
+    with stored(hosts=hosts, pool=pool, repair="bandwidth: 0") as (c, store):
+        stopping, late = c.hosts[1:3]
         with away(c, late):
             store.fill("missed", 3, [FILE])
         c.wait_same_sight()
         eventually("the queue", lambda: status(stopping)["heal"]["queued"] >= 3)
-        late.kill(signal.SIGSTOP)
+        c.hosts[silent].kill(signal.SIGSTOP)
         assert stopping.kill(signal.SIGTERM) == 0
         assert "waiting for the heal of" in stopping.log_text()
