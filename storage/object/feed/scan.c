@@ -288,11 +288,15 @@ static void drive_answered(void *arg) {
   if (--d->scan->pending == 0) scan_paged(d->scan);
 }
 
+static bool scan_needs_pending(const struct feed_scan *s) {
+  if (!scan_covers(s, MAP_POOL_SYSTEM, false)) return scan_covers(s, MAP_POOL_SYSTEM, true);
+  return !scan_covers_all(s, false) && scan_covers_all(s, true);
+}
+
 /* Gives up the drives that are still silent, unless a partition needs them. */
 static void scan_impatient(struct env_timer *t) {
   struct feed_scan *s = container_of(t, struct feed_scan, patience);
-  if (env_now_ms(s->o->env) < s->asked_ms + s->o->peer_timeout_ms && !scan_covers_all(s, false) &&
-      scan_covers_all(s, true)) {
+  if (env_now_ms(s->o->env) < s->asked_ms + s->o->peer_timeout_ms && scan_needs_pending(s)) {
     env_timer_start(s->o->env, t, SCAN_PATIENCE_MS);
     return;
   }

@@ -6,6 +6,7 @@
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "storage/protocol/feed/entry.h"
 #include "storage/protocol/upload_key.h"
 #include "tests/unit/storage/object/fake_drive_pages.h"
 
@@ -493,6 +494,10 @@ void fake_drive_serve(struct fake_drive *d, struct peer_request *req, struct pee
       return;
     case PEER_UNDECIDED:
       fake_drive_undecided_page(d, req, reply);
+      return;
+    case PEER_FEED_LIST: /* The feed is always empty. */
+      reply->body = calloc(1, FEED_PAGE_HEAD_BYTES);
+      reply->body_len = FEED_PAGE_HEAD_BYTES;
       return;
     default:
       FAKE_CHECK(!"a verb of enum peer_verb");
