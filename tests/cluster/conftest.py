@@ -5,6 +5,7 @@ that builds on another says so with the marker `after`. A file that needs anothe
 overrides `c`, or `store` if it writes through a Store.
 """
 import os
+import random
 import subprocess
 import sys
 
@@ -17,6 +18,7 @@ from wire import CLUSTERS
 
 SKIPPED = 77  # the exit status if every test was skipped
 INSIDE = "KOFN_TEST_IN_NAMESPACE"
+SEED = os.environ.get("KOFN_TEST_SEED", "1")
 ALL_TESTS = pytest.StashKey()  # of a file, also those that were not selected
 
 # On a busy machine a host can stall for longer than the default of 5 s. A test of that timer sets its own value.
@@ -76,6 +78,12 @@ def pytest_collection_modifyitems(config, items):
     items[:] = chosen.values()
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    """Ports and directories do not come from this generator, so parallel runs do not collide."""
+    random.seed(f"{SEED} {item.path.name} {item.name}")
+
+
 def pytest_pyfunc_call(pyfuncitem):
     marker = pyfuncitem.get_closest_marker("unshare")
     if not marker or INSIDE in os.environ:
@@ -98,6 +106,7 @@ def pytest_runtest_makereport(item):
     report = (yield).get_result()
     if report.failed:
         scratches.keep()
+        report.sections.append(("the seed of the module `random`", SEED))
         for cluster in Cluster.entered:
             report.sections.append((f"the cluster in {cluster.dir}", cluster.explain()))
 
