@@ -71,7 +71,6 @@ def test_whole(c):
 def test_reads(c):
     """Ranges across the borders of parts, single parts, attributes, a copy of all of it"""
     data, key = BIG[0] + BIG[1] + BIG[2] + SMALL, "a b/whole"
-    random.seed(1)
     spans = [(PART - 1, PART), (0, 0), (2 * PART - 100, 3 * PART + 3), (3 * PART, 3 * PART),
              (3 * PART - 1, len(data) - 1)]
     spans += [tuple(sorted((random.randrange(len(data)), random.randrange(len(data))))) for _ in range(12)]
@@ -352,7 +351,7 @@ def test_users(c):
     expect(c.request("DELETE", "/one?policy"), 204)
 
 
-def test_slow(c):
+def test_beside_a_hung_host(c):
     """A completion beside a host that hangs says how it ended"""
     for key, headers, code in (("slow", {}, None), ("slow", {"If-None-Match": "*"}, "PreconditionFailed")):
         up = Upload(c, "one", key)
@@ -361,13 +360,10 @@ def test_slow(c):
         c.wait_whole()
         c.hosts[2].kill(signal.SIGSTOP)
         try:
-            began = time.monotonic()
             a = up.complete(headers=headers)
         finally:
             c.hosts[2].kill(signal.SIGCONT)
         assert code_of(a) == code and a.body.startswith(b"<?xml"), a
-        print(f"   {time.monotonic() - began:.1f} s, "
-              f"{'blanks were sent' if 'Content-Length' not in a.headers else 'too quick for blanks'}", flush=True)
         c.wait_sight(c.hosts[0], c.hosts)
     assert expect(c.get("one", "slow"), 200).body == BIG[0] + SMALL
 

@@ -10,7 +10,8 @@ import time
 
 import pytest
 
-from wire import expect, running
+from uploads import Upload, code_of
+from wire import Wire, auth_line, expect, head, running, xml_of
 
 KIB, MIB = 1 << 10, 1 << 20
 SIZES = [0, 1, 1000, 32 * KIB + 1, 128 * KIB, 300 * KIB + 7, 5 * MIB + 3]
@@ -175,14 +176,35 @@ def test_many(c):
     print(f"   100 copies of 6 MiB: {took:.1f} s, memory {before} -> {most} MiB", flush=True)
 
 
-def test_long_one(c):
-    """A copy that takes longer than five seconds says so with blanks, and its end in the body"""
-    data = bytes_of(1 << 20) * 160
-    expect(c.put("one", "long", data), 200)
-    a = expect(copy(c, "one/long", "two", "long", timeout=120), 200)
-    assert etag_of(a) == hashlib.md5(data).hexdigest()
-    assert hashlib.md5(expect(c.get("two", "long"), 200).body).digest() == hashlib.md5(data).digest()
-    print(f"   {'blanks were sent' if 'Content-Length' not in a.headers else 'too quick to tell'}", flush=True)
+@pytest.mark.parametrize("result", ["CopyObjectResult", "CopyPartResult"])
+def test_answer_begins_after_five_seconds(result):
+    """The source can be read without the host that hangs, but the copy cannot be written"""
+    pools = [("default", "2+1", ""), ("all", "2+1", ", write_quorum: 3")]
+    with running(pools=pools, server="peer_timeout: 1h") as c, Wire(c.hosts[0].s3_port) as w:
+        c.make_bucket("one")
+        c.make_bucket("all", headers={"x-kofn-pool": "all"})
+        data = bytes_of(MIB)
+        c.put_whole("one", "k", data)
+        c.wait_sight(c.hosts[0], c.hosts)
+        up = Upload(c, "all", "k") if result == "CopyPartResult" else None
+        c.wait_whole()
+        c.hosts[2].kill(signal.SIGSTOP)
+        began = time.monotonic()
+        w.send(head("PUT", up.path(f"partNumber=1&uploadId={up.id}") if up else "/all/k", auth_line(c),
+                    "Content-Length: 0", "x-amz-copy-source: one/k"))
+        w.more()
+        assert time.monotonic() - began > 4, w.data
+        c.hosts[2].kill(signal.SIGCONT)
+        a = expect(w.answer(), 200)
+        assert "Content-Length" not in a.headers and a.body.count(b"<?xml") == 1, a
+        if time.monotonic() - began > 7 and code_of(a) == "ServiceUnavailable":
+            pytest.skip("the machine stalled, and a host drops a peer that has been silent for ten seconds")
+        etag = f'"{hashlib.md5(data).hexdigest()}"'
+        assert (xml_of(a).tag, xml_of(a).findtext("ETag")) == (result, etag), a
+        if up:
+            up.parts[1] = etag
+            assert code_of(up.complete()) is None
+        assert expect(c.get("all", "k"), 200).body == data
 
 
 def test_killed_host(c):
