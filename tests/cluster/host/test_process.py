@@ -23,7 +23,7 @@ def check_with_client(page, samples):
     try:
         from prometheus_client.parser import text_string_to_metric_families
     except ImportError:
-        print("SKIPPED: no python3-prometheus-client", flush=True)
+        print("\nskipped: Prometheus' own parser: there is no python3-prometheus-client", flush=True)
         return
     theirs = {(s.name, tuple(s.labels.items())): s.value for f in text_string_to_metric_families(page)
               for s in f.samples}

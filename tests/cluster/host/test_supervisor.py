@@ -56,7 +56,7 @@ def stuck_worker(host, s):
     loops = [int(f.parent.name) for f in tasks.glob("*/wchan") if f.read_text() in ("ep_poll", "do_epoll_wait")]
     ptrace = ctypes.CDLL(None).ptrace
     if not loops or ptrace(PTRACE_SEIZE, loops[0], None, None) != 0:
-        print("skipped: a stuck worker: this kernel does not let the test hold a thread")
+        print("\nskipped: a stuck worker: this kernel does not let the test hold a thread")
         return
     try:
         ptrace(PTRACE_INTERRUPT, loops[0], None, None)
