@@ -57,7 +57,9 @@ def judge(file, test, case):
     if changed and str(changed["line"]) in lines:
         return "changed", changed["why"]
     why = "".join(f"line {line}: " for line in lines[-1:]) + fault.get("message", "").partition("\n")[0][:200]
-    return ("not judged", f"{why} ({timing})") if timing else ("failed", why)
+    if timing and any(str(line) in lines for line in timing["lines"]):
+        return "not judged", f"{why} ({timing['why']})"
+    return "failed", why
 
 
 def listed_in(file):
