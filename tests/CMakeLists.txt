@@ -198,7 +198,7 @@ set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
 set_tests_properties(cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
   cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown cluster.evaluation
-  cluster.replicate cluster.replicate_deletes cluster.replicate_status PROPERTIES COST 60)
+  cluster.replicate cluster.replicate_command cluster.replicate_deletes cluster.replicate_status PROPERTIES COST 60)
 set_tests_properties(cluster.admin_gate cluster.bench_cmd cluster.bucket_move_faults cluster.bucket_move_kills
   cluster.degraded cluster.drive_faults cluster.heal_kinds cluster.heal_outage cluster.lost_names cluster.multipart
   cluster.notify_order cluster.notify_receivers cluster.older_versions cluster.pools cluster.proxies cluster.pull
