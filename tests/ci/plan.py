@@ -17,39 +17,44 @@ SERIES_S = 4 * 3600  # Without an upstream to compare with, commits that are thi
 
 # All estimates are seconds on two cores of an AMD EPYC, in a fresh clone.
 TESTS_S = 300
-ALWAYS_CPU_S = 750  # the steps after `./run test` that every change gets
+ALWAYS_CPU_S = 540  # the steps after `./run test` that every change gets
+LINT_CPU_S = 0.5  # for each changed C file
 
 
 class Suite(NamedTuple):
     name: str
     cpu_s: int
     wall_s: int  # beside other suites
-    paths: str = ""  # A change touches the suite if a changed path starts with one of these. None: only --all runs it.
+    paths: str = ""  # A change touches the suite if a changed path starts with one. Without paths, only --all runs it.
 
 
-SUITES = (
-    Suite("proofs", 450, 750, "tests/proof/ storage/ server/tls/ server/admin/metrics/ docker/monitoring/ "
-          "docs/deploy/proxies.md docs/run/monitoring.md"),
-    Suite("containers", 250, 650, "tests/docker/ docker/Dockerfile docker/compose docker/minio/ docker/roll.sh "
-          "docker/three.yml docker/six.yml docker/grown.yml .dockerignore CMakeLists.txt server/start/ "
+# If time is short, the suites get it in this order: MAIN as listed, the one in rotation, and EXTRA as listed.
+MAIN = (
+    Suite("proofs", 170, 450, "tests/proof/ tests/cluster/bed/ storage/ server/tls/ server/admin/metrics/ "
+          "docker/monitoring/ docs/deploy/proxies.md docs/run/monitoring.md"),
+    Suite("released", 220, 300, "tests/released/ tests/cluster/bed/ storage/protocol/ storage/drive/ storage/net/ "
+          "storage/cluster/ codec/ config/schema server/cmd/ server/admin/ server/identity/ server/s3/meta/ run"),
+    Suite("clients", 210, 700, "tests/s3/ tests/cluster/bed/cluster.py server/s3/ server/http/ server/access/ "
+          "server/tls/ server/xml/ server/minio/"),
+    Suite("containers", 260, 850, "tests/docker/ docker/Dockerfile docker/compose docker/minio/ docker/roll.sh "
+          "docker/three.yml docker/six.yml docker/grown.yml .dockerignore CMakeLists.txt server/start/ README.md "
           "docs/deploy/docker.md docs/deploy/from-minio.md"),
-    Suite("slow", 400, 500, "tests/cluster/ tests/manual/ server/ storage/ codec/ config/ docs/start/ docs/deploy/ "
-          "docs/recover/"),
-    Suite("clients", 200, 450, "tests/s3/ server/s3/ server/http/ server/access/ server/tls/ server/xml/"),
-    Suite("released", 300, 400, "tests/released/ storage/protocol/ storage/drive/ storage/net/ storage/cluster/ codec/ "
-          "config/schema server/cmd/ server/admin/ server/identity/ server/s3/meta/ run"),
-    Suite("console", 150, 300, "tests/console/ server/console/"),
-    Suite("packages", 150, 300, "tests/package/ config/package/ CMakeLists.txt server/cmd/setup/ docs/start/install.md "
-          "docs/deploy/three-hosts.md docs/run/service.md"),
-    Suite("long", 140, 250, "tests/cluster/ storage/"),
-    Suite("threads", 220, 300, "storage/loop/ storage/drive/store/ server/host/ tests/cluster/faults/test_chaos.py"),
-    Suite("compilers", 330, 400, "tests/arm64/ codec/ CMakeLists.txt"),
-    Suite("simulator", 200, 250, "tests/sim/ storage/object/ storage/drive/ storage/protocol/ storage/maintain/"),
-    Suite("helm", 30, 120, "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py docs/deploy/kubernetes.md"),
-    Suite("release-tests", 700, 800),
-    Suite("s3-tests", 200, 300),
-    Suite("fuzz", 500, 600),
+    Suite("helm", 25, 100, "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py docs/deploy/kubernetes.md"),
+    Suite("packages", 120, 320, "tests/package/ config/package/ CMakeLists.txt run server/cmd/setup/ "
+          "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md"),
+    Suite("console", 90, 250, "tests/console/ tests/cluster/bed/cluster.py server/console/"),
+    Suite("long", 170, 300, "tests/cluster/ storage/"),
+    Suite("slow", 340, 520, "tests/cluster/ tests/manual/ server/ storage/ codec/ config/ docs/start/ docs/deploy/ "
+          "docs/use/ docs/run/ docs/recover/"),
 )
+EXTRA = (
+    Suite("simulator", 200, 250, "tests/sim/ storage/object/ storage/drive/ storage/protocol/ storage/maintain/"),
+    Suite("asan-units", 260, 300, "tests/unit/ server/ storage/ codec/ config/"),
+    Suite("threads", 350, 450, "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ "
+          "tests/unit/ tests/cluster/faults/test_chaos.py"),
+    Suite("compilers", 290, 550, "tests/arm64/ codec/ CMakeLists.txt"),
+)
+SUITES = (*MAIN, *EXTRA, Suite("release-tests", 470, 600), Suite("s3-tests", 130, 330), Suite("fuzz", 400, 250))
 
 
 def git(*arguments):
@@ -83,33 +88,40 @@ def changed_paths(base):
     return [path for text in listed for path in text.split("\0") if path]
 
 
-def wanted(changed, turn):
-    """Returns {suite: reason}, the most urgent first. `changed` is None if the change is unknown."""
-    suites = [suite for suite in SUITES if suite.paths]
+def touched_by(changed):
+    """Returns {suite: reason}. `changed` is None if the change is unknown."""
     if changed is None:
-        start = turn % len(suites)
-        return dict.fromkeys(suites[start:] + suites[:start], "the change is unknown")
-    hits = {suite: [path for path in changed if path.startswith(tuple(suite.paths.split()))] for suite in suites}
-    touched = sorted(filter(hits.get, suites), key=lambda suite: -len(hits[suite]))
-    reasons = {suite: f"{hits[suite][0]} has changed" for suite in touched}
-    if others := [suite for suite in suites if suite not in reasons]:
-        reasons[others[turn % len(others)]] = "it is this commit's turn in the rotation"
-    return reasons
+        return dict.fromkeys(MAIN + EXTRA, "the change is unknown")
+    return {suite: f"{path} has changed" for suite in SUITES for path in reversed(changed)
+            if path.startswith(tuple(suite.paths.split()))}
 
 
-def choose(reasons, cores, elapsed_s=TESTS_S, tests_s=TESTS_S):
+def choose(changed, turn, cores, elapsed_s=TESTS_S, tests_s=TESTS_S):
     """Returns {suite: (whether it runs, why)} for all suites."""
     slowness = max(1, tests_s * min(cores, 2) / (2 * TESTS_S))
     left_s = LIMIT_S - RESERVE_S - elapsed_s
-    cpu_left_s = left_s * cores / slowness - ALWAYS_CPU_S
+    lint_s = LINT_CPU_S * sum(path.endswith(".c") for path in changed or ())
+    cpu_left_s = left_s * cores / slowness - ALWAYS_CPU_S - lint_s
+    touched, chosen = touched_by(changed), {}
+
+    def take(suite):
+        if suite.wall_s <= left_s and sum(other.cpu_s for other in {*chosen, suite}) <= cpu_left_s:
+            chosen[suite] = touched.get(suite, "it is this commit's turn in the rotation")
+        return suite in chosen
+
+    for suite in filter(touched.get, MAIN):
+        take(suite)
+    others = [suite for suite in MAIN + EXTRA if suite not in chosen]
+    for i in range(len(others)):
+        if take(others[(turn + i) % len(others)]):
+            break
+    for suite in filter(touched.get, EXTRA):
+        take(suite)
+
     plan = {suite: (False, "the change does not touch it" if suite.paths else "only --all runs it") for suite in SUITES}
-    for suite, reason in reasons.items():
-        if suite.cpu_s <= cpu_left_s and suite.wall_s <= left_s:
-            cpu_left_s -= suite.cpu_s
-            plan[suite] = True, reason
-        else:
-            plan[suite] = False, f"NO TIME in {LIMIT_S // 60} minutes, although {reason}; run `.ci/run {suite.name}`"
-    return plan
+    for suite, reason in touched.items():
+        plan[suite] = False, f"NO TIME in {LIMIT_S // 60} minutes, although {reason}; run `.ci/run {suite.name}`"
+    return plan | {suite: (True, reason) for suite, reason in chosen.items()}
 
 
 def start_order():
@@ -124,8 +136,8 @@ def main():
         case ["names"]:
             print(*(suite.name for suite in start_order()))
         case ["choose", base, *numbers]:
-            reasons = wanted(changed_paths(base) if base else None, int(git("rev-parse", "HEAD") or "0", 16))
-            plan = choose(reasons, *map(int, numbers))
+            turn = int(git("rev-parse", "HEAD") or "0", 16)
+            plan = choose(changed_paths(base) if base else None, turn, *map(int, numbers))
             for suite in start_order():
                 print("run" if plan[suite][0] else "skip", suite.name, plan[suite][1])
         case _:

@@ -29,7 +29,7 @@ class Clone:
         for name in (".ci/run", "tests/ci/plan.py"):
             self.write(name, (SOURCE / name).read_text())
         self.git("init", "-b", "main")
-        self.commit("README.md")
+        self.commit("LICENSE")
 
     def write(self, name, text):
         path = self.dir / name
@@ -75,15 +75,26 @@ def test_the_manual_names_every_suite():
     assert [suite.name for suite in plan.SUITES if f"| `{suite.name}` |" not in page] == []
 
 
+def running(changed, turn=0):
+    return [suite.name for suite, (runs, _) in plan.choose(changed, turn, 2).items() if runs]
+
+
 def test_the_rotation_reaches_every_suite():
-    turns = [[suite.name for suite in plan.wanted(["README.md"], turn)] for turn in range(len(HEAVY))]
-    assert sorted(turns) == [[name] for name in sorted(HEAVY)]
+    assert sorted(running(["LICENSE"], turn) for turn in range(len(HEAVY))) == [[name] for name in sorted(HEAVY)]
+
+
+def test_all_main_suites_fit_on_two_cores():
+    assert set(running(None)) >= {suite.name for suite in plan.MAIN}
+
+
+def test_many_files_to_lint_leave_less_time():
+    assert len(running(["storage/a.c"] * 2000)) < len(running(["storage/a.c"]))
 
 
 def test_a_slower_machine_runs_fewer_suites_and_names_the_others():
     costs = []
     for seconds in (plan.TESTS_S, 1.5 * plan.TESTS_S, plan.LIMIT_S):
-        chosen = plan.choose(plan.wanted(None, 0), 2, seconds, seconds)
+        chosen = plan.choose(None, 0, 2, seconds, seconds)
         costs.append(sum(suite.cpu_s for suite, (runs, _) in chosen.items() if runs))
         assert all(runs or f"`.ci/run {suite.name}`" in why for suite, (runs, why) in chosen.items() if suite.paths)
     assert 2 * (plan.LIMIT_S - plan.TESTS_S) - plan.ALWAYS_CPU_S > costs[0] > costs[1] > costs[2] == 0
@@ -93,12 +104,12 @@ def test_what_counts_as_the_change(clone):
     assert "the change is unknown" in clone.ci("--plan")
     clone.commit("docker/Dockerfile")
     clone.commit("docker/helm/values.yaml")
-    clone.commit("README.md", hours_later=1)
+    clone.commit("LICENSE", hours_later=1)
     assert clone.touched() == {"helm"}
     assert clone.touched("--since", "HEAD~3") == {"helm", "containers"}
     clone.git("checkout", "-b", "topic")
     clone.commit("tests/console/a.mjs")
-    clone.commit("README.md")
+    clone.commit("LICENSE")
     assert clone.touched() == {"console"}
     clone.write("tests/s3/größe.py", "")
     clone.git("mv", "docker/Dockerfile", "elsewhere")
