@@ -119,6 +119,9 @@ enum sim_mutant {
   MUTANT_EVICT_KEEPS_ENDS,        /* a former drive keeps the ends that it was told of */
   MUTANT_END_IN_GONE_INSTANCE,    /* an upload's end is copied into an instance that is gone */
   MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
+  MUTANT_SCRUB_SKIPS_UNFLAGGED,   /* the scrub skips the chunk of an undecided row */
+  MUTANT_SCRUB_SKIPS_ENDED,       /* the scrub skips the chunk of a superseded row */
+  MUTANT_DAMAGE_NOT_INHERITED,    /* a new proposal forgets that its chunk is damaged */
   MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
   MUTANT_ROT_OUTLIVES_PUT,        /* W unreadable rows stay below a newer write */
   MUTANT_INSTANCE_REVIVED,        /* a newer state revives an instance that was dropped */

@@ -229,6 +229,7 @@ enum repair_op {
   REPAIR_BLANK,  /* stores a row that cannot be read */
   REPAIR_EVICT,  /* drops what the drive has of a key whose slot it has given away */
   REPAIR_FEED,   /* copies a record of the feed to a drive that syncs */
+  REPAIR_DAMAGE, /* queues the own slot for each row that names the chunk of `row`; sets no flag */
 };
 
 struct repair_request {

@@ -139,8 +139,8 @@ void make_bucket(void) {
 /* ---- a run ---- */
 
 static const struct sim_script *script_at(size_t i) {
-  static const struct sim_script *const tables[] = {scripts_of_keys, scripts_of_drives,
-                                                    scripts_of_holders, scripts_of_copies};
+  static const struct sim_script *const tables[] = {
+      scripts_of_keys, scripts_of_drives, scripts_of_holders, scripts_of_copies, scripts_of_scrub};
   const struct sim_script *at = NULL;
   for (size_t t = 0; t < ARRAY_LEN(tables); t++)
     for (at = tables[t]; at->name; at++)

@@ -4,6 +4,7 @@
  * REPAIR stores only what is chosen, so it ignores promises and the floor. That is why it needs a
  * ticket (look.c): without one, a late REPAIR could store a row whose tombstone has been purged. */
 #include "config/base/sim_mutant.h"
+#include "storage/drive/index/damage.h"
 #include "storage/drive/maintain/maintain.h"
 #include "storage/drive/rules/feed.h"
 
@@ -22,7 +23,7 @@ static int unreadable_drop(struct drive *d, const struct row_view *view) {
 }
 
 /* Keeps a chunk from before the drive's rejoin, now that a row names it. The scrub after the rejoin
- * verifies it. That scrub skips undecided rows, so their chunks are verified here. */
+ * verifies it. An undecided row is verified here, because its chunk counts when it is decided. */
 static int chunk_claim(struct drive *d, const struct peer_request *req, const struct row *row) {
   struct blob_key k = blob_key_of(&row->data_id, req->slot);
   struct peer_request verify = {.verb = PEER_VERIFY,
@@ -196,6 +197,7 @@ int drive_repair(struct drive *d, const struct peer_request *req, struct peer_re
                (votes && inc->tranches.arrived < epoch_tranche(req->epoch));
   if (heal_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
   if (req->repair.op == REPAIR_FEED) return feed_copy(d, req);
+  if (req->repair.op == REPAIR_DAMAGE) return damage_note(d, req, reply);
   if (req->repair.op == REPAIR_EVICT) return evict_key(d, req);
   if (req->repair.op == REPAIR_BLANK || req->repair.op == REPAIR_UPLOAD) return heal_record(d, req);
   if (req->repair.op == REPAIR_BUCKET) return heal_bucket(d, req);

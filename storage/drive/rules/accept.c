@@ -4,6 +4,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
+#include "storage/drive/index/damage.h"
 #include "storage/drive/rules/feed.h"
 #include "storage/drive/rules/rules.h"
 
@@ -269,6 +270,7 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   keys_row(&ks->prefix, &row->ver, &row_key);
   err = accept_put_row(d, req, row, &row_key);
   if (err == 0 && !version_is_zero(&ks->newest)) err = aliases_add(d, &row_key, &ref, row);
+  if (err == 0) err = damage_inherit(d, req, &ks->prefix, row);
   if (err < 0) return err;
   if (!ks->stored) d->batch.counters.rows++;
   d->batch.counters_changed = true;
