@@ -101,7 +101,7 @@ static int fetch_open(struct drive *d, const struct chunk_name *name,
   int err = chunk_file_open(d->store, name, &file, &info);
   if (err == -EMFILE || err == -ENFILE || err == -ENOMEM) return err;
   if (err < 0) return ERR_NO_CHUNK; /* gone, or unreadable: an erasure */
-  struct cached_chunk *chunk = chunk_cache_add(&d->cache, name, file, &info, d->wall_ms());
+  struct cached_chunk *chunk = chunk_cache_add(&d->cache, name, file, &info, drive_steady_ms(d));
   if (!chunk) return -ENOMEM;
   *ret_chunk = chunk;
   return 0;
@@ -110,7 +110,7 @@ static int fetch_open(struct drive *d, const struct chunk_name *name,
 /* Fills *name if the chunk lies outside the index. */
 static int fetch_chunk(struct drive *d, struct peer_request *req, struct chunk_name *name) {
   struct cached_chunk *chunk =
-      chunk_cache_get(&d->cache, &req->chunk.data_id, req->slot, d->wall_ms());
+      chunk_cache_get(&d->cache, &req->chunk.data_id, req->slot, drive_steady_ms(d));
   if (!chunk) {
     int err = fetch_lookup(d, req, name);
     if (err == 0) fetch_ahead_of_open(d, name, req);
@@ -155,9 +155,9 @@ static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct
 
 bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg) {
   atomic_fetch_add(&d->visitors, 1);
-  struct cached_chunk *chunk =
-      drive_failed(d) ? NULL
-                      : chunk_cache_get(&d->cache, &req->chunk.data_id, req->slot, d->wall_ms());
+  struct cached_chunk *chunk = drive_failed(d) ? NULL
+                                               : chunk_cache_get(&d->cache, &req->chunk.data_id,
+                                                                 req->slot, drive_steady_ms(d));
   bool served = chunk && fetch_span(d, chunk, req, take, arg);
   if (chunk) chunk_cache_put(&d->cache, chunk);
   atomic_fetch_sub(&d->visitors, 1);

@@ -119,7 +119,7 @@ struct peer_state {
   uint8_t level, vote_state;
   bool full, index_full;
   bool has_garbage; /* MAINTAIN_GC may find work */
-  uint64_t wall_ms;
+  uint64_t wall_ms; /* the present on the clock of undecided_ms, which need not show the date */
   uint64_t undecided_ms; /* when it accepted its oldest undecided row, or UINT64_MAX */
   uint64_t rows, purge_entries;
   uint64_t free_bytes, total_bytes; /* of its file system; 0 if not known */

@@ -57,9 +57,30 @@ static void proposal_during_scrub(void) {
   expect_mended();
 }
 
+static uint64_t scrubs_begun(unsigned name) {
+  struct store_txn *txn;
+  SIM_CHECK(store_begin(drive(name)->drive->store, false, &txn) == 0);
+  const uint64_t number = scrub_get(txn).number;
+  store_abort(txn);
+  return number;
+}
+
+static void scrub_dated_ahead(void) {
+  const int64_t day_ms = 86400000;
+  ask(OP_PUT, A);
+  host(C)->skew_ms += 20 * day_ms;
+  rot_and_scrub(C);
+  host(C)->gateway->maintenance->options.scrub_every_ms = 30 * (uint64_t)day_ms;
+  const uint64_t before = scrubs_begun(C);
+  host(C)->skew_ms -= 20 * day_ms;
+  pass(20000);
+  expect(scrubs_begun(C) == before + 1, "the scrub waits for a date of the wrong clock");
+}
+
 const struct sim_script scripts_of_scrub[] = {
     SCRIPT(scrub_before_flag, "1+2", 60000),
     SCRIPT(proposal_before_heal, "1+2", 60000),
     SCRIPT(proposal_during_scrub, "1+2", 60000),
+    SCRIPT(scrub_dated_ahead, "1+2", 60000),
     {0},
 };

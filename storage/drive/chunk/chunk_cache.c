@@ -64,11 +64,10 @@ struct cached_chunk *chunk_cache_get(struct chunk_cache *c, const struct id128 *
 }
 
 bool chunk_cache_used(struct chunk_cache *c, const struct id128 *data_id, unsigned index,
-                      uint64_t since_ms, uint64_t until_ms) {
+                      uint64_t since_ms) {
   pthread_mutex_lock(&c->mutex);
   struct cached_chunk *chunk = cache_find(c, data_id, index);
-  bool used =
-      chunk && (chunk->refs > 0 || (chunk->used_ms > since_ms && chunk->used_ms < until_ms));
+  bool used = chunk && (chunk->refs > 0 || chunk->used_ms > since_ms);
   pthread_mutex_unlock(&c->mutex);
   return used;
 }

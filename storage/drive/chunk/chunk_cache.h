@@ -20,7 +20,7 @@ struct cached_chunk {
   struct store_file *file;
   struct chunk_info info;
   unsigned refs;
-  uint64_t used_ms; /* wall clock of the last chunk_cache_get */
+  uint64_t used_ms; /* the time of the last chunk_cache_get */
 };
 
 struct chunk_cache {
@@ -36,9 +36,9 @@ void chunk_cache_close(struct chunk_cache *c); /* no entry may be in use */
 /* Returns NULL if the chunk is not in the cache. */
 struct cached_chunk *chunk_cache_get(struct chunk_cache *c, const struct id128 *data_id,
                                      unsigned index, uint64_t now_ms);
-/* Returns true if a request is reading the chunk or has last read it between these times. */
+/* Returns true if a request is reading the chunk or has last read it after this time. */
 bool chunk_cache_used(struct chunk_cache *c, const struct id128 *data_id, unsigned index,
-                      uint64_t since_ms, uint64_t until_ms);
+                      uint64_t since_ms);
 /* Takes ownership of `file` and info.crcs, even on failure. If another thread added the chunk
  * first, returns that entry. Returns NULL if memory runs out. */
 struct cached_chunk *chunk_cache_add(struct chunk_cache *c, const struct chunk_name *name,

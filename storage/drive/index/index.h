@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "storage/drive/index/state.h"
+#include "storage/drive/index/steady.h"
 #include "storage/protocol/upload_key.h"
 
 /* A LIST, HEAL_LIST or UNDECIDED page ends at about this size. */

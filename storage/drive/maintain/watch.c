@@ -119,14 +119,14 @@ static int watch_undecided(struct drive *d, const struct peer_request *req) {
   struct store_cursor *c = NULL;
   struct key_ref ref;
   struct slice k, v;
-  uint64_t now = d->wall_ms();
+  uint64_t now = drive_steady_ms(d);
   int err = store_cursor_open(d->batch.txn, STORE_UNDECIDED, &c);
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v)) {
     if (key_ref_decode(v, &ref) < 0) continue;
     const struct id128 instance = bucket_instance(&ref.bucket);
     if (id128_eq(&instance, &req->bucket) && work_wants(&req->watch.page, ref.partition) &&
-        now - ref.number >= req->watch.undecided_ms)
+        undecided_age_ms(now, ref.number) >= req->watch.undecided_ms)
       break;
   }
   store_cursor_close(c);

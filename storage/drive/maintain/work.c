@@ -294,7 +294,7 @@ static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_m
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0 && *ret_ms; err = store_cursor_next(c, &k, &v))
     if (key_ref_decode(v, &ref) == 0 && bucket_check(txn, &ref.bucket) != ERR_BUCKET_DELETING)
-      *ret_ms = ref.number > now ? 0 : MIN(*ret_ms, ref.number);
+      *ret_ms = MIN(*ret_ms, now - undecided_age_ms(now, ref.number));
   store_cursor_close(c);
   return err == ERR_NOT_FOUND ? 0 : err;
 }
@@ -310,7 +310,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .index_full = drive_index_full(d),
       .has_garbage = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
                      store_count(txn, STORE_ASIDE),
-      .wall_ms = d->wall_ms(),
+      .wall_ms = drive_steady_ms(d),
       .rows = atomic_load(&d->stats.rows),
       .purge_entries = store_count(txn, STORE_PURGE),
       .heal_added = d->identity.boot_nonce + atomic_load(&d->stats.heal_added),

@@ -262,7 +262,7 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   struct store_txn *txn = d->batch.txn;
   struct index_key row_key;
   uint8_t buf[KEY_REF_BYTES_MAX];
-  struct key_ref ref = {d->wall_ms(), req->pool, req->partition, req->bucket, req->key};
+  struct key_ref ref = {drive_steady_ms(d), req->pool, req->partition, req->bucket, req->key};
   if (ks->doubted) ref.number = UNDECIDED_DOUBTED;
   int err = ks->known ? 0 : keys_make(txn, &req->bucket, req->key, &ks->prefix);
   if (err == 0 && !version_is_zero(&ks->newest)) err = purge_exhume(d, &ks->prefix);

@@ -68,7 +68,7 @@ static int gap_note(struct drive *d, struct slice consumer, const struct id128 *
   struct feed_gap was, gap = {.bucket = *bucket,
                               .token = d->store->ops->random(d->store) | 1,
                               .first_ms = first_ms,
-                              .last_ms = d->wall_ms(),
+                              .last_ms = drive_steady_ms(d),
                               .bucket_name = bucket_name};
   if (MUTANT(FEED_GAP_UNNOTED)) return 0;
   if (gap_get(d->batch.txn, &k, &was) == 0) gap.first_ms = MIN(first_ms, was.first_ms);
@@ -83,11 +83,14 @@ static bool gap_waits(struct drive *d, struct store_txn *txn, const struct feed_
   struct key_ref ref;
   struct slice k, v;
   bool waits = false;
-  if (d->wall_ms() > gap->last_ms + GAP_WAIT_MS_MAX) return false;
+  const uint64_t now = drive_steady_ms(d), start = d->steady_start_ms;
+  const uint64_t since = gap->last_ms > now ? start : MAX(gap->last_ms, start);
+  if (now > since + GAP_WAIT_MS_MAX) return false;
   int err = store_cursor_open(txn, STORE_UNDECIDED, &c);
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0 && !waits; err = store_cursor_next(c, &k, &v))
-    waits = key_ref_decode(v, &ref) == 0 && ref.number <= gap->last_ms &&
+    waits = key_ref_decode(v, &ref) == 0 &&
+            now - undecided_age_ms(now, ref.number) <= gap->last_ms &&
             memcmp(ref.bucket.bytes, gap->bucket.bytes, sizeof ref.bucket.bytes - 1) == 0;
   store_cursor_close(c);
   return waits;

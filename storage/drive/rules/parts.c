@@ -253,7 +253,7 @@ void parts_note_read(struct drive *d, struct slice upload) {
   struct id128 id;
   if (upload.len != sizeof id.bytes) return;
   memcpy(id.bytes, upload.data, sizeof id.bytes);
-  uint64_t note = (uint64_t)read_tag(&id) << 32 | (uint32_t)(d->wall_ms() >> READ_TICK_SHIFT);
+  uint64_t note = (uint64_t)read_tag(&id) << 32 | (uint32_t)(drive_steady_ms(d) >> READ_TICK_SHIFT);
   atomic_store_explicit(read_entry(d, &id), note, memory_order_relaxed);
 }
 
@@ -264,7 +264,7 @@ bool parts_are_read(struct drive *d, const struct key_ref *ref) {
       part_key_parse(ref->key, &partition, &upload, &number) < 0)
     return false;
   uint64_t note = atomic_load_explicit(read_entry(d, &upload), memory_order_relaxed);
-  uint32_t ticks = (uint32_t)(d->wall_ms() >> READ_TICK_SHIFT) - (uint32_t)note;
+  uint32_t ticks = (uint32_t)(drive_steady_ms(d) >> READ_TICK_SHIFT) - (uint32_t)note;
   return note && note >> 32 == read_tag(&upload) && ticks < d->trash_delay_ms >> READ_TICK_SHIFT;
 }
 

@@ -64,8 +64,6 @@ _must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_ke
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
 /* Deletes at most `budget` chunks whose time has come, and returns the next deadline. */
 uint64_t trash_collect(struct drive *d, unsigned budget);
-/* A deadline from this time on was set by a clock that has been put back since. */
-uint64_t trash_horizon_ms(struct drive *d);
 
 /* ---- parts.c ---- */
 

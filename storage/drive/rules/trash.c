@@ -10,8 +10,10 @@
  * When a chunk's last row is dropped, the chunk waits in the trash for GETs that have just read the
  * row. If it was fetched within trash_delay, it waits for another period. At the deadline the drive
  * checks the key's rows again, because a new ACCEPT may have named the chunk. It deletes the record
- * before the file, so a crash in between leaves an orphan that the next open removes. A deadline
- * from a clock that was ahead is set anew. */
+ * before the file, so a crash in between leaves an orphan that the next open removes.
+ *
+ * Deadlines are times of steady.h. Those of an earlier start may be wrong, so none ends within
+ * trash_delay of this start, and one that is too far ahead is set anew. */
 #include <stdlib.h>
 
 #include "config/base/sim_mutant.h"
@@ -33,7 +35,7 @@ static bool row_names_data(const struct row *row, const struct id128 *data_id) {
 static int trash_put(struct drive *d, const struct key_ref *ref, struct slice blob_key,
                      uint64_t gen, uint64_t delay_ms_min) {
   uint8_t key[TRASH_KEY_BYTES], buf[KEY_REF_BYTES_MAX];
-  uint64_t deadline = d->wall_ms() + MAX(d->trash_delay_ms, delay_ms_min);
+  uint64_t deadline = drive_steady_ms(d) + MAX(d->trash_delay_ms, delay_ms_min);
   store_be64(key, deadline);
   memcpy(key + 8, blob_key.data, BLOB_KEY_BYTES);
   store_be64(key + 8 + BLOB_KEY_BYTES, gen);
@@ -282,15 +284,16 @@ struct trash_run {
   uint64_t next_due_ms;
 };
 
-uint64_t trash_horizon_ms(struct drive *d) {
-  return d->wall_ms() + 2 * MAX(d->trash_delay_ms, (uint64_t)TRASH_AGAIN_MS_MIN);
+/* A deadline from this time on was set during an earlier start, whose clock was ahead. */
+static uint64_t trash_horizon_ms(struct drive *d) {
+  return drive_steady_ms(d) + 2 * MAX(d->trash_delay_ms, (uint64_t)TRASH_AGAIN_MS_MIN);
 }
 
 /* Returns true if a GET, perhaps of a slow client, is still reading the superseded chunk. */
 static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
-  uint64_t now = d->wall_ms();
-  return chunk_cache_used(&d->cache, &name->data_id, name->index, now - MIN(now, d->trash_delay_ms),
-                          trash_horizon_ms(d));
+  uint64_t now = drive_steady_ms(d);
+  return chunk_cache_used(&d->cache, &name->data_id, name->index,
+                          now - MIN(now, d->trash_delay_ms));
 }
 
 /* Takes one entry out of the trash, and with it the chunk if that is due and not named again. */
@@ -308,7 +311,7 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;
-  if (!t->full && (load_be64(k.data) > d->wall_ms() || parts_are_read(d, ref)))
+  if (!t->full && (load_be64(k.data) > drive_steady_ms(d) || parts_are_read(d, ref)))
     return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   if (name.gen == 0) return inline_drop(d, blob_key);
   struct chunk_name now = {0};
@@ -331,7 +334,8 @@ static uint64_t trash_take(struct trash_run *t, bool beyond) {
     int err = queue_next(d, STORE_TRASH, &at, &ref, key);
     if (err == ERR_NOT_FOUND) break;
     uint64_t deadline = at.len == TRASH_KEY_BYTES ? load_be64(at.bytes) : 0;
-    bool waits = deadline > d->wall_ms() && !t->full && !beyond;
+    deadline = MAX(deadline, d->steady_start_ms + d->trash_delay_ms);
+    bool waits = deadline > drive_steady_ms(d) && !t->full && !beyond;
     if (err == 0 && (waits || t->count == t->budget)) return deadline;
     if (err == 0) err = trash_entry(t, index_key_slice(&at), &ref);
     if (err < 0) batch_break(d, err);
@@ -342,8 +346,8 @@ static uint64_t trash_take(struct trash_run *t, bool beyond) {
 static void trash_run(void *arg) {
   struct trash_run *t = arg;
   t->full = drive_below_reserve(t->d);
-  (void)trash_take(t, true);
-  t->next_due_ms = trash_take(t, false);
+  const bool more_beyond = trash_take(t, true) != UINT64_MAX;
+  t->next_due_ms = more_beyond ? 0 : trash_take(t, false);
 }
 
 uint64_t trash_collect(struct drive *d, unsigned budget) {

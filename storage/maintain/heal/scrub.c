@@ -11,6 +11,7 @@
 
 #define SCRUB_PAGE_ROWS 256
 #define SCRUB_RETRY_MS 1000
+#define SCRUB_AHEAD_MS_MAX 3600000u /* A small correction of the clock is no reason for a scrub. */
 
 struct scrub_task {
   struct task task;
@@ -34,6 +35,15 @@ static bool scrub_is_ahead(const struct runner *r, const struct scrub_state *s,
   if ((s->flags & SCRUB_HURRIES) || now < s->started_ms) return false;
   double share = (double)MIN(s->rows, drive_rows) / (double)(drive_rows + 1);
   return share * (double)r->options.scrub_every_ms / 5 > (double)(now - s->started_ms);
+}
+
+/* The period outlasts restarts, so it goes by dates. A date in the future came from a wrong clock
+ * and does not say how long ago the last scrub was. */
+static bool scrub_is_due(const struct runner *r, const struct scrub_state *last) {
+  const uint64_t now = env_wall_ms(r->o->env), period = r->options.scrub_every_ms / 5 * 4;
+  if (!period) return false;
+  return now >= last->started_ms + period ||
+         MAX(last->started_ms, last->finished_ms) > now + MIN(period / 8, SCRUB_AHEAD_MS_MAX);
 }
 
 static void scrub_noted(void *arg) {
@@ -96,10 +106,7 @@ static void scrub_consider(struct task *task, const struct peer_state *state) {
   struct scrub_task *kept = scrub_task_of(task);
   struct runner *r = task->runner;
   const struct scrub_state *now = &state->scrub;
-  uint64_t period = r->options.scrub_every_ms / 5 * 4;
-  /* A start far in the future was dated by a wrong clock. */
-  uint64_t since = MAX(state->wall_ms, now->started_ms) - MIN(state->wall_ms, now->started_ms);
-  bool due = now->flags ? !scrub_is_ahead(r, now, state->rows) : period && since >= period;
+  bool due = now->flags ? !scrub_is_ahead(r, now, state->rows) : scrub_is_due(r, now);
   struct scrub *s = due && r->pace.bandwidth ? walk_new(task, sizeof *s) : NULL;
   if (!s) return;
   struct walk *w = &s->walk;

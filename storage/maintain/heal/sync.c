@@ -30,6 +30,7 @@ struct sync_task {
   struct task task;
   uint32_t tranche_awaited; /* the gateways have had their time to hear of this tranche */
   uint32_t tranche_spoiled; /* the former drive of this tranche has an unreadable row */
+  uint64_t scrub_again_ms;  /* it starts no further scrub before this monotonic time */
 };
 
 struct sync {
@@ -231,7 +232,7 @@ static void sync_consider(struct task *task, const struct peer_state *state) {
   s->rejoins = rejoins;
   s->former = -1;
   s->may_scrub = !rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
-                 state->scrub.started_ms + r->o->purge_after_ms < state->wall_ms;
+                 env_now_ms(r->o->env) >= s->kept->scrub_again_ms;
   s->walk.req.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, p->tranche);
   sync_read_poll(s, r->poll);
   if (state->level < LEVEL_REPAIR) {
@@ -387,12 +388,15 @@ static void sync_copy_next(struct walk *w) {
   struct sync *s = container_of(w, struct sync, walk);
   if (w->failed) {
     /* A drive that stays in a drop has rows of its own. An unreadable one may be in the way. */
-    if (s->may_scrub)
+    if (s->may_scrub) {
+      const struct object_layer *o = w->local->runner->o;
+      s->kept->scrub_again_ms = env_now_ms(o->env) + o->purge_after_ms;
       walk_maintain(
           w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
           sync_unstored);
-    else
+    } else {
       sync_unstored(s);
+    }
     return;
   }
   if (w->err == ERR_INVALID && w->req.work.list == WORK_FEED) w->err = 0; /* an earlier release */

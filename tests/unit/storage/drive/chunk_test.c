@@ -289,16 +289,17 @@ Test(chunk, trash_waits_for_a_get_that_still_reads_it) {
 
 /* The chunk is read and superseded while the clock is a year ahead. */
 Test(chunk, trash_goes_after_the_clock_is_set_back) {
-  const uint64_t year_ms = UINT64_C(365) * 86400000;
   struct bed_object next;
   bed_object(&next, "big", ROW_PUT, 20, BIG_BYTES, 2, 2);
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
   cr_assert_eq(bed_accept_staged(&bed, &next).err, 0);
-  atomic_fetch_add(&bed_now_ms, year_ms);
+  bed_leap_ms = BED_YEAR_MS;
+  bed_reopen(&bed);
   cr_assert_eq(bed_fetch(&bed, &big), 0);
   bed_commit(&bed, "big", 20, 0);
   bed_gc(&bed);
-  atomic_fetch_sub(&bed_now_ms, year_ms);
+  bed_leap_ms = 0;
+  bed_reopen(&bed);
   cr_assert_eq(drive_gc(bed.drive, 10), BED_TRASH_MS);
   cr_assert_eq(bed_files(&bed), 2, "a GET that has just read the row goes on");
   atomic_fetch_add(&bed_now_ms, BED_TRASH_MS);
@@ -314,11 +315,13 @@ Test(chunk, trash_that_is_being_read_lets_the_drive_rest_without_a_delay_too) {
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
   cr_assert_eq(bed_accept_staged(&bed, &next).err, 0);
   cr_assert_eq(bed_fetch(&bed, &big), 0);
-  atomic_fetch_sub(&bed_now_ms, 5); /* The clock steps back. */
+  struct cached_chunk *reading =
+      chunk_cache_get(&bed.drive->cache, &big.data_id, BED_SLOT, BED_NOW_MS);
   bed_commit(&bed, "big", 20, 0);
   uint64_t rest_ms = 0;
   for (int i = 0; i < 10 && !rest_ms; i++) rest_ms = drive_gc(bed.drive, 10);
   cr_assert(rest_ms > 0 && bed_files(&bed) == 2);
+  chunk_cache_put(&bed.drive->cache, reading);
   atomic_fetch_add(&bed_now_ms, rest_ms);
   bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 1);

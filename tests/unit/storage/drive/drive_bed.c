@@ -14,6 +14,7 @@
 #include "config/base/err.h"
 
 _Atomic uint64_t bed_now_ms = BED_NOW_MS;
+_Atomic int64_t bed_leap_ms;
 
 void bed_check(bool ok, const char *what, const char *file, int line) {
   if (ok) return;
@@ -21,8 +22,12 @@ void bed_check(bool ok, const char *what, const char *file, int line) {
   abort();
 }
 
+static uint64_t bed_monotonic(void) {
+  return atomic_load(&bed_now_ms) - BED_NOW_MS / 2;
+}
+
 uint64_t bed_wall(void) {
-  return atomic_load(&bed_now_ms);
+  return atomic_load(&bed_now_ms) + (uint64_t)bed_leap_ms;
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw) {
@@ -84,7 +89,8 @@ void bed_dir(struct bed *b) {
                                   .reserve_bytes = 1,
                                   .rotational = CONFIG_OFF,
                                   .trash_delay_ms = BED_TRASH_MS,
-                                  .wall_ms = bed_wall};
+                                  .wall_ms = bed_wall,
+                                  .now_ms = bed_monotonic};
 }
 
 void bed_format(struct bed *b) {

@@ -13,6 +13,7 @@
 #define BED_EPOCH 1
 #define BED_NOW_MS 1700000000000ull
 #define BED_TRASH_MS 60000
+#define BED_YEAR_MS (INT64_C(365) * 86400000)
 
 #define BED_CHECK(cond) bed_check((cond), #cond, __FILE__, __LINE__)
 void bed_check(bool ok, const char *what, const char *file, int line); /* aborts */
@@ -23,7 +24,8 @@ struct bed {
   struct drive *drive;
 };
 
-extern _Atomic uint64_t bed_now_ms;
+extern _Atomic uint64_t bed_now_ms; /* moves both the wall clock and the monotonic one */
+extern _Atomic int64_t bed_leap_ms; /* the error of the wall clock */
 uint64_t bed_wall(void);
 
 void bed_dir(struct bed *b);    /* an empty directory, and options for it */

@@ -226,6 +226,7 @@ Test(parts, trash_waits_for_a_get_that_will_come_to_them) {
     atomic_fetch_add(&bed_now_ms, BED_TRASH_MS - 1000);
     cr_assert_eq(bed_fetch_for(&bed, &first, slice_of(upload.bytes, 16)), 0, "turn %d", i);
     atomic_fetch_add(&bed_now_ms, 1000);
+    bed_leap_ms += BED_YEAR_MS; /* A leap of the wall clock does not age the last read. */
     bed_gc(&bed);
   }
   cr_assert(part_has_chunk(2, 1) && part_has_chunk(3, 1));

@@ -185,7 +185,7 @@ Test(rules, a_clock_far_ahead_is_refused) {
   cr_assert_eq(bed_promise(&bed, "k", VERSION_FUTURE_MS_MAX + 1).err, ERR_CLOCK);
   cr_assert_eq(accept_put("k", VERSION_FUTURE_MS_MAX, 100, 1, 1).err, 0);
   /* Own clock behind: what is stored counts as a clock, also after a restart. */
-  atomic_store(&bed_now_ms, BED_NOW_MS - 3600000);
+  bed_leap_ms = -3600000;
   cr_assert_eq(accept_put("l", 2 * VERSION_FUTURE_MS_MAX, 100, 2, 2).err, 0);
   bed_reopen(&bed);
   cr_assert_eq(accept_put("l", 3 * VERSION_FUTURE_MS_MAX, 100, 3, 3).err, 0);
