@@ -177,6 +177,12 @@ void catalog_copy_turn(struct catalog_copy *c) {
                            record_was_read, c) == 0;
 }
 
+void catalog_copy_follow_clock(struct catalog_copy *c) {
+  const uint64_t latest_ms = MAX(c->through_ms, c->refused_ms);
+  if (s3_date_is_ahead(latest_ms, env_date_ms(c->site->o->env)))
+    c->due_ms = c->through_ms = c->refused_ms = 0;
+}
+
 void catalog_copy_hurry(struct catalog_copy *c, uint64_t since_ms) {
   if (c->through_ms >= since_ms) return;
   if (c->began_wall_ms < since_ms) c->due_ms = 0;

@@ -45,6 +45,8 @@ struct catalog_copy {
 
 /* Begins a round if one is due, or if a bucket has got new rules. */
 void catalog_copy_turn(struct catalog_copy *c);
+/* Forgets the outcome of a round whose date is ahead, which would vouch for later changes. */
+void catalog_copy_follow_clock(struct catalog_copy *c);
 /* Begins a round unless one that began at this time of the wall clock or later has succeeded. The
  * caller repeats the call until `through_ms` says so. */
 void catalog_copy_hurry(struct catalog_copy *c, uint64_t since_ms);

@@ -20,6 +20,17 @@ void record_owe(struct target *t, uint64_t due_ms, uint64_t from_ms) {
   t->walk.again = true;
 }
 
+void record_follow_clock(struct target *t) {
+  struct s3_progress *p = &t->record.is;
+  const uint64_t now_ms = wall_of(t), since_ms = p->since_ms;
+  t->record.dirty |= s3_progress_rewind(p, now_ms);
+  /* New versions have counted as existing objects, which the rules may leave out. */
+  if (p->since_ms != since_ms) record_owe(t, p->since_ms, p->since_ms);
+  if (!s3_date_is_ahead(p->repeat_ms, now_ms + REPEAT_AFTER_MS)) return;
+  p->repeat_ms = now_ms + REPEAT_AFTER_MS;
+  t->record.dirty = true;
+}
+
 void record_set_error(struct target *t, const char *words) {
   char *error = t->record.is.error;
   if (strncmp(error, words, S3_PROGRESS_WORDS_BYTES - 1) == 0) return;

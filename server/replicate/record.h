@@ -36,6 +36,8 @@ static inline void tasks_end(struct list *tasks, bool settled) {
 
 /* Owes a comparison for the versions since `from_ms`. */
 void record_owe(struct target *t, uint64_t due_ms, uint64_t from_ms);
+/* Corrects the dates that the record has got from a clock that was ahead. */
+void record_follow_clock(struct target *t);
 void record_set_error(struct target *t, const char *words);
 /* Notes whether the remote has just refused the bucket. */
 void record_set_refused(struct target *t, bool refused);

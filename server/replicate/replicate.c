@@ -34,8 +34,10 @@ static bool replicator_wind_down(struct replicator *r) {
 static void replicator_advance(struct env_timer *turn) {
   struct replicator *r = container_of(turn, struct replicator, turn);
   struct object_layer *o = r->s3.objects;
-  for (unsigned i = 0; !r->stopping && i < r->remote_count; i++)
+  for (unsigned i = 0; !r->stopping && i < r->remote_count; i++) {
+    catalog_copy_follow_clock(&r->remotes[i].catalog);
     if (r->remotes[i].shipper.serves) catalog_copy_turn(&r->remotes[i].catalog);
+  }
   if (!r->stopping || !replicator_wind_down(r)) {
     env_timer_start(o->env, turn, r->stopping ? STOP_POLL_MS : TURN_MS);
     return;

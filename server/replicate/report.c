@@ -38,8 +38,8 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   const struct s3_progress *p = progress_of(r, s3_target_key_of(&t->of->bucket, t->to->name));
   const uint64_t rules_ms = t->of->settings->replication->written_ms;
   const bool begun = remote && p->rules_ms == rules_ms;
-  const uint64_t oldest_ms =
-      earlier(earlier(feed->oldest_ms, s3_progress_oldest_ms(p)), begun ? 0 : rules_ms);
+  const uint64_t recorded_ms = earlier(s3_progress_oldest_ms(p), begun ? 0 : rules_ms);
+  const uint64_t oldest_ms = earlier(feed->oldest_ms, recorded_ms);
   t->progress = p;
   t->error = remote ? p->error : "this host's configuration has no remote of that name";
   t->stuck = begun && t->to->enabled && is_stuck(p);
@@ -52,6 +52,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   if (!t->to->enabled) return;
   t->through_ms =
       oldest_ms ? MIN(feed->through_ms, oldest_ms - MIN(oldest_ms, CLOCKS_MS)) : feed->through_ms;
+  if (s3_date_is_ahead(recorded_ms, env_date_ms(r->s3.objects->env))) t->through_ms = 0;
   t->lag_seconds = report_age(r, oldest_ms);
   t->refused = p->named_count + p->unnamed.count;
 }

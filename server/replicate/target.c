@@ -351,6 +351,7 @@ static void target_count(struct target *t) {
 static void target_work(struct target *t) {
   const uint64_t now_ms = now_of(t);
   record_follow_rules(t);
+  record_follow_clock(t);
   if (!t->probe.busy && (probe_is_due(t) || t->probe.recheck)) {
     t->probe.recheck = false;
     probe_start(t);

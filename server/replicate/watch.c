@@ -252,8 +252,14 @@ static void feed_counted(void *arg, int err, const struct feed_backlog *backlog)
     return;
   }
   const uint64_t oldest_ms = backlog->oldest_ms, asked_ms = w->round.asked_ms;
+  const uint64_t through_ms = oldest_ms ? MIN(oldest_ms, asked_ms) : asked_ms;
+  /* A change whose date is ahead may have been made at any time. */
+  const bool ahead = s3_date_is_ahead(backlog->newest_ms, asked_ms);
   w->round.remotes[w->round.remote++] = (struct s3_board_remote){
-      backlog->count, oldest_ms, oldest_ms ? MIN(oldest_ms, asked_ms) : asked_ms};
+      .waiting = backlog->count,
+      .oldest_ms = oldest_ms,
+      .through_ms = ahead ? 0 : through_ms,
+      .none_ahead = !ahead && !backlog->gaps && backlog->count < FEED_WINDOW};
   round_next(w, feeds_step);
 }
 

@@ -8,6 +8,7 @@
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
+#include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
@@ -145,6 +146,13 @@ static void amend_row(struct s3_op *op, const struct row *row) {
   if (claims) op->write.attrs[op->write.attr_count++] = claim;
   if (a->value.len > 0)
     op->write.attrs[op->write.attr_count++] = (struct attr){slice_str(a->name), a->value};
+  uint8_t date[sizeof(uint64_t)];
+  store_be64(date, env_date_ms(op->s3->objects->env));
+  /* The date must not take the last free attribute, which a change of the ACL needs. */
+  if (amend_kind(a) == FEED_TAGS && op->settings->replication &&
+      op->write.attr_count + 2 < ATTR_COUNT_MAX)
+    op->write.attrs[op->write.attr_count++] =
+        (struct attr){SLICE_LIT(S3_TAGGED_ATTR), slice_of(date, sizeof date)};
   struct object_amend_args args = {.bucket = &op->bucket,
                                    .key = op->key,
                                    .op_id = a->version.op_id,

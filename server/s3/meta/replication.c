@@ -110,6 +110,20 @@ void s3_replication_show(const struct s3_op *op, struct slice text, struct byte_
   s3_replication_write(op->settings->replication, 0, w);
 }
 
+static void question_set_dates(struct s3_board_question *q, const struct row *row) {
+  const struct slice tagged = row_attr_find(row, S3_TAGGED_ATTR);
+  struct feed_note note;
+  const bool noted = row->note.len && feed_note_get(row->note, &note) == 0;
+  const uint64_t dates_ms[] = {row->mtime_ms, row->attrs_ms, noted ? note.time_ms : 0,
+                               tagged.len == sizeof(uint64_t) ? load_be64(tagged.data) : 0};
+  for (size_t i = 0; i < ARRAY_LEN(dates_ms); i++) {
+    if (s3_date_is_ahead(dates_ms[i], q->now_ms))
+      q->dated_ahead = true;
+    else
+      q->changed_ms = MAX(q->changed_ms, dates_ms[i]);
+  }
+}
+
 void s3_replication_header(struct s3_op *op, const struct row *row) {
   static const char *const names[] = {[S3_COPY_COMPLETED] = "COMPLETED",
                                       [S3_COPY_PENDING] = "PENDING",
@@ -123,14 +137,14 @@ void s3_replication_header(struct s3_op *op, const struct row *row) {
   struct s3_tags tags;
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
   if (stored.len && s3_tags_decode(&tags, stored) < 0) return;
-  const uint64_t row_ms = MAX(row->mtime_ms, row->ver.hlc >> 16);
-  const struct s3_board_question q = {.config = op->s3->config,
-                                      .bucket = &op->bucket,
-                                      .rules = op->settings->replication,
-                                      .object = {op->key, &tags},
-                                      .written_ms = row->mtime_ms,
-                                      .changed_ms = MAX(row_ms, row->attrs_ms),
-                                      .uncopyable = op->sse.kind == S3_SSE_CLIENT};
+  struct s3_board_question q = {.config = op->s3->config,
+                                .bucket = &op->bucket,
+                                .rules = op->settings->replication,
+                                .object = {op->key, &tags},
+                                .written_ms = row->mtime_ms,
+                                .now_ms = env_date_ms(op->s3->objects->env),
+                                .uncopyable = op->sse.kind == S3_SSE_CLIENT};
+  question_set_dates(&q, row);
   const enum s3_copy_status status = s3_board_status(op->s3->board, &q);
   if (status) http_header_add(op->req, "x-amz-replication-status", names[status]);
 }

@@ -10,6 +10,10 @@
 /* A caller with this action may write rules for every remote. */
 #define S3_REPLICATION_ACTION "admin:SetBucketTarget"
 
+/* A row keeps the date of the last change of its tags here, in 8 bytes, if its bucket replicates.
+ * The change's note has a date too, but the next proposal of the row drops the note. */
+#define S3_TAGGED_ATTR ":tagged"
+
 /* The feed has one consumer for each remote. Its memo is the id of the bucket's settings. */
 struct s3_remote_consumer {
   char text[sizeof "remote/" + CONFIG_NAME_BYTES_MAX];

@@ -11,6 +11,7 @@
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/import.h"
+#include "server/s3/meta/replication.h"
 #include "server/s3/request/answer.h"
 
 /* Everything that is put together, not borrowed: joined, decoded and copied values. */
@@ -268,6 +269,7 @@ enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_header *heade
 
 static unsigned part_of(struct slice name) {
   if (slice_eq(name, SLICE_LIT(S3_TAGS_ATTR))) return S3_ATTRS_TAGS;
+  if (slice_eq(name, SLICE_LIT(S3_TAGGED_ATTR))) return S3_ATTRS_TAGS;
   if (slice_eq(name, SLICE_LIT(S3_ACL_ATTR))) return S3_ATTRS_ACL;
   if (slice_eq(name, SLICE_LIT(S3_LOCK_ATTR))) return S3_ATTRS_LOCK;
   if (slice_eq(name, SLICE_LIT(S3_OWNER_ATTR))) return S3_ATTRS_OWNER;

@@ -43,8 +43,11 @@ static enum s3_copy_status target_status(const struct s3_board *b,
   if (!remote || !p || p->rules_ms != q->rules->written_ms) return S3_COPY_PENDING;
   if (p->owed_ms && q->changed_ms >= p->owed_from_ms && q->written_ms <= p->owed_until_ms)
     return S3_COPY_PENDING;
-  const uint64_t through_ms = b->remotes[remote - q->config->remotes].through_ms;
-  return q->changed_ms + ACCEPT_MS < through_ms ? S3_COPY_COMPLETED : S3_COPY_PENDING;
+  const struct s3_board_remote *feed = &b->remotes[remote - q->config->remotes];
+  if (q->dated_ahead && (!feed->none_ahead || p->owed_ms || p->unnamed.unknown_ms))
+    return S3_COPY_PENDING;
+  if (s3_date_is_ahead(feed->through_ms, q->now_ms)) return S3_COPY_PENDING;
+  return q->changed_ms + ACCEPT_MS < feed->through_ms ? S3_COPY_COMPLETED : S3_COPY_PENDING;
 }
 
 enum s3_copy_status s3_board_status(struct s3_board *b, const struct s3_board_question *q) {

@@ -27,6 +27,7 @@ struct s3_board_record {
 struct s3_board_remote {
   uint64_t waiting, oldest_ms;
   uint64_t through_ms; /* All changes before this time have left the feed. */
+  bool none_ahead;     /* So have all changes whose dates are ahead. */
 };
 
 struct s3_board {
@@ -47,7 +48,9 @@ struct s3_board_question {
   const struct bucket_info *bucket;
   const struct s3_replication *rules;
   struct s3_replication_object object; /* without `existing` */
-  uint64_t written_ms, changed_ms;
+  uint64_t now_ms, written_ms;
+  uint64_t changed_ms; /* the latest date of a change that is not ahead, or 0 */
+  bool dated_ahead;    /* The date of some change is ahead (s3_date_is_ahead). */
   bool uncopyable;
 };
 /* Any thread may ask. */

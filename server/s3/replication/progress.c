@@ -121,6 +121,25 @@ bool s3_progress_owe(struct s3_progress *p, uint64_t due_ms, uint64_t from_ms, u
   return true;
 }
 
+static bool date_rewind(uint64_t *date_ms, uint64_t now_ms, uint64_t to_ms) {
+  if (!s3_date_is_ahead(*date_ms, now_ms)) return false;
+  *date_ms = to_ms;
+  return true;
+}
+
+/* A span must include what other hosts have written since their clocks came back. */
+bool s3_progress_rewind(struct s3_progress *p, uint64_t now_ms) {
+  const uint64_t early_ms = now_ms > S3_DATES_APART_MS ? now_ms - S3_DATES_APART_MS : 1;
+  bool changed = date_rewind(&p->since_ms, now_ms, early_ms);
+  changed |= date_rewind(&p->owed_ms, now_ms, early_ms);
+  changed |= date_rewind(&p->owed_from_ms, now_ms, early_ms);
+  changed |= date_rewind(&p->refused_ms, now_ms, early_ms);
+  changed |= date_rewind(&p->unnamed.unknown_ms, now_ms, now_ms);
+  for (unsigned i = 0; i < p->named_count; i++)
+    changed |= date_rewind(&p->named[i].time_ms, now_ms, early_ms);
+  return changed;
+}
+
 struct s3_refused_key *s3_progress_find(const struct s3_progress *p, struct slice key) {
   for (unsigned i = 0; i < p->named_count; i++)
     if (slice_eq(key, slice_of(p->named[i].key, p->named[i].key_len))) return &p->named[i];

@@ -11,6 +11,12 @@
 #define S3_PROGRESS_WORDS_BYTES 400
 #define S3_UNNAMED_HASHES_MAX 4096
 #define S3_OLD_KEYS_BITS 8192
+#define S3_DATES_APART_MS 120000u /* The dates that two hosts give may differ by so much. */
+
+/* Returns whether a date came from a clock that was ahead. It then says nothing about order. */
+static inline bool s3_date_is_ahead(uint64_t date_ms, uint64_t now_ms) {
+  return date_ms > now_ms + S3_DATES_APART_MS;
+}
 
 /* Only the first kind is part of the lag. The later a kind, the less hope there is. */
 enum s3_refusal {
@@ -78,6 +84,8 @@ void s3_progress_free(struct s3_progress *p);
 
 /* Widens the span that is to be compared. Returns whether the record has changed. */
 bool s3_progress_owe(struct s3_progress *p, uint64_t due_ms, uint64_t from_ms, uint64_t until_ms);
+/* Moves the dates that are ahead back to the present. Returns whether the record has changed. */
+bool s3_progress_rewind(struct s3_progress *p, uint64_t now_ms);
 /* These return NULL if the key is not there, or if there is no room for it. */
 struct s3_refused_key *s3_progress_find(const struct s3_progress *p, struct slice key);
 struct s3_refused_key *s3_progress_name(struct s3_progress *p, struct slice key, uint64_t time_ms);

@@ -20,6 +20,7 @@ struct backlog_count {
 
 static void count_age(struct backlog_count *b, uint64_t time_ms) {
   if (!b->backlog.oldest_ms || time_ms < b->backlog.oldest_ms) b->backlog.oldest_ms = time_ms;
+  b->backlog.newest_ms = MAX(b->backlog.newest_ms, time_ms);
 }
 
 static bool count_found(struct feed_scan *s, const struct feed_found *found) {

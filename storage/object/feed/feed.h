@@ -67,6 +67,7 @@ struct feed_backlog {
   uint64_t count;     /* of open changes; beyond FEED_WINDOW it is an estimate */
   uint64_t oldest_ms; /* the time of the oldest, or 0 if there is none */
   unsigned gaps;      /* buckets that are to be compared */
+  uint64_t newest_ms; /* the latest time among those that feed_backlog_start has read */
 };
 bool feed_serves(const struct feed *f);
 /* Returns what this host saw last. It is zero unless the host serves. */

@@ -55,3 +55,19 @@ Test(progress, a_record_may_end_before_the_hashes) {
   cr_assert_eq(s3_progress_decode(slice_of(bytes, sizeof bytes), &p), 0);
   cr_assert(p.unnamed.count == 25 && !s3_unnamed_has(&p.unnamed, key_of(0)) && !p.old_keys.known);
 }
+
+Test(progress, dates_that_are_ahead_come_back) {
+  const uint64_t now_ms = 1700000000000, near_ms = now_ms + S3_DATES_APART_MS, far_ms = 2 * now_ms;
+  struct s3_progress p = {
+      .rules_ms = far_ms, .since_ms = far_ms, .refused_ms = far_ms, .unnamed.unknown_ms = far_ms};
+  s3_progress_owe(&p, far_ms, far_ms, far_ms);
+  cr_assert(s3_progress_name(&p, key_of(0), far_ms) && s3_progress_name(&p, key_of(1), near_ms));
+  cr_assert(!s3_progress_rewind(&p, far_ms));
+  cr_assert(s3_progress_rewind(&p, now_ms));
+  cr_assert(p.since_ms < now_ms && p.refused_ms < now_ms && p.unnamed.unknown_ms == now_ms);
+  cr_assert(p.owed_ms && p.owed_ms < now_ms && p.owed_from_ms < now_ms);
+  cr_assert(p.named[0].time_ms < now_ms && p.named[1].time_ms == near_ms);
+  cr_assert(p.rules_ms == far_ms && p.owed_until_ms == far_ms);
+  cr_assert(!s3_progress_rewind(&p, now_ms));
+  s3_progress_free(&p);
+}
