@@ -9,11 +9,10 @@ struct session *sessions_slot(struct sessions *all, const char *access_key) {
   struct session *oldest = all->items, *oldest_own = NULL;
   unsigned own = 0;
   for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++) {
-    if (s->ends_wall_ms < oldest->ends_wall_ms) oldest = s;
-    if (s->ends_wall_ms == 0 || strcmp(s->token ? s->holder : s->access_key, access_key) != 0)
-      continue;
+    if (s->ends_ms < oldest->ends_ms) oldest = s;
+    if (s->ends_ms == 0 || strcmp(s->token ? s->holder : s->access_key, access_key) != 0) continue;
     own++;
-    if (!oldest_own || s->ends_wall_ms < oldest_own->ends_wall_ms) oldest_own = s;
+    if (!oldest_own || s->ends_ms < oldest_own->ends_ms) oldest_own = s;
   }
   return own >= SESSIONS_OF_KEY_MAX ? oldest_own : oldest;
 }
@@ -22,10 +21,10 @@ void sessions_free(struct sessions *all) {
   for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++) free(s->token);
 }
 
-struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_wall_ms) {
+struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_ms) {
   if (cookie.len != SESSION_TOKEN_LEN) return NULL;
   for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++)
-    if (s->ends_wall_ms > now_wall_ms && digest_equal(s->cookie, cookie.data, cookie.len)) return s;
+    if (s->ends_ms > now_ms && digest_equal(s->cookie, cookie.data, cookie.len)) return s;
   return NULL;
 }
 

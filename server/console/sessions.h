@@ -15,7 +15,7 @@
 #define SESSION_TOKEN_LEN (2 * (size_t)SESSION_TOKEN_BYTES)
 
 struct session {
-  uint64_t ends_wall_ms;
+  uint64_t ends_ms; /* by the monotonic clock */
   char cookie[SESSION_TOKEN_LEN + 1], pass[SESSION_TOKEN_LEN + 1];
   char access_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
   char *token;                              /* of a temporary key, or NULL; owned */
@@ -32,7 +32,7 @@ struct sessions {
 struct session *sessions_slot(struct sessions *all, const char *access_key);
 void sessions_free(struct sessions *all);
 /* Returns the running session with this cookie, or NULL. */
-struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_wall_ms);
+struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_ms);
 /* Returns the value of a cookie in a Cookie header. It is empty unless the name is there exactly
  * once, because a page on another port can plant a second cookie of that name. */
 struct slice sessions_cookie(struct slice header, const char *name);

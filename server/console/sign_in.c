@@ -31,13 +31,13 @@ struct admission {
   console_route_fn run;
 };
 
-static uint64_t wall_ms(const struct console *c) {
-  return env_wall_ms(c->worker->objects.env);
+static uint64_t now_ms(const struct console *c) {
+  return env_now_ms(c->worker->objects.env);
 }
 
 static struct session *session_of(struct console *c, const struct http_request *req) {
   const struct slice cookie = sessions_cookie(http_header_find(req, "cookie"), c->cookie_name);
-  return sessions_find(&c->sessions, cookie, wall_ms(c));
+  return sessions_find(&c->sessions, cookie, now_ms(c));
 }
 
 static bool may_send_secret(const struct console *c, const struct http_request *req) {
@@ -102,7 +102,7 @@ void console_session_open(struct console *c, struct http_request *req,
   free(s->token);
   *s = *claimed;
   s->life = key->life;
-  s->ends_wall_ms = wall_ms(c) + c->config->server.console_session_ms;
+  s->ends_ms = now_ms(c) + c->config->server.console_session_ms;
   random_token(c->worker->objects.env, s->cookie);
   random_token(c->worker->objects.env, s->pass);
   set_cookie(c, req, s->cookie, c->config->server.console_session_ms);
@@ -196,7 +196,7 @@ static void admission_key_found(struct users_wait *wait, int err, struct s3_iden
     admin_answer_words(op->req, 503, NO_KEYS);
   } else if (!s || !key || !has_secret(s, key) ||
              memcmp(&s->life, &key->life, sizeof s->life) != 0) {
-    if (s) s->ends_wall_ms = 0;
+    if (s) s->ends_ms = 0;
     refuse_stranger(op->console, op->req);
   } else if (op->run) {
     op->run(op->console, op->req, key);
@@ -242,7 +242,7 @@ void console_session(struct console *c, struct http_request *req) {
   if (req->method == HTTP_M_PUT) {
     sign_in(c, req);
   } else if (req->method == HTTP_M_DELETE) {
-    if (s) s->ends_wall_ms = 0;
+    if (s) s->ends_ms = 0;
     set_cookie(c, req, "", 0);
     admin_answer_words(req, 200, "signed out");
   } else if (req->method != HTTP_M_GET) {
