@@ -41,6 +41,11 @@ struct own_run {
   struct own_run *earlier;
 };
 
+/* Since when, by the monotonic clock, this process has known of a drive's latest order. */
+struct order_watch {
+  uint64_t ordered_ms, since_ms;
+};
+
 struct own_drive {
   struct cluster *cluster;
   uint16_t drive; /* index in the map */
@@ -51,6 +56,7 @@ struct own_drive {
   struct drive_lanes *_Atomic lanes; /* of the newest run */
   unsigned said_index_percent;       /* what the keeper has warned of */
   bool said_full;
+  struct order_watch order_watch;
   _Atomic uint64_t index_limit_bytes; /* its share of the address space, or 0 */
   uint8_t mount_depth;                /* at its last opening */
   _Atomic uint64_t device;            /* of its file system, at that opening */
@@ -266,6 +272,8 @@ bool incarnations_order_host(const struct incarnation *incarnations, const struc
                              unsigned host);
 /* Raises a drive's term to at least `term`, and shows it to the connections. */
 void incarnation_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term);
+/* Withdraws an order that has outlasted its day because its date is ahead. Returns true if so. */
+bool incarnation_expire_order(struct incarnation *t, struct order_watch *watch, uint64_t now_ms);
 void incarnations_tell(const struct cluster *c, const struct state *s, struct hello *out);
 /* When this returns, no drive of this host votes that the remote one knows to be replaced. */
 void incarnations_take(struct cluster *c, struct state *s, const struct hello *remote);

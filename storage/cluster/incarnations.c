@@ -95,6 +95,14 @@ static void incarnation_order(struct incarnation *t, enum replace_order order, u
   t->obstacle = OBSTACLE_UNKNOWN;
 }
 
+bool incarnation_expire_order(struct incarnation *t, struct order_watch *watch, uint64_t now_ms) {
+  if (watch->ordered_ms != t->ordered_ms) *watch = (struct order_watch){t->ordered_ms, now_ms};
+  if (now_ms - watch->since_ms < ORDER_LASTS_MS || !incarnation_is_ordered(t)) return false;
+  t->order = ORDER_NONE;
+  t->ordered_ms++; /* The other hosts take the latest order. */
+  return true;
+}
+
 int cluster_replace(struct cluster *c, const struct replacement *r, struct drive_error *e) {
   const uint16_t *end = r->drives + r->drive_count;
   const uint64_t now = wall_clock_ms();

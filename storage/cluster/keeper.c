@@ -276,6 +276,8 @@ static void keeper_consider(struct own_drive *o) {
   struct state *s = state_lock(c->dir);
   const struct state_drive *known = state_drive(s, own_first_name(o), false);
   keeper_admit(o, &s->incarnations[o->drive]);
+  if (incarnation_expire_order(&s->incarnations[o->drive], &o->order_watch, now))
+    state_touch(c->dir);
   bool may = !own_is_joining(o, s->incarnations[o->drive]) && c->level >= LEVEL_REPAIR &&
              c->config->repair.check_after_ms && !(known && known->failures >= OWN_FAILURES_MAX);
   if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && now >= o->job.due_ms)
