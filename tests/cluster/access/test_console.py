@@ -15,6 +15,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 
+import clock_fault
 from cluster import SOURCE
 from program import kofn
 from tls_bed import says
@@ -243,6 +244,19 @@ def test_secure_cookie_expires():
     with running("1 host", console=True, tls=True, server="console_session: 1s") as c:
         v = Visitor(c)
         assert v.sign_in(c.access_key, c.secret_key).headers["Set-Cookie"].endswith("; Secure")
+        until(lambda: not v.signed_in())
+
+
+def test_a_session_from_a_leap_expires(work):
+    with running("1 host", console=True, server="console_session: 1s") as c:
+        clock = clock_fault.ClockFault(work / "clock")
+        asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+        c.stop()
+        c.wait_ready([c.hosts[0].start({**clock.env, "ASAN_OPTIONS": asan})])
+        clock.set(400 * 86_400_000)
+        v = Visitor(c)
+        assert v.sign_in(c.access_key, c.secret_key).status == 200
+        clock.set(0)
         until(lambda: not v.signed_in())
 
 

@@ -20,9 +20,9 @@ def test_rules_and_objects_from_a_leap(work):
             return sites.targets(c.hosts[0], B)[0]
 
         clock = clock_fault.ClockFault(work / "clock")
+        asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         c.stop()
-        c.hosts[0].start({**clock.env, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"})
-        c.wait_ready()
+        c.wait_ready([c.hosts[0].start({**clock.env, "ASAN_OPTIONS": asan})])
         clock.set(LEAP_MS)
         no_existing = "<ExistingObjectReplication><Status>Disabled</Status></ExistingObjectReplication>"
         expect(sites.set_rules(c, B, sites.rule(f"far/{B}", more=no_existing)), 200)
