@@ -14,6 +14,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/base/next_step.h"
+#include "config/base/random.h"
 #include "config/config.h"
 #include "server/admin/admin.h"
 #include "server/cmd/advice.h"
@@ -280,6 +281,7 @@ int cmd_server(const struct cmd_args *a) {
   struct capacity capacity;
   struct tls *tls = NULL;
   struct start_notes notes = {0};
+  if (!random_is_available()) return CMD_REFUSED;
   int result = CMD_REFUSED, ret = server_config(a, &notes, &s, &err);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {

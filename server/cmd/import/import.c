@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/random.h"
 #include "config/config.h"
 #include "server/catalog/plan.h"
 #include "server/cmd/import/run.h"
@@ -238,6 +239,7 @@ static int run_on_loop(struct import_run *r) {
 }
 
 int cmd_import(const struct cmd_args *a) {
+  if (!random_is_available()) return CMD_REFUSED;
   struct import_run r = {.a = a, .ended = json_object(), .report = {json_object(), json_array()}};
   int status = options_check(&r);
   if (status == CMD_OK) status = import_profile_read(&r);

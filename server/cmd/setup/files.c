@@ -6,12 +6,12 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/base/random.h"
 #include "config/schema.h"
 #include "storage/cluster/state_dir.h"
 
@@ -116,8 +116,8 @@ static bool secret_write(struct files *f, const char *path) {
       printf("WARNING: every user can use it; run `chmod o-rw` on it.\n");
     return true;
   }
-  if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random)
-    return files_fail(f, path, -EIO);
+  if (!random_is_available()) return files_fail(f, path, -ENOSYS);
+  random_fill(random, sizeof random);
   hex_encode(random, sizeof random, text);
   text[2 * SECRET_BYTES] = '\n';
   const int err = file_make(f, path, text, f->for_service ? 0640 : 0600);

@@ -15,7 +15,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -25,6 +24,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/base/hex.h"
+#include "config/base/random.h"
 #include "config/config.h"
 #include "storage/drive/store/advice.h"
 #include "storage/drive/store/btrfs.h"
@@ -401,7 +401,6 @@ uint64_t store_files_free_beside(const struct store_files *f, const struct store
 
 uint64_t store_files_random(struct store *s) {
   uint64_t v = 0;
-  while (v == 0)
-    if (getrandom(&v, sizeof v, 0) != (ssize_t)sizeof v) v = 0;
+  while (v == 0) random_fill(&v, sizeof v);
   return v;
 }

@@ -52,9 +52,9 @@ HANGS(ssize_t, splice, fd, (int fd, void *at, int to, void *to_at, size_t len, u
 """
 
 
-def build_preload(directory):
+def build_preload(directory, text=PRELOAD):
     source, library = directory / "failing.c", directory / "failing.so"
-    source.write_text(PRELOAD)
+    source.write_text(text)
     try:
         subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"],
                        check=True)
