@@ -2,6 +2,7 @@
  * stop; and its metrics. */
 #include <stdio.h>
 
+#include "config/base/fd_limit.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
 
@@ -91,6 +92,8 @@ void admin_ready(struct worker *w, struct http_request *req) {
   json_t *obstacle = for_stop ? admin_stop_obstacle(w) : admin_quorum_obstacle(w, for_write);
   if (!obstacle && !for_stop && admin_is_starting(w))
     obstacle = obstacle_of(admin_words("the host is applying server.catalog_file"));
+  if (!obstacle && !for_stop && !fd_admits_clients())
+    obstacle = obstacle_of(admin_words("the host has no file descriptor for another client"));
   if (obstacle && !for_stop) http_header_add(req, "Retry-After", "1");
   if (obstacle)
     admin_answer_json(req, 503, json_pack("{s:o}", "error", obstacle));

@@ -246,6 +246,16 @@ static void server_capacity(const struct config *s, const struct cluster_map *ma
   if (capacity_warning(ret, &machine, words)) log_warn("server", "%s", words);
 }
 
+/* A drive that could not be opened would count as failed, although nothing is wrong with it. */
+static bool server_has_descriptors(const struct capacity *capacity) {
+  if (fd_limit() >= capacity->descriptors_min) return true;
+  advice_log(
+      "this host's drives and workers need at least %llu file descriptors, but its limit is %llu; "
+      "raise the hard limit of open files",
+      (unsigned long long)capacity->descriptors_min, (unsigned long long)fd_limit());
+  return false;
+}
+
 static void server_warn(const char *words) {
   log_warn("server", "%s", words);
 }
@@ -304,6 +314,7 @@ int cmd_server(const struct cmd_args *a) {
   server_raise_files();
   if (!s->server.pace_lan) pacing_setup();
   server_capacity(s, map, &capacity);
+  if (!server_has_descriptors(&capacity)) goto out;
   server_xor_kernel(s, map, capacity.workers);
   if (codec_self_test() < 0) {
     log_error("server",

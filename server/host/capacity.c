@@ -5,6 +5,7 @@
 
 #include "config/config.h"
 #include "server/s3/object/copy.h"
+#include "storage/drive/store/store.h"
 #include "storage/net/chunk_server.h"
 
 #define BUFFER_BYTES_AUTO (96ull << 20)
@@ -13,6 +14,10 @@
 
 #define LOOP_BUFFER_BYTES_FAR (24ull << 20) /* all windows of a transfer over a long line */
 #define RESERVE_PART 6
+
+#define DRIVE_DESCRIPTORS (STORE_CHUNK_DIRS + 8) /* with the index, its log, and one request */
+#define LOOP_DESCRIPTORS 8
+#define HOST_DESCRIPTORS 32
 
 /* Below this a loop cannot copy an object of some pool at all. */
 static uint64_t loop_least(const struct cluster_map *map) {
@@ -36,6 +41,14 @@ static uint64_t reserve_for(const struct cluster_map *map, uint64_t all, unsigne
   return all - MIN(all, each * workers);
 }
 
+static void plan_descriptors(const struct cluster_map *map, struct capacity *c) {
+  c->peer_descriptors = (uint64_t)c->workers * 2 * (map->host_count - 1);
+  c->descriptors_min =
+      HOST_DESCRIPTORS + (uint64_t)c->workers * LOOP_DESCRIPTORS + c->peer_descriptors;
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == map->self) c->descriptors_min += DRIVE_DESCRIPTORS;
+}
+
 void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret) {
   uint64_t all = s->server.buffer_bytes;
@@ -48,6 +61,7 @@ void capacity_plan(const struct config *s, const struct cluster_map *map,
   ret->cpu_threads = s->server.cpu_threads ? s->server.cpu_threads : machine_cpus(machine);
   ret->reserve_bytes = reserve_for(map, all, ret->workers);
   ret->loop_buffer_bytes = MAX((all - ret->reserve_bytes) / ret->workers, loop_least(map));
+  plan_descriptors(map, ret);
 }
 
 static double mib(uint64_t bytes) {

@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/base/fd_limit.h"
 #include "config/config.h"
 #include "server/host/adopt.h"
 #include "server/host/clock_watch.h"
@@ -94,6 +95,15 @@ static int host_wait_started(struct host *h, struct worker_run *runs) {
   return err;
 }
 
+static void host_divide_descriptors(const struct config *s, const struct capacity *capacity) {
+  const unsigned long long clients = fd_limit_begin_serving(capacity->peer_descriptors);
+  if (clients >= s->server.connections_max) return;
+  log_warn("server",
+           "the limit of %llu file descriptors allows at most %llu client connections, not the %u "
+           "of server.connections_max; raise the hard limit",
+           (unsigned long long)fd_limit(), clients, s->server.connections_max);
+}
+
 static void host_say_ports(const struct host *h) {
   const struct config *s = h->config;
   if (h->tls)
@@ -156,6 +166,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   }
   if (err == 0) err = host_wait_started(&host, runs);
   if (err == 0) {
+    host_divide_descriptors(s, capacity);
     host_set_serving(&host, true);
     host_follow(&host, true);
     host_say_ports(&host);

@@ -92,6 +92,7 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
   if (!console) return 0;
   const struct http_handler handler = console->handler(console, w);
   limits.throttle = w->host->throttle;
+  limits.uses_reserve = false;
   limits.alone = true; /* Another process would not know the sessions. */
   int err = http_server_start(w->env, console->address,
                               w->host->tls ? &w->host->tls->optional.ops : &transport_tcp, &handler,
@@ -126,6 +127,7 @@ static int worker_open_servers(struct worker *w) {
   if (err == 0) err = worker_open_s3(w, &limits);
   if (err < 0 || w->index != 0) return err;
   limits.throttle = NULL; /* Health checks must get through. */
+  limits.uses_reserve = true;
   struct http_handler admin = w->host->fronts.admin(w);
   err = http_server_start(w->env, s->server.admin_listen,
                           w->host->tls ? &w->host->tls->optional.ops : &transport_tcp, &admin,

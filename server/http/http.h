@@ -93,6 +93,7 @@ struct http_limits {
   uint64_t body_timeout_ms;   /* without a byte of the body, or without progress of an answer */
   unsigned connections_max;   /* beyond: 503 SlowDown and close */
   bool alone;                 /* no other loop or process may share the port */
+  bool uses_reserve;          /* connections may take the last file descriptors */
   /* These may be NULL, and must outlive the server. */
   const struct ip_nets *trusted_proxies;
   struct throttle *throttle;

@@ -49,6 +49,7 @@ static int table_uid(const char *path, const char *local, const char *remote) {
   int uid = ERR_NOT_FOUND, found;
   unsigned long inode;
   FILE *f = fopen(path, "re");
+  if (!f && fd_reclaim(-errno)) f = fopen(path, "re");
   if (!f) return fd_limit_note(-errno, "look up the user of a local connection");
   while (uid < 0 && fgets(line, sizeof line, f)) {
     if (sscanf(line, " %*[0-9]: %47s %47s %2s %*s %*s %*s %d %*s %lu", l, r, state, &found,

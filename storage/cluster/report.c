@@ -5,7 +5,12 @@
 #include <sys/stat.h>
 
 #include "config/base/err.h"
+#include "config/base/fd_limit.h"
 #include "storage/cluster/impl.h"
+
+/* This stands in the place of a drive's number. The entry is too short for a drive's, so an earlier
+ * release takes it for the end of the answer. */
+#define ENTRY_SHORTAGE UINT16_MAX
 
 void own_look_for_disk(struct own_drive *o) {
   struct drive_identity identity;
@@ -89,12 +94,24 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
     const char *trouble = cluster_drive_trouble(c, o->drive);
     put_str16(reply, slice_str(trouble[0] ? trouble : cause.text));
   }
+  if (fd_limit_is_short()) {
+    put_u16(reply, ENTRY_SHORTAGE);
+    put_u64(reply, fd_limit());
+  }
   return 0;
 }
 
 struct slice drive_reports_request(void) {
   static const uint8_t request[] = {CONTROL_REPORT};
   return slice_of(request, sizeof request);
+}
+
+bool shortage_report_next(struct byte_reader *r, uint64_t *ret_limit) {
+  struct byte_reader ahead = *r;
+  if (get_u16(&ahead) != ENTRY_SHORTAGE) return false;
+  *ret_limit = get_u64(&ahead);
+  *r = ahead;
+  return true;
 }
 
 bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive,

@@ -32,5 +32,8 @@ struct drive_report {
 struct slice drive_reports_request(void);
 /* Reads the next entry of an answer, from which it borrows. Returns false at the end. */
 bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_report *ret_report);
+/* A host that is short of file descriptors ends its answer with their limit. Returns false, and
+ * reads nothing, if that entry is not the next one. */
+bool shortage_report_next(struct byte_reader *r, uint64_t *ret_limit);
 
 #endif

@@ -328,7 +328,8 @@ static int write_all(int fd, const char *text, size_t len) {
 }
 
 static int state_write(struct state_dir *dir, const char *text) {
-  int fd = openat(dir->dir_fd, STATE_FILE_ASIDE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  int fd = FD_OPEN(
+      openat(dir->dir_fd, STATE_FILE_ASIDE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (fd < 0) return fd_limit_note(-errno, "save the state file");
   int err = write_all(fd, text, strlen(text));
   if (err == 0 && fsync(fd) < 0) err = -errno;

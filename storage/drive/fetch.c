@@ -45,8 +45,8 @@ static int fetch_file(struct drive *d, struct cached_chunk *chunk, struct peer_r
     iov[i] = (struct iovec){req->units[i].data, len};
     bytes += len;
   }
-  fetch_ahead(chunk->file, &chunk->name, req);
-  err = d->store->ops->file_read(chunk->file, iov, req->unit_count,
+  fetch_ahead(chunk->file->handle, &chunk->name, req);
+  err = d->store->ops->file_read(chunk->file->handle, iov, req->unit_count,
                                  chunk_unit_at(info, req->chunk.unit_first));
   if (err < 0) return ERR_CORRUPT; /* a bad sector is a lost unit, not a lost drive */
   for (unsigned i = 0; i < req->unit_count; i++) {
@@ -139,7 +139,7 @@ static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct
                        span_taker take, void *arg) {
   const struct chunk_info *info = &chunk->info;
   if (!d->store->ops->file_fd || fetch_check(req, info->unit_count) < 0) return false;
-  struct span span = {d->store->ops->file_fd(chunk->file),
+  struct span span = {d->store->ops->file_fd(chunk->file->handle),
                       chunk_unit_at(info, req->chunk.unit_first), 0};
   for (unsigned i = 0; i < req->unit_count; i++) {
     if (req->units[i].len != chunk_unit_len(info, req->chunk.unit_first + i)) return false;

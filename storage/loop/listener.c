@@ -15,10 +15,11 @@
 static int accept_one(struct listener *l) {
   int fd = l->offered_fd;
   l->offered_fd = -1;
-  if (fd < 0) fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+  if (fd < 0) fd = FD_OPEN(accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (fd < 0) return errno == EINTR || errno == ECONNABORTED ? 0 : -errno;
   pacing_choose(fd, PACING_NEAR_US);
-  int err = l->accepted(l, fd);
+  int err = l->for_clients ? fd_admit(&fd, FD_CLIENT) : 0;
+  if (err == 0) err = l->accepted(l, fd);
   if (err < 0) l->offered_fd = fd;
   return err;
 }

@@ -21,7 +21,8 @@ struct listener {
   int (*accepted)(struct listener *l, int fd);
   /* Runs once, after listener_close has returned. The owner may then free the listener. */
   void (*closed)(struct listener *l);
-  bool alone; /* The owner may set this to listen without SO_REUSEPORT. */
+  bool alone;       /* The owner may set this to listen without SO_REUSEPORT. */
+  bool for_clients; /* Its connections leave a reserve of descriptors (fd_limit.h). */
 
   struct env *env;
   uv_poll_t poll;

@@ -174,7 +174,7 @@ static void fail_soon(struct stream *s, int err) {
 }
 
 static int socket_open(struct stream *s, int family) {
-  int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  int fd = FD_OPEN(socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (fd < 0) return -errno;
   pacing_prepare(fd);
   int err = uv_tcp_open(&s->tcp, fd);

@@ -222,6 +222,18 @@ static json_t *find_down(const struct scene *s) {
 
 /* ---- the rest ---- */
 
+static json_t *find_shortage(const struct scene *s) {
+  for (unsigned h = 0; h < s->map->host_count; h++) {
+    const unsigned long long limit = s->health->reports->hosts[h].exhausted_fd_limit;
+    if (!limit) continue;
+    return plain_problem(
+        admin_words("host %s is short of file descriptors (limit %llu), so requests wait or fail",
+                    s->map->hosts[h].id, limit),
+        "raise its hard limit of open files, or use fewer connections at a time", NULL);
+  }
+  return NULL;
+}
+
 static json_t *find_unreadable(const struct scene *s) {
   unsigned long long count = 0;
   for (unsigned i = 0; i < s->map->pool_count; i++) count += s->health->pools[i].unreadable;
@@ -291,8 +303,8 @@ static json_t *find_doubt(const struct scene *s) {
 }
 
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
-  static json_t *(*const finders[])(const struct scene *) = {find_down, find_unreadable, find_full,
-                                                             find_lack, find_doubt};
+  static json_t *(*const finders[])(const struct scene *) = {
+      find_down, find_unreadable, find_full, find_shortage, find_lack, find_doubt};
   const struct scene s = {w, health, m, health->poll->map};
   json_t *found = NULL;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);

@@ -9,7 +9,8 @@
 struct reports {
   struct drive_report drives[MAP_DRIVES_MAX];
   struct host_report {
-    bool answers; /* also with a refusal, as an earlier release does */
+    bool answers;                /* also with a refusal, as an earlier release does */
+    uint64_t exhausted_fd_limit; /* 0 unless the host is short of file descriptors */
 
     /* The rest is private to reports.c. */
     struct reports *all;

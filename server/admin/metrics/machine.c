@@ -1,7 +1,6 @@
 /* machine.c: the metrics of this host's process and disks, and of the hosts' clocks.
  *
  * Those of the process have the names that Prometheus' own client libraries use. */
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -42,13 +41,9 @@ static void process_memory(struct byte_writer *out) {
 }
 
 static void process_descriptors(struct byte_writer *out) {
-  uint64_t count = 0;
+  const uint64_t count = fd_open_count();
   metric_single(out, "process_max_fds", "gauge", "Limit of open files and sockets", fd_limit());
-  DIR *dir = opendir("/proc/self/fd");
-  if (!dir) return;
-  for (const struct dirent *e; (e = readdir(dir));) count += e->d_name[0] != '.';
-  closedir(dir);
-  metric_single(out, "process_open_fds", "gauge", "Open files and sockets", count);
+  if (count) metric_single(out, "process_open_fds", "gauge", "Open files and sockets", count);
 }
 
 static void machine_process(const struct host *h, struct byte_writer *out) {

@@ -3,17 +3,92 @@
 
 #include <stdlib.h>
 
+#include "config/base/fd_limit.h"
+
+/* Closing a file may wait for its disk, so no mutex is held meanwhile. */
+static struct {
+  pthread_mutex_t mutex; /* taken before that of a cache */
+  struct list list;
+  _Atomic unsigned count;
+} caches = {PTHREAD_MUTEX_INITIALIZER, {&caches.list, &caches.list}};
+
+/* ---- files; the caller of the first three holds the cache's mutex ---- */
+
+/* Returns the handle for closing, or NULL if the file is closed already. */
+static struct store_file *file_detach(struct chunk_cache *c, struct cached_file *file) {
+  if (file->handle) c->file_count--;
+  list_remove(&file->link);
+  return TAKE(file->handle);
+}
+
+static struct store_file *files_detach_idle(struct chunk_cache *c) {
+  list_foreach(it, &c->files) {
+    struct cached_file *file = container_of(it, struct cached_file, link);
+    if (file->readers == 0) return file_detach(c, file);
+  }
+  return NULL;
+}
+
+static struct cached_file *files_find_idle(struct chunk_cache *c, uint64_t segment) {
+  for (struct list *it = c->files.prev; segment && it != &c->files; it = it->prev) {
+    struct cached_file *file = container_of(it, struct cached_file, link);
+    if (file->segment == segment && file->readers == 0) return file;
+  }
+  return NULL;
+}
+
+static bool caches_close_one(void) {
+  struct store_file *handle = NULL;
+  pthread_mutex_lock(&caches.mutex);
+  for (struct list *it = caches.list.next; !handle && it != &caches.list; it = it->next) {
+    struct chunk_cache *c = container_of(it, struct chunk_cache, link);
+    pthread_mutex_lock(&c->mutex);
+    handle = files_detach_idle(c);
+    pthread_mutex_unlock(&c->mutex);
+  }
+  /* The file's store may be freed as soon as the mutex is released. */
+  void (*file_close)(struct store_file * f) = handle ? handle->store->ops->file_close : NULL;
+  pthread_mutex_unlock(&caches.mutex);
+  if (file_close) file_close(handle);
+  return file_close != NULL;
+}
+
+/* The loop is bounded because other threads may keep adding files. */
+static void caches_reclaim(void) {
+  for (unsigned left = caches.count * CHUNK_CACHE_FILES_MAX; left > 0; left--)
+    if (!caches_close_one()) break;
+}
+
+static unsigned files_allowed(struct store_file *newest) {
+  const struct store_ops *ops = newest->store->ops;
+  if (!ops->file_fd) return CHUNK_CACHE_FILES_MAX;
+  const uint64_t share = fd_cache_quota(ops->file_fd(newest)) / caches.count;
+  return (unsigned)MIN(share, (uint64_t)CHUNK_CACHE_FILES_MAX);
+}
+
+/* ---- chunks ---- */
+
 void chunk_cache_init(struct chunk_cache *c) {
+  *c = (struct chunk_cache){0};
   pthread_mutex_init(&c->mutex, NULL);
   for (unsigned i = 0; i < CHUNK_CACHE_BUCKETS; i++) list_init(&c->buckets[i]);
   list_init(&c->lru);
-  c->count = 0;
-  c->crc_bytes = 0;
+  list_init(&c->files);
+  pthread_mutex_lock(&caches.mutex);
+  list_push_back(&caches.list, &c->link);
+  caches.count++;
+  pthread_mutex_unlock(&caches.mutex);
+  fd_set_reclaimer(caches_reclaim);
 }
 
-static void cached_free(struct cached_chunk *chunk) {
+static void cached_free(struct chunk_cache *c, struct cached_chunk *chunk) {
   if (!chunk) return;
-  store_file_close(chunk->file);
+  pthread_mutex_lock(&c->mutex);
+  const bool last = --chunk->file->chunks == 0;
+  struct store_file *handle = last ? file_detach(c, chunk->file) : NULL;
+  pthread_mutex_unlock(&c->mutex);
+  store_file_close(handle);
+  if (last) free(chunk->file);
   free(chunk->info.crcs);
   free(chunk);
 }
@@ -36,6 +111,9 @@ static void cache_use(struct chunk_cache *c, struct cached_chunk *chunk, uint64_
   chunk->used_ms = now_ms;
   list_remove(&chunk->lru_link);
   list_push_back(&c->lru, &chunk->lru_link);
+  chunk->file->readers++;
+  list_remove(&chunk->file->link);
+  list_push_back(&c->files, &chunk->file->link);
 }
 
 /* Removes the entry from the cache. Returns it for freeing, or NULL if it is still in use. */
@@ -48,9 +126,13 @@ static struct cached_chunk *cache_evict(struct chunk_cache *c, struct cached_chu
 }
 
 void chunk_cache_close(struct chunk_cache *c) {
+  pthread_mutex_lock(&caches.mutex);
+  list_remove(&c->link);
+  caches.count--;
+  pthread_mutex_unlock(&caches.mutex);
   while (!list_empty(&c->lru))
     cached_free(
-        cache_evict(c, container_of(list_pop_front(&c->lru), struct cached_chunk, lru_link)));
+        c, cache_evict(c, container_of(list_pop_front(&c->lru), struct cached_chunk, lru_link)));
   pthread_mutex_destroy(&c->mutex);
 }
 
@@ -58,6 +140,7 @@ struct cached_chunk *chunk_cache_get(struct chunk_cache *c, const struct id128 *
                                      unsigned index, uint64_t now_ms) {
   pthread_mutex_lock(&c->mutex);
   struct cached_chunk *chunk = cache_find(c, data_id, index);
+  if (chunk && !chunk->file->handle) chunk = NULL;
   if (chunk) cache_use(c, chunk, now_ms);
   pthread_mutex_unlock(&c->mutex);
   return chunk;
@@ -78,40 +161,58 @@ struct cached_chunk *chunk_cache_add(struct chunk_cache *c, const struct chunk_n
   struct list gone;
   list_init(&gone);
   struct cached_chunk *chunk = calloc(1, sizeof *chunk);
-  if (!chunk) {
+  struct cached_file *own = calloc(1, sizeof *own);
+  if (!chunk || !own) {
+    free(chunk);
+    free(own);
     store_file_close(file);
     free(info->crcs);
     return NULL;
   }
   chunk->name = *name;
-  chunk->file = file;
   chunk->info = *info;
+  own->segment = name->in_segment ? name->gen : 0;
+  const unsigned allowed = files_allowed(file);
 
   pthread_mutex_lock(&c->mutex);
   struct cached_chunk *other = cache_find(c, &info->data_id, info->index);
-  if (!other) {
-    list_push_back(cache_bucket(c, &info->data_id), &chunk->bucket_link);
-    c->count++;
-    c->crc_bytes += info->unit_count * sizeof info->crcs[0];
-  }
-  cache_use(c, other ? other : chunk, now_ms);
+  if (other && cache_evict(c, other)) list_push_back(&gone, &other->lru_link);
+  chunk->file = files_find_idle(c, own->segment);
+  if (!chunk->file) chunk->file = TAKE(own);
+  /* The new descriptor is the one to share, because the segment's file may have been replaced. */
+  struct store_file *older = file_detach(c, chunk->file);
+  chunk->file->handle = file;
+  chunk->file->chunks++;
+  c->file_count++;
+  c->file_count_max = allowed;
+  list_push_back(cache_bucket(c, &info->data_id), &chunk->bucket_link);
+  c->count++;
+  c->crc_bytes += info->unit_count * sizeof info->crcs[0];
+  cache_use(c, chunk, now_ms);
   while (c->count > CHUNK_CACHE_FILES_MAX || c->crc_bytes > CHUNK_CACHE_CRC_BYTES_MAX) {
     struct cached_chunk *oldest = container_of(c->lru.next, struct cached_chunk, lru_link);
     if (cache_evict(c, oldest)) list_push_back(&gone, &oldest->lru_link);
   }
   pthread_mutex_unlock(&c->mutex);
 
-  if (other) cached_free(chunk);
+  store_file_close(older);
+  free(own);
   for (struct list *it; (it = list_pop_front(&gone));)
-    cached_free(container_of(it, struct cached_chunk, lru_link));
-  return other ? other : chunk;
+    cached_free(c, container_of(it, struct cached_chunk, lru_link));
+  return chunk;
 }
 
 void chunk_cache_put(struct chunk_cache *c, struct cached_chunk *chunk) {
   pthread_mutex_lock(&c->mutex);
   bool last = --chunk->refs == 0 && !list_linked(&chunk->lru_link);
+  chunk->file->readers--;
+  for (struct store_file *f; c->file_count > c->file_count_max && (f = files_detach_idle(c));) {
+    pthread_mutex_unlock(&c->mutex);
+    store_file_close(f);
+    pthread_mutex_lock(&c->mutex);
+  }
   pthread_mutex_unlock(&c->mutex);
-  if (last) cached_free(chunk);
+  if (last) cached_free(c, chunk);
 }
 
 void chunk_cache_forget(struct chunk_cache *c, const struct id128 *data_id, unsigned index) {
@@ -119,5 +220,5 @@ void chunk_cache_forget(struct chunk_cache *c, const struct id128 *data_id, unsi
   struct cached_chunk *chunk = cache_find(c, data_id, index);
   if (chunk) chunk = cache_evict(c, chunk);
   pthread_mutex_unlock(&c->mutex);
-  cached_free(chunk);
+  cached_free(c, chunk);
 }

@@ -138,10 +138,14 @@ int store_files_create(struct store *s, const struct chunk_name *name,
                        struct store_file **ret_file) {
   char text[CHUNK_NAME_BYTES_MAX];
   chunk_name_print(name, text);
-  int fd = openat(files_of(s)->dir_fds[chunk_name_dir(name)], text,
-                  O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+  const int dir_fd = files_of(s)->dir_fds[chunk_name_dir(name)];
+  int fd = FD_OPEN(openat(dir_fd, text, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (fd < 0) return fd_limit_note(-errno, "create a chunk file");
-  return posix_file_new(s, fd, ret_file);
+  /* A segment is open for one batch, but a chunk file for as long as its upload takes. */
+  if (name->in_segment || fd_admit(&fd, FD_FILE) == 0) return posix_file_new(s, fd, ret_file);
+  close(fd);
+  (void)unlinkat(dir_fd, text, 0);
+  return fd_limit_note(-EMFILE, "create a chunk file");
 }
 
 static int posix_file_open(struct store *s, const struct chunk_name *name, int mode,
@@ -152,8 +156,8 @@ static int posix_file_open(struct store *s, const struct chunk_name *name, int m
   const int dir_fd = files_of(s)->dir_fds[chunk_name_dir(name)];
   /* Event loops read open files, and must not wait for the journal to take a time of access. Only
    * a file's owner may ask for that. */
-  int fd = openat(dir_fd, text, mode | O_NOFOLLOW | O_CLOEXEC | O_NOATIME);
-  if (fd < 0 && errno == EPERM) fd = openat(dir_fd, text, mode | O_NOFOLLOW | O_CLOEXEC);
+  int fd = FD_OPEN(openat(dir_fd, text, mode | O_NOFOLLOW | O_CLOEXEC | O_NOATIME));
+  if (fd < 0 && errno == EPERM) fd = FD_OPEN(openat(dir_fd, text, mode | O_NOFOLLOW | O_CLOEXEC));
   if (fd < 0 && errno == EACCES) s->denied = true;
   if (fd < 0) return fd_limit_note(-errno, "open a chunk file");
   if (fstat(fd, &st) != 0) {
@@ -298,6 +302,7 @@ int store_files_sync(struct store_file *f) {
   return (st.stx_mask & STATX_NLINK) && st.stx_nlink == 0 ? ERR_CORRUPT : 0;
 }
 
+/* A cached file may be closed just after its store (chunk_cache.c). */
 void store_files_close_file(struct store_file *f) {
   struct posix_file *p = container_of(f, struct posix_file, file);
   close(p->fd);
@@ -321,7 +326,7 @@ int store_files_list(struct store *s, bool (*each)(void *arg, const struct chunk
   for (unsigned i = 0; more && i < STORE_CHUNK_DIRS; i++) {
     char sub[8];
     dir_name(i, sub);
-    int fd = openat(files_of(s)->data_fd, sub, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = FD_OPEN(openat(files_of(s)->data_fd, sub, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (fd < 0) return fd_limit_note(-errno, "list chunk files");
     DIR *dir = fdopendir(fd);
     if (!dir) {

@@ -9,6 +9,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
+#include "config/base/fd_limit.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define BIG_BYTES (1u << 20) /* 64 stripes of 16 KiB: a chunk of 256 KiB */
@@ -426,6 +427,27 @@ Test(chunk, the_cache_of_open_files_is_bounded_and_changes_nothing) {
     for (unsigned i = 0; i < COUNT; i++) cr_assert_eq(bed_fetch(&bed, &objects[i]), 0);
   cr_assert_eq(bed.drive->cache.count, CHUNK_CACHE_FILES_MAX);
   for (unsigned i = 0; i < COUNT; i++) bed_object_free(&objects[i]);
+}
+
+Test(chunk, a_shortage_closes_idle_files_and_remembers_their_reads) {
+  struct chunk_cache *cache = &bed.drive->cache;
+  struct bed_object o;
+  bed_object(&o, "k", ROW_PUT, 10, 5000, 10, 10);
+  cr_assert_eq(bed_stage(&bed, &o), 0);
+  struct peer_request req = accept_bare(&o);
+  cr_assert_eq(drive_seal(bed.drive, &req), 0);
+  cr_assert_eq(bed_apply(&bed, &req).err, 0);
+  cr_assert_eq(bed_fetch(&bed, &o), 0);
+  struct cached_chunk *held = chunk_cache_get(cache, &o.row.data_id, BED_SLOT, 100);
+  fd_reclaim(-EMFILE);
+  cr_assert_not_null(held->file->handle);
+  chunk_cache_put(cache, held);
+  fd_reclaim(-ENFILE);
+  cr_assert_eq(cache->file_count, 0);
+  cr_assert(chunk_cache_used(cache, &o.row.data_id, BED_SLOT, 99));
+  cr_assert_eq(bed_fetch(&bed, &o), 0);
+  cr_assert(cache->count == 1 && cache->file_count == 1);
+  bed_object_free(&o);
 }
 
 Test(chunk, stages_are_bounded) {
