@@ -70,6 +70,9 @@ struct own_drive {
     uint64_t bytes_read, since_ms;
     bool released;
   } idle; /* the keeper's view of a drive that is gone */
+  struct {
+    uint64_t untrimmed_mib, due_ms;
+  } compaction; /* the keeper's view of an index that cannot be trimmed */
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */

@@ -23,6 +23,9 @@
 #define CHECK_PAUSE_MS_MAX 3600000u
 #define FORMAT_PAUSE_MS 10000 /* after a new disk has failed */
 #define GONE_IDLE_MS 5000     /* Reads that began before a drive was gone may still need it. */
+#define COMPACT_QUIET_MS 3000 /* without a change of the free pages */
+#define COMPACT_PAUSE_MS 600000u
+#define COMPACT_BYTES_MAX (256u << 20) /* A longer copy would keep the drive away for too long. */
 
 static uint64_t keeper_now_ms(void) {
   return uv_hrtime() / 1000000;
@@ -270,9 +273,23 @@ static void keeper_admit(struct own_drive *o, struct incarnation *t) {
   state_touch(o->cluster->dir);
 }
 
+/* Where holes free nothing, only a compaction returns the free pages of an index. It is due once
+ * the deletes have ended, if it is short and makes a full drive take objects again. */
+static bool compaction_is_due(struct own_drive *o, uint64_t now) {
+  struct drive_stats s = {0};
+  if (o->lanes) drive_stats_get(lanes_drive(o->lanes), &s);
+  if (o->compaction.untrimmed_mib != s.index_untrimmed_bytes >> 20)
+    o->compaction.due_ms = MAX(o->compaction.due_ms, now + COMPACT_QUIET_MS);
+  o->compaction.untrimmed_mib = s.index_untrimmed_bytes >> 20;
+  return now >= o->compaction.due_ms && s.free_bytes < s.reserve_bytes &&
+         s.free_bytes + s.index_untrimmed_bytes > s.reserve_bytes &&
+         s.index_used_bytes < MIN(s.free_bytes / 4 * 3, COMPACT_BYTES_MAX);
+}
+
 static void keeper_consider(struct own_drive *o) {
   struct cluster *c = o->cluster;
   const uint64_t now = keeper_now_ms();
+  const bool compacts = compaction_is_due(o, now);
   struct state *s = state_lock(c->dir);
   const struct state_drive *known = state_drive(s, own_first_name(o), false);
   keeper_admit(o, &s->incarnations[o->drive]);
@@ -284,6 +301,11 @@ static void keeper_consider(struct own_drive *o) {
     job_start(o, DRIVE_CHECK);
   if (o->job.action == DRIVE_ASK && now >= o->job.replace_due_ms && replace_is_wanted(o, s))
     job_start(o, DRIVE_REPLACE);
+  if (compacts && c->level >= LEVEL_REPAIR && !o->trouble.text[0] && o->job.action == DRIVE_ASK) {
+    log_info("drive", "%s is full, and compacts its index to make room", own_name(o));
+    o->compaction.due_ms = now + COMPACT_PAUSE_MS;
+    job_start(o, DRIVE_COMPACT);
+  }
   state_unlock(c->dir);
 }
 

@@ -158,7 +158,8 @@ struct drive_stats {
   uint64_t orphans_swept, trash_waiting, stages_open;
   uint64_t healed, healed_bytes, purged, purge_entries;
   uint64_t free_bytes, total_bytes, index_used_bytes, index_limit_bytes;
-  uint64_t reserve_bytes; /* It is full with fewer free bytes, or without inodes. */
+  uint64_t reserve_bytes;         /* It is full with fewer free bytes, or without inodes. */
+  uint64_t index_untrimmed_bytes; /* as in struct store_space */
   bool full, index_full, rotates;
 };
 /* Never waits for the disk. The figures of space are those of the last drive_stats_sample, which

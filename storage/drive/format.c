@@ -463,12 +463,13 @@ int drive_check_access(struct drive *d) {
   return d->presence && d->store->denied ? dismiss_denied(d) : 0;
 }
 
-/* The store makes this check whenever a transaction begins. */
+/* The store checks its files whenever a transaction begins. Only a sound index is trimmed. */
 static void index_check(void *arg) {
   struct drive *d = arg;
   struct store_txn *txn = NULL;
   (void)drive_store_err(d, "beginning a transaction", store_begin(d->store, true, &txn));
   store_abort(txn);
+  if (txn && d->store->ops->trim) d->store->ops->trim(d->store, d->stats.reserve_bytes);
 }
 
 int drive_check_all(struct drive *d) {

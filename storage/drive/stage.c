@@ -136,7 +136,7 @@ static bool stage_request_ok(const struct peer_request *req) {
 
 static int stage_units(struct drive *d, const struct peer_request *req) {
   if (!stage_request_ok(req)) return ERR_INVALID;
-  if (drive_below_reserve(d)) return ERR_NO_SPACE;
+  if (drive_refuses_data(d, req->pool, false)) return ERR_NO_SPACE;
   struct stage *stage = stage_hold(&d->stages, &req->chunk.data_id, req->slot);
   if (!stage) {
     if (req->chunk.unit_first != 0) return ERR_INVALID;

@@ -12,6 +12,7 @@
 #include "storage/protocol/wire/wire.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
+#define RECORD_FREE_BYTES_MIN (4u << 20) /* for a record of the system pool outside the index */
 
 void drive_dismiss(struct drive *d, const char *why) {
   pthread_mutex_lock(&d->failure_mutex);
@@ -90,6 +91,25 @@ bool drive_index_full(struct drive *d) {
 
 bool drive_index_full_for_heal(struct drive *d) {
   return index_has_less(d, 2 * INDEX_RESERVE_PART);
+}
+
+/* The system pool may use the reserve, because making room can take a lifecycle rule, a policy or a
+ * new layout. */
+bool drive_refuses_data(struct drive *d, unsigned pool, bool in_index) {
+  struct store_space space;
+  if (d->store->ops->space(d->store, &space) < 0) return true;
+  if (pool == MAP_POOL_SYSTEM && space.index_takes_records &&
+      (in_index || space.free_bytes >= RECORD_FREE_BYTES_MIN))
+    return false;
+  const uint64_t free_bytes = space.free_bytes + (in_index ? space.index_untrimmed_bytes : 0);
+  return space.lacks_inodes || free_bytes < drive_reserve(d, &space);
+}
+
+bool drive_index_refuses(struct drive *d, unsigned pool) {
+  struct store_space space;
+  if (!drive_index_full(d)) return false;
+  return pool != MAP_POOL_SYSTEM || d->store->ops->space(d->store, &space) < 0 ||
+         !space.index_takes_records;
 }
 
 void drive_note_load(struct drive *d, const struct peer_request *req) {

@@ -33,6 +33,10 @@ bool drive_below_reserve(struct drive *d);
 /* Returns true if the index has no room for rows that bring new data. */
 bool drive_index_full(struct drive *d);
 bool drive_index_full_for_heal(struct drive *d);
+/* Returns true if the disk has no room for new data of this pool, in the index or in a file. */
+bool drive_refuses_data(struct drive *d, unsigned pool, bool in_index);
+/* Works like drive_index_full, but a full index still takes records of the system pool. */
+bool drive_index_refuses(struct drive *d, unsigned pool);
 uint64_t drive_reserve(const struct drive *d, const struct store_space *space);
 /* Counts a client's request, so that maintenance can give way. */
 void drive_note_load(struct drive *d, const struct peer_request *req);

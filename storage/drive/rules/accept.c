@@ -160,7 +160,8 @@ static int chunk_take(struct drive *d, const struct peer_request *req, const str
                       bool replaces) {
   if (req->unit_count == 0) return stage_take(d, req, row, replaces);
   int err = MUTANT(DIGEST_UNCOMPARED) ? 0 : inline_check(req, row);
-  if (err == 0 && !replaces && drive_below_reserve(d)) err = ERR_NO_SPACE;
+  if (err == 0 && !replaces && drive_refuses_data(d, req->pool, !req->to_segment))
+    err = ERR_NO_SPACE;
   if (err == 0 && req->to_segment) return segment_take(d, req, row, replaces);
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
   return err < 0 ? err : inline_put(d, &row->data_id, req);
@@ -180,7 +181,7 @@ static int accept_chunk(struct drive *d, const struct peer_request *req, const s
   int err = chunk_present(d->batch.txn, &row->data_id, req->slot);
   if (err < 0 && err != ERR_NOT_FOUND) return err;
   bool present = err == 0;
-  if (!present && drive_index_full(d)) return ERR_NO_SPACE;
+  if (!present && drive_index_refuses(d, req->pool)) return ERR_NO_SPACE;
   err = chunk_take(d, req, row, present);
   if (err != ERR_NO_CHUNK) return err;
   /* A chunk from before the drive's rejoin does not count until it has been read. */
@@ -198,7 +199,8 @@ static bool accept_lacks_room(struct drive *d, const struct peer_request *req,
                               const struct row *row) {
   struct version named = version_of_id(&row->op_id);
   if (row->kind != ROW_PUT || row_has_data(row) || req->pool == MAP_POOL_SYSTEM) return false;
-  return version_cmp(&named, &row->ver) == 0 && (drive_index_full(d) || drive_below_reserve(d));
+  return version_cmp(&named, &row->ver) == 0 &&
+         (drive_index_full(d) || drive_refuses_data(d, req->pool, true));
 }
 
 /* ---- ACCEPT ---- */

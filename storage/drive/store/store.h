@@ -70,9 +70,12 @@ static inline unsigned chunk_name_dir(const struct chunk_name *name) {
 struct store_space {
   uint64_t free_bytes, total_bytes; /* of the file system */
   uint64_t index_free_bytes, index_total_bytes;
-  bool has_quota;    /* the first two figures are those of a btrfs quota */
-  bool lacks_inodes; /* no file can be created, whatever is free */
-  bool index_loose;  /* it has so many free pages that a search for consecutive ones is slow */
+  /* Free pages of the index that this file system gets back only by a compaction. */
+  uint64_t index_untrimmed_bytes;
+  bool index_takes_records; /* even if it is full: it has room beyond what deletes need */
+  bool has_quota;           /* the first two figures are those of a btrfs quota */
+  bool lacks_inodes;        /* no file can be created, whatever is free */
+  bool index_loose; /* it has so many free pages that a search for consecutive ones is slow */
 };
 
 struct store;
@@ -141,6 +144,9 @@ struct store_ops {
                    void *arg);
 
   int (*space)(struct store *s, struct store_space *ret_space); /* at most a second old */
+  /* Gives the index's free pages to a file system that is close to this reserve, now and after
+   * later commits. The writer calls it, guarded and between transactions. It may be NULL. */
+  void (*trim)(struct store *s, uint64_t reserve_bytes);
   uint64_t (*random)(struct store *s);
   /* Runs fn(arg), and returns -EIO if a read error in the mapped index interrupts it. Borrowed
    * slices may be read only inside such a call, and with no lock held. */

@@ -394,6 +394,12 @@ int store_files_space(struct store_files *f, struct store_space *space) {
   return fresh;
 }
 
+void store_files_space_expire(struct store_files *f) {
+  pthread_mutex_lock(&f->space_mutex);
+  f->space_at_ms = 0;
+  pthread_mutex_unlock(&f->space_mutex);
+}
+
 uint64_t store_files_free_beside(const struct store_files *f, const struct store_space *chunks,
                                  int fd, bool *ret_apart) {
   struct stat file, data;

@@ -55,6 +55,8 @@ int store_files_list(struct store *s, bool (*each)(void *arg, const struct chunk
                      void *arg);
 /* Fills all but the figures of the index. Returns 1 for a new sample and 0 for a cached one. */
 int store_files_space(struct store_files *f, struct store_space *space);
+/* Makes the next call take a new sample. */
+void store_files_space_expire(struct store_files *f);
 /* Returns the free bytes where the file `fd` lies, or 0 on an error, and says whether that is on
  * another device than the chunks. Only `chunks`, from store_files_space, knows of a quota. */
 uint64_t store_files_free_beside(const struct store_files *f, const struct store_space *chunks,

@@ -30,6 +30,7 @@
 #include "config/base/list.h"
 #include "config/config.h"
 #include "storage/drive/store/btrfs.h"
+#include "storage/drive/store/index_space.h"
 #include "storage/drive/store/logged.h"
 #include "storage/drive/store/maps.h"
 #include "storage/drive/store/sigbus.h"
@@ -39,13 +40,8 @@
 #define INDEX_READERS_MAX 512
 #define INDEX_READERS_KEPT 64
 #define INDEX_MAP_BYTES_SMALL (1ull << 30) /* what any machine has the address space for */
-/* Blocks allocated ahead of the index's end, so that a full disk does not stop deletes. */
-#define INDEX_AHEAD_BYTES (64ull << 20)
-#define INDEX_AHEAD_RETRY 64  /* commits before allocation is retried on a full disk */
-#define INDEX_PAGE_BYTES 4096 /* for estimating the growth since the last sample */
-#define INDEX_SCAN_STEPS 8    /* A cursor that has gone so far will read whole pages. */
-/* LMDB may go through all free pages for each long value, which takes some 25 us for this much. */
-#define INDEX_LOOSE_BYTES (64ull << 20)
+#define INDEX_PAGE_BYTES 4096              /* for estimating the growth since the last sample */
+#define INDEX_SCAN_STEPS 8 /* A cursor that has gone so far will read whole pages. */
 #define CACHE_LINE_BYTES 64
 #define INDEX_ENTRY_BYTES 16 /* estimated overhead of an entry */
 
@@ -65,6 +61,7 @@ struct lmdb_txn {
   MDB_cursor *fingers[STORE_TABLE_COUNT];
   uint64_t era;     /* the store's, from before the snapshot was taken */
   uint64_t changes; /* counts the calls that may have moved an open cursor */
+  uint64_t put_bytes;
   bool write, has_snapshot;
   struct list cursors;   /* the open ones, which a fault leaves here */
   struct list live;      /* in the store's list of all transactions */
@@ -90,20 +87,13 @@ struct store_lmdb {
   MDB_dbi tables[STORE_TABLE_COUNT];
   int sigbus_slot;
   struct iovec map;
-  uint64_t limit_bytes;
   atomic_bool faulted; /* the map cannot be read: the env is never touched again, not even closed */
   pthread_mutex_t txn_mutex;
   struct list live; /* all transactions, including those that a fault interrupted */
   struct lmdb_txn *kept;
   unsigned kept_count;
   _Atomic uint64_t era; /* rises before and after each commit, so it is odd during one */
-  uint64_t ahead_bytes, allocated_bytes; /* of the thread that commits */
-  unsigned ahead_wait;                   /* commits until it is tried again */
-  _Atomic uint64_t file_bytes;           /* up to the last page */
-  _Atomic uint64_t map_left, ahead_left; /* bytes behind the last page */
-  _Atomic uint64_t disk_free, index_free, index_total;
-  atomic_bool index_loose, disk_full;
-  _Atomic uint64_t index_written; /* since these were counted */
+  struct index_space space;
   struct store_lmdb *next_buried;
 };
 
@@ -270,49 +260,6 @@ static int lmdb_begin(struct store *store, bool write, struct store_txn **ret_tx
   return STORE_OVERWRITTEN;
 }
 
-/* Keeps blocks allocated beyond the end of the index. It is not an error if the file system is full
- * or cannot preallocate, because the reserve stops new data in time. */
-static void lmdb_allocate_ahead(struct store_lmdb *s) {
-  MDB_envinfo info;
-  MDB_stat stat;
-  int fd;
-  if (mdb_env_info(s->env, &info) != 0 || mdb_env_stat(s->env, &stat) != 0) return;
-  uint64_t used = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
-  s->file_bytes = used;
-  s->map_left = info.me_mapsize - MIN(used, (uint64_t)info.me_mapsize);
-  s->ahead_left = s->allocated_bytes - MIN(used, s->allocated_bytes);
-  if (s->allocated_bytes >= used + s->ahead_bytes / 2) return;
-  if (s->ahead_wait > 0 && s->ahead_wait-- > 1) return;
-  if (mdb_env_get_fd(s->env, &fd) != 0) return;
-  uint64_t want = MIN(used + s->ahead_bytes, (uint64_t)info.me_mapsize);
-  if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)want) != 0 &&
-      (errno == ENOSPC || errno == EDQUOT))
-    s->ahead_wait = INDEX_AHEAD_RETRY; /* half of them are left, and space may return */
-  else
-    s->allocated_bytes = want; /* even if the file system cannot preallocate */
-  s->ahead_left = s->allocated_bytes - MIN(used, s->allocated_bytes);
-}
-
-static int lmdb_commit(struct store_txn *txn) {
-  struct lmdb_txn *t = txn_of(txn);
-  struct store_lmdb *s = lmdb_of(txn->store);
-  if (!t->write) {
-    lmdb_abort(txn);
-    return 0;
-  }
-  fingers_close(t);
-  era_end(s);
-  int rc = mdb_txn_commit(t->mdb);
-  era_end(s);
-  txn_free(s, t);
-  /* A commit also records the pages that it frees, so it can find the map full. That happens before
-   * it writes any page. After ENOSPC, in contrast, the state of the disk is unknown. */
-  if (rc == MDB_MAP_FULL || rc == MDB_TXN_FULL) return ERR_NO_SPACE;
-  if (rc != 0) return rc > 0 ? -rc : -EIO;
-  lmdb_allocate_ahead(s);
-  return 0;
-}
-
 /* ---- entries ---- */
 
 static int lmdb_get(struct store_txn *txn, enum store_table table, struct slice key,
@@ -329,7 +276,9 @@ static int finger_put(struct lmdb_txn *t, enum store_table table, MDB_val k, MDB
                       unsigned flags) {
   uint64_t bytes = k.mv_size + v->mv_size + INDEX_ENTRY_BYTES; /* an estimate of the growth */
   if (v->mv_size > INDEX_PAGE_BYTES / 2) bytes = DIV_UP(bytes, INDEX_PAGE_BYTES) * INDEX_PAGE_BYTES;
-  atomic_fetch_add_explicit(&lmdb_of(t->txn.store)->index_written, bytes, memory_order_relaxed);
+  atomic_fetch_add_explicit(&lmdb_of(t->txn.store)->space.written_bytes, bytes,
+                            memory_order_relaxed);
+  t->put_bytes += bytes;
   t->changes++;
   int rc = finger_open(t, table);
   return lmdb_err(rc != 0 ? rc : mdb_cursor_put(t->fingers[table], &k, v, flags));
@@ -430,9 +379,15 @@ static int lmdb_cursor_next(struct store_cursor *cursor, struct slice *ret_key,
 
 /* ---- space ---- */
 
+struct space_call {
+  struct store_lmdb *s;
+  struct store_space space;
+};
+
 /* Counts the pages that the tables use. Pages that they have freed count as space. */
 static void lmdb_index_space(void *arg) {
-  struct store_lmdb *s = arg;
+  struct space_call *c = arg;
+  struct store_lmdb *s = c->s;
   struct store_txn *txn = NULL;
   uint64_t used = 0;
   if (lmdb_begin(&s->tree, false, &txn) != 0) return;
@@ -442,10 +397,7 @@ static void lmdb_index_space(void *arg) {
     used += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
   }
   lmdb_abort(txn);
-  s->index_loose = s->file_bytes > used + MIN(INDEX_LOOSE_BYTES, s->limit_bytes / 4);
-  atomic_store(&s->index_written, 0);
-  atomic_store(&s->index_free, s->limit_bytes - MIN(used, s->limit_bytes));
-  atomic_store(&s->index_total, s->limit_bytes);
+  index_space_sample(&s->space, &s->files, &c->space, used);
 }
 
 static int lmdb_guarded(struct store *store, void (*fn)(void *arg), void *arg) {
@@ -454,39 +406,54 @@ static int lmdb_guarded(struct store *store, void (*fn)(void *arg), void *arg) {
   return err;
 }
 
-/* The drive's reserve does not protect another file system. That one is full once the index could
- * not allocate ahead twice, and what it has allocated then serves the deletes. */
-static void lmdb_disk_sample(struct store_lmdb *s, const struct store_space *chunks) {
-  int fd;
-  bool apart = false;
-  const bool known = mdb_env_get_fd(s->env, &fd) == 0;
-  s->disk_free = known ? store_files_free_beside(&s->files, chunks, fd, &apart) : 0;
-  s->disk_full = apart && s->disk_free < 2 * s->ahead_bytes;
-}
-
-/* Free pages do not count, because a long value may find no run of them. Nor does the last eighth
- * of the limit: records overstate what they will take, and would call an index full too early. */
 static uint64_t lmdb_room(struct store *tree) {
-  struct store_lmdb *s = lmdb_of(tree);
-  const uint64_t total = s->index_total, logged_max = s->limit_bytes / 8 * 7;
-  const uint64_t used = total - MIN(s->index_free, total) + s->index_written;
-  return MIN(MIN(s->map_left, s->ahead_left + s->disk_free), logged_max - MIN(used, logged_max));
+  return index_space_room(&lmdb_of(tree)->space);
 }
 
 static int front_space(struct store *store, struct store_space *ret_space) {
   struct store_lmdb *s = front_of(store);
-  struct store_space space = {0};
-  int err = store_files_space(&s->files, &space);
-  if (err > 0 && !atomic_load(&s->faulted)) lmdb_disk_sample(s, &space);
-  if (err > 0 && !atomic_load(&s->faulted)) err = lmdb_guarded(&s->tree, lmdb_index_space, s);
+  struct space_call call = {.s = s};
+  int err = store_files_space(&s->files, &call.space);
+  if (err > 0 && !atomic_load(&s->faulted)) err = lmdb_guarded(&s->tree, lmdb_index_space, &call);
   if (err < 0) return err;
-  uint64_t left = atomic_load(&s->index_free), written = atomic_load(&s->index_written);
-  written += logged_pending_bytes(s->logged);
-  left -= MIN(written, left);
-  space.index_free_bytes = s->disk_full ? 0 : left;
-  space.index_total_bytes = atomic_load(&s->index_total) - (left - space.index_free_bytes);
-  space.index_loose = s->index_loose;
-  *ret_space = space;
+  index_space_report(&s->space, logged_pending_bytes(s->logged), &call.space);
+  *ret_space = call.space;
+  return 0;
+}
+
+static void lmdb_trim(struct store_lmdb *s) {
+  if (front_space(&s->files.store, &(struct store_space){0}) < 0) return;
+  if (atomic_load(&s->faulted) || !index_space_wants_trim(&s->space)) return;
+  index_blocks_trim(&s->space.blocks);
+  store_files_space_expire(&s->files);
+}
+
+static void front_trim(struct store *store, uint64_t reserve_bytes) {
+  struct store_lmdb *s = front_of(store);
+  s->space.reserve_bytes = reserve_bytes;
+  if (logged_pending_bytes(s->logged) == 0) lmdb_trim(s); /* Otherwise the checkpoint will. */
+}
+
+static int lmdb_commit(struct store_txn *txn) {
+  struct lmdb_txn *t = txn_of(txn);
+  struct store_lmdb *s = lmdb_of(txn->store);
+  const uint64_t write_bytes = t->put_bytes + 2 * t->changes * s->space.blocks.page_bytes;
+  int err = t->write ? index_blocks_before_commit(&s->space.blocks, write_bytes) : 0;
+  if (!t->write || err < 0) {
+    lmdb_abort(txn);
+    return err;
+  }
+  fingers_close(t);
+  era_end(s);
+  int rc = mdb_txn_commit(t->mdb);
+  era_end(s);
+  txn_free(s, t);
+  /* A commit also records the pages that it frees, so it can find the map full. That happens before
+   * it writes any page. After ENOSPC, in contrast, the state of the disk is unknown. */
+  if (rc == MDB_MAP_FULL || rc == MDB_TXN_FULL) return ERR_NO_SPACE;
+  if (rc != 0) return rc > 0 ? -rc : -EIO;
+  if (index_blocks_after_commit(&s->space.blocks)) store_files_space_expire(&s->files);
+  lmdb_trim(s);
   return 0;
 }
 
@@ -585,6 +552,7 @@ static const struct store_ops front_ops = {
     .dir_sync = store_files_dir_sync,
     .file_list = store_files_list,
     .space = front_space,
+    .trim = front_trim,
     .random = store_files_random,
     .guarded = front_guarded,
     .close = lmdb_close,
@@ -624,7 +592,7 @@ static int lmdb_open_env(struct store_lmdb *s, const char *path, bool create) {
   if (create) btrfs_write_in_place(index);
   int rc = mdb_env_create(&s->env);
   if (rc == 0) rc = mdb_env_set_assert(s->env, lmdb_asserted);
-  if (rc == 0) rc = mdb_env_set_mapsize(s->env, 2 * s->limit_bytes);
+  if (rc == 0) rc = mdb_env_set_mapsize(s->env, 2 * s->space.limit_bytes);
   if (rc == 0) rc = mdb_env_set_maxdbs(s->env, STORE_TABLE_COUNT);
   if (rc == 0) rc = mdb_env_set_maxreaders(s->env, INDEX_READERS_MAX);
   if (rc == 0) rc = mdb_env_open(s->env, index, MDB_NOTLS | MDB_NORDAHEAD, 0600);
@@ -640,9 +608,10 @@ static void lmdb_map_run(void *arg) {
   struct iovec locks = {0};
   char file[PATH_MAX];
   int err = lmdb_open_env(s, c->path, c->create);
-  while (err == -ENOMEM && s->limit_bytes > INDEX_MAP_BYTES_SMALL) { /* too little address space */
+  while (err == -ENOMEM &&
+         s->space.limit_bytes > INDEX_MAP_BYTES_SMALL) { /* too little address space */
     mdb_env_close(TAKE(s->env));
-    s->limit_bytes /= 2;
+    s->space.limit_bytes /= 2;
     err = lmdb_open_env(s, c->path, c->create);
   }
   index_file_path(c->path, "lock.mdb", file);
@@ -658,11 +627,12 @@ static void lmdb_map_run(void *arg) {
 static void lmdb_open_run(void *arg) {
   struct open_call *c = arg;
   struct store_lmdb *s = c->s;
-  const struct logged_options options = {&s->files.store, &s->tree, lmdb_room, s->limit_bytes};
+  const struct logged_options options = {&s->files.store, &s->tree, lmdb_room,
+                                         s->space.limit_bytes};
   char dir[PATH_MAX];
   index_file_path(c->path, "", dir);
   c->err = lmdb_open_tables(s, c->create);
-  if (c->err == 0) lmdb_allocate_ahead(s);
+  if (c->err == 0) index_blocks_open(&s->space.blocks, s->env, s->space.limit_bytes);
   if (c->err == 0) c->err = logged_open(&options, dir, &s->logged);
 }
 
@@ -680,8 +650,7 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   }
   pthread_mutex_init(&s->txn_mutex, NULL);
   list_init(&s->live);
-  s->ahead_bytes = MIN(INDEX_AHEAD_BYTES, index_map_bytes / 4);
-  s->limit_bytes = index_map_bytes;
+  s->space.limit_bytes = index_map_bytes;
   struct open_call call = {s, path, create, 0};
   err = sigbus_guarded_anywhere(lmdb_map_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
   if (err == 0 && lmdb_guarded(&s->tree, lmdb_open_run, &call) < 0) err = ERR_DRIVE_FAILED;

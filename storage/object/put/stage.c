@@ -35,8 +35,14 @@ static _Atomic uint64_t *put_full_ms(const struct object_put *put, unsigned slot
   return &put->o->full_ms[put->place.peers[slot]->drive];
 }
 
+/* A drive that refuses objects still takes the records of the system pool. */
+static bool put_uses_reserve(const struct object_put *put) {
+  return put->place.pool == MAP_POOL_SYSTEM;
+}
+
 uint32_t put_full_slots(const struct object_put *put) {
   uint32_t full = 0;
+  if (put_uses_reserve(put)) return 0;
   for (unsigned i = 0; i < put->place.n; i++) full |= (uint32_t)(*put_full_ms(put, i) != 0) << i;
   return full;
 }
@@ -47,12 +53,14 @@ void put_no_space(struct object_put *put, unsigned slot) {
 }
 
 void put_has_space(struct object_put *put, uint32_t slots) {
+  if (put_uses_reserve(put)) return;
   slots_foreach(i, slots) if (*put_full_ms(put, i)) * put_full_ms(put, i) = 0;
 }
 
 bool put_room_is_gone(const struct object_put *put) {
   uint64_t now = env_now_ms(put->env);
   unsigned full = 0;
+  if (put_uses_reserve(put)) return false;
   for (unsigned i = 0; i < put->place.n; i++) {
     uint64_t seen = *put_full_ms(put, i);
     full += seen && now < seen + PUT_FULL_BELIEVED_MS;

@@ -108,3 +108,31 @@ Test(store, agrees_with_a_model_while_a_table_grows_and_empties) {
   store->ops->close(store);
   bed_end(&b);
 }
+
+static void commit_changes(struct store *store, struct model *m, unsigned puts_in_ten) {
+  struct store_txn *txn = NULL;
+  CHECK(store_begin(store, true, &txn) == 0);
+  for (unsigned i = 0; i < 1500; i++) change(txn, m, puts_in_ten);
+  CHECK(store_commit(txn) == 0);
+}
+
+Test(store, a_trim_spares_the_pages_of_an_old_reader) {
+  struct bed b;
+  struct store *store = NULL;
+  struct model now = {{0}};
+  bed_format(&b);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  store->ops->trim(store, 1ull << 62); /* With this reserve every commit trims. */
+  for (unsigned round = 0; round < 4; round++) {
+    commit_changes(store, &now, 9);
+    const struct model before = now;
+    struct store_txn *early = check_snapshot(store, &before);
+    for (unsigned i = 0; i < 8; i++) commit_changes(store, &now, i < 5 ? 9 : 0);
+    for (unsigned i = 0; i < 1000; i++) check_read(early, &before);
+    store_abort(early);
+    store_abort(check_snapshot(store, &now));
+  }
+  store->ops->close(store);
+  cr_assert_eq(store_lmdb_check(b.path, BED_MAP_BYTES), 0);
+  bed_end(&b);
+}
