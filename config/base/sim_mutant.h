@@ -89,7 +89,17 @@ enum sim_mutant {
   MUTANT_DAMAGED_IS_GONE,        /* a damaged chunk is given up before it is rebuilt */
   MUTANT_TWO_HEALERS,            /* two rebuilds of one chunk run at once */
   MUTANT_DELETING_ON_R,          /* DELETING needs only R drives */
-  MUTANT_FLOOR_BY_CLOCK,         /* a floor follows the clock alone */
+  MUTANT_FLOOR_BY_DATE,          /* a floor never passes the wall clock */
+  MUTANT_FLOOR_AT_ONCE,          /* a floor does not wait for purge_after */
+  MUTANT_FUTURE_REFUSED,         /* a drive refuses versions ahead of its clock */
+  MUTANT_SENTINEL_ADOPTED,       /* a gateway adopts the promise of an upload's end */
+  MUTANT_CLIENT_ID_ADOPTED,      /* a drive adopts a client's version id */
+  MUTANT_UPLOAD_ID_BY_DATE,      /* an upload's id begins with the date */
+  MUTANT_PONG_WITHOUT_VERSION,   /* a PONG lacks the version clock */
+  MUTANT_VERSION_CLOCK_EARLY,    /* the version clock counts below its level */
+  MUTANT_WALL_UNBOUNDED,         /* versions follow any wall clock */
+  MUTANT_SWEEP_BY_DATE,          /* the sweep reads a row's age from its version */
+  MUTANT_FORGET_ABOVE_FLOOR,     /* the heal drops a young unreadable row */
   MUTANT_PROMISES_WITHOUT_FLOOR, /* promises go although no floor covers them */
   MUTANT_BELOW_BY_ROW,           /* the floor refuses BELOW by the row's version */
   MUTANT_PURGE_LOW_FLOOR,        /* PURGE raises the floor only to the tombstone */

@@ -109,10 +109,13 @@ _must_check_ int object_layer_adopt(struct object_layer *o, const struct cluster
                                     const struct placement *placement);
 
 /* Returns a new version above `seen`, which the caller has read from the key. It is also above what
- * this loop has seen of any key, unless that is so far in the future that drives would refuse
- * it. */
+ * this loop has seen of any key, unless drives would refuse that. */
 struct version object_layer_mint(struct object_layer *o, const struct version *seen);
+/* `seen` must come from a drive's rows, promises or floor, never from a client's id. */
 void object_layer_saw(struct object_layer *o, const struct version *seen);
+/* Returns the milliseconds that a new version would get. The distance to a version is at least
+ * about its age, but far more after a clock's leap, so it must never permit a deletion. */
+uint64_t object_layer_version_ms(const struct object_layer *o);
 
 /* The drives and quorums of one key. */
 struct key_place {

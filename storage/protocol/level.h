@@ -10,6 +10,8 @@ enum cluster_level {
   LEVEL_REPAIR = 2,   /* heal, purge, epochs and sealed objects */
   LEVEL_HOLDERS = 3,  /* rows that name their holders, and Q drives that decide */
   LEVEL_DIALECTS = 4, /* policies, users and buckets that follow MinIO's rules */
+  /* Versions follow the version clock, and floors the monotonic clock. */
+  LEVEL_VERSION_CLOCK = LEVEL_DIALECTS,
   LEVEL_NEWEST = LEVEL_DIALECTS,
 };
 

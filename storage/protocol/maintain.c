@@ -31,7 +31,8 @@ void peer_look_put(struct byte_writer *w, const struct peer_look *look) {
   put_u8(w, look->chosen);
   put_u8(w, look->has_chunk);
   put_u8(w, look->queued);
-  put_u8(w, look->unlisted);
+  /* Older releases refuse a longer body, and use this byte only from their own drives. */
+  put_u8(w, look->unreadable ? look->floored : look->unlisted);
   put_u8(w, look->ended);
   put_u8(w, look->ending);
   put_str16(w, look->bytes);
@@ -48,7 +49,10 @@ int peer_look_get(struct slice body, struct peer_look *ret_look) {
   look.chosen = get_bool(&r);
   look.has_chunk = get_bool(&r);
   look.queued = get_bool(&r);
-  look.unlisted = get_bool(&r);
+  if (look.unreadable)
+    look.floored = get_bool(&r);
+  else
+    look.unlisted = get_bool(&r);
   look.ended = get_bool(&r);
   look.ending = get_bool(&r);
   look.bytes = get_str16(&r);

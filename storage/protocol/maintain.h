@@ -26,6 +26,7 @@ struct peer_look {
   uint64_t ticket;
   uint64_t client_ops; /* counts the requests that the drive has served for clients */
   bool unreadable;     /* the row fails its CRC */
+  bool floored;        /* it is unreadable, and the drive's floor covers its version */
   bool chosen;
   bool has_chunk;
   bool queued;   /* the drive's own queue names its slot */

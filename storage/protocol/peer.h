@@ -184,7 +184,10 @@ struct peer_key_entry {
     struct id128 op_id; /* UNDECIDED: of the row, which may stand below what the key holds */
     uint8_t reason;     /* HEAL_LIST: enum heal_reason */
   };
-  uint32_t missing; /* HEAL_LIST: slots to be healed */
+  union {
+    uint32_t missing; /* HEAL_LIST: slots to be healed */
+    uint32_t age_ms;  /* UNDECIDED: since the drive accepted the row; older releases send 0 */
+  };
   uint8_t pool;
   uint16_t partition;
 };

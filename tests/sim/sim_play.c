@@ -2,6 +2,7 @@
 #include "tests/sim/sim_play.h"
 
 #include "storage/object/doc/layout.h"
+#include "storage/object/upload/trace.h"
 #include "storage/protocol/slots.h"
 
 struct play play;
@@ -136,11 +137,37 @@ void make_bucket(void) {
   play.s->bucket_real = outcome(0) == 0;
 }
 
+static void upload_made(void *arg, int err, const struct id128 *upload) {
+  play.upload = *upload;
+  told(arg, err);
+}
+
+static void traced(void *arg, int err, bool maybe) {
+  play.maybe = maybe;
+  told(arg, err);
+}
+
+struct slice begin_upload(void) {
+  struct slice key = slice_str(play.s->keys[0]);
+  play.s->uploads = true;
+  expect(
+      outcome(upload_create_start(layer(A), &play.s->bucket, key, NULL, 0, upload_made, NULL)) == 0,
+      "no upload begins");
+  return key;
+}
+
+bool upload_may_have_trace(void) {
+  (void)outcome(upload_trace_start(layer(A), &play.s->bucket, slice_str(play.s->keys[0]),
+                                   &play.upload, &play.upload, traced, NULL));
+  return play.maybe;
+}
+
 /* ---- a run ---- */
 
 static const struct sim_script *script_at(size_t i) {
-  static const struct sim_script *const tables[] = {
-      scripts_of_keys, scripts_of_drives, scripts_of_holders, scripts_of_copies, scripts_of_scrub};
+  static const struct sim_script *const tables[] = {scripts_of_keys,    scripts_of_drives,
+                                                    scripts_of_holders, scripts_of_copies,
+                                                    scripts_of_scrub,   scripts_of_clocks};
   const struct sim_script *at = NULL;
   for (size_t t = 0; t < ARRAY_LEN(tables); t++)
     for (at = tables[t]; at->name; at++)

@@ -42,7 +42,7 @@ struct sim_script {
   { #name, name, layout, .purge_after_ms = (age_ms) }
 /* Each ends with a script that has no name. */
 extern const struct sim_script scripts_of_keys[], scripts_of_drives[], scripts_of_holders[],
-    scripts_of_copies[], scripts_of_scrub[];
+    scripts_of_copies[], scripts_of_scrub[], scripts_of_clocks[];
 
 void gate(enum sim_gate does, unsigned verb, unsigned from, unsigned to);
 void fail(unsigned verb, unsigned to);
@@ -68,6 +68,10 @@ void told(void *arg, int err);
 int outcome(int started);
 /* Gives the bucket a register, and with it another uuid. */
 void make_bucket(void);
+/* Begins play.upload, and returns its key. */
+struct slice begin_upload(void);
+/* Returns whether drives have a trace or the end of play.upload, or cannot tell. */
+bool upload_may_have_trace(void);
 /* Names the hosts by the slots of the first key. */
 void name_hosts(void);
 

@@ -3,7 +3,6 @@
 #include "storage/drive/chunk/chunk_file.h"
 #include "storage/object/doc/doc.h"
 #include "storage/object/quorum/settle.h"
-#include "storage/object/upload/trace.h"
 #include "tests/sim/sim_play.h"
 #include "tests/sim/sim_quota.h"
 
@@ -399,27 +398,8 @@ static void kill_of_locked_version(void) {
 
 /* ---- uploads and buckets ---- */
 
-static void upload_made(void *arg, int err, const struct id128 *upload) {
-  play.upload = *upload;
-  told(arg, err);
-}
-
 static void part_put(void *arg, const struct object_put_result *result) {
   told(arg, result->err);
-}
-
-static void traced(void *arg, int err, bool maybe) {
-  play.maybe = maybe;
-  told(arg, err);
-}
-
-static struct slice begin_upload(void) {
-  struct slice key = slice_str(play.s->keys[0]);
-  play.s->uploads = true;
-  expect(
-      outcome(upload_create_start(layer(A), &play.s->bucket, key, NULL, 0, upload_made, NULL)) == 0,
-      "no upload begins");
-  return key;
 }
 
 static void part_after_purge(void) {
@@ -433,11 +413,9 @@ static void part_after_purge(void) {
 }
 
 static void trace_after_rejoin(void) {
-  struct slice key = begin_upload();
+  (void)begin_upload();
   rejoin(C);
-  (void)outcome(
-      upload_trace_start(layer(A), &play.s->bucket, key, &play.upload, &play.upload, traced, NULL));
-  expect(play.maybe, "a drive that has lost its traces says that there was none");
+  expect(upload_may_have_trace(), "a drive that has lost its traces says that there was none");
 }
 
 /* 2+2: only C and D hear DELETING, and C then copies from the other two. */

@@ -73,6 +73,7 @@ void incarnation_publish(struct drive *d) {
   if (inc->vote_state == VOTE_STATE_VOTING) atomic_store(&d->written_off, false);
   if (jumped) atomic_store(&d->boot_serial, inc->serial);
   if (jumped && lost < inc->serial) atomic_compare_exchange_strong(&d->lost_serial, &lost, 0);
+  floor_sample(d);
   if (d->committed) d->committed(d->committed_arg, d);
 }
 

@@ -50,12 +50,19 @@ _must_check_ int batch_del(struct drive *d, enum store_table table, struct slice
 int batch_break(struct drive *d, int err);
 /* Takes the counts from the transaction that is about to be committed. */
 void batch_note_counts(struct drive *d);
-void drive_note_version(struct drive *d, const struct version *ver);
-/* Returns ERR_CLOCK if `ver` is too far ahead of every clock that this drive knows. */
-_must_check_ int drive_clock_check(struct drive *d, const struct version *ver);
 _must_check_ int promised_put(struct drive *d, const struct index_key *prefix,
                               const struct version *ver);
+
+/* ---- floor.c ---- */
+
+void drive_note_version(struct drive *d, const struct version *ver);
+/* Remembers since when the drive has its highest version. Call it after each commit. */
+void floor_sample(struct drive *d);
+/* Returns ERR_CLOCK if `ver` is higher than the cluster's level allows. */
+_must_check_ int drive_clock_check(struct drive *d, const struct version *ver);
 _must_check_ int floor_raise(struct drive *d, const struct version *to);
+/* Returns whether floor_advance has yet to reach the highest version. Any thread may call it. */
+bool floor_lags(struct store_txn *txn);
 /* Raises the floor as far as this drive may by itself, and returns it. */
 _must_check_ int floor_advance(struct drive *d, struct version *ret_floor);
 

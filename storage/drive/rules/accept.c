@@ -383,6 +383,8 @@ static int accept_noted_mark(struct drive *d, const struct peer_request *req, co
   int err = feed_note_get(row->note, &note);
   if (err < 0) return err;
   reply->accept.superseded = note.of_nothing;
+  /* The mark of an absent version has a client's id, which must not count as a version. */
+  if (note.of_nothing && MUTANT(CLIENT_ID_ADOPTED)) drive_note_version(d, &row->ver);
   if (note.of_nothing) return feed_vote(d, req, row);
   err = row_encode(&mark, NULL, 0, &req->bucket, req->key, &bytes, &bare.row.len);
   bare.row.data = bytes;

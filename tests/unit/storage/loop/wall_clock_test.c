@@ -129,14 +129,18 @@ Test(wall_clock, the_marks_follow_the_suspect_drives_in_a_pong) {
   out->level_max = 1;
   out->latest_ms = 7;
   out->proven_ms = 5;
+  out->version_ms = 9;
   out->drive_count = 2;
   out->drives[0].suspect = true;
   hello_put_pong(&w, out);
   struct byte_reader r = byte_reader_of(slice_of(w.data, w.len));
   cr_assert_eq(hello_get_pong(&r, in), 0);
-  cr_assert(in->latest_ms == 7 && in->proven_ms == 5);
+  cr_assert(in->latest_ms == 7 && in->proven_ms == 5 && in->version_ms == 9);
   cr_assert(in->drives[0].suspect && !in->drives[1].suspect);
-  r = byte_reader_of(slice_of(w.data, w.len - 18)); /* as an older release ends it */
+  r = byte_reader_of(slice_of(w.data, w.len - 8)); /* as 0.3.0 ends it */
+  cr_assert_eq(hello_get_pong(&r, in), 0);
+  cr_assert(in->proven_ms == 5 && in->version_ms == 0);
+  r = byte_reader_of(slice_of(w.data, w.len - 26)); /* as 0.2.0 ends it */
   cr_assert_eq(hello_get_pong(&r, in), 0);
   cr_assert(in->latest_ms == 0 && in->proven_ms == 0);
   byte_writer_free(&w);

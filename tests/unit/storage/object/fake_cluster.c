@@ -101,6 +101,7 @@ struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
   for (unsigned i = 0; i < c->drive_count; i++) {
     struct fake_peer *p = &c->drives[i];
     fake_drive_open(&p->drive, bed, i);
+    p->drive.level = &c->level;
     p->bed = bed;
     p->cluster = c;
     p->peer.ops = &fake_peer_ops;

@@ -7,6 +7,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "storage/protocol/feed/entry.h"
+#include "storage/protocol/level.h"
 #include "storage/protocol/upload_key.h"
 #include "tests/unit/storage/object/fake_drive_pages.h"
 
@@ -168,6 +169,7 @@ static bool bucket_refuses(struct fake_drive *d, const struct id128 *bucket) {
 }
 
 static bool too_far_ahead(struct fake_drive *d, const struct version *ver) {
+  if (*d->level >= LEVEL_VERSION_CLOCK) return ver->hlc > VERSION_HLC_MAX;
   uint64_t wall = env_wall_ms(&d->bed->env);
   list_foreach(it, &d->keys) {
     struct fake_key *k = container_of(it, struct fake_key, link);

@@ -208,11 +208,13 @@ void fake_drive_undecided_page(struct fake_drive *d, const struct peer_request *
       break;
     }
     struct fake_row *newest = container_of(k->rows.next, struct fake_row, link);
-    peer_keys_put(&w, &(struct peer_key_entry){.bucket = k->bucket,
-                                               .key = slice_of(k->key, k->len),
-                                               .ver = newest->ver,
-                                               .pool = (uint8_t)k->pool,
-                                               .partition = (uint16_t)k->partition});
+    peer_keys_put(
+        &w, &(struct peer_key_entry){.bucket = k->bucket,
+                                     .key = slice_of(k->key, k->len),
+                                     .ver = newest->ver,
+                                     .age_ms = (uint32_t)(d->bed->now_ms - newest->accepted_ms),
+                                     .pool = (uint8_t)k->pool,
+                                     .partition = (uint16_t)k->partition});
     count++;
   }
   page_end(&w, more, first + count, reply);

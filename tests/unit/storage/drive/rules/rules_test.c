@@ -179,7 +179,10 @@ Test(rules, another_epoch_is_refused) {
   bed_object_free(&o);
 }
 
-Test(rules, a_clock_far_ahead_is_refused) {
+Test(rules, a_clock_far_ahead_is_refused_at_level_3) {
+  static const unsigned level = LEVEL_HOLDERS;
+  bed.opt.level = &level;
+  bed_reopen(&bed);
   struct peer_reply reply = accept_put("k", VERSION_FUTURE_MS_MAX + 1, 100, 1, 1);
   cr_assert_eq(reply.err, ERR_CLOCK);
   cr_assert_eq(bed_promise(&bed, "k", VERSION_FUTURE_MS_MAX + 1).err, ERR_CLOCK);

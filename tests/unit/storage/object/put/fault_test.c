@@ -364,6 +364,7 @@ static void clock_is_put_right(struct fake_cluster *c, struct fake_peer *p,
  * its time comes, above all that was written until then. So the PUT must not succeed below it. */
 Test(put_fault, a_row_of_a_clock_that_was_ahead_is_not_recovered_below) {
   struct fake_cluster *c = open_cluster();
+  c->level = LEVEL_HOLDERS;
   bed.wall_skew_ms = 3600 * 1000;
   c->on_request = clock_is_put_right;
   for (unsigned i = 1; i < 6; i++)

@@ -307,8 +307,9 @@ Test(object_put, refused_before_the_body) {
 
 /* A gateway whose clock was an hour ahead left a row on its own drive: the others refuse its stamp.
  * Another gateway that has met that row writes other keys as before. */
-Test(object_put, a_row_from_the_far_future_stops_no_other_key) {
+Test(object_put, a_row_from_the_far_future_stops_no_other_key_at_level_3) {
   struct fake_cluster *c = open_cluster(4, 2);
+  c->level = LEVEL_HOLDERS;
   bed.wall_skew_ms = 3600000;
   fake_tomb_store(c, slice_str("poisoned"), 0x01, 0);
   bed.wall_skew_ms = 0;

@@ -183,7 +183,9 @@ Test(gather, minted_versions_rise_while_the_clock_is_set_back_a_little, .init = 
 
 /* A host whose clock is an hour ahead left a row: its key's writers go above it, no other key's do.
  */
-Test(gather, a_stamp_from_the_far_future_concerns_its_key_only, .init = setup, .fini = teardown) {
+Test(gather, a_stamp_from_the_far_future_concerns_its_key_only_at_level_3, .init = setup,
+     .fini = teardown) {
+  cluster->level = LEVEL_HOLDERS;
   struct object_layer *o = &cluster->objects;
   struct version far = object_layer_mint(o, NULL);
   far.hlc += (uint64_t)3600000 << VERSION_HLC_SHIFT;

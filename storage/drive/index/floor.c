@@ -1,0 +1,87 @@
+/* floor.c: keeps the drive's highest version and its floor (docs/repair.md, Floors).
+ *
+ * The floor follows the highest version at a distance of purge_after, by the monotonic clock. The
+ * samples for that are kept in memory, so a start begins the wait again. Below LEVEL_VERSION_CLOCK,
+ * gateways make their versions from the wall clock, so the drive goes by the wall clock too. */
+#include "config/base/sim_mutant.h"
+#include "storage/drive/index/index.h"
+
+/* The floor moves in so many steps for each purge_after, so that most surveys write nothing. */
+#define FLOOR_STEPS 8
+_Static_assert(DRIVE_FLOOR_SAMPLES > FLOOR_STEPS, "a sample must be old before its slot is reused");
+
+static bool uses_version_clock(const struct drive *d) {
+  return !d->cluster_level ||
+         __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) >= LEVEL_VERSION_CLOCK;
+}
+
+static uint64_t floor_step_ms(const struct drive *d) {
+  return d->purge_after_ms / FLOOR_STEPS + 1;
+}
+
+/* Brings d->floor.due up to date. */
+static void floor_age_samples(struct drive *d, uint64_t now_ms) {
+  for (unsigned i = 0; i < DRIVE_FLOOR_SAMPLES; i++)
+    if (now_ms - d->floor.samples[i].at_ms >= d->purge_after_ms || MUTANT(FLOOR_AT_ONCE))
+      version_raise(&d->floor.due, &d->floor.samples[i].highest);
+}
+
+static struct version floor_by_date(const struct drive *d) {
+  const uint64_t now_ms = d->wall_ms(), old_ms = now_ms - MIN(now_ms, d->purge_after_ms);
+  const struct version old = {(old_ms - old_ms % floor_step_ms(d)) << VERSION_HLC_SHIFT, 0};
+  return version_cmp(&d->batch.counters.highest, &old) < 0 ? d->batch.counters.highest : old;
+}
+
+int drive_clock_check(struct drive *d, const struct version *ver) {
+  if (uses_version_clock(d) && !MUTANT(FUTURE_REFUSED))
+    return ver->hlc > VERSION_HLC_MAX ? ERR_CLOCK : 0;
+  uint64_t known_ms = MAX(d->wall_ms(), d->batch.counters.highest.hlc >> VERSION_HLC_SHIFT);
+  return (ver->hlc >> VERSION_HLC_SHIFT) > known_ms + VERSION_FUTURE_MS_MAX ? ERR_CLOCK : 0;
+}
+
+void drive_note_version(struct drive *d, const struct version *ver) {
+  if (version_cmp(&d->batch.counters.highest, ver) >= 0 || ver->hlc > VERSION_HLC_MAX) return;
+  d->batch.counters.highest = *ver;
+  d->batch.counters_changed = true;
+}
+
+uint64_t drive_version_ms(const struct drive *d) {
+  return d->counters.highest.hlc >> VERSION_HLC_SHIFT;
+}
+
+void floor_sample(struct drive *d) {
+  const struct version *highest = &d->counters.highest;
+  if (version_cmp(highest, &d->floor.samples[d->floor.newest].highest) <= 0) return;
+  const uint64_t now_ms = d->now_ms();
+  floor_age_samples(d, now_ms);
+  d->floor.newest = (unsigned)(now_ms / floor_step_ms(d) % DRIVE_FLOOR_SAMPLES);
+  d->floor.samples[d->floor.newest] = (struct floor_sample){now_ms, *highest};
+}
+
+int floor_raise(struct drive *d, const struct version *to) {
+  struct version floor;
+  struct id128 value = version_as_id(to);
+  int err = floor_get(d->batch.txn, &floor);
+  if (err < 0 || version_cmp(to, &floor) <= 0) return err;
+  drive_note_version(d, to);
+  return batch_put(d, STORE_PARTITION, SLICE_LIT(FLOOR_KEY), slice_of(value.bytes, sizeof value));
+}
+
+bool floor_lags(struct store_txn *txn) {
+  struct version floor;
+  struct slice counters;
+  if (floor_get(txn, &floor) < 0 ||
+      store_get(txn, STORE_SYS, slice_str(SYS_COUNTERS), &counters) < 0)
+    return false;
+  struct byte_reader r = byte_reader_of(counters);
+  const struct version highest = get_version(&r);
+  return version_cmp(&floor, &highest) < 0;
+}
+
+int floor_advance(struct drive *d, struct version *ret_floor) {
+  floor_age_samples(d, d->now_ms());
+  const bool by_date = !uses_version_clock(d) || MUTANT(FLOOR_BY_DATE);
+  const struct version to = by_date ? floor_by_date(d) : d->floor.due;
+  int err = floor_raise(d, &to);
+  return err < 0 ? err : floor_get(d->batch.txn, ret_floor);
+}

@@ -1,0 +1,86 @@
+/* floor_test.c: the floor follows the highest version by the monotonic clock. */
+#include <criterion/criterion.h>
+
+#include "storage/drive/index/index.h"
+#include "tests/unit/storage/drive/drive_bed.h"
+
+#define PURGE_AFTER_MS 8000
+#define YEAR_MS (365 * 86400000ull)
+
+static struct bed bed;
+static unsigned level = LEVEL_NEWEST;
+static _Atomic uint64_t monotonic_ms = 1000000;
+
+static uint64_t monotonic(void) {
+  return monotonic_ms;
+}
+
+static void setup(void) {
+  atomic_store(&bed_now_ms, BED_NOW_MS);
+  bed_start(&bed);
+  bed.opt.now_ms = monotonic;
+  bed.opt.purge_after_ms = PURGE_AFTER_MS;
+  bed.opt.level = &level;
+  bed_reopen(&bed);
+}
+static void teardown(void) {
+  bed_end(&bed);
+}
+TestSuite(floors, .init = setup, .fini = teardown);
+
+static bool floor_covers(uint64_t n) {
+  struct version floor, ver = bed_ver(n);
+  cr_assert_eq(drive_batch_begin(bed.drive), 0);
+  cr_assert_eq(floor_advance(bed.drive, &floor), 0);
+  cr_assert_eq(drive_batch_commit(bed.drive), 0);
+  return version_cmp(&ver, &floor) <= 0;
+}
+
+Test(floors, the_wall_clock_neither_shortens_nor_lengthens_the_wait) {
+  cr_assert_eq(bed_promise(&bed, "k", YEAR_MS).err, 0);
+  bed_now_ms += 2 * YEAR_MS;
+  monotonic_ms += PURGE_AFTER_MS - 1;
+  cr_assert(!floor_covers(1));
+  bed_now_ms -= 2 * YEAR_MS;
+  monotonic_ms += 1;
+  cr_assert(floor_covers(YEAR_MS) && !floor_covers(YEAR_MS + 1));
+}
+
+Test(floors, a_start_is_the_first_sample) {
+  cr_assert_eq(bed_promise(&bed, "k", 5).err, 0);
+  monotonic_ms = 0;
+  bed_reopen(&bed);
+  monotonic_ms += PURGE_AFTER_MS - 1;
+  cr_assert(!floor_covers(5));
+  monotonic_ms += 1;
+  cr_assert(floor_covers(5));
+}
+
+/* With the last pause, each sample replaces the one before it in the ring. */
+Test(floors, it_keeps_its_distance_under_steady_writes) {
+  static const uint64_t step_ms = PURGE_AFTER_MS / 8 + 1;
+  const uint64_t pauses_ms[] = {500, 3000, DRIVE_FLOOR_SAMPLES * step_ms};
+  for (size_t p = 0; p < ARRAY_LEN(pauses_ms); p++) {
+    for (unsigned i = 0; i < 25; i++) {
+      monotonic_ms += pauses_ms[p];
+      cr_assert_eq(bed_promise(&bed, "k", monotonic_ms).err, 0);
+    }
+    cr_assert(!floor_covers(monotonic_ms - PURGE_AFTER_MS + 1));
+    cr_assert(floor_covers(monotonic_ms - PURGE_AFTER_MS - MAX(step_ms, pauses_ms[p])));
+  }
+}
+
+Test(floors, below_its_level_it_stays_behind_the_wall_clock) {
+  cr_assert_eq(bed_promise(&bed, "k", YEAR_MS).err, 0);
+  level = LEVEL_HOLDERS;
+  monotonic_ms += PURGE_AFTER_MS;
+  cr_assert(!floor_covers(0));
+  level = LEVEL_VERSION_CLOCK;
+  cr_assert(floor_covers(YEAR_MS));
+}
+
+Test(floors, only_a_version_above_the_limit_is_refused) {
+  const uint64_t last = (VERSION_HLC_MAX >> VERSION_HLC_SHIFT) - BED_NOW_MS;
+  cr_assert_eq(bed_promise(&bed, "k", last + 1).err, ERR_CLOCK);
+  cr_assert_eq(bed_promise(&bed, "k", last).err, 0);
+}
