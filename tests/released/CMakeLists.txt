@@ -1,6 +1,7 @@
 # These tests hold today's build against released commits, which are built from the repository's history.
 set(environment KOFN_BIN=$<TARGET_FILE:kofn> KOFN_SWITCHES_BIN=$<TARGET_FILE:kofn-switches>
-  KOFN_RELEASED_DIR=${CMAKE_BINARY_DIR}/released PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/cluster/bed ${PYCACHE})
+  KOFN_RELEASED_DIR=${CMAKE_BINARY_DIR}/released ${PYCACHE}
+  PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/cluster/bed:${CMAKE_SOURCE_DIR}/tests/proof)
 
 # Each further argument is NAME:FILE, and makes the test released.NAME with the suffix.
 function(kofn_released_tests commit suffix)
@@ -25,4 +26,4 @@ kofn_released_tests(661c1bf _second load:test_upgrade_load)
 kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided cost:test_cost
   quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights events:test_events)
 kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrade level:test_level
-  dialects:test_upgrade_dialects import:test_import_again)
+  dialects:test_upgrade_dialects import:test_import_again leap:test_upgrade_leap)

@@ -1,0 +1,64 @@
+"""test_upgrade_leap.py: a rolling upgrade ends the damage that a leap of all clocks has done under the release."""
+import release
+from cluster import Cluster
+from leaping import BUCKET, Leaping
+from scratch import scratch
+from upgrading import install, level, start, wait_for_todays_level
+from wire import expect
+
+
+def upgrade(c, check_mixed):
+    for host in c.hosts:
+        install(c, host, release.TODAY)
+        start(c, host)
+        if host is not c.hosts[-1]:
+            assert level(host) == release.LEVEL
+            check_mixed(host)
+    wait_for_todays_level(c)
+    c.wait_whole()
+
+
+def blocked_key(c):
+    """Only n1 has a version from the future. Its new program must not make more of them while old drives refuse them."""
+    def other_keys_work(host):
+        assert leap.put_new_keys(host.id, 12) == {200}
+
+    leap = Leaping(c)
+    c.put_whole(BUCKET, "key", "old")
+    with leap.ahead(1):
+        leap.power_cut_in_put("key")
+    leap.start()
+    assert 503 in {c.put(BUCKET, "key", "new", host=host).status for host in c.hosts}
+    upgrade(c, other_keys_work)
+    leap.check_key("key")
+    print("ok: the mixed cluster takes writes, and the blocked key is free afterwards")
+
+
+def floors_in_the_future(c):
+    def objects_are_read(host):
+        for i in range(12):
+            assert expect(c.get(BUCKET, f"before{i}", host=host), 200).body == b"x"
+
+    leap = Leaping(c)
+    assert leap.put_new_keys("before", 12) == {200}
+    with leap.ahead(365):
+        leap.delete_and_purge("one")
+    expect(c.delete(BUCKET, "one"), 204)  # The release could purge this only in a year.
+    assert any(503 in leap.put_new_keys(f"damaged{i}-", 1) for i in range(200))
+    upgrade(c, objects_are_read)
+    assert leap.put_new_keys("after") == {200}
+    leap.wait_purged("one")
+    print("ok: new keys are written and deletions purged again")
+
+
+def main():
+    release.build()
+    # A purge_after that is longer than the leap keeps the floors out of the future.
+    for case, drives, purge_after in ((blocked_key, 1, "48h"), (floors_in_the_future, 4, "3s")):
+        with scratch() as directory, Cluster(directory, drives_per_host=drives, binary=release.BINARY,
+                                             server="workers: 1", repair=f"purge_after: {purge_after}") as c:
+            case(c)
+
+
+if __name__ == "__main__":
+    main()
