@@ -9,6 +9,7 @@ x-environment: &environment
   KOFN_CLUSTER_SECOND_SECRET: # It is passed on only if it is set.
   # curl -u and the console work without TLS, because every port below is published on this machine's loopback only.
   KOFN_SERVER_ALLOW_PLAIN_BASIC: "true"
+  container: compose # The status then advises commands for these services.
 
 x-host: &host
   image: ${KOFN_IMAGE:-kofn}

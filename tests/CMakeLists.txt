@@ -186,7 +186,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
   cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
   cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
-  cluster.import_access cluster.full_drives
+  cluster.import_access cluster.full_drives cluster.remedies
   cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
   cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
   cluster.minio_verdicts APPEND PROPERTY LABELS slow)
@@ -195,6 +195,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
 # first (COST is about their seconds), so that the run does not end with one of them alone. CTest passes over a test of
 # several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
+set_tests_properties(cluster.remedies PROPERTIES COST 200)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
 set_tests_properties(cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
   cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown cluster.evaluation

@@ -5,10 +5,10 @@
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/platform.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,=@%"
 #define QUOTE "'\"'\"'" /* The log would double the backslash of the shorter form. */
@@ -57,7 +57,7 @@ static const struct {
     [NEXT_RESCUE] = {"kofn help rescue", "says how to get objects from damaged drives"},
 };
 
-_printf_(2, 3) static void append(struct next_text *t, const char *fmt, ...) {
+void next_text_add(struct next_text *t, const char *fmt, ...) {
   const size_t len = strlen(t->text);
   va_list ap;
   va_start(ap, fmt);
@@ -68,16 +68,28 @@ _printf_(2, 3) static void append(struct next_text *t, const char *fmt, ...) {
 struct next_text next_step_words(enum next_step step, const char *path) {
   struct next_text t = {""};
   if (!steps[step].command) return t;
-  append(&t, NEXT_STEP_MARK "%s", steps[step].command);
-  if (path) append(&t, " %s", shell_word(path).text);
-  if (path && step == NEXT_SET_ASIDE) append(&t, " %s.bad", shell_word(path).text);
-  append(&t, "` %s", steps[step].effect);
+  if (step == NEXT_SERVICE && platform_is_container()) {
+    next_text_add(&t, NEXT_STEP_MARK "%s` says whether the host runs, or waits for others",
+                  platform_command(PLATFORM_LOG, NULL).text);
+    return t;
+  }
+  if (step == NEXT_MOUNT && platform_is_container())
+    return (struct next_text){"; mount a writable volume there"};
+  /* What root makes with mkdir would be closed to this user. */
+  if (step == NEXT_MAKE_DIRECTORY && geteuid() != 0) {
+    next_text_add(&t, NEXT_STEP_MARK "%s` makes it", next_make_directory(path).text);
+    return t;
+  }
+  next_text_add(&t, NEXT_STEP_MARK "%s", steps[step].command);
+  if (path) next_text_add(&t, " %s", shell_word(path).text);
+  if (path && step == NEXT_SET_ASIDE) next_text_add(&t, " %s.bad", shell_word(path).text);
+  next_text_add(&t, "` %s", steps[step].effect);
   return t;
 }
 
 static struct next_text with_words(const char *words, enum next_step step, const char *path) {
   struct next_text t = {""};
-  append(&t, "%s%s", words, next_step_words(step, path).text);
+  next_text_add(&t, "%s%s", words, next_step_words(step, path).text);
   return t;
 }
 
@@ -99,12 +111,26 @@ static bool ends_with(const char *text, const char *end) {
   return len >= end_len && strcmp(text + len - end_len, end) == 0;
 }
 
+struct next_text next_make_directory(const char *dir) {
+  struct next_text t = {""};
+  next_text_add(&t, "install -d -o %u -g %u -m 750 %s", (unsigned)geteuid(), (unsigned)getegid(),
+                shell_word(dir).text);
+  return t;
+}
+
+struct next_text next_chown(const char *dir) {
+  struct next_text t = {""};
+  next_text_add(&t, "chown -R %u:%u %s", (unsigned)geteuid(), (unsigned)getegid(),
+                next_chown_paths(dir).text);
+  return t;
+}
+
 struct next_text next_chown_paths(const char *dir) {
   struct next_text t = shell_word(dir);
   char link[PATH_MAX], target[PATH_MAX] = "";
   snprintf(link, sizeof link, "%s/index", dir);
   if (readlink(link, target, sizeof target - 1) > 0 && target[0] == '/')
-    append(&t, " %s", shell_word(target).text);
+    next_text_add(&t, " %s", shell_word(target).text);
   return t;
 }
 
@@ -118,9 +144,8 @@ struct next_text next_directory_error(int err, const char *path) {
   if (err == -ENOTDIR) return with_words("not a directory", NEXT_KIND_OF_FILE, path);
   if (err == -EROFS) return with_words("the file system is read-only", NEXT_MOUNT, path);
   if (err != -EACCES && err != -EPERM) return next_file_error(err, path);
-  append(&t, "permission denied for uid %u: run `chown -R %u:%u %s` as root%s", (unsigned)geteuid(),
-         (unsigned)geteuid(), (unsigned)getegid(), next_chown_paths(path).text,
-         next_chown_in_container().text);
+  next_text_add(&t, DENIED_WORDS " %u: run `%s` as root%s", (unsigned)geteuid(),
+                next_chown(path).text, next_chown_in_container().text);
   return t;
 }
 
@@ -134,10 +159,14 @@ struct next_text next_listen_error(int err) {
 /* A container that does not start has no shell in which to run the chown. */
 struct next_text next_chown_in_container(void) {
   struct next_text t = {""};
-  if (getenv("container"))
-    append(&t,
-           "; for a container, run `docker run --rm --user 0 --volumes-from CONTAINER --entrypoint "
-           "chown IMAGE -R %u /data /var/lib/kofn`, or give its pod an fsGroup",
-           (unsigned)geteuid());
+  if (platform_get() == PLATFORM_POD)
+    next_text_add(&t, "; for a pod, give it an fsGroup and run `%s`",
+                  platform_command(PLATFORM_RESTART, NULL).text);
+  else if (platform_is_container())
+    next_text_add(
+        &t,
+        "; for a container, run `docker run --rm --user 0 --volumes-from CONTAINER --entrypoint "
+        "chown IMAGE -R %u /data /var/lib/kofn`",
+        (unsigned)geteuid());
   return t;
 }

@@ -9,6 +9,8 @@
 
 /* Every step begins with this. */
 #define NEXT_STEP_MARK "; `"
+/* Every message that advises a chown has this. A failure is stored as its message alone. */
+#define DENIED_WORDS "permission denied for uid"
 
 enum next_step {
   NEXT_NONE,
@@ -42,6 +44,9 @@ struct next_text {
   char text[1280];
 };
 
+/* Appends as much as fits. */
+void next_text_add(struct next_text *t, const char *fmt, ...) _printf_(2, 3);
+
 /* Returns the step as the end of a message. `path` is NULL for a step that is about none. */
 struct next_text next_step_words(enum next_step step, const char *path);
 /* Returns the words of an error with a file, and the step that fits it, if one does. */
@@ -50,6 +55,9 @@ struct next_text next_file_error(int err, const char *path);
 struct next_text next_directory_error(int err, const char *path);
 /* Does the same for a failure to listen. */
 struct next_text next_listen_error(int err);
+/* These return the commands that give this process's user a new directory, or an existing drive. */
+struct next_text next_make_directory(const char *dir);
+struct next_text next_chown(const char *dir);
 /* Returns the paths that `chown -R` needs for a directory. It follows no link, so these include
  * where a drive's index lies. */
 struct next_text next_chown_paths(const char *dir);

@@ -63,12 +63,17 @@ static json_t *replace_progress(struct worker *w, unsigned drive) {
       [OBSTACLE_UNKNOWN] = "its host to find an empty directory in its place",
       [OBSTACLE_NOT_EMPTY] = "an empty disk; its directory is not empty",
       [OBSTACLE_NOT_MOUNTED] = "a disk to be mounted; --force takes the bare directory",
-      [OBSTACLE_UNUSABLE] = "a directory that can be used; its host's log says what is wrong",
+      [OBSTACLE_UNUSABLE] = "a directory that can be used",
   };
   const struct incarnation t = cluster_incarnation(w->host->cluster, drive);
-  return json_pack("{s:o, s:b, s:s}", "name", admin_text(w->objects.map->drives[drive].name),
-                   "replaced", t.term && t.term >= t.ordered_ms, "waits_for",
-                   incarnation_is_ordered(&t) ? obstacles[t.obstacle] : "");
+  const struct map_drive *d = &w->objects.map->drives[drive];
+  const bool ordered = incarnation_is_ordered(&t);
+  const bool online =
+      d->host == w->objects.map->self || peer_host_connected(w->peer_hosts[d->host]);
+  return json_pack("{s:o, s:b, s:s, s:b}", "name", admin_text(d->name), "replaced",
+                   t.term && t.term >= t.ordered_ms, "waits_for",
+                   ordered ? obstacles[t.obstacle] : "", "checking",
+                   ordered && online && t.obstacle == OBSTACLE_UNKNOWN);
 }
 
 void admin_replace(struct worker *w, struct http_request *req) {

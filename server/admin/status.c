@@ -108,7 +108,8 @@ static void status_drive_report(const struct worker *w, const struct health *hea
                       admin_words("%.*s", (int)r->trouble.len, (const char *)r->trouble.data));
 }
 
-static json_t *status_drive(struct worker *w, const struct health *health, unsigned d) {
+static json_t *status_drive(struct worker *w, const struct health *health, const struct moves *m,
+                            unsigned d) {
   const struct cluster_map *map = w->objects.map;
   const struct peer *peer = w->objects.peers[d];
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
@@ -117,6 +118,8 @@ static json_t *status_drive(struct worker *w, const struct health *health, unsig
                           (int)peer->local);
   status_drive_health(health, d, out);
   status_drive_report(w, health, d, out);
+  json_t *advice = admin_drive_advice(w, health, m, d);
+  if (advice) json_object_set_new(out, "advice", advice);
   if (!out || map->drives[d].host != map->self) return out;
   json_object_set_new(out, "path", admin_text(map->drives[d].path));
   json_object_set_new(out, "filesystem_warning",
@@ -137,7 +140,7 @@ static json_t *status_drive(struct worker *w, const struct health *health, unsig
   return out;
 }
 
-static json_t *status_host(struct worker *w, const struct health *health,
+static json_t *status_host(struct worker *w, const struct health *health, const struct moves *m,
                            const struct clocks *clocks, unsigned h) {
   const struct cluster_map *map = w->objects.map;
   const struct map_host *host = &map->hosts[h];
@@ -145,7 +148,7 @@ static json_t *status_host(struct worker *w, const struct health *health,
   json_t *drives = json_array();
   for (unsigned d = 0; d < map->drive_count; d++)
     if (map->drives[d].host == h && !map->drives[d].gone)
-      json_array_append_new(drives, status_drive(w, health, d));
+      json_array_append_new(drives, status_drive(w, health, m, d));
   json_t *out = json_pack(
       "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
       host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
@@ -250,16 +253,14 @@ static json_t *status_tasks(const struct runner *r) {
 }
 
 static void status_work(struct worker *w, const struct health *health, const struct space *space,
-                        json_t *doc) {
-  struct moves m;
-  admin_moves_count(&m, health->poll);
-  json_t *heal = status_heal(w, health), *moves = admin_moves_json(w, &m);
+                        const struct moves *m, json_t *doc) {
+  json_t *heal = status_heal(w, health), *moves = admin_moves_json(w, m);
   status_heal_size(health, space, heal);
-  admin_moves_estimate(&m, health, space, moves);
-  json_object_set_new(doc, "summary", admin_summary(w, health, &m, space));
+  admin_moves_estimate(m, health, space, moves);
+  json_object_set_new(doc, "summary", admin_summary(w, health, m, space));
   json_object_set_new(doc, "heal", heal);
   json_object_set_new(doc, "moves", moves);
-  json_object_set_new(doc, "bucket_moves", status_bucket_moves(m.map, health->use));
+  json_object_set_new(doc, "bucket_moves", status_bucket_moves(m->map, health->use));
   json_object_set_new(doc, "replication", admin_replication_summary(w));
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
@@ -272,9 +273,11 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
   wall_clock_get(&clocks);
   struct space space;
   space_count(health, &space);
+  struct moves m;
+  admin_moves_count(&m, health->poll);
   json_t *hosts = json_array(), *pools = json_array();
   for (unsigned h = 0; h < map->host_count; h++)
-    if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, health, &clocks, h));
+    if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, health, &m, &clocks, h));
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     json_t *pool = status_pool(w, i);
@@ -293,10 +296,10 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
-  status_work(w, health, &space, doc);
+  status_work(w, health, &space, &m, doc);
   admin_answer_with_undecided(w, req, health->poll, doc);
 }
 
 void admin_status(struct worker *w, struct http_request *req) {
-  admin_health_explain(w, req, status_answer);
+  admin_health_explain(w, req, POLL_PATIENT, status_answer);
 }

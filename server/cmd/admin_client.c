@@ -51,7 +51,7 @@ static bool target_parse(const char *text, struct target *t) {
 }
 
 /* In a container, commands have the environment that the host has. */
-static const char *local_address(void) {
+const char *cmd_address_default(void) {
   const char *set = getenv("container") ? getenv("KOFN_SERVER_ADMIN_LISTEN") : NULL;
   return set && strncmp(set, "127.0.0.1:", strlen("127.0.0.1:")) == 0 ? set : CMD_ADMIN_LOCAL;
 }
@@ -60,7 +60,7 @@ int cmd_address_choose(struct cmd_args *a, const char *typed) {
   struct target t;
   options.host = a->host;
   options.ca_file = a->cacert;
-  a->address = a->host ? a->host : typed ? typed : local_address();
+  a->address = a->host ? a->host : typed ? typed : cmd_address_default();
   if (a->host && typed)
     return cmd_misused(a->command, "wants --host or the address `%s`, but not both", typed);
   if (!target_parse(a->address, &t))

@@ -46,13 +46,3 @@ void add_time_left(struct sentence *s, long long seconds) {
   sentence_add_estimate(s, seconds);
   sentence_add(s, " left");
 }
-
-struct words bytes_words(long long bytes) {
-  static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-  struct words w;
-  double value = (double)bytes;
-  size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < ARRAY_LEN(units); unit++) value /= 1024;
-  snprintf(w.text, sizeof w.text, "%.*f %s", unit > 0, value, units[unit]);
-  return w;
-}

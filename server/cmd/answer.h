@@ -2,6 +2,7 @@
 #ifndef KOFN_SERVER_CMD_ANSWER_H
 #define KOFN_SERVER_CMD_ANSWER_H
 
+#include "server/admin/health/bytes_words.h"
 #include "server/cmd/cmd.h"
 #include "server/cmd/sentence.h"
 
@@ -10,11 +11,6 @@
 
 /* Asks for "yes" on standard input. It prints the refusal if it gets anything else. */
 bool cmd_confirmed(const char *command);
-
-struct words {
-  char text[80];
-};
-struct words bytes_words(long long bytes);
 
 void print_json(json_t *doc);
 /* Prints a text so that a shell reads it as one word. */
@@ -28,6 +24,8 @@ const char *drive_down(const json_t *status);
 /* These append how much is left to repair or to move, and for how long. */
 void add_heal(struct sentence *s, const json_t *status);
 void add_moves(struct sentence *s, const json_t *moves);
+/* Prints the "risk" and "steps" of the summary or of a drive's "advice". */
+void print_advice(const json_t *advice);
 /* Prints what `kofn status --verbose` adds to the verdict. */
 void print_status_detail(const json_t *status);
 /* Returns whether two of the status' hosts were last seen with the same release. */

@@ -301,6 +301,8 @@ int cmd_drive_destroyed(const struct cmd_args *a) {
   printf(
       "\nDeclare %s destroyed only if it will never answer again. The risks:\n"
       "  - Objects that need its chunks are lost for good; `kofn lost list` will name them.\n"
+      "    If the disk can still be read, first save them (`kofn help rescue`): once its data\n"
+      "    has moved, a drive that comes back erases all that it holds.\n"
       "  - Where only destroyed drives have seen a change, it is undone: keys, buckets and\n"
       "    users can vanish, come back or have an older state.\n"
       "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",

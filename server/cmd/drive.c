@@ -4,6 +4,8 @@
 
 #include "server/cmd/answer.h"
 
+#define REPLACE_CHECK_US 5000000 /* so long an order without --wait waits for the host's finding */
+
 int cmd_drive_job(const struct cmd_args *a) {
   const char *drive = a->words[0], *action = a->rebuild ? "rebuild" : a->trust ? "trust" : a->verb;
   char path[ADMIN_PATH_BYTES_MAX];
@@ -19,7 +21,7 @@ int cmd_drive_job(const struct cmd_args *a) {
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
   if (failed)
-    fprintf(stderr, "kofn drive: %s\n`kofn help drive` says what else can be done.\n",
+    fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",
             text_of(job, "failure"));
   else
     printf(
@@ -50,11 +52,52 @@ static int replace_print(const json_t *now, const json_t *before) {
   return gone ? -1 : waiting;
 }
 
+static bool replace_is_checking(const json_t *progress) {
+  const json_t *drive;
+  for (size_t i = 0; (drive = json_array_get(json_object_get(progress, "drives"), i)); i++)
+    if (flag_of(drive, "checking")) return true;
+  return false;
+}
+
+static json_t *status_drive(const json_t *status, const char *name) {
+  json_t *host, *drive;
+  for (size_t h = 0; (host = json_array_get(json_object_get(status, "hosts"), h)); h++)
+    for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
+      if (strcmp(text_of(drive, "name"), name) == 0) return drive;
+  return NULL;
+}
+
+/* Prints why the first drive that waits cannot go on, unless that is what was `said` last. */
+static void replace_explain(const char *address, const json_t *progress, struct sentence *said) {
+  const json_t *order;
+  json_t *status = NULL;
+  struct sentence why = {""};
+  for (size_t i = 0; (order = json_array_get(json_object_get(progress, "drives"), i)); i++)
+    if (text_of(order, "waits_for")[0] && !flag_of(order, "checking")) break;
+  if (!order || cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
+  const json_t *drive = status_drive(status, text_of(order, "name"));
+  sentence_add(&why, "%s cannot be replaced yet: %s", text_of(order, "name"),
+               flag_of(drive, "up") ? "its old disk still serves; stop its host and swap the disk"
+                                    : text_of(drive, "reason"));
+  if (flag_of(drive, "to_be_replaced") && strcmp(why.text, said->text) != 0) {
+    sentence_print("problem: ", &why);
+    print_advice(json_object_get(drive, "advice"));
+    printf("The replacement then goes on by itself, also if this command has ended.\n");
+    fflush(stdout);
+    *said = why;
+  }
+  json_decref(status);
+}
+
 static int replace_run(const char *command, const char *address, const char *path, bool waits) {
   json_t *doc = cmd_ask_ok(address, "POST", path);
+  struct sentence said = {""};
   int waiting = replace_print(doc, NULL);
-  while (waits && waiting > 0) {
+  const bool ordered = waiting > 0;
+  for (uint64_t us = 0; waiting > 0; us += ANSWER_POLL_US) {
     json_t *before = doc;
+    replace_explain(address, doc, &said);
+    if (!waits && (us >= REPLACE_CHECK_US || !replace_is_checking(doc))) break;
     usleep(ANSWER_POLL_US);
     doc = cmd_ask_ok(address, "GET", path);
     waiting = replace_print(doc, before);
@@ -62,7 +105,7 @@ static int replace_run(const char *command, const char *address, const char *pat
   }
   if (!doc) return CMD_FAILED;
   json_decref(doc);
-  if (waiting > 0) printf("`kofn heal watch` waits until the cluster is whole\n");
+  if (!waits && ordered) printf("`kofn heal watch` waits until the cluster is whole\n");
   if (!waits) return CMD_OK;
   if (waiting == 0) return heal_watch(address, UINT64_MAX);
   fprintf(stderr, "kofn %s: the order was cancelled or has expired; `kofn %s replace` renews it\n",

@@ -8,6 +8,7 @@
 struct tally {
   long long lost, waiting, forgotten, outdated, mended, not_heard;
   long long undecided, no_record_lost; /* These are among the lost and waiting. */
+  long long lost_bytes;
   long long partitions, records_unread;
 };
 
@@ -65,6 +66,7 @@ static void print_entry(const json_t *e) {
 static void tally_add(struct tally *t, const json_t *e) {
   const char *state = text_of(e, "state");
   t->lost += strcmp(state, "lost") == 0;
+  if (strcmp(state, "lost") == 0) t->lost_bytes += number_of(e, "size");
   t->waiting += strcmp(state, "waiting") == 0;
   t->forgotten += strcmp(state, "forgotten") == 0;
   t->outdated += strcmp(state, "outdated") == 0;
@@ -135,6 +137,18 @@ static bool accept_for(const char *address, const char *drive) {
   return taken;
 }
 
+static void accept_print_erasure(const json_t *doc) {
+  const json_t *advice = json_object_get(doc, "advice");
+  if (text_of(advice, "risk")[0]) {
+    printf("  - They erase data that you can still save:\n");
+    print_advice(advice);
+  } else if (advice) {
+    printf("They hold no chunks, so this erases none. Keep the old disks for `kofn rescue`.\n");
+  } else { /* A host of release 0.3.0 does not measure it. */
+    printf("  - They erase every chunk that no index names. First see `kofn help rescue`.\n");
+  }
+}
+
 /* The word goes only to the drives that the person has seen. */
 static int accept_all(const char *address, const json_t *doc, bool yes) {
   size_t i;
@@ -150,8 +164,8 @@ static int accept_all(const char *address, const json_t *doc, bool yes) {
       "The risks:\n"
       "  - A change that only they have seen is undone, and no list names it: keys, buckets\n"
       "    and users can vanish, come back or have an older state.\n"
-      "  - They delete the chunk files that no other drive knows of.\n"
       "  - If their old machines still run, cut off, what clients write there is lost.\n");
+  accept_print_erasure(doc);
   if (!yes && !cmd_confirmed("lost")) return CMD_REFUSED;
   json_array_foreach(drives, i, drive) {
     if (!accept_for(address, json_string_value(drive))) return CMD_FAILED;
@@ -180,10 +194,20 @@ static bool can_forget(const struct tally *t) {
   return t->lost > t->no_record_lost;
 }
 
+static void forget_print_erasure(const struct tally *t) {
+  struct sentence s = {
+      "If you still have a disk that was replaced or declared destroyed, first use it with the "
+      "other drives to save these objects; `kofn help rescue` says how. `kofn lost forget` then "
+      "erases all that is left of "};
+  sentence_add_count(&s, t->lost - t->no_record_lost, "lost item");
+  sentence_add(&s, " with %s.", bytes_words(t->lost_bytes).text);
+  sentence_print("", &s);
+}
+
 int cmd_lost_list(const struct cmd_args *a) {
   struct tally t;
   if (!lost_walk(a->address, "GET", a->json, &t)) return CMD_FAILED;
-  if (!a->json && can_forget(&t)) printf("`kofn lost forget` gives up what is lost\n");
+  if (!a->json && can_forget(&t)) forget_print_erasure(&t);
   return CMD_OK;
 }
 
@@ -192,8 +216,9 @@ int cmd_lost_forget(const struct cmd_args *a) {
   if (!a->yes) {
     if (!lost_walk(a->address, "GET", false, &t)) return CMD_FAILED;
     if (!can_forget(&t)) return CMD_OK;
+    forget_print_erasure(&t);
     printf(
-        "What is lost will be deleted with all that is left of it, even under an object lock.\n"
+        "It does so even under an object lock.\n"
         "Where a key has older versions, the newest of those becomes the current one.\n");
     if (!cmd_confirmed("lost")) return CMD_REFUSED;
   }

@@ -298,7 +298,7 @@ static void check_index_link(const char *path, preflight_warn_fn warn) {
   if (!index_link_is_broken(path, target)) return;
   say(&e,
       "%s: its index in %s is not there, so the drive stays out of service unless its index_path "
-      "has it: mount that disk, or check the drive with `--rebuild`",
+      "has it: mount that disk; if it is lost, start the host and follow `kofn status`",
       path, target);
   warn(e.text);
 }

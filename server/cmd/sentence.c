@@ -60,8 +60,11 @@ static size_t bytes_of_columns(const char *text, size_t columns) {
 }
 
 void sentence_cut(struct sentence *s, size_t columns) {
-  if (columns_of(s->text) > columns)
-    memcpy(s->text + bytes_of_columns(s->text, columns - strlen(DOTS)), DOTS, sizeof DOTS);
+  if (columns_of(s->text) <= columns) return;
+  char *end = s->text + bytes_of_columns(s->text, columns - strlen(DOTS)), *command = NULL;
+  for (char *at = s->text; at < end; at++)
+    if (*at == '`') command = command ? NULL : at;
+  memcpy(command ? command : end, DOTS, sizeof DOTS);
 }
 
 /* Returns the bytes of the text's first line. */

@@ -17,7 +17,8 @@ void sentence_add(struct sentence *s, const char *fmt, ...) _printf_(2, 3);
 void sentence_add_count(struct sentence *s, long long count, const char *noun);
 /* Appends a time that is an estimate, such as "about 3 min". */
 void sentence_add_estimate(struct sentence *s, long long seconds);
-/* Shortens it to so many columns, the last of which are then "...". */
+/* Shortens it to so many columns, the last of which are then "...". It leaves no part of
+ * `a command`, which could do something else than the whole. */
 void sentence_cut(struct sentence *s, size_t columns);
 
 /* Counts the characters of UTF-8. */

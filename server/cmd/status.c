@@ -1,6 +1,6 @@
 /* status.c: `kofn status`: the cluster at one glance.
  *
- *   verdict -> problem -> action -> space -> work under way -> warnings -> hosts and drives
+ *   verdict -> problem -> advice -> space -> work under way -> warnings -> hosts and drives
  *
  * The host judges (server/admin/health/summary.h); this file only lays out its answer. */
 #include <ctype.h>
@@ -47,7 +47,7 @@ static bool has_drive_down(const json_t *doc) {
   return false;
 }
 
-/* ---- the first three lines ---- */
+/* ---- the verdict and its advice ---- */
 
 static void add_losses(struct sentence *s, const json_t *doc, long long hosts, long long drives) {
   if (hosts) sentence_add_count(s, hosts, "host");
@@ -82,9 +82,20 @@ static void add_tolerance(struct sentence *s, const json_t *doc, const json_t *s
   if (drives_writes) add_losses(s, doc, MIN(hosts, hosts_writes), MIN(drives, drives_writes));
 }
 
-static void add_action(struct sentence *s, const json_t *summary) {
-  sentence_add(s, "%s", text_of(summary, "action"));
-  if (text_of(summary, "next")[0]) sentence_add(s, " `%s`", text_of(summary, "next"));
+static void print_step(const char *label, const json_t *step) {
+  struct sentence s = {""};
+  sentence_add(&s, "%s", text_of(step, "action"));
+  if (text_of(step, "next")[0]) sentence_add(&s, " `%s`", text_of(step, "next"));
+  print_labelled(label, &s);
+}
+
+/* The advice itself repeats its first step, which is all that a host of release 0.3.0 gives. */
+void print_advice(const json_t *advice) {
+  const json_t *step;
+  print_plain("risk", text_of(advice, "risk"));
+  print_step("action", advice);
+  for (size_t i = 1; (step = json_array_get(json_object_get(advice, "steps"), i)); i++)
+    print_step(flag_of(step, "alternative") ? "or" : "then", step);
 }
 
 static struct words in_capitals(const char *text) {
@@ -95,7 +106,7 @@ static struct words in_capitals(const char *text) {
 }
 
 static void print_verdict(const json_t *doc, const json_t *summary) {
-  struct sentence state = {""}, problem = {""}, action = {""};
+  struct sentence state = {""}, problem = {""};
   const char *verdict = text_of(summary, "verdict");
   sentence_add(&state, "%s; ",
                is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text);
@@ -104,8 +115,7 @@ static void print_verdict(const json_t *doc, const json_t *summary) {
   sentence_add(&problem, "%s", text_of(summary, "problem"));
   sentence_cut(&problem, COLUMNS_MAX - LABEL_COLUMNS); /* The table has the whole reason. */
   print_labelled("problem", &problem);
-  add_action(&action, summary);
-  print_labelled("action", &action);
+  print_advice(summary);
 }
 
 /* ---- what it holds ---- */
@@ -363,8 +373,19 @@ static void print_copies(const json_t *replication) {
   print_labelled("copies", &s);
 }
 
-static void print_glance(const json_t *doc, const json_t *summary, const json_t *warnings) {
+/* Without it, the advised commands would go to whichever host has the default address. */
+static void print_address(const struct cmd_args *a, const json_t *summary) {
+  struct sentence s = {"end each kofn command that asks a host with "};
+  if (!text_of(summary, "action")[0] || strcmp(a->address, cmd_address_default()) == 0) return;
+  sentence_add(&s, "%s%s", a->host ? "--host " : "", shell_word(a->address).text);
+  if (a->cacert) sentence_add(&s, " --cacert %s", shell_word(a->cacert).text);
+  print_labelled("note", &s);
+}
+
+static void print_glance(const struct cmd_args *a, const json_t *doc, const json_t *summary,
+                         const json_t *warnings) {
   print_verdict(doc, summary);
+  print_address(a, summary);
   print_holdings(doc, summary);
   print_work(doc, summary);
   print_copies(json_object_get(doc, "replication"));
@@ -418,7 +439,7 @@ int cmd_status(const struct cmd_args *a) {
   } else if (a->check && !a->verbose) {
     print_check(doc, summary, warnings);
   } else if (summary && !a->verbose) {
-    print_glance(doc, summary, warnings);
+    print_glance(a, doc, summary, warnings);
   } else {
     if (summary) print_verdict(doc, summary);
     print_status_detail(doc);

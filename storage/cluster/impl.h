@@ -10,9 +10,11 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "config/base/next_step.h"
 #include "storage/cluster/cluster.h"
 #include "storage/cluster/file_system.h"
 #include "storage/cluster/layout_file.h"
+#include "storage/cluster/report.h"
 #include "storage/cluster/serials.h"
 #include "storage/cluster/state_dir.h"
 #include "storage/protocol/level.h"
@@ -46,6 +48,14 @@ struct order_watch {
   uint64_t ordered_ms, since_ms;
 };
 
+/* What own_look_for_disk has last seen. */
+struct own_diagnosis {
+  int index_err;        /* of following the link to its index_path */
+  bool lacks_directory; /* of chunks */
+  bool has_data;
+  struct next_text chown;
+};
+
 struct own_drive {
   struct cluster *cluster;
   uint16_t drive; /* index in the map */
@@ -60,6 +70,7 @@ struct own_drive {
   _Atomic uint64_t index_limit_bytes; /* its share of the address space, or 0 */
   uint8_t mount_depth;                /* at its last opening */
   _Atomic uint64_t device;            /* of its file system, at that opening */
+  _Atomic uint64_t chunk_bytes;       /* see struct drive_detail */
   _Atomic int disk_err; /* of a drive in trouble: -ENOENT or -EIO if its disk is not there, or 0 */
   const struct file_system_risk *_Atomic risk; /* NULL if none is known */
   struct {
@@ -76,10 +87,13 @@ struct own_drive {
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */
+  struct own_diagnosis diagnosis;
+  struct drive_error obstacle; /* why its directory cannot be formatted, or "" */
   struct {
     enum drive_action action;   /* DRIVE_ASK: none runs */
     enum drive_action next;     /* the order that waits for a check to end, or DRIVE_ASK */
     struct drive_error outcome; /* why the last one failed */
+    int err;                    /* of the last check */
     uint64_t due_ms, pause_ms;  /* of the next check */
     uint64_t replace_due_ms;    /* of the next look for a new disk */
     pthread_t thread;
@@ -238,6 +252,8 @@ _must_check_ int cluster_serve(struct cluster *c, struct drive_error *e);
 
 /* own.c: own_open -> own_remember -> state_save -> own_serve */
 
+/* Returns NULL if the index lies on the drive. */
+const char *own_index_path(const struct own_drive *o);
 struct drive_options own_options(struct own_drive *o);
 /* Sets o->open. *ret_conflict says that an error is an operator's mistake and not the drive's. */
 _must_check_ int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
@@ -281,8 +297,6 @@ void incarnations_tell(const struct cluster *c, const struct state *s, struct he
 /* When this returns, no drive of this host votes that the remote one knows to be replaced. */
 void incarnations_take(struct cluster *c, struct state *s, const struct hello *remote);
 
-/* Returns true if every pool of the drive has other drives that hold its rows too. */
-bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);
 int own_say_replaced(const struct own_drive *o, struct drive_error *e);
 /* Takes `d` out of service if a newer disk has its place. */
 void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct drive *d);
@@ -293,10 +307,14 @@ _must_check_ int replace_format(struct own_drive *o, struct drive_error *e);
 /* Makes this empty host one of the member's cluster. The keeper formats its drives later. */
 _must_check_ int replace_join(struct cluster *c, const struct hello *member, struct drive_error *e);
 
-/* report.c */
+/* diagnose.c */
 
-/* Sets o->disk_err. It uses the disk, so no loop calls it. */
+/* Sets o->disk_err and o->diagnosis. It takes the state's lock. */
 void own_look_for_disk(struct own_drive *o);
+/* Returns about how many bytes the chunks of o->open have, or CHUNK_BYTES_UNKNOWN. */
+uint64_t own_measure_chunks(const struct own_drive *o);
+
+/* report.c */
 _must_check_ int reports_answer(struct cluster *c, struct byte_writer *reply);
 
 /* policy.c */

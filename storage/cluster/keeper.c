@@ -129,6 +129,7 @@ static bool job_run(struct own_drive *o) {
     keeper_postpone(
         o, MAX(MIN(2 * o->job.pause_ms, CHECK_PAUSE_MS_MAX), c->config->repair.check_after_ms));
   }
+  o->job.err = err;
   o->job.outcome = err < 0 ? e : outcome;
   const enum drive_action answered = err == 0 ? DRIVE_CHECK : DRIVE_COMPACT; /* by this outcome */
   o->job.action = o->job.next == answered ? DRIVE_ASK : o->job.next;

@@ -3,7 +3,9 @@
  * An empty directory may also be the mount point of a disk that is not mounted. The hosts therefore
  * remember how far each drive lay below its mount point, and take no directory that lies deeper.
  * The new disk has no vote until storage/maintain/heal/sync.c has filled it. */
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "config/base/err.h"
 #include "config/base/log.h"
@@ -21,7 +23,8 @@ bool drive_is_replaceable(const struct cluster_map *map, unsigned drive) {
 int own_say_replaced(const struct own_drive *o, struct drive_error *e) {
   return error_words(e, ERR_CONFIG,
                      "drive directory %s holds a disk that was replaced, and what it has is out of "
-                     "date: mount the new disk, or empty this one and run `kofn drive replace %s`",
+                     "date: mount the new disk and run `kofn drive check %s`. If objects are lost, "
+                     "keep this one for `kofn rescue`",
                      own_path(o), own_name(o));
 }
 
@@ -45,12 +48,14 @@ bool replace_is_wanted(const struct own_drive *o, struct state *s) {
          t->mount_depth != MOUNT_DEPTH_ROOT && drive_is_replaceable(c->map, o->drive);
 }
 
-/* Records an obstacle, and logs it if it is new. `why` may be NULL. */
+/* Records an obstacle, and logs it if it is new. */
 static bool replace_waits(struct own_drive *o, enum replace_obstacle obstacle,
                           const struct drive_error *why) {
   struct incarnation *t = &state_lock(o->cluster->dir)->incarnations[o->drive];
-  if (why && t->obstacle != obstacle)
-    log_warn("drive", "%s is not replaced yet: %s", own_name(o), why->text);
+  if (obstacle != OBSTACLE_NOT_EMPTY && strcmp(o->obstacle.text, why->text) != 0)
+    log_warn("drive", "%s is not replaced yet: %s; `kofn status` has the steps", own_name(o),
+             why->text);
+  o->obstacle = *why;
   t->obstacle = (uint8_t)obstacle;
   state_unlock(o->cluster->dir);
   return false;
@@ -61,15 +66,21 @@ bool replace_finds_disk(struct own_drive *o) {
   struct drive_error why = {""};
   struct drive_identity identity;
   enum drive_state state;
-  if (drive_probe(own_path(o), &state, &identity, &why) < 0)
+  if (drive_probe(own_path(o), &state, &identity, &why) < 0) {
+    /* The probe's own advice for these two is meant for a drive that has data. */
+    const int err = access(own_path(o), W_OK) == 0 ? 0 : -errno;
+    if (err == -ENOENT) error_words(&why, 0, "%s does not exist", own_path(o));
+    if (err == -EACCES)
+      error_words(&why, 0, "%s has the wrong owner or mode for the server, which runs as uid %u",
+                  own_path(o), (unsigned)geteuid());
     return replace_waits(o, OBSTACLE_UNUSABLE, &why);
-  if (state != DRIVE_EMPTY) return replace_waits(o, OBSTACLE_NOT_EMPTY, NULL);
+  }
+  if (state == DRIVE_FOREIGN) error_words(&why, 0, "%s is not empty", own_path(o));
+  if (state != DRIVE_EMPTY) return replace_waits(o, OBSTACLE_NOT_EMPTY, &why);
   bool forced = incarnation_is_ordered(&t) && t.order == ORDER_FORCE;
   if (!forced && t.mount_depth && file_system_mount_depth(own_path(o)) > t.mount_depth) {
-    error_words(&why, 0,
-                "no file system is mounted for %s, as one was for the old disk: mount the new "
-                "disk, or run `kofn drive replace %s --force`",
-                own_path(o), own_name(o));
+    error_words(&why, 0, "no file system is mounted for %s, as one was for the old disk",
+                own_path(o));
     return replace_waits(o, OBSTACLE_NOT_MOUNTED, &why);
   }
   return cluster_check_file_system(o->cluster, own_path(o), &why) == 0 ||
@@ -87,7 +98,7 @@ int replace_format(struct own_drive *o, struct drive_error *e) {
   err = cluster_format_drive(o, &c->id, MAX(now, least), slice_of(table, len), e);
   free(table);
   if (err < 0) {
-    replace_waits(o, OBSTACLE_UNUSABLE, NULL);
+    replace_waits(o, OBSTACLE_UNUSABLE, e);
     return err;
   }
   o->risk = file_system_risk_at(own_path(o));

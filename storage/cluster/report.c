@@ -1,27 +1,13 @@
-/* report.c: see report.h. A loop makes the answer, so only own_look_for_disk touches a disk. */
+/* report.c: see report.h. A loop makes the answer, so nothing here touches a disk. */
 #include "storage/cluster/report.h"
 
 #include <errno.h>
-#include <sys/stat.h>
 
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "storage/cluster/impl.h"
 
-/* This stands in the place of a drive's number. The entry is too short for a drive's, so an earlier
- * release takes it for the end of the answer. */
-#define ENTRY_SHORTAGE UINT16_MAX
-
-void own_look_for_disk(struct own_drive *o) {
-  struct drive_identity identity;
-  struct drive_error why;
-  enum drive_state state = DRIVE_FORMATTED;
-  struct stat st;
-  int err =
-      stat(own_path(o), &st) == 0 ? drive_probe(own_path(o), &state, &identity, &why) : -errno;
-  if (err == 0 && state == DRIVE_EMPTY) err = -ENOENT;
-  o->disk_err = err == -ENOENT || err == -EIO ? err : 0;
-}
+#define ENTRY_BYTES_MIN 18
 
 /* Until own_look_for_disk has ended, the host cannot tell whether a failed disk is gone. */
 static enum drive_fault fault_unknown(struct drive_error *cause) {
@@ -40,8 +26,11 @@ static enum drive_fault fault_of_trouble(const struct own_drive *o, struct state
   if (o->job.outcome.text[0]) words = o->job.outcome.text;
   if (disk_err == -ENOENT) words = "its directory is empty or gone";
   if (disk_err == -EIO) words = "its disk cannot be read";
+  const bool joins = own_is_joining(o, s->incarnations[o->drive]);
+  if (o->obstacle.text[0] && (joins || incarnation_is_ordered(&s->incarnations[o->drive])))
+    words = o->obstacle.text;
   error_words(cause, 0, "%s", words);
-  if (own_is_joining(o, s->incarnations[o->drive])) return FAULT_JOINING;
+  if (joins) return FAULT_JOINING;
   return disk_err ? FAULT_MISSING : FAULT_FAILED;
 }
 
@@ -78,6 +67,33 @@ static uint16_t sharers_of(const struct own_drive *o) {
   return count;
 }
 
+/* The caller holds the state's lock. */
+static enum drive_defect defect_of(const struct own_drive *o, struct next_text *fix) {
+  const int index_err = o->diagnosis.index_err;
+  if (index_err < 0 && index_err != -EACCES) {
+    if (own_index_path(o)) *fix = next_make_directory(own_index_path(o));
+    return DEFECT_INDEX_OFFLINE;
+  }
+  if (index_err < 0 || strstr(o->trouble.text, DENIED_WORDS)) {
+    *fix = o->diagnosis.chown;
+    return DEFECT_DENIED;
+  }
+  return o->diagnosis.lacks_directory || o->job.err == -EIO ? DEFECT_NEEDS_REBUILD : DEFECT_OTHER;
+}
+
+static void detail_put(const struct own_drive *o, struct byte_writer *reply) {
+  struct next_text fix = {""};
+  state_lock(o->cluster->dir);
+  const bool serves = !o->trouble.text[0];
+  put_u16(reply, o->drive);
+  put_u8(reply, serves || (o->diagnosis.has_data && !o->disk_err));
+  put_u8(reply, (uint8_t)(serves ? DEFECT_OTHER : defect_of(o, &fix)));
+  state_unlock(o->cluster->dir);
+  put_u64(reply, o->chunk_bytes);
+  put_str16(reply, slice_str(fix.text));
+  put_str16(reply, slice_str(next_make_directory(own_path(o)).text));
+}
+
 int reports_answer(struct cluster *c, struct byte_writer *reply) {
   if (!c->keeper.runs) return ERR_PROTOCOL;
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
@@ -94,24 +110,15 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
     const char *trouble = cluster_drive_trouble(c, o->drive);
     put_str16(reply, slice_str(trouble[0] ? trouble : cause.text));
   }
-  if (fd_limit_is_short()) {
-    put_u16(reply, ENTRY_SHORTAGE);
-    put_u64(reply, fd_limit());
-  }
+  put_bytes(reply, slice_of((const uint8_t[ENTRY_BYTES_MIN]){0}, ENTRY_BYTES_MIN));
+  put_u64(reply, fd_limit_is_short() ? fd_limit() : 0);
+  for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++) detail_put(o, reply);
   return 0;
 }
 
 struct slice drive_reports_request(void) {
   static const uint8_t request[] = {CONTROL_REPORT};
   return slice_of(request, sizeof request);
-}
-
-bool shortage_report_next(struct byte_reader *r, uint64_t *ret_limit) {
-  struct byte_reader ahead = *r;
-  if (get_u16(&ahead) != ENTRY_SHORTAGE) return false;
-  *ret_limit = get_u64(&ahead);
-  *r = ahead;
-  return true;
 }
 
 bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive,
@@ -127,5 +134,19 @@ bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive,
   if (report.fault >= FAULTS) report.fault = FAULT_FAILED; /* of a later release */
   *ret_drive = drive;
   *ret_report = report;
+  return true;
+}
+
+bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive,
+                       struct drive_detail *ret_detail) {
+  const uint16_t drive = get_u16(r);
+  struct drive_detail detail = {.heard = true, .has_data = get_u8(r) != 0};
+  detail.defect = get_u8(r);
+  detail.chunk_bytes = get_u64(r);
+  detail.fix = get_str16(r);
+  detail.make_directory = get_str16(r);
+  if (r->failed) return false;
+  *ret_drive = drive;
+  *ret_detail = detail;
   return true;
 }

@@ -1,7 +1,13 @@
 /* report.h: what only a drive's own host knows of it, told to any host that asks.
  *
- * The answer to the CONTROL request has an entry for each drive of the host. A host of an earlier
- * release refuses the request. */
+ * The answer to the CONTROL request has, in this order:
+ *
+ *   an entry for each drive of the host
+ *   an entry of zeros, at which release 0.3.0 stops reading
+ *   a u64: the host's limit of file descriptors if it is short of them, or 0
+ *   a detail for each drive
+ *
+ * A host of a release before 0.3.0 refuses the request. */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H
 #define KOFN_STORAGE_CLUSTER_REPORT_H
 
@@ -19,6 +25,26 @@ enum drive_fault {
   FAULTS
 };
 
+/* What a drive with FAULT_FAILED needs besides a check. These values travel. */
+enum drive_defect {
+  DEFECT_OTHER,
+  DEFECT_DENIED,        /* the server's user may not open its files */
+  DEFECT_INDEX_OFFLINE, /* the disk of its index is not there */
+  DEFECT_NEEDS_REBUILD, /* its index has bad sectors, or a directory of chunks is missing */
+};
+
+#define CHUNK_BYTES_UNKNOWN UINT64_MAX
+
+/* What the status needs to give advice. */
+struct drive_detail {
+  bool heard;
+  bool has_data;               /* `kofn rescue` would take its directory */
+  uint8_t defect;              /* enum drive_defect */
+  uint64_t chunk_bytes;        /* about what it held when it opened without a vote */
+  struct slice fix;            /* root's command against the defect, or empty */
+  struct slice make_directory; /* root's command that prepares a new disk */
+};
+
 struct drive_report {
   bool heard;
   bool slow;
@@ -27,13 +53,16 @@ struct drive_report {
   uint64_t room_bytes;  /* what that file system has free beyond the reserve */
   struct slice cause;   /* a few words, or empty without a fault */
   struct slice trouble; /* the whole story, as cluster_drive_trouble tells it */
+  struct drive_detail detail;
 };
 
 struct slice drive_reports_request(void);
 /* Reads the next entry of an answer, from which it borrows. Returns false at the end. */
 bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_report *ret_report);
-/* A host that is short of file descriptors ends its answer with their limit. Returns false, and
- * reads nothing, if that entry is not the next one. */
-bool shortage_report_next(struct byte_reader *r, uint64_t *ret_limit);
+/* Does the same for the details. */
+bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_detail *ret_detail);
+
+/* Returns true if every pool of the drive has other drives that hold its rows too. */
+bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);
 
 #endif

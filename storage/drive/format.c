@@ -311,7 +311,7 @@ int drive_format(const char *path, const struct drive_identity *identity, const 
   if (err == 0 && state == DRIVE_FORMATTED)
     err = say(ret_error, ERR_REFUSED, "%s: is a drive already (%s)", path, found.drive_name);
   else if (err == 0 && state == DRIVE_FOREIGN)
-    err = say(ret_error, ERR_REFUSED, "%s: is not empty, and no kofn drive: empty it first", path);
+    err = say(ret_error, ERR_REFUSED, "%s: is not empty, and no kofn drive: choose another", path);
   if (err < 0) {
     close(fd);
     return err;
@@ -404,10 +404,8 @@ static bool id_file_holds(const struct drive *d) {
 
 static int dismiss_denied(struct drive *d) {
   char why[sizeof(struct next_text) + DRIVE_FAILURE_BYTES_MAX];
-  snprintf(why, sizeof why,
-           "permission denied for uid %u on its files: run `chown -R %u:%u %s` as root",
-           (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(),
-           next_chown_paths(d->presence->path).text);
+  snprintf(why, sizeof why, DENIED_WORDS " %u on its files: run `%s` as root", (unsigned)geteuid(),
+           next_chown(d->presence->path).text);
   drive_dismiss(d, why);
   return ERR_DRIVE_FAILED;
 }

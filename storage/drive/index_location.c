@@ -133,8 +133,8 @@ static int wanted_fill(const struct move *m, bool copies) {
 
 static int refuse_away(const struct move *m, int err, struct drive_error *e) {
   snprintf(e->text, sizeof e->text,
-           "its index in %.600s cannot be reached (%s): mount that disk, or give a new one as "
-           "index_path and check the drive with `--rebuild`",
+           "its index in %.600s cannot be reached (%s): mount that disk; if it is lost, "
+           "`kofn status` has the steps",
            m->link, err_words(err));
   return DRIVE_INDEX_AWAY;
 }

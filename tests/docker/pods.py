@@ -102,6 +102,9 @@ class Pod:
             if source == {"fieldRef": {"fieldPath": "metadata.name"}}:
                 yield f"{variable['name']}={self.name}"
                 continue
+            if source == {"fieldRef": {"fieldPath": "metadata.namespace"}}:
+                yield f"{variable['name']}={self.owner.metadata['namespace']}"
+                continue
             wanted = source["secretKeyRef"]
             secret = self.owner.secret(wanted["name"])
             if wanted["key"] in secret or not wanted.get("optional"):

@@ -11,6 +11,7 @@ metadata:
   labels: {{- include "kofn.selector" . | nindent 4 }}
   annotations:
     checksum/settings: {{ print (include "kofn.settings" .) (toJson $v.secrets) $catalog | sha256sum | quote }}
+    kubectl.kubernetes.io/default-container: kofn
     {{- range $key, $text := $v.podAnnotations }}
     {{ quote $key }}: {{ quote $text }}
     {{- end }}
@@ -56,6 +57,8 @@ spec:
       env:
         - name: KOFN_SERVER_HOST
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        - name: POD_NAMESPACE
+          valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: KOFN_CLUSTER_SECRET
           valueFrom: {secretKeyRef: {name: {{ $secret }}, key: cluster-secret}}
         - name: KOFN_CLUSTER_SECOND_SECRET

@@ -45,8 +45,9 @@ void admin_health_query(struct worker *w, struct http_request *req, enum state_p
   query_start((struct query){w, req, answer, kind});
 }
 
-void admin_health_explain(struct worker *w, struct http_request *req, admin_health_cb answer) {
-  query_start((struct query){w, req, answer, POLL_PATIENT, .explains = true});
+void admin_health_explain(struct worker *w, struct http_request *req, enum state_poll_kind kind,
+                          admin_health_cb answer) {
+  query_start((struct query){w, req, answer, kind, .explains = true});
 }
 
 static void query_polled(void *arg, struct state_poll *c) {
@@ -87,6 +88,7 @@ static void query_answer(void *arg, const struct use_report *use) {
     p.aside += p.pools[i].aside;
   }
   if (op.reports) reports_add_own(op.reports, op.worker);
+  if (op.reports) p.stranded = admin_stranded_count(c);
   op.answer(op.worker, op.req, &p);
   reports_free(op.reports);
   state_poll_close(c);

@@ -23,6 +23,7 @@ struct health {
   const struct state_poll *poll; /* the state of each drive that has answered */
   const struct use_report *use;  /* only with POLL_PATIENT, and not always */
   const struct reports *reports; /* only with admin_health_explain */
+  unsigned stranded;             /* admin_stranded_count, likewise */
   bool up[MAP_DRIVES_MAX];
   bool whole; /* Every drive in use is up and lacks nothing. */
   struct pool_health pools[MAP_POOLS_MAX];
@@ -36,8 +37,9 @@ typedef void (*admin_health_cb)(struct worker *w, struct http_request *req,
 /* Asks every drive for its state and calls `answer`, or answers 503 itself. */
 void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
                         admin_health_cb answer);
-/* Does so patiently, and asks the hosts for the reports on their drives too. */
-void admin_health_explain(struct worker *w, struct http_request *req, admin_health_cb answer);
+/* Does the same, and asks the hosts for the reports on their drives too. */
+void admin_health_explain(struct worker *w, struct http_request *req, enum state_poll_kind kind,
+                          admin_health_cb answer);
 /* Returns how many drives of the worst partition of a pool take new objects. */
 unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool);
 /* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */

@@ -9,6 +9,8 @@
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
 
+#define APPLY_AGAIN "`kofn cluster show | kofn cluster apply -`"
+
 static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   const struct map_pool *mp = &m->map->pools[pool];
   const struct slot_move *move = placement_move(m->p, pool, part);
@@ -78,8 +80,7 @@ static const char *obstacle_of(const struct moves *m, unsigned d) {
     return "is full";
   if (!m->used[d]) return NULL;
   if (!s && md->gets)
-    return "does not answer, and has yet to get its data; bring it back, or see `kofn drive "
-           "replace`";
+    return "does not answer, and has yet to get its data; bring it back, or see `kofn status`";
   if (!s && !md->slots && md->will_get) return "has not joined; start its host with the new file";
   if (!s) return kept ? "does not answer, and no more data moves without it" : NULL;
   if ((md->gets || md->will_get) && (s->full || s->index_full)) return "is full";
@@ -126,14 +127,13 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
         name, name);
   if (m->p->copies) return NULL; /* The system pool gets its target when it has its N. */
   if (md->kept && m->map->drives[d].removed)
-    return admin_words(
-        "%s is removed, but no move is planned for it; run `kofn cluster apply` again", name);
+    return admin_words("%s is removed, but no move is planned for it; run " APPLY_AGAIN, name);
   if (md->kept && m->p->drives[d].status != PLACED_IN)
     return admin_words(
         "no other drive can take some of the data of %s; add one, or see `kofn drive replace %s`",
         name, name);
   if (!m->used[d] && !m->map->drives[d].removed && state_of(m->c, d))
-    return admin_words("%s holds no data; `kofn cluster apply` gives it its share", name);
+    return admin_words("%s holds no data; " APPLY_AGAIN " gives it its share", name);
   return NULL;
 }
 
@@ -149,7 +149,7 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   const unsigned copies = m->p->n[MAP_POOL_SYSTEM], due = cluster_map_copies_due(m->map);
   if (!m->p->copies && copies < due && object_layer_level(&w->objects) >= LEVEL_HOLDERS)
     json_array_append_new(warnings, admin_words("buckets and users have %u of the %u copies that "
-                                                "the pools call for; run `kofn cluster apply`",
+                                                "the pools call for; run " APPLY_AGAIN,
                                                 copies, due));
   /* The count changes when the tranche is over. */
   const unsigned whole = copies - (m->p->resize == RESIZE_GAIN);

@@ -1,14 +1,12 @@
-/* problem.c: finds the most pressing problem of a cluster, and the one thing to do about it.
+/* problem.c: finds the most pressing problem of a cluster. advice.c has the steps against it.
  *
- * What is down comes first, then lost objects, full drives and missing chunks. The commands `drive
- * destroyed` and `host replace` are named only after an absence of cluster.replace_after. */
-#include "config/base/next_step.h"
+ * What is down comes first, then lost objects, full drives and missing chunks. The command `drive
+ * destroyed` is named only after an absence of cluster.replace_after. */
+#include "server/admin/health/advice.h"
 #include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
 #include "storage/protocol/slots.h"
 
-#define WAIT_WORDS "none is needed; to wait until the cluster is whole, run"
-#define LOST_WORDS "bring it back; if it is lost for good, run"
 #define NAMED_MAX 2 /* hosts and drives in one sentence */
 
 struct scene {
@@ -18,13 +16,19 @@ struct scene {
   const struct cluster_map *map;
 };
 
-/* `action` leads up to the command `next`, which may be NULL. It takes all three. */
-static json_t *problem_of(json_t *problem, json_t *action, json_t *next) {
-  return json_pack("{s:o, s:o, s:o?}", "problem", problem, "action", action, "next", next);
+static json_t *advice_for(const struct scene *s, enum problem problem, unsigned drive) {
+  const bool paused = s->worker->maintenance && runner_bandwidth(s->worker->maintenance) == 0;
+  const bool waits =
+      problem == PROBLEM_DRAINING || problem == PROBLEM_HEALING || problem == PROBLEM_HEAL_BLOCKED;
+  return advice_json(s->worker, s->health, paused && waits ? PROBLEM_HEAL_PAUSED : problem, drive);
 }
 
-static json_t *plain_problem(json_t *problem, const char *action, const char *next) {
-  return problem_of(problem, json_string(action), json_string(next));
+/* Takes ownership of `words`. */
+static json_t *problem_json(const struct scene *s, enum problem problem, unsigned drive,
+                            json_t *words) {
+  json_t *out = advice_for(s, problem, drive);
+  json_object_set_new(out, "problem", words);
+  return out;
 }
 
 /* ---- hosts and drives that are down ---- */
@@ -64,107 +68,78 @@ static bool is_missed(const struct scene *s, unsigned d) {
   return !s->health->up[d] && (s->moves->used[d] || !given_up);
 }
 
-/* What a person has to do for a drive, the most urgent first. */
-enum need {
-  NEED_HOST,
-  NEED_DISK,
-  NEED_CHECK,
-  NEED_LOOK,      /* at its host */
-  NEED_NEW_DISK,  /* for which the order is given */
-  NEED_DIRECTORY, /* with which it joins */
-  NEED_MOVES,     /* it is given up, and only its slots have yet to move */
-  NEED_PATIENCE,
-};
+/* Returns true if the drive is given up, and other drives will take all its slots. */
+static bool is_draining(const struct scene *s, unsigned d) {
+  const struct moves *m = s->moves;
+  if (m->frozen || (m->drives[d].kept && !m->p->copies)) return false;
+  return m->p->drives[d].status == PLACED_DESTROYED ||
+         (s->map->drives[d].removed && !m->drives[d].stuck);
+}
 
-static enum need need_of(const struct scene *s, unsigned d) {
-  static const enum need by_fault[FAULTS] = {
-      [FAULT_NONE] = NEED_LOOK,       [FAULT_MISSING] = NEED_DISK,
-      [FAULT_FAILED] = NEED_CHECK,    [FAULT_HANGS] = NEED_LOOK,
-      [FAULT_BUSY] = NEED_PATIENCE,   [FAULT_JOINING] = NEED_DIRECTORY,
-      [FAULT_SYNCING] = NEED_PATIENCE};
+static enum problem problem_of_disk(const struct scene *s, unsigned d) {
   const struct drive_report *r = &s->health->reports->drives[d];
-  if (s->map->drives[d].removed || s->moves->p->drives[d].status == PLACED_DESTROYED)
-    return NEED_MOVES;
-  if (admin_host_is_down(s->worker, s->health, s->map->drives[d].host)) return NEED_HOST;
-  if (r->heard && r->fault == FAULT_NONE && !admin_drive_suspect(s->worker, d))
-    return NEED_PATIENCE; /* It is back, and this host has yet to hear of it. */
   const struct incarnation t = cluster_incarnation(s->worker->host->cluster, d);
-  const enum need need = by_fault[r->fault];
-  return need <= NEED_CHECK && incarnation_is_ordered(&t) ? NEED_NEW_DISK : need;
+  const unsigned defect = r->fault == FAULT_FAILED ? r->detail.defect : DEFECT_OTHER;
+  if (r->fault == FAULT_JOINING || incarnation_is_ordered(&t))
+    return t.obstacle == OBSTACLE_NOT_MOUNTED ? PROBLEM_NEW_DISK_NOT_MOUNTED
+                                              : PROBLEM_NEW_DISK_NEEDED;
+  if (defect == DEFECT_DENIED) return PROBLEM_ACCESS_DENIED;
+  if (!drive_is_replaceable(s->map, d)) return PROBLEM_NO_REDUNDANCY;
+  if (defect == DEFECT_INDEX_OFFLINE) return PROBLEM_INDEX_OFFLINE;
+  if (defect == DEFECT_NEEDS_REBUILD) return PROBLEM_REBUILD_NEEDED;
+  return r->fault == FAULT_MISSING ? PROBLEM_DISK_MISSING : PROBLEM_DRIVE_FAILED;
 }
 
-static json_t *about_drive(const char *verb, const struct map_drive *drive, const char *option) {
-  return admin_words("kofn drive %s %s%s", verb, shell_word(drive->name).text, option);
-}
-
-/* For a drive that is there, but cannot be filled because too few others are. */
-static json_t *step_for_stranded(const struct scene *s, json_t *problem) {
+/* A drive that is there fills by itself, unless too few others are. No loss is accepted while
+ * another drive may still bring its data. */
+static enum problem problem_of_return(const struct scene *s, unsigned d) {
   const struct state_poll *c = s->health->poll;
-  bool asks = false;
-  for (unsigned d = 0; d < s->map->drive_count; d++) {
-    if (!s->moves->used[d] || state_poll_votes(c, d) || state_poll_written_off(c, d)) continue;
-    if (state_poll_restored(c, d))
-      return problem_of(problem, json_string("if no newer copies are left, run"),
-                        about_drive("check", &s->map->drives[d], " --trust"));
-    if (!state_of(c, d))
-      return plain_problem(problem, "to see what it waits for, run", "kofn cluster status");
-    asks = true;
+  bool restored = false;
+  if (!s->health->stranded || state_poll_votes(c, d) || state_poll_written_off(c, d))
+    return PROBLEM_HEALING;
+  for (unsigned i = 0; i < s->map->drive_count; i++) {
+    if (!s->moves->used[i]) continue;
+    if (!state_of(c, i) && !state_poll_written_off(c, i)) return PROBLEM_HEALING;
+    restored = restored || state_poll_restored(c, i);
   }
-  if (!asks) return plain_problem(problem, WAIT_WORDS, "kofn heal watch");
-  return plain_problem(problem, "too few drives are left; to go on with what they have, run",
-                       "kofn lost accept");
+  if (state_poll_restored(c, d)) return PROBLEM_ONLY_OLD_COPIES;
+  return restored ? PROBLEM_HEALING : PROBLEM_TOO_FEW_DRIVES;
 }
 
-static json_t *step_for_host(const char *host, bool overdue, json_t *problem) {
-  if (overdue)
-    return problem_of(problem, admin_words("bring %s back; if the machine is lost, run", host),
-                      admin_words("kofn host replace %s", host));
-  return problem_of(problem,
-                    admin_words("bring %s back; on that machine, see why it is away with", host),
-                    json_string("systemctl status kofn"));
-}
-
-static json_t *step_for_drive(const struct scene *s, unsigned d, json_t *problem) {
-  const struct map_drive *drive = &s->map->drives[d];
-  const char *host = s->map->hosts[drive->host].id;
-  const enum need need = need_of(s, d);
-  const bool overdue = s->moves->p->drives[d].status == PLACED_OUT;
-  /* The old disk may then have the only copies. */
-  const bool stranded = admin_stranded_count(s->health->poll) > 0;
-  if (need == NEED_HOST && has_other_secret(s->worker, drive->host))
-    return plain_problem(problem, "give every host the same secret, and where it changes run",
-                         "systemctl restart kofn");
-  if (need <= NEED_LOOK && overdue && s->moves->drives[d].stuck && !s->moves->frozen)
-    return problem_of(problem, json_string(LOST_WORDS), about_drive("destroyed", drive, ""));
-  switch (need) {
-    case NEED_HOST:
-      return step_for_host(host, overdue, problem);
-    case NEED_DISK:
-      return problem_of(
-          problem, json_string(stranded ? LOST_WORDS : "put it back, or mount a new disk and run"),
-          about_drive("replace", drive, ""));
-    case NEED_CHECK:
-      return problem_of(problem, json_string("once the cause is mended, run"),
-                        about_drive("check", drive, ""));
-    case NEED_LOOK:
-      return problem_of(problem, admin_words("look for disk errors on %s with", host),
-                        json_string("dmesg"));
-    case NEED_NEW_DISK:
-      if (cluster_incarnation(s->worker->host->cluster, d).obstacle == OBSTACLE_NOT_MOUNTED)
-        return problem_of(problem, json_string("mount its new disk, or do without one with"),
-                          about_drive("replace", drive, " --force"));
-      return problem_of(problem, admin_words("give it an empty directory on %s, and run", host),
-                        json_string("kofn heal watch"));
-    case NEED_DIRECTORY:
-      return problem_of(problem, admin_words("give it an empty directory on %s, and run", host),
-                        json_string("kofn cluster status --wait"));
-    case NEED_MOVES:
-      return plain_problem(problem, "to follow its data to the other drives, run",
-                           "kofn cluster status --wait");
+static enum problem problem_of_fault(const struct scene *s, unsigned d) {
+  const struct drive_report *r = &s->health->reports->drives[d];
+  const unsigned host = s->map->drives[d].host;
+  if (admin_host_is_down(s->worker, s->health, host))
+    return has_other_secret(s->worker, host) ? PROBLEM_SECRET_DIFFERS : PROBLEM_HOST_DOWN;
+  switch (r->fault) {
+    case FAULT_NONE: /* It may be back before this host has heard of that. */
+      return r->heard && !admin_drive_suspect(s->worker, d) ? PROBLEM_HEALING : PROBLEM_DRIVE_HANGS;
+    case FAULT_HANGS:
+      return PROBLEM_DRIVE_HANGS;
+    case FAULT_BUSY:
+      return PROBLEM_HEALING;
+    case FAULT_SYNCING:
+      return problem_of_return(s, d);
     default:
-      return stranded ? step_for_stranded(s, problem)
-                      : plain_problem(problem, WAIT_WORDS, "kofn heal watch");
+      return problem_of_disk(s, d);
   }
+}
+
+/* Only a drive whose data is out of reach is ever called destroyed. */
+static enum problem problem_of_drive(const struct scene *s, unsigned d) {
+  if (is_draining(s, d)) return PROBLEM_DRAINING;
+  const enum problem problem = problem_of_fault(s, d);
+  const bool gone = problem == PROBLEM_HOST_DOWN || problem == PROBLEM_DISK_MISSING ||
+                    problem == PROBLEM_DRIVE_HANGS;
+  const bool overdue = s->moves->p->drives[d].status == PLACED_OUT || s->map->drives[d].removed;
+  return gone && overdue && s->moves->drives[d].stuck && !s->moves->frozen ? PROBLEM_MOVE_BLOCKED
+                                                                           : problem;
+}
+
+json_t *admin_drive_advice(const struct worker *w, const struct health *health,
+                           const struct moves *m, unsigned drive) {
+  const struct scene s = {w, health, m, health->poll->map};
+  return is_missed(&s, drive) ? advice_for(&s, problem_of_drive(&s, drive), drive) : NULL;
 }
 
 struct subject {
@@ -208,28 +183,28 @@ static json_t *down_words(const struct scene *s, unsigned first) {
 }
 
 static json_t *find_down(const struct scene *s) {
-  int first = -1;
-  enum need most = NEED_PATIENCE;
+  unsigned first = 0;
+  enum problem most = PROBLEMS;
   for (unsigned d = 0; d < s->map->drive_count; d++) {
-    if (!is_missed(s, d)) continue;
-    const enum need need = need_of(s, d);
-    if (first >= 0 && need >= most) continue;
-    first = (int)d;
-    most = need;
+    const enum problem problem = is_missed(s, d) ? problem_of_drive(s, d) : PROBLEMS;
+    if (problem >= most) continue;
+    first = d;
+    most = problem;
   }
-  return first < 0 ? NULL : step_for_drive(s, (unsigned)first, down_words(s, (unsigned)first));
+  return most == PROBLEMS ? NULL : problem_json(s, most, first, down_words(s, first));
 }
 
 /* ---- the rest ---- */
 
 static json_t *find_shortage(const struct scene *s) {
-  for (unsigned h = 0; h < s->map->host_count; h++) {
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    const unsigned h = s->map->drives[d].host;
     const unsigned long long limit = s->health->reports->hosts[h].exhausted_fd_limit;
     if (!limit) continue;
-    return plain_problem(
+    return problem_json(
+        s, PROBLEM_FEW_DESCRIPTORS, d,
         admin_words("host %s is short of file descriptors (limit %llu), so requests wait or fail",
-                    s->map->hosts[h].id, limit),
-        "raise its hard limit of open files, or use fewer connections at a time", NULL);
+                    s->map->hosts[h].id, limit));
   }
   return NULL;
 }
@@ -238,9 +213,9 @@ static json_t *find_unreadable(const struct scene *s) {
   unsigned long long count = 0;
   for (unsigned i = 0; i < s->map->pool_count; i++) count += s->health->pools[i].unreadable;
   if (!count) return NULL;
-  return plain_problem(admin_words("%llu %s too few intact chunks", count,
-                                   count == 1 ? "object has" : "objects have"),
-                       "to see which, run", "kofn lost list");
+  return problem_json(s, PROBLEM_OBJECTS_UNREADABLE, 0,
+                      admin_words("%llu %s too few intact chunks", count,
+                                  count == 1 ? "object has" : "objects have"));
 }
 
 static json_t *find_full(const struct scene *s) {
@@ -254,10 +229,10 @@ static json_t *find_full(const struct scene *s) {
     of_index = !state->full;
   }
   if (!count) return NULL;
-  return plain_problem(
+  return problem_json(
+      s, PROBLEM_DRIVE_FULL, 0,
       count > 1 ? admin_words("drive %s and %u more are full", name, count - 1)
-                : admin_words("%sdrive %s is full", of_index ? "the index of " : "", name),
-      "add drives or delete objects; to see what the buckets hold, run", "kofn quota list");
+                : admin_words("%sdrive %s is full", of_index ? "the index of " : "", name));
 }
 
 /* Returns a drive that lacks rows or chunks, or -1. What a move has yet to bring does not count,
@@ -282,22 +257,18 @@ static int drive_that_lacks(const struct scene *s) {
 static json_t *find_lack(const struct scene *s) {
   const int drive = drive_that_lacks(s);
   if (drive < 0) return NULL;
-  json_t *problem = admin_words("drive %s lacks some of its data", s->map->drives[drive].name);
-  if (s->worker->maintenance && runner_bandwidth(s->worker->maintenance) == 0)
-    return plain_problem(problem, "repairs are paused; to go on, run", "kofn heal bandwidth auto");
-  if (s->health->aside)
-    return plain_problem(problem, "some cannot be rebuilt now; to see why, run", "kofn heal list");
-  return plain_problem(problem, WAIT_WORDS, "kofn heal watch");
+  return problem_json(s, s->health->aside ? PROBLEM_HEAL_BLOCKED : PROBLEM_HEALING, (unsigned)drive,
+                      admin_words("drive %s lacks some of its data", s->map->drives[drive].name));
 }
 
 static json_t *find_doubt(const struct scene *s) {
   for (unsigned d = 0; d < s->map->drive_count && !s->moves->running; d++) {
     const struct peer_state *state = state_of(s->health->poll, d);
     if (state && s->moves->used[d] && (state->scrub.flags & SCRUB_OWED))
-      return plain_problem(
+      return problem_json(
+          s, PROBLEM_HEALING, d,
           admin_words("drive %s may lack data, and is being compared with the others",
-                      s->map->drives[d].name),
-          WAIT_WORDS, "kofn heal watch");
+                      s->map->drives[d].name));
   }
   return NULL;
 }

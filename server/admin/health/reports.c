@@ -15,10 +15,13 @@ static void report_read(struct host_report *h) {
   uint16_t drive;
   if (!h->bytes.len || h->bytes.failed) return;
   struct byte_reader reader = byte_reader_of(slice_of(h->bytes.data, h->bytes.len));
-  while (!shortage_report_next(&reader, &h->exhausted_fd_limit) &&
-         drive_report_next(&reader, &drive, &report))
+  while (drive_report_next(&reader, &drive, &report))
     if (drive < r->map->drive_count && r->map->drives[drive].host == h - r->hosts)
       r->drives[drive] = report;
+  h->exhausted_fd_limit = get_u64(&reader);
+  for (struct drive_detail detail; drive_detail_next(&reader, &drive, &detail);)
+    if (drive < r->map->drive_count && r->map->drives[drive].host == h - r->hosts)
+      r->drives[drive].detail = detail;
 }
 
 static void report_heard(void *arg, int err, struct slice reply) {

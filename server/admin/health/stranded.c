@@ -1,4 +1,5 @@
 /* stranded.c: finds the partitions with fewer than R drives, and says what to do about them. */
+#include "config/base/next_step.h"
 #include "server/admin/health/health.h"
 
 unsigned admin_stranded_count(const struct state_poll *c) {
@@ -25,13 +26,15 @@ json_t *admin_stranded_obstacle(const struct state_poll *c) {
     const struct map_drive *drive = &c->map->drives[d];
     if (!is_in_doubt(c, d)) continue;
     if (state_poll_restored(c, d))
-      return admin_words("%s has older data; `kofn drive check %s --trust` lets it serve that",
-                         drive->name, drive->name);
+      return admin_words(
+          "%s has older data; save the objects with kofn rescue as `kofn status` shows, and then "
+          "`kofn drive check %s --trust` lets it serve that",
+          drive->name, shell_word(drive->name).text);
     if (!state_of(c, d))
       return admin_words(
           "%s is away; bring it back, or if it is destroyed, run `kofn drive replace %s` for a new "
-          "disk or `kofn host replace %s` for a new machine",
-          drive->name, drive->name, c->map->hosts[drive->host].id);
+          "disk or `kofn host replace %s` for a new machine. Keep the old disks for kofn rescue",
+          drive->name, shell_word(drive->name).text, c->map->hosts[drive->host].id);
   }
   return NULL;
 }
@@ -51,7 +54,8 @@ json_t *admin_stranded(const struct state_poll *c) {
   json_t *obstacle = admin_stranded_obstacle(c);
   json_t *words = admin_words(
       "some data has too few drives left to fill a new one: %s",
-      obstacle ? json_string_value(obstacle) : "`kofn lost accept` goes on with what is left");
+      obstacle ? json_string_value(obstacle)
+               : "`kofn lost accept` says what to rescue first, and goes on with what is left");
   json_decref(obstacle);
   return words;
 }

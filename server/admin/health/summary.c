@@ -49,7 +49,9 @@ json_t *admin_summary(const struct worker *w, const struct health *health, const
                         : s.writes.drives < 0 ? "read-only"
                         : out                 ? "degraded"
                                               : "healthy";
-  if (!out) out = json_pack("{s:n, s:n, s:n}", "problem", "action", "next");
+  if (!out)
+    out = json_pack("{s:n, s:n, s:n, s:n, s:n, s:[]}", "problem", "code", "risk", "action", "next",
+                    "steps");
   json_object_set_new(out, "verdict", json_string(verdict));
   json_object_set_new(out, "hosts_may_fail", json_integer(s.reads.hosts));
   json_object_set_new(out, "drives_may_fail", json_integer(MAX(s.reads.drives, 0)));

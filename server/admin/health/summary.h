@@ -1,5 +1,5 @@
 /* summary.h: the cluster at one glance: a verdict, what may still fail, the most pressing problem
- * and the one command to type next. Everything here needs a health that has its reports. */
+ * and the steps against it. Everything here needs a health that has its reports. */
 #ifndef KOFN_SERVER_ADMIN_HEALTH_SUMMARY_H
 #define KOFN_SERVER_ADMIN_HEALTH_SUMMARY_H
 
@@ -13,8 +13,11 @@ json_t *admin_summary(const struct worker *w, const struct health *health, const
 
 /* ---- problem.c ---- */
 
-/* Returns the problem, action and next of the summary, or NULL if nothing is wrong. */
+/* Returns the problem and its advice (advice.h), or NULL if nothing is wrong. */
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m);
+/* Returns the advice for one drive, or NULL unless it is down and the cluster needs it. */
+json_t *admin_drive_advice(const struct worker *w, const struct health *health,
+                           const struct moves *m, unsigned drive);
 /* Returns whether a host is out of reach, or has stopped answering with all its drives. */
 bool admin_host_is_down(const struct worker *w, const struct health *health, unsigned host);
 /* Says in a few words why a drive is down. */

@@ -25,15 +25,25 @@ function titleOf(status) {
   return least('more_losses_reads') ? say.whole : say.bare;
 }
 
+// The server puts commands between backticks.
+const withCommands = text => text.split('`').map((part, i) => i % 2 ? h('code', part) : part);
+
+function adviceLines(tag, { risk, steps }) {
+  const lead = (step, i) => i === 0 ? say.action : step.alternative ? say.otherwise : say.nextStep;
+  return [risk && h(tag, h('strong', sentence(risk))),
+    ...steps.map((step, i) =>
+      h(tag, withCommands(lead(step, i)(step.action)), step.next && [' ', h('code', step.next)]))];
+}
+
 // The colour is that of the server's verdict, so work that was asked for is no trouble.
 function verdict(status) {
-  const { problem, action, next } = status.summary;
+  const { problem } = status.summary;
   const tone = toneOf(status.summary);
   const spare = Math.min(...status.pools.map(pool => pool.more_losses_reads));
   return h(`div.verdict.${tone}`, icon(tone === 'good' ? 'good' : 'warn'),
     h('div', h('h2', titleOf(status)), problem && h('p', sentence(problem)),
       h('p', spare >= 0 && say.survives(spare), status.drives_share_disk && ` ${say.sharedDisk}`),
-      action && h('p', say.action(action), next && [' ', h('code', next)])));
+      adviceLines('p', status.summary)));
 }
 
 // An operator who may not read the metrics sees the page without plots.
@@ -92,7 +102,8 @@ function driveRow(drive) {
   return h('div.drive', { role: 'group', 'aria-label': name },
     h('div.heading', h('span', { title: drive.path }, name), driveBadge(drive)),
     drive.up && total > 0 && [progress(say.used, total - free, total), h('small', say.free(bytes(free), bytes(total)))],
-    [drive.trouble, drive.filesystem_warning].map(text => text && h('small', text)));
+    [drive.trouble && drive.reason, drive.filesystem_warning].map(text => text && h('small', withCommands(text))),
+    drive.trouble && drive.advice && adviceLines('small', drive.advice));
 }
 
 function hostCard(host) {

@@ -419,6 +419,8 @@ export const words = {
     unreadable: 'Some objects may not be readable',
     unwritable: 'Some writes are refused',
     action: text => `What to do: ${text}`,
+    nextStep: text => `Then ${text}`,
+    otherwise: text => `Or ${text}`,
     survives: n => n
       ? `Every object survives the loss of ${count(n, 'more drive')}.`
       : 'The loss of one more drive could make objects unreadable.',

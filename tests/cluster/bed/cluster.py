@@ -118,6 +118,8 @@ class Host:
 
     def start(self, extra_env: dict[str, str] | None = None) -> Self:
         env = {k: v for k, v in os.environ.items() if not k.startswith("KOFN_") or k.startswith("KOFN_TEST_")}
+        for name in ("container", "KUBERNETES_SERVICE_HOST"):  # The advice must not depend on where the tests run.
+            env.pop(name, None)
         env.update(extra_env or {})
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.prefix, *self.command], stdin=subprocess.DEVNULL, stdout=log,

@@ -1,6 +1,7 @@
 """Every refusal ends with what to type next, and every command of kofn that a message names exists."""
 import functools
 import json
+import os
 import pathlib
 import re
 import shlex
@@ -124,7 +125,8 @@ def stopped(c):
     leads_to("lsblk -f", *start)
     for drive in (first, second, third):
         drive.rename(drive.with_suffix(".old"))
-    leads_to(["mkdir", "-p", first], *start, KOFN_SERVER_STATE_DIR=c.dir / "fourth")
+    make = ["install", "-d", "-o", os.geteuid(), "-g", os.getegid(), "-m", 750] if os.geteuid() else ["mkdir", "-p"]
+    leads_to([*make, first], *start, KOFN_SERVER_STATE_DIR=c.dir / "fourth")
     (first / "photos").mkdir(parents=True)
     leads_to(["ls", "-A", first], *start, KOFN_SERVER_STATE_DIR=c.dir / "fourth")
 
