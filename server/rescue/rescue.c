@@ -127,9 +127,11 @@ static int leftover_write(struct rescue *r, const struct id128 *data_id) {
   return err < 0 ? err : report_add(&r->report, &line);
 }
 
+/* An empty index beside chunks is one that a host has made in the place of a lost one. */
 static bool any_index_intact(const struct rescue *r) {
-  for (unsigned i = 0; i < r->drives.count; i++)
-    if (r->drives.all[i].index_err == 0 && !r->drives.all[i].index.damaged) return true;
+  for (const struct rescue_drive *d = r->drives.all; d < r->drives.all + r->drives.count; d++)
+    if (d->index_err == 0 && !d->index.damaged && (d->has_rows || !r->inventory.file_count))
+      return true;
   return false;
 }
 

@@ -43,6 +43,15 @@ static struct id128 cluster_of(int dir_fd) {
   return strcmp(crc, text + len) == 0 && hex_decode(hex, id.bytes, sizeof id) == 0 ? id : none;
 }
 
+static bool has_rows(struct index_file *index) {
+  struct index_cursor cursor = {0};
+  struct index_entry entry;
+  index_seek(&cursor, index, INDEX_ROWS, SLICE_LIT(""));
+  const bool found = index_next(&cursor, &entry);
+  index_cursor_close(&cursor);
+  return found;
+}
+
 static int open_one(struct rescue_drive *d, const char *path, struct drive_error *e) {
   *d = (struct rescue_drive){.path = path, .lock_fd = -1, .index.fd = -1};
   d->dir_fd = open(path, READ_ONLY | O_DIRECTORY);
@@ -61,6 +70,7 @@ static int open_one(struct rescue_drive *d, const char *path, struct drive_error
     return refuse(e, path, err_words(d->index_err), "");
   if (fd < 0 && faccessat(d->dir_fd, "data", F_OK, 0) != 0)
     return refuse(e, path, "not a drive: it has neither index/data.mdb nor data/", "");
+  d->has_rows = d->index_err == 0 && has_rows(&d->index);
   return 0;
 }
 

@@ -14,6 +14,7 @@ struct rescue_drive {
   struct id128 cluster; /* zero if drive.id is lost or damaged */
   struct index_file index;
   int index_err;                     /* why there is no index, or 0 */
+  bool has_rows;
   struct index_cursor inline_cursor; /* keeps its pages from one blob to the next */
   unsigned unlisted_dirs;            /* chunk directories that could not be read to the end */
   uint64_t damaged_chunks;

@@ -163,7 +163,7 @@ static bool rescue_arguments(const struct worker *w, const struct health *health
   return !platform_is_container() && t->text[0] && strlen(t->text) + 1 < sizeof t->text;
 }
 
-/* Without --leftovers, the rescue would believe a new, empty index. */
+/* Without --leftovers, one intact index would hide the objects that only lost ones named. */
 static void set_rescue(json_t *variables, const struct worker *w, const struct health *health) {
   struct next_text arguments = {""};
   if (rescue_arguments(w, health, &arguments)) {
