@@ -1,7 +1,7 @@
 """typist.py: an operator who reads `kofn status` and types its commands as they are printed.
 
 If the test runs as root, the hosts run as another user, so every disk that the test mounts has the wrong owner.
-A real shell runs the commands. Only systemctl, kubectl, docker-compose and dmesg are played by this module."""
+A real shell runs the commands. This module stands in for systemctl, kubectl, Docker and dmesg."""
 import contextlib
 import os
 import re
@@ -79,11 +79,14 @@ class Typist:
     def type(self, command, host=None):
         """Types a command, with the admin address as the status's note asks, and answers yes. Returns its output."""
         print("$", command)
-        if self.manage(command, host or self.asked):
+        host = host or self.asked
+        if self.manage(command, host):
             return ""
         if "container" in self.env:
-            entry = rf"(kubectl exec -i {self.asked.id} -n shop --|docker-compose exec -T {self.asked.id}) (kofn .*)"
-            command = re.fullmatch(entry, command)[2]
+            entries = (f"kubectl exec -i {self.asked.id} -n shop -- ", f"docker-compose exec -T {self.asked.id} ",
+                       f"c=$(docker-compose ps -aq {host.id}); docker run --rm --user 0 --volumes-from $c "
+                       "--entrypoint env $(docker inspect -f {{.Image}} $c) ")
+            command, = (command.removeprefix(entry) for entry in entries if command.startswith(entry))
         assert command.split()[0] in ("kofn", "install", "chown"), command
         rescues = command.startswith("kofn rescue")
         address = "" if rescues else self.asked.admin.removeprefix("http://")

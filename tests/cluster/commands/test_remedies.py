@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from cluster import SOURCE
+from cluster import SOURCE, free_ports
 from heal_bed import FILE, FILES_ONLY, chunks_of, command, flip, whole
 from plan_bed import apply, file_of
 from program import kofn
@@ -70,7 +70,7 @@ def stopped(t, *hosts):
 
 # ---- hosts ----
 
-def hosts_return(t):
+def supervise(t):
     host = t.c.hosts[2]
     host.kill()
     t.follow("host_down", host=host)
@@ -78,24 +78,29 @@ def hosts_return(t):
     host.kill()
     t.start(host, KOFN_CLUSTER_SECRET="not the secret of this cluster")
     t.follow("secret_differs", host=host)
-
-
-test_service = case("host_down", "secret_differs")(hosts_return)
-test_compose = case("host_down", "secret_differs", env={"container": "compose"})(hosts_return)
-
-
-@case("host_down", "secret_differs", "disk_missing", env=POD)
-def test_pod(t):
-    hosts_return(t)
     t.is_healthy()
-    host = t.c.hosts[1]
     pull(host.drives[0])
     t.follow("disk_missing", host=host, by_hand={"mount a new disk": host.drives[0].mkdir})
-    t.is_healthy()
-    with stopped(t, host):  # A failed probe puts this into the pod's events.
-        for env, advice in ((POD, "`kubectl logs --tail 20 n2 -n shop`"), ({"container": "oci"}, "`docker logs ")):
-            said = kofn(host, "ready", "read", env={**env, "KOFN_SERVER_HOST": "n2"}, ends=1)
-            assert advice in said and "systemctl" not in said, said
+
+
+test_service = case("host_down", "secret_differs", "disk_missing")(supervise)
+test_compose = case("host_down", "secret_differs", "disk_missing", env={"container": "compose"})(supervise)
+test_pod = case("host_down", "secret_differs", "disk_missing", env=POD)(supervise)
+
+
+@pytest.mark.unshare("--mount")
+def test_failed_probe(work):
+    """A pod's events and a container's health log show this message"""
+    if not os.path.isfile("/etc/hostname") or os.path.islink("/etc/hostname"):
+        pytest.skip("this machine has no file /etc/hostname")
+    hostname = work / ("0123456789abcdef" * 4) / "hostname"
+    hostname.parent.mkdir()
+    hostname.touch()
+    subprocess.run(["mount", "--bind", hostname, "/etc/hostname"], check=True)
+    for env, advice in (({**POD, "KOFN_SERVER_HOST": "n2"}, "`kubectl logs --tail 20 n2 -n shop`"),
+                        ({"container": "oci"}, "`docker logs --tail 20 0123456789ab`")):
+        said = kofn("ready", "read", f"127.0.0.1:{free_ports(1)[0]}", env=env, ends=1)
+        assert advice in said and "systemctl" not in said, said
 
 
 @case(("host_down", 1))
@@ -257,6 +262,8 @@ def test_the_only_ssd(t):
     for name in ("n1/d2", "n1/d3"):
         t.follow("index_offline", words=f"check {name}", skip=2)
     says_what_it_erases(t)
+    with stopped(t, t.asked):
+        assert "leftovers rebuilt: 4" in kofn("rescue", *t.asked.drives, "--to", t.c.dir / "plain", ends=1)
     shutil.rmtree(t.c.dir / "rescued")  # No step so far has erased anything.
     t.follow("too_few_drives")
     t.has_rescued()
