@@ -334,10 +334,11 @@ static void place_units(struct chunk_call *call) {
 }
 
 /* Returns true if the request has timed out, or if its drive is stuck and already holds its share
- * of the memory. */
+ * of the memory. During a pause the request waits, because a refusal costs a PUT its chunk. */
 static bool waits_in_vain(const struct chunk_call *call) {
   const struct chunk_server *s = call->conn->server;
-  if (s->local[call->drive]->suspect && s->drive_bytes[call->drive] >= CHUNK_SERVER_STUCK_BYTES)
+  if (peer_pause_is_over(s->local[call->drive], uv_now(s->loop)) &&
+      s->drive_bytes[call->drive] >= CHUNK_SERVER_STUCK_BYTES)
     return true;
   return uv_now(s->loop) - call->call.started_ms >= call->call.req.timeout_ms;
 }

@@ -125,10 +125,14 @@ static void op_withdraw(struct local_op *op, int err) {
 
 static void watch_look(struct peer_local *p) {
   const struct stall stall = p->lanes ? lanes_stall(p->lanes) : (struct stall){0};
-  const bool silent =
-      !list_empty(&p->outstanding) && local_now_ms(p) >= silent_since_ms(p) + SUSPECT_AFTER_MS;
+  const uint64_t now = local_now_ms(p);
+  uint64_t since = now - MIN((uint64_t)stall.stalled_ms, now);
+  if (!list_empty(&p->outstanding)) since = MIN(since, silent_since_ms(p));
   p->hangs = stall.hangs;
-  peer_set_suspect(&p->peer, silent || stall.hangs || stall.stalled_ms >= SUSPECT_AFTER_MS);
+  if (stall.hangs || now - since >= SUSPECT_AFTER_MS)
+    peer_suspect_since(&p->peer, since);
+  else
+    peer_set_suspect(&p->peer, false);
   peer_local_refresh(&p->peer, p->lanes);
 }
 

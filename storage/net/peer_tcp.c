@@ -272,18 +272,42 @@ static void waiting_end(struct peer_call *call, int err) {
   call_finish(drive_peer_of(call->peer)->host, call, err);
 }
 
+static void orphan_written(struct stream_tx *tx, int err) {
+  struct flight *f = container_of(tx, struct flight, tx);
+  free(f->bytes);
+  free(f);
+}
+
+/* Ends the call of an abandoned flight whose frame is still queued but borrows no units. */
+static void flight_orphan(struct flight *f) {
+  list_remove(&f->link);
+  f->tx.done = orphan_written;
+  call_finish(f->host, f->call, f->err);
+}
+
+/* Only a reset frees the units of a write that the kernel does not take. It also ends the stages of
+ * all PUTs at that host, so a host that may only be pausing is spared while buffers are left. */
+static bool flight_is_stuck(const struct flight *f) {
+  const struct peer_host *h = f->host;
+  const struct peer *peer = f->call->peer;
+  struct env *env = env_uv_env(h->env);
+  if (f->on != h->stream || !peer->suspect) return false;
+  if (uv_now(h->loop) - h->stream->last_rx_ms < PEER_STUCK_MS) return false;
+  return peer_pause_is_over(peer, env_now_ms(env)) || env_buf_spare(env) == 0;
+}
+
 static void tcp_cancel(struct peer *peer, struct peer_call *call) {
   if (call->state == CALL_WAITING) waiting_end(call, ERR_CANCELLED);
   if (call->state != CALL_FLYING) return;
   struct flight *f = call->priv[0];
   if (f->ended) return;
   struct peer_host *h = f->host;
-  bool stuck = f->writing && f->on == h->stream && peer->suspect &&
-               uv_now(h->loop) - h->stream->last_rx_ms >= PEER_STUCK_MS;
   flight_abandon(f, ERR_CANCELLED);
-  /* The kernel accepts no more bytes, so the write would hold the call's buffers until the
-   * deadline. */
-  if (stuck && peer_host_connected(h)) link_drop(h, "it has stopped reading");
+  if (call->state != CALL_FLYING) return; /* Its frame was written. */
+  if (frame_request_bulk(&call->req) == 0)
+    flight_orphan(f);
+  else if (peer_host_connected(h) && flight_is_stuck(f))
+    link_drop(h, "it has stopped reading");
 }
 
 static const struct peer_ops tcp_ops = {tcp_send, tcp_cancel};
@@ -303,7 +327,7 @@ void waiting_release(struct peer_host *h) {
 void waiting_tick(struct peer_host *h, uint64_t now) {
   list_foreach_safe(l, &h->waiting) {
     struct peer_call *call = container_of(l, struct peer_call, link);
-    if (now - call->started_ms >= PEER_SUSPECT_MS) peer_set_suspect(call->peer, true);
+    if (now - call->started_ms >= PEER_SUSPECT_MS) peer_suspect_since(call->peer, call->started_ms);
     if (!call->peer->up)
       waiting_end(call, ERR_PEER_DOWN);
     else if (now - call->started_ms >= call->req.timeout_ms)

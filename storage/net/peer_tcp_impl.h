@@ -11,7 +11,7 @@
 #define PEER_TICK_BUSY_MS 25
 #define PEER_TICK_IDLE_MS 1000
 #define PEER_SUSPECT_MS 1000
-#define PEER_STUCK_MS 750 /* after this silence, cancelling a write drops the connection */
+#define PEER_STUCK_MS 750 /* after this silence, cancelling a write may drop the connection */
 /* A shorter silence never resets a connection, however short the deadlines are. */
 #define PEER_SILENCE_MS_MIN 1000
 #define PEER_PING_MS 2000     /* PING interval of an idle connection */

@@ -142,13 +142,13 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   if (from->level >= LEVEL_REPAIR) free(TAKE(h->hello)); /* drives_differ was its last user. */
 }
 
-static void suspect_if_silent(struct drive_peer *d, uint64_t silent_ms) {
-  if (silent_ms >= PEER_SUSPECT_MS + peer_ramp_ms(&d->peer)) peer_set_suspect(&d->peer, true);
+static void suspect_if_silent(struct drive_peer *d, uint64_t since, uint64_t now) {
+  if (now - since >= PEER_SUSPECT_MS + peer_ramp_ms(&d->peer)) peer_suspect_since(&d->peer, since);
 }
 
 static void suspect_if_overdue(const struct flight *f, uint64_t now) {
   struct drive_peer *d = drive_peer_of(f->call->peer);
-  suspect_if_silent(d, now - MAX(f->started_ms, d->answered_ms));
+  suspect_if_silent(d, MAX(f->started_ms, d->answered_ms), now);
 }
 
 /* Callers cancel their calls to a suspect drive, so its answers alone might never clear it. */
@@ -157,7 +157,10 @@ void link_take_suspects(struct peer_host *h, struct hello *pong) {
     struct peer *peer = &h->drives[i]->peer;
     const struct hello_drive *d = hello_drive_find(pong, peer->drive);
     h->drives[i]->stalls = d && d->suspect;
-    peer_set_suspect(peer, h->drives[i]->stalls);
+    if (h->drives[i]->stalls)
+      peer_suspect_since(peer, uv_now(h->loop) - PEER_SUSPECT_MS);
+    else
+      peer_set_suspect(peer, false);
   }
   list_foreach(l, &h->flights) {
     const struct flight *f = container_of(l, struct flight, link);
@@ -357,7 +360,7 @@ static void tick_latency(const struct flight *f, uint64_t now) {
  * discover the silence by waiting. */
 static void tick_silence(struct peer_host *h, uint64_t now) {
   for (unsigned i = 0; h->ping_out && i < h->drive_count; i++)
-    suspect_if_silent(h->drives[i], now - MAX(h->active_ms, h->ping_ms));
+    suspect_if_silent(h->drives[i], MAX(h->active_ms, h->ping_ms), now);
 }
 
 /* Ends late calls and marks silent drives. Returns true if the whole host has been silent for as

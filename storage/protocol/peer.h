@@ -7,7 +7,7 @@
  * the caller calls peer_call_release once it no longer needs reply.body. Every call has a deadline
  * (req.timeout_ms) that the peer enforces: ERR_TIMEOUT. peer_cancel may be called any time before
  * `done`, any number of times: `done` still runs, soon, with the result or ERR_CANCELLED; only then
- * are the buffers free. */
+ * are the buffers free. Units that a paused host does not read can delay it until the deadline. */
 #ifndef KOFN_STORAGE_PROTOCOL_PEER_H
 #define KOFN_STORAGE_PROTOCOL_PEER_H
 
@@ -24,6 +24,7 @@
 #define PEER_LATENCY_HALF_MS 2000
 #define PEER_RAMP_ROUND_TRIPS 8 /* TCP's slow start needs seven for a MiB, and the answer one. */
 #define PEER_RAMP_MS_MAX 3000
+#define PEER_PAUSE_MS 4000 /* Long PUTs wait out a silence of up to this length. */
 
 struct peer;
 
@@ -60,6 +61,10 @@ struct peer {
    * works on them. */
   unsigned lag_ops;
   size_t lag_bytes;
+  uint64_t silent_ms; /* env_now_ms at which a suspect drive fell silent */
+  /* The token bucket of object/put/pause.c: the end of the wait that is paid for, and the time at
+   * which the bucket is full again. */
+  uint64_t wait_paid_ms, wait_refilled_ms;
 };
 
 /* Only the peer's own loop sets these, but the admin page reads them from another. */
@@ -71,9 +76,19 @@ static inline void peer_set_suspect(struct peer *peer, bool suspect) {
   __atomic_store_n(&peer->suspect, suspect, __ATOMIC_RELAXED);
 }
 
+static inline void peer_suspect_since(struct peer *peer, uint64_t silent_ms) {
+  if (!peer->suspect) peer->silent_ms = silent_ms;
+  peer_set_suspect(peer, true);
+}
+
 /* Returns how much longer a drive may be silent only because it is far away. */
 static inline uint64_t peer_ramp_ms(const struct peer *peer) {
   return MIN((uint64_t)peer->round_trip_ms * PEER_RAMP_ROUND_TRIPS, (uint64_t)PEER_RAMP_MS_MAX);
+}
+
+/* Returns whether the drive has been silent for too long to count as only pausing. */
+static inline bool peer_pause_is_over(const struct peer *peer, uint64_t now_ms) {
+  return peer->suspect && now_ms >= peer->silent_ms + PEER_PAUSE_MS + peer_ramp_ms(peer);
 }
 
 /* Never fails synchronously: errors come through `done`. */

@@ -190,6 +190,7 @@ static void put_body_took(struct object_put *put, size_t n) {
     put->shape.appended = ended && object_is_appended(put->o, &g);
     put->shape.is_inline = put->shape.appended || (ended && object_is_inline(put->o, &g));
     put->shape.decided = true;
+    put_lag_leave_out(put);
   }
   if (n == 0) {
     w->state = WINDOW_FREE;

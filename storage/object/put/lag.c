@@ -13,17 +13,18 @@ bool put_has_spare(const struct object_put *put) {
   return put->args.kind == ROW_TOMB || object_layer_has_spare(put->o, &put->place, put->place.w);
 }
 
-/* A STAGE to a suspect drive is cancelled. An ACCEPT is not, so the bodies for its segments would
- * take all buffers. A body of unknown length may turn out to be one of those. */
+/* Calls to a suspect drive hold their buffers, even cancelled ones, and would soon hold them all. A
+ * PUT that waits for the drive leaves no calls behind. */
 static bool put_lag_is_too_much(const struct object_put *put, const struct peer *peer) {
-  if (peer->suspect && peer->lag_bytes && (put->shape.appended || !put->shape.decided)) return true;
+  if (put_pause_allowed(put, peer)) return false;
+  if (peer->suspect && peer->lag_bytes && (put->shape.appended || !put->shape.is_inline))
+    return true;
   return (peer->lag_ops >= OBJECT_LAG_OPS_MAX || peer->lag_bytes >= OBJECT_LAG_BYTES_MAX) &&
-         put_has_spare(put);
+         (peer->suspect || put_has_spare(put));
 }
 
 void put_lag_leave_out(struct object_put *put) {
-  uint32_t able = 0;
-  for (unsigned i = 0; i < put->place.n; i++) able |= (uint32_t)put->place.peers[i]->up << i;
+  uint32_t able = key_place_awake(&put->place);
   if (put->args.kind != ROW_TOMB) able &= ~put_full_slots(put);
   slots_foreach(i, put->live) {
     const struct peer *peer = put->place.peers[i];
@@ -41,7 +42,7 @@ static uint32_t put_lags(const struct object_put *put) {
 }
 
 void put_lag_update(struct object_put *put) {
-  uint32_t lags = put_lags(put);
+  uint32_t lags = put_lags(put) | put->stage.abandoned;
   uint32_t changed = lags ^ put->lag.slots;
   if (!put->lag.slots) {
     put->lag.bytes = put_stage_bytes(put);

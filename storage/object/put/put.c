@@ -185,7 +185,7 @@ static void put_body_begin(struct object_put *put) {
     return;
   }
   put_body_shape(put);
-  put_lag_leave_out(put);
+  if (put->shape.decided) put_lag_leave_out(put);
   if (put->args.body && put->args.want_body) put->args.want_body(put->args.arg);
 }
 

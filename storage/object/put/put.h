@@ -6,6 +6,7 @@
  *   code.c       a window -> units: encode, CRCs, chunk digests (CPU work)
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
+ *   pause.c      the longer wait of a long PUT for a drive that pauses
  *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
  *   foreign.c    what is different for a version of another store
@@ -38,6 +39,7 @@
 
 #define PUT_WINDOW_DATA_BYTES (1u << 20)
 #define PUT_WINDOWS 2
+#define PUT_LONG_BYTES (4u << 20)
 #define PUT_ACCEPT_ROUNDS 3 /* with nothing accepted anywhere */
 #define PUT_RECOVER_ROUNDS 3
 #define PUT_FULL_BELIEVED_MS 1000 /* then a PUT tries a full drive again */
@@ -371,7 +373,7 @@ _must_check_ int put_code_end(struct object_put *put);
 void put_code_abort(struct object_put *put);
 
 /* lag.c */
-/* Leaves out drives that lag, as far as W allows. */
+/* Leaves out drives that lag, as far as W allows. It runs when the shape is decided. */
 void put_lag_leave_out(struct object_put *put);
 /* Updates each peer's count of the operations and bytes that it lags behind. */
 void put_lag_update(struct object_put *put);
@@ -394,6 +396,13 @@ static inline uint32_t put_trailing(const struct object_put *put) {
 static inline uint32_t put_unanswered(const struct object_put *put) {
   return (put->accept.round.pending & ~put->accept.round.acked) | put_trailing(put);
 }
+
+/* pause.c */
+/* Returns whether the PUT is long, and would now wait for this drive if it were late. */
+bool put_pause_allowed(const struct object_put *put, const struct peer *peer);
+/* Returns true, and arms the timer, while the PUT waits for one of the `late` slots. It must
+ * follow put_wait_w. */
+bool put_pause_wait(struct object_put *put, uint32_t late);
 
 /* stage.c */
 _must_check_ int put_stage_start(struct object_put *put, struct put_window *w);

@@ -3,7 +3,8 @@
  * A slot leaves the PUT when its STAGE fails, or when W others have acked the window and it is
  * suspect or silent for put_wait_longest. The PUT drops its chunk once the call has ended. It does
  * not wait for that, because a local disk that hangs gives no buffer back. With the last window, a
- * slot that is only late trails behind, and its ACCEPT follows its STAGE. */
+ * slot that is only late trails behind, and its ACCEPT follows its STAGE. A long PUT first waits
+ * for as long as pause.c allows. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -200,6 +201,7 @@ static bool put_stage_without(struct object_put *put, struct put_send *send, uin
   if (!send->waits) put->wait = (struct put_wait){.began_ms = send->sent_ms};
   send->waits = true;
   put_wait_w(put);
+  if (put_pause_wait(put, late)) return false;
   slots_foreach(i, late) {
     if (put->place.peers[i]->suspect) put_stage_cut(put, 1u << i);
   }

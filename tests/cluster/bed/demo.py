@@ -153,7 +153,7 @@ def run(cluster: Cluster, work: pathlib.Path) -> None:
         seconds = put(cluster, hosts[i % len(hosts)], key, path)
         say(f"   {path.stat().st_size:>11} bytes  {key!r} through {hosts[i % len(hosts)].id} ({seconds:.2f} s)")
 
-    cluster.wait_whole()  # A PUT does not wait for a slow drive, and the next steps need every chunk.
+    cluster.wait_whole()  # A small PUT's last chunk may follow its 200, and the next steps need every chunk.
 
     say("\n3. Where the chunks of the 64 MiB object lie")
     say(kofn(hosts[0], "where", BUCKET, "64 MiB.bin").stdout.rstrip())

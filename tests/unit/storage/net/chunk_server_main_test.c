@@ -342,6 +342,25 @@ static void test_memory_is_bounded(struct toy_host *n) {
   raw_close(&other);
 }
 
+static void test_pausing_drive(void) {
+  TEST("a silent drive is held to its share of the memory only when its pause is over");
+  static struct toy_host n = {.suspect[2] = true};
+  toy_host_start(&n, 1, NULL);
+  struct raw r = shaken(&n);
+  struct sender half = {&r, CHUNK_SERVER_BUFFER_BYTES / PEER_UNIT_BYTES_MAX / 2}, one = {&r, 1};
+  uint32_t stream;
+  toy_hold(&n.toys[2], true);
+  send_stages(&half);
+  CHECK(toy_wait(&n.toys[2].counts.in_flight, half.count));
+  idle_clock_sleep(PEER_PAUSE_MS + 100);
+  send_stages(&one);
+  CHECK(reply_err(&r, &stream) == ERR_TIMEOUT);
+  toy_hold(&n.toys[2], false);
+  for (unsigned i = 0; i < half.count; i++) CHECK(reply_err(&r, &stream) == 0);
+  raw_close(&r);
+  toy_host_stop(&n);
+}
+
 static void test_calls_are_bounded(struct toy_host *n) {
   TEST("a connection has a bounded number of calls in flight");
   struct toy *toy = &n->toys[2];
@@ -556,6 +575,7 @@ int main(void) {
   test_strangers_are_bounded(&n);
   test_a_peer_that_does_not_read(&n);
   toy_host_stop(&n);
+  test_pausing_drive();
   test_stop_finishes_calls();
   test_bootstrap_serves_controls_only();
   test_listen();

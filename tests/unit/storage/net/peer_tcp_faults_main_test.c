@@ -253,13 +253,23 @@ static void test_stuck_cancel(void) {
   struct peer *peer = peer_host_drive(c.host, 2);
   for (uint64_t end = uv_hrtime() + WAIT_NS; !peer->suspect; client_turn(&c))
     CHECK(uv_hrtime() < end);
+  /* While the host may only be pausing, no cancel ends the other calls. */
+  static struct asked read;
+  struct peer_request read_req = read_of("key", 600000);
+  ask(&c, &read, 2, &read_req);
+  peer_cancel(&read.call);
+  peer_cancel(&a[CALLS - 2].call);
+  run_until(&c, &read.done);
+  CHECK(read.call.reply.err == ERR_CANCELLED && !a[CALLS - 2].done);
+  run_for(&c, PEER_PAUSE_MS);
   CHECK(peer_host_connected(c.host) && !a[CALLS - 1].done);
   peer_cancel(&a[CALLS - 1].call);
   CHECK(!a[CALLS - 1].done); /* never inside the cancel */
+  CHECK(!peer_host_connected(c.host));
   for (unsigned i = 0; i < CALLS; i++) run_until(&c, &a[i].done);
   for (unsigned i = 0; i < CALLS; i++) {
     CHECK(a[i].done_count == 1);
-    CHECK(a[i].call.reply.err == (i == CALLS - 1 ? ERR_CANCELLED : ERR_PEER_DOWN));
+    CHECK(a[i].call.reply.err == (i >= CALLS - 2 ? ERR_CANCELLED : ERR_PEER_DOWN));
     units_free(&a[i].call.req);
   }
   CHECK(!peer->up);

@@ -180,7 +180,7 @@ static void *toy_host_main(void *arg) {
     struct toy *t = &n->toys[i];
     t->env = env_uv_env(n->env);
     t->peer = (struct peer){.ops = &toy_ops, .drive = (uint16_t)i, .local = true, .up = true};
-    t->peer.suspect = n->suspect[i];
+    if (n->suspect[i]) peer_suspect_since(&t->peer, env_now_ms(t->env));
     t->timer.fire = toy_turn;
     list_init(&t->calls);
     list_init(&t->chunks);

@@ -156,6 +156,10 @@ static void flight_arrive(struct fake_event *e) {
   struct fake_peer *p = f->peer;
   flight_check(f);
   if (p->silent) return;
+  if (p->bed->now_ms < p->paused_until_ms) {
+    fake_event_start(p->bed, e, p->paused_until_ms - p->bed->now_ms, flight_arrive);
+    return;
+  }
   flight_execute(f);
   if (p->mute || f->answer.armed) return; /* armed: on_request took the drive down */
   fake_event_start(p->bed, &f->answer, half_delay(p), flight_answer);
@@ -163,12 +167,13 @@ static void flight_arrive(struct fake_event *e) {
 
 static void flight_deadline(struct fake_event *e) {
   struct fake_flight *f = container_of(e, struct fake_flight, deadline);
-  f->peer->peer.suspect = true;
+  peer_suspect_since(&f->peer->peer, f->call->started_ms);
   flight_end(f, ERR_TIMEOUT);
 }
 
 static void flight_suspect(struct fake_event *e) {
-  container_of(e, struct fake_flight, suspect)->peer->peer.suspect = true;
+  struct fake_flight *f = container_of(e, struct fake_flight, suspect);
+  peer_suspect_since(&f->peer->peer, f->call->started_ms);
 }
 
 static void flight_down(struct fake_event *e) {

@@ -49,6 +49,8 @@ struct fake_peer {
   bool hangs;         /* ignores cancels, as a lane does that has begun the call */
   uint64_t delay_ms;  /* there and back; 1 */
   uint64_t jitter_ms; /* plus 0..jitter by the bed's randomness */
+  /* Requests that arrive earlier wait until then. */
+  uint64_t paused_until_ms;
   struct fake_fault faults[FAKE_FAULTS_MAX];
   unsigned fetch_corrupt;           /* so many coming units are damaged on the way */
   unsigned fetch_short;             /* so many coming units lack their last byte */
