@@ -179,6 +179,10 @@ Test(put_pause, puts_that_wait_together_pay_once) {
   }
   for (size_t i = 0; i < ARRAY_LEN(runs); i++)
     cr_assert(put_run_wait(&runs[i]) == 0 && runs[i].result.missing == 0);
+  fake_run_for(&bed, SOON_MS);
+  pause_host(PAUSE_MS);
+  put_ms(LONG);
+  check_whole();
   close_pool();
 }
 
