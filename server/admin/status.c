@@ -29,10 +29,10 @@ static void status_drive_health(const struct health *p, unsigned drive, json_t *
   json_object_set_new(out, "purge_entries", count_json(s->purge_entries));
   json_object_set_new(
       out, "scrub",
-      json_pack("{s:b, s:o, s:o, s:o, s:o, s:o}", "runs", scrub->flags != 0, "rows_read",
-                count_json(scrub->rows), "rows", count_json(MAX(s->rows, scrub->rows)), "findings",
-                count_json(scrub->findings), "started_ms", count_json(scrub->started_ms),
-                "finished_ms", count_json(scrub->finished_ms)));
+      json_pack("{s:b, s:o, s:o, s:o, s:o, s:o}", "runs", (scrub->flags & SCRUB_RUNS) != 0,
+                "rows_read", count_json(scrub->rows), "rows", count_json(MAX(s->rows, scrub->rows)),
+                "findings", count_json(scrub->findings), "started_ms",
+                count_json(scrub->started_ms), "finished_ms", count_json(scrub->finished_ms)));
 }
 
 static void status_pool_health(const struct worker *w, const struct health *p, unsigned pool,

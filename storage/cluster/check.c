@@ -12,7 +12,6 @@
 #include "config/config.h"
 #include "config/partitions.h"
 #include "storage/cluster/impl.h"
-#include "storage/cluster/knock.h"
 
 #define DIFFERENCE_BYTES_MAX 640
 #define DIFFERENCE_LINES_MAX 6

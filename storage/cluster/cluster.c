@@ -14,7 +14,6 @@
 #include "config/config.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
-#include "storage/cluster/knock.h"
 #include "storage/drive/store/spin_up.h"
 #include "storage/loop/env_uv.h"
 
@@ -291,6 +290,7 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   c->level = MAX(c->level, MIN(s->level, (unsigned)LEVEL_NEWEST));
   c->id = s->cluster_id;
+  if (s->compare_pending) runs_request_compare(&c->runs);
   for (unsigned d = 0; d < c->map->drive_count; d++) incarnation_raise(c, s, d, 0);
   state_unlock(c->dir);
   int err = open_drives(c, e);
@@ -366,6 +366,7 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   c->bandwidth = BANDWIDTH_UNSET;
   serials_init(&c->serials, map);
   cluster_policy_init(c);
+  clones_init(c);
   *ret_cluster = c;
   return 0;
 }
@@ -398,6 +399,7 @@ void cluster_close(struct cluster *c) {
   keeper_stop(c);
   for (unsigned i = 0; i < c->own_count; i++) own_close(&c->own[i]);
   serials_close(&c->serials);
+  runs_close(&c->runs);
   state_dir_close(c->dir);
   placement_free(c->table);
   free(c->own);

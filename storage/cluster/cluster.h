@@ -13,6 +13,7 @@
 #include "storage/protocol/placement.h"
 
 struct cluster;
+struct clone_sighting;
 
 /* Locks the state directory, creating it if needed, then probes and opens this host's drives. Fails
  * with ERR_CONFIG or ERR_BUSY and a message. After success, cluster_ready says whether the drives
@@ -62,6 +63,8 @@ const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
 /* Names the risky file system that a drive of this host is on (file_system.h), or returns "". */
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);
 const struct id128 *cluster_id(const struct cluster *c);
+/* Returns true if two machines run as that host (storage/net/runs/runs.h). */
+bool cluster_find_clone(struct cluster *c, unsigned host, struct clone_sighting *ret_clone);
 /* Returns true if drives of this host share a file system. The log and the status report this. */
 bool cluster_drives_share_disk(const struct cluster *c);
 /* What an operator asks of a drive. DRIVE_ASK only asks how the last job has gone. */

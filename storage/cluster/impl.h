@@ -17,6 +17,7 @@
 #include "storage/cluster/report.h"
 #include "storage/cluster/serials.h"
 #include "storage/cluster/state_dir.h"
+#include "storage/net/runs/runs.h"
 #include "storage/protocol/level.h"
 
 /* The host that coordinates a first start and formats its own drives last. */
@@ -34,6 +35,7 @@
 #define CONTROL_SURVEY 4 /* survey.c */
 #define CONTROL_IN_USE 5 /* The answer is a u32: cluster_layout_in_use. */
 #define CONTROL_REPORT 6 /* report.h */
+#define CONTROL_RUNS 7   /* The answer is that of runs_put_list. */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -54,6 +56,15 @@ struct own_diagnosis {
   bool lacks_directory; /* of chunks */
   bool has_data;
   struct next_text chown;
+};
+
+/* The keeper's request that a drive begin a compare (clones.c). */
+struct own_compare {
+  _Atomic bool busy;     /* A lane owns the other members. */
+  uint32_t asked, begun; /* runs_compare_number */
+  struct drive_job job;
+  struct peer_request req;
+  struct peer_reply reply;
 };
 
 struct own_drive {
@@ -84,6 +95,7 @@ struct own_drive {
   struct {
     uint64_t untrimmed_mib, due_ms;
   } compaction; /* the keeper's view of an index that cannot be trimmed */
+  struct own_compare compare;
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */
@@ -143,6 +155,8 @@ struct cluster {
   bool silent[MAP_DRIVES_MAX]; /* at the start, by the file's order of this host's drives */
   struct hello_policy policy;
   struct serials serials;
+  struct runs runs;
+  bool clone_logged[MAP_HOSTS_MAX];
   struct {
     pthread_t thread;
     uv_mutex_t mutex;
@@ -213,8 +227,26 @@ _must_check_ int layouts_store(struct cluster *c, const struct layout_file *f);
 _must_check_ int layouts_start(struct cluster *c);
 void layouts_close(struct cluster *c);
 
+/* clones.c */
+
+void clones_init(struct cluster *c);
+/* Requests a compare if the drive's boot cannot have followed the one that this host remembers. */
+void clones_check_boot(struct cluster *c, const struct state_drive *known,
+                       const struct hello_drive *d);
+/* Has the drives begin the compares that are due. Only the keeper calls it. */
+void clones_tick(struct cluster *c);
+
 /* survey.c */
 _must_check_ int survey_answer(struct cluster *c, struct byte_reader *r, struct byte_writer *reply);
+
+/* knock.c */
+
+#define KNOCK_PATIENCE_S 10
+
+/* Writes to each formatted drive on a thread of its own, and sets silent[i] if drive i has not
+ * finished KNOCK_PATIENCE_S after the first one. Drives that are all slow are therefore awaited.
+ * An error counts as an answer. The thread of a silent drive stays until its disk answers. */
+void knock_drives(const struct config_host *self, bool *silent);
 
 /* check.c */
 
@@ -294,6 +326,8 @@ void incarnation_raise(struct cluster *c, struct state *s, unsigned drive, uint6
 /* Withdraws an order that has outlasted its day because its date is ahead. Returns true if so. */
 bool incarnation_expire_order(struct incarnation *t, struct order_watch *watch, uint64_t now_ms);
 void incarnations_tell(const struct cluster *c, const struct state *s, struct hello *out);
+/* Takes only the terms, orders and admissions, and not the addresses. */
+void incarnations_take_orders(struct cluster *c, struct state *s, const struct hello *remote);
 /* When this returns, no drive of this host votes that the remote one knows to be replaced. */
 void incarnations_take(struct cluster *c, struct state *s, const struct hello *remote);
 

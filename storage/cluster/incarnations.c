@@ -70,6 +70,11 @@ static void incarnation_take(struct cluster *c, struct state *s, unsigned drive,
   }
 }
 
+void incarnations_take_orders(struct cluster *c, struct state *s, const struct hello *remote) {
+  for (unsigned d = 0; d < remote->incarnation_count; d++)
+    incarnation_take(c, s, d, &remote->incarnations[d], false);
+}
+
 void incarnations_take(struct cluster *c, struct state *s, const struct hello *remote) {
   bool holds[MAP_DRIVES_MAX] = {0};
   for (const struct hello_drive *d = remote->drives; d < remote->drives + remote->drive_count; d++)

@@ -351,6 +351,7 @@ static void *keeper_main(void *arg) {
         keeper_consider(o);
     }
     for (unsigned i = 0; i < c->own_count; i++) keeper_warn(&c->own[i]);
+    clones_tick(c);
     (void)uv_cond_timedwait(&c->keeper.wake, &c->keeper.mutex, KEEPER_TICK_NS);
   }
   uv_mutex_unlock(&c->keeper.mutex);

@@ -1,7 +1,7 @@
-/* knock.c: see knock.h. Each thread answers by closing its end of a socket pair, so it shares no
- * memory with a caller that may have gone on. */
-#include "storage/cluster/knock.h"
-
+/* knock.c: finds the drives whose disks do not answer, before a host's start depends on them.
+ *
+ * Each thread answers by closing its end of a socket pair, so it shares no memory with a caller
+ * that may have gone on. */
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>

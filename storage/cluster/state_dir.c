@@ -191,6 +191,7 @@ static char *state_to_json(const struct state *s) {
   put_id_unless_zero(root, "cluster_id", &s->cluster_id);
   put_id_unless_zero(root, "init_id", &s->init_id);
   json_object_set_new(root, "initialising", json_boolean(s->initialising));
+  if (s->compare_pending) json_object_set_new(root, "compare_pending", json_true());
   json_object_set_new(root, "address", json_text(s->address));
   if (s->level) json_object_set_new(root, "level", json_integer(s->level));
   if (s->canonical) {
@@ -257,6 +258,7 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   const json_t *initialising = json_object_get(root, "initialising");
   if (!json_is_boolean(initialising)) return "initialising";
   s->initialising = json_is_true(initialising);
+  s->compare_pending = json_is_true(json_object_get(root, "compare_pending"));
   s->level = (unsigned)json_integer_value(json_object_get(root, "level"));
   const char *address = json_string_value(json_object_get(root, "address"));
   snprintf(s->address, sizeof s->address, "%s", address ? address : "");

@@ -32,7 +32,8 @@ struct state {
   struct id128 init_id;
   /* This host's drives are formatted, but other hosts' may still be empty. */
   bool initialising;
-  unsigned level; /* enum cluster_level, or 0 */
+  bool compare_pending; /* as in storage/net/runs/runs.h */
+  unsigned level;       /* enum cluster_level, or 0 */
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];
   char *canonical;                          /* membership text; NULL: none */
   char address[MOVE_ADDRESS_BYTES_MAX + 1]; /* of this host at its last start, or "" */

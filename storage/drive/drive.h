@@ -67,6 +67,8 @@ struct drive_options {
   const unsigned *level;            /* the cluster's, which is read atomically, or NULL */
   /* Where the host keeps an ordered bandwidth, so that it outlasts this open drive, or NULL. */
   _Atomic uint64_t *bandwidth;
+  /* While this is true, STATE says that the drive owes a compare. It may be NULL. */
+  const _Atomic bool *compare_pending;
   /* The last transaction that the host remembers. A drive that lacks it opens without its vote. */
   uint64_t serial_known;
   /* A person has said that a drive which lost something shall vote with what it has. */

@@ -5,8 +5,13 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <uv.h>
 
 #include "config/base/err.h"
+
+uint64_t handshake_now_ms(void) {
+  return uv_hrtime() / 1000000;
+}
 
 static int compose_hello(struct handshake *hs) {
   struct hello *hello = hello_new();
@@ -23,12 +28,14 @@ static int compose_hello(struct handshake *hs) {
 int handshake_open(struct handshake *hs, struct hello_policy *policy, const struct cluster_map *map,
                    enum hello_role role, int expect_host,
                    const uint8_t challenge[HELLO_CHALLENGE_BYTES]) {
-  *hs = (struct handshake){.policy = policy,
-                           .map = map,
-                           .role = role,
-                           .expect_host = expect_host,
-                           .host = -1,
-                           .ours = {.max = HELLO_BYTES_MAX}};
+  *hs = (struct handshake){
+      .policy = policy,
+      .map = map,
+      .role = role,
+      .expect_host = expect_host,
+      .host = -1,
+      .claim = {.outgoing = role == HELLO_CONNECTOR, .opened_ms = handshake_now_ms()},
+      .ours = {.max = HELLO_BYTES_MAX}};
   memcpy(hs->our_challenge, challenge, sizeof hs->our_challenge);
   int err = compose_hello(hs);
   if (err < 0) handshake_close(hs);
@@ -110,6 +117,26 @@ int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]) {
   return hello_key(secret_of(hs), &t, ret_key);
 }
 
+/* This precedes the policy's check, which would take over a clone's address and serials. */
+static int handshake_run(struct handshake *hs, int host) {
+  struct hello_policy *p = hs->policy;
+  if (!p->runs || host < 0) return 0;
+  hs->claim.host = (unsigned)host;
+  hs->claim.run = p->run_of(p, hs->claim.host, hs->remote);
+  if (!hs->claim.run) return 0;
+  const enum run_verdict verdict = runs_admit(p->runs, &hs->claim, handshake_now_ms());
+  if (verdict == RUN_ADMITTED) return 0;
+  if (verdict == RUN_WAITS) {
+    hello_stir(p);
+    return HANDSHAKE_AGAIN;
+  }
+  snprintf(hs->why, sizeof hs->why,
+           RUN_CLONE_WORDS
+           " %s: stop the refused one, or stop the other and then restart the refused one",
+           hs->map->hosts[host].id);
+  return ERR_REFUSED;
+}
+
 /* Checks that an authenticated HELLO comes from the expected host. */
 static int handshake_identity(struct handshake *hs) {
   int host = cluster_map_find_host(hs->map, hs->remote->host_id);
@@ -123,7 +150,9 @@ static int handshake_identity(struct handshake *hs) {
     return ERR_REFUSED;
   }
   if (host < 0) host = -1;
-  int err = hs->policy->check(hs->policy, host, hs->remote, hs->why, sizeof hs->why);
+  int err = handshake_run(hs, host);
+  if (err != 0) return err;
+  err = hs->policy->check(hs->policy, host, hs->remote, hs->why, sizeof hs->why);
   if (err == 0 && host < 0) {
     snprintf(hs->why, sizeof hs->why, "the cluster has no host %s", hs->remote->host_id);
     err = ERR_REFUSED;
@@ -156,8 +185,15 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
              hs->map->hosts[hs->map->self].id, hs->remote->host_id);
     return ERR_REFUSED;
   }
-  err = handshake_identity(hs);
-  if (err < 0) return err;
+  hs->step = HANDSHAKE_WAITS_RUN;
+  return handshake_retry(hs);
+}
+
+int handshake_retry(struct handshake *hs) {
+  assert(hs->step == HANDSHAKE_WAITS_RUN);
+  int err = handshake_identity(hs);
+  if (err != 0) return err;
+  const bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;
   hs->tls = they_can && (hs->tls_wanted || hs->remote->tls >= HELLO_TLS_WANTED);
   hs->step = HANDSHAKE_DONE;
   return 0;

@@ -14,8 +14,16 @@
 #define KOFN_STORAGE_NET_HANDSHAKE_H
 
 #include "storage/net/hello.h"
+#include "storage/net/runs/runs.h"
 
-enum handshake_step { HANDSHAKE_WAITS_HELLO, HANDSHAKE_WAITS_PROOF, HANDSHAKE_DONE };
+#define HANDSHAKE_AGAIN 1
+
+enum handshake_step {
+  HANDSHAKE_WAITS_HELLO,
+  HANDSHAKE_WAITS_PROOF,
+  HANDSHAKE_WAITS_RUN,
+  HANDSHAKE_DONE
+};
 
 struct handshake {
   struct hello_policy *policy;
@@ -30,6 +38,7 @@ struct handshake {
   struct hello *remote;
   int host; /* map index of the remote host; -1 until the handshake is done, or if unknown */
   bool by_second_secret;
+  struct run_claim claim; /* The caller releases it when the connection ends. */
   uint16_t version;
   bool tls_wanted;                 /* by our HELLO */
   bool tls;                        /* the handshake is done, and has decided that TLS follows */
@@ -49,8 +58,12 @@ _must_check_ int handshake_hello(struct handshake *hs, struct slice bytes);
 /* Computes this host's PROOF. Call it after handshake_hello. */
 _must_check_ int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]);
 /* Verifies the peer's PROOF, checks its identity and consults the policy. Returns the same results
- * as handshake_hello. */
+ * as handshake_hello, or HANDSHAKE_AGAIN while another process of that host may still run. */
 _must_check_ int handshake_proof(struct handshake *hs, struct slice bytes);
+/* Goes on RUN_RETRY_MS after HANDSHAKE_AGAIN, with the same results. */
+_must_check_ int handshake_retry(struct handshake *hs);
+/* The clock of the table of runs. No loop's uv_now is ahead of it. */
+uint64_t handshake_now_ms(void);
 /* Derives the key for TLS from a handshake that is done. */
 _must_check_ int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]);
 

@@ -120,6 +120,7 @@ struct peer_host {
   uint64_t tick_handed, tick_unsent; /* bytes that the kernel took, bytes that wait */
   uint64_t ping_ms;
   bool ping_out;
+  uint64_t runs_asked_ms; /* 0 unless a request for its list of runs is under way */
 
   unsigned handles;
   bool closing, handles_closing;
@@ -148,12 +149,18 @@ int peer_rx_bulk_done(struct stream *s);
 /* peer_tcp_sight.c */
 void host_update_up(struct peer_host *h);
 
+/* peer_tcp_runs.c */
+/* Drops the connection to a superseded run, or sends the PING that a handshake waits for. */
+void link_check_run(struct peer_host *h);
+void link_take_run(struct peer_host *h, const struct hello *pong);
+
 /* peer_tcp_link.c */
 /* Connects for the first call, at the address that the scout uses. */
 void link_demand(struct peer_host *h);
 /* Connects, or checks the connection, now rather than when that is due. */
 void link_hurry(struct peer_host *h);
 void link_connect(struct peer_host *h);
+void link_ping(struct peer_host *h, uint64_t now);
 /* Resets the current connection, records `why`, and reconnects. */
 void link_drop(struct peer_host *h, const char *why);
 /* Ends the suspicion of the drives that the PONG does not name, unless a call is overdue. */

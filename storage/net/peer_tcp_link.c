@@ -308,7 +308,7 @@ void link_demand(struct peer_host *h) {
   link_connect(h);
 }
 
-static void link_ping(struct peer_host *h, uint64_t now) {
+void link_ping(struct peer_host *h, uint64_t now) {
   h->ping_out = true;
   h->ping_ms = now;
   stream_post_empty(h->stream, FRAME_PING, 0);

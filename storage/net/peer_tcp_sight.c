@@ -53,5 +53,6 @@ void peer_host_refresh(struct peer_host *h) {
     news = true;
   }
   host_update_up(h);
+  link_check_run(h);
   if (news && h->need == NEED_ALWAYS) link_hurry(h);
 }

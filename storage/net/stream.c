@@ -43,6 +43,7 @@ static void handle_closed(uv_handle_t *handle) {
 static void close_handles(struct stream *s, bool reset) {
   if (s->closing) return;
   s->closing = true;
+  runs_release(&s->hs.claim, handshake_now_ms());
   s->state = STREAM_ENDED;
   stream_bulk_drop(s);
   uv_close((uv_handle_t *)&s->timer, handle_closed);
@@ -94,6 +95,15 @@ static void timer_fired(uv_timer_t *timer) {
     close_handles(s, true); /* the peer did not read the BYE in time */
 }
 
+static void retry_fired(uv_timer_t *timer) {
+  uv_timer_start(timer, timer_fired, STREAM_HANDSHAKE_MS, 0);
+  stream_rx_retry(timer->data);
+}
+
+void stream_retry_later(struct stream *s) {
+  uv_timer_start(&s->timer, retry_fired, RUN_RETRY_MS, 0);
+}
+
 int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
                struct hello_policy *policy, const struct cluster_map *map, enum hello_role role,
                int expect_host, struct stream **ret_stream) {
@@ -109,6 +119,7 @@ int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
   uv_timer_init(loop, &s->timer);
   uv_prepare_init(loop, &s->flush);
   s->ops = ops;
+  s->hs.claim.address = s->from;
   s->owner = owner;
   s->loop = loop;
   s->handles = 3;

@@ -21,6 +21,7 @@
 #define STREAM_HANDSHAKE_MS 5000
 #define STREAM_LINGER_MS 1000 /* how long the peer may take to read a BYE */
 #define STREAM_INBOX_BYTES 8192
+#define STREAM_SUPERSEDED_WORDS "another process has taken its place"
 #define STREAM_IOVECS_MAX (1 + PEER_UNITS_MAX)
 
 struct psk_tls;

@@ -106,9 +106,12 @@ static void shake_done(struct stream *s) {
   s->ops->ready(s);
 }
 
-static void shake(struct stream *s, struct slice meta) {
-  bool hello = s->head.type == FRAME_HELLO;
-  int err = hello ? handshake_hello(&s->hs, meta) : handshake_proof(&s->hs, meta);
+/* Acts on the result of a HELLO or a PROOF. */
+static void shake_advance(struct stream *s, bool hello, int err) {
+  if (err == HANDSHAKE_AGAIN) {
+    stream_retry_later(s);
+    return;
+  }
   if (err < 0) {
     shake_failed(s, err);
     return;
@@ -116,6 +119,11 @@ static void shake(struct stream *s, struct slice meta) {
   /* The connector proves itself first: see handshake.h. */
   if (hello == (s->hs.role == HELLO_CONNECTOR)) send_proof(s);
   if (!hello && s->state == STREAM_SHAKING && !s->hs.tls) shake_done(s);
+}
+
+static void shake(struct stream *s, struct slice meta) {
+  bool hello = s->head.type == FRAME_HELLO;
+  shake_advance(s, hello, hello ? handshake_hello(&s->hs, meta) : handshake_proof(&s->hs, meta));
 }
 
 /* The listener waits for the first byte of TLS, because the connector may still say BYE instead. */
@@ -176,6 +184,10 @@ static void dispatch(struct stream *s, struct slice meta) {
   }
   if (s->state == STREAM_SHAKING) {
     shake(s, meta);
+    return;
+  }
+  if (runs_superseded(&s->hs.claim)) {
+    stream_fail(s, STREAM_GONE, ERR_PEER_DOWN, STREAM_SUPERSEDED_WORDS);
     return;
   }
   s->why[0] = 0;
@@ -261,6 +273,11 @@ static void process(struct stream *s) {
     }
   }
   s->processing = false;
+}
+
+void stream_rx_retry(struct stream *s) {
+  shake_advance(s, false, handshake_retry(&s->hs));
+  process(s); /* A connector begins TLS there. */
 }
 
 /* ---- libuv ---- */

@@ -7,6 +7,9 @@
 _must_check_ int stream_rx_start(struct stream *s);
 /* Discards all further input, and closes the stream at the peer's EOF. */
 void stream_rx_drain(struct stream *s);
+/* After HANDSHAKE_AGAIN, the first of these has the stream's timer call the second. */
+void stream_retry_later(struct stream *s);
+void stream_rx_retry(struct stream *s);
 
 /* Ends the stream and notifies the owner. If the stream has already ended, this only closes it. */
 void stream_fail(struct stream *s, enum stream_end end, int err, const char *why);

@@ -95,6 +95,11 @@ static const struct {
           "too few drives are left; to go on with what they have, run `{kofn} lost accept`"},
          RISK_ERASES},
     [PROBLEM_HEALING] = {"healing", {"none is needed; you can " WAIT}},
+    [PROBLEM_HOST_CLONED] = {"host_cloned",
+                             {"on the refused machine, stop kofn permanently{with_disable}",
+                              OR "to keep the refused machine, switch the other one off",
+                              "give the refused one the address of {host}, and restart kofn "
+                              "there{with_restart_there}"}},
     [PROBLEM_OBJECTS_UNREADABLE] =
         {"objects_unreadable",
          {"to see which are lost, and how to save or erase them, run `{kofn} lost list`",
@@ -222,6 +227,15 @@ static void set_drive(json_t *variables, const struct health *health, unsigned d
                                                : json_string(machine ? " as root" : "")));
 }
 
+/* A command that names a container or a pod could reach the wrong one of two copies. */
+static void set_clone(json_t *variables) {
+  const bool service = platform_get() == PLATFORM_SERVICE;
+  json_object_set_new(variables, "with_disable",
+                      json_string(service ? " with `systemctl disable --now kofn`" : ""));
+  json_object_set_new(variables, "with_restart_there",
+                      json_string(service ? " with `systemctl restart kofn`" : ""));
+}
+
 static void set_at_stake(json_t *variables, uint64_t bytes) {
   json_object_set_new(variables, "at_stake",
                       bytes == CHUNK_BYTES_UNKNOWN
@@ -260,6 +274,7 @@ json_t *advice_json(const struct worker *w, const struct health *health, enum pr
   json_t *variables = json_object(), *steps = json_array();
   set_text(variables, "kofn", platform_command(PLATFORM_KOFN, NULL).text);
   set_drive(variables, health, drive);
+  set_clone(variables);
   set_at_stake(variables, advice_bytes_at_stake(health));
   if (at_risk) set_rescue(variables, w, health);
   for (size_t i = 0; i < STEPS_MAX && remedies[problem].steps[i]; i++) {

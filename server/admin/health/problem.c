@@ -1,10 +1,11 @@
 /* problem.c: finds the most pressing problem of a cluster. advice.c has the steps against it.
  *
- * What is down comes first, then lost objects, full drives and missing chunks. The command `drive
- * destroyed` is named only after an absence of cluster.replace_after. */
+ * A clone comes first, then what is down, lost objects, full drives and missing chunks. The command
+ * `drive destroyed` is named only after an absence of cluster.replace_after. */
 #include "server/admin/health/advice.h"
 #include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
+#include "storage/net/runs/runs.h"
 #include "storage/protocol/slots.h"
 
 #define NAMED_MAX 2 /* hosts and drives in one sentence */
@@ -194,6 +195,36 @@ static json_t *find_down(const struct scene *s) {
   return most == PROBLEMS ? NULL : problem_json(s, most, first, down_words(s, first));
 }
 
+/* ---- clones ---- */
+
+static bool is_refused_as_clone(const struct scene *s) {
+  for (unsigned h = 0; h < s->map->host_count; h++)
+    if (h != s->map->self && strstr(host_reason(s->worker, h), "refused us: " RUN_CLONE_WORDS))
+      return true;
+  return false;
+}
+
+/* Returns NULL if the host has no clone. */
+static json_t *clone_words(const struct scene *s, unsigned host) {
+  const char *id = s->map->hosts[host].id;
+  struct clone_sighting clone;
+  if (host == s->map->self && is_refused_as_clone(s))
+    return admin_words(RUN_CLONE_WORDS " %s, and this one is refused", id);
+  if (!cluster_find_clone(s->worker->host->cluster, host, &clone)) return NULL;
+  if (!clone.address[0]) return admin_words(RUN_CLONE_WORDS " %s", id);
+  return admin_words(
+      RUN_CLONE_WORDS " %s: the one at %s is refused%s", id, clone.address,
+      admin_host_is_down(s->worker, s->health, host) ? ", and the other is down" : "");
+}
+
+static json_t *find_clone(const struct scene *s) {
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    json_t *words = clone_words(s, s->map->drives[d].host);
+    if (words) return problem_json(s, PROBLEM_HOST_CLONED, d, words);
+  }
+  return NULL;
+}
+
 /* ---- the rest ---- */
 
 static json_t *find_shortage(const struct scene *s) {
@@ -275,7 +306,7 @@ static json_t *find_doubt(const struct scene *s) {
 
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
   static json_t *(*const finders[])(const struct scene *) = {
-      find_down, find_unreadable, find_full, find_shortage, find_lack, find_doubt};
+      find_clone, find_down, find_unreadable, find_full, find_shortage, find_lack, find_doubt};
   const struct scene s = {w, health, m, health->poll->map};
   json_t *found = NULL;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);

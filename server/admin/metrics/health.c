@@ -95,8 +95,8 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
     metric_head(out, rows[r][0], "gauge", rows[r][1]);
     for (unsigned d = 0; d < map->drive_count; d++) {
       const struct peer_state *s = &p->poll->drives[d].state;
-      const uint64_t values[] = {s->full || s->index_full, s->scrub.flags != 0, s->scrub.rows,
-                                 s->scrub.findings, s->scrub.finished_ms / 1000};
+      const uint64_t values[] = {s->full || s->index_full, (s->scrub.flags & SCRUB_RUNS) != 0,
+                                 s->scrub.rows, s->scrub.findings, s->scrub.finished_ms / 1000};
       if (w->local[d] && !map->drives[d].gone && p->poll->drives[d].heard)
         metric_sample(out, rows[r][0], "drive", map->drives[d].name, values[r]);
     }

@@ -127,8 +127,8 @@ int drive_maintain(struct drive *d, const struct peer_request *req, struct peer_
       d->batch.dirty = true;
       return 0;
     case MAINTAIN_SCRUB_START:
-      return scrub_start(d,
-                         SCRUB_RUNS | (req->maintain.scrub_flags & (SCRUB_CHUNKS | SCRUB_HURRIES)));
+      return scrub_start(d, SCRUB_RUNS | (req->maintain.scrub_flags &
+                                          (SCRUB_CHUNKS | SCRUB_HURRIES | SCRUB_OWED)));
     case MAINTAIN_SCRUB_NOTE:
       return scrub_advance(d, req);
     case MAINTAIN_BANDWIDTH:

@@ -323,6 +323,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .scrub = scrub_get(txn)};
   if (s.vote_state != VOTE_STATE_VOTING && atomic_load(&d->written_off))
     s.vote_state = VOTE_STATE_WRITTEN_OFF;
+  if (d->compare_pending && *d->compare_pending) s.scrub.flags |= SCRUB_OWED;
   struct store_space space;
   if (d->store->ops->space(d->store, &space) == 0) {
     s.free_bytes = space.free_bytes;

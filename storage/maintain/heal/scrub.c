@@ -106,11 +106,12 @@ static void scrub_consider(struct task *task, const struct peer_state *state) {
   struct scrub_task *kept = scrub_task_of(task);
   struct runner *r = task->runner;
   const struct scrub_state *now = &state->scrub;
-  bool due = now->flags ? !scrub_is_ahead(r, now, state->rows) : scrub_is_due(r, now);
+  const bool runs = now->flags & SCRUB_RUNS;
+  bool due = runs ? !scrub_is_ahead(r, now, state->rows) : scrub_is_due(r, now);
   struct scrub *s = due && r->pace.bandwidth ? walk_new(task, sizeof *s) : NULL;
   if (!s) return;
   struct walk *w = &s->walk;
-  if (!now->flags) {
+  if (!runs) {
     walk_maintain(
         w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
         scrub_begun);

@@ -65,7 +65,7 @@ class Typist:
     def manage(self, command, host):
         """Plays the supervisor. Returns False for any other command."""
         verbs = {"systemctl status kofn": "", "systemctl stop kofn": "stop", "systemctl start kofn": "start",
-                 "systemctl restart kofn": "stop start"}
+                 "systemctl restart kofn": "stop start", "systemctl disable --now kofn": "stop"}
         if "KUBERNETES_SERVICE_HOST" in self.env:
             verbs = {f"kubectl describe pod {host.id} -n shop": "",
                      f"kubectl delete pod {host.id} -n shop": "stop fsGroup start"}

@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+from cloning import copy_of, redirect, write_through
 from cluster import SOURCE, free_ports
 from heal_bed import FILE, FILES_ONLY, chunks_of, command, flip, whole
 from plan_bed import apply, file_of
@@ -101,6 +102,29 @@ def test_failed_probe(work):
                         ({"container": "oci"}, "`docker logs --tail 20 0123456789ab`")):
         said = kofn("ready", "read", f"127.0.0.1:{free_ports(1)[0]}", env=env, ends=1)
         assert advice in said and "systemctl" not in said, said
+
+
+@case("host_cloned")
+def test_clone_goes(t):
+    with copy_of(t.c.hosts[2]) as clone:
+        t.start(clone)
+        t.follow("host_cloned", host=clone, words="the one at 127.0.0.1 is refused")
+        assert not clone.alive()
+
+
+@case(("host_cloned", 1))
+def test_clone_stays(t):
+    """The copy gets all that the original has acknowledged since."""
+    original = t.c.hosts[2]
+    with copy_of(original) as clone:
+        t.start(clone)
+        t.read("host_cloned")
+        write_through(t.store, original, "original")
+        t.follow("host_cloned", 1, host=clone, by_hand={
+            "switch the other one off": original.kill,
+            "the address of n3": lambda: redirect(clone, clone, original.peer_port)})
+        t.c.hosts[2] = clone
+        t.store.check_without(t.c.hosts[0])
 
 
 @case(("host_down", 1))
