@@ -400,6 +400,19 @@ static void plan_migrates(struct sim *s, const uint64_t *bursts, unsigned burst_
   }
 }
 
+/* All clocks leap by a day, a year or beyond what versions follow, and return. */
+static void plan_leap(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
+  static const int64_t days[] = {1, 365, -365, 2000 * 365, 7000 * 365};
+  const int64_t leap_ms = days[sim_below(s, ARRAY_LEN(days))] * 86400000;
+  uint64_t at = bursts[sim_below(s, burst_count)];
+  at += sim_below(s, 30 * SIM_MS);
+  const uint64_t back = at + sim_between(s, 5, sim_chance(s, 0.5) ? 60 : 10000) * SIM_MS;
+  for (unsigned i = 0; i < s->host_count; i++) {
+    plan_nemesis(s, NEMESIS_CLOCK, at, i, (uint64_t)leap_ms);
+    plan_nemesis(s, NEMESIS_CLOCK, back, i, 0);
+  }
+}
+
 /* The hosts hear of the level one after the other, and rows of the earlier rule are left. */
 static void plan_level(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
   uint64_t at = bursts[sim_below(s, burst_count)];
@@ -471,6 +484,7 @@ void plan_seed(struct sim *s) {
     plan_level(s, bursts, burst_count);
   if (sim_chance(s, 0.4) || biased("clock"))
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
+  if (biased("clock") && sim_chance(s, 0.5)) plan_leap(s, bursts, burst_count);
   plan_faults(s, bursts, burst_count);
   if (s->moves) plan_moves(s, bursts, burst_count);
   if (s->migrates)
