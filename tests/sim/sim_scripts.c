@@ -252,12 +252,16 @@ static void accept_without_promise(void) {
   ask(OP_LISTV, C);
 }
 
-/* 2+4: a promise at B sends the PUT into recovery, after all clocks have been put back. */
+/* 2+4: a promise at B sends the PUT into recovery, after all clocks have been put back. Without a
+ * version clock the gateway then forgets how high its own row is. */
 static void clock_goes_back_in_put(void) {
   struct sim *s = play.s;
   s->versioned = true;
   s->bucket.versioning = VERSIONING_ENABLED;
-  for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = 3600000;
+  for (unsigned i = 0; i < s->host_count; i++) {
+    s->hosts[i].level = LEVEL_HOLDERS;
+    s->hosts[i].skew_ms = 3600000;
+  }
   gate(GATE_HOLD, PEER_ACCEPT, ALL, B);
   fail(PEER_ACCEPT, C | D | E | F);
   gate(GATE_HOLD, PEER_ACCEPT, ALL, C | D);

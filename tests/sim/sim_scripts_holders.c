@@ -106,14 +106,16 @@ static void holder_refuses_promise(void) {
   struct sim *s = play.s;
   struct sim_op *old = ask(OP_PUT, A);
   put_dies(C);
-  fail(PEER_PROMISE, A | B);
-  host(C)->skew_ms = 20000;
-  (void)outcome(object_resolve_start(layer(C), s->bucket.pool, &s->bucket.uuid,
-                                     slice_str(s->keys[0]), told, NULL));
+  gate(GATE_HOLD, PEER_PROMISE, B, ALL);
+  const struct slice key = slice_str(s->keys[0]);
+  SIM_CHECK(object_resolve_start(layer(B), s->bucket.pool, &s->bucket.uuid, key, told, NULL) == 0);
+  pass(100);
+  ungate(1);
+  gate(GATE_FAIL, PEER_PROMISE, C, A | B);
+  (void)outcome(object_resolve_start(layer(C), s->bucket.pool, &s->bucket.uuid, key, told, NULL));
   ungate(1);
   fail(PEER_ACCEPT, C);
-  (void)outcome(object_resolve_start(layer(B), s->bucket.pool, &s->bucket.uuid,
-                                     slice_str(s->keys[0]), told, NULL));
+  release(B);
   host_crash(host(A), false, UINT64_MAX);
   expect_value(ask(OP_GET, B), old);
 }
