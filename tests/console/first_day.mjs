@@ -50,6 +50,7 @@ export async function firstDay(person, page) {
   await order('pull the disk');
   await person.sees('1 drive is away');
   await person.sees('Away', person.role('group', 'n3/d2'));
+  await person.sees(/^install -d .*n3\/d2$/, person.role('group', 'n3/d2'));
   await linkWorks();
   await person.follow('Buckets');
   await person.sees(/The cluster is degraded. Drive n3\/d2 is down/);

@@ -195,7 +195,8 @@ const struct cmd cmd_table[] = {
            {AT(trust), "--trust", NULL,
             "lets a drive that has lost writes serve what it has. Use it only if too many "
             "drives were restored from copies to copy from the rest: deleted objects can come "
-            "back."},
+            "back, and the other restored drives erase what no serving drive knows. Run `kofn "
+            "rescue` first."},
            {AT(wait), "--wait", NULL,
             "returns when the drive is replaced and every drive has all its rows and chunks, or "
             "when the data of a destroyed drive has moved."},
@@ -254,7 +255,8 @@ const struct cmd cmd_table[] = {
           "deletes those that are lost, and none that are waiting. It lists them and asks first."},
          {"accept", cmd_lost_accept, .options = {AT(yes)},
           "lets new disks serve although too few drives are left to fill them with everything. "
-          "Replace all destroyed drives before. It names the risks and asks first, too."},
+          "Replace all destroyed drives before. A drive with a new index then erases the chunks "
+          "that no index names, so run `kofn rescue` first. It says how much, and asks first."},
          {"mend", cmd_lost_mend, .help =
           "corrects the records that the list calls `outdated`, which have lost a move of their "
           "bucket to another pool. It deletes no object."}),

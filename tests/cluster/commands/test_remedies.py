@@ -19,6 +19,7 @@ from wire import eventually
 
 ONE_HOST = {"hosts": 1, "drives_per_host": 3}
 POD = {"container": "oci", "KUBERNETES_SERVICE_HOST": "127.0.0.1", "POD_NAMESPACE": "shop"}
+NO_RESCUE = "^(?!.*rescue)"  # The other drives have everything.
 COVERED = set()
 
 
@@ -212,8 +213,7 @@ def test_failed_drives(t):
 def test_missing_chunk_directories(t):
     for way, drive in enumerate(t.asked.drives[:2]):
         put_back = pull(drive / "data")
-        said = t.follow("rebuild_needed", way, by_hand={"fix the cause": put_back} if way else {})
-        assert "rescue" not in said
+        t.follow("rebuild_needed", way, words=NO_RESCUE, by_hand={"fix the cause": put_back} if way else {})
         t.is_healthy()
 
 
@@ -266,7 +266,7 @@ def test_one_ssd(t):
     t.follow("index_offline", 1, by_hand={"mount the disk of the index again": pull(ssd)})
     t.is_healthy()
     pull(ssd)
-    assert "rescue" not in t.follow("index_offline", by_hand={"mount a new one": ssd.mkdir})
+    t.follow("index_offline", words=NO_RESCUE, by_hand={"mount a new one": ssd.mkdir})
 
 
 def says_what_it_erases(t):
