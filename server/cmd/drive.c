@@ -73,7 +73,7 @@ static void replace_explain(const char *address, const json_t *progress, struct 
   json_t *status = NULL;
   struct sentence why = {""};
   for (size_t i = 0; (order = json_array_get(json_object_get(progress, "drives"), i)); i++)
-    if (text_of(order, "waits_for")[0] && !flag_of(order, "checking")) break;
+    if (text_of(order, "waits_for")[0] && json_is_false(json_object_get(order, "checking"))) break;
   if (!order || cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
   const json_t *drive = status_drive(status, text_of(order, "name"));
   sentence_add(&why, "%s cannot be replaced yet: %s", text_of(order, "name"),

@@ -102,6 +102,8 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
     if (d->index_err < 0)
       printf("%s: no usable index (%s); --leftovers finds objects that no other index has\n",
              d->path, d->index_err == ERR_CORRUPT ? "damaged" : err_words(d->index_err));
+    else if (d->reads_former_index)
+      printf("%s: the index is empty; the intact entries of index.damaged were read\n", d->path);
     else if (d->index.damaged)
       printf("%s: the index is damaged; its intact entries were read\n", d->path);
     if (d->unlisted_dirs)

@@ -52,6 +52,23 @@ static bool has_rows(struct index_file *index) {
   return found;
 }
 
+/* A host sets a damaged index aside and makes an empty one. Until that has copied rows from other
+ * drives, only the former index knows the objects. */
+static void former_index_open(struct rescue_drive *d) {
+  struct index_file former = {0};
+  int fd = openat(d->dir_fd, "index/index.damaged", READ_ONLY);
+  if (fd < 0) fd = openat(d->dir_fd, "index.damaged", READ_ONLY);
+  if (fd < 0) return;
+  if (index_file_open(&former, fd) < 0) {
+    close(fd);
+    return;
+  }
+  index_file_free(&d->index);
+  close(d->index.fd);
+  d->index = former;
+  d->index.damaged = d->reads_former_index = true;
+}
+
 static int open_one(struct rescue_drive *d, const char *path, struct drive_error *e) {
   *d = (struct rescue_drive){.path = path, .lock_fd = -1, .index.fd = -1};
   d->dir_fd = open(path, READ_ONLY | O_DIRECTORY);
@@ -71,6 +88,7 @@ static int open_one(struct rescue_drive *d, const char *path, struct drive_error
   if (fd < 0 && faccessat(d->dir_fd, "data", F_OK, 0) != 0)
     return refuse(e, path, "not a drive: it has neither index/data.mdb nor data/", "");
   d->has_rows = d->index_err == 0 && has_rows(&d->index);
+  if (d->index_err == 0 && !d->has_rows) former_index_open(d);
   return 0;
 }
 

@@ -13,8 +13,9 @@ struct rescue_drive {
   int dir_fd, lock_fd;
   struct id128 cluster; /* zero if drive.id is lost or damaged */
   struct index_file index;
-  int index_err;                     /* why there is no index, or 0 */
+  int index_err; /* why there is no index, or 0 */
   bool has_rows;
+  bool reads_former_index;           /* index.damaged */
   struct index_cursor inline_cursor; /* keeps its pages from one blob to the next */
   unsigned unlisted_dirs;            /* chunk directories that could not be read to the end */
   uint64_t damaged_chunks;

@@ -29,6 +29,7 @@
   "the last step erases every chunk that no remaining index names: {at_stake}. Until then, " \
   "kofn rescue can rebuild objects from these chunks"
 
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): steps are joined from shared phrases. */
 static const struct {
   const char *code;
   const char *steps[STEPS_MAX];
@@ -116,6 +117,7 @@ static const struct {
                               {"some cannot be rebuilt now; to see why, run `{kofn} heal list`",
                                "once the cause is fixed, " WAIT}},
 };
+/* NOLINTEND(bugprone-suspicious-missing-comma) */
 
 /* ---- what is at risk ---- */
 

@@ -296,10 +296,15 @@ def test_the_only_ssd(t):
 
 @case("too_few_drives", repair="check_after: 1s")
 def test_indexes_of_all_hosts(t):
-    """The hosts make new indexes by themselves"""
+    """The hosts make new indexes by themselves, and the rescue finds the smallest objects in the damaged ones"""
+    t.store.put("small", 100)
+    whole(t.c)
+    with stopped(t, *t.c.hosts):
+        pass  # After a restart, both of LMDB's meta pages lead to the object.
     with stopped(t, *t.c.hosts):
         for host in t.c.hosts:
-            shutil.rmtree(host.drives[0] / "index")
+            with open(host.drives[0] / "index/data.mdb", "r+b") as index:
+                index.write(bytes(64))
     says_what_it_erases(t)
     t.follow("too_few_drives", by_hand=t.gathering() | {"too few drives": lambda: t.read("too_few_drives")})
     t.has_rescued()
