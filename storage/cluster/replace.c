@@ -21,11 +21,12 @@ bool drive_is_replaceable(const struct cluster_map *map, unsigned drive) {
 }
 
 int own_say_replaced(const struct own_drive *o, struct drive_error *e) {
-  return error_words(e, ERR_CONFIG,
-                     "drive directory %s holds a disk that was replaced, and what it has is out of "
-                     "date: mount the new disk and run `kofn drive check %s`. If objects are lost, "
-                     "keep this one for `kofn rescue`",
-                     own_path(o), own_name(o));
+  return error_words(
+      e, ERR_CONFIG,
+      "drive directory %s holds a disk that was replaced, and what it has is out of "
+      "date: mount the current disk and run `kofn drive check %s`, or an empty one and run `kofn "
+      "drive replace %s`. If objects are lost, keep this one for `kofn rescue`",
+      own_path(o), own_name(o), own_name(o));
 }
 
 void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct drive *d) {
