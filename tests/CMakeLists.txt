@@ -195,7 +195,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
 # first (COST is about their seconds), so that the run does not end with one of them alone. CTest passes over a test of
 # several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster.remedies PROPERTIES COST 200)
+set_tests_properties(cluster.remedies PROPERTIES COST 250 TIMEOUT 1200)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
 set_tests_properties(cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
   cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown cluster.evaluation
