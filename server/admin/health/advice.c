@@ -4,7 +4,7 @@
  * has no value, such as the rescue when nothing is at risk. */
 #include "server/admin/health/advice.h"
 
-#include "config/base/platform.h"
+#include "config/base/next_step.h"
 #include "config/config.h"
 #include "server/admin/health/bytes_words.h"
 #include "server/admin/health/reports.h"
