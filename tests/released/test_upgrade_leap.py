@@ -4,7 +4,7 @@ from cluster import Cluster
 from leaping import BUCKET, Leaping
 from scratch import scratch
 from upgrading import install, level, start, wait_for_todays_level
-from wire import expect
+from wire import eventually, expect
 
 
 def upgrade(c, check_mixed):
@@ -19,18 +19,19 @@ def upgrade(c, check_mixed):
 
 
 def blocked_key(c):
-    """Only n1 has a version from the future. Its new program must not make more of them while old drives refuse them."""
+    """Only n1 has a version from the future. After its upgrade it must make no more while old drives refuse them."""
     def other_keys_work(host):
         assert leap.put_new_keys(host.id, 12) == {200}
 
     leap = Leaping(c)
-    c.put_whole(BUCKET, "key", "old")
+    key = leap.key_led_by(c.hosts[0])
+    c.put_whole(BUCKET, key, "old")
     with leap.ahead(1):
-        leap.power_cut_in_put("key")
+        leap.power_cut_in_put(key)
     leap.start()
-    assert 503 in {c.put(BUCKET, "key", "new", host=host).status for host in c.hosts}
+    eventually("a PUT that meets the row", lambda: c.put(BUCKET, key, "new").status == 503)
     upgrade(c, other_keys_work)
-    leap.check_key("key")
+    leap.check_key(key)
     print("ok: the mixed cluster takes writes, and the blocked key is free afterwards")
 
 

@@ -54,10 +54,10 @@ class Leaping:
         expect(self.c.delete(BUCKET, key), 204)
         self.wait_purged(key)
 
-    def key_led_by_another_host(self):
-        """Returns a key that the sweep of n1 leaves to another host while its row is young."""
+    def key_led_by(self, host):
+        """Returns a key whose first slot is on this host. Writers read that slot, and its host sweeps first."""
         keys = (f"key{i}" for i in itertools.count())
-        return next(key for key in keys if not self.slots(key)[0]["drive"].startswith("n1/"))
+        return next(key for key in keys if self.slots(key)[0]["drive"].startswith(f"{host.id}/"))
 
     def power_cut_in_put(self, key):
         """Kills all hosts when only n1 has the new row."""

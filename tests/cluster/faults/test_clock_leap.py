@@ -21,6 +21,8 @@ def test_new_keys_after_a_leap(work, days):
         with leap.ahead(days):
             leap.delete_and_purge("one")
         c.stop(signal.SIGKILL)  # Now only the drives know how high the versions are.
+        c.repair = ""  # A short purge_after would fail PUTs on a busy machine.
+        c.write_config(c.hosts[0])
         leap.start()
         assert leap.put_new_keys("new") == {200}
         c.wait_whole()
@@ -44,7 +46,7 @@ def test_whole_and_purged_after_a_later_crash(work):
         with leap.ahead(1):
             leap.delete_and_purge("one")
         expect(c.delete(BUCKET, "deleted"), 204)
-        leap.power_cut_in_put(leap.key_led_by_another_host())
+        leap.power_cut_in_put(leap.key_led_by(c.hosts[1]))
         leap.start()
         c.wait_whole()
         leap.wait_purged("deleted")
