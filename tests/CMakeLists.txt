@@ -120,7 +120,7 @@ endforeach()
 # It is built by a test, so that the build overlaps with the tests that wait.
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.c ${CMAKE_SOURCE_DIR}/storage/object/*.c
   ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c ${CMAKE_SOURCE_DIR}/storage/maintain/*.c)
-list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lanes|presence|store/.*)\\.c$")
+list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lanes|presence|salvage/.*|store/.*)\\.c$")
 list(FILTER sim_sources EXCLUDE REGEX "/storage/maintain/(operator/.*|lost/(scan|label))\\.c$")
 add_executable(kofn-sim EXCLUDE_FROM_ALL ${sim_sources})
 target_compile_definitions(kofn-sim PRIVATE KOFN_SIM_MUTANTS)

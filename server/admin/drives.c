@@ -6,6 +6,8 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/host.h"
+#include "storage/drive/salvage/salvage.h"
+#include "storage/maintain/state/poll.h"
 
 int admin_drive_param(struct worker *w, struct http_request *req) {
   const struct cluster_map *map = w->objects.map;
@@ -82,15 +84,77 @@ void admin_bandwidth(struct worker *w, struct http_request *req) {
 
 /* ---- jobs of a drive's own host ---- */
 
+static json_t *lines_of(struct slice text) {
+  if (!text.len) return NULL;
+  json_t *lines = json_array();
+  char *copy = strndup((const char *)text.data, text.len);
+  for (char *rest = copy; rest && *rest;)
+    json_array_append_new(lines, admin_text(strsep(&rest, "\n")));
+  free(copy);
+  return lines;
+}
+
 static void job_answered(void *arg, int err, struct slice reply) {
   struct drive_job_state job;
   if (err == 0) err = drive_job_state_get(reply, &job);
   if (err != 0)
     admin_answer_words(arg, 503, err_words(err));
   else
-    admin_answer_json(arg, 200,
-                      json_pack("{s:b, s:b, s:o}", "runs", job.runs, "votes", job.votes, "failure",
-                                admin_text(job.failure.text)));
+    admin_answer_json(
+        arg, 200,
+        json_pack("{s:b, s:b, s:o, s:o*}", "runs", job.runs, "votes", job.votes, "failure",
+                  admin_text(job.failure.text), "losses", lines_of(job.losses)));
+}
+
+static void job_send(struct worker *w, struct http_request *req, unsigned drive,
+                     enum drive_action action, bool irreplaceable) {
+  const struct cluster_map *map = w->objects.map;
+  struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);
+  struct slice request = slice_of(order.bytes, sizeof order.bytes);
+  if (!w->local[drive]) {
+    peer_host_control(w->peer_hosts[map->drives[drive].host], request, w->objects.peer_timeout_ms,
+                      job_answered, req);
+    return;
+  }
+  struct hello_policy *policy = cluster_policy(w->host->cluster);
+  struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX + SALVAGE_REPORT_BYTES_MAX};
+  int err = policy->control(policy, (int)map->self, request, &reply);
+  job_answered(req, err, slice_of(reply.data, reply.len));
+  byte_writer_free(&reply);
+}
+
+/* Returns true if the drive could not rejoin even if every silent drive came back. */
+static bool drive_lacks_sources(const struct state_poll *c, unsigned drive) {
+  const struct placement *p = c->placement;
+  for (unsigned pool = 0; pool < p->pool_count; pool++) {
+    for (unsigned part = 0; placement_is_open(p, pool) && part < partition_count; part++) {
+      const uint16_t *slots = placement_slots(p, pool, part);
+      const uint32_t arriving = placement_arriving(p, pool, part);
+      unsigned sources = 0;
+      bool holds = false;
+      for (unsigned s = 0; s < p->n[pool]; s++) {
+        const unsigned d = slots[s];
+        const bool may_return = !c->drives[d].heard && p->drives[d].status != PLACED_DESTROYED;
+        holds = holds || d == drive;
+        sources += d != drive && !(arriving >> s & 1) && (may_return || state_poll_votes(c, d));
+      }
+      if (holds && sources < c->map->pools[pool].r) return true;
+    }
+  }
+  return false;
+}
+
+struct trust_op {
+  struct worker *worker;
+  struct http_request *req;
+  unsigned drive;
+};
+
+static void trust_polled(void *arg, struct state_poll *c) {
+  struct trust_op *op = arg;
+  job_send(op->worker, op->req, op->drive, DRIVE_TRUST, drive_lacks_sources(c, op->drive));
+  state_poll_close(c);
+  free(op);
 }
 
 void admin_drive_job(struct worker *w, struct http_request *req) {
@@ -98,7 +162,6 @@ void admin_drive_job(struct worker *w, struct http_request *req) {
                                                    [DRIVE_REBUILD] = "rebuild",
                                                    [DRIVE_TRUST] = "trust",
                                                    [DRIVE_COMPACT] = "compact"};
-  const struct cluster_map *map = w->objects.map;
   enum drive_action action = DRIVE_ASK;
   char name[16];
   size_t len;
@@ -113,16 +176,13 @@ void admin_drive_job(struct worker *w, struct http_request *req) {
                        "wants ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
     return;
   }
-  struct drive_order order = drive_order_of((uint16_t)drive, action);
-  struct slice request = slice_of(order.bytes, sizeof order.bytes);
-  if (!w->local[drive]) {
-    peer_host_control(w->peer_hosts[map->drives[drive].host], request, w->objects.peer_timeout_ms,
-                      job_answered, req);
+  if (action != DRIVE_TRUST) {
+    job_send(w, req, (unsigned)drive, action, false);
     return;
   }
-  struct hello_policy *policy = cluster_policy(w->host->cluster);
-  struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX};
-  int err = policy->control(policy, (int)map->self, request, &reply);
-  job_answered(req, err, slice_of(reply.data, reply.len));
-  byte_writer_free(&reply);
+  struct trust_op *op = malloc(sizeof *op);
+  if (op) *op = (struct trust_op){w, req, (unsigned)drive};
+  if (op && state_poll_start(&w->objects, POLL_PROBING, trust_polled, op) == 0) return;
+  free(op);
+  admin_answer_words(req, 503, "out of memory");
 }

@@ -4,22 +4,70 @@
 
 #include "server/cmd/answer.h"
 
+#define RETURN_US 3000000
 #define REPLACE_CHECK_US 5000000 /* so long an order without --wait waits for the host's finding */
 
-int cmd_drive_job(const struct cmd_args *a) {
-  const char *drive = a->words[0], *action = a->rebuild ? "rebuild" : a->trust ? "trust" : a->verb;
+/* Orders a job and waits for its end. `drive` is encoded for a query. */
+static json_t *job_run(const char *address, const char *action, const char *drive) {
   char path[ADMIN_PATH_BYTES_MAX];
-  snprintf(path, sizeof path, "/admin/v1/drive?action=%s&drive=", action);
-  if (!cmd_path_append(path, sizeof path, drive))
-    return cmd_misused("drive", "the drive's name is too long");
-  json_t *job = cmd_ask_ok(a->address, "POST", path);
+  snprintf(path, sizeof path, "/admin/v1/drive?action=%s&drive=%s", action, drive);
+  json_t *job = cmd_ask_ok(address, "POST", path);
   while (flag_of(job, "runs")) {
     json_decref(job);
     usleep(ANSWER_POLL_US);
-    job = cmd_ask_ok(a->address, "GET", path);
+    job = cmd_ask_ok(address, "GET", path);
+  }
+  return job;
+}
+
+/* Returns false if the job has found no damaged log. */
+static bool losses_print(const json_t *job) {
+  const json_t *lines = json_object_get(job, "losses");
+  const char *line;
+  for (size_t i = 0; (line = json_string_value(json_array_get(lines, i))); i++) {
+    print_text(line);
+    putchar('\n');
+  }
+  fflush(stdout);
+  return json_array_size(lines) > 0;
+}
+
+static json_t *status_drive(const json_t *status, const char *name) {
+  json_t *host, *drive;
+  for (size_t h = 0; (host = json_array_get(json_object_get(status, "hosts"), h)); h++)
+    for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
+      if (strcmp(text_of(drive, "name"), name) == 0) return drive;
+  return NULL;
+}
+
+/* The event loops learn a moment after the job that the drive is back. */
+static void drive_await(const char *address, const char *name) {
+  json_t *status = NULL;
+  for (uint64_t us = 0; us < RETURN_US; us += ANSWER_POLL_US) {
+    if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
+    const bool down = json_is_false(json_object_get(status_drive(status, name), "up"));
+    json_decref(TAKE(status));
+    if (!down) return;
+    usleep(ANSWER_POLL_US);
+  }
+}
+
+/* --trust begins with a plain check, which shows what is lost before anything changes. */
+int cmd_drive_job(const struct cmd_args *a) {
+  const char *drive = a->words[0];
+  char encoded[ADMIN_PATH_BYTES_MAX - 64] = "";
+  if (!cmd_path_append(encoded, sizeof encoded, drive))
+    return cmd_misused("drive", "the drive's name is too long");
+  json_t *job = job_run(a->address, a->rebuild ? "rebuild" : a->verb, encoded);
+  const bool damaged = losses_print(job);
+  if (job && a->trust && (damaged || !text_of(job, "failure")[0])) {
+    json_decref(job);
+    const bool asks = damaged && !a->yes && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    job = asks && !cmd_confirmed("drive") ? NULL : job_run(a->address, "trust", encoded);
   }
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
+  if (!failed && a->trust && flag_of(job, "votes")) drive_await(a->address, drive);
   if (failed)
     fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",
             text_of(job, "failure"));
@@ -57,14 +105,6 @@ static bool replace_is_checking(const json_t *progress) {
   for (size_t i = 0; (drive = json_array_get(json_object_get(progress, "drives"), i)); i++)
     if (flag_of(drive, "checking")) return true;
   return false;
-}
-
-static json_t *status_drive(const json_t *status, const char *name) {
-  json_t *host, *drive;
-  for (size_t h = 0; (host = json_array_get(json_object_get(status, "hosts"), h)); h++)
-    for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
-      if (strcmp(text_of(drive, "name"), name) == 0) return drive;
-  return NULL;
 }
 
 /* Prints why the first drive that waits cannot go on, unless that is what was `said` last. */

@@ -80,13 +80,15 @@ enum drive_action {
 };
 /* The CONTROL request for the drive's host, and its answer. */
 struct drive_order {
-  uint8_t bytes[4];
+  uint8_t bytes[5];
 };
 struct drive_job_state {
   bool runs, votes;
   struct drive_error failure;
+  struct slice losses; /* the report about a damaged log, borrowed from the reply; or empty */
 };
-struct drive_order drive_order_of(uint16_t drive, enum drive_action action);
+/* `irreplaceable` goes with DRIVE_TRUST; see struct drive_options. */
+struct drive_order drive_order_of(uint16_t drive, enum drive_action action, bool irreplaceable);
 _must_check_ int drive_job_state_get(struct slice reply, struct drive_job_state *ret_state);
 
 /* An order for drives of one host. */

@@ -108,6 +108,8 @@ struct own_drive {
     int err;                    /* of the last check */
     uint64_t due_ms, pause_ms;  /* of the next check */
     uint64_t replace_due_ms;    /* of the next look for a new disk */
+    char *losses;               /* what the last check has found lost in a damaged log, or NULL */
+    atomic_bool irreplaceable;  /* as the last order to trust has said */
     pthread_t thread;
     bool joinable;
   } job;
@@ -307,6 +309,7 @@ struct own_drive *own_find(struct cluster *c, unsigned drive);
 
 /* keeper.c */
 
+#define OWN_LOG_DAMAGED (-ENOTRECOVERABLE) /* of a check: an operator must trust the drive */
 _must_check_ int keeper_start(struct cluster *c);
 void keeper_wake(struct cluster *c);
 _must_check_ int cluster_thread_start(pthread_t *thread, void *(*main)(void *), void *arg);

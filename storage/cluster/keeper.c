@@ -3,7 +3,7 @@
  * A cable, a controller or a virtual disk can fail for a moment and leave the drive intact. After a
  * pause the keeper therefore checks a drive that has failed:
  *
- *   close it -> read its index from the disk -> damaged: make an empty one -> open it -> serve
+ *   close it -> read its index from the disk -> damaged: salvage or renew it -> open it -> serve
  *
  * The open compares its transactions with what the hosts remember, and the repair does the rest
  * (docs/repair.md). A check that fails doubles the pause. Each check has a thread of its own,
@@ -17,6 +17,7 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "storage/cluster/impl.h"
+#include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
 
 #define KEEPER_TICK_NS 1000000000
@@ -68,10 +69,69 @@ static int job_renew_dirs(struct own_drive *o, const struct drive_options *opt,
   return err < 0 ? err : drive_index_check(opt, e);
 }
 
+/* Takes the report, which may be NULL. */
+static void job_set_losses(struct own_drive *o, char *report) {
+  state_lock(o->cluster->dir);
+  free(o->job.losses);
+  o->job.losses = report;
+  state_unlock(o->cluster->dir);
+}
+
+static void losses_log(const struct own_drive *o, const char *report) {
+  log_warn("drive",
+           "%s gets a new index from its checkpoint and the intact records of its log, and keeps "
+           "that log as index/log.damaged.*",
+           own_name(o));
+  for (const char *end; (end = strchr(report, '\n')); report = end + 1)
+    log_warn("drive", "%s: %.*s", own_name(o), (int)(end - report), report);
+}
+
+/* A drive whose rows others have too is salvaged at once, and then rejoins. Any other stays as it
+ * is until an operator trusts it. Returns 0 if the drive can be opened now, and `cause` if a
+ * salvage does not help. */
+static int job_salvage(struct own_drive *o, const struct drive_options *opt, int cause,
+                       struct drive_error *e) {
+  /* Bad sectors look like a passing error, so only a person gives up records for them. */
+  const bool commits = opt->trusted || (!opt->irreplaceable && cause == ERR_CORRUPT);
+  char *report = NULL;
+  int err = salvage_run(opt, commits, &report);
+  if (err == ERR_CORRUPT || (err < 0 && (cause != ERR_CORRUPT || opt->rebuilds))) return cause;
+  if (err < 0) return error_words(e, err, "%s: salvaging its log: %s", own_path(o), err_words(err));
+  if (commits) losses_log(o, report);
+  job_set_losses(o, report);
+  if (commits && !opt->trusted)
+    log_info("drive",
+             "if the other drives cannot rebuild %s, `kofn drive check %s --trust` serves what is "
+             "intact",
+             own_name(o), own_name(o));
+  if (commits) return 0;
+  if (!opt->irreplaceable) return cause;
+  return error_words(
+      e, OWN_LOG_DAMAGED,
+      "its log is damaged, and no other drive can rebuild it. `kofn drive check %s` "
+      "lists what is lost and changes nothing; `kofn drive check %s --trust` accepts "
+      "that loss and serves what is intact",
+      own_name(o), own_name(o));
+}
+
+/* Takes the report of the open drive, if it has one, and says why it was not trusted. */
+static void job_note_salvaged(struct own_drive *o, struct drive_error *outcome) {
+  char *report = drive_salvage_report(o->open);
+  if (!report) return;
+  job_set_losses(o, report);
+  if (o->job.action == DRIVE_TRUST)
+    error_words(outcome, 0,
+                "%s is not trusted, because other drives have what its log has lost. It copies "
+                "that as soon as they are online; bring them back, or replace those that are "
+                "destroyed",
+                own_name(o));
+}
+
 static int job_check(struct own_drive *o, struct drive_options opt, struct drive_error *e) {
   bool conflict = false;
   opt.checked = true;
   opt.trusted = o->job.action == DRIVE_TRUST;
+  opt.irreplaceable = opt.irreplaceable || (opt.trusted && o->job.irreplaceable);
   opt.rebuilds = o->job.action == DRIVE_REBUILD;
   /* A drive that failed under an earlier release has no number to prove that it lost nothing. */
   opt.serial_known = MAX(opt.serial_known, 1u);
@@ -82,6 +142,10 @@ static int job_check(struct own_drive *o, struct drive_options opt, struct drive
   /* Bad sectors look like a passing error, so only a person gives up an index for them. */
   if (err == -EIO && o->job.action == DRIVE_REBUILD) err = ERR_CORRUPT;
   if (err == 0) err = own_open(o, opt, &conflict, e);
+  if ((err == ERR_CORRUPT || err == -EIO) && !conflict) {
+    err = job_salvage(o, &opt, err, e);
+    if (err == 0) err = own_open(o, opt, &conflict, e);
+  }
   if (err != ERR_CORRUPT || conflict) return err;
   err = job_renew(o, &opt, e);
   return err < 0 ? err : own_open(o, opt, &conflict, e);
@@ -108,11 +172,13 @@ static bool job_run(struct own_drive *o) {
   if (o->runs)
     lanes_retire(o->runs->lanes, compacts ? "its index is being compacted" : "it is being checked");
   struct drive_options opt = own_options(o);
+  job_set_losses(o, NULL);
   state_lock(c->dir);
   bool intact = compacts && !o->trouble.text[0];
   state_unlock(c->dir);
   if (intact) intact = drive_index_compact(&opt, &outcome) != ERR_DRIVE_FAILED;
   int err = intact ? own_open(o, opt, &conflict, &e) : job_check(o, opt, &e);
+  if (err == 0) job_note_salvaged(o, &outcome);
   if (err == 0) err = job_serve(o, &e);
   if (err == 0)
     log_info("drive", "%s (%s) is in service again", own_name(o), own_path(o));

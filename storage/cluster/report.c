@@ -78,6 +78,7 @@ static enum drive_defect defect_of(const struct own_drive *o, struct next_text *
     *fix = o->diagnosis.chown;
     return DEFECT_DENIED;
   }
+  if (o->job.err == OWN_LOG_DAMAGED) return DEFECT_LOG_DAMAGED;
   return o->diagnosis.lacks_directory || o->job.err == -EIO ? DEFECT_NEEDS_REBUILD : DEFECT_OTHER;
 }
 

@@ -31,6 +31,7 @@ enum drive_defect {
   DEFECT_DENIED,        /* the server's user may not open its files */
   DEFECT_INDEX_OFFLINE, /* the disk of its index is not there */
   DEFECT_NEEDS_REBUILD, /* its index has bad sectors, or a directory of chunks is missing */
+  DEFECT_LOG_DAMAGED,   /* an operator must accept the loss */
 };
 
 #define CHUNK_BYTES_UNKNOWN UINT64_MAX

@@ -171,16 +171,6 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
   d->batch.ops++;
 }
 
-static int batch_put_counters(struct drive *d) {
-  struct drive_batch *b = &d->batch;
-  uint8_t value[24];
-  if (!b->counters_changed) return 0;
-  store_be64(value, b->counters.highest.hlc);
-  store_be64(value + 8, b->counters.highest.nonce);
-  store_be64(value + 16, b->counters.rows);
-  return batch_put(d, STORE_SYS, slice_str(SYS_COUNTERS), slice_of(value, sizeof value));
-}
-
 /* A busy drive drops what the batch's flags supersede while their pages are dirty anyway. Flag and
  * drop then become durable together. A quiet drive answers first and drops when it is idle. */
 static void batch_drop_early(struct drive *d) {

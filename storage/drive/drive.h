@@ -73,6 +73,9 @@ struct drive_options {
   uint64_t serial_known;
   /* A person has said that a drive which lost something shall vote with what it has. */
   bool trusted;
+  uint64_t version_ms; /* with `trusted`: the time in the versions that gateways make now */
+  /* The other drives cannot rebuild this one. Only then may it be trusted after a salvage. */
+  bool irreplaceable;
   /* A person has given up an index that cannot be reached. */
   bool rebuilds;
   /* The drive has been out of service, so it owes a scrub. */
@@ -111,9 +114,13 @@ _must_check_ int drive_index_compact(const struct drive_options *opt,
                                      struct drive_error *ret_error);
 _must_check_ int drive_index_renew(const struct drive_options *opt, const char *canonical,
                                    struct slice table, struct drive_error *ret_error);
+/* Takes the lock for other work on that index. Returns the descriptor that holds it. */
+_must_check_ int drive_index_lock(const struct drive_options *opt, struct drive_error *ret_error);
 /* Makes the directories of chunks that a drive which is not open has lost. Without them,
  * drive_index_check returns -ENOENT. */
 _must_check_ int drive_dirs_renew(const struct drive_options *opt, struct drive_error *ret_error);
+/* Returns the report of a salvaged drive that has no vote yet, or NULL. The caller frees it. */
+char *drive_salvage_report(struct drive *d);
 const struct drive_identity *drive_identity_of(const struct drive *d);
 /* These return the stored membership text and slot table, borrowed from the drive. */
 const char *drive_canonical(const struct drive *d);

@@ -492,6 +492,10 @@ static int open_check(void *arg, struct drive *d) {
   if (!id128_eq(&d->identity.drive_id, &c->id->drive_id))
     return say(c->e, ERR_REFUSED, "%s: " ID_FILE " and index are of different drives",
                c->opt->path);
+  /* Damage at the end of the log looks like a torn write. The next record would overwrite it. */
+  if (c->opt->serial_known > d->boot_serial && d->store->log_replayed &&
+      (d->store->log_torn || c->opt->irreplaceable))
+    return say(c->e, ERR_CORRUPT, "%s: its log lacks acknowledged transactions", c->opt->path);
   int err = presence_note(d, c->opt->path);
   if (err < 0) return dir_explain(c->opt->path, err, c->e);
   if (rotation_find_index(c->opt->path, c->opt->rotational, d->store->rotates))
@@ -561,19 +565,22 @@ void drive_retire(struct drive *d, const char *why) {
 
 /* ---- the index of a drive that is not open ---- */
 
-static int index_work(const struct drive_options *opt, int (*work)(const char *, uint64_t),
-                      const char *what, struct drive_error *e) {
+int drive_index_lock(const struct drive_options *opt, struct drive_error *e) {
   int fd = dir_open(opt->path, e);
   if (fd < 0) return fd;
   struct drive_identity id;
   int lock_fd = lock_take(fd, opt->path, e), err = MIN(lock_fd, 0);
   if (err == 0 && id_read(fd, &id) == 0) err = index_location_settle(fd, opt, &id.drive_id, e);
   close(fd);
-  if (err < 0) {
-    if (lock_fd >= 0) close(lock_fd);
-    return err;
-  }
-  err = work(opt->path, opt->index_map_bytes);
+  if (err < 0 && lock_fd >= 0) close(lock_fd);
+  return err < 0 ? err : lock_fd;
+}
+
+static int index_work(const struct drive_options *opt, int (*work)(const char *, uint64_t),
+                      const char *what, struct drive_error *e) {
+  const int lock_fd = drive_index_lock(opt, e);
+  if (lock_fd < 0) return lock_fd;
+  int err = work(opt->path, opt->index_map_bytes);
   close(lock_fd);
   if (err == -EACCES) return dir_explain(opt->path, err, e);
   return err < 0 ? say(e, err, "%s: %s: %s", opt->path, what, err_words(err)) : 0;

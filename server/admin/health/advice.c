@@ -71,6 +71,11 @@ static const struct {
                               {"once the cause is fixed, run " CHECK,
                                OR "mount a new disk in its place and run " REPLACE, MAKE_DIRECTORY},
                               RISK_REPLACED},
+    [PROBLEM_LOG_DAMAGED] = {"log_damaged",
+                             {"to list what is lost and then serve what is intact, run "
+                              "`{kofn} drive check {drive} --trust`"},
+                             "the changes in the damaged part of the log are undone, deletions "
+                             "too. The log is kept, and no chunk is erased"},
     [PROBLEM_NO_REDUNDANCY] = {"no_redundancy",
                                {"no other drive has its data; once the cause is fixed, run " CHECK,
                                 OR "save what is left for a new store: {rescue}"}},

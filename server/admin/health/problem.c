@@ -85,6 +85,7 @@ static enum problem problem_of_disk(const struct scene *s, unsigned d) {
     return t.obstacle == OBSTACLE_NOT_MOUNTED ? PROBLEM_NEW_DISK_NOT_MOUNTED
                                               : PROBLEM_NEW_DISK_NEEDED;
   if (defect == DEFECT_DENIED) return PROBLEM_ACCESS_DENIED;
+  if (defect == DEFECT_LOG_DAMAGED) return PROBLEM_LOG_DAMAGED;
   if (!drive_is_replaceable(s->map, d)) return PROBLEM_NO_REDUNDANCY;
   if (defect == DEFECT_INDEX_OFFLINE) return PROBLEM_INDEX_OFFLINE;
   if (defect == DEFECT_NEEDS_REBUILD) return PROBLEM_REBUILD_NEEDED;

@@ -174,9 +174,10 @@ const struct cmd cmd_table[] = {
    .admin = ANY_HOST},
 
   {"drive", "check, replace or give up a drive, or compact its index",
-   FORMS({"check", cmd_drive_job, {DRIVE}, .either = {AT(rebuild), AT(trust)}, .help =
+   FORMS({"check", cmd_drive_job, {DRIVE}, {AT(yes)}, .either = {AT(rebuild), AT(trust)}, .help =
           "reads the drive's index from its disk, takes the drive back into service and scrubs it. "
-          "A drive that has lost anything first copies its rows from its peers."},
+          "A drive that has lost anything first copies its rows from its peers. If its log is "
+          "damaged, the check lists what is lost."},
          {"compact", cmd_drive_job, {DRIVE}, .help =
           "gives the free pages of the drive's index back to the file system. It needs room for a "
           "copy of the pages that are in use."},
@@ -193,10 +194,11 @@ const struct cmd cmd_table[] = {
             "also replaces an index that cannot be read for bad sectors, and makes the missing "
             "directories of chunks."},
            {AT(trust), "--trust", NULL,
-            "lets a drive that has lost writes serve what it has. Use it only if too many "
-            "drives were restored from copies to copy from the rest: deleted objects can come "
-            "back, and the other restored drives erase what no serving drive knows. Run `kofn "
-            "rescue` first."},
+            "lets a drive that has lost writes serve what it has. Use it only if the other drives "
+            "cannot rebuild it: deleted objects can come back. After damage in its log, it first "
+            "lists what is lost, and asks at a terminal unless --yes is given. Other drives that "
+            "were restored or damaged then erase what no serving drive knows. Run `kofn rescue` "
+            "first."},
            {AT(wait), "--wait", NULL,
             "returns when the drive is replaced and every drive has all its rows and chunks, or "
             "when the data of a destroyed drive has moved."},

@@ -48,6 +48,7 @@ _must_check_ int batch_put(struct drive *d, enum store_table table, struct slice
                            struct slice value);
 _must_check_ int batch_del(struct drive *d, enum store_table table, struct slice key);
 int batch_break(struct drive *d, int err);
+int batch_put_counters(struct drive *d);
 /* Takes the counts from the transaction that is about to be committed. */
 void batch_note_counts(struct drive *d);
 _must_check_ int promised_put(struct drive *d, const struct index_key *prefix,
@@ -75,8 +76,9 @@ _must_check_ int floor_advance(struct drive *d, struct version *ret_floor);
 #define SYS_BOOT "boot"
 #define SYS_CLEAN "clean"
 #define SYS_COUNTERS "counters"
-#define SYS_JOINED "joined" /* the highest version of the cluster when the drive last synced */
-#define FLOOR_KEY "floor"   /* in STORE_PARTITION */
+#define SYS_SALVAGED "salvaged" /* the report of a salvage, until the drive rejoins or is trusted */
+#define SYS_JOINED "joined"     /* the highest version of the cluster when the drive last synced */
+#define FLOOR_KEY "floor"       /* in STORE_PARTITION */
 
 /* Writes the sys records of a new drive. */
 _must_check_ int drive_format_sys(struct store *store, const struct drive_identity *identity,

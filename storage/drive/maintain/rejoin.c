@@ -61,6 +61,7 @@ static int rejoin_wipe(struct drive *d) {
   for (size_t i = 0; i < ARRAY_LEN(tables) && err == 0; i++)
     err = d->store->ops->clear(b->txn, tables[i]);
   if (err == 0) err = usage_forget(d);
+  if (err == 0) err = batch_del(d, STORE_SYS, SLICE_LIT(SYS_SALVAGED));
   if (err == 0) err = chunks_set_aside(d, STORE_BLOB);
   if (err == 0) err = chunks_set_aside(d, STORE_INLINE);
   heal_tallies_free(d);

@@ -465,6 +465,8 @@ static int replay(struct logged *l) {
   wal_allocate(&l->wal, ring_bytes_wanted(l));
   l->head = l->next.offset;
   while (err == 0 && wal_read(log, &l->next, &body)) err = replay_record(l, body);
+  l->options.front->log_replayed = true;
+  l->options.front->log_torn = wal_has_trace(log, &l->next);
   struct wal_mark later = l->next;
   return err == 0 && wal_skip(log, &later) ? ERR_CORRUPT : err;
 }
@@ -488,6 +490,7 @@ int logged_open(const struct logged_options *options, const char *dir, struct lo
   if (record == MAP_FAILED) return -ENOMEM;
   l->record = record;
   (void)madvise(record, RECORD_BYTES_MAX, MADV_NOHUGEPAGE);
+  if (!dir) return 0;
   int err = mark_load(l);
   if (err == 0) err = wal_open(&l->wal, dir, l->on);
   return err == 0 && l->on ? replay(l) : err;

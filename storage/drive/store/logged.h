@@ -25,7 +25,7 @@ struct logged_options {
 
 /* Replays the log in `dir` into memory. It changes neither log nor tree before the first write
  * transaction. Returns ERR_CORRUPT if the log is missing or damaged. The caller guards the call,
- * and closes *ret_logged even after an error. */
+ * and closes *ret_logged even after an error. Without a `dir`, the tree alone is the index. */
 _must_check_ int logged_open(const struct logged_options *options, const char *dir,
                              struct logged **ret_logged);
 /* Makes no checkpoint. It also frees the transactions that a fault has interrupted. */

@@ -158,6 +158,8 @@ struct store {
   const struct store_ops *ops;
   bool frees_whole_writes; /* a hole frees nothing while a part of the same write is left */
   bool rotates;            /* the chunks lie on a disk that seeks (rotation.h) */
+  bool log_replayed;       /* it was opened with a log, as after a crash */
+  bool log_torn;           /* that log ended with a record that is not sound */
   _Atomic bool denied;     /* the process has lacked the permission to open a chunk file */
 };
 

@@ -581,7 +581,7 @@ static void lmdb_asserted(MDB_env *env, const char *message) {
 struct open_call {
   struct store_lmdb *s;
   const char *path;
-  bool create;
+  bool create, without_log;
   int err;
 };
 
@@ -633,17 +633,16 @@ static void lmdb_open_run(void *arg) {
   index_file_path(c->path, "", dir);
   c->err = lmdb_open_tables(s, c->create);
   if (c->err == 0) index_blocks_open(&s->space.blocks, s->env, s->space.limit_bytes);
-  if (c->err == 0) c->err = logged_open(&options, dir, &s->logged);
+  if (c->err == 0) c->err = logged_open(&options, c->without_log ? NULL : dir, &s->logged);
 }
 
-int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
-                    struct store **ret_store) {
+static int lmdb_open(struct open_call call, uint64_t index_map_bytes, struct store **ret_store) {
   struct store_lmdb *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
   s->files.store.ops = &front_ops;
   s->tree.ops = &tree_ops;
   s->sigbus_slot = -1;
-  int err = store_files_open(&s->files, path);
+  int err = store_files_open(&s->files, call.path);
   if (err < 0) {
     free(s);
     return err;
@@ -651,7 +650,7 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   pthread_mutex_init(&s->txn_mutex, NULL);
   list_init(&s->live);
   s->space.limit_bytes = index_map_bytes;
-  struct open_call call = {s, path, create, 0};
+  call.s = s;
   err = sigbus_guarded_anywhere(lmdb_map_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
   if (err == 0 && lmdb_guarded(&s->tree, lmdb_open_run, &call) < 0) err = ERR_DRIVE_FAILED;
   if (err == 0) err = call.err;
@@ -662,6 +661,19 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   }
   *ret_store = &s->files.store;
   return 0;
+}
+
+int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
+                    struct store **ret_store) {
+  return lmdb_open((struct open_call){.path = path, .create = create}, index_map_bytes, ret_store);
+}
+
+int store_lmdb_open_tree(const char *path, uint64_t index_map_bytes, struct store **ret_store) {
+  const struct open_call call = {.path = path, .without_log = true};
+  char file[PATH_MAX];
+  index_file_path(path, "data.mdb", file);
+  int err = store_files_read_whole(file);
+  return err < 0 ? err : lmdb_open(call, index_map_bytes, ret_store);
 }
 
 int store_lmdb_copy(struct store *store, int fd) {

@@ -31,11 +31,17 @@ static int table_walk(struct store_txn *txn, enum store_table table) {
   return err == ERR_NOT_FOUND && count == store_count(txn, table) ? 0 : ERR_CORRUPT;
 }
 
+int store_check_tables(struct store_txn *txn) {
+  int err = 0;
+  for (unsigned i = 0; i < STORE_TABLE_COUNT && err == 0; i++) err = table_walk(txn, i);
+  return err;
+}
+
 static void check_run(void *arg) {
   struct offline_call *c = arg;
   struct store_txn *txn = NULL;
   c->err = store_begin(c->store, false, &txn);
-  for (unsigned i = 0; i < STORE_TABLE_COUNT && c->err == 0; i++) c->err = table_walk(txn, i);
+  if (c->err == 0) c->err = store_check_tables(txn);
   store_abort(txn);
 }
 

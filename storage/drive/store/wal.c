@@ -21,6 +21,7 @@
 #define HEAD_BODY_CRC_AT 20
 #define HEAD_CRC_AT 24
 #define MARK_CRC_AT 20
+#define CRC32C_POLYNOMIAL 0x82f63b78u /* reflected */
 #define GROWTH_BYTES (256u << 10)
 
 /* ---- the format ---- */
@@ -110,6 +111,77 @@ bool wal_skip(struct slice log, struct wal_mark *mark) {
   return true;
 }
 
+/* ---- damage ---- */
+
+static bool head_has_trace(struct slice log, size_t offset, const struct wal_mark *mark) {
+  if (offset + WAL_BLOCK_BYTES > log.len) return false;
+  const uint8_t *head = log.data + offset;
+  if (head_number(log, load_be64(head), offset)) return wal_head_is(head, mark->salt, mark->number);
+  return load_be64(head) == mark->salt || load_be64(head + HEAD_NUMBER_AT) == mark->number;
+}
+
+bool wal_has_trace(struct slice log, const struct wal_mark *mark) {
+  return head_has_trace(log, mark->offset, mark) || head_has_trace(log, 0, mark);
+}
+
+uint32_t wal_sound_span(struct slice log, uint32_t offset) {
+  const uint8_t *head = log.data + offset;
+  struct wal_mark mark = {load_be64(head), load_be64(head + HEAD_NUMBER_AT), offset};
+  struct slice body;
+  return wal_read_at(log, offset, &mark, &body) ? wal_span(body.len) : 0;
+}
+
+/* Returns the one bit whose flip would give the bytes this CRC, or SIZE_MAX. A CRC is linear, so
+ * the difference depends only on the bit's distance from the end. */
+static size_t flipped_bit_find(struct slice bytes, uint32_t crc) {
+  const uint32_t difference = crc ^ crc32c(0, bytes.data, bytes.len);
+  uint32_t effect = CRC32C_POLYNOMIAL;
+  for (size_t bit = 8 * bytes.len; difference && bit-- > 0;) {
+    if (effect == difference) return bit;
+    effect = effect >> 1 ^ (effect & 1 ? CRC32C_POLYNOMIAL : 0);
+  }
+  return SIZE_MAX;
+}
+
+static void bit_flip(uint8_t *bytes, size_t bit) {
+  bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+}
+
+static bool head_correct(uint8_t *head) {
+  const uint32_t stored = load_be32(head + HEAD_CRC_AT), crc = crc32c(0, head, HEAD_CRC_AT);
+  if (__builtin_popcount(stored ^ crc) == 1) {
+    store_be32(head + HEAD_CRC_AT, crc);
+    return true;
+  }
+  const size_t bit = flipped_bit_find(slice_of(head, HEAD_CRC_AT), stored);
+  if (bit != SIZE_MAX) bit_flip(head, bit);
+  return bit != SIZE_MAX;
+}
+
+/* Wider damage can pass for one bit by chance, so the entries must then parse too. */
+static bool body_correct(uint8_t *head, size_t room) {
+  struct slice body = slice_of(head + WAL_HEAD_BYTES, load_be32(head + HEAD_LENGTH_AT));
+  struct wal_entry entry;
+  if (body.len > room - WAL_HEAD_BYTES) return false;
+  const size_t bit = flipped_bit_find(body, load_be32(head + HEAD_BODY_CRC_AT));
+  if (bit == SIZE_MAX) return false;
+  bit_flip(head + WAL_HEAD_BYTES, bit);
+  while (wal_entry_next(&body, &entry) == 0) continue;
+  if (body.len) bit_flip(head + WAL_HEAD_BYTES, bit);
+  return body.len == 0;
+}
+
+unsigned wal_correct(uint8_t *log, size_t len, const struct wal_mark *mark) {
+  unsigned count = 0;
+  for (size_t at = 0; at + WAL_BLOCK_BYTES <= len; at += WAL_BLOCK_BYTES) {
+    if (__builtin_popcountll(load_be64(log + at) ^ mark->salt) > 1) continue;
+    const unsigned in_head = head_correct(log + at);
+    if (head_number(slice_of(log, len), mark->salt, at) >= mark->number)
+      count += in_head + body_correct(log + at, len - at);
+  }
+  return count;
+}
+
 /* ---- the file ---- */
 
 /* A killed process may have left a record that only the page cache has, and after a failed sync
@@ -131,6 +203,8 @@ static int wal_open_file(struct wal *wal, const char *dir, bool needed) {
   snprintf(path, sizeof path, "%s/" WAL_NAME, dir);
   wal->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (wal->dir_fd < 0) return -errno;
+  /* A salvage keeps the damaged log under a second name, so a new log needs a new file. */
+  if (!needed && stat(path, &st) == 0 && st.st_nlink > 1 && unlink(path) != 0) return -errno;
   wal->fd = open(path, O_RDWR | O_CLOEXEC | (needed ? 0 : O_CREAT), 0600);
   if (wal->fd < 0 && needed && errno == ENOENT) return ERR_CORRUPT;
   if (wal->fd < 0) return !needed && (errno == ENOSPC || errno == EDQUOT) ? 0 : -errno;

@@ -51,6 +51,12 @@ _must_check_ bool wal_read(struct slice log, struct wal_mark *mark, struct slice
 bool wal_head_is(const uint8_t *head, uint64_t salt, uint64_t number);
 /* Moves the mark to the first of the records after the one that it names, if there is any. */
 _must_check_ bool wal_skip(struct slice log, struct wal_mark *mark);
+/* Returns whether the record that `mark` names, which wal_read has not found, has left a head. */
+bool wal_has_trace(struct slice log, const struct wal_mark *mark);
+/* Returns the span of a sound record of any log at this offset, or 0. */
+uint32_t wal_sound_span(struct slice log, uint32_t offset);
+/* Corrects one flipped bit in each head and each body from `mark` on. Returns their number. */
+unsigned wal_correct(uint8_t *log, size_t len, const struct wal_mark *mark);
 
 struct wal {
   int dir_fd, fd;     /* fd is -1 if the file could not be created */

@@ -113,6 +113,16 @@ def index_of(drive, tries=200):
     raise AssertionError(f"{drive}: the index never stood still")
 
 
+def mark_of(drive):
+    return index_of(drive)["sys"].get(b"log")
+
+
+def records_of(drive):
+    """(offset, body) of the records in the drive's log that its tree lacks."""
+    log = (drive / "index/log").read_bytes()
+    return list(log_file.records(lambda length, at: log[at:at + length], mark_of(drive)))
+
+
 def chunk_files(drive):
     """{name: size} of all chunks. An entry of a segment counts like a file, and so does a segment without any."""
     out = {}

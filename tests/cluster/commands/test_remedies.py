@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+import remains
 from cloning import copy_of, redirect, write_through
 from cluster import SOURCE, free_ports
 from heal_bed import FILE, FILES_ONLY, chunks_of, command, flip, whole
@@ -229,6 +230,17 @@ def test_single_drive(t):
     put_back()
     t.start(t.asked)
     t.follow("no_redundancy")
+
+
+@case("log_damaged", hosts=1, pool="1+0")
+def test_missing_log(t):
+    drive = t.asked.drives[0]
+    eventually("a checkpoint", lambda: not remains.records_of(drive))
+    t.asked.kill()
+    pull(drive / "index/log")
+    t.start(t.asked)
+    kofn(t.asked, "drive", "check", "n1/d1", ends=1)  # These hosts do not check by themselves.
+    t.follow("log_damaged")
 
 
 @case("drive_hangs", **ONE_HOST)

@@ -1,0 +1,189 @@
+/* report.c: says in lines of text what a salvage loses, and what each key holds afterwards. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "config/base/hex.h"
+#include "storage/drive/salvage/state.h"
+#include "storage/object/bucket/row.h"
+
+#define WORDS_BYTES_MAX 400
+#define LINE_BYTES_MAX (4 * KEY_BYTES_MAX + 2 * WORDS_BYTES_MAX)
+
+static void say(struct salvage *s, const char *fmt, ...) _printf_(2, 3);
+static void say(struct salvage *s, const char *fmt, ...) {
+  char words[WORDS_BYTES_MAX];
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(words, sizeof words, fmt, args);
+  va_end(args);
+  put_bytes(&s->report, slice_str(words));
+}
+
+static void say_name(struct salvage *s, struct slice name) {
+  for (size_t i = 0; i < name.len; i++) say(s, name.data[i] < ' ' ? "\\x%02x" : "%c", name.data[i]);
+}
+
+static bool walk_begin(struct salvage *s, const struct id128 *space, struct key_walk *walk) {
+  return key_walk_open(s->txn, space, walk) == 0 && key_walk_seek(walk, SLICE_LIT(""), false) == 0;
+}
+
+/* A bucket whose record is not on this drive goes by its uuid, as in `kofn rescue`. */
+static void say_bucket(struct salvage *s, const struct id128 *space) {
+  struct key_walk walk = {0};
+  struct key_row at;
+  struct row row;
+  struct id128 uuid;
+  char hex[ID128_HEX_LEN + 1];
+  bool found = false;
+  const bool walks = walk_begin(s, &bucket_system_uuid, &walk);
+  while (walks && !found && key_walk_next(&walk, &at) > 0)
+    found = row_decode(at.value, &bucket_system_uuid, walk.key, &row) == 0 &&
+            hex_decode(row_attr_find(&row, "uuid"), uuid.bytes, sizeof uuid) == 0 &&
+            memcmp(&uuid, space, sizeof uuid - 1) == 0;
+  uuid = space_uuid(space, SPACE_OBJECTS);
+  id128_hex(&uuid, hex);
+  if (found)
+    say_name(s, walk.key);
+  else
+    say(s, "_%s", hex);
+  key_walk_close(&walk);
+}
+
+static void say_key(struct salvage *s, const struct lost_row *lost) {
+  const struct id128 registers = version_registers_of(&lost->bucket);
+  struct slice key = slice_of(lost->key, lost->key_len);
+  struct id128 id;
+  const bool of_version = id128_eq(&lost->bucket, &registers);
+  if (!lost->named) {
+    say(s, "(unknown bucket)");
+  } else if (!of_version && !space_is_of_bucket(&lost->bucket)) {
+    say_name(s, slice_of(&lost->bucket, sizeof lost->bucket)); /* These uuids are words. */
+  } else {
+    const enum key_space space = space_of(&lost->bucket);
+    if ((of_version || space == SPACE_UPLOADS) && upload_key_parse(key, &key, &id) == 0)
+      say(s, "%s of ", of_version ? "lock or tags" : "upload");
+    if (space == SPACE_PARTS) say(s, "part of an upload ");
+    say_bucket(s, &lost->bucket);
+  }
+  say(s, "/");
+  say_name(s, key);
+}
+
+static void say_version(struct salvage *s, const struct row *row) {
+  const time_t seconds = (time_t)(row->mtime_ms / 1000);
+  char id[VERSION_ID_BYTES_MAX + 1], date[64] = "";
+  struct tm tm;
+  if (gmtime_r(&seconds, &tm)) strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &tm);
+  row_version_id(row, id);
+  say(s, "the version %s%sof %s (%" PRIu64 " bytes%s)", row->keep ? id : "", row->keep ? " " : "",
+      date, row->size, row_has_a_chunk(s->txn, row) ? "" : ", without data on this drive");
+}
+
+/* Finds the version that a lost mark had deleted, or else the key's newest one. */
+static bool survivor_find(struct salvage *s, const struct lost_row *lost, struct row *ret_row) {
+  const struct index_key prefix = row_key_prefix(index_key_slice(&lost->row_key));
+  const struct slice key = slice_of(lost->key, lost->key_len);
+  struct key_rows rows;
+  struct key_row at;
+  if (lost->kind == ROW_KILLED)
+    return key_row_get(s->txn, &lost->row_key, &at) == 0 &&
+           row_decode(at.value, &lost->bucket, key, ret_row) == 0;
+  bool found = false;
+  const bool opened = key_rows_open(s->txn, &prefix, &rows) == 0;
+  while (opened && !found && key_rows_next(&rows, &at) > 0)
+    found = row_decode(at.value, &lost->bucket, key, ret_row) == 0 && ret_row->kind != ROW_KILLED;
+  key_rows_close(&rows);
+  return found && ret_row->kind == ROW_PUT;
+}
+
+/* Finds the object that a sound record has completed from this upload. */
+static bool completed_find(struct salvage *s, const struct id128 *upload, struct slice *ret_key) {
+  struct slice v;
+  struct row row;
+  salvage_foreach(struct named_key, n, s->named) {
+    if (store_get(s->txn, STORE_ROWS, n->row_key, &v) < 0 ||
+        row_decode(v, &n->ref.bucket, n->ref.key, &row) < 0 || !row.manifest_len)
+      continue;
+    const struct id128 id = upload_of_data(&row.data_id);
+    if (!id128_eq(&id, upload)) continue;
+    *ret_key = n->ref.key;
+    return true;
+  }
+  return false;
+}
+
+/* A part does not know its object, but the key of its upload's register does. */
+static bool say_part(struct salvage *s, const struct lost_row *lost) {
+  const struct id128 uploads = space_uuid(&lost->bucket, SPACE_UPLOADS);
+  struct key_walk walk = {0};
+  struct key_row at;
+  struct id128 upload, id;
+  struct slice key = {0};
+  unsigned partition, number;
+  if (!lost->named || space_of(&lost->bucket) != SPACE_PARTS ||
+      part_key_parse(slice_of(lost->key, lost->key_len), &partition, &upload, &number) < 0)
+    return false;
+  bool found = completed_find(s, &upload, &key);
+  const bool walks = walk_begin(s, &uploads, &walk);
+  while (walks && !found && key_walk_next(&walk, &at) > 0)
+    found = upload_key_parse(walk.key, &key, &id) == 0 && id128_eq(&id, &upload);
+  if (found) {
+    say_bucket(s, &lost->bucket);
+    say(s, "/");
+    say_name(s, key);
+    say(s, ": part %u of an upload is lost; an object that has this part cannot be read\n", number);
+  }
+  key_walk_close(&walk);
+  return found;
+}
+
+static void say_loss(struct salvage *s, const struct lost_row *lost) {
+  static const char *const changes[] = {[0] = "a write or deletion",
+                                        [ROW_PUT] = "a write",
+                                        [ROW_TOMB] = "a deletion",
+                                        [ROW_KILLED] = "the deletion of a version"};
+  struct row row;
+  say(s, "  ");
+  if (say_part(s, lost)) return;
+  say_key(s, lost);
+  if (lost->only_data && !lost->kind) {
+    say(s, ": a write has lost its data, unless that lies outside the index\n");
+    return;
+  }
+  say(s, ": %s is undone; ", changes[lost->kind < ARRAY_LEN(changes) ? lost->kind : 0]);
+  if (!survivor_find(s, lost, &row)) {
+    say(s, "the %s is absent\n", lost->kind == ROW_KILLED ? "version" : "key");
+    return;
+  }
+  say_version(s, &row);
+  say(s, " %s\n", lost->kind == ROW_KILLED ? "comes back" : "is current");
+}
+
+void salvage_report(struct salvage *s) {
+  size_t unsaid_count = 0;
+  say(s,
+      "The log of this drive's index is damaged. Its last checkpoint is intact.\n"
+      "Transactions since then: %" PRIu64 " intact, %" PRIu64
+      " lost. Flipped bits corrected: %" PRIu64 ".\n",
+      s->replayed_count, s->lost_count, s->corrected_count);
+  if (s->lost.len) say(s, "Changes that this drive has lost:\n");
+  salvage_foreach(struct lost_row, lost, s->lost) {
+    if (s->report.len + 2 * (size_t)LINE_BYTES_MAX < s->report.max)
+      say_loss(s, lost);
+    else
+      unsaid_count++;
+  }
+  if (unsaid_count) say(s, "  and %zu more\n", unsaid_count);
+  if (s->lost_count)
+    say(s,
+        "The loss may undo %swrites, overwrites or deletions that have left no "
+        "trace.\n",
+        s->lost.len ? "further " : "");
+  else if (s->drive.incarnation.serial > s->opt->serial_known + 1)
+    say(s, "The host does not remember the last transaction, so later ones may be missing.\n");
+  else
+    say(s, "No transaction that this host knows of is lost.\n");
+  put_u8(&s->report, 0);
+}

@@ -1,0 +1,20 @@
+/* salvage.h: makes a sound index from the checkpoint and the intact records of a damaged log.
+ *
+ *   read the log, correct single bits -> replay what is sound -> repair what refers to the rest
+ *     -> report -> keep the log as `index/log.damaged.SALT` -> commit
+ *
+ * All changes are one transaction of LMDB, which a preview aborts. A salvaged drive has no vote. It
+ * keeps its rows and the report until it rejoins, or until an operator trusts it (docs/repair.md).
+ */
+#ifndef KOFN_STORAGE_DRIVE_SALVAGE_SALVAGE_H
+#define KOFN_STORAGE_DRIVE_SALVAGE_SALVAGE_H
+
+#include "storage/drive/drive.h"
+
+#define SALVAGE_REPORT_BYTES_MAX (1u << 20)
+
+/* Works on a drive that is not open. *ret_report has lines of text, and the caller frees it.
+ * Returns ERR_CORRUPT if the damage is not in the log, or not only there. */
+_must_check_ int salvage_run(const struct drive_options *opt, bool commits, char **ret_report);
+
+#endif
