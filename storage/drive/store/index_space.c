@@ -1,10 +1,249 @@
-/* index_space.c: see index_space.h. */
+/* index_space.c: see index_space.h.
+ *
+ * LMDB's table 0 maps the number of a transaction to the pages that it has freed. A trim holds the
+ * write lock, and punches only the pages that the next transaction may overwrite. No reader and
+ * neither meta page refers to them, so a trim needs no sync and is safe at any crash. */
 #include "storage/drive/store/index_space.h"
 
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#define AHEAD_BYTES_MAX (64ull << 20)
+#define AHEAD_RETRY_COMMITS 64
+#define AHEAD_FREE_PART 16 /* One allocation takes about this part of the free space at most. */
+#define SPARSE_BYTES_MIN (1u << 20)    /* LMDB itself leaves a few pages unwritten. */
+#define COMMIT_BASE_BYTES (256u << 10) /* the upper levels and the list of free pages */
+#define WORKING_PART 8                 /* of ahead_bytes: free pages that commits keep reusing */
+#define WORKING_FREE_PART 256          /* of all free pages, since a trim reads their whole list */
+#define TRIM_MS_MAX 100
+#define FREE_TABLE 0
 /* LMDB may go through all free pages for each long value, which takes some 25 us for this much. */
 #define LOOSE_BYTES (64ull << 20)
 /* An index is trimmed once its spare pages exceed this part of the room above the reserve. */
 #define TRIM_ROOM_PART 4
+
+static uint64_t disk_free_bytes(int fd) {
+  struct statvfs fs;
+  return fstatvfs(fd, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
+}
+
+static uint64_t file_block_bytes(int fd) {
+  struct stat st;
+  return fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * 512 : 0;
+}
+
+/* btrfs frees an extent only as a whole, and no file system frees a part of a block. */
+static bool holes_free_pages(int fd, uint32_t page_bytes) {
+  struct statfs fs;
+  return fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type != BTRFS_SUPER_MAGIC &&
+         (uint64_t)fs.f_bsize <= page_bytes;
+}
+
+static bool file_is_sparse(int fd) {
+  const off_t size = lseek(fd, 0, SEEK_END);
+  uint64_t hole_bytes = 0;
+  for (off_t at = 0; hole_bytes < SPARSE_BYTES_MIN;) {
+    const off_t hole = lseek(fd, at, SEEK_HOLE);
+    if (hole < 0 || hole >= size) return false;
+    at = lseek(fd, hole, SEEK_DATA);
+    if (at <= hole) at = size;
+    hole_bytes += (uint64_t)(at - hole);
+  }
+  return true;
+}
+
+/* ---- allocating ahead ---- */
+
+static void ahead_measure(struct index_blocks *b) {
+  MDB_envinfo info;
+  if (mdb_env_info(b->env, &info) != 0) return;
+  const uint64_t end = ((uint64_t)info.me_last_pgno + 1) * b->page_bytes;
+  b->file_bytes = end;
+  b->map_left = info.me_mapsize - MIN(end, (uint64_t)info.me_mapsize);
+  b->ahead_left = b->allocated_bytes - MIN(end, b->allocated_bytes);
+}
+
+/* It is not an error if the file system is full or cannot preallocate, because the reserve stops
+ * new data in time. */
+static void ahead_allocate(struct index_blocks *b) {
+  const uint64_t has_bytes = b->ahead_left;
+  const uint64_t free_bytes = disk_free_bytes(b->fd), end = b->file_bytes, map_left = b->map_left;
+  if (b->sparse && free_bytes + has_bytes < b->ahead_bytes) return;
+  const uint64_t ahead = MAX(b->ahead_bytes / 2 + free_bytes / AHEAD_FREE_PART, has_bytes);
+  const uint64_t from = b->sparse ? end : 0, to = end + MIN(MIN(ahead, b->ahead_bytes), map_left);
+  if (fallocate(b->fd, FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)(to - from)) != 0 &&
+      (errno == ENOSPC || errno == EDQUOT))
+    b->ahead_wait = AHEAD_RETRY_COMMITS;
+  else
+    b->allocated_bytes = to; /* even if the file system cannot preallocate */
+  ahead_measure(b);
+}
+
+/* The sync makes the file system count the blocks as free. */
+static int ahead_release(struct index_blocks *b) {
+  const off_t size = lseek(b->fd, 0, SEEK_END);
+  if (size < 0 || ftruncate(b->fd, size) != 0) return 0;
+  b->allocated_bytes = b->ahead_left = 0;
+  return fsync(b->fd) == 0 ? 0 : -EIO;
+}
+
+void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_bytes) {
+  MDB_stat stat = {0};
+  (void)mdb_env_stat(env, &stat); /* These two fail only for a null pointer. */
+  (void)mdb_env_get_fd(env, &b->fd);
+  b->env = env;
+  b->page_bytes = stat.ms_psize;
+  b->ahead_bytes = MIN(AHEAD_BYTES_MAX, limit_bytes / 4);
+  b->can_trim = holes_free_pages(b->fd, b->page_bytes);
+  b->sparse = b->can_trim && file_is_sparse(b->fd);
+  if (b->sparse)
+    (void)ahead_release(b); /* Its count of blocks does not tell what lies ahead. */
+  else
+    b->allocated_bytes = file_block_bytes(b->fd);
+  ahead_measure(b);
+  ahead_allocate(b);
+}
+
+int index_blocks_before_commit(struct index_blocks *b, uint64_t write_bytes) {
+  const uint64_t need = COMMIT_BASE_BYTES + MIN(write_bytes, b->ahead_bytes / 4);
+  if (!b->sparse || disk_free_bytes(b->fd) >= 2 * need) return 0;
+  int err = b->ahead_left ? ahead_release(b) : 0;
+  return err == 0 && disk_free_bytes(b->fd) < need ? ERR_NO_SPACE : err;
+}
+
+bool index_blocks_after_commit(struct index_blocks *b) {
+  ahead_measure(b);
+  if (b->ahead_left >= b->ahead_bytes / 2 || (b->ahead_wait > 0 && b->ahead_wait-- > 1))
+    return b->sparse;
+  ahead_allocate(b);
+  return true;
+}
+
+/* Returns how much of the disk's free space stands in for blocks that are not allocated ahead. */
+static uint64_t index_blocks_lent(const struct index_blocks *b) {
+  const uint64_t least = b->ahead_bytes / 2, left = b->ahead_left;
+  return b->sparse ? least - MIN(left, least) : 0;
+}
+
+/* Returns the bytes of the free pages that have blocks, beyond those that a busy index needs. */
+static uint64_t index_blocks_spare(const struct index_blocks *b, uint64_t used_bytes) {
+  const uint64_t end = b->file_bytes, ahead = b->ahead_left, blocks = file_block_bytes(b->fd);
+  const uint64_t backed = b->sparse ? MIN(end, blocks - MIN(ahead, blocks)) : end;
+  const uint64_t needed =
+      used_bytes + b->ahead_bytes / WORKING_PART + (end - MIN(used_bytes, end)) / WORKING_FREE_PART;
+  return backed - MIN(needed, backed);
+}
+
+/* ---- trimming ---- */
+
+struct page_set {
+  uint64_t *words;
+  size_t count; /* of the file's pages */
+};
+
+/* Returns the first page from `page` on that is in the set, or that is not; or the count. */
+static size_t page_set_seek(const struct page_set *set, size_t page, bool member) {
+  for (; page < set->count; page = (page / 64 + 1) * 64) {
+    const uint64_t word = (member ? set->words[page / 64] : ~set->words[page / 64]) >> page % 64;
+    if (word) return MIN(page + (size_t)__builtin_ctzll(word), set->count);
+  }
+  return set->count;
+}
+
+static size_t number_at(MDB_val v, size_t index) {
+  size_t number;
+  memcpy(&number, (const uint8_t *)v.mv_data + index * sizeof number, sizeof number);
+  return number;
+}
+
+/* A list is a count and so many pages, the highest first. Returns false if it is damaged. */
+static bool page_set_add(struct page_set *set, MDB_val list) {
+  const size_t room = list.mv_size / sizeof(size_t);
+  if (room == 0 || number_at(list, 0) >= room) return false;
+  for (size_t i = 1, above = set->count; i <= number_at(list, 0); i++) {
+    const size_t page = number_at(list, i);
+    if (page < 2 || page >= above) return false;
+    set->words[page / 64] |= 1ull << page % 64;
+    above = page;
+  }
+  return true;
+}
+
+static bool free_pages_read(MDB_env *env, size_t oldest, struct page_set *set) {
+  MDB_txn *txn; /* Only a read transaction may open the free table. */
+  MDB_cursor *cursor = NULL;
+  MDB_val k, v;
+  if (mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) != 0) return false;
+  int rc = mdb_cursor_open(txn, FREE_TABLE, &cursor);
+  while (rc == 0 && (rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT)) == 0)
+    if (k.mv_size != sizeof oldest || (number_at(k, 0) < oldest && !page_set_add(set, v)))
+      rc = MDB_CORRUPTED;
+  if (cursor) mdb_cursor_close(cursor);
+  mdb_txn_abort(txn);
+  return rc == MDB_NOTFOUND;
+}
+
+/* LMDB shows its readers only as text. The line of one with a snapshot ends with its number. */
+static int reader_note(const char *line, void *arg) {
+  size_t *oldest = arg;
+  const char *word = strrchr(line, ' ');
+  if (word && word[1] >= '0' && word[1] <= '9')
+    *oldest = MIN(*oldest, (size_t)strtoull(word, NULL, 10));
+  return 0;
+}
+
+static uint64_t trim_now_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+/* Returns true if it has reached the end of the file. */
+static bool pages_punch(struct index_blocks *b, const struct page_set *set) {
+  const uint64_t until_ms = trim_now_ms() + TRIM_MS_MAX;
+  do {
+    const size_t first = page_set_seek(set, b->trim_page, true);
+    const off_t data = lseek(b->fd, (off_t)(first * b->page_bytes), SEEK_DATA);
+    if (first == set->count || data < 0) return true;
+    b->trim_page = page_set_seek(set, first, false);
+    const off_t end = (off_t)(b->trim_page * b->page_bytes);
+    if (data >= end) continue;
+    if (fallocate(b->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, data, end - data) == 0)
+      b->sparse = true;
+    else if (errno == EOPNOTSUPP)
+      b->can_trim = false;
+  } while (b->can_trim && trim_now_ms() < until_ms);
+  return false;
+}
+
+static void trim_locked(struct index_blocks *b, size_t last_txn) {
+  MDB_envinfo info;
+  size_t oldest = last_txn;
+  if (mdb_env_info(b->env, &info) != 0 || info.me_last_txnid != last_txn) return;
+  if (mdb_reader_list(b->env, reader_note, &oldest) < 0 || oldest == b->trimmed_txn) return;
+  struct page_set set = {calloc(info.me_last_pgno / 64 + 1, 8), info.me_last_pgno + 1};
+  if (b->trim_page == 0) b->trim_txn = oldest;
+  if (set.words && free_pages_read(b->env, oldest, &set) && pages_punch(b, &set)) {
+    b->trim_page = 0;
+    b->trimmed_txn = b->trim_txn;
+  }
+  free(set.words);
+}
+
+void index_blocks_trim(struct index_blocks *b) {
+  MDB_txn *lock;
+  if (mdb_txn_begin(b->env, NULL, 0, &lock) != 0) return;
+  trim_locked(b, mdb_txn_id(lock) - 1);
+  mdb_txn_abort(lock);
+}
+
+/* ---- room ---- */
 
 static uint64_t left_of(uint64_t bytes, uint64_t taken_bytes) {
   return bytes - MIN(taken_bytes, bytes);

@@ -1,10 +1,47 @@
-/* index_space.h: how much room an index has, by its limit and by its disk. Any thread may ask. */
+/* index_space.h: the disk blocks of `index/data.mdb`, and how much room the index has.
+ *
+ * Blocks are allocated *ahead* of the file's end, so that a full disk does not stop deletes.
+ *
+ * LMDB reuses the pages that deletes have freed, but never returns them to the file system. A
+ * *trim* punches holes for them, and the file is then *sparse*. LMDB writes into those holes before
+ * it grows the file, so a commit of a sparse file needs free blocks. On a full disk it gets the
+ * blocks that were allocated ahead. */
 #ifndef KOFN_STORAGE_DRIVE_STORE_INDEX_SPACE_H
 #define KOFN_STORAGE_DRIVE_STORE_INDEX_SPACE_H
 
-#include "storage/drive/store/index_blocks.h"
+#include <lmdb.h>
+#include <stdatomic.h>
+
 #include "storage/drive/store/store_files.h"
 
+struct index_blocks {
+  MDB_env *env;
+  int fd;
+  uint32_t page_bytes;
+  uint64_t ahead_bytes; /* Between half and all of this is allocated ahead. */
+  atomic_bool sparse, can_trim;
+  _Atomic uint64_t file_bytes;           /* up to the last page */
+  _Atomic uint64_t map_left, ahead_left; /* bytes behind the last page */
+
+  /* These belong to the thread that commits. */
+  uint64_t allocated_bytes;
+  unsigned ahead_wait; /* commits until a refused allocation is tried again */
+
+  /* LMDB's write lock guards these. */
+  size_t trim_page;             /* where an unfinished pass over the file continues */
+  size_t trim_txn, trimmed_txn; /* the oldest snapshot when this pass began, and the last one */
+};
+
+/* These calls read LMDB's map, so the caller guards them. */
+void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_bytes);
+/* Returns ERR_NO_SPACE if the disk may lack the blocks for a commit that writes so much. */
+_must_check_ int index_blocks_before_commit(struct index_blocks *b, uint64_t write_bytes);
+/* Allocates ahead. Returns true if the commit or this call may have taken free blocks. */
+bool index_blocks_after_commit(struct index_blocks *b);
+/* Punches holes for a bounded time. The calling thread has no write transaction. */
+void index_blocks_trim(struct index_blocks *b);
+
+/* Any thread may use this. */
 struct index_space {
   struct index_blocks blocks;
   uint64_t limit_bytes;
