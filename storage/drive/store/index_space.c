@@ -89,7 +89,8 @@ static void ahead_allocate(struct index_blocks *b) {
 static int ahead_release(struct index_blocks *b) {
   const off_t size = lseek(b->fd, 0, SEEK_END);
   if (size < 0 || ftruncate(b->fd, size) != 0) return 0;
-  b->allocated_bytes = b->ahead_left = 0;
+  b->allocated_bytes = 0;
+  b->ahead_left = 0;
   return fsync(b->fd) == 0 ? 0 : -EIO;
 }
 
