@@ -276,9 +276,24 @@ static void print_order(const char *drive) {
   print_labelled("note", &s);
 }
 
+static void print_slow_drives(const json_t *doc) {
+  const json_t *host, *drive;
+  struct sentence s = {""};
+  unsigned count = 0;
+  foreach_drive(doc, host, drive) {
+    if (is(drive, "state", "slow") && count++ == 0)
+      sentence_add(&s, "drive %s", text_of(drive, "name"));
+  }
+  if (!count) return;
+  if (count > 1) sentence_add(&s, " and %u more", count - 1);
+  sentence_add(&s, " %s slow to answer", count > 1 ? "are" : "is");
+  print_labelled("note", &s);
+}
+
 static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = NULL;
   bool shares = false, mixed = false;
+  print_slow_drives(doc);
   foreach_drive(doc, host, drive) {
     if (flag_of(drive, "to_be_replaced") && flag_of(drive, "up"))
       print_order(text_of(drive, "name"));

@@ -94,9 +94,9 @@ void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *re
   struct read_call call = {d, req, reply};
   *reply = (struct peer_reply){0};
   drive_note_load(d, req);
-  atomic_fetch_add(&d->visitors, 1);
+  drive_visit_begin(d);
   int err = drive_failed(d) ? ERR_DRIVE_FAILED : drive_guarded(d, read_run, &call);
-  atomic_fetch_sub(&d->visitors, 1);
+  drive_visit_end(d);
   if (err < 0) reply->err = err;
 }
 

@@ -154,12 +154,12 @@ static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct
 }
 
 bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg) {
-  atomic_fetch_add(&d->visitors, 1);
+  drive_visit_begin(d);
   struct cached_chunk *chunk = drive_failed(d) ? NULL
                                                : chunk_cache_get(&d->cache, &req->chunk.data_id,
                                                                  req->slot, drive_steady_ms(d));
   bool served = chunk && fetch_span(d, chunk, req, take, arg);
   if (chunk) chunk_cache_put(&d->cache, chunk);
-  atomic_fetch_sub(&d->visitors, 1);
+  drive_visit_end(d);
   return served;
 }

@@ -444,6 +444,10 @@ struct stall lanes_stall(struct drive_lanes *l) {
   return stall_of(&l->stall, lanes_now_ms());
 }
 
+struct stall_watch *lanes_stall_watch(struct drive_lanes *l) {
+  return &l->stall;
+}
+
 /* ---- without a lane ---- */
 
 #define FAULT_US_MIN 10 /* A quicker read has hardly waited for a disk. */

@@ -45,6 +45,7 @@ void lanes_submit_all(struct drive_lanes *lanes, struct list *jobs);
 _must_check_ bool lanes_withdraw(struct drive_lanes *lanes, struct drive_job *job);
 /* Any thread may ask. This never waits for the disk. */
 struct stall lanes_stall(struct drive_lanes *lanes);
+struct stall_watch *lanes_stall_watch(struct drive_lanes *lanes); /* its clock is CLOCK_MONOTONIC */
 /* lanes_read_here runs a READ on the calling thread and fills the reply as a lane would. After a
  * READ has waited for the disk (a major page fault), the call does nothing and returns false for
  * LANES_COLD_MS. Call it only while the lanes respond, so that a hung drive blocks the caller at

@@ -32,6 +32,8 @@ struct peer_local {
   struct list outstanding;            /* peer_call, longest waiting first */
   struct list jobs, asked, for_lanes; /* drive_job: new, of this turn, and not for the loop */
   struct local_op *here;              /* what the loop's thread runs itself, or a former one */
+  bool taken_over;                    /* A former thread runs `here`, and `takeover` is in use. */
+  struct stall_takeover takeover;
   struct env_uv_turn turn;
   uint64_t reads_here_ms; /* time of the last READ that ran on the loop */
   unsigned reads_here;    /* such READs in that millisecond */
@@ -227,6 +229,8 @@ static void here_end(struct peer_local *p, struct local_op *op) {
 static void here_end_late(struct mail *m) {
   struct local_op *op = container_of(m, struct local_op, mail);
   struct peer_local *p = op->local;
+  stall_takeover_end(lanes_stall_watch(op->lanes), &p->takeover, local_now_ms(p));
+  p->taken_over = false;
   op->lanes = p->lanes;
   env_uv_turn_end(p->env, &p->turn);
   here_end(p, op);
@@ -236,6 +240,10 @@ static void here_end_late(struct mail *m) {
 static bool submit_turn(struct env_uv_turn *t) {
   struct peer_local *p = container_of(t, struct peer_local, turn);
   uint64_t now = local_now_ms(p);
+  if (p->here && !p->taken_over) { /* The thread that takes the loop over begins here. */
+    p->taken_over = true;
+    stall_takeover_begin(lanes_stall_watch(p->here->lanes), &p->takeover, now);
+  }
   list_splice_back(&p->asked, &p->jobs); /* an answer may lead to the next call */
   for (struct list *l; (l = list_pop_front(&p->asked));) {
     struct local_op *op = container_of(l, struct local_op, job.link);

@@ -73,6 +73,8 @@ static void metrics_stalls(struct worker *w, struct byte_writer *out) {
       {"kofn_drive_busy_seconds", "gauge",
        "How long the drive's oldest running operation has taken"},
       {"kofn_drive_slow_operations_total", "counter", "Operations that took the drive 2 s or more"},
+      {"kofn_drive_loop_takeovers_total", "counter",
+       "Reads that blocked an event loop until another thread took it over"},
   };
   const struct cluster_map *map = w->objects.map;
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -81,7 +83,7 @@ static void metrics_stalls(struct worker *w, struct byte_writer *out) {
       struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
       if (!lanes || map->drives[d].gone) continue;
       const struct stall s = lanes_stall(lanes);
-      const uint64_t values[] = {s.busy_ms / 1000, s.slow_jobs};
+      const uint64_t values[] = {s.busy_ms / 1000, s.slow_jobs, s.takeovers};
       metric_sample(out, rows[i][0], "drive", map->drives[d].name, values[i]);
     }
   }

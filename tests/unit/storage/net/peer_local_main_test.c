@@ -28,6 +28,7 @@ struct drive_lanes {
   bool warm; /* READs are answered without a lane; `here` counts them */
   unsigned here;
   struct stall stall;
+  struct stall_watch watch;
   bool cold_page; /* The next READ without a lane waits until the lanes are opened. */
   bool begun;     /* The jobs count as begun, so none can be withdrawn. */
 };
@@ -47,6 +48,10 @@ bool lanes_withdraw(struct drive_lanes *lanes, struct drive_job *job) {
 }
 struct stall lanes_stall(struct drive_lanes *lanes) {
   return lanes->stall;
+}
+struct stall_watch *lanes_stall_watch(struct drive_lanes *lanes) {
+  lanes->watch.name = "fake";
+  return &lanes->watch;
 }
 bool lanes_read_here(struct drive_lanes *lanes, struct peer_request *req,
                      struct peer_reply *reply) {

@@ -28,3 +28,18 @@ Test(stall, only_a_write_of_another_lane_shows_that_the_disk_moves) {
     cr_assert_eq(stall_of(&w, 2500).busy_ms, 1500);
   }
 }
+
+Test(stall, a_read_that_has_lost_its_loop_counts_like_a_job) {
+  struct stall_watch w = {.name = "d", .lane_count = 1};
+  struct stall_takeover reads[3];
+  const uint64_t now_ms = 1000 + STALL_HANGS_MS;
+  for (unsigned i = 0; i < 3; i++) stall_takeover_begin(&w, &reads[i], 1000 + i);
+  stall_takeover_end(&w, &reads[1], 1100);
+  cr_assert_not(stall_of(&w, 1100).slow);
+  cr_assert(stall_of(&w, now_ms).hangs);
+  stall_takeover_end(&w, &reads[0], now_ms);
+  cr_assert_eq(stall_of(&w, now_ms).busy_ms, STALL_HANGS_MS - 2);
+  stall_takeover_end(&w, &reads[2], now_ms);
+  const struct stall after = stall_of(&w, now_ms);
+  cr_assert(after.busy_ms == 0 && after.slow && after.slow_jobs == 2 && after.takeovers == 3);
+}
