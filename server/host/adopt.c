@@ -89,6 +89,9 @@ void worker_follow(struct worker *w) {
                 w->index, w->objects.placement->number, err_words(err));
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h]) peer_host_refresh(w->peer_hosts[h]);
+  /* The new layout may need a drive that has just begun to vote. */
+  for (uint16_t d = 0; d < w->objects.map->drive_count; d++)
+    if (w->local[d]) peer_local_refresh(w->local[d], cluster_lanes(w->host->cluster, d));
 }
 
 static void news_deliver(struct mail *m) {

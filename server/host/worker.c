@@ -60,8 +60,6 @@ static void worker_switches(struct object_layer *o) {
 static void worker_refresh(struct env_timer *t) {
   struct worker *w = container_of(t, struct worker, refresh);
   worker_follow(w);
-  for (uint16_t d = 0; d < w->objects.map->drive_count; d++)
-    if (w->local[d]) peer_local_refresh(w->local[d], cluster_lanes(w->host->cluster, d));
   env_timer_start(w->objects.env, t, WORKER_REFRESH_MS);
 }
 

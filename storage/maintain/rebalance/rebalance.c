@@ -26,6 +26,7 @@ struct rebalance {
   bool confirmed; /* this host knows that its layout is the one in the register */
   uint32_t tranche;
   uint64_t absent_ms[MAP_DRIVES_MAX]; /* since when, or 0 */
+  uint64_t last_absent_ms;            /* when a drive was last seen without its vote, or 0 */
   bool said_away[MAP_DRIVES_MAX];
   /* Each mask has a bit for each pool. */
   struct rebalance_partition {
@@ -285,13 +286,21 @@ static bool pool_open_next(const struct runner *r, struct placement *next) {
 
 /* ---- the step ---- */
 
+/* With two copies a write needs both drives, so each loop must have heard that the second votes. */
+static bool second_copy_must_wait(const struct rebalance *b, const struct placement *p) {
+  const struct runner *r = b->task.runner;
+  return p->copies && p->n[MAP_POOL_SYSTEM] == 1 && b->last_absent_ms &&
+         env_now_ms(r->o->env) - b->last_absent_ms < r->options.epoch_grace_ms;
+}
+
 static bool rebalance_step(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
   if (rebalance_statuses(b, next)) return true;
   for (unsigned pool = 0; pool < next->pool_count; pool++)
     if (next->moves[pool]) return tranche_advance(b, next);
   return tranche_may_begin(r, next) &&
-         (pool_open_next(r, next) || (r->pace.bandwidth && tranche_begin(b, next)));
+         (pool_open_next(r, next) ||
+          (r->pace.bandwidth && !second_copy_must_wait(b, next) && tranche_begin(b, next)));
 }
 
 static void rebalance_done(void *arg, int err) {
@@ -315,6 +324,7 @@ static bool rebalance_is_due(struct rebalance *b) {
   for (unsigned d = 0; d < r->o->map->drive_count; d++) {
     bool votes = state_poll_votes(r->poll, d);
     uint64_t *since = &b->absent_ms[d];
+    if (*since) b->last_absent_ms = env_now_ms(r->o->env);
     if (votes || !r->o->used[d] || p->drives[d].status != PLACED_IN)
       *since = 0;
     else if (!*since)

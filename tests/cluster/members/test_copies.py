@@ -7,6 +7,8 @@ import signal
 import subprocess
 import threading
 
+import pytest
+
 from growing import add_hosts, all_see, apply, file_of
 from program import kofn
 from record_copies import NAMES, copies, has_records, make, make_records
@@ -15,13 +17,13 @@ from wire import eventually, expect, running
 
 
 @contextlib.contextmanager
-def creating(c, prefix):
+def creating(c, prefix, create=make, pause=0.1):
     """A client makes buckets for as long as N changes, and repeats no request. Yields their names."""
     made, stop = [], threading.Event()
 
     def client():
-        for i in itertools.takewhile(lambda _: not stop.wait(0.1), itertools.count()):
-            make(c, f"{prefix}-{i}")
+        for i in itertools.takewhile(lambda _: not stop.wait(pause), itertools.count()):
+            create(c, f"{prefix}-{i}")
             made.append(f"{prefix}-{i}")
 
     with concurrent.futures.ThreadPoolExecutor() as threads:
@@ -127,3 +129,22 @@ def test_grows_to_five_and_shrinks_to_three():
         make_records(c)
         grows_to_five(c)
         shrinks_to_three(c)
+
+
+@pytest.mark.parametrize("added", ["drives", "hosts"])
+def test_second_copy_waits_until_every_loop_sees_its_drive(added):
+    """With two copies a write needs the new drive, so a loop that still takes it for down would answer 503."""
+    def create(c, name):
+        expect(c.request("PUT", f"/{name}"), 200)
+
+    with running(hosts=1, pool="1+0") as c:
+        host = c.hosts[0]
+        c.pools = [("default", "1+0", ", drives: [n1/d1]"), ("safe", "1+1", "")]
+        if added == "hosts":
+            add_hosts(c, 1)
+        else:
+            host.drives.append(host.dir / "d2")
+            host.drives[-1].mkdir()
+        with creating(c, "grown", create, pause=0.02):
+            apply(c)
+            reaches(c, 2)
