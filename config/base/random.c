@@ -14,7 +14,7 @@ static bool random_try(uint8_t *at, size_t len) {
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) {
       log_error("kernel",
-                "getrandom fails (%s): kofn needs Linux 3.17 or later, and a seccomp filter must "
+                "getrandom fails (%s); kofn needs Linux 3.17 or later, and a seccomp filter must "
                 "allow this system call",
                 err_words(n < 0 ? -errno : -EIO));
       return false;

@@ -11,6 +11,7 @@ import threading
 import time
 
 import pytest
+
 from cluster import Cluster
 from program import kofn
 from wire import expect, xml_of
