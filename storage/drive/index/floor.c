@@ -24,6 +24,7 @@ static void floor_age_samples(struct drive *d, uint64_t now_ms) {
   for (unsigned i = 0; i < DRIVE_FLOOR_SAMPLES; i++)
     if (now_ms - d->floor.samples[i].at_ms >= d->purge_after_ms || MUTANT(FLOOR_AT_ONCE))
       version_raise(&d->floor.due, &d->floor.samples[i].highest);
+  atomic_store_explicit(&d->floor.due_hlc, d->floor.due.hlc, memory_order_relaxed);
 }
 
 static struct version floor_by_date(const struct drive *d) {
@@ -67,15 +68,19 @@ int floor_raise(struct drive *d, const struct version *to) {
   return batch_put(d, STORE_PARTITION, SLICE_LIT(FLOOR_KEY), slice_of(value.bytes, sizeof value));
 }
 
-bool floor_lags(struct store_txn *txn) {
+/* The stored floor alone tells no age: a rejoin raises it at once, and purges pass that on. */
+bool floor_has_passed(const struct drive *d, struct store_txn *txn, const struct version *ver) {
   struct version floor;
+  return ver->hlc <= d->floor.due_hlc && floor_get(txn, &floor) == 0 &&
+         version_cmp(ver, &floor) <= 0;
+}
+
+bool floor_lags(const struct drive *d, struct store_txn *txn) {
   struct slice counters;
-  if (floor_get(txn, &floor) < 0 ||
-      store_get(txn, STORE_SYS, slice_str(SYS_COUNTERS), &counters) < 0)
-    return false;
+  if (store_get(txn, STORE_SYS, slice_str(SYS_COUNTERS), &counters) < 0) return false;
   struct byte_reader r = byte_reader_of(counters);
   const struct version highest = get_version(&r);
-  return version_cmp(&floor, &highest) < 0;
+  return !floor_has_passed(d, txn, &highest);
 }
 
 int floor_advance(struct drive *d, struct version *ret_floor) {

@@ -62,8 +62,11 @@ void floor_sample(struct drive *d);
 /* Returns ERR_CLOCK if `ver` is higher than the cluster's level allows. */
 _must_check_ int drive_clock_check(struct drive *d, const struct version *ver);
 _must_check_ int floor_raise(struct drive *d, const struct version *to);
-/* Returns whether floor_advance has yet to reach the highest version. Any thread may call it. */
-bool floor_lags(struct store_txn *txn);
+/* Returns whether the floor covers `ver`, and the drive has had such a version for purge_after.
+ * Any thread may call it. */
+bool floor_has_passed(const struct drive *d, struct store_txn *txn, const struct version *ver);
+/* Returns whether floor_advance has yet to pass the highest version. Any thread may call it. */
+bool floor_lags(const struct drive *d, struct store_txn *txn);
 /* Raises the floor as far as this drive may by itself, and returns it. */
 _must_check_ int floor_advance(struct drive *d, struct version *ret_floor);
 

@@ -113,12 +113,10 @@ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request
   struct row_peek want = row_wanted(&req->ver, &req->look.target);
   struct row_view view;
   struct inline_chunk chunk;
-  struct version floor = {0};
   int err = row_view(txn, req, &want, &view);
-  if (err == 0 && view.unreadable) err = floor_get(txn, &floor);
   if (err != 0) return err;
   look.unreadable = view.unreadable;
-  look.floored = view.unreadable && version_cmp(&req->ver, &floor) <= 0;
+  look.floored = view.unreadable && floor_has_passed(d, txn, &req->ver);
   look.ended = view.ended;
   look.ending = view.ending;
   look.queued = view.known && heal_entry(txn, &view.row_key) >> req->slot & 1;

@@ -309,7 +309,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .full = drive_below_reserve(d),
       .index_full = drive_index_full(d),
       .has_garbage = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
-                     store_count(txn, STORE_ASIDE) || floor_lags(txn),
+                     store_count(txn, STORE_ASIDE) || floor_lags(d, txn),
       .wall_ms = drive_steady_ms(d),
       .rows = atomic_load(&d->stats.rows),
       .purge_entries = store_count(txn, STORE_PURGE),

@@ -1,5 +1,6 @@
 /* floor_test.c: the floor follows the highest version by the monotonic clock. */
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 #include "storage/drive/index/index.h"
 #include "tests/unit/storage/drive/drive_bed.h"
@@ -83,4 +84,49 @@ Test(floors, only_a_version_above_the_limit_is_refused) {
   const uint64_t last = (VERSION_HLC_MAX >> VERSION_HLC_SHIFT) - BED_NOW_MS;
   cr_assert_eq(bed_promise(&bed, "k", last + 1).err, ERR_CLOCK);
   cr_assert_eq(bed_promise(&bed, "k", last).err, 0);
+}
+
+static struct peer_look look_at(const struct version *ver) {
+  struct peer_request req = bed_request(PEER_LOOK, "k");
+  struct peer_reply reply;
+  struct peer_look look;
+  req.ver = *ver;
+  req.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, 1);
+  drive_read(bed.drive, &req, &reply);
+  cr_assert(reply.err == 0 && peer_look_get(slice_of(reply.body, reply.body_len), &look) == 0);
+  free(reply.body);
+  return look;
+}
+
+static bool asks_for_gc(void) {
+  struct peer_request req = {.verb = PEER_STATE};
+  struct peer_reply reply;
+  struct peer_state state;
+  drive_read(bed.drive, &req, &reply);
+  cr_assert(reply.err == 0 && peer_state_get(slice_of(reply.body, reply.body_len), &state) == 0);
+  free(reply.body);
+  return state.has_garbage;
+}
+
+/* The drive takes over a slot with an unreadable row, whose write may still be under way. */
+Test(floors, an_early_floor_does_not_make_a_row_old) {
+  struct peer_request blank = bed_request(PEER_REPAIR, "k"), steer = {.verb = PEER_MAINTAIN};
+  steer.maintain.op = MAINTAIN_LEVEL;
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  blank.repair.op = REPAIR_BLANK;
+  blank.ver = bed_ver(5);
+  blank.epoch = steer.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, 1);
+  cr_assert_eq(bed_apply(&bed, &blank).err, 0);
+  steer.maintain = (struct maintain_request){.op = MAINTAIN_ARRIVE, .vote.floor = blank.ver};
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+
+  steer.maintain = (struct maintain_request){.op = MAINTAIN_GC};
+  monotonic_ms += PURGE_AFTER_MS - 1;
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  cr_assert(floor_covers(5) && look_at(&blank.ver).unreadable);
+  cr_assert(!look_at(&blank.ver).floored);
+  monotonic_ms += 1;
+  cr_assert(asks_for_gc());
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  cr_assert(look_at(&blank.ver).floored && !asks_for_gc());
 }
