@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+/* After a stall the first retry is overdue. Only the second is sure to follow a read. */
+#define RETRIES_MIN 2
+
 /* What another host says of one host, with the times converted to this host's clock. */
 struct listed_run {
   uint64_t run; /* or 0 */
@@ -68,9 +71,10 @@ static enum run_verdict judge(const struct host_runs *h, const struct run_claim 
                               uint64_t now_ms) {
   if (is_admitted(h, c->run) || h->retiring) return RUN_ADMITTED;
   const bool confirmed = now_ms < h->confirmed_until_ms;
-  if (was_rejected(h, c->run)) {
-    /* The handshake may be the last act of a killed process, and then its connection ends now. */
-    if (!c->retries) return RUN_WAITS;
+  const bool rejected = was_rejected(h, c->run);
+  /* The handshake may be the last act of a killed process, and then its connection ends now. */
+  if ((rejected || h->connections) && c->retries < RETRIES_MIN) return RUN_WAITS;
+  if (rejected) {
     /* A forgotten clone must not slip in while the original reboots. Only a run that answers at
      * the host's address gets another chance. */
     return c->outgoing && !h->outgoing && !confirmed ? RUN_ADMITTED : RUN_REFUSED;

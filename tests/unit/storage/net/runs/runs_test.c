@@ -60,8 +60,23 @@ static bool has_clone(struct runs *t) {
 Test(runs, a_restart_does_not_wait_for_incoming_connections) {
   struct run_claim in = admitted(&a, OLD, false), out = admitted(&a, OLD, true);
   runs_release(&out, now);
-  admitted(&a, NEW, false);
-  cr_assert(runs_superseded(&in) && !a.compare_pending);
+  const uint64_t began = now;
+  cr_assert_eq(outcome(&a, claim(NEW, false)), RUN_ADMITTED);
+  cr_assert(now - began < 100 && runs_superseded(&in) && !a.compare_pending);
+}
+
+/* A stalled loop reads the PROOF of a dead process after its successor was admitted. The first
+ * retry is then overdue, and precedes the read that finds the connection closed. */
+Test(runs, the_last_handshake_of_a_killed_process_changes_nothing) {
+  struct run_claim out = admitted(&a, OLD, true);
+  struct run_claim late[] = {claim(OLD, false), claim(OLD, true), claim(OLD + 1, false)};
+  runs_release(&out, now);
+  struct run_claim successor = admitted(&a, NEW, false);
+  for (size_t i = 0; i < ARRAY_LEN(late); i++) {
+    cr_expect_eq(runs_admit(&a, &late[i], now), RUN_WAITS);
+    cr_expect_eq(runs_admit(&a, &late[i], now += 3000), RUN_WAITS);
+  }
+  cr_assert(!runs_superseded(&successor) && !has_clone(&a) && !a.compare_pending);
 }
 
 Test(runs, a_power_cut_costs_a_second_and_a_late_pong_proves_nothing) {
