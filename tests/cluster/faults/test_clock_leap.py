@@ -5,6 +5,7 @@ import pytest
 
 import clock_fault
 from cluster import Cluster
+from heal_bed import chunks_of
 from leaping import BUCKET, Leaping
 from uploads import Upload
 from wire import eventually, expect
@@ -50,6 +51,23 @@ def test_whole_and_purged_after_a_later_crash(work):
         leap.start()
         c.wait_whole()
         leap.wait_purged("deleted")
+
+
+def test_restarts_during_and_after_a_leap(work):
+    """A drive that opens during the leap stores the times of its undecided rows and its trash a year ahead."""
+    with Cluster(work, server="workers: 1", settings="trash_delay: 2s") as c:
+        leap = Leaping(c)
+        with leap.ahead(365):
+            c.stop()
+            leap.start()
+            c.put_whole(BUCKET, "key", bytes(4 << 20))
+            chunks = [path for _, path in chunks_of(c, "key", BUCKET)]
+            c.put_whole(BUCKET, "key", "old")
+            leap.power_cut_in_put("key")
+        leap.start()
+        c.wait_whole()
+        leap.check_key("key")
+        eventually("the trash is emptied", lambda: not any(path.exists() for path in chunks))
 
 
 def test_a_host_without_the_row_hears_of_the_leap(work):

@@ -28,7 +28,9 @@ def test_hosts_reach_different_copies():
             redirect(n2, original, clone.peer_port)
             redirect(original, n2, n2.console_port)  # Nothing listens there.
             redirect(clone, n1, n1.console_port)
-            start(c, n1, n2, original, clone)
+            for host in (original, clone):  # The refused one may never be seen ready.
+                host.start()
+            start(c, n1, n2)
             wait_reported(n1, n2)
             eventually("one is refused", lambda: any("this one is refused" in problem(h) for h in (original, clone)))
             write_through(store, n1, "first")
