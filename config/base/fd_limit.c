@@ -4,8 +4,10 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -53,17 +55,29 @@ uint64_t fd_limit(void) {
   return getrlimit(RLIMIT_NOFILE, &limit) < 0 ? 0 : limit.rlim_cur;
 }
 
-uint64_t fd_open_count(void) {
+static bool is_connection(int fd) {
+  int listens;
+  socklen_t len = sizeof listens;
+  return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &len) == 0 && !listens;
+}
+
+static uint64_t count_open(bool with_connections) {
   uint64_t count = 0;
   DIR *dir = opendir("/proc/self/fd");
   if (!dir) return 0;
-  for (const struct dirent *e; (e = readdir(dir));) count += e->d_name[0] != '.';
+  for (const struct dirent *e; (e = readdir(dir));)
+    if (e->d_name[0] != '.')
+      count += with_connections || !is_connection((int)strtol(e->d_name, NULL, 10));
   closedir(dir);
   return count;
 }
 
+uint64_t fd_open_count(void) {
+  return count_open(true);
+}
+
 uint64_t fd_limit_begin_serving(uint64_t peers) {
-  permanent_count = fd_open_count() + peers;
+  permanent_count = count_open(false) + peers;
   return spare_count(reserve_start(fd_limit(), FD_CLIENT));
 }
 

@@ -29,8 +29,8 @@ _must_check_ int fd_limit_raise(void);
 uint64_t fd_limit(void);
 /* Returns the number of open descriptors, or 0 if /proc does not tell. */
 uint64_t fd_open_count(void);
-/* Notes that the descriptors which are open now stay open, and that `peers` more will be needed
- * for other hosts. Returns how many clients fit in. */
+/* Notes that the descriptors which are open now stay open, apart from connections, and that other
+ * hosts take `peers` in all. Returns how many clients fit in. */
 uint64_t fd_limit_begin_serving(uint64_t peers);
 
 /* Returns how many files all caches together may hold, now that one of them has opened `fd`. */

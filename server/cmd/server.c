@@ -246,13 +246,14 @@ static void server_capacity(const struct config *s, const struct cluster_map *ma
   if (capacity_warning(ret, &machine, words)) log_warn("server", "%s", words);
 }
 
-/* A drive that could not be opened would count as failed, although nothing is wrong with it. */
+/* A drive that could not be opened would count as failed, although nothing is wrong with it. Only
+ * a limit that cannot work is refused: a host may well serve with less than the estimate. */
 static bool server_has_descriptors(const struct capacity *capacity) {
   if (fd_limit() >= capacity->descriptors_min) return true;
   advice_log(
       "this host's drives and workers need at least %llu file descriptors, but its limit is %llu; "
       "raise the hard limit of open files",
-      (unsigned long long)capacity->descriptors_min, (unsigned long long)fd_limit());
+      (unsigned long long)capacity->descriptors_advised, (unsigned long long)fd_limit());
   return false;
 }
 

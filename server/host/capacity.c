@@ -15,9 +15,13 @@
 #define LOOP_BUFFER_BYTES_FAR (24ull << 20) /* all windows of a transfer over a long line */
 #define RESERVE_PART 6
 
-#define DRIVE_DESCRIPTORS (STORE_CHUNK_DIRS + 8) /* with the index, its log, and one request */
-#define LOOP_DESCRIPTORS 8
-#define HOST_DESCRIPTORS 32
+/* The descriptors that are always open, and the further ones that a light load takes. */
+#define DRIVE_FDS (STORE_CHUNK_DIRS + 7)
+#define DRIVE_FDS_MORE 1
+#define LOOP_FDS 5
+#define LOOP_FDS_MORE 3
+#define HOST_FDS 10
+#define HOST_FDS_MORE 22
 
 /* Below this a loop cannot copy an object of some pool at all. */
 static uint64_t loop_least(const struct cluster_map *map) {
@@ -42,11 +46,15 @@ static uint64_t reserve_for(const struct cluster_map *map, uint64_t all, unsigne
 }
 
 static void plan_descriptors(const struct cluster_map *map, struct capacity *c) {
-  c->peer_descriptors = (uint64_t)c->workers * 2 * (map->host_count - 1);
-  c->descriptors_min =
-      HOST_DESCRIPTORS + (uint64_t)c->workers * LOOP_DESCRIPTORS + c->peer_descriptors;
+  const uint64_t loops = c->workers;
+  uint64_t drives = 0, others = 0;
   for (unsigned d = 0; d < map->drive_count; d++)
-    if (map->drives[d].host == map->self) c->descriptors_min += DRIVE_DESCRIPTORS;
+    drives += map->drives[d].host == map->self && !map->drives[d].gone;
+  for (unsigned h = 0; h < map->host_count; h++) others += h != map->self && !map->hosts[h].gone;
+  c->peer_descriptors = loops * 2 * others;
+  c->descriptors_min = HOST_FDS + loops * LOOP_FDS + drives * DRIVE_FDS;
+  c->descriptors_advised = c->descriptors_min + HOST_FDS_MORE + loops * LOOP_FDS_MORE +
+                           drives * DRIVE_FDS_MORE + c->peer_descriptors;
 }
 
 void capacity_plan(const struct config *s, const struct cluster_map *map,

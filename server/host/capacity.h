@@ -14,11 +14,12 @@
 
 struct capacity {
   unsigned workers, cpu_threads;
-  uint64_t buffer_bytes;      /* of all loops: as configured, or by the machine's memory */
-  uint64_t loop_buffer_bytes; /* of each */
-  uint64_t reserve_bytes;     /* what any of them may borrow */
-  uint64_t peer_descriptors;  /* for the connections of all loops to and from other hosts */
-  uint64_t descriptors_min;   /* with fewer, the host cannot open its drives and serve */
+  uint64_t buffer_bytes;        /* of all loops: as configured, or by the machine's memory */
+  uint64_t loop_buffer_bytes;   /* of each */
+  uint64_t reserve_bytes;       /* what any of them may borrow */
+  uint64_t peer_descriptors;    /* for the connections of all loops to and from other hosts */
+  uint64_t descriptors_min;     /* with fewer, the host cannot open its drives and loops */
+  uint64_t descriptors_advised; /* an estimate of what it takes to serve a few clients */
 };
 
 void capacity_plan(const struct config *s, const struct cluster_map *map,

@@ -225,3 +225,23 @@ def test_lowest_limit(work, hosts, drives, workers):
             body = os.urandom(size)
             expect(c.put(B, str(i), body, host=host), 200)
             assert c.get(B, str(i), host=host).body == body
+
+
+@pytest.mark.parametrize("hosts, drives", [(1, 3), (3, 1)])
+def test_limit_that_just_fits(work, hosts, drives):
+    """No estimate keeps a host from serving with little more than it has open, and it knows how much is spare."""
+    spare = 40
+    with Cluster(work, hosts, drives, server="workers: 16", settings="append_max: 64KiB") as c:
+        c.start().make_bucket(B)
+        host = c.hosts[0]
+        sockets = 1 + 16 * (2 * hosts if hosts > 1 else 1)
+        files = sum(not path.startswith("socket:") for path in descriptors(host).values())
+        host.prefix = ["prlimit", f"--nofile={files + sockets + spare}"]
+        host.kill()
+        host.start()
+        c.wait_ready()
+        for i, size in enumerate([IN_SEGMENT, IN_FILE] * 2):
+            body = os.urandom(size)
+            expect(c.put(B, str(i), body, host=host), 200)
+            assert c.get(B, str(i), host=host).body == body
+        assert int(re.findall(r"allows at most (\d+) client", host.log_text())[-1]) >= spare // 2
