@@ -85,6 +85,7 @@ struct object_layer {
   struct object_layer_stats stats;
   unsigned running;       /* operations not yet freed */
   unsigned long_puts;     /* those of them that are PUTs and have read two windows of a body */
+  unsigned starved;       /* reads and short PUTs of clients that wait for a buffer */
   size_t bytes_in_flight; /* of STAGE and FETCH (quorum/flow.h) */
   /* This ring has the versions that reads have lately reported for heal, so that not every GET
    * reports them again. */

@@ -28,6 +28,12 @@
 
 struct peer;
 
+/* A token bucket of object/put/pause.c. */
+struct wait_budget {
+  uint64_t paid_ms;     /* the end of the wait that is paid for */
+  uint64_t refilled_ms; /* when the bucket is full again */
+};
+
 struct peer_call {
   struct peer_request req;
   struct peer_reply reply;
@@ -62,9 +68,7 @@ struct peer {
   unsigned lag_ops;
   size_t lag_bytes;
   uint64_t silent_ms; /* env_now_ms at which a suspect drive fell silent */
-  /* The token bucket of object/put/pause.c: the end of the wait that is paid for, and the time at
-   * which the bucket is full again. */
-  uint64_t wait_paid_ms, wait_refilled_ms;
+  struct wait_budget pause_budget, slow_budget;
 };
 
 /* Only the peer's own loop sets these, but the admin page reads them from another. */

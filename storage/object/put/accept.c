@@ -281,7 +281,7 @@ bool put_accept_step(struct object_put *put) {
     if (put->shape.is_inline && put->body.size > 0) put_has_space(put, a->acked);
     if (put_accept_waits(put)) return false;
     accept_commit(a, put_accept_missing(put));
-    if (put_pause_wait(put, put_unanswered(put))) return false; /* Readers have the COMMIT. */
+    if (put_pause_wait(put, put_unanswered(put), true)) return false; /* Readers have the COMMIT. */
     put->result.missing = slots_all(put->place.n) & ~a->acked;
     put_answer(put, 0);
     return true;

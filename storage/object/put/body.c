@@ -127,6 +127,7 @@ static void put_window_fit(struct object_put *put, struct put_window *w) {
 static void put_buf_ready(struct env_buf_wait *wait, int err) {
   struct object_put *put = container_of(wait, struct object_put, body.buf_wait);
   put->body.buf_waiting = false;
+  put->o->starved -= put->body.starved;
   if (err == 0)
     put_window_of(put, put->body.seq)->buf = wait->buf;
   else if (put->body.err == 0)
@@ -158,6 +159,8 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
     return true;
   }
   put->body.buf_waiting = true;
+  put->body.starved = put_pause_starves(put);
+  put->o->starved += put->body.starved;
   put_ref(put);
   return false;
 }

@@ -13,14 +13,17 @@ bool put_has_spare(const struct object_put *put) {
   return put->args.kind == ROW_TOMB || object_layer_has_spare(put->o, &put->place, put->place.w);
 }
 
+bool put_lag_is_behind(const struct peer *peer) {
+  return peer->lag_ops >= OBJECT_LAG_OPS_MAX || peer->lag_bytes >= OBJECT_LAG_BYTES_MAX;
+}
+
 /* Calls to a suspect drive hold their buffers, even cancelled ones, and would soon hold them all. A
  * PUT that waits for the drive leaves no calls behind. */
 static bool put_lag_is_too_much(const struct object_put *put, const struct peer *peer) {
-  if (put_pause_allowed(put, peer)) return false;
+  if (put_pause_keeps(put, peer)) return false;
   if (peer->suspect && peer->lag_bytes && (put->shape.appended || !put->shape.is_inline))
     return true;
-  return (peer->lag_ops >= OBJECT_LAG_OPS_MAX || peer->lag_bytes >= OBJECT_LAG_BYTES_MAX) &&
-         (peer->suspect || put_has_spare(put));
+  return put_lag_is_behind(peer) && (peer->suspect || put_has_spare(put));
 }
 
 void put_lag_leave_out(struct object_put *put) {

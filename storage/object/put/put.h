@@ -156,6 +156,7 @@ struct put_body {
   uint64_t read_ms; /* when that read began */
   struct env_buf_wait buf_wait;
   bool buf_waiting;
+  bool starved; /* That wait counts in object_layer.starved. */
   int err;
 };
 
@@ -373,6 +374,7 @@ _must_check_ int put_code_end(struct object_put *put);
 void put_code_abort(struct object_put *put);
 
 /* lag.c */
+bool put_lag_is_behind(const struct peer *peer);
 /* Leaves out drives that lag, as far as W allows. It runs when the shape is decided. */
 void put_lag_leave_out(struct object_put *put);
 /* Updates each peer's count of the operations and bytes that it lags behind. */
@@ -398,11 +400,13 @@ static inline uint32_t put_unanswered(const struct object_put *put) {
 }
 
 /* pause.c */
-/* Returns whether the PUT is long, and would now wait for this drive if it were late. */
-bool put_pause_allowed(const struct object_put *put, const struct peer *peer);
+/* Returns whether this PUT's wait for a buffer must end the others' wait for a drive. */
+bool put_pause_starves(const struct object_put *put);
+/* Returns whether a new PUT is long, and keeps this drive even if it is suspect or behind. */
+bool put_pause_keeps(const struct object_put *put, const struct peer *peer);
 /* Returns true, and arms the timer, while the PUT waits for one of the `late` slots. It must
- * follow put_wait_w. */
-bool put_pause_wait(struct object_put *put, uint32_t late);
+ * follow put_wait_w. `last` says that no window follows. */
+bool put_pause_wait(struct object_put *put, uint32_t late, bool last);
 
 /* stage.c */
 _must_check_ int put_stage_start(struct object_put *put, struct put_window *w);

@@ -201,7 +201,7 @@ static bool put_stage_without(struct object_put *put, struct put_send *send, uin
   if (!send->waits) put->wait = (struct put_wait){.began_ms = send->sent_ms};
   send->waits = true;
   put_wait_w(put);
-  if (put_pause_wait(put, late)) return false;
+  if (put_pause_wait(put, late, last)) return false;
   slots_foreach(i, late) {
     if (put->place.peers[i]->suspect) put_stage_cut(put, 1u << i);
   }

@@ -517,6 +517,7 @@ static void buffer_ready(struct env_buf_wait *w, int err) {
   struct stripe_reader *r = container_of(w, struct stripe_reader, wait);
   struct env_buf buf = w->buf;
   r->waiting = false;
+  r->o->starved -= !r->place.background;
   w->buf = (struct env_buf){0};
   if (err == 0 && r->state == READER_BUFFER) {
     load_start(r, &buf, r->wait_stripes);
@@ -548,6 +549,7 @@ static void buffer_start(struct stripe_reader *r) {
   r->wait.ready = buffer_ready;
   r->wait_stripes = 1;
   r->waiting = true;
+  r->o->starved += !r->place.background;
   if (env_buf_get(r->o->env, &r->wait)) buffer_ready(&r->wait, 0);
 }
 

@@ -186,6 +186,73 @@ Test(put_pause, puts_that_wait_together_pay_once) {
   close_pool();
 }
 
+/* Returns when a long PUT waits for a suspect drive and holds all buffers. */
+static void wait_with_all_buffers(void) {
+  open_pool(6, 1, 4, 2);
+  put_ms(SHORT);
+  start_until(1, true);
+  pause_host(PAUSE_MS);
+  fake_run_for(&bed, OBJECT_SUSPECT_MS + SOON_MS);
+  bed.buffer_limit = bed.buffer_used;
+}
+
+Test(put_pause, a_short_put_or_a_read_that_lacks_a_buffer_ends_the_wait) {
+  static struct put_run small;
+  for (unsigned kind = 0; kind < 3; kind++) {
+    wait_with_all_buffers();
+    const uint64_t since = bed.now_ms;
+    if (kind == 0) {
+      cr_assert(bed_reads_as(c, KEY, bytes, SHORT));
+    } else {
+      put_run_open(&small, c, "small", bytes, 5000);
+      if (kind == 2) small.body.body.length = BODY_LENGTH_UNKNOWN;
+      put_run_start(&small);
+      cr_assert_eq(put_run_wait(&small), 0);
+    }
+    cr_assert_lt(bed.now_ms - since, SOON_MS, "kind %u", kind);
+    finish_ms();
+    fake_run_for(&bed, PAUSE_MS);
+    pause_host(PAUSE_MS);
+    put_ms(LONG);
+    check_whole();
+    close_pool();
+  }
+}
+
+Test(put_pause, a_long_put_that_lacks_a_buffer_ends_it_only_to_avoid_a_timeout) {
+  static struct put_run next;
+  for (unsigned patient = 0; patient < 2; patient++) {
+    wait_with_all_buffers();
+    c->objects.buffer_wait_ms = patient ? 10000 : 1000;
+    put_run_open(&next, c, "next", bytes, LONG);
+    put_run_start(&next);
+    finish_ms();
+    cr_assert_eq(put_run_wait(&next), 0);
+    cr_assert_eq(run.result.missing | next.result.missing, patient ? 0 : 1u << SLOT);
+    close_pool();
+  }
+}
+
+Test(put_pause, a_drive_that_is_always_slow_stops_setting_the_pace) {
+  open_pool(6, 1, 4, 2);
+  drive->delay_ms = 2 * SOON_MS;
+  drive->peer.lag_ops += OBJECT_LAG_OPS_MAX;
+  for (unsigned i = 0; i < 5; i++) put_ms(LONG);
+  for (unsigned i = 0; i < 5; i++) {
+    fake_run_for(&bed, 1000);
+    cr_assert_lt(put_ms(LONG), SOON_MS);
+  }
+  drive->peer.lag_ops -= OBJECT_LAG_OPS_MAX;
+  for (unsigned i = 0; i < 10; i++) put_ms(LONG);
+  cr_assert_lt(put_ms(LONG), WINDOWS * drive->delay_ms);
+  fake_peer_heal(drive);
+  fake_run(&bed);
+  pause_host(PAUSE_MS); /* The budget for pauses is untouched. */
+  put_ms(LONG);
+  check_whole();
+  close_pool();
+}
+
 Test(put_pause, cancelled_windows_do_not_pile_up) {
   open_pool(6, 1, 4, 2);
   drive->hangs = true;
