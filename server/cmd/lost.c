@@ -196,9 +196,9 @@ static bool can_forget(const struct tally *t) {
 
 static void forget_print_erasure(const struct tally *t) {
   struct sentence s = {
-      "If you still have a disk that was replaced or declared destroyed, first use it with the "
-      "other drives to save these objects; `kofn help rescue` says how. `kofn lost forget` then "
-      "erases all that is left of "};
+      "If you still have a disk that was replaced or declared destroyed, or a drive has a file "
+      "named index.damaged, first try to save these objects; `kofn help rescue` says how. "
+      "`kofn lost forget` then erases all that is left of "};
   sentence_add_count(&s, t->lost - t->no_record_lost, "lost item");
   sentence_add(&s, " with %s.", bytes_words(t->lost_bytes).text);
   sentence_print("", &s);

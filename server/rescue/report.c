@@ -106,6 +106,9 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
       printf("%s: the index is empty; the intact entries of index.damaged were read\n", d->path);
     else if (d->index.damaged)
       printf("%s: the index is damaged; its intact entries were read\n", d->path);
+    else if (d->has_files && !d->has_rows)
+      printf("%s: the index is empty; --leftovers finds objects that no other index has\n",
+             d->path);
     if (d->unlisted_dirs)
       printf("%s: unreadable directories in data/: %u\n", d->path, d->unlisted_dirs);
     if (d->denied) printf("%s: permission denied for some chunks; run as root\n", d->path);
@@ -117,4 +120,8 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
   count_print("undecided writes", r->undecided);
   count_print("leftovers rebuilt", r->leftovers);
   count_print("leftovers with too few chunks", r->lost_leftovers);
+  if (r->leftovers)
+    printf(
+        "Leftovers are in _leftovers/BUCKET/KEY/. They may be deleted objects, parts of uploads\n"
+        "or still encrypted. Small objects lie only in the indexes, and leave none.\n");
 }

@@ -60,13 +60,13 @@ static size_t pieces_add(struct index_file *f, struct slice key, uint8_t *value,
   return len;
 }
 
-static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d,
-                      const struct id128 *data_id) {
+static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d, struct index_file *f,
+                      struct index_cursor *cursor, const struct id128 *data_id) {
   struct slice id = slice_of(data_id->bytes, sizeof data_id->bytes);
   struct index_entry e;
   int err = 0;
-  index_seek(&d->inline_cursor, &d->index, INDEX_INLINE, id);
-  while (err == 0 && chunks->count < ARRAY_LEN(chunks->all) && index_next(&d->inline_cursor, &e) &&
+  index_seek(cursor, f, INDEX_INLINE, id);
+  while (err == 0 && chunks->count < ARRAY_LEN(chunks->all) && index_next(cursor, &e) &&
          e.key.len == id.len + 1 && slice_starts_with(e.key, id)) {
     struct rescue_chunk *c = &chunks->all[chunks->count++];
     const bool may_be_cut = e.value_len == STORE_PAGE_VALUE_BYTES;
@@ -77,8 +77,8 @@ static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d,
                                .fd = -1,
                                .bytes = calloc(1, cap + 1)};
     if (!c->bytes) return -ENOMEM;
-    if (!index_value(&d->index, &e, c->bytes, cap)) continue;
-    if (may_be_cut) len = pieces_add(&d->index, e.key, c->bytes, len);
+    if (!index_value(f, &e, c->bytes, cap)) continue;
+    if (may_be_cut) len = pieces_add(f, e.key, c->bytes, len);
     err = inline_parse(c, len);
   }
   return err;
@@ -89,8 +89,11 @@ int rescue_chunks_open(struct rescue_chunks *chunks, struct rescue_drives *drive
   struct inventory_file files[INVENTORY_FILES_MAX];
   int count = inventory_take(inventory, data_id, files), err = MIN(count, 0);
   for (int i = 0; i < count && err == 0; i++) err = file_add(chunks, drives, &files[i]);
-  for (unsigned i = 0; i < drives->count && err == 0; i++)
-    err = inline_add(chunks, &drives->all[i], data_id);
+  for (struct rescue_drive *d = drives->all; d < drives->all + drives->count && err == 0; d++) {
+    err = inline_add(chunks, d, &d->index, &d->inline_cursor, data_id);
+    if (err == 0 && d->former.fd >= 0)
+      err = inline_add(chunks, d, &d->former, &d->former_cursor, data_id);
+  }
   return err;
 }
 

@@ -53,7 +53,8 @@ static bool has_rows(struct index_file *index) {
 }
 
 /* A host sets a damaged index aside and makes an empty one. Until that has copied rows from other
- * drives, only the former index knows the objects. */
+ * drives, only the former index knows the objects. Afterwards its rows are outdated, but it still
+ * has the small chunks that the other drives could not rebuild. */
 static void former_index_open(struct rescue_drive *d) {
   struct index_file former = {0};
   int fd = openat(d->dir_fd, "index/index.damaged", READ_ONLY);
@@ -63,6 +64,10 @@ static void former_index_open(struct rescue_drive *d) {
     close(fd);
     return;
   }
+  if (d->index_err < 0 || d->has_rows) {
+    d->former = former;
+    return;
+  }
   index_file_free(&d->index);
   close(d->index.fd);
   d->index = former;
@@ -70,7 +75,7 @@ static void former_index_open(struct rescue_drive *d) {
 }
 
 static int open_one(struct rescue_drive *d, const char *path, struct drive_error *e) {
-  *d = (struct rescue_drive){.path = path, .lock_fd = -1, .index.fd = -1};
+  *d = (struct rescue_drive){.path = path, .lock_fd = -1, .index.fd = -1, .former.fd = -1};
   d->dir_fd = open(path, READ_ONLY | O_DIRECTORY);
   if (d->dir_fd < 0 || fstat(d->dir_fd, &d->stat) != 0)
     return refuse(e, path, err_words(-errno), "");
@@ -86,9 +91,11 @@ static int open_one(struct rescue_drive *d, const char *path, struct drive_error
   if (d->index_err == -EMFILE || d->index_err == -ENOMEM)
     return refuse(e, path, err_words(d->index_err), "");
   if (fd < 0 && faccessat(d->dir_fd, "data", F_OK, 0) != 0)
-    return refuse(e, path, "not a drive: it has neither index/data.mdb nor data/", "");
+    return refuse(
+        e, path, "not a drive: it has neither index/data.mdb nor data/",
+        ". For a mounted disk, name the drive's directory on it; leave an empty disk out");
   d->has_rows = d->index_err == 0 && has_rows(&d->index);
-  if (d->index_err == 0 && !d->has_rows) former_index_open(d);
+  former_index_open(d);
   return 0;
 }
 
@@ -115,6 +122,8 @@ void rescue_drives_close(struct rescue_drives *drives) {
   for (unsigned i = 0; i < drives->count; i++) {
     struct rescue_drive *d = &drives->all[i];
     index_cursor_close(&d->inline_cursor);
+    index_cursor_close(&d->former_cursor);
+    if (d->former.fd >= 0) close(d->former.fd);
     index_file_free(&d->index);
     if (d->index.fd >= 0) close(d->index.fd);
     if (d->lock_fd >= 0) close(d->lock_fd);

@@ -14,10 +14,11 @@ struct rescue_drive {
   struct id128 cluster; /* zero if drive.id is lost or damaged */
   struct index_file index;
   int index_err; /* why there is no index, or 0 */
-  bool has_rows;
-  bool reads_former_index;           /* index.damaged */
-  struct index_cursor inline_cursor; /* keeps its pages from one blob to the next */
-  unsigned unlisted_dirs;            /* chunk directories that could not be read to the end */
+  bool has_rows, has_files;
+  bool reads_former_index;  /* index.damaged stands in for an empty index */
+  struct index_file former; /* index.damaged otherwise, for its chunks; fd is -1 without one */
+  struct index_cursor inline_cursor, former_cursor; /* keep their pages from one blob to the next */
+  unsigned unlisted_dirs; /* chunk directories that could not be read to the end */
   uint64_t damaged_chunks;
   bool denied; /* the process lacks the permission to read some chunks */
 };

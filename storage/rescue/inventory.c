@@ -130,11 +130,13 @@ static int list_dir(struct inventory *c, struct rescue_drive *d, unsigned drive,
 static int list_all(struct inventory *c, struct rescue_drives *drives) {
   c->file_count = 0;
   for (unsigned i = 0; i < drives->count; i++) {
+    const uint64_t before = c->file_count;
     drives->all[i].unlisted_dirs = 0;
     for (unsigned dir = 0; dir < STORE_CHUNK_DIRS; dir++) {
       int err = list_dir(c, &drives->all[i], i, dir);
       if (err < 0) return err;
     }
+    drives->all[i].has_files = c->file_count > before;
   }
   return 0;
 }
