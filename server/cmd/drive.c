@@ -52,6 +52,14 @@ static void drive_await(const char *address, const char *name) {
   }
 }
 
+static bool too_few_are_left(const char *address) {
+  json_t *status = NULL;
+  if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return false;
+  const bool stranded = text_of(json_object_get(status, "moves"), "stranded")[0];
+  json_decref(status);
+  return stranded;
+}
+
 /* --trust begins with a plain check, which shows what is lost before anything changes. */
 int cmd_drive_job(const struct cmd_args *a) {
   const char *drive = a->words[0];
@@ -71,6 +79,11 @@ int cmd_drive_job(const struct cmd_args *a) {
   if (failed)
     fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",
             text_of(job, "failure"));
+  else if (!flag_of(job, "votes") && too_few_are_left(a->address))
+    printf(
+        "%s needs metadata from the other drives, but some data has too few in service;\n"
+        "`kofn status` has the next step\n",
+        drive);
   else
     printf(
         "%s %s; `kofn heal watch` waits until it is whole\n", drive,

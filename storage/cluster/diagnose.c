@@ -55,7 +55,7 @@ void own_look_for_disk(struct own_drive *o) {
 }
 
 /* Chunks are spread evenly over the directories, so the first ones stand for all. The smallest
- * chunks lie in the index. */
+ * chunks lie in the index. Those in a damaged one cannot be counted, but are worth a rescue. */
 uint64_t own_measure_chunks(const struct own_drive *o) {
   uint64_t bytes = 0, files = 0;
   unsigned dirs = 0;
@@ -72,5 +72,8 @@ uint64_t own_measure_chunks(const struct own_drive *o) {
         bytes += MIN((uint64_t)st.st_size, (uint64_t)st.st_blocks * 512);
     closedir(dir);
   }
+  if (!bytes && !stats.rows &&
+      (look_at(o, "index.damaged", 0) == 0 || look_at(o, "index/index.damaged", 0) == 0))
+    return CHUNK_BYTES_UNKNOWN;
   return bytes * STORE_CHUNK_DIRS / dirs + (stats.rows ? stats.index_used_bytes : 0);
 }

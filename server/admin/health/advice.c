@@ -22,9 +22,9 @@
 #define RISK_REPLACED                                                                        \
   "the other drives cannot rebuild everything, so bring back all that you can. A disk that " \
   "is given up never serves again; keep it, because kofn rescue can still read it"
-#define RISK_INDEX                                                                           \
-  "the other drives cannot rebuild everything. Only kofn rescue can read an object that no " \
-  "index names any more"
+#define RISK_INDEX                                                                   \
+  "the other drives cannot rebuild everything, so first try the alternative below. " \
+  "Without its indexes, only kofn rescue can read an object, and not a small or encrypted one"
 #define RISK_ERASES                                                                          \
   "the last step erases every chunk that no remaining index names: {at_stake}. Until then, " \
   "kofn rescue can rebuild objects from these chunks"
@@ -170,8 +170,11 @@ static bool rescue_arguments(const struct worker *w, const struct health *health
     if (health->reports->drives[d].detail.has_data)
       next_text_add(t, " %s", shell_word(map->drives[d].path).text);
   }
-  if (t->text[0] && config->file && config->encryption.key_count)
-    next_text_add(t, " --config %s", shell_word(config->file).text);
+  for (unsigned i = 0; t->text[0] && i < config->encryption.key_count; i++) {
+    const char *file = config->encryption.keys[i].file;
+    if (!file || file[0] != '/') return false;
+    next_text_add(t, " --key-file %s", shell_word(file).text);
+  }
   return !platform_is_container() && t->text[0] && strlen(t->text) + 1 < sizeof t->text;
 }
 
@@ -188,9 +191,16 @@ static void set_rescue(json_t *variables, const struct worker *w, const struct h
         admin_words("start the host again%s", with_command(PLATFORM_START, NULL).text));
     return;
   }
-  set_text(variables, "rescue",
-           "stop all hosts, mount or copy each drive that has data into a directory named drives "
-           "on one machine, and run `kofn rescue drives/* --leftovers --to rescued`");
+  struct next_text keys = {""};
+  for (unsigned i = 1; i <= w->host->config->encryption.key_count; i++)
+    next_text_add(&keys, " --key-file key%u", i);
+  const char *copy_keys = " Copy the encryption keys to key1 and so on, with mode 600.";
+  json_object_set_new(
+      variables, "rescue",
+      admin_words("stop all hosts. On one machine, link or copy (cp -aL) the directory of each "
+                  "drive that has data into a directory named drives.%s Then run "
+                  "`kofn rescue drives/*%s --leftovers --to rescued`",
+                  keys.text[0] ? copy_keys : "", keys.text));
   set_text(variables, "start_after_rescue", "start all hosts again");
 }
 

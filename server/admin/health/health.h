@@ -57,6 +57,8 @@ static inline json_t *count_or_null(bool known, uint64_t count) {
 /* ---- stranded.c: partitions that have too few drives left to rebuild a new one ---- */
 
 unsigned admin_stranded_count(const struct state_poll *c);
+/* Returns true if the drive has no vote, and too few drives are left to copy its rows from. */
+bool admin_drive_is_stranded(const struct state_poll *c, unsigned drive);
 /* Returns the names of the drives in use that neither serve nor have been given up. */
 json_t *admin_stranded_drives(const struct state_poll *c);
 /* Returns what to do about the first of those that may still have data, or NULL. */

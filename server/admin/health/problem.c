@@ -56,6 +56,8 @@ json_t *admin_drive_reason(const struct worker *w, const struct health *health, 
   const struct drive_report *r = &health->reports->drives[drive];
   if (admin_host_is_down(w, health, health->poll->map->drives[drive].host))
     return json_string("its host is down");
+  if (r->fault == FAULT_SYNCING && health->stranded && admin_drive_is_stranded(health->poll, drive))
+    return json_string("it lacks metadata, and too few drives are in service to copy it from");
   if (r->cause.len) return admin_words("%.*s", (int)r->cause.len, (const char *)r->cause.data);
   if (admin_drive_suspect(w, drive)) return json_string("it does not answer");
   if (r->heard) return json_string("it is coming back into service");

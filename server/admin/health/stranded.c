@@ -1,17 +1,25 @@
 /* stranded.c: finds the partitions with fewer than R drives, and says what to do about them. */
+#include <limits.h>
+
 #include "config/base/next_step.h"
 #include "server/admin/health/health.h"
 
-unsigned admin_stranded_count(const struct state_poll *c) {
+#define ANY_DRIVE UINT_MAX
+
+static unsigned stranded_count(const struct state_poll *c, unsigned drive) {
   const struct placement *p = c->placement;
   unsigned count = 0;
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
     for (unsigned part = 0; placement_is_open(p, pool) && part < partition_count; part++) {
       const uint32_t arriving = placement_arriving(p, pool, part);
       unsigned votes = 0;
-      for (unsigned s = 0; s < p->n[pool]; s++)
-        votes += state_poll_votes(c, placement_slots(p, pool, part)[s]) && !(arriving >> s & 1);
-      count += votes < c->map->pools[pool].r;
+      bool counts = drive == ANY_DRIVE;
+      for (unsigned s = 0; s < p->n[pool]; s++) {
+        const unsigned d = placement_slots(p, pool, part)[s];
+        votes += state_poll_votes(c, d) && !(arriving >> s & 1);
+        counts = counts || d == drive;
+      }
+      count += counts && votes < c->map->pools[pool].r;
     }
   }
   return count;
@@ -19,6 +27,14 @@ unsigned admin_stranded_count(const struct state_poll *c) {
 
 static bool is_in_doubt(const struct state_poll *c, unsigned d) {
   return c->o->used[d] && !state_poll_votes(c, d) && !state_poll_written_off(c, d);
+}
+
+unsigned admin_stranded_count(const struct state_poll *c) {
+  return stranded_count(c, ANY_DRIVE);
+}
+
+bool admin_drive_is_stranded(const struct state_poll *c, unsigned drive) {
+  return is_in_doubt(c, drive) && stranded_count(c, drive) > 0;
 }
 
 json_t *admin_stranded_obstacle(const struct state_poll *c) {

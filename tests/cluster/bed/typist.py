@@ -132,6 +132,8 @@ class Typist:
             (self.c.dir / "drives").mkdir()
             for drive in (drive for host in self.c.hosts for drive in host.drives):
                 (self.c.dir / "drives" / f"{drive.parent.name}-{drive.name}").symlink_to(drive)
+            for number, name in enumerate(self.c.cipher_keys, 1):
+                shutil.copy(self.c.cipher_key(name), self.c.dir / f"key{number}")
         return {"stop all hosts": gather, "start all hosts": lambda: [self.start(host) for host in self.c.hosts]}
 
     def has_rescued(self):
@@ -144,7 +146,7 @@ class Typist:
 
 
 @contextlib.contextmanager
-def operated(prepare=None, env=None, **options):
+def operated(prepare=None, env=None, sizes=(FILE, 1_200_000), **options):
     """Yields the Typist of a whole cluster with a few objects. No drive is checked unless the typist asks."""
     with scratch() as directory:
         directory.chmod(0o755)
@@ -165,7 +167,7 @@ def operated(prepare=None, env=None, **options):
                 c.wait_ready()
                 whole(c)
                 c.make_bucket(B)
-                typist.store.fill("k", 4, (FILE, 1_200_000))
+                typist.store.fill("k", 4, sizes)
                 whole(c)
                 yield typist
         finally:

@@ -15,6 +15,7 @@ from cluster import SOURCE, free_ports
 from heal_bed import FILE, FILES_ONLY, chunks_of, command, flip, whole
 from plan_bed import apply, file_of
 from program import kofn
+from sse import S3
 from typist import alternatives, operated
 from wire import eventually
 
@@ -296,35 +297,55 @@ def test_the_only_ssd(t):
     t.follow("index_offline", words="check n1/d1")
     t.has_rescued()
     for name in ("n1/d2", "n1/d3"):
-        t.follow("index_offline", words=f"check {name}", skip=2)
+        assert "heal watch" not in t.follow("index_offline", words=f"check {name}", skip=2)
+    assert "is copying" not in t.read("too_few_drives", "(too few drives are in service.*){3}")
     says_what_it_erases(t)
     with stopped(t, t.asked):
-        assert "leftovers rebuilt: 4" in kofn("rescue", *t.asked.drives, "--to", t.c.dir / "plain", ends=1)
+        said = kofn("rescue", *t.asked.drives, "--to", t.c.dir / "plain", ends=1)
+        assert "leftovers rebuilt: 4" in said and said.count("the index is empty; --leftovers") == 3
     shutil.rmtree(t.c.dir / "rescued")  # No step so far has erased anything.
     t.follow("too_few_drives")
     t.has_rescued()
     t.store.bodies.clear()
 
 
-@case("too_few_drives", repair="check_after: 1s")
+def damage_indexes(t, drives):
+    whole(t.c)
+    with stopped(t, *t.c.hosts):
+        pass  # After a restart, both of LMDB's meta pages lead to the objects.
+    with stopped(t, *t.c.hosts):
+        for drive in drives:
+            with open(drive / "index/data.mdb", "r+b") as index:
+                index.write(bytes(64))
+
+
+def test_only_small_objects():
+    """All chunks are in the damaged indexes. The rescue is named, and still works after the loss was accepted."""
+    with operated(sizes=(100,), repair="check_after: 1s", **ONE_HOST) as t:
+        damage_indexes(t, t.asked.drives[:2])
+        assert "`kofn rescue " in t.follow("too_few_drives", skip=2)
+        t.read("objects_unreadable")
+        t.asked.kill(signal.SIGTERM)
+        kofn("rescue", *t.asked.drives, "--to", t.c.dir / "rescued")
+        t.has_rescued()
+
+
+@case("too_few_drives", repair="check_after: 1s", cipher_keys=("k1", "k2"))
 def test_indexes_of_all_hosts(t):
     """The hosts make new indexes by themselves, and the rescue finds the smallest objects in the damaged ones"""
     t.store.put("small", 100)
-    whole(t.c)
-    with stopped(t, *t.c.hosts):
-        pass  # After a restart, both of LMDB's meta pages lead to the object.
-    with stopped(t, *t.c.hosts):
-        for host in t.c.hosts:
-            with open(host.drives[0] / "index/data.mdb", "r+b") as index:
-                index.write(bytes(64))
+    t.store.put("encrypted", 100, headers=S3)
+    damage_indexes(t, [host.drives[0] for host in t.c.hosts])
     says_what_it_erases(t)
     t.follow("too_few_drives", by_hand=t.gathering() | {"too few drives": lambda: t.read("too_few_drives")})
     t.has_rescued()
     t.store.bodies.clear()
 
 
-@case("only_old_copies", **ONE_HOST)
+@case("only_old_copies", cipher_keys=("k1",), **ONE_HOST)
 def test_restored_drives(t):
+    t.store.put("encrypted", FILE, headers=S3)
+    whole(t.c)
     restored = t.asked.drives[:2]
     with stopped(t, t.asked):
         for drive in restored:
