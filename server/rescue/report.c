@@ -109,6 +109,8 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
     else if (d->has_files && !d->has_rows)
       printf("%s: the index is empty; --leftovers finds objects that no other index has\n",
              d->path);
+    if (d->former.fd >= 0)
+      printf("%s: objects that only index.damaged names are not counted\n", d->path);
     if (d->unlisted_dirs)
       printf("%s: unreadable directories in data/: %u\n", d->path, d->unlisted_dirs);
     if (d->denied) printf("%s: permission denied for some chunks; run as root\n", d->path);

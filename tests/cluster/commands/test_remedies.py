@@ -326,7 +326,7 @@ def test_only_small_objects():
         assert "`kofn rescue " in t.follow("too_few_drives", skip=2)
         t.read("objects_unreadable")
         t.asked.kill(signal.SIGTERM)
-        kofn("rescue", *t.asked.drives, "--to", t.c.dir / "rescued")
+        assert "only index.damaged names" in kofn("rescue", *t.asked.drives, "--to", t.c.dir / "rescued")
         t.has_rescued()
 
 
