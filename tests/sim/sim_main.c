@@ -253,6 +253,8 @@ static const struct {
       "a syncing drive leaves undecided rows out"),
     M(SYNC_WITHOUT_FLOOR, "sync_without_floor", "promise_of_former_life",
       "a drive that has synced has forgotten its promises"),
+    M(TRUST_WITHOUT_FLOOR, "trust_without_floor", "promise_before_trust",
+      "a trusted drive has forgotten its promises"),
     M(SWEEP_EMPTY_INDEX, "sweep_empty_index", "forget race",
       "a drive that lost its index deletes its chunk files"),
     M(NO_TRACE, "no_trace", "trace_after_rejoin",

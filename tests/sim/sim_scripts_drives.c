@@ -58,6 +58,25 @@ static void promise_of_former_life(void) {
   release(B);
 }
 
+/* C goes back to a copy from before both promises, and votes again without a rejoin. */
+static void promise_before_trust(void) {
+  struct sim_drive *d = drive(C);
+  layer(A)->inline_max_bytes = layer(B)->inline_max_bytes = play.s->inline_max = 65536;
+  put_other_key(); /* A drive without rows is not trusted. */
+  struct disk *copy = disk_copy(d->disk);
+  sleep_with_promises("!", B);
+  sleep_with_promises("!", A);
+  drive_shut(d);
+  disk_free(d->disk);
+  d->disk = copy;
+  d->trusted = true;
+  drive_start(d);
+  d->trusted = false;
+  expect(d->drive && drive_votes(d->drive), "a trusted drive does not vote");
+  for (unsigned at = A; at <= B; at <<= 1) run(prepare(OP_PUT, 1, ""), at); /* the new epoch */
+  release(B);
+}
+
 /* C needs both others, and A fails every third page. */
 static void source_stumbles(void) {
   play.s->page_entries = 1;
@@ -438,6 +457,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(chosen_without_flag, "1+2", 60000),
     SCRIPT(dead_row_is_copied, "1+2", 60000),
     SCRIPT(promise_of_former_life, "1+2", 60000),
+    SCRIPT(promise_before_trust, "1+2", 60000),
     SCRIPT(old_layout_reads, "1+2 of 4", 60000),
     SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),
