@@ -18,8 +18,9 @@
 
 #define IDLE_MS 1000
 #define RETRY_MS 1000
-#define STEP_ENTRIES_MAX 512
+#define STEP_ENTRIES_MAX 512u
 #define STEP_BYTES_MAX (1u << 20)
+#define SHORT_STEP_SHIFT 5
 #define WHOLE 1000u
 
 static uint64_t now_ms(void) {
@@ -95,6 +96,7 @@ struct checkpoint {
   unsigned table;
   const struct memtable_node *node; /* the next to write; NULL: the first of `table` */
   size_t nodes_done;
+  unsigned step_shift; /* shortens the steps, so that a nearly full disk takes them */
   int err;
 };
 
@@ -110,7 +112,8 @@ static int step_fill(struct checkpoint *c, struct store_txn *txn) {
   for (; c->table < STORE_TABLE_COUNT; c->table++) {
     if (!c->node) c->node = memtable_seek(&g->memtable, c->table, SLICE_LIT(""), number);
     for (; c->node; c->node = memtable_next(c->node, number), c->nodes_done++) {
-      if (entries >= STEP_ENTRIES_MAX || bytes >= STEP_BYTES_MAX) return 0;
+      if (entries >= STEP_ENTRIES_MAX >> c->step_shift || bytes >= STEP_BYTES_MAX >> c->step_shift)
+        return 0;
       struct slice key = memtable_key(c->node), value = {0};
       int err = memtable_value(c->node, number, &value) ? store_put(txn, c->table, key, value)
                                                         : store_del(txn, c->table, key);
@@ -160,6 +163,7 @@ static void checkpoint_frozen(struct logged *l) {
   struct store *tree = l->options.tree;
   struct checkpoint c = {.logged = l, .generation = l->frozen};
   struct generation *done = NULL;
+  if (l->refusal < 0 && *l->options.tree_sparse) c.step_shift = SHORT_STEP_SHIFT;
   pthread_mutex_unlock(&l->mutex);
   int err = tree->ops->guarded(tree, checkpoint_run, &c);
   if (err == 0) err = c.err;

@@ -287,7 +287,10 @@ void index_space_report(const struct index_space *s, uint64_t pending_bytes,
 /* Free pages do not count, because a long value may find no run of them. Nor does the last eighth
  * of the limit: records overstate what they will take, and would call an index full too early. */
 uint64_t index_space_room(const struct index_space *s) {
-  const uint64_t in_map = s->blocks.map_left, on_disk = s->blocks.ahead_left + s->disk_free_bytes;
+  const uint64_t in_map = s->blocks.map_left;
+  uint64_t on_disk = s->blocks.ahead_left + s->disk_free_bytes;
+  /* On a full disk a sparse tree refuses commits, so the log keeps the deletes meanwhile. */
+  if (s->blocks.sparse) on_disk = MAX(on_disk, s->blocks.ahead_bytes);
   const uint64_t in_limit = left_of(s->limit_bytes / 8 * 7, s->used_bytes + s->written_bytes);
   return MIN(MIN(in_map, on_disk), in_limit);
 }

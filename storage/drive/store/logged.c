@@ -332,7 +332,7 @@ static int commit_direct(struct logged_txn *t) {
   struct store *tree = l->options.tree;
   const uint32_t ring_bytes = ring_bytes_wanted(l);
   struct wal_mark first = {.number = 1};
-  bool on = l->on && t->txn.may_log;
+  bool on = l->on && (t->txn.may_log || *l->options.tree_sparse);
   int err = 0;
   if (l->on && !on) err = store_forget(t->direct, STORE_SYS, SLICE_LIT(WAL_MARK_KEY));
   if (!l->on && t->txn.may_log &&

@@ -5,7 +5,7 @@
  *
  * A transaction is *direct* instead, and commits to the tree after a checkpoint of all before it,
  * if it lacks `may_log`, if it is too large for a record, or if the tree might have no room for it
- * later. One without `may_log` also ends the log, so that the tree alone is the index.
+ * later. One without `may_log` also ends the log, unless the tree is sparse.
  *
  * The functions are those of struct store_ops. While the tree has everything, a reader gets the
  * tree's own transaction. */
@@ -21,6 +21,8 @@ struct logged_options {
   struct store *tree;
   uint64_t (*tree_room)(struct store *tree); /* by how many bytes the tree can grow */
   uint64_t limit_bytes;                      /* of the index; a small one gets a short log */
+  /* While this is true the log does not end, so that the next start needs no free block. */
+  const _Atomic bool *tree_sparse;
 };
 
 /* Replays the log in `dir` into memory. It changes neither log nor tree before the first write

@@ -627,8 +627,8 @@ static void lmdb_map_run(void *arg) {
 static void lmdb_open_run(void *arg) {
   struct open_call *c = arg;
   struct store_lmdb *s = c->s;
-  const struct logged_options options = {&s->files.store, &s->tree, lmdb_room,
-                                         s->space.limit_bytes};
+  const struct logged_options options = {&s->files.store, &s->tree, lmdb_room, s->space.limit_bytes,
+                                         &s->space.blocks.sparse};
   char dir[PATH_MAX];
   index_file_path(c->path, "", dir);
   c->err = lmdb_open_tables(s, c->create);

@@ -39,7 +39,7 @@ def leave_free(disk, free):
 
 
 @contextlib.contextmanager
-def small_disks(kind, hosts=1, pool="1+0", index_apart=False):
+def small_disks(kind, hosts=1, pool="1+0", index_apart=False, mkfs=()):
     """Yields a cluster and its Store. Each drive, or each index, has ROOM for objects."""
     if not shutil.which(f"mkfs.{kind}") or kind not in pathlib.Path("/proc/filesystems").read_text():
         pytest.skip(f"there is no mkfs.{kind}, or the kernel lacks {kind}")
@@ -51,7 +51,7 @@ def small_disks(kind, hosts=1, pool="1+0", index_apart=False):
         for host in c.hosts:
             image, disk = host.dir / "image", host.dir / "disk"
             for command in (["truncate", "-s", "320M", image], ["mkdir", disk],
-                            [f"mkfs.{kind}", "-q", *MKFS[kind], image],
+                            [f"mkfs.{kind}", "-q", *MKFS[kind], *mkfs, image],
                             ["mount", "-o", "loop", image, disk], ["mkdir", disk / "d1"]):
                 subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
             stack.callback(subprocess.run, ["umount", "-l", disk])
@@ -128,6 +128,27 @@ def test_holes_on_a_disk_without_blocks():
         each(store.delete, paths[10:100])
         c.stop()  # This makes a checkpoint.
         c.start(wait="read")
+        store.check()
+
+
+def test_holes_while_root_keeps_the_disk_full():
+    """Blocks that the index releases do not become available, but its log still takes deletes, also after a restart"""
+    with small_disks("ext4", mkfs=["-m15"]) as (c, store):
+        paths, disk = fill(store, INLINE), c.hosts[0].dir / "disk"
+        each(store.delete, paths[100:])
+        has_room(store, LARGE)
+        c.stop()
+        with open(disk / "of root", "wb") as taken:
+            os.posix_fallocate(taken.fileno(), 0, shutil.disk_usage(disk).free + 40 * MIB)
+        c.start(wait="read")
+        store.delete(paths[0])
+        logs(c.hosts[0], "a checkpoint of an index has failed")
+        c.stop()
+        c.start(wait="read")
+        each(store.delete, paths[1:40])
+        store.check()
+        (disk / "of root").unlink()
+        has_room(store, LARGE + 1)
         store.check()
 
 
