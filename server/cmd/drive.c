@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "server/cmd/answer.h"
+#include "storage/drive/salvage/salvage.h"
 
 #define RETURN_US 3000000
 #define REPLACE_CHECK_US 5000000 /* so long an order without --wait waits for the host's finding */
@@ -30,6 +31,22 @@ static bool losses_print(const json_t *job) {
   }
   fflush(stdout);
   return json_array_size(lines) > 0;
+}
+
+static bool losses_have_line(const json_t *job, const char *start) {
+  const json_t *lines = json_object_get(job, "losses");
+  const char *line;
+  for (size_t i = 0; (line = json_string_value(json_array_get(lines, i))); i++)
+    if (slice_starts_with(slice_str(line), slice_str(start))) return true;
+  return false;
+}
+
+/* Scripts for 0.3.0 trust a restored copy without a question. Otherwise even a script must confirm
+ * if a drive that is out of service puts redundant pools at risk. */
+static bool losses_need_consent(const json_t *job) {
+  if (losses_have_line(job, SALVAGE_ENDS_EARLY)) return false;
+  if (text_of(job, "failure")[0] && losses_have_line(job, SALVAGE_WARNING)) return true;
+  return isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
 }
 
 static json_t *status_drive(const json_t *status, const char *name) {
@@ -69,8 +86,8 @@ int cmd_drive_job(const struct cmd_args *a) {
   json_t *job = job_run(a->address, a->rebuild ? "rebuild" : a->verb, encoded);
   const bool damaged = losses_print(job);
   if (job && a->trust && (damaged || !text_of(job, "failure")[0])) {
+    const bool asks = damaged && !a->yes && losses_need_consent(job);
     json_decref(job);
-    const bool asks = damaged && !a->yes && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
     job = asks && !cmd_confirmed("drive") ? NULL : job_run(a->address, "trust", encoded);
   }
   if (!job) return CMD_FAILED;

@@ -86,6 +86,13 @@ static void losses_log(const struct own_drive *o, const char *report) {
     log_warn("drive", "%s: %.*s", own_name(o), (int)(end - report), report);
 }
 
+static bool serves_redundant_pool(const struct cluster_map *map, unsigned drive) {
+  for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
+    for (unsigned i = 0; i < p->drive_count; i++)
+      if (p->drives[i] == drive && p->n > p->r) return true;
+  return false;
+}
+
 /* A drive whose rows others have too is salvaged at once, and then rejoins. Any other stays as it
  * is until an operator trusts it. Returns 0 if the drive can be opened now, and `cause` if a
  * salvage does not help. */
@@ -94,7 +101,7 @@ static int job_salvage(struct own_drive *o, const struct drive_options *opt, int
   /* Bad sectors look like a passing error, so only a person gives up records for them. */
   const bool commits = opt->trusted || (!opt->irreplaceable && cause == ERR_CORRUPT);
   char *report = NULL;
-  int err = salvage_run(opt, commits, &report);
+  int err = salvage_run(opt, serves_redundant_pool(o->cluster->map, o->drive), commits, &report);
   if (err == ERR_CORRUPT || (err < 0 && (cause != ERR_CORRUPT || opt->rebuilds))) return cause;
   if (err < 0) return error_words(e, err, "%s: salvaging its log: %s", own_path(o), err_words(err));
   if (commits) losses_log(o, report);

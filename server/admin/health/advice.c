@@ -75,7 +75,8 @@ static const struct {
                              {"to list what is lost and then serve what is intact, run "
                               "`{kofn} drive check {drive} --trust`"},
                              "the changes in the damaged part of the log are undone, deletions "
-                             "too. The log is kept, and no chunk is erased"},
+                             "too, even in redundant pools; without --trust the command only lists "
+                             "them. The log is kept, and no chunk is erased"},
     [PROBLEM_NO_REDUNDANCY] = {"no_redundancy",
                                {"no other drive has its data; once the cause is fixed, run " CHECK,
                                 OR "save what is left for a new store: {rescue}"}},

@@ -196,7 +196,7 @@ const struct cmd cmd_table[] = {
            {AT(trust), "--trust", NULL,
             "lets a drive that has lost writes serve what it has. Use it only if the other drives "
             "cannot rebuild it: deleted objects can come back. After damage in its log, it first "
-            "lists what is lost, and asks at a terminal unless --yes is given. Other drives that "
+            "lists what is lost, and may ask unless --yes is given. Other drives that "
             "were restored or damaged then erase what no serving drive knows. Run `kofn rescue` "
             "first."},
            {AT(wait), "--wait", NULL,

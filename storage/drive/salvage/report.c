@@ -163,8 +163,10 @@ static void say_loss(struct salvage *s, const struct lost_row *lost) {
 
 void salvage_report(struct salvage *s) {
   size_t unsaid_count = 0;
+  say(s, "%s. Its last checkpoint is intact.\n",
+      s->ends_early ? SALVAGE_ENDS_EARLY ": it is damaged, or an older copy"
+                    : "The log of this drive's index is damaged");
   say(s,
-      "The log of this drive's index is damaged. Its last checkpoint is intact.\n"
       "Transactions since then: %" PRIu64 " intact, %" PRIu64
       " lost. Flipped bits corrected: %" PRIu64 ".\n",
       s->replayed_count, s->lost_count, s->corrected_count);
@@ -185,5 +187,10 @@ void salvage_report(struct salvage *s) {
     say(s, "The host does not remember the last transaction, so later ones may be missing.\n");
   else
     say(s, "No transaction that this host knows of is lost.\n");
+  if (s->shared && (s->lost_count || s->drive.incarnation.serial > s->opt->serial_known + 1))
+    say(s, SALVAGE_WARNING
+        " --trust can also undo acknowledged changes in this drive's redundant pools, although "
+        "other drives have them. That includes buckets, users and policies. Run `kofn rescue` "
+        "before it.\n");
   put_u8(&s->report, 0);
 }

@@ -80,11 +80,19 @@ static int record_replay(struct salvage *s, struct slice body) {
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 
+static bool log_has_gap(struct slice log, struct wal_mark at) {
+  struct slice body;
+  if (at.offset > log.len) return true;
+  while (wal_read(log, &at, &body)) continue;
+  return wal_skip(log, &at);
+}
+
 static int log_replay(struct salvage *s) {
   const struct slice log = slice_of(s->log, s->log_bytes);
   struct wal_mark at = s->mark;
   struct slice body;
   uint64_t gap_count = 0; /* of the records that are missing behind the last sound one */
+  s->ends_early = !s->log_damaged && !log_has_gap(log, at);
   s->corrected_count = wal_correct(s->log, s->log_bytes, &s->mark);
   for (;;) {
     const uint64_t number = at.number;
@@ -165,11 +173,12 @@ static void salvage_free(struct salvage *s) {
   free(s);
 }
 
-int salvage_run(const struct drive_options *opt, bool commits, char **ret_report) {
+int salvage_run(const struct drive_options *opt, bool shared, bool commits, char **ret_report) {
   struct drive_error why;
   struct salvage *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
   s->opt = opt;
+  s->shared = shared;
   s->commits = commits;
   s->drive.wall_ms = opt->wall_ms;
   s->named.max = s->flagged.max = s->dropped.max = s->lost.max = SALVAGE_LIST_BYTES_MAX;

@@ -12,9 +12,14 @@
 #include "storage/drive/drive.h"
 
 #define SALVAGE_REPORT_BYTES_MAX (1u << 20)
+/* The command line recognizes the lines of a report that begin with these words. */
+#define SALVAGE_ENDS_EARLY "The log of this drive's index ends early"
+#define SALVAGE_WARNING "Warning:"
 
 /* Works on a drive that is not open. *ret_report has lines of text, and the caller frees it.
+ * `shared` says that the drive serves a pool with redundancy.
  * Returns ERR_CORRUPT if the damage is not in the log, or not only there. */
-_must_check_ int salvage_run(const struct drive_options *opt, bool commits, char **ret_report);
+_must_check_ int salvage_run(const struct drive_options *opt, bool shared, bool commits,
+                             char **ret_report);
 
 #endif

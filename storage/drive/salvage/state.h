@@ -37,13 +37,14 @@ struct salvage {
   const struct drive_options *opt;
   struct drive drive; /* only its store, its batch and what sys_load reads */
   struct store_txn *txn;
-  bool commits;
+  bool shared, commits;
   int err;
 
   uint8_t *log;
   size_t log_bytes;
   struct wal_mark mark; /* the tree's */
   bool log_damaged;
+  bool ends_early; /* Only its end is missing, as in a restored copy of the drive. */
   uint64_t replayed_count, corrected_count, lost_count; /* of records */
 
   struct byte_writer named, dropped, lost, report;

@@ -1,16 +1,18 @@
 """test_damaged_log.py: `kofn drive check --trust` after damage in a log that no other drive can make up for."""
 import itertools
+import os
 import random
 import re
 import shutil
 import signal
 import struct
+import subprocess
 import time
 
 import pytest
 
 import log_file
-from cluster import LONG
+from cluster import LONG, SWITCHES
 from heal_bed import FILE, VERSIONING, logs, stored, whole
 from program import kofn
 from remains import index_of, mark_of, records_of
@@ -216,6 +218,26 @@ def test_missing_log(crash):
     assert crash.undone() == set(crash.before)
 
 
+def test_older_copy_at_a_terminal(crash):
+    """A script that trusts a restored copy gets no question, but a gap in the log does"""
+    def status_after_no():
+        master, terminal = os.openpty()
+        with open(master, "wb", buffering=0) as keys, open(terminal, "rb"):
+            keys.write(b"no\n")
+            command = [crash.c.binary, "drive", "check", "n1/d1", "--trust", crash.host.admin.removeprefix("http://")]
+            return subprocess.run(command, stdin=terminal, stdout=terminal).returncode
+
+    def older(log):
+        for at, _ in crash.records[crash.records.index(crash.record("last")):]:
+            overwrite(at, bytes(log_file.BLOCK))(log)
+
+    crash.restart(overwrite(crash.record("old0")[0], bytes(100)))
+    assert status_after_no() == 1 and not crash.host.ready("read")
+    crash.restart(older)
+    assert status_after_no() == 0
+    assert [path[-4:] for path in crash.undone()] == ["last"]
+
+
 def test_killed(crash):
     """The command can be repeated after a kill at any moment"""
     for delay_ms in range(0, 120, 3) if LONG else (10, 40):
@@ -249,6 +271,32 @@ def test_all_logs_of_a_pool():
         whole(c)
         assert [path[-5:] for path in crash.undone()] == ["empty"]
         store.put("afterwards", 100)
+
+
+def test_floor_ignores_an_absurd_date():
+    """A drive that is trusted in the year 10,900 takes writes afterwards"""
+    with stored(**ONE_DRIVE, binary=SWITCHES) as (c, store):
+        host = c.hosts[0]
+        eventually("a checkpoint", lambda: not records_of(host.drives[0]))
+        host.kill()
+        (host.drives[0] / "index/log").unlink()
+        offset_ms = (0xff8 << 36) - int(time.time() * 1000)
+        logs(host.start({"KOFN_TEST_CLOCK_OFFSET_MS": str(offset_ms)}), "serving S3(?s:.*)serving S3")
+        trust(c)
+        c.stop()
+        c.start()
+        store.put("afterwards", 100)
+
+
+def test_shared_with_a_redundant_pool():
+    """A loss that can reach a redundant pool needs --yes, after a warning"""
+    with stored("1 host", pools=[("default", "2+1", ""), ("bare", "1+0", "")]) as (c, store):
+        crash = Crash(c, store, c.hosts[0])
+        crash.restart(overwrite(crash.record("first")[0], bytes(100)))
+        assert "undo acknowledged changes in this drive's redundant pools" in trust(c, ends=1)
+        assert not list(crash.host.drives[0].glob("index/log.damaged.*"))
+        assert "is in service" in kofn(c, "drive", "check", "n1/d1", "--trust", "--yes")
+        assert not crash.undone()
 
 
 def test_no_vote_while_others_have_more():
