@@ -302,8 +302,9 @@ static void tcp_cancel(struct peer *peer, struct peer_call *call) {
   struct flight *f = call->priv[0];
   if (f->ended) return;
   struct peer_host *h = f->host;
+  const bool queued = f->writing;
   flight_abandon(f, ERR_CANCELLED);
-  if (call->state != CALL_FLYING) return; /* Its frame was written. */
+  if (!queued || call->state != CALL_FLYING) return; /* Its frame was written, and f is freed. */
   if (frame_request_bulk(&call->req) == 0)
     flight_orphan(f);
   else if (peer_host_connected(h) && flight_is_stuck(f))

@@ -29,6 +29,12 @@ static void teardown(void) {
 }
 TestSuite(floors, .init = setup, .fini = teardown);
 
+static int promise(uint64_t n) {
+  struct peer_reply reply = bed_promise(&bed, "k", n);
+  free(reply.body);
+  return reply.err;
+}
+
 static bool floor_covers(uint64_t n) {
   struct version floor, ver = bed_ver(n);
   cr_assert_eq(drive_batch_begin(bed.drive), 0);
@@ -38,7 +44,7 @@ static bool floor_covers(uint64_t n) {
 }
 
 Test(floors, the_wall_clock_neither_shortens_nor_lengthens_the_wait) {
-  cr_assert_eq(bed_promise(&bed, "k", YEAR_MS).err, 0);
+  cr_assert_eq(promise(YEAR_MS), 0);
   bed_now_ms += 2 * YEAR_MS;
   monotonic_ms += PURGE_AFTER_MS - 1;
   cr_assert(!floor_covers(1));
@@ -48,7 +54,7 @@ Test(floors, the_wall_clock_neither_shortens_nor_lengthens_the_wait) {
 }
 
 Test(floors, a_start_is_the_first_sample) {
-  cr_assert_eq(bed_promise(&bed, "k", 5).err, 0);
+  cr_assert_eq(promise(5), 0);
   monotonic_ms = 0;
   bed_reopen(&bed);
   monotonic_ms += PURGE_AFTER_MS - 1;
@@ -64,7 +70,7 @@ Test(floors, it_keeps_its_distance_under_steady_writes) {
   for (size_t p = 0; p < ARRAY_LEN(pauses_ms); p++) {
     for (unsigned i = 0; i < 25; i++) {
       monotonic_ms += pauses_ms[p];
-      cr_assert_eq(bed_promise(&bed, "k", monotonic_ms).err, 0);
+      cr_assert_eq(promise(monotonic_ms), 0);
     }
     cr_assert(!floor_covers(monotonic_ms - PURGE_AFTER_MS + 1));
     cr_assert(floor_covers(monotonic_ms - PURGE_AFTER_MS - MAX(step_ms, pauses_ms[p])));
@@ -72,7 +78,7 @@ Test(floors, it_keeps_its_distance_under_steady_writes) {
 }
 
 Test(floors, below_its_level_it_stays_behind_the_wall_clock) {
-  cr_assert_eq(bed_promise(&bed, "k", YEAR_MS).err, 0);
+  cr_assert_eq(promise(YEAR_MS), 0);
   level = LEVEL_HOLDERS;
   monotonic_ms += PURGE_AFTER_MS;
   cr_assert(!floor_covers(0));
@@ -82,8 +88,8 @@ Test(floors, below_its_level_it_stays_behind_the_wall_clock) {
 
 Test(floors, only_a_version_above_the_limit_is_refused) {
   const uint64_t last = (VERSION_HLC_MAX >> VERSION_HLC_SHIFT) - BED_NOW_MS;
-  cr_assert_eq(bed_promise(&bed, "k", last + 1).err, ERR_CLOCK);
-  cr_assert_eq(bed_promise(&bed, "k", last).err, 0);
+  cr_assert_eq(promise(last + 1), ERR_CLOCK);
+  cr_assert_eq(promise(last), 0);
 }
 
 static struct peer_look look_at(const struct version *ver) {
