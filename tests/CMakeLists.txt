@@ -119,7 +119,8 @@ endforeach()
 # The simulator compiles the object layer and the drives' rules once more, with the mutants and with assertions.
 # It is built by a test, so that the build overlaps with the tests that wait.
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.c ${CMAKE_SOURCE_DIR}/storage/object/*.c
-  ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c ${CMAKE_SOURCE_DIR}/storage/maintain/*.c)
+  ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c ${CMAKE_SOURCE_DIR}/storage/maintain/*.c
+  ${CMAKE_SOURCE_DIR}/storage/fiber/*.c ${CMAKE_SOURCE_DIR}/storage/await/*.c)
 list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lanes|presence|salvage/.*|store/.*)\\.c$")
 list(FILTER sim_sources EXCLUDE REGEX "/storage/maintain/(operator/.*|lost/(scan|label))\\.c$")
 add_executable(kofn-sim EXCLUDE_FROM_ALL ${sim_sources})
@@ -169,10 +170,11 @@ add_executable(kofn-fields manual/fields.c)
 target_link_libraries(kofn-fields PRIVATE kofn_config)
 add_test(NAME tree.layers COMMAND ${Python3_EXECUTABLE} layers/layers.py ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURCE_DIR})
+add_test(NAME tree.waits COMMAND ${Python3_EXECUTABLE} tidy/waits.py ${CMAKE_SOURCE_DIR})
 add_test(NAME tree.imports COMMAND ${Python3_EXECUTABLE} tidy/imports.py)
 add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
 add_test(NAME tree.ci COMMAND ${Python3_EXECUTABLE} -m pytest -p no:cacheprovider ci)
-set_tests_properties(tree.layers tree.tidy tree.imports tree.manual tree.ci PROPERTIES LABELS tree
+set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual tree.ci PROPERTIES LABELS tree
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1;PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
 

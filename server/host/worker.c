@@ -16,6 +16,7 @@
 #include "server/s3/dispatch.h"
 #include "server/sts/tokens.h"
 #include "storage/cluster/founding.h"
+#include "storage/fiber/fiber.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quota/quota.h"
 
@@ -163,7 +164,7 @@ static int worker_open_servers(struct worker *w) {
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   if (err == 0 && s->remote_count > 0)
     err = replicator_start(w->env, &w->s3, &w->catalog_jobs, &w->replicator);
-  return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
+  return err < 0 ? err : lifecycle_start(&w->s3);
 }
 
 static int worker_open(struct worker *w) {
@@ -276,7 +277,7 @@ static bool worker_phase_lasts(struct worker_run *run) {
   struct worker *w = run->worker;
   if (run->phase == PHASE_WAIT_OBJECTS)
     return w->objects.running > 0 || w->s3.running > 0 || first_buckets_busy(w->first_buckets) ||
-           openid_busy(w->s3.openid);
+           openid_busy(w->s3.openid) || w->objects.env->fibers.count > 0;
   if (run->phase != PHASE_HAND_OVER || !run->grace_ms) return false;
   worker_follow(w); /* No news is posted to a worker that stops. */
   return !__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED);
@@ -299,6 +300,7 @@ static void worker_advance(struct worker_run *run) {
         break;
       case PHASE_STOP_SWEEP:
         env_timer_stop(w->objects.env, &run->grace);
+        fibers_stop(w->objects.env);
         quota_stop(&w->objects);
         users_root_stop(w->users_root);
         replicator_stop(TAKE(w->replicator));
@@ -310,10 +312,6 @@ static void worker_advance(struct worker_run *run) {
           s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);
         }
         for (unsigned i = 0; i < CONFIG_WEBHOOKS_MAX; i++) sender_stop(TAKE(w->senders[i]));
-        if (w->lifecycle) {
-          run->closing++;
-          lifecycle_stop(TAKE(w->lifecycle), worker_one_closed, run);
-        }
         env_timer_stop(w->objects.env, &w->refresh);
         if (w->maintenance) {
           run->closing++;

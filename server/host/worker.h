@@ -38,7 +38,6 @@ struct worker {
   struct mail news;         /* of a layout */
   bool news_posted;         /* atomic */
   uint32_t layout_number;   /* of `objects`, for other workers to read under the host's `look` */
-  struct lifecycle *lifecycle;
   struct replicator *replicator;               /* worker 0, if the configuration has remotes */
   struct catalog_jobs catalog_jobs;            /* worker 0 */
   struct first_buckets *first_buckets;         /* worker 0, if the configuration has buckets */

@@ -9,16 +9,7 @@
 
 #include "server/s3/request/front.h"
 
-#define LIFECYCLE_PERIOD_MS_MIN 1000
-#define LIFECYCLE_PERIOD_MS_MAX 3600000
-
-struct lifecycle_stats {
-  uint64_t rounds, buckets, looked_at, expired, failed;
-};
-
-struct lifecycle;
-_must_check_ int lifecycle_start(struct s3 *s3, struct lifecycle **ret_lifecycle);
-/* Stops the task. cb runs when nothing is pending and the task is freed. */
-void lifecycle_stop(struct lifecycle *l, void (*cb)(void *arg), void *arg);
+/* The task is a fiber, which runs until fibers_stop. */
+_must_check_ int lifecycle_start(struct s3 *s3);
 
 #endif

@@ -260,6 +260,23 @@ static void gate_finish(struct gate_op *op, int status, const char *words) {
   free(op);
 }
 
+struct route_call {
+  struct worker *worker;
+  struct http_request *req;
+  const struct s3_identity *key;
+  const struct admin_route *route;
+};
+
+static _waits_ void route_run(void *arg) {
+  const struct route_call call = *(struct route_call *)arg;
+  struct s3_identity *key = call.key ? s3_identity_ref((struct s3_identity *)call.key) : NULL;
+  if (call.route->run_keyed)
+    call.route->run_keyed(call.worker, call.req, key);
+  else
+    call.route->run(call.worker, call.req);
+  s3_identity_unref(key);
+}
+
 static void gate_pass(struct worker *w, struct http_request *req, const struct s3_identity *key,
                       const struct admin_route *route) {
   if (!only_reads(route) || judges_itself(route)) {
@@ -272,8 +289,7 @@ static void gate_pass(struct worker *w, struct http_request *req, const struct s
       admin_audit(w, req, "asked",
                   &(struct admin_change){.operation = method, .subject = req->target});
   }
-  if (route->run_keyed)
-    route->run_keyed(w, req, key);
-  else
-    route->run(w, req);
+  struct route_call call = {w, req, key, route};
+  const int err = fiber_start(w->objects.env, NULL, route->path, route_run, &call);
+  if (err < 0) refuse(req, 503, err_words(err));
 }

@@ -13,11 +13,12 @@
 
 #include "server/admin/request/request.h"
 #include "server/identity/operator.h"
+#include "storage/await/await.h"
 
 /* The strictest is zero, so that a row which says nothing opens nothing. */
 enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };
 
-/* Answers the request, now or later. */
+/* Answers the request. It runs in a fiber of its own, and may wait. */
 typedef void admin_route_fn(struct worker *w, struct http_request *req);
 
 /* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */

@@ -232,24 +232,19 @@ void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slic
   if (n) s3_settings_get(s3, &n->bucket, now_configured, n);
 }
 
-static void now_found_bucket(void *arg, int err, const struct bucket_info *info) {
-  struct version_now *n = arg;
-  if (err == 0 && !bucket_is_same(&info->uuid, &n->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
-  if (err < 0) {
-    now_end(n, err);
-    return;
-  }
-  n->bucket = *info;
-  s3_settings_get(n->s3, &n->bucket, now_configured, n);
+static void now_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  const struct version_now *n = arg;
+  s3_version_now(n->s3, &n->bucket, n->key, get, err, row, await_head_done, n->arg);
 }
 
-void s3_version_now_anew(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
-                         struct object_get *get, int err, const struct row *row,
-                         s3_version_known known, void *arg) {
-  if (err < 0) {
-    known(arg, get, err, row);
-    return;
-  }
-  struct version_now *n = now_new(s3, bucket, key, get, row, known, arg);
-  if (n) bucket_lookup(s3->objects, slice_str(n->bucket.name), true, now_found_bucket, n);
+_waits_ int await_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
+                              const struct object_version *version, struct object_head *ret_head) {
+  static const struct object_get_ops ops = {.found = now_found};
+  struct fiber_wait wait = FIBER_WAIT(ret_head);
+  struct version_now n = {s3, *bucket, key, .arg = &wait};
+  struct object_layer *o = s3->objects;
+  object_head_free(ret_head);
+  return fiber_await(
+      &wait, version ? object_get_version_start(o, bucket, key, version, false, &ops, &n, &n.get)
+                     : object_get_start(o, bucket, key, false, &ops, &n, &n.get));
 }

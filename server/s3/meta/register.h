@@ -10,6 +10,7 @@
 #define KOFN_SERVER_S3_META_REGISTER_H
 
 #include "server/s3/meta/changes.h"
+#include "storage/await/await.h"
 
 /* The text of the bucket's section S3_SECTION_REGISTERS. */
 #define S3_REGISTERS_SOON "soon" /* registers are read; tags and ACLs are not yet written there */
@@ -53,9 +54,8 @@ typedef void (*s3_version_known)(void *arg, struct object_get *get, int err, con
 void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                     struct object_get *get, int err, const struct row *row, s3_version_known known,
                     void *arg);
-/* Works like s3_version_now, but looks the bucket up again first. */
-void s3_version_now_anew(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
-                         struct object_get *get, int err, const struct row *row,
-                         s3_version_known known, void *arg);
+/* Works like await_head, with the current attributes in the row. `bucket` must be fresh. */
+_waits_ int await_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
+                              const struct object_version *version, struct object_head *ret_head);
 
 #endif

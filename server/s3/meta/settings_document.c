@@ -14,10 +14,6 @@
 
 /* ---- documents ---- */
 
-static void settings_freep(struct s3_settings **c) {
-  s3_settings_unref(*c);
-}
-
 static void json_freep(json_t **json) {
   json_decref(*json);
 }
@@ -34,7 +30,7 @@ static int settings_load(struct s3_settings *c, unsigned section, json_t *value)
 }
 
 int s3_settings_parse(struct slice text, enum dialect dialect, struct s3_settings **ret_settings) {
-  _cleanup_(settings_freep) struct s3_settings *c = calloc(1, sizeof *c);
+  _cleanup_(s3_settings_unrefp) struct s3_settings *c = calloc(1, sizeof *c);
   if (!c) return -ENOMEM;
   c->refs = 1;
   c->policy_dialect = dialect;
@@ -166,4 +162,17 @@ static void settings_needed(void *arg, int err, struct s3_settings *settings) {
 void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->after_settings = next;
   s3_settings_get(op->s3, &op->bucket, settings_needed, op);
+}
+
+static void settings_awaited(void *wait, int err, struct s3_settings *settings) {
+  struct s3_settings **ret_settings = ((struct fiber_wait *)wait)->result;
+  if (err == 0) *ret_settings = settings;
+  fiber_done(wait, err);
+}
+
+_waits_ int await_settings(struct s3 *s3, const struct bucket_info *bucket,
+                           struct s3_settings **ret_settings) {
+  struct fiber_wait wait = FIBER_WAIT(ret_settings);
+  s3_settings_get(s3, bucket, settings_awaited, &wait);
+  return fiber_await(&wait, 0);
 }

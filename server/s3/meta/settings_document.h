@@ -6,6 +6,11 @@
 #define KOFN_SERVER_S3_META_SETTINGS_DOCUMENT_H
 
 #include "server/s3/request/op.h"
+#include "storage/fiber/fiber.h"
+
+static inline void s3_settings_unrefp(struct s3_settings **settings) {
+  s3_settings_unref(*settings);
+}
 
 /* Parses a document. Fails with ERR_CORRUPT if a section holds what its PUT would refuse. */
 _must_check_ int s3_settings_parse(struct slice text, enum dialect dialect,
@@ -19,6 +24,8 @@ _must_check_ int s3_settings_edit(struct slice text, enum s3_section section, st
 typedef void (*s3_settings_cb)(void *arg, int err, struct s3_settings *settings);
 /* Gets a bucket's settings from the loop's cache or the drives. `cb` runs once, now or later. */
 void s3_settings_get(struct s3 *s3, const struct bucket_info *bucket, s3_settings_cb cb, void *arg);
+_waits_ int await_settings(struct s3 *s3, const struct bucket_info *bucket,
+                           struct s3_settings **ret_settings);
 /* Sets op->settings and calls `next`, now or later. On an error it answers the request instead. */
 void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op));
 

@@ -1,0 +1,35 @@
+/* alloc.h: allocations that stop the process if they fail, for background and admin code.
+ *
+ * Use them only for sizes with a small, fixed limit. The data path, and anything whose size a
+ * client or another store chooses, calls malloc and handles the failure. */
+#ifndef KOFN_CONFIG_BASE_ALLOC_H
+#define KOFN_CONFIG_BASE_ALLOC_H
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/base.h"
+
+/* Returns `allocated`, which is the result of an allocation. */
+static inline void *alloc_checked(void *allocated) {
+  if (allocated) return allocated;
+  fputs("kofn: out of memory\n", stderr);
+  abort();
+}
+
+static inline void *xcalloc(size_t count, size_t size) {
+  return alloc_checked(calloc(MAX(count, 1u), MAX(size, 1u)));
+}
+
+/* The copy is followed by a NUL. */
+static inline void *xmemdup(const void *data, size_t len) {
+  void *copy = xcalloc(len + 1, 1);
+  return len ? memcpy(copy, data, len) : copy;
+}
+
+static inline void freep(void *pointer) {
+  free(*(void **)pointer);
+}
+#define _cleanup_free_ _cleanup_(freep)
+
+#endif
