@@ -15,7 +15,7 @@ endif()
 # debug information has only line numbers. The packages, the image and the benchmarks use -O2 throughout.
 set(CMAKE_C_FLAGS_QUICK "-O1 -g1 -DNDEBUG")
 set(request_path codec config/base storage/drive storage/loop storage/net storage/object storage/protocol server/access
-  server/http server/identity server/policy server/s3 server/throttle server/tls server/xml)
+  server/http server/identity server/s3 server/throttle server/tls server/xml)
 if(CMAKE_BUILD_TYPE STREQUAL "Quick" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-Wno-maybe-uninitialized -Wno-format-truncation) # Below -O2 these are often false.
 endif()

@@ -2,7 +2,7 @@
  *
  * The text is "readwrite", "readonly", a list of buckets with their rights
  * ("photos=readwrite,logs=readonly"), or a JSON policy. A JSON policy starts with '{' and is parsed
- * by server/policy/policy.h. */
+ * by server/identity/policy/policy.h. */
 #ifndef KOFN_CONFIG_KEY_POLICY_H
 #define KOFN_CONFIG_KEY_POLICY_H
 

@@ -1,7 +1,7 @@
 /* lost.c: answers with what cannot be read. DELETE gives up what never can, and POST repairs the
  * records of buckets.
  *
- *   ask the drives -> the buckets' names -> the scan of all pools -> the searches of server/lost
+ *   ask the drives -> the buckets' names -> the scan of all pools -> the searches of server/admin/lost
  *
  * An answer may end with `next`, which ?from= takes: the scan's position in hex. A search has a
  * number in the place of the pool. */
@@ -10,7 +10,7 @@
 
 #include "config/base/hex.h"
 #include "server/admin/handlers.h"
-#include "server/lost/search.h"
+#include "server/admin/lost/search.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/maintain/lost/scan.h"

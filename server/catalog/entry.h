@@ -5,7 +5,7 @@
 
 #include "server/catalog/document.h"
 #include "server/catalog/parse.h"
-#include "server/policy/policy.h"
+#include "server/identity/policy/policy.h"
 
 /* ERR_INVALID comes with a fault. `secrets` is that of catalog_parse. */
 _must_check_ int catalog_entry_settle(enum catalog_section section, const char *name, json_t *entry,

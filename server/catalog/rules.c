@@ -8,8 +8,8 @@
 #include "server/catalog/entry.h"
 #include "server/catalog/settings.h"
 #include "server/identity/builtin.h"
+#include "server/identity/policy/policy_flaw.h"
 #include "server/identity/principal.h"
-#include "server/policy/policy_flaw.h"
 #include "server/s3/format/sse.h"
 #include "server/s3/replication/rules.h"
 

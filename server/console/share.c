@@ -7,7 +7,7 @@
 #include "config/config.h"
 #include "config/url.h"
 #include "server/console/op.h"
-#include "server/sts/token.h"
+#include "server/identity/sts/token.h"
 #include "server/xml/write.h"
 
 struct share {

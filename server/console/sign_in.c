@@ -9,7 +9,7 @@
 
 #include "config/config.h"
 #include "server/console/op.h"
-#include "server/sts/tokens.h"
+#include "server/identity/sts/tokens.h"
 
 #define SIGN_IN_BODY_BYTES_MAX 8192 /* The code of a provider may be long. */
 #define WRONG_KEY "The access key or its secret is wrong."

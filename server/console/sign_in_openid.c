@@ -10,8 +10,8 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/console/op.h"
-#include "server/openid/code_flow.h"
-#include "server/sts/tokens.h"
+#include "server/identity/openid/code_flow.h"
+#include "server/identity/sts/tokens.h"
 
 struct openid_sign_in {
   struct console *console;

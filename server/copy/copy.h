@@ -9,7 +9,7 @@
 #ifndef KOFN_SERVER_COPY_COPY_H
 #define KOFN_SERVER_COPY_COPY_H
 
-#include "server/remote/remote.h"
+#include "server/copy/remote/remote.h"
 
 #define COPY_KEYS_DEFAULT 64
 /* copy_newest needs this header from the source: Last-Modified in milliseconds. */

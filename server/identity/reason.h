@@ -4,7 +4,7 @@
 #ifndef KOFN_SERVER_IDENTITY_REASON_H
 #define KOFN_SERVER_IDENTITY_REASON_H
 
-#include "server/policy/policy.h"
+#include "server/identity/policy/policy.h"
 
 #define REASON_BYTES 480
 

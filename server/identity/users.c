@@ -9,10 +9,10 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/config.h"
+#include "server/identity/policy/policy_flaw.h"
 #include "server/identity/rights.h"
 #include "server/identity/users_cache.h"
 #include "server/identity/users_record.h"
-#include "server/policy/policy_flaw.h"
 #include "storage/object/doc/doc.h"
 
 struct users {

@@ -22,7 +22,7 @@
 #include "config/base/bytes.h"
 #include "config/base/config_types.h"
 #include "config/key_policy.h"
-#include "server/policy/policy.h"
+#include "server/identity/policy/policy.h"
 
 #define USERS_TEXT_BYTES_MAX 16384
 #define USER_KEY_PREFIX "user/"

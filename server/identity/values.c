@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
-#include "server/policy/policy_keys.h"
+#include "server/identity/policy/policy_keys.h"
 
 #define FORWARDED_BYTES 512
 

@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "server/policy/policy_cond.h"
+#include "server/identity/policy/policy_cond.h"
 
 #define ARN_S3 "arn:aws:s3:::"
 #define KEY_BYTES_MAX 1024

@@ -2,7 +2,7 @@
 #include "server/import/policy.h"
 
 #include "server/catalog/entry.h"
-#include "server/policy/policy_flaw.h"
+#include "server/identity/policy/policy_flaw.h"
 
 json_t *import_policy_sorted(const json_t *document) {
   json_t *copy = json_copy((json_t *)document), *value;

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/copy/remote/transport.h"
 #include "server/http/inner.h"
-#include "server/remote/transport.h"
 #include "server/s3/dispatch.h"
 
 #define PATIENCE_MS 5000

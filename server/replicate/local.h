@@ -6,7 +6,7 @@
 #ifndef KOFN_SERVER_REPLICATE_LOCAL_H
 #define KOFN_SERVER_REPLICATE_LOCAL_H
 
-#include "server/remote/remote.h"
+#include "server/copy/remote/remote.h"
 #include "server/s3/request/front.h"
 
 /* `s3` has `is_internal` set, and outlives the result. remote_close frees that. */

@@ -2,10 +2,10 @@
  * with 0xff between them. No input has a private key, so none may make a token that counts as
  * signed by a key which it has not brought itself. */
 #include "config/config.h"
-#include "server/openid/base64url.h"
-#include "server/openid/claims.h"
-#include "server/openid/discovery.h"
-#include "server/openid/jwt.h"
+#include "server/identity/openid/base64url.h"
+#include "server/identity/openid/claims.h"
+#include "server/identity/openid/discovery.h"
+#include "server/identity/openid/jwt.h"
 #include "tests/fuzz/fuzz.h"
 
 /* The base point of P-256. */

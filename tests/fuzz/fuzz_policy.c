@@ -3,8 +3,8 @@
  * has a condition.
  */
 #include "config/base/err.h"
-#include "server/policy/policy_actions.h"
-#include "server/policy/policy_flaw.h"
+#include "server/identity/policy/policy_actions.h"
+#include "server/identity/policy/policy_flaw.h"
 #include "tests/fuzz/fuzz.h"
 
 /* The policy ends at the first 0xff; the rest is asked of it. */

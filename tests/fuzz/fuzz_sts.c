@@ -1,6 +1,6 @@
 /* fuzz_sts.c: the parameters of STS, and the session token that is made of them. */
+#include "server/identity/sts/token.h"
 #include "server/s3/sts/params.h"
-#include "server/sts/token.h"
 #include "tests/fuzz/fuzz.h"
 
 static const uint8_t key[SHA256_LEN] = {1};

@@ -12,8 +12,8 @@
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/identity/operator.h"
-#include "server/policy/policy_actions.h"
-#include "server/policy/policy_cond.h"
+#include "server/identity/policy/policy_actions.h"
+#include "server/identity/policy/policy_cond.h"
 
 #define ARN_S3 "arn:aws:s3:::"
 #define CONTEXT_BYTES_MAX 1024

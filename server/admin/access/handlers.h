@@ -3,7 +3,7 @@
 #define KOFN_SERVER_ADMIN_ACCESS_HANDLERS_H
 
 #include "server/admin/request/gate.h"
-#include "server/directory/directory.h"
+#include "server/identity/directory/directory.h"
 
 /* A policy may come with much white space. */
 #define ADMIN_POLICY_BODY_BYTES_MAX (4 * POLICY_BYTES_MAX)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "server/admin/access/handlers.h"
-#include "server/policy/minio_json.h"
+#include "server/identity/policy/minio_json.h"
 
 struct call {
   struct worker *worker;

@@ -11,7 +11,7 @@
 #include "server/admin/bucket/deny.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/catalog/cluster/batch.h"
-#include "server/policy/policy_flaw.h"
+#include "server/identity/policy/policy_flaw.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"

@@ -6,7 +6,7 @@
 #include "config/base/err.h"
 #include "server/catalog/cluster/change.h"
 #include "server/catalog/document.h"
-#include "server/directory/directory.h"
+#include "server/identity/directory/directory.h"
 #include "server/identity/users_root.h"
 
 struct account_step {

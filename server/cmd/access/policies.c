@@ -5,7 +5,7 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "server/cmd/access/ask.h"
-#include "server/policy/minio_json.h"
+#include "server/identity/policy/minio_json.h"
 
 #define POLICY_FILE_BYTES_MAX (1u << 20)
 

@@ -1,9 +1,9 @@
 /* probe.c: see probe.h. */
 #include "server/cmd/import/probe.h"
 
+#include "server/copy/remote/transport.h"
 #include "server/identity/rights.h"
 #include "server/identity/users_cache.h"
-#include "server/remote/transport.h"
 
 #define TARGET_BYTES_MAX (32u << 10)
 

@@ -5,7 +5,7 @@
 #ifndef KOFN_SERVER_MINIO_ADMIN_ASK_H
 #define KOFN_SERVER_MINIO_ADMIN_ASK_H
 
-#include "server/directory/directory.h"
+#include "server/identity/directory/directory.h"
 #include "server/minio/admin/call.h"
 
 /* Clients compare the whole message for a missing service account. */

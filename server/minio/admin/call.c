@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/policy/minio_json.h"
+#include "server/identity/policy/minio_json.h"
 #include "server/s3/request/answer.h"
 
 #define WORDS_BYTES 1024

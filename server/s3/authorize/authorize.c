@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "config/config.h"
-#include "server/policy/policy_actions.h"
+#include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/authorize/minio.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "server/policy/policy_actions.h"
+#include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/may.h"
 
 struct explanation {

@@ -1,7 +1,7 @@
 /* may.c: see may.h. */
 #include "server/s3/authorize/may.h"
 
-#include "server/policy/policy_actions.h"
+#include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/minio.h"
 #include "server/s3/format/tags.h"
 

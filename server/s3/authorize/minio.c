@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "server/http/token.h"
-#include "server/policy/minio.h"
-#include "server/policy/policy_keys.h"
+#include "server/identity/policy/minio.h"
+#include "server/identity/policy/policy_keys.h"
 #include "server/s3/format/tags.h"
 
 static bool is(const char *text, const char *other) {

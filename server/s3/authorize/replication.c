@@ -2,8 +2,8 @@
 #include "server/s3/authorize/replication.h"
 
 #include "config/base/log.h"
-#include "server/policy/policy_flaw.h"
-#include "server/policy/policy_keys.h"
+#include "server/identity/policy/policy_flaw.h"
+#include "server/identity/policy/policy_keys.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/request/answer.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/policy/policy_keys.h"
+#include "server/identity/policy/policy_keys.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/conditions.h"

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "server/identity/policy/policy_flaw.h"
 #include "server/identity/users.h"
-#include "server/policy/policy_flaw.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/settings_table.h"

@@ -7,7 +7,7 @@
 #include "config/base/err.h"
 #include "config/words.h"
 #include "server/http/token.h"
-#include "server/policy/policy.h"
+#include "server/identity/policy/policy.h"
 #include "server/xml/read.h"
 
 #define CORS_HEADERS_ASKED_MAX 64

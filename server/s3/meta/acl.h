@@ -9,7 +9,7 @@
 
 #include "server/http/http.h"
 #include "server/identity/identity.h"
-#include "server/policy/grants.h"
+#include "server/identity/policy/grants.h"
 #include "server/s3/format/error.h"
 #include "server/s3/request/settings.h"
 

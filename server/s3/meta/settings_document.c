@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "server/policy/policy_flaw.h"
+#include "server/identity/policy/policy_flaw.h"
 #include "server/s3/meta/settings_table.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"

@@ -12,11 +12,11 @@
 #include "config/config.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
+#include "server/identity/sts/tokens.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
-#include "server/sts/tokens.h"
 
 static enum s3_error auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;

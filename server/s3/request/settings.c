@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "server/policy/policy.h"
+#include "server/identity/policy/policy.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/notification.h"

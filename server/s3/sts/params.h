@@ -4,8 +4,8 @@
 #ifndef KOFN_SERVER_S3_STS_PARAMS_H
 #define KOFN_SERVER_S3_STS_PARAMS_H
 
-#include "server/openid/jwt.h"
-#include "server/policy/policy.h"
+#include "server/identity/openid/jwt.h"
+#include "server/identity/policy/policy.h"
 #include "server/s3/format/error.h"
 
 #define STS_BODY_BYTES_MAX (96u << 10)

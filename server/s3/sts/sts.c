@@ -8,10 +8,10 @@
 #include "config/config.h"
 #include "server/http/query.h"
 #include "server/identity/operator.h"
+#include "server/identity/sts/tokens.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/sts/params.h"
-#include "server/sts/tokens.h"
 
 #define STS_DURATION_S_USUAL 3600
 #define STS_TEXT_BYTES 320 /* of an ARN or an id */

@@ -1,4 +1,4 @@
-"""test_s3_policy_keys.py: every condition key of server/policy/policy_keys.h gets its value from a real request."""
+"""test_s3_policy_keys.py: every condition key of server/identity/policy/policy_keys.h gets its value from a real request."""
 import datetime
 import json
 import re
@@ -12,7 +12,7 @@ from sign import UNSIGNED, Signed
 from user_keys import Key
 from wire import Wire, expect, running, xml_of
 
-TABLE = SOURCE / "server/policy/policy_keys.h"
+TABLE = SOURCE / "server/identity/policy/policy_keys.h"
 HEADER_KEYS = re.findall(r'(?:POLICY_HEADER_KEY\(X,|POLICY_KEY_ID_HEADER) "(.*?)"', TABLE.read_text())
 EVERYTHING = {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}
 tested = set()

@@ -156,7 +156,7 @@ def test_flaws(c, ann, bob):
     expect(ann("GET", "/box?policy"), 404)
     refused = kofn(c, "key", "create", "ann", "--policy", policy(allow(), wrong), ends=1)
     assert "Statement 2 (<x>) cannot" in refused.stderr
-    judged = set(re.findall(r'\{"(s3:\w+)"', (SOURCE / "server/policy/policy_actions.c").read_text()))
+    judged = set(re.findall(r'\{"(s3:\w+)"', (SOURCE / "server/identity/policy/policy_actions.c").read_text()))
     text = "".join(p.read_text() for p in (SOURCE / "server/s3").rglob("*.c") if "format" not in p.parts[-2:])
     asked = set(re.findall(r'"(s3:[A-Z]\w+)"(?!,\s+NOT_BUILT)', text))
     asked -= {"s3:DeleteBucketCors", "s3:ForceDeleteBucket", "s3:ReplicateObject", "s3:ReplicateDelete"}  # MinIO's

@@ -7,9 +7,9 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "server/identity/policy/policy.h"
 #include "server/identity/users_cache.h"
 #include "server/identity/users_record.h"
-#include "server/policy/policy.h"
 
 #define ID64 "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 

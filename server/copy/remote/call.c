@@ -1,0 +1,268 @@
+/* call.c: the attempts of a call; see remote.h and transport.h.
+ *
+ *   call_attempt -> the transport -> remote_got_* -> call_decide -> `done`, or a pause and again
+ *
+ * The call's one timer carries every step from one side to the other, so neither the caller nor the
+ * transport is ever called back inside its own call. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "config/base/err.h"
+#include "server/copy/remote/transport.h"
+#include "server/http/token.h"
+#include "server/xml/read.h"
+
+#define PAUSE_FIRST_MS 20
+#define PAUSE_MAX_MS 5000
+#define RETRY_AFTER_S_MAX 30
+#define ERROR_BYTES_MAX (64u << 10)
+#define ERROR_ELEMENTS_MAX 64
+
+static void call_attempt(struct env_timer *t);
+
+static void call_later(struct remote_call *call, void (*step)(struct env_timer *), uint64_t ms) {
+  call->timer.fire = step;
+  env_timer_start(env_uv_env(call->remote->env), &call->timer, ms);
+}
+
+static bool status_is_good(const struct remote_call *call) {
+  return call->status >= 200 && call->status < 300;
+}
+
+static bool code_is(const struct remote_call *call, const char *code) {
+  return strcmp(call->code, code) == 0;
+}
+
+/* Returns true if the store wants another region than it was given. */
+static bool call_learn_region(struct remote_call *call, struct slice region) {
+  struct remote *remote = call->remote;
+  if (!region.len || region.len >= sizeof remote->region) return false;
+  for (size_t i = 0; i < region.len; i++)
+    if (!http_is_token(region.data[i])) return false;
+  memcpy(remote->region, region.data, region.len);
+  remote->region[region.len] = 0;
+  return call->attempts == 1; /* Calls that began together all have to learn it. */
+}
+
+/* Fills in `code` and `words`. Returns true if the call is to be signed anew. */
+static bool call_read_error(struct remote_call *call) {
+  struct xml_doc doc = {NULL};
+  struct slice code = remote_call_answer(call, "x-minio-error-code"), message = {NULL, 0};
+  struct slice region = remote_call_answer(call, "x-amz-bucket-region");
+  /* The completion of an upload can fail after it has answered 200. */
+  if (status_is_good(call) && call->method != REMOTE_POST) return false;
+  struct slice body = slice_of(call->answer.data, call->answer.len);
+  while (body.len && body.data[0] <= ' ') body.data++, body.len--;
+  if (xml_read(body, ERROR_ELEMENTS_MAX, &doc) == 0 && xml_is(doc.root, "Error")) {
+    code = xml_child_text(doc.root, "Code");
+    message = xml_child_text(doc.root, "Message");
+    if (!code.len) code = SLICE_LIT("InternalError");
+    if (!region.len) region = xml_child_text(doc.root, "Region");
+  }
+  if (code.len) snprintf(call->code, sizeof call->code, "%.*s", (int)code.len, code.data);
+  snprintf(call->words, sizeof call->words, "it answers %d%s%s%s%.*s", call->status,
+           code.len ? " " : "", call->code, message.len ? ": " : "", (int)MIN(message.len, 200),
+           message.len ? (const char *)message.data : "");
+  const bool again = call->status == 400 && call_learn_region(call, region);
+  xml_doc_free(&doc);
+  return again;
+}
+
+static bool call_was_not_done(const struct remote_call *call) {
+  return call->err == -ECONNREFUSED ||
+         (call->err == 0 && (call->status == 429 || strncmp(call->code, "SlowDown", 8) == 0));
+}
+
+static uint64_t call_pause_ms(const struct remote_call *call) {
+  const uint64_t most = MIN((uint64_t)PAUSE_FIRST_MS << MIN(call->attempts, 16), PAUSE_MAX_MS);
+  uint64_t chance = 0, asked_s = 0;
+  env_random(env_uv_env(call->remote->env), &chance, sizeof chance);
+  if (xml_number(remote_call_answer(call, "retry-after"), UINT32_MAX, &asked_s) < 0) asked_s = 0;
+  return MIN(asked_s, RETRY_AFTER_S_MAX) * 1000 + most / 2 + chance % (most / 2);
+}
+
+/* A store that has gone away uses up the patience once, not once for each call. */
+static bool call_has_patience(struct remote_call *call) {
+  struct remote *remote = call->remote;
+  const uint64_t now = env_now_ms(env_uv_env(remote->env)) + 1; /* never 0 */
+  if (!call->failing_since_ms) call->failing_since_ms = now;
+  if (!call->status && !remote->silent_since_ms) remote->silent_since_ms = now;
+  uint64_t since = call->failing_since_ms;
+  if (remote->silent_since_ms) since = MIN(since, remote->silent_since_ms);
+  return now - since < remote->patience_ms;
+}
+
+static void call_decide(struct env_timer *t) {
+  struct remote_call *call = container_of(t, struct remote_call, timer);
+  if (call->cancelled) call->err = ERR_CANCELLED;
+  if (call->status) call->remote->silent_since_ms = 0;
+  const bool sign_anew = call->err == 0 && call_read_error(call);
+  if (call->err < 0 && (!call->words[0] || call->err == ERR_TOO_LARGE))
+    snprintf(call->words, sizeof call->words, "%s",
+             call->err == ERR_TOO_LARGE ? "the request or its answer is too long"
+                                        : err_words(call->err));
+  const bool again = remote_call_may_pass(call) && (!call->once || call_was_not_done(call)) &&
+                     call_has_patience(call);
+  if ((again || sign_anew) && !call->streamed) {
+    call_later(call, call_attempt, sign_anew ? 0 : call_pause_ms(call));
+    return;
+  }
+  call->running = false;
+  call->done(call);
+}
+
+static void call_attempt(struct env_timer *t) {
+  struct remote_call *call = container_of(t, struct remote_call, timer);
+  remote_got_status(call, 0);
+  call->err = 0;
+  call->code[0] = call->words[0] = 0;
+  call->attempts++;
+  call->in_transport = true;
+  if (call->query.failed || call->headers.failed)
+    remote_got_end(call, ERR_TOO_LARGE, NULL);
+  else
+    call->remote->ops->start(call->remote, call);
+}
+
+static void call_begin(struct remote *remote, enum remote_method method, struct remote_call *call) {
+  assert(!call->running);
+  call->remote = remote;
+  call->method = method;
+  call->running = true;
+  call->cancelled = call->streamed = false;
+  call->attempts = 0;
+  call->failing_since_ms = 0;
+  call_attempt(&call->timer);
+}
+
+static void call_pass_resume(struct env_timer *t) {
+  struct remote_call *call = container_of(t, struct remote_call, timer);
+  call->remote->ops->resume(call->remote, call);
+}
+
+static void call_pass_cancel(struct env_timer *t) {
+  struct remote_call *call = container_of(t, struct remote_call, timer);
+  call->remote->ops->cancel(call->remote, call);
+}
+
+/* ---- for the transport ---- */
+
+void remote_got_status(struct remote_call *call, int status) {
+  call->status = status;
+  byte_writer_free(&call->answer_headers);
+  byte_writer_free(&call->answer);
+  call->answer_headers = (struct byte_writer){NULL};
+  call->answer = (struct byte_writer){.max = ERROR_BYTES_MAX};
+  if (status_is_good(call))
+    call->answer.max =
+        call->answer_bytes_max ? call->answer_bytes_max : REMOTE_ANSWER_BYTES_DEFAULT;
+}
+
+void remote_got_header(struct remote_call *call, struct slice name, struct slice value) {
+  uint64_t length = 0;
+  remote_headers_add(&call->answer_headers, name, value);
+  if (!call->take && call->method == REMOTE_GET && http_slice_is(name, "content-length") &&
+      xml_number(http_trim(value), call->answer.max, &length) == 0)
+    byte_writer_reserve(&call->answer, length);
+}
+
+size_t remote_got_bytes(struct remote_call *call, struct slice bytes) {
+  if (call->cancelled || call->err < 0 || bytes.len == 0) return 0;
+  if (call->take && status_is_good(call)) {
+    const size_t taken = call->take(call, bytes.data, bytes.len);
+    call->streamed = call->streamed || taken > 0;
+    return taken;
+  }
+  put_bytes(&call->answer, bytes);
+  if (!call->answer.failed) return bytes.len;
+  call->err = ERR_TOO_LARGE;
+  call_later(call, call_pass_cancel, 0);
+  return 0;
+}
+
+void remote_got_end(struct remote_call *call, int err, const char *words) {
+  if (call->answer_headers.failed) call->err = ERR_TOO_LARGE;
+  if (call->err == 0) call->err = err;
+  if (call->status >= 300) call->err = 0; /* A refusal counts even if it is cut short. */
+  if (words) snprintf(call->words, sizeof call->words, "%s", words);
+  call->in_transport = false;
+  call->transport = NULL;
+  call_later(call, call_decide, 0);
+}
+
+/* ---- for the caller ---- */
+
+bool remote_call_ok(const struct remote_call *call) {
+  return call->err == 0 && status_is_good(call) && !call->code[0];
+}
+
+bool remote_call_may_pass(const struct remote_call *call) {
+  static const char *const codes[] = {"InternalError",      "SlowDown",
+                                      "ServiceUnavailable", "RequestTimeout",
+                                      "OperationAborted",   "ConditionalRequestConflict"};
+  if (call->err < 0)
+    return call->err != ERR_CANCELLED && call->err != ERR_TOO_LARGE && call->err != ERR_REFUSED;
+  for (size_t i = 0; i < ARRAY_LEN(codes); i++)
+    if (code_is(call, codes[i])) return true;
+  return call->status == 408 || call->status == 429 ||
+         (call->status >= 500 && call->status != 501 && call->status != 507);
+}
+
+void remote_call_reset(struct remote_call *call) {
+  assert(!call->running);
+  byte_writer_free(&call->query);
+  byte_writer_free(&call->headers);
+  byte_writer_free(&call->answer_headers);
+  byte_writer_free(&call->answer);
+  *call = (struct remote_call){.err = 0};
+}
+
+void remote_read(struct remote *remote, struct remote_call *call) {
+  call_begin(remote, call->head_only ? REMOTE_HEAD : REMOTE_GET, call);
+}
+
+void remote_write(struct remote_writable *remote, enum remote_method method,
+                  struct remote_call *call) {
+  call_begin(&remote->remote, method, call);
+}
+
+void remote_resume(struct remote_call *call) {
+  if (call->in_transport && !call->cancelled && call->err == 0 && !call->timer.armed)
+    call_later(call, call_pass_resume, 0);
+}
+
+void remote_cancel(struct remote_call *call) {
+  if (!call->running || call->cancelled) return;
+  call->cancelled = true;
+  call_later(call, call->in_transport ? call_pass_cancel : call_decide, 0);
+}
+
+static void call_done_now(struct remote_call *call) {
+  uv_stop(env_uv_loop(call->remote->env)); /* The loop must not go on to wait for other events. */
+}
+
+static bool call_wait(struct remote_call *call) {
+  while (call->running) uv_run(env_uv_loop(call->remote->env), UV_RUN_ONCE);
+  return remote_call_ok(call);
+}
+
+bool remote_read_now(struct remote *remote, struct remote_call *call) {
+  call->done = call_done_now;
+  remote_read(remote, call);
+  return call_wait(call);
+}
+
+bool remote_write_now(struct remote_writable *remote, enum remote_method method,
+                      struct remote_call *call) {
+  call->done = call_done_now;
+  remote_write(remote, method, call);
+  return call_wait(call);
+}
+
+struct remote *remote_of(struct remote_writable *writable) {
+  return writable ? &writable->remote : NULL;
+}
+
+void remote_close(struct remote *remote) {
+  if (remote) remote->ops->close(remote);
+}

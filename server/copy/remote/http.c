@@ -1,0 +1,425 @@
+/* http.c: the transport to a store on another machine, with libcurl; see transport.h.
+ *
+ * An attempt rests while its caller has no room or no bytes, and while the limit of bandwidth gives
+ * it no credit. One timer hands out that credit in turn, and ends attempts that have stalled. No
+ * proxy is used and no redirect is followed, so a signed request reaches only the store named. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/config.h"
+#include "config/url.h"
+#include "server/copy/remote/multi.h"
+#include "server/copy/remote/sign.h"
+#include "server/copy/remote/transport.h"
+#include "server/fetch/fetch.h"
+#include "server/http/pem.h"
+
+#define URL_TEXT_BYTES_MAX (64u << 10)
+#define CONNECT_MS_MAX 10000
+#define STREAM_BUFFER_BYTES (256L << 10)
+#define EXPECT_BYTES_MIN (1u << 20) /* For less, a refused body costs less than a round trip. */
+#define TICK_LIMITED_MS 10
+#define TICK_MS 250
+#define BURST_MS 50
+
+struct http_remote {
+  struct remote_writable base;
+  struct multi multi;
+  struct url url;
+  bool virtual_host;
+  struct signer signer;
+  char *texts[3]; /* the access key, its secret and the token */
+  BIO *ca;        /* NULL: the system's certificates */
+  uint64_t stall_ms;
+  struct list attempts;
+  struct env_timer tick;
+
+  uint64_t bytes_per_second, filled_ms;
+  uint64_t budget;    /* in thousandths of a byte */
+  struct list hungry; /* the attempts that wait for credit */
+};
+
+struct attempt {
+  struct http_remote *remote;
+  struct remote_call *call;
+  CURL *easy;
+  struct curl_slist *headers;
+  struct list link, hungry_link;
+  uint64_t credit, moved_ms;
+  size_t body_sent;
+  size_t taken; /* of the bytes that libcurl will offer again */
+  bool resting, sent;
+  char error[CURL_ERROR_SIZE];
+};
+
+static struct env *env_of(const struct http_remote *r) {
+  return env_uv_env(r->base.remote.env);
+}
+
+/* ---- the limit of bandwidth ---- */
+
+static void budget_fill(struct http_remote *r) {
+  const uint64_t now = env_now_ms(env_of(r));
+  r->budget += MIN(now - r->filled_ms, BURST_MS) * r->bytes_per_second;
+  r->budget = MIN(r->budget, MAX(BURST_MS * r->bytes_per_second, 1000));
+  r->filled_ms = now;
+}
+
+static void budget_grant(struct http_remote *r, struct attempt *a, uint64_t bytes) {
+  bytes = MIN(bytes, r->budget / 1000);
+  r->budget -= bytes * 1000;
+  a->credit += bytes;
+}
+
+/* Returns how many of `len` bytes may move now. An attempt that gets none is woken later. */
+static size_t attempt_allowance(struct attempt *a, size_t len) {
+  struct http_remote *r = a->remote;
+  if (!r->bytes_per_second) return len;
+  if (!a->credit && list_empty(&r->hungry)) {
+    budget_fill(r);
+    budget_grant(r, a, len);
+  }
+  if (!a->credit && !list_linked(&a->hungry_link)) list_push_back(&r->hungry, &a->hungry_link);
+  return MIN(len, a->credit);
+}
+
+static void attempt_moved(struct attempt *a, size_t len) {
+  a->credit -= MIN(a->credit, len);
+  a->moved_ms = env_now_ms(env_of(a->remote));
+}
+
+/* ---- what libcurl calls ---- */
+
+/* libcurl repeats a request by itself if a connection that was kept turns out to be closed. */
+static int on_request(void *arg, char *peer, char *local, int peer_port, int local_port) {
+  struct attempt *a = arg;
+  if (a->call->cancelled) return CURL_PREREQFUNC_ABORT;
+  if (a->sent) {
+    snprintf(a->error, sizeof a->error, "it closes the connection without an answer");
+    return CURL_PREREQFUNC_ABORT;
+  }
+  a->sent = true;
+  return CURL_PREREQFUNC_OK;
+}
+
+static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
+  struct attempt *a = arg;
+  long status = 0;
+  size_t end = len;
+  attempt_moved(a, 0);
+  while (end > 0 && (line[end - 1] == '\r' || line[end - 1] == '\n')) end--;
+  const char *colon = memchr(line, ':', end);
+  if (slice_starts_with(slice_of(line, end), SLICE_LIT("HTTP/"))) {
+    libcurl.easy_getinfo(a->easy, CURLINFO_RESPONSE_CODE, &status);
+    remote_got_status(a->call, status >= 200 ? (int)status : 0);
+  } else if (colon) {
+    const size_t name_len = (size_t)(colon - line);
+    remote_got_header(a->call, slice_of(line, name_len), slice_of(colon + 1, end - name_len - 1));
+  }
+  return a->call->answer_headers.failed ? 0 : len;
+}
+
+/* libcurl knows only all or nothing, so after a pause it offers again what was taken already. */
+static size_t on_answer_bytes(char *bytes, size_t one, size_t len, void *arg) {
+  struct attempt *a = arg;
+  while (a->taken < len) {
+    const size_t offered = attempt_allowance(a, len - a->taken);
+    const size_t taken = remote_got_bytes(a->call, slice_of(bytes + a->taken, offered));
+    attempt_moved(a, taken);
+    a->taken += taken;
+    if (offered == 0 || taken < offered) {
+      a->resting = true;
+      return CURL_WRITEFUNC_PAUSE;
+    }
+  }
+  a->taken -= len;
+  return len;
+}
+
+static uint64_t body_length(const struct remote_call *call) {
+  return call->give ? call->give_length : call->body.len;
+}
+
+static size_t on_body_wanted(char *bytes, size_t one, size_t len, void *arg) {
+  struct attempt *a = arg;
+  struct remote_call *call = a->call;
+  len = MIN(len, body_length(call) - a->body_sent);
+  if (len == 0) return 0;
+  len = call->cancelled ? 0 : attempt_allowance(a, len);
+  if (len > 0 && call->give) {
+    len = call->give(call, (uint8_t *)bytes, len);
+    call->streamed = call->streamed || len > 0;
+  } else if (len > 0) {
+    memcpy(bytes, call->body.data + a->body_sent, len);
+  }
+  attempt_moved(a, len);
+  a->body_sent += len;
+  if (len == 0) a->resting = true;
+  return len > 0 ? len : CURL_READFUNC_PAUSE;
+}
+
+/* ---- one attempt ---- */
+
+static void attempt_end(struct attempt *a, int err, const char *words) {
+  struct http_remote *r = a->remote;
+  if (a->easy) libcurl.multi_remove_handle(r->multi.curl, a->easy);
+  libcurl.easy_cleanup(a->easy);
+  libcurl.slist_free_all(a->headers);
+  list_remove(&a->link);
+  list_remove(&a->hungry_link);
+  r->budget += a->credit * 1000;
+  if (list_empty(&r->attempts)) env_timer_stop(env_of(r), &r->tick);
+  remote_got_end(a->call, err, words);
+  free(a);
+}
+
+static void attempt_ended(void *arg, CURLcode code) {
+  struct attempt *a = arg;
+  int err = a->sent ? ERR_PEER_DOWN : -ECONNREFUSED;
+  if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
+      code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_URL_MALFORMAT ||
+      strstr(a->error, "wrong version number"))
+    err = ERR_REFUSED;
+  if (code == CURLE_OK && a->call->status)
+    attempt_end(a, 0, NULL);
+  else
+    attempt_end(a, err, libcurl_words(a->easy, code, a->error));
+}
+
+static void attempt_wake(struct attempt *a) {
+  if (!a->resting) return;
+  a->resting = false;
+  attempt_moved(a, 0);
+  if (libcurl.easy_pause(a->easy, CURLPAUSE_CONT) != CURLE_OK)
+    attempt_end(a, ERR_PEER_DOWN, "the connection has broken");
+}
+
+static bool attempt_line(struct attempt *a, const char *line) {
+  struct curl_slist *longer = libcurl.slist_append(a->headers, line);
+  if (longer) a->headers = longer;
+  return longer != NULL;
+}
+
+/* Hands the lines to libcurl, which takes "name;" for an empty value and "name:" for no header. */
+static bool attempt_headers(struct attempt *a, struct byte_writer *lines) {
+  struct slice left = slice_of(lines->data, lines->len);
+  const bool expect = body_length(a->call) >= EXPECT_BYTES_MIN;
+  bool good = attempt_line(a, "accept:") && attempt_line(a, "user-agent:kofn/" KOFN_VERSION) &&
+              attempt_line(a, expect ? "Expect: 100-continue" : "Expect:");
+  for (struct slice name, value; good && remote_headers_next(&left, &name, &value);) {
+    char *line = (char *)lines->data + (name.data - lines->data);
+    if (value.len == 0) line[name.len] = ';';
+    line[name.len + 1 + value.len] = 0;
+    good = attempt_line(a, line);
+  }
+  return good;
+}
+
+static bool attempt_sign(struct attempt *a, struct slice target, struct byte_writer *lines) {
+  struct http_remote *r = a->remote;
+  const struct remote_caller *caller = a->call->caller;
+  if (caller && !caller->access_key) return !lines->failed;
+  r->signer.access_key = caller ? caller->access_key : r->texts[0];
+  r->signer.secret_key = caller ? caller->secret_key : r->texts[1];
+  r->signer.session_token = caller ? NULL : r->texts[2];
+  return sign_request(&r->signer, remote_method_name(a->call->method), target,
+                      env_wall_ms(env_of(r)), lines);
+}
+
+#define SET(option, value) (libcurl.easy_setopt(a->easy, CURLOPT_##option, value) == CURLE_OK)
+
+/* Objects go without a SHA-256, which would cost more than all else. They have their MD5. */
+static bool attempt_address(struct attempt *a) {
+  struct http_remote *r = a->remote;
+  const struct remote_call *call = a->call;
+  const bool in_host = r->virtual_host && call->bucket.len;
+  struct byte_writer url = {.max = URL_TEXT_BYTES_MAX}, lines = {NULL};
+  put_bytes(&url, slice_str(r->url.https ? "https://" : "http://"));
+  const size_t host_at = url.len;
+  if (in_host) put_bytes(&url, call->bucket);
+  if (in_host) put_u8(&url, '.');
+  put_bytes(&url, slice_str(r->url.authority));
+  const size_t target_at = url.len;
+  remote_call_target(call, !in_host, &url);
+  put_u8(&url, 0);
+  bool good = !url.failed;
+  if (good) {
+    remote_headers_add(&lines, SLICE_LIT("host"),
+                       slice_of(url.data + host_at, target_at - host_at));
+    remote_headers_add(&lines, SLICE_LIT("x-amz-content-sha256"),
+                       slice_str(body_length(call) ? SIGV4_UNSIGNED_PAYLOAD : SIGV4_EMPTY_SHA256));
+    if (call->headers.len) put_bytes(&lines, slice_of(call->headers.data, call->headers.len));
+    good = attempt_sign(a, slice_of(url.data + target_at, url.len - target_at - 1), &lines) &&
+           attempt_headers(a, &lines) && SET(URL, url.data) && SET(HTTPHEADER, a->headers);
+  }
+  byte_writer_free(&url);
+  byte_writer_free(&lines);
+  return good;
+}
+
+static bool attempt_trust(struct attempt *a) {
+  if (!a->remote->url.https) return true;
+  if (!a->remote->ca) { /* Only without a directory does libcurl keep what it has read. */
+    const char *file = getenv("SSL_CERT_FILE"), *directory = getenv("SSL_CERT_DIR");
+    return (!file || SET(CAINFO, file)) && SET(CAPATH, directory);
+  }
+  struct curl_blob blob = {.flags = CURL_BLOB_NOCOPY};
+  blob.len = (size_t)BIO_get_mem_data(a->remote->ca, &blob.data);
+  return SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(CAINFO_BLOB, &blob);
+}
+
+static bool attempt_method(struct attempt *a) {
+  const struct remote_call *call = a->call;
+  if (call->method == REMOTE_HEAD) return SET(NOBODY, 1L);
+  if (call->method == REMOTE_GET) return !call->take || SET(BUFFERSIZE, STREAM_BUFFER_BYTES);
+  if (!SET(CUSTOMREQUEST, remote_method_name(call->method))) return false;
+  if (call->method == REMOTE_DELETE) return true;
+  return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, (curl_off_t)body_length(call)) &&
+         SET(READFUNCTION, on_body_wanted) && SET(READDATA, a) &&
+         (!call->give || SET(UPLOAD_BUFFERSIZE, STREAM_BUFFER_BYTES));
+}
+
+static bool attempt_prepare(struct attempt *a) {
+  return attempt_address(a) && attempt_trust(a) && attempt_method(a) && SET(PRIVATE, a) &&
+         SET(PATH_AS_IS, 1L) && SET(PROXY, "") && SET(NOSIGNAL, 1L) && SET(TCP_KEEPALIVE, 1L) &&
+         SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+         SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
+         SET(CONNECTTIMEOUT_MS, (long)CONNECT_MS_MAX) &&
+         SET(QUICK_EXIT, 1L) && /* The loop never waits for a name's look-up. */
+         SET(PREREQFUNCTION, on_request) && SET(PREREQDATA, a) &&
+         SET(HEADERFUNCTION, on_head_line) && SET(HEADERDATA, a) &&
+         SET(WRITEFUNCTION, on_answer_bytes) && SET(WRITEDATA, a) && SET(ERRORBUFFER, a->error);
+}
+
+/* ---- the transport ---- */
+
+static void http_tick_later(struct http_remote *r) {
+  if (!r->tick.armed && !list_empty(&r->attempts))
+    env_timer_start(env_of(r), &r->tick, r->bytes_per_second ? TICK_LIMITED_MS : TICK_MS);
+}
+
+static void http_tick(struct env_timer *t) {
+  struct http_remote *r = container_of(t, struct http_remote, tick);
+  const uint64_t share = MAX(r->bytes_per_second * TICK_LIMITED_MS / 1000 / 4, 1024);
+  budget_fill(r);
+  while (r->budget >= 1000 && !list_empty(&r->hungry)) {
+    struct attempt *a = container_of(list_pop_front(&r->hungry), struct attempt, hungry_link);
+    budget_grant(r, a, share);
+    attempt_wake(a);
+  }
+  const uint64_t now = env_now_ms(env_of(r));
+  list_foreach_safe(it, &r->attempts) {
+    struct attempt *a = container_of(it, struct attempt, link);
+    if (!a->resting && now - a->moved_ms >= r->stall_ms)
+      attempt_end(a, a->sent ? ERR_TIMEOUT : -ECONNREFUSED, "it does not answer in time");
+  }
+  http_tick_later(r);
+}
+
+static void http_start(struct remote *remote, struct remote_call *call) {
+  struct http_remote *r = container_of(remote, struct http_remote, base.remote);
+  struct attempt *a = calloc(1, sizeof *a);
+  if (!a) {
+    remote_got_end(call, -ENOMEM, NULL);
+    return;
+  }
+  a->remote = r;
+  a->call = call;
+  call->transport = a;
+  list_push_back(&r->attempts, &a->link);
+  attempt_moved(a, 0);
+  http_tick_later(r);
+  a->easy = libcurl.easy_init();
+  if (!a->easy || !attempt_prepare(a))
+    attempt_end(a, ERR_TOO_LARGE, NULL);
+  else if (libcurl.multi_add_handle(r->multi.curl, a->easy) != CURLM_OK)
+    attempt_end(a, -ENOMEM, NULL);
+}
+
+static void http_resume(struct remote *remote, struct remote_call *call) {
+  attempt_wake(call->transport);
+}
+
+static void http_cancel(struct remote *remote, struct remote_call *call) {
+  attempt_end(call->transport, ERR_CANCELLED, NULL);
+}
+
+static void http_close(struct remote *remote) {
+  struct http_remote *r = container_of(remote, struct http_remote, base.remote);
+  assert(list_empty(&r->attempts));
+  multi_close(&r->multi);
+  BIO_free(r->ca);
+  for (size_t i = 0; i < ARRAY_LEN(r->texts); i++) {
+    if (r->texts[i]) explicit_bzero(r->texts[i], strlen(r->texts[i]));
+    free(r->texts[i]);
+  }
+  explicit_bzero(&r->signer, sizeof r->signer);
+  free(r);
+}
+
+static int refuse(char *words, const char *what, const char *fault) {
+  snprintf(words, REMOTE_WORDS_BYTES, "%s%s", what, fault);
+  return ERR_CONFIG;
+}
+
+static int http_configure(struct http_remote *r, const struct remote_config *config, char *words) {
+  const char *fault =
+      strchr(config->url, '@') ? "must not hold a key" : url_parse(config->url, &r->url);
+  if (!fault && strcmp(r->url.target, "/") != 0) fault = "must have no path";
+  if (fault) return refuse(words, "the URL ", fault);
+  fault = fetch_check_ca(config->ca_file);
+  if (!fault && config->ca_file) fault = pem_open(config->ca_file, PEM_CA_FILE_BYTES_MAX, &r->ca);
+  if (fault) return refuse(words, "the CA file cannot be read: ", fault);
+  char *region = r->base.remote.region;
+  const char *named = config->region && config->region[0] ? config->region : "us-east-1";
+  if (strlen(named) >= sizeof r->base.remote.region)
+    return refuse(words, "the region ", "is too long");
+  memcpy(region, named, strlen(named) + 1);
+  if (!libcurl_load()) return refuse(words, "", LIBCURL_MISSING);
+
+  const bool token = config->session_token && config->session_token[0];
+  r->signer.region = region;
+  r->texts[0] = strdup(config->access_key);
+  r->texts[1] = strdup(config->secret_key);
+  if (token) r->texts[2] = strdup(config->session_token);
+  if (!r->texts[0] || !r->texts[1] || (token && !r->texts[2]) || !multi_open(&r->multi))
+    return -ENOMEM;
+  return 0;
+}
+
+int remote_open_writable(struct env_uv *env, const struct remote_config *config,
+                         char words[REMOTE_WORDS_BYTES], struct remote_writable **ret_remote) {
+  static const struct remote_ops ops = {http_start, http_resume, http_cancel, http_close};
+  snprintf(words, REMOTE_WORDS_BYTES, "%s", err_words(-ENOMEM));
+  struct http_remote *r = calloc(1, sizeof *r);
+  if (!r) return -ENOMEM;
+  r->base.remote.ops = &ops;
+  r->base.remote.env = env;
+  r->base.remote.patience_ms =
+      config->patience_ms ? config->patience_ms : REMOTE_PATIENCE_MS_DEFAULT;
+  r->multi = (struct multi){.env = env, .ended = attempt_ended};
+  r->virtual_host = config->virtual_host;
+  r->stall_ms = config->stall_ms ? config->stall_ms : REMOTE_STALL_MS_DEFAULT;
+  r->bytes_per_second = MIN(config->bytes_per_second, (uint64_t)1 << 50);
+  r->tick.fire = http_tick;
+  list_init(&r->attempts);
+  list_init(&r->hungry);
+  const int err = http_configure(r, config, words);
+  if (err < 0) {
+    http_close(&r->base.remote);
+    return err;
+  }
+  words[0] = 0;
+  *ret_remote = &r->base;
+  return 0;
+}
+
+int remote_open(struct env_uv *env, const struct remote_config *config,
+                char words[REMOTE_WORDS_BYTES], struct remote **ret_remote) {
+  struct remote_writable *writable = NULL;
+  const int err = remote_open_writable(env, config, words, &writable);
+  if (err == 0) *ret_remote = remote_of(writable);
+  return err;
+}

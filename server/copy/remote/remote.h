@@ -1,0 +1,121 @@
+/* remote.h: an S3 client on one of our event loops: many requests at once, each with its retries.
+ *
+ *   remote_read, remote_write -> call.c (attempts) -> a transport (transport.h) -> the store
+ *
+ * A `struct remote` can only be read. Writing takes a `struct remote_writable`, which only
+ * remote_open_writable makes, so the source of a copy cannot be changed by mistake. */
+#ifndef KOFN_SERVER_COPY_REMOTE_REMOTE_H
+#define KOFN_SERVER_COPY_REMOTE_REMOTE_H
+
+#include "config/base/bytes.h"
+#include "storage/loop/env_uv.h"
+
+#define REMOTE_WORDS_BYTES 320
+#define REMOTE_CODE_BYTES 64
+#define REMOTE_ANSWER_BYTES_DEFAULT (1u << 20)
+#define REMOTE_PATIENCE_MS_DEFAULT 60000
+#define REMOTE_STALL_MS_DEFAULT 60000
+
+/* The texts are copied. */
+struct remote_config {
+  const char *url;    /* http://HOST[:PORT] or https://HOST[:PORT] */
+  const char *region; /* NULL: us-east-1. A store that names another one gets that. */
+  const char *access_key, *secret_key;
+  const char *session_token; /* may be NULL */
+  const char *ca_file;       /* NULL: the system's certificates */
+  bool virtual_host;         /* The bucket stands in the host's name, not in the path. */
+  uint64_t bytes_per_second; /* of all bodies together, in both directions; 0: no limit */
+  uint64_t patience_ms;      /* how long a request that fails is repeated; 0: the default */
+  uint64_t stall_ms;         /* An attempt ends after so long without a byte; 0: the default. */
+};
+
+enum remote_method { REMOTE_GET, REMOTE_HEAD, REMOTE_PUT, REMOTE_POST, REMOTE_DELETE };
+
+struct remote;
+struct remote_writable;
+
+/* Another key pair than the remote's. Without an access key, the request is not signed. */
+struct remote_caller {
+  const char *access_key, *secret_key;
+};
+
+/* One request. The caller embeds and zeroes it, and frees it with remote_call_reset. */
+struct remote_call {
+  /* The request. The slices are not encoded, stay the caller's and must live until `done`. */
+  struct slice bucket, key;   /* MinIO's /minio/admin/v3/X is the key admin/v3/X of bucket minio. */
+  struct byte_writer query;   /* see remote_call_param */
+  struct byte_writer headers; /* see remote_call_header */
+  struct slice body;
+  const struct remote_caller *caller; /* NULL: the remote's own. Only for remote_open's stores. */
+  bool head_only;                     /* remote_read sends HEAD */
+  bool once;               /* It is repeated only if the store has surely not carried it out. */
+  size_t answer_bytes_max; /* of `answer`; 0: the default */
+  /* Runs exactly once, later, never inside a call of this header. It may reuse or free the call. */
+  void (*done)(struct remote_call *call);
+
+  /* A streamed body. Each function returns how many bytes it has moved. After fewer than `len`
+   * (take) or 0 (give), the stream rests until remote_resume. They must not start or free a call.
+   * A request is not repeated once one of them has moved a byte. */
+  size_t (*take)(struct remote_call *call, const uint8_t *bytes, size_t len); /* of a 2xx answer */
+  size_t (*give)(struct remote_call *call, uint8_t *bytes, size_t len); /* in place of `body` */
+  uint64_t give_length;
+
+  /* The result. `err` is 0 if a whole answer came, with whatever status. */
+  int err; /* ERR_CANCELLED, ERR_TOO_LARGE, ERR_TIMEOUT, ERR_REFUSED (TLS), ERR_PEER_DOWN, ... */
+  int status;
+  struct byte_writer answer_headers; /* see remote_call_answer */
+  struct byte_writer answer;
+  char code[REMOTE_CODE_BYTES];   /* S3's error code, or "" */
+  char words[REMOTE_WORDS_BYTES]; /* for a person: "it answers 403 AccessDenied: Access Denied." */
+
+  /* The rest belongs to this room and the transport. */
+  struct remote *remote;
+  enum remote_method method;
+  bool running, cancelled, streamed, in_transport;
+  unsigned attempts;
+  uint64_t failing_since_ms;
+  struct env_timer timer;
+  void *transport;
+};
+
+/* These return ERR_CONFIG or another error, and then say why in `words`. Nothing is sent yet. The
+ * process must ignore SIGPIPE. */
+_must_check_ int remote_open(struct env_uv *env, const struct remote_config *config,
+                             char words[REMOTE_WORDS_BYTES], struct remote **ret_remote);
+_must_check_ int remote_open_writable(struct env_uv *env, const struct remote_config *config,
+                                      char words[REMOTE_WORDS_BYTES],
+                                      struct remote_writable **ret_remote);
+/* Returns the same store for reading and for remote_close. NULL gives NULL. */
+struct remote *remote_of(struct remote_writable *writable);
+/* No call may be running. The loop must run once more afterwards. NULL is allowed. */
+void remote_close(struct remote *remote);
+
+/* Adds a parameter to the query, and encodes it. A sub-resource has an empty value. */
+void remote_call_param(struct remote_call *call, const char *name, struct slice value);
+/* Adds a header, whose name is in lower case. */
+void remote_call_header(struct remote_call *call, const char *name, struct slice value);
+/* Returns a header of the answer by its name in lower case, or a slice without data. */
+struct slice remote_call_answer(const struct remote_call *call, const char *name);
+const char *remote_method_name(enum remote_method method);
+/* Returns true for a whole answer of 2xx that is no error document. */
+bool remote_call_ok(const struct remote_call *call);
+/* Returns true if the call has failed in a way that may pass: no answer, a 5xx, or throttling. */
+bool remote_call_may_pass(const struct remote_call *call);
+/* Frees what a call that is not running holds, and zeroes it. */
+void remote_call_reset(struct remote_call *call);
+
+/* These start a call. Every failure arrives through `done`. */
+void remote_read(struct remote *remote, struct remote_call *call);
+void remote_write(struct remote_writable *remote, enum remote_method method,
+                  struct remote_call *call);
+/* Lets a resting stream go on, later. Both are safe on a call that is not running. */
+void remote_resume(struct remote_call *call);
+void remote_cancel(struct remote_call *call);
+
+/* For commands: these run the loop until the call is done, and return remote_call_ok. They set
+ * `done`. Never call them from a callback of the loop. */
+bool remote_read_now(struct remote *remote, struct remote_call *call);
+bool remote_write_now(struct remote_writable *remote, enum remote_method method,
+                      struct remote_call *call);
+
+#endif
