@@ -1,7 +1,7 @@
 /* lost.c: answers with what cannot be read. DELETE gives up what never can, and POST repairs the
  * records of buckets.
  *
- *   ask the drives -> the buckets' names -> the scan of all pools -> the searches of server/admin/lost
+ *   ask the drives -> the buckets' names -> the scan of all pools -> the searches of lost/
  *
  * An answer may end with `next`, which ?from= takes: the scan's position in hex. A search has a
  * number in the place of the pool. */

@@ -76,7 +76,7 @@ USES = {
     "server/identity/sts": ["server/identity/openid", "server/access"],
     "server/s3/format": ["server/access", "server/identity"],
     "server/s3/replication": ["server/s3/format"],
-    "server/s3/request": ["server/s3/replication", "server/identity/sts", "storage/object/bucket", "storage/object/upload"],
+    "server/s3/request": ["server/s3/replication", "server/identity/sts"],
     "server/s3/meta": ["server/s3/request", "server/notify"],
     "server/s3/report": ["server/s3/meta"],
     "server/s3/authorize": ["server/s3/meta"],

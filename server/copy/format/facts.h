@@ -1,6 +1,6 @@
 /* facts.h: all that is known of a version besides its bytes, in one spelling. It does no I/O.
  *
- * Facts are lines of "name:value\n" (server/copy/remote/transport.h), named like the headers that would
+ * Facts are lines of "name:value\n" (remote/transport.h), named like the headers that would
  * write the version. They come from the head of an answer, from MinIO's lists, and from the
  * documents of tags and ACLs. Two stores that hold the same give the same lines, in any order. */
 #ifndef KOFN_SERVER_COPY_FACTS_H
