@@ -10,6 +10,7 @@
 #define KOFN_SERVER_COPY_COPY_H
 
 #include "server/copy/remote/remote.h"
+#include "storage/fiber/fiber.h"
 
 #define COPY_KEYS_DEFAULT 64
 /* copy_newest needs this header from the source: Last-Modified in milliseconds. */
@@ -112,7 +113,7 @@ typedef void (*copy_cb)(void *arg, int err);
 
 /* Sends nothing yet. The first job asks both stores what they are and whether the buckets have
  * versions, and later jobs ask again after a minute or a failure. */
-_must_check_ int copy_open(struct copy *copy);
+int copy_open(struct copy *copy);
 /* If these return 0, cb runs exactly once, later. Any number may run at once, but the caller must
  * not let two write the same key to a target that is no kofn. Between the jobs of one `struct
  * copy`, this room sees to that.
@@ -120,13 +121,17 @@ _must_check_ int copy_open(struct copy *copy);
  * copy_key copies all versions that the target lacks. Of those that it has, it looks for changed
  * tags and locks in the version `changed_id` ("null" is an id), or in all if that is empty. The
  * slices are copied. */
-_must_check_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id, copy_cb cb,
-                          void *arg);
+_must_check_ int copy_key_start(struct copy *copy, struct slice key, struct slice changed_id,
+                                copy_cb cb, void *arg);
 /* Is copy_key for a version that is probably the key's newest, and whose older ones are dealt with.
  * If a read of the source bears that out, a small one goes to a kofn without any list. */
-_must_check_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size,
-                             copy_cb cb, void *arg);
-_must_check_ int copy_walk(struct copy *copy, copy_cb cb, void *arg);
+_must_check_ int copy_newest_start(struct copy *copy, const struct copy_candidate *version,
+                                   uint64_t size, copy_cb cb, void *arg);
+_must_check_ int copy_walk_start(struct copy *copy, copy_cb cb, void *arg);
+/* The same for a fiber. They return the `err` of copy_cb, and end soon if it is cancelled. */
+_waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id);
+_waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size);
+_waits_ int copy_walk(struct copy *copy);
 /* Ends all jobs soon, and all later ones at once. Their open uploads are aborted first. */
 void copy_cancel(struct copy *copy);
 /* No job may be running, but a job's callback may call it. It is safe on one that is not open. */

@@ -610,13 +610,14 @@ static struct key *key_new(struct copy *copy, struct slice key, struct slice cha
   return k;
 }
 
-int copy_key(struct copy *copy, struct slice key, struct slice changed_id, copy_cb cb, void *arg) {
+int copy_key_start(struct copy *copy, struct slice key, struct slice changed_id, copy_cb cb,
+                   void *arg) {
   if (key.len == 0) return ERR_INVALID;
   return key_new(copy, key, changed_id, cb, arg) ? 0 : -ENOMEM;
 }
 
-int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size, copy_cb cb,
-                void *arg) {
+int copy_newest_start(struct copy *copy, const struct copy_candidate *version, uint64_t size,
+                      copy_cb cb, void *arg) {
   struct version *v = malloc(sizeof *v + version->etag.len);
   struct key *k = v ? key_new(copy, version->key, version->version_id, cb, arg) : NULL;
   struct list one;

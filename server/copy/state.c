@@ -134,6 +134,25 @@ void copy_cancel(struct copy *copy) {
   asks_cancel(s);
 }
 
+static void cancel_all(void *copy) {
+  copy_cancel(copy);
+}
+
+_waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id) {
+  struct fiber_wait wait = FIBER_WAIT(NULL, .cancel = cancel_all, .op = copy);
+  return fiber_await(&wait, copy_key_start(copy, key, changed_id, fiber_done, &wait));
+}
+
+_waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size) {
+  struct fiber_wait wait = FIBER_WAIT(NULL, .cancel = cancel_all, .op = copy);
+  return fiber_await(&wait, copy_newest_start(copy, version, size, fiber_done, &wait));
+}
+
+_waits_ int copy_walk(struct copy *copy) {
+  struct fiber_wait wait = FIBER_WAIT(NULL, .cancel = cancel_all, .op = copy);
+  return fiber_await(&wait, copy_walk_start(copy, fiber_done, &wait));
+}
+
 void copy_close(struct copy *copy) {
   struct copy_state *s = TAKE(copy->state);
   if (!s) return;

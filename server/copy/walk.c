@@ -174,7 +174,7 @@ static void walk_advance(struct env_timer *t) {
   if (!w->running && !w->sides[SOURCE].lister.busy && !w->sides[TARGET].lister.busy) walk_end(w);
 }
 
-int copy_walk(struct copy *copy, copy_cb cb, void *arg) {
+int copy_walk_start(struct copy *copy, copy_cb cb, void *arg) {
   struct walk *w = calloc(1, sizeof *w);
   if (!w) return -ENOMEM;
   w->copy = copy;

@@ -173,11 +173,11 @@ static int task_copy(struct target *t, struct target_task *task) {
   const struct s3_unnamed *unnamed = &t->record.is.unnamed;
   if (!row || task->whole || task->failures || t->record.is.owed_ms ||
       unnamed->count > unnamed->hash_count || s3_unnamed_has(unnamed, task->key))
-    return copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
-                    task_copied, task);
+    return copy_key_start(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
+                          task_copied, task);
   const struct copy_candidate version = {task->key, task->version_id, row->mtime_ms,
                                          .etag = row->etag};
-  return copy_newest(&t->copy, &version, row->size, task_copied, task);
+  return copy_newest_start(&t->copy, &version, row->size, task_copied, task);
 }
 
 static void task_start(struct target *t, struct target_task *task) {
@@ -310,7 +310,7 @@ static void walk_start(struct target *t) {
   s3_old_keys_begin(&t->walk.old_keys, t->copy.prefix, !t->copy.deletes);
   s3_unnamed_free(&t->walk.unnamed);
   t->walk.versions_before = t->copy.progress.versions_done;
-  t->walk.busy = copy_walk(&t->copy, walk_ended, t) == 0;
+  t->walk.busy = copy_walk_start(&t->copy, walk_ended, t) == 0;
 }
 
 static void retry_done(struct target_task *task, bool settled) {

@@ -87,7 +87,7 @@ static void verify_probed(struct remote_call *call) {
   struct verify *v = container_of(call, struct verify, probe);
   const bool ok = remote_call_ok(call);
   if (!ok) verify_found(&v->copy, &(struct copy_finding){COPY_FAILED, .words = call->words});
-  const int err = ok ? copy_walk(&v->copy, verify_ended, v) : ERR_UNAVAILABLE;
+  const int err = ok ? copy_walk_start(&v->copy, verify_ended, v) : ERR_UNAVAILABLE;
   if (err < 0) verify_ended(v, err);
 }
 

@@ -178,7 +178,7 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
   w->over = false;
   if (mode == COPY_WRITE) walk_ledger_open(w);
   int err = copy_open(&w->copy);
-  if (err == 0) err = copy_walk(&w->copy, walk_ended, w);
+  if (err == 0) err = copy_walk_start(&w->copy, walk_ended, w);
   if (err == 0) {
     walk_tick(&w->tick);
     while (!w->over) uv_run(env_uv_loop(r->env), UV_RUN_ONCE);
