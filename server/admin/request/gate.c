@@ -51,7 +51,7 @@ static bool only_reads(const struct admin_route *route) {
 }
 
 static bool judges_itself(const struct admin_route *route) {
-  return route->run_keyed && !route->action;
+  return (route->run_keyed || route->run_keyed_void) && !route->action;
 }
 
 bool admin_route_is_open(const struct admin_route *route, const struct config *config,
@@ -271,9 +271,13 @@ static _waits_ void route_run(void *arg) {
   const struct route_call call = *(struct route_call *)arg;
   struct s3_identity *key = call.key ? s3_identity_ref((struct s3_identity *)call.key) : NULL;
   if (call.route->run_keyed)
-    call.route->run_keyed(call.worker, call.req, key);
+    admin_send(call.req, call.route->run_keyed(call.worker, call.req, key));
+  else if (call.route->run)
+    admin_send(call.req, call.route->run(call.worker, call.req));
+  else if (call.route->run_keyed_void)
+    call.route->run_keyed_void(call.worker, call.req, key);
   else
-    call.route->run(call.worker, call.req);
+    call.route->run_void(call.worker, call.req);
   s3_identity_unref(key);
 }
 

@@ -25,16 +25,24 @@ typedef void admin_route_fn(struct worker *w, struct http_request *req);
 typedef void admin_keyed_fn(struct worker *w, struct http_request *req,
                             const struct s3_identity *key);
 
+/* A route's handler runs in a fiber of its own, and may wait. */
+typedef struct admin_reply admin_handler_fn(struct worker *w, struct http_request *req);
+/* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */
+typedef struct admin_reply admin_keyed_handler_fn(struct worker *w, struct http_request *req,
+                                                  const struct s3_identity *key);
+
 struct admin_route {
   enum http_method method; /* A GET also serves HEAD. */
   const char *path;
-  admin_route_fn *run;
+  admin_route_fn *run_void;
+  admin_handler_fn *run;
   enum admin_permission permission;
   size_t body_bytes_max; /* that the gate reads to check a key; 0 is ADMIN_BODY_BYTES_MAX */
   bool audits_itself;    /* once it knows the outcome; the gate audits all other changes */
   const char *action;    /* such as "admin:ServerInfo"; NULL: only root */
   /* In place of `run`. Without an `action`, every key passes, and it audits itself. */
-  admin_keyed_fn *run_keyed;
+  admin_keyed_handler_fn *run_keyed;
+  admin_keyed_fn *run_keyed_void;
 };
 
 /* Runs the route, now or later, or answers with a refusal. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/invariant.h"
 #include "server/http/query.h"
 #include "server/xml/write.h"
 
@@ -22,6 +23,57 @@ void admin_answer_json(struct http_request *req, int status, json_t *doc) {
 
 void admin_answer_words(struct http_request *req, int status, const char *words) {
   admin_answer_json(req, status, json_pack("{s:s}", status < 400 ? "status" : "error", words));
+}
+
+struct admin_reply admin_json(int status, json_t *doc) {
+  return (struct admin_reply){status, doc};
+}
+
+struct admin_reply admin_message(int status, const char *fmt, ...) {
+  char *text;
+  va_list args;
+  va_start(args, fmt);
+  const int len = vasprintf(&text, fmt, args);
+  va_end(args);
+  if (len < 0) return admin_json(status, NULL);
+  json_t *string = json_string(text);
+  if (!string) string = admin_text(text);
+  free(text);
+  return admin_json(status, json_pack("{s:o}", status < 400 ? "status" : "error", string));
+}
+
+struct admin_reply admin_error(int status, int err) {
+  return admin_message(status, "%s", err_words(err));
+}
+
+void admin_send(struct http_request *req, struct admin_reply reply) {
+  INVARIANT(reply.status != ADMIN_CONTINUE.status);
+  if (reply.status != ADMIN_ANSWERED.status) admin_answer_json(req, reply.status, reply.doc);
+}
+
+static void body_read_done(void *arg, int err, size_t len) {
+  struct fiber_wait *wait = arg;
+  *(size_t *)wait->result = len;
+  fiber_done(wait, err);
+}
+
+_waits_ int admin_body_read(struct http_request *req, size_t bytes_max, struct slice *body) {
+  /* One more byte shows that the body is too long, or else stays NUL. */
+  const size_t cap = (req->has_body ? (size_t)MIN(bytes_max, req->body.length) : 0) + 1;
+  uint8_t *data = calloc(1, cap);
+  if (!data) return -ENOMEM;
+  *body = slice_of(data, 0);
+  if (!req->has_body) return 0;
+  struct fiber_wait wait = FIBER_WAIT(&body->len);
+  req->body.ops->read(&req->body, data, cap, body_read_done, &wait);
+  const int err = fiber_await(&wait, 0);
+  if (err < 0) body->len = cap; /* Any of it may have been written. */
+  return err < 0 ? err : body->len == cap ? ERR_TOO_LARGE : 0;
+}
+
+void admin_body_free(struct slice *body) {
+  if (body->data) explicit_bzero((void *)body->data, body->len);
+  free((void *)body->data);
 }
 
 json_t *admin_text(const char *text) {

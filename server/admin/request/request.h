@@ -7,10 +7,35 @@
 #include "config/base/err.h"
 #include "server/host/host.h"
 #include "server/http/http.h"
+#include "storage/await/await.h"
 
 #define ADMIN_BODY_BYTES_MAX 16384
 #define ADMIN_ANSWER_BYTES_MAX (32u << 20)
 #define ADMIN_TEXT_BYTES_MAX 16384
+
+/* What a route returns, for the gate to send. It owns `doc`. A step of a route that may refuse
+ * returns one too, with a status of 0 if the route can continue. */
+struct admin_reply {
+  int status;
+  json_t *doc;
+};
+#define ADMIN_CONTINUE ((struct admin_reply){0})
+#define ADMIN_ANSWERED ((struct admin_reply){-1}) /* The route has called http_respond itself. */
+
+/* Takes `doc` over. NULL stands for a failed allocation, and is sent as 503. */
+_must_check_ struct admin_reply admin_json(int status, json_t *doc);
+/* Returns {"error": text}, or {"status": text} if the status is below 400. */
+_must_check_ struct admin_reply admin_message(int status, const char *fmt, ...) _printf_(2, 3);
+/* Returns the message of an error code. */
+_must_check_ struct admin_reply admin_error(int status, int err);
+/* Frees the reply and the request. */
+void admin_send(struct http_request *req, struct admin_reply reply);
+
+/* Reads the whole body, which may be empty, and puts a NUL after it. Returns ERR_TOO_LARGE if it
+ * has more than `bytes_max`. The caller zeroes `body` first and frees it in any case. */
+_waits_ int admin_body_read(struct http_request *req, size_t bytes_max, struct slice *body);
+/* Wipes the body first, since it may hold a secret. */
+void admin_body_free(struct slice *body);
 
 /* Answers with `doc` and frees it, or answers 503 without memory. */
 void admin_answer_json(struct http_request *req, int status, json_t *doc);
