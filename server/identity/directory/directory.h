@@ -29,6 +29,7 @@
 #include "server/http/http.h"
 #include "server/identity/users.h"
 #include "server/identity/values.h"
+#include "storage/fiber/fiber.h"
 
 #define DIRECTORY_LIST_MAX 50000   /* stored entries of a list */
 #define DIRECTORY_OWN_KEYS_MAX 100 /* of a user who makes them itself */
@@ -58,7 +59,13 @@ struct directory_result {
   const char *words; /* otherwise */
   /* `message` is set if an audit line is due: "changed", "perhaps changed" or "shown". */
   const char *message, *operation, *subject, *of_user, *document;
+  json_t *texts; /* private: owns the strings above */
 };
+void directory_result_free(struct directory_result *result);
+/* Returns ret_result->status. The caller frees the result. */
+_waits_ int directory_call(struct users *users, const struct directory_request *request,
+                           struct directory_result *ret_result);
+
 typedef void (*directory_cb)(void *arg, const struct directory_result *result);
 
 /* If this returns 0, cb runs exactly once, later. The names are copied, and `in` and `caller` get a

@@ -377,3 +377,30 @@ int directory_start(struct users *users, const struct directory_request *request
   env_timer_start(r->job.o->env, &r->begin, 0);
   return 0;
 }
+
+void directory_result_free(struct directory_result *result) {
+  json_decref(TAKE(result->doc));
+  json_decref(TAKE(result->texts));
+}
+
+static void call_done(void *wait, const struct directory_result *result) {
+  struct directory_result *r = ((struct fiber_wait *)wait)->result;
+  const char **texts[] = {&r->words, &r->operation, &r->subject, &r->of_user, &r->document};
+  *r = *result;
+  json_incref(r->doc);
+  r->texts = json_array();
+  for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+    json_t *copy = json_string_nocheck(*texts[i]);
+    *texts[i] = json_string_value(copy);
+    json_array_append_new(r->texts, copy);
+  }
+  fiber_done(wait, 0);
+}
+
+_waits_ int directory_call(struct users *users, const struct directory_request *request,
+                           struct directory_result *ret_result) {
+  struct fiber_wait wait = FIBER_WAIT(ret_result);
+  *ret_result = (struct directory_result){.status = 503, .words = "out of memory"};
+  fiber_await(&wait, directory_start(users, request, call_done, &wait));
+  return ret_result->status;
+}
