@@ -126,6 +126,17 @@ void bucket_names_load(struct bucket_names *n, struct object_layer *o,
   bucket_list_any(o, (struct slice){0}, NAMES_PAGE, names_listed, n);
 }
 
+static void names_loaded(struct bucket_names *n, int err) {
+  fiber_done(&n->wait, err);
+}
+
+_waits_ int bucket_names_read(struct bucket_names *n, struct object_layer *o,
+                              const bool drives[MAP_DRIVES_MAX]) {
+  bucket_names_load(n, o, drives, names_loaded);
+  n->wait.function = __func__;
+  return fiber_await(&n->wait, 0);
+}
+
 const struct bucket_info *bucket_names_find(const struct bucket_names *n,
                                             const struct id128 *uuid) {
   const struct sighting like = {.info.uuid = *uuid};

@@ -5,7 +5,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_STATE_NAMES_H
 #define KOFN_STORAGE_MAINTAIN_STATE_NAMES_H
 
-#include "storage/object/object.h"
+#include "storage/await/iter.h"
 
 /* The members are private to names.c. */
 struct bucket_names {
@@ -16,12 +16,16 @@ struct bucket_names {
   unsigned drive;
   char name[CONFIG_NAME_BYTES_MAX + 1];
   struct peer_call call;
+  struct fiber_wait wait;
 };
 
 /* `done` runs once, later. `drives` marks those to read without a quorum, and lives until then. */
 void bucket_names_load(struct bucket_names *n, struct object_layer *o,
                        const bool drives[MAP_DRIVES_MAX],
                        void (*done)(struct bucket_names *n, int err));
+/* Does the same in a fiber. The caller closes `n`, also after an error. */
+_waits_ int bucket_names_read(struct bucket_names *n, struct object_layer *o,
+                              const bool drives[MAP_DRIVES_MAX]);
 /* Returns NULL for a uuid that no bucket has. */
 const struct bucket_info *bucket_names_find(const struct bucket_names *n, const struct id128 *uuid);
 /* Returns the bucket that has this space in any of its instances, or NULL. */

@@ -108,6 +108,17 @@ int state_poll_start(struct object_layer *o, enum state_poll_kind kind, state_po
   return 0;
 }
 
+static void poll_taken(void *wait, struct state_poll *c) {
+  ((struct fiber_wait *)wait)->result = c;
+  fiber_done(wait, 0);
+}
+
+_waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_poll_kind kind) {
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  fiber_await(&wait, state_poll_start(o, kind, poll_taken, &wait));
+  return alloc_checked(wait.result);
+}
+
 /* ---- what the answers say ---- */
 
 static const char *drive_unknown(const struct polled_drive *d) {

@@ -5,6 +5,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_STATE_POLL_H
 #define KOFN_STORAGE_MAINTAIN_STATE_POLL_H
 
+#include "storage/fiber/fiber.h"
 #include "storage/object/layer.h"
 
 static inline struct slice reply_body(const struct peer_call *call) {
@@ -51,7 +52,12 @@ enum state_poll_kind {
  * LEVEL_REPAIR a poll hears only the drives of this host. */
 _must_check_ int state_poll_start(struct object_layer *o, enum state_poll_kind kind,
                                   state_poll_cb cb, void *arg);
+/* Does the same in a fiber, also in a cancelled one, and never returns NULL. */
+_waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_poll_kind kind);
 void state_poll_close(struct state_poll *c);
+static inline void state_poll_closep(struct state_poll **c) {
+  state_poll_close(*c);
+}
 
 static inline bool state_poll_votes(const struct state_poll *c, unsigned drive) {
   return drive < c->map->drive_count && c->drives[drive].heard &&
