@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_CMD_ANSWER_H
 #define KOFN_SERVER_CMD_ANSWER_H
 
-#include "server/admin/health/bytes_words.h"
+#include "config/util/format.h"
 #include "server/cmd/cmd.h"
 #include "server/cmd/sentence.h"
 

@@ -161,7 +161,7 @@ int replicate_local_open(struct env_uv *env, struct s3 *s3, struct remote **ret_
     free(l);
     return -ENOMEM;
   }
-  l->remote = (struct remote){.ops = &ops, .env = env, .patience_ms = PATIENCE_MS};
+  l->remote = (struct remote){.ops = &ops, .env = env_uv_env(env), .patience_ms = PATIENCE_MS};
   l->s3 = s3;
   *ret_remote = &l->remote;
   return 0;

@@ -67,7 +67,7 @@ static int remote_start(struct replicator *r, struct env_uv *env, const struct s
   *site = (struct site){c, &r->s3, r->s3.objects, r->source};
   one->shipper.clients = s3;
   one->catalog = (struct catalog_copy){site, jobs};
-  const int err = remote_open_writable(env, &config, words, &site->remote);
+  const int err = remote_open_writable(env_uv_env(env), &config, words, &site->remote);
   if (err < 0) log_error("replicate", "remote %s: %s", c->name, words);
   return err < 0 ? err : shipper_start(&one->shipper, &r->watch);
 }

@@ -17,7 +17,8 @@ SMALL_CIRCLES = [
 USES = {
     "config/base": [],
     "config/yaml": ["config/base"],
-    "config": ["config/yaml"],
+    "config/util": ["config/base"],
+    "config": ["config/yaml", "config/util"],
     "codec/sum": ["config/base"],
     "codec/xor": ["codec/sum", "config"],
     "codec/zip": ["codec/sum"],

@@ -6,7 +6,7 @@
 
 #include "config/base/next_step.h"
 #include "config/config.h"
-#include "server/admin/health/bytes_words.h"
+#include "config/util/format.h"
 #include "server/admin/health/reports.h"
 
 #define STEPS_MAX 7

@@ -14,14 +14,6 @@
 
 #define SECRET_FILE_BYTES_MAX 4096
 
-static struct words time_words(uint64_t wall_ms, const char *format) {
-  const time_t seconds = (time_t)(wall_ms / 1000);
-  struct words w = {""};
-  struct tm tm;
-  if (gmtime_r(&seconds, &tm)) strftime(w.text, sizeof w.text, format, &tm);
-  return w;
-}
-
 /* PUT and DELETE, of a user or of a key. */
 static int change(const struct cmd_args *a, const char *route) {
   bool remove = strcmp(a->verb, "rm") == 0;

@@ -32,7 +32,7 @@ static int source_open(struct import_run *r, uint64_t patience_ms) {
                                        .patience_ms = patience_ms};
   char words[REMOTE_WORDS_BYTES];
   remote_close(TAKE(r->source));
-  if (remote_open(r->env, &config, words, &r->source) == 0) return CMD_OK;
+  if (remote_open(env_uv_env(r->env), &config, words, &r->source) == 0) return CMD_OK;
   return import_report_error(r, CMD_REFUSED, "--from %s: %s", config.url, words);
 }
 

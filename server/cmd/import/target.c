@@ -38,7 +38,7 @@ static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_m
       .secret_key = text_of(pair, "secret_key"),
       .ca_file = r->a->cacert ? r->a->cacert : import_env("AWS_CA_BUNDLE"),
       .patience_ms = patience_ms};
-  return remote_open_writable(r->env, &config, words, ret_remote);
+  return remote_open_writable(env_uv_env(r->env), &config, words, ret_remote);
 }
 
 static bool s3_accepts(struct import_run *r, const json_t *pair, char words[REMOTE_WORDS_BYTES]) {

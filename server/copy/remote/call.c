@@ -22,7 +22,7 @@ static void call_attempt(struct env_timer *t);
 
 static void call_later(struct remote_call *call, void (*step)(struct env_timer *), uint64_t ms) {
   call->timer.fire = step;
-  env_timer_start(env_uv_env(call->remote->env), &call->timer, ms);
+  env_timer_start(call->remote->env, &call->timer, ms);
 }
 
 static bool status_is_good(const struct remote_call *call) {
@@ -76,7 +76,7 @@ static bool call_was_not_done(const struct remote_call *call) {
 static uint64_t call_pause_ms(const struct remote_call *call) {
   const uint64_t most = MIN((uint64_t)PAUSE_FIRST_MS << MIN(call->attempts, 16), PAUSE_MAX_MS);
   uint64_t chance = 0, asked_s = 0;
-  env_random(env_uv_env(call->remote->env), &chance, sizeof chance);
+  env_random(call->remote->env, &chance, sizeof chance);
   if (xml_number(remote_call_answer(call, "retry-after"), UINT32_MAX, &asked_s) < 0) asked_s = 0;
   return MIN(asked_s, RETRY_AFTER_S_MAX) * 1000 + most / 2 + chance % (most / 2);
 }
@@ -84,7 +84,7 @@ static uint64_t call_pause_ms(const struct remote_call *call) {
 /* A store that has gone away uses up the patience once, not once for each call. */
 static bool call_has_patience(struct remote_call *call) {
   struct remote *remote = call->remote;
-  const uint64_t now = env_now_ms(env_uv_env(remote->env)) + 1; /* never 0 */
+  const uint64_t now = env_now_ms(remote->env) + 1; /* never 0 */
   if (!call->failing_since_ms) call->failing_since_ms = now;
   if (!call->status && !remote->silent_since_ms) remote->silent_since_ms = now;
   uint64_t since = call->failing_since_ms;
@@ -237,26 +237,40 @@ void remote_cancel(struct remote_call *call) {
   call_later(call, call->in_transport ? call_pass_cancel : call_decide, 0);
 }
 
-static void call_done_now(struct remote_call *call) {
-  uv_stop(env_uv_loop(call->remote->env)); /* The loop must not go on to wait for other events. */
+static void call_done_waiting(struct remote_call *call) {
+  fiber_done(call->wait, 0);
 }
 
-static bool call_wait(struct remote_call *call) {
-  while (call->running) uv_run(env_uv_loop(call->remote->env), UV_RUN_ONCE);
+static void call_cancel_waiting(void *call) {
+  remote_cancel(call);
+}
+
+static _waits_ bool call_await(struct remote *remote, enum remote_method method,
+                               struct remote_call *call) {
+  struct fiber_wait wait = FIBER_WAIT(NULL, .cancel = call_cancel_waiting, .op = call);
+  call->wait = &wait;
+  call->done = call_done_waiting;
+  call_begin(remote, method, call);
+  fiber_await(&wait, 0);
+  call->wait = NULL;
   return remote_call_ok(call);
 }
 
-bool remote_read_now(struct remote *remote, struct remote_call *call) {
-  call->done = call_done_now;
-  remote_read(remote, call);
-  return call_wait(call);
+_waits_ bool await_remote_read(struct remote *remote, struct remote_call *call) {
+  return call_await(remote, call->head_only ? REMOTE_HEAD : REMOTE_GET, call);
 }
 
-bool remote_write_now(struct remote_writable *remote, enum remote_method method,
-                      struct remote_call *call) {
-  call->done = call_done_now;
-  remote_write(remote, method, call);
-  return call_wait(call);
+_waits_ bool await_remote_write(struct remote_writable *remote, enum remote_method method,
+                                struct remote_call *call) {
+  return call_await(&remote->remote, method, call);
+}
+
+int remote_open(struct env *env, const struct remote_config *config, char words[REMOTE_WORDS_BYTES],
+                struct remote **ret_remote) {
+  struct remote_writable *writable = NULL;
+  const int err = remote_open_writable(env, config, words, &writable);
+  if (err == 0) *ret_remote = remote_of(writable);
+  return err;
 }
 
 struct remote *remote_of(struct remote_writable *writable) {

@@ -15,6 +15,7 @@
 #include "server/copy/remote/transport.h"
 #include "server/fetch/fetch.h"
 #include "server/http/pem.h"
+#include "storage/loop/env_uv_fiber.h"
 
 #define URL_TEXT_BYTES_MAX (64u << 10)
 #define CONNECT_MS_MAX 10000
@@ -55,7 +56,7 @@ struct attempt {
 };
 
 static struct env *env_of(const struct http_remote *r) {
-  return env_uv_env(r->base.remote.env);
+  return r->base.remote.env;
 }
 
 /* ---- the limit of bandwidth ---- */
@@ -389,7 +390,7 @@ static int http_configure(struct http_remote *r, const struct remote_config *con
   return 0;
 }
 
-int remote_open_writable(struct env_uv *env, const struct remote_config *config,
+int remote_open_writable(struct env *env, const struct remote_config *config,
                          char words[REMOTE_WORDS_BYTES], struct remote_writable **ret_remote) {
   static const struct remote_ops ops = {http_start, http_resume, http_cancel, http_close};
   snprintf(words, REMOTE_WORDS_BYTES, "%s", err_words(-ENOMEM));
@@ -399,7 +400,7 @@ int remote_open_writable(struct env_uv *env, const struct remote_config *config,
   r->base.remote.env = env;
   r->base.remote.patience_ms =
       config->patience_ms ? config->patience_ms : REMOTE_PATIENCE_MS_DEFAULT;
-  r->multi = (struct multi){.env = env, .ended = attempt_ended};
+  r->multi = (struct multi){.env = env_uv_of(env), .ended = attempt_ended};
   r->virtual_host = config->virtual_host;
   r->stall_ms = config->stall_ms ? config->stall_ms : REMOTE_STALL_MS_DEFAULT;
   r->bytes_per_second = MIN(config->bytes_per_second, (uint64_t)1 << 50);
@@ -416,10 +417,25 @@ int remote_open_writable(struct env_uv *env, const struct remote_config *config,
   return 0;
 }
 
-int remote_open(struct env_uv *env, const struct remote_config *config,
-                char words[REMOTE_WORDS_BYTES], struct remote **ret_remote) {
-  struct remote_writable *writable = NULL;
-  const int err = remote_open_writable(env, config, words, &writable);
-  if (err == 0) *ret_remote = remote_of(writable);
-  return err;
+static void call_done_now(struct remote_call *call) {
+  uv_stop(env_uv_loop(
+      env_uv_of(call->remote->env))); /* The loop must not go on to wait for other events. */
+}
+
+static bool call_wait(struct remote_call *call) {
+  while (call->running) uv_run(env_uv_loop(env_uv_of(call->remote->env)), UV_RUN_ONCE);
+  return remote_call_ok(call);
+}
+
+bool remote_read_now(struct remote *remote, struct remote_call *call) {
+  call->done = call_done_now;
+  remote_read(remote, call);
+  return call_wait(call);
+}
+
+bool remote_write_now(struct remote_writable *remote, enum remote_method method,
+                      struct remote_call *call) {
+  call->done = call_done_now;
+  remote_write(remote, method, call);
+  return call_wait(call);
 }

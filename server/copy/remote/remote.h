@@ -8,6 +8,7 @@
 #define KOFN_SERVER_COPY_REMOTE_REMOTE_H
 
 #include "config/base/bytes.h"
+#include "storage/fiber/fiber.h"
 #include "storage/loop/env_uv.h"
 
 #define REMOTE_WORDS_BYTES 320
@@ -75,14 +76,15 @@ struct remote_call {
   unsigned attempts;
   uint64_t failing_since_ms;
   struct env_timer timer;
+  struct fiber_wait *wait;
   void *transport;
 };
 
 /* These return ERR_CONFIG or another error, and then say why in `words`. Nothing is sent yet. The
  * process must ignore SIGPIPE. */
-_must_check_ int remote_open(struct env_uv *env, const struct remote_config *config,
+_must_check_ int remote_open(struct env *env, const struct remote_config *config,
                              char words[REMOTE_WORDS_BYTES], struct remote **ret_remote);
-_must_check_ int remote_open_writable(struct env_uv *env, const struct remote_config *config,
+_must_check_ int remote_open_writable(struct env *env, const struct remote_config *config,
                                       char words[REMOTE_WORDS_BYTES],
                                       struct remote_writable **ret_remote);
 /* Returns the same store for reading and for remote_close. NULL gives NULL. */
@@ -103,6 +105,12 @@ bool remote_call_ok(const struct remote_call *call);
 bool remote_call_may_pass(const struct remote_call *call);
 /* Frees what a call that is not running holds, and zeroes it. */
 void remote_call_reset(struct remote_call *call);
+
+/* These make a call with its retries, and return remote_call_ok. If the fiber is cancelled, the
+ * call ends with ERR_CANCELLED. */
+_waits_ bool await_remote_read(struct remote *remote, struct remote_call *call);
+_waits_ bool await_remote_write(struct remote_writable *remote, enum remote_method method,
+                                struct remote_call *call);
 
 /* These start a call. Every failure arrives through `done`. */
 void remote_read(struct remote *remote, struct remote_call *call);

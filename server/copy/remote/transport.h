@@ -21,7 +21,7 @@ struct remote_ops {
 
 struct remote {
   const struct remote_ops *ops;
-  struct env_uv *env;
+  struct env *env;
   uint64_t patience_ms;
   uint64_t silent_since_ms; /* 0 while it answers */
   char region[64];          /* to sign for; call.c changes it if the store names another */
