@@ -31,6 +31,13 @@ _waits_ int await_bucket_lookup(struct object_layer *o, struct slice name, bool 
   return fiber_await(&wait, 0);
 }
 
+_waits_ int await_bucket_lookup_anew(struct object_layer *o, struct slice name,
+                                     struct bucket_info *ret_bucket) {
+  struct fiber_wait wait = FIBER_WAIT(ret_bucket);
+  bucket_lookup_anew(o, name, await_bucket_done, &wait);
+  return fiber_await(&wait, 0);
+}
+
 struct settings_wait {
   struct fiber_wait wait;
   bucket_settings_edit edit;
@@ -125,6 +132,18 @@ _waits_ int await_doc_read(struct object_layer *o, const struct id128 *set, stru
                      doc_read_dated_start(o, set, key, doc_done, &wait, &ret_doc->written_ms));
 }
 
+static void settings_done(void *wait, int err, struct slice document) {
+  doc_done(wait, err, document, "");
+}
+
+_waits_ int await_bucket_settings_read(struct object_layer *o, const struct id128 *settings,
+                                       struct doc_copy *ret_doc) {
+  struct fiber_wait wait = FIBER_WAIT(ret_doc);
+  doc_copy_free(ret_doc);
+  bucket_settings_read(o, settings, settings_done, &wait);
+  return fiber_await(&wait, 0);
+}
+
 _waits_ int await_doc_write(struct object_layer *o, const struct id128 *set, struct slice key,
                             struct slice text, const char *if_match) {
   struct fiber_wait wait = FIBER_WAIT(NULL);
@@ -153,4 +172,45 @@ _waits_ int await_peer(struct peer *peer, struct peer_call *call) {
   const int err = fiber_await(&p.wait, 0);
   *call = (struct peer_call){p.call.req, p.call.reply, .peer = peer};
   return err;
+}
+
+_waits_ void await_peers(struct peer_call *calls, size_t count) {
+  _cleanup_free_ struct peer_wait *p = xcalloc(count, sizeof *p);
+  for (size_t i = 0; i < count; i++) {
+    if (!calls[i].peer) continue;
+    p[i].wait = FIBER_WAIT(NULL, call_cancel, &p[i].call);
+    p[i].call = (struct peer_call){calls[i].req, .done = call_done};
+    peer_send(calls[i].peer, &p[i].call);
+  }
+  for (size_t i = 0; i < count; i++) {
+    if (!calls[i].peer) continue;
+    fiber_await(&p[i].wait, 0);
+    calls[i].reply = p[i].call.reply;
+  }
+}
+
+/* ---- CPU threads ---- */
+
+struct work_wait {
+  struct fiber_wait wait;
+  struct env_work work;
+  int (*fn)(void *arg);
+  void *arg;
+  int result;
+};
+
+static void work_run(struct env_work *work) {
+  struct work_wait *w = container_of(work, struct work_wait, work);
+  w->result = w->fn(w->arg);
+}
+
+static void work_done(struct env_work *work) {
+  struct work_wait *w = container_of(work, struct work_wait, work);
+  fiber_done(&w->wait, w->result);
+}
+
+_waits_ int await_work(int (*fn)(void *arg), void *arg, size_t cost_bytes) {
+  struct work_wait w = {FIBER_WAIT(NULL), {work_run, work_done, cost_bytes}, fn, arg};
+  env_work(fiber_env(), &w.work);
+  return fiber_await(&w.wait, 0);
 }

@@ -16,6 +16,8 @@ void await_kill_done(void *wait, const struct object_kill_result *result);
 
 _waits_ int await_bucket_lookup(struct object_layer *o, struct slice name, bool for_write,
                                 struct bucket_info *ret_bucket);
+_waits_ int await_bucket_lookup_anew(struct object_layer *o, struct slice name,
+                                     struct bucket_info *ret_bucket);
 /* On success `bucket` is updated. `edit` must not wait. */
 _waits_ int await_bucket_settings_change(struct object_layer *o, struct bucket_info *bucket,
                                          bucket_settings_edit edit, void *arg);
@@ -46,11 +48,18 @@ struct doc_copy {
 void doc_copy_free(struct doc_copy *doc);
 _waits_ int await_doc_read(struct object_layer *o, const struct id128 *set, struct slice key,
                            struct doc_copy *ret_doc);
+_waits_ int await_bucket_settings_read(struct object_layer *o, const struct id128 *settings,
+                                       struct doc_copy *ret_doc);
 /* An empty `if_match` counts as NULL, so the ETag of a failed read demands that there is none. */
 _waits_ int await_doc_write(struct object_layer *o, const struct id128 *set, struct slice key,
                             struct slice text, const char *if_match);
 
 /* Sends call->req, and returns call->reply.err. The caller releases the call. */
 _waits_ int await_peer(struct peer *peer, struct peer_call *call);
+/* Sends each call to its `peer`, unless that is NULL, and waits for all replies. */
+_waits_ void await_peers(struct peer_call *calls, size_t count);
+
+/* Runs `fn` as a struct env_work, and returns its result. */
+_waits_ int await_work(int (*fn)(void *arg), void *arg, size_t cost_bytes);
 
 #endif
