@@ -31,6 +31,9 @@ for (const [name, play] of scenes) {
     failures++;
     const path = `${bed.work}/failed-${name}.png`;
     console.log(`FAIL ${name}: ${error.stack}\n${[...new Set(person.complaints)].join('\n')}\nsee ${path}`);
+    const place = error.stack.match(/\b(?!person)\w+\.mjs:\d+/);
+    const cause = [error.message, ...person.complaints].join(' ').replace(/\s+/g, ' ');
+    console.log(`failed: ${name} at ${place}: ${cause.slice(0, 500)}`); // for the summary of .ci/run
     await person.page.screenshot({ path });
   }
   await person.page.context().close();

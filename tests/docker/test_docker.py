@@ -31,6 +31,8 @@ IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", "kofn:minio", one_line.MC_IMA
 SECRETS = ("KOFN_CLUSTER_SECRET", "KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY")
 IMAGE_ADDS_BYTES_MAX = 60_000_000
 PORTS = (9000, 9010, 9020, 9030, 9040, 9050)
+# Any kofn on this machine takes port 9003 for its console if that is free, even while a container restarts.
+CONSOLE_PORTS = {port: port + 3 for port in PORTS} | {9000: 9063}
 SIZES = {"empty": 0, "one": 1, "inline": 9_000, "files": 5_000_017}  # in the index, and as chunk files
 
 
@@ -49,6 +51,8 @@ class Tree:
             source = SOURCE / name
             copy = shutil.copytree if source.is_dir() else shutil.copy2
             copy(source, self.dir / name)
+        for path in self.dir.glob("docker/compose*.yml"):
+            path.write_text(path.read_text().replace(":9003:9003", f":{CONSOLE_PORTS[9000]}:9003"))
         # A checkout made with another umask has such files.
         for path in (self.dir / "docker").iterdir():
             path.chmod(path.stat().st_mode & 0o700)
@@ -275,7 +279,7 @@ def check_one_is_patient(hosts, name):
 def check_containers(hosts):
     uid = hosts.tree.env().get("KOFN_UID", "10001")
     for name, (address, port) in zip(hosts.names, hosts.addresses(), strict=True):
-        assert sign_in((address, port + 3), *hosts.user.split(":")) == 200
+        assert sign_in((address, CONSOLE_PORTS[port]), *hosts.user.split(":")) == 200
         state = hosts.inspect(name)
         ports = state["NetworkSettings"]["Ports"]
         published = [b["HostIp"] for bindings in ports.values() for b in bindings or ()]
@@ -372,7 +376,7 @@ def six(tree):
 
 
 def check_ports():
-    for port in (*PORTS, *(port + 3 for port in PORTS)):
+    for port in (*PORTS, *CONSOLE_PORTS.values()):
         with socket.socket() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
