@@ -139,7 +139,7 @@ static int worker_open_servers(struct worker *w) {
   err = worker_open_console(w, limits);
   if (err < 0) return err;
   if (s->user_count == 0 && !s->server.anonymous) {
-    err = users_root_start(&w->objects, &w->users_root);
+    err = users_root_start(&w->objects);
     if (err < 0) return err;
   }
   err = first_buckets_start(w, &w->first_buckets);
@@ -302,7 +302,6 @@ static void worker_advance(struct worker_run *run) {
         env_timer_stop(w->objects.env, &run->grace);
         fibers_stop(w->objects.env);
         quota_stop(&w->objects);
-        users_root_stop(w->users_root);
         replicator_stop(TAKE(w->replicator));
         catalog_jobs_stop(&w->catalog_jobs);
         first_buckets_stop(w->first_buckets);
@@ -345,7 +344,6 @@ static void worker_free(struct worker *w) {
   http_server_free(w->admin_server);
   http_server_free(TAKE(w->console_server));
   w->s3_server = w->admin_server = NULL;
-  users_root_free(TAKE(w->users_root));
   free(TAKE(w->first_buckets));
   openid_free(TAKE(w->s3.openid));
   tokens_free(TAKE(w->s3.tokens));

@@ -12,7 +12,6 @@
 #include "storage/net/peer_local.h"
 #include "storage/net/peer_tcp.h"
 
-struct users_root;
 struct host; /* host.h */
 
 struct worker {
@@ -26,7 +25,6 @@ struct worker {
   struct s3 s3;
   struct s3_report report;
   struct users *users;
-  struct users_root *users_root; /* worker 0 of a cluster without users */
   struct http_server *s3_server, *admin_server, *console_server;
   struct chunk_server *chunk_server;
   struct object_sweep *sweep;

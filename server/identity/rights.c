@@ -1,14 +1,9 @@
-/* rights.c: see rights.h. A load works through a queue of wants, to which each group adds its
- * policies. The principal gets them in the queue's order, so every host names the same
- * statement. */
+/* rights.c: see rights.h. The principal gets its policies in the order of the links, whichever read
+ * ends first, so every host names the same statement as the reason for a verdict. */
 #include "server/identity/rights.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "config/base/cache.h"
-#include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "server/identity/builtin.h"
 #include "storage/object/doc/doc.h"
 
@@ -31,31 +26,24 @@ struct rights {
   struct policy *builtin[BUILTIN_POLICIES], *builtin_minio[BUILTIN_POLICIES];
 };
 
-struct want {
-  struct list link;
-  struct load *load;
+/* The look-up of one link. */
+struct lookup {
+  struct rights *rights;
+  const struct users_link *link;
   bool is_group;
-  struct users_link to;
   const char *group; /* through which a policy comes */
   char key[USERS_KEY_BYTES_MAX];
   uint64_t began_ms;
-  struct known *known; /* NULL unless it has been read */
-  bool answered;
+  struct fiber_wait wait;
+  struct known *known; /* stays NULL if no stored document can apply */
 };
 
-struct load {
-  struct rights *rights;
-  struct principal *principal;
-  struct list unasked, asked, applied;
-  unsigned reading;
-  int err;
-  void (*cb)(void *arg, int err);
-  void *arg;
+struct lookups {
+  struct lookup *items;
+  unsigned count;
 };
 
-static void load_advance(struct load *l);
-
-/* ---- what is known ---- */
+/* ---- the cache ---- */
 
 static void known_unref(struct known *k) {
   if (!k || --k->refs > 0) return;
@@ -76,167 +64,139 @@ static struct known *known_find(struct rights *r, const char *key, uint64_t age_
 
 static int known_parse(struct known *k, bool is_group, struct slice text) {
   if (is_group) {
-    k->group = malloc(sizeof *k->group);
-    int err = k->group ? group_record_parse(text, k->group) : -ENOMEM;
+    k->group = xcalloc(1, sizeof *k->group);
+    const int err = group_record_parse(text, k->group);
     if (err == 0) k->id = k->group->id;
     return err;
   }
   const char *why;
-  struct policy_record *record = malloc(sizeof *record);
-  int err = record ? policy_record_parse(text, record) : -ENOMEM;
-  if (err == 0) k->id = record->id;
-  if (err == 0)
-    err = policy_parse_identity(slice_str(record->document), record->dialect, &k->policy, &why);
-  free(record);
-  return err;
+  _cleanup_free_ struct policy_record *record = xcalloc(1, sizeof *record);
+  const int err = policy_record_parse(text, record);
+  if (err < 0) return err;
+  k->id = record->id;
+  return policy_parse_identity(slice_str(record->document), record->dialect, &k->policy, &why);
 }
 
 /* Returns a reference to what the read has found, or NULL without memory. */
-static struct known *known_of(const struct want *w, bool absent, struct slice text,
+static struct known *known_of(const struct lookup *l, bool absent, struct slice text,
                               const char *etag) {
-  struct known *k = known_find(w->load->rights, w->key, UINT64_MAX);
+  struct known *k = known_find(l->rights, l->key, UINT64_MAX);
   if (k && !absent && !k->absent && !k->unreadable && strcmp(k->etag, etag) == 0) return k;
   known_unref(k);
-  k = calloc(1, sizeof *k);
-  if (!k) return NULL;
+  k = xcalloc(1, sizeof *k);
   *k = (struct known){.refs = 1, .absent = absent, .id = RIGHTS_ANY_ID};
   if (absent) return k;
   snprintf(k->etag, sizeof k->etag, "%s", etag);
-  int err = known_parse(k, w->is_group, text);
+  const int err = known_parse(k, l->is_group, text);
   k->unreadable = err < 0;
   if (err == -ENOMEM) known_unref(TAKE(k));
   return k;
 }
 
-/* ---- one load ---- */
+/* ---- one link ---- */
 
-static void load_want(struct load *l, const struct users_links *links, bool is_group,
-                      const char *group) {
-  for (unsigned i = 0; i < links->count; i++) {
-    struct want *w = calloc(1, sizeof *w);
-    if (!w) {
-      l->err = ERR_SLOW_DOWN;
-      return;
-    }
-    *w = (struct want){.load = l, .is_group = is_group, .to = links->items[i], .group = group};
-    users_key(is_group ? GROUP_KEY_PREFIX : POLICY_KEY_PREFIX, w->to.name, w->key);
-    list_push_back(&l->unasked, &w->link);
-  }
+static int builtin_of(const struct lookup *l) {
+  return l->is_group ? -1 : builtin_policy_find(l->link->name);
 }
 
-static void want_read(void *arg, int err, struct slice text, const char *etag) {
-  struct want *w = arg;
-  struct load *l = w->load;
-  l->reading--;
-  w->answered = true;
-  if (err == 0 || err == ERR_NO_SUCH_KEY) {
-    w->known = known_of(w, err < 0, text, etag);
-    err = w->known ? 0 : ERR_SLOW_DOWN;
-  }
-  if (err < 0) {
-    l->err = err == ERR_SLOW_DOWN ? err : ERR_UNAVAILABLE;
-  } else {
-    struct known **at = cache_store(l->rights->cache, slice_str(w->key), w->began_ms);
-    w->known->read_ms = MAX(w->known->read_ms, w->began_ms);
-    if (at) *at = w->known;
-    if (at) w->known->refs++;
-  }
-  load_advance(l);
+/* Only the dialect minio lets a stored policy override a built-in one. */
+static bool needs_document(const struct lookup *l, const struct principal *p) {
+  return l->rights->o && (builtin_of(l) < 0 || p->dialect == DIALECT_MINIO);
 }
 
-static void want_ask(struct want *w) {
-  struct load *l = w->load;
+static void lookup_done(void *arg, int err, struct slice text, const char *etag) {
+  struct lookup *l = arg;
+  if (err < 0 && err != ERR_NO_SUCH_KEY) {
+    fiber_done(&l->wait, err == ERR_SLOW_DOWN ? err : ERR_UNAVAILABLE);
+    return;
+  }
+  l->known = known_of(l, err < 0, text, etag);
+  if (l->known) {
+    struct known **cached = cache_store(l->rights->cache, slice_str(l->key), l->began_ms);
+    l->known->read_ms = MAX(l->known->read_ms, l->began_ms);
+    if (cached) *cached = l->known;
+    if (cached) l->known->refs++;
+  }
+  fiber_done(&l->wait, l->known ? 0 : ERR_SLOW_DOWN);
+}
+
+static void lookup_start(struct lookup *l, const struct principal *p) {
   struct rights *r = l->rights;
-  const bool builtin = !w->is_group && builtin_policy_find(w->to.name) >= 0;
-  w->answered = !r->o || (builtin && l->principal->dialect != DIALECT_MINIO);
-  if (w->answered) return;
-  w->known = known_find(r, w->key, RIGHTS_REUSE_MS);
-  w->answered = w->known != NULL;
-  if (w->answered) return;
-  w->began_ms = env_now_ms(r->o->env);
-  if (doc_read_start(r->o, &users_set, slice_str(w->key), want_read, w) < 0)
-    l->err = ERR_SLOW_DOWN;
-  else
-    l->reading++;
+  l->wait = FIBER_WAIT(NULL);
+  users_key(l->is_group ? GROUP_KEY_PREFIX : POLICY_KEY_PREFIX, l->link->name, l->key);
+  if (!needs_document(l, p) || (l->known = known_find(r, l->key, RIGHTS_REUSE_MS))) {
+    fiber_done(&l->wait, 0);
+    return;
+  }
+  l->began_ms = env_now_ms(r->o->env);
+  if (doc_read_start(r->o, &users_set, slice_str(l->key), lookup_done, l) < 0)
+    fiber_done(&l->wait, ERR_SLOW_DOWN);
 }
 
-/* Gives the principal what the want has found. */
-static int want_apply(struct want *w) {
-  struct principal *p = w->load->principal;
-  const struct known *k = w->known;
-  const int builtin = w->is_group ? -1 : builtin_policy_find(w->to.name);
-  const struct rights *r = w->load->rights;
+/* ---- one principal ---- */
+
+static void lookups_add(struct lookups *list, struct rights *r, const struct users_links *links,
+                        bool is_group, const char *group) {
+  if (links->count == 0) return;
+  list->items =
+      alloc_checked(reallocarray(list->items, list->count + links->count, sizeof *list->items));
+  for (unsigned i = 0; i < links->count; i++)
+    list->items[list->count++] = (struct lookup){r, &links->items[i], is_group, group};
+}
+
+static void lookups_free(struct lookups *list) {
+  for (unsigned i = 0; i < list->count; i++) known_unref(list->items[i].known);
+  free(list->items);
+}
+
+/* Gives the principal a policy or a group. A group adds its policies to `inherited`. */
+static int lookup_apply(const struct lookup *l, struct principal *p, struct lookups *inherited) {
+  const struct known *k = l->known;
+  const struct users_link *link = l->link;
   const bool minio = p->dialect == DIALECT_MINIO;
+  const int builtin = builtin_of(l);
+  INVARIANT(k || !needs_document(l, p)); /* An unread document may hold a Deny. */
   if (k) p->read_ms = MIN(p->read_ms, k->read_ms);
   if (builtin >= 0) {
-    struct policy *standard = (minio ? r->builtin_minio : r->builtin)[builtin];
-    return principal_add_grant(p, k && !k->absent ? k->policy : standard, w->to.name, w->group);
+    struct policy *standard = (minio ? l->rights->builtin_minio : l->rights->builtin)[builtin];
+    return principal_add_grant(p, k && !k->absent ? k->policy : standard, link->name, l->group);
   }
-  if (!k) return 0;
-  bool another = w->to.id != RIGHTS_ANY_ID && k->id != RIGHTS_ANY_ID && k->id != w->to.id;
-  if (k->absent || another) return 0;
-  if (!w->is_group) return principal_add_grant(p, k->policy, w->to.name, w->group);
+  if (!k || k->absent) return 0;
+  if (link->id != RIGHTS_ANY_ID && k->id != RIGHTS_ANY_ID && k->id != link->id) return 0;
+  if (!l->is_group) return principal_add_grant(p, k->policy, link->name, l->group);
   if (!k->unreadable && !k->group->enabled) {
     p->in_disabled_group = minio && p->is_stored;
     return 0;
   }
-  const char *group = principal_add_group(p, w->to.name);
+  const char *group = principal_add_group(p, link->name);
   if (!group) return -ENOMEM;
   if (k->unreadable) return principal_add_grant(p, NULL, NULL, group);
-  load_want(w->load, &k->group->policies, false, group);
+  lookups_add(inherited, l->rights, &k->group->policies, false, group);
   return 0;
 }
 
-static struct want *want_first(struct list *queue) {
-  return list_empty(queue) ? NULL : container_of(queue->next, struct want, link);
-}
-
-static void wants_free(struct list *queue) {
-  for (struct list *at = queue->next, *next; at != queue; at = next) {
-    struct want *w = container_of(at, struct want, link);
-    next = at->next;
-    known_unref(w->known);
-    free(w);
+/* The reads overlap within this one fiber. After an error it waits for those that have started. */
+static _waits_ int lookups_run(const struct lookups *list, struct principal *p,
+                               struct lookups *inherited) {
+  int err = 0;
+  for (unsigned i = 0, started = 0;; i++) {
+    while (err == 0 && started < MIN(list->count, i + LOAD_READS_MAX))
+      lookup_start(&list->items[started++], p);
+    if (i == started) return err;
+    const int read_err = fiber_await(&list->items[i].wait, 0);
+    if (err == 0) err = read_err;
+    if (err == 0 && lookup_apply(&list->items[i], p, inherited) < 0) err = ERR_SLOW_DOWN;
   }
 }
 
-static void load_advance(struct load *l) {
-  while (l->err == 0) {
-    struct want *oldest = want_first(&l->asked), *next = want_first(&l->unasked);
-    if (oldest && oldest->answered) {
-      if (want_apply(oldest) < 0) l->err = ERR_SLOW_DOWN;
-      list_remove(&oldest->link);
-      list_push_back(&l->applied, &oldest->link);
-    } else if (next && l->reading < LOAD_READS_MAX) {
-      list_remove(&next->link);
-      list_push_back(&l->asked, &next->link);
-      want_ask(next);
-    } else {
-      break;
-    }
-  }
-  if (l->reading > 0) return;
-  wants_free(&l->applied);
-  wants_free(&l->asked);
-  wants_free(&l->unasked);
-  l->cb(l->arg, l->err);
-  free(l);
-}
-
-void rights_load(struct rights *r, struct principal *p, const struct users_links *policies,
-                 const struct users_links *groups, void (*cb)(void *arg, int err), void *arg) {
-  struct load *l = calloc(1, sizeof *l);
-  if (!l) {
-    cb(arg, ERR_SLOW_DOWN);
-    return;
-  }
-  *l = (struct load){.rights = r, .principal = p, .cb = cb, .arg = arg};
-  list_init(&l->applied);
-  list_init(&l->asked);
-  list_init(&l->unasked);
-  load_want(l, policies, false, NULL);
-  load_want(l, groups, true, NULL);
-  load_advance(l);
+_waits_ int rights_load(struct rights *r, struct principal *p, const struct users_links *policies,
+                        const struct users_links *groups) {
+  _cleanup_(lookups_free) struct lookups own = {0}, inherited = {0};
+  INVARIANT(p->refs == 1); /* No request may be judged by a part of the policies. */
+  lookups_add(&own, r, policies, false, NULL);
+  lookups_add(&own, r, groups, true, NULL);
+  const int err = lookups_run(&own, p, &inherited);
+  return err < 0 ? err : lookups_run(&inherited, p, NULL);
 }
 
 int rights_new(struct object_layer *o, struct rights **ret_rights) {

@@ -12,7 +12,7 @@
 #define KOFN_SERVER_IDENTITY_RIGHTS_H
 
 #include "server/identity/principal.h"
-#include "storage/object/object.h"
+#include "storage/await/await.h"
 
 /* A load takes documents of at most this age from the cache. The principal is as old as the oldest
  * of them (read_ms), so the ages of two caches never add up. */
@@ -26,9 +26,9 @@ _must_check_ int rights_new(struct object_layer *o, struct rights **ret_rights);
 /* No load may be running. NULL is allowed. */
 void rights_free(struct rights *r);
 
-/* Fills `p`, which must live until `cb` has run once, now or later. It lowers p->read_ms, which the
- * caller has set. The links are copied. After an error `p` must not be used. */
-void rights_load(struct rights *r, struct principal *p, const struct users_links *policies,
-                 const struct users_links *groups, void (*cb)(void *arg, int err), void *arg);
+/* Fills `p`, and lowers p->read_ms, which the caller has set. After an error `p` must not be used.
+ * It starts no further fiber. */
+_waits_ int rights_load(struct rights *r, struct principal *p, const struct users_links *policies,
+                        const struct users_links *groups);
 
 #endif

@@ -1,19 +1,14 @@
 /* users.c: see users.h. */
 #include "server/identity/users.h"
 
-#include <errno.h>
 #include <jansson.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/log.h"
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/rights.h"
 #include "server/identity/users_cache.h"
-#include "server/identity/users_record.h"
-#include "storage/object/doc/doc.h"
 
 struct users {
   struct object_layer *o;
@@ -24,15 +19,20 @@ struct users {
   unsigned configured_count;
   struct list reads, scans;
   unsigned reading;
+  struct list queue; /* the reads that have found an access key, and wait for a loader */
+  struct fiber_group loaders;
 };
 
 /* One key that is being read. */
 struct users_read {
   struct users *u;
-  struct list link, waiting;
+  struct list link, queue_link, waiting;
   uint64_t began_ms;
   struct key_record key;
   bool unseen; /* It counts against the limit of users_cache_may_read. */
+  int err;
+  struct s3_identity *identity;
+  struct env_timer report; /* The requests continue on the loop's stack, and not on a loader's. */
 };
 
 /* ---- the users of the configuration ---- */
@@ -143,6 +143,7 @@ int users_new(struct object_layer *o, const struct config *s, struct users **ret
   u->config = s;
   list_init(&u->reads);
   list_init(&u->scans);
+  list_init(&u->queue);
   int err = users_cache_new(&u->cache);
   if (err == 0) err = rights_new(o, &u->rights);
   if (err == 0) err = configured_fill(u, s);
@@ -177,33 +178,28 @@ struct list *users_scans(struct users *u) {
 
 /* ---- principals ---- */
 
-struct principal_read {
-  struct users *u;
-  struct principal *principal;
-  uint64_t began_ms;
-  users_principal_cb cb;
-  void *arg;
-};
-
-static void principal_loaded(void *arg, int err) {
-  struct principal_read *r = arg;
-  if (err < 0) principal_unref(TAKE(r->principal));
-  r->cb(r->arg, err, r->principal);
-  free(r);
+/* Takes over `p`, and returns it only if all its policies could be read. */
+static _waits_ int principal_complete(struct users *u, struct principal *p,
+                                      const struct users_links *policies,
+                                      const struct users_links *groups, struct principal **ret) {
+  const int err = rights_load(u->rights, p, policies, groups);
+  if (err == 0) *ret = TAKE(p);
+  principal_unref(p);
+  return err;
 }
 
-static void principal_record_read(void *arg, int err, struct slice text, const char *etag) {
-  struct principal_read *r = arg;
+static _waits_ int principal_read(struct users *u, const char *name, struct principal **ret) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const uint64_t began_ms = env_now_ms(u->o->env);
+  char key[USERS_KEY_BYTES_MAX];
   struct user_record user;
-  (void)etag;
-  if (err == 0) err = user_record_parse(text, &user);
-  if (err == ERR_NO_SUCH_KEY || (err == 0 && !user.enabled)) err = ERR_NOT_FOUND;
-  struct principal *p = r->principal =
-      err == 0 ? principal_new(user.name, user.canonical_id) : NULL;
-  if (!p) {
-    principal_loaded(r, err < 0 ? err : ERR_SLOW_DOWN);
-    return;
-  }
+  users_key(USER_KEY_PREFIX, name, key);
+  int err = await_doc_read(u->o, &users_set, slice_str(key), &doc);
+  if (err == 0) err = user_record_parse(doc.text, &user);
+  if (err < 0) return err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
+  if (!user.enabled) return ERR_NOT_FOUND;
+  struct principal *p = principal_new(user.name, user.canonical_id);
+  if (!p) return ERR_SLOW_DOWN;
   memcpy(p->display_name, user.display_name, sizeof p->display_name);
   memcpy(p->email, user.email, sizeof p->email);
   p->is_root = strcmp(p->name, S3_ROOT_NAME) == 0;
@@ -212,37 +208,16 @@ static void principal_record_read(void *arg, int err, struct slice text, const c
   p->needs_policy = user.needs_policy || user.dialect == DIALECT_MINIO;
   p->created_ms = user.created_ms;
   p->times_disabled = user.times_disabled;
-  p->read_ms = r->began_ms;
-  rights_load(r->u->rights, p, &user.policies, &user.groups, principal_loaded, r);
+  p->read_ms = began_ms;
+  return principal_complete(u, p, &user.policies, &user.groups, ret);
 }
 
-static struct principal_read *principal_read_new(struct users *u, users_principal_cb cb,
-                                                 void *arg) {
-  struct principal_read *r = calloc(1, sizeof *r);
-  if (r)
-    *r = (struct principal_read){u, NULL, u->o ? env_now_ms(u->o->env) : 0, cb, arg};
-  else
-    cb(arg, ERR_SLOW_DOWN, NULL);
-  return r;
-}
-
-static void principal_read_stored(struct users *u, const char *name, users_principal_cb cb,
-                                  void *arg) {
-  char key[USERS_KEY_BYTES_MAX];
-  struct principal_read *r = principal_read_new(u, cb, arg);
-  users_key(USER_KEY_PREFIX, name, key);
-  if (r && doc_read_start(u->o, &users_set, slice_str(key), principal_record_read, r) < 0)
-    principal_loaded(r, ERR_SLOW_DOWN);
-}
-
-void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg) {
-  struct principal *configured = user_name_valid(name) ? configured_find(u, name) : NULL;
-  if (configured)
-    cb(arg, 0, principal_ref(configured));
-  else if (!u->o || !user_name_valid(name))
-    cb(arg, ERR_NOT_FOUND, NULL);
-  else
-    principal_read_stored(u, name, cb, arg);
+_waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret) {
+  if (!user_name_valid(name)) return ERR_NOT_FOUND;
+  struct principal *configured = configured_find(u, name);
+  if (!configured) return u->o ? principal_read(u, name, ret) : ERR_NOT_FOUND;
+  *ret = principal_ref(configured);
+  return 0;
 }
 
 static bool links_of(const char *const *names, unsigned count, struct users_links *out) {
@@ -257,23 +232,48 @@ static bool links_of(const char *const *names, unsigned count, struct users_link
   return true;
 }
 
-void users_principal_external(struct users *u, const struct users_external *who,
-                              users_principal_cb cb, void *arg) {
+_waits_ int await_users_external(struct users *u, const struct users_external *who,
+                                 struct principal **ret) {
   struct users_links policies, groups;
-  struct principal_read *r = principal_read_new(u, cb, arg);
-  if (!r) return;
-  bool fits = links_of(who->policies, who->policy_count, &policies) &&
-              links_of(who->groups, who->group_count, &groups);
-  struct principal *p = r->principal = fits ? principal_new(who->name, who->canonical_id) : NULL;
-  if (!p) {
-    principal_loaded(r, fits ? ERR_SLOW_DOWN : ERR_TOO_LARGE);
-    return;
-  }
+  if (!links_of(who->policies, who->policy_count, &policies) ||
+      !links_of(who->groups, who->group_count, &groups))
+    return ERR_TOO_LARGE;
+  struct principal *p = principal_new(who->name, who->canonical_id);
+  if (!p) return ERR_SLOW_DOWN;
   p->is_external = p->needs_policy = true;
   p->dialect = u->config->server.dialect;
   p->claims = json_incref(who->claims);
-  p->read_ms = r->began_ms;
-  rights_load(u->rights, p, &policies, &groups, principal_loaded, r);
+  p->read_ms = env_now_ms(fiber_env());
+  return principal_complete(u, p, &policies, &groups, ret);
+}
+
+struct principal_call {
+  struct users *u;
+  const char *name;
+  const struct users_external *who;
+  users_principal_cb cb;
+  void *arg;
+};
+
+static _waits_ void principal_call_run(void *arg) {
+  const struct principal_call c = *(struct principal_call *)arg;
+  struct principal *p = NULL;
+  const int err =
+      c.who ? await_users_external(c.u, c.who, &p) : await_users_principal(c.u, c.name, &p);
+  c.cb(c.arg, err, p);
+}
+
+void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg) {
+  struct principal_call c = {u, name, NULL, cb, arg};
+  if (fiber_start(u->o->env, NULL, "user", principal_call_run, &c) < 0)
+    cb(arg, ERR_SLOW_DOWN, NULL);
+}
+
+void users_principal_external(struct users *u, const struct users_external *who,
+                              users_principal_cb cb, void *arg) {
+  struct principal_call c = {u, NULL, who, cb, arg};
+  if (fiber_start(u->o->env, NULL, "user", principal_call_run, &c) < 0)
+    cb(arg, ERR_SLOW_DOWN, NULL);
 }
 
 /* ---- stored keys ---- */
@@ -285,10 +285,14 @@ static void wait_answer(struct users *u, struct users_wait *w, int err,
   w->found(w, err, err == 0 ? s3_identity_ref(identity) : NULL);
 }
 
-/* Reports to all waiting requests, and takes over the reference to `identity`. */
-static void read_report(struct users_read *r, int err, struct s3_identity *identity) {
+/* Caches the result, and reports it to all waiting requests. */
+static void read_report(struct env_timer *timer) {
+  struct users_read *r = container_of(timer, struct users_read, report);
   struct users *u = r->u;
-  struct slice key = slice_str(r->key.access_key);
+  struct s3_identity *identity = r->identity;
+  const struct slice key = slice_str(r->key.access_key);
+  const int err = r->err;
+  INVARIANT(err < 0 || (r->key.enabled && slice_eq(key, slice_str(identity->access_key))));
   if (err == 0 && r->unseen) users_cache_read_found(u->cache);
   if (err == 0)
     users_cache_store(u->cache, identity, r->began_ms);
@@ -296,6 +300,7 @@ static void read_report(struct users_read *r, int err, struct s3_identity *ident
     users_cache_store_absent(u->cache, key, r->began_ms);
   list_remove(&r->link);
   u->reading--;
+  u->o->running--;
   struct s3_identity *stale = NULL;
   if (err < 0 && err != ERR_NOT_FOUND) {
     stale = users_cache_find(u->cache, key, env_now_ms(u->o->env), USERS_CACHE_STALE_MS);
@@ -312,46 +317,64 @@ static void read_report(struct users_read *r, int err, struct s3_identity *ident
   free(r);
 }
 
-static void read_principal(void *arg, int err, struct principal *p) {
-  struct users_read *r = arg;
+/* Reads the user of r->key, and makes r->identity. */
+static _waits_ int identity_load(struct users_read *r) {
   const struct key_record *k = &r->key;
-  if (err == 0 && strcmp(p->canonical_id, k->canonical_id) != 0) err = ERR_NOT_FOUND;
-  struct s3_identity *i = err == 0 ? s3_identity_new(p) : NULL;
-  if (err == 0 && !i) err = -ENOMEM;
-  if (i) {
-    const char *why;
-    memcpy(i->access_key, k->access_key, sizeof i->access_key);
-    memcpy(i->secret_key, k->secret_key, sizeof i->secret_key);
-    i->life =
-        (struct s3_key_life){k->created_ms, p->created_ms, k->times_disabled, p->times_disabled};
-    i->key_dialect = k->dialect;
-    i->expires_ms = k->expires_ms;
-    if (p->is_stored) r->began_ms = MIN(r->began_ms, p->read_ms);
-    err = s3_key_policy_parse(k->policy, k->dialect, &i->policy, &i->json, &why);
-    policy_flaw_warn(i->json, "key", i->access_key);
+  struct principal *p = configured_find(r->u, k->canonical_id);
+  if (p && strcmp(p->name, k->user) == 0) {
+    principal_ref(p);
+  } else {
+    const int err = principal_read(r->u, k->user, &p);
+    if (err < 0) return err;
+    r->began_ms = MIN(r->began_ms, p->read_ms);
   }
+  struct s3_identity *i = r->identity = s3_identity_new(p);
   principal_unref(p);
-  if (err < 0) s3_identity_unref(TAKE(i));
-  read_report(r, err, i);
+  if (!i) return -ENOMEM;
+  if (strcmp(p->canonical_id, k->canonical_id) != 0) return ERR_NOT_FOUND;
+  memcpy(i->access_key, k->access_key, sizeof i->access_key);
+  memcpy(i->secret_key, k->secret_key, sizeof i->secret_key);
+  i->life =
+      (struct s3_key_life){k->created_ms, p->created_ms, k->times_disabled, p->times_disabled};
+  i->key_dialect = k->dialect;
+  i->expires_ms = k->expires_ms;
+  const char *why;
+  const int err = s3_key_policy_parse(k->policy, k->dialect, &i->policy, &i->json, &why);
+  policy_flaw_warn(i->json, "key", i->access_key);
+  return err;
+}
+
+static _waits_ void loader_main(void *arg) {
+  struct users *u = arg;
+  for (struct list *link; (link = list_pop_front(&u->queue));) {
+    struct users_read *r = container_of(link, struct users_read, queue_link);
+    r->err = identity_load(r);
+    env_timer_start(u->o->env, &r->report, 0);
+  }
+}
+
+static int read_enqueue(struct users_read *r) {
+  struct users *u = r->u;
+  const unsigned share = FIBERS_MAX / 4 / MAX(u->config->server.workers, 1u);
+  list_push_back(&u->queue, &r->queue_link);
+  if (u->loaders.count >= MIN((unsigned)USERS_LOADERS_MAX, share)) return 0;
+  const int err = fiber_start(u->o->env, &u->loaders, "identity", loader_main, u);
+  if (err == 0 || u->loaders.count > 0) return 0;
+  list_remove(&r->queue_link);
+  return err;
 }
 
 static void read_key(void *arg, int err, struct slice text, const char *etag) {
   struct users_read *r = arg;
-  struct key_record key;
-  (void)etag;
+  _cleanup_(key_record_wipe) struct key_record key;
   if (err == 0) err = key_record_parse(text, &key);
-  bool same = err == 0 && strcmp(key.access_key, r->key.access_key) == 0;
-  if (err < 0 || !same || !key.enabled) {
-    read_report(r, err == 0 || err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err, NULL);
-    return;
+  if (err == 0 && key.enabled && strcmp(key.access_key, r->key.access_key) == 0) {
+    r->key = key;
+    err = read_enqueue(r);
+    if (err == 0) return;
   }
-  r->key = key;
-  explicit_bzero(&key, sizeof key);
-  struct principal *configured = configured_find(r->u, r->key.canonical_id);
-  if (configured && strcmp(configured->name, r->key.user) == 0)
-    read_principal(r, 0, principal_ref(configured));
-  else
-    principal_read_stored(r->u, r->key.user, read_principal, r);
+  r->err = err == 0 || err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
+  read_report(&r->report);
 }
 
 static int read_start(struct users *u, struct slice access_key, bool unseen, struct users_wait *w) {
@@ -362,6 +385,7 @@ static int read_start(struct users *u, struct slice access_key, bool unseen, str
   users_key(ACCESS_KEY_PREFIX, r->key.access_key, name);
   r->u = u;
   r->unseen = unseen;
+  r->report.fire = read_report;
   r->began_ms = env_now_ms(u->o->env);
   list_init(&r->waiting);
   int err = doc_read_start(u->o, &users_set, slice_str(name), read_key, r);
@@ -371,6 +395,7 @@ static int read_start(struct users *u, struct slice access_key, bool unseen, str
   }
   list_push_back(&u->reads, &r->link);
   u->reading++;
+  u->o->running++;
   list_push_back(&r->waiting, &w->link);
   return 0;
 }
@@ -405,6 +430,24 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
   bool room = seen || (u->reading < USERS_READS_MAX && users_cache_may_read(u->cache, now_ms));
   int err = room ? read_start(u, access_key, !seen, w) : ERR_SLOW_DOWN;
   if (err < 0) wait_answer(u, w, err, NULL);
+}
+
+struct find_wait {
+  struct users_wait users;
+  struct fiber_wait fiber;
+};
+
+static void find_done(struct users_wait *w, int err, struct s3_identity *identity) {
+  struct fiber_wait *wait = &container_of(w, struct find_wait, users)->fiber;
+  *(struct s3_identity **)wait->result = identity;
+  fiber_done(wait, err);
+}
+
+_waits_ int await_users_find(struct users *u, struct slice access_key, bool stale_ok,
+                             struct s3_identity **ret) {
+  struct find_wait wait = {{find_done, stale_ok}, FIBER_WAIT(ret)};
+  users_find(u, access_key, &wait.users);
+  return fiber_await(&wait.fiber, 0);
 }
 
 int users_exists(struct users *u, struct slice name_or_id, doc_read_cb cb, void *arg) {

@@ -3,15 +3,20 @@
  *
  *   users_find ─ configuration ─ cache (1 s) ─ key/ACCESS_KEY ─ user/NAME ─ rights.h ─ identity
  *
- * Each loop has its own. Requests for the same key share one read. */
+ * Each loop has its own. Requests for the same key share one read.
+ *
+ * The look-up comes before the signature is checked, so anybody can cause one. A cached access key
+ * and an unknown one take no fiber. The others queue for USERS_LOADERS_MAX fibers. */
 #ifndef KOFN_SERVER_IDENTITY_USERS_H
 #define KOFN_SERVER_IDENTITY_USERS_H
 
 #include "server/identity/identity.h"
+#include "storage/fiber/fiber.h"
 #include "storage/object/doc/doc.h"
 
 /* At most this many keys that are in no cache are read at once. */
 #define USERS_READS_MAX 64
+#define USERS_LOADERS_MAX 64 /* in one loop; fewer if there are very many loops */
 
 struct users;
 
@@ -40,12 +45,12 @@ const struct config *users_config(const struct users *u);
 struct list *users_scans(struct users *u);
 
 void users_find(struct users *u, struct slice access_key, struct users_wait *w);
+_waits_ int await_users_find(struct users *u, struct slice access_key, bool stale_ok,
+                             struct s3_identity **ret);
 
-/* Runs once, inside the call or later. On success the receiver owns a reference to the principal.
- * Nothing caches it: a caller that keeps it drops it USERS_CACHE_FRESH_MS after its `read_ms`. */
-typedef void (*users_principal_cb)(void *arg, int err, struct principal *principal);
-/* Finds a user by name. The errors are those of users_wait. */
-void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg);
+/* Finds a user by name, with the errors of users_wait. The caller owns a reference. Nothing caches
+ * the principal: a caller that keeps it drops it USERS_CACHE_FRESH_MS after its `read_ms`. */
+_waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret);
 
 /* A person or workload for which an identity provider vouches. */
 struct users_external {
@@ -55,8 +60,12 @@ struct users_external {
   unsigned policy_count, group_count;
   struct json_t *claims; /* see principal.h; gets a reference; may be NULL */
 };
-/* Makes its principal, and copies `who`. More than USERS_LINKS_MAX policies or groups are
- * ERR_TOO_LARGE. */
+/* Makes its principal. More than USERS_LINKS_MAX policies or groups are ERR_TOO_LARGE. */
+_waits_ int await_users_external(struct users *u, const struct users_external *who,
+                                 struct principal **ret);
+
+typedef void (*users_principal_cb)(void *arg, int err, struct principal *principal);
+void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg);
 void users_principal_external(struct users *u, const struct users_external *who,
                               users_principal_cb cb, void *arg);
 

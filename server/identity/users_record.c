@@ -238,3 +238,12 @@ void policy_record_write(const struct policy_record *r, struct byte_writer *w) {
                       (json_int_t)r->created_ms, "document", r->document),
             0, r->dialect, w);
 }
+
+void key_record_wipe(struct key_record *r) {
+  explicit_bzero(r->secret_key, sizeof r->secret_key);
+}
+
+void record_text_free(struct byte_writer *w) {
+  if (w->data) explicit_bzero(w->data, w->len);
+  byte_writer_free(w);
+}

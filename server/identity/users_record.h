@@ -96,6 +96,9 @@ void user_record_write(const struct user_record *r, struct byte_writer *w);
 void key_record_write(const struct key_record *r, struct byte_writer *w);
 void group_record_write(const struct group_record *r, struct byte_writer *w);
 void policy_record_write(const struct policy_record *r, struct byte_writer *w);
+/* These erase a secret key from memory. */
+void key_record_wipe(struct key_record *r);
+void record_text_free(struct byte_writer *w);
 
 bool user_name_valid(const char *name);
 bool user_name_suits_old_hosts(const char *name);

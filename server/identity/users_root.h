@@ -12,14 +12,8 @@
 #include "server/identity/users_record.h"
 #include "storage/object/object.h"
 
-struct users_root;
-
-/* Goes on until it is decided; tries again while no quorum answers. */
-_must_check_ int users_root_start(struct object_layer *o, struct users_root **ret_root);
-/* Begins no further step. Running steps end before objects.running is 0. NULL is allowed. */
-void users_root_stop(struct users_root *root);
-/* Frees the task after it has stopped and its steps have ended. */
-void users_root_free(struct users_root *root);
+/* Starts a fiber that retries until the cluster has a user, or the loop stops. */
+_must_check_ int users_root_start(struct object_layer *o);
 
 /* A new random pair. */
 void key_record_random(struct env *env, struct key_record *r);
