@@ -116,7 +116,7 @@ static void copy_give_up(struct env_timer *t) {
 int copy_open(struct copy *copy) {
   struct copy_state *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
-  s->env = env_uv_env(copy->source->env);
+  s->env = copy->source->env;
   s->give_up.fire = copy_give_up;
   list_init(&s->survey_waiters);
   list_init(&s->jobs);
