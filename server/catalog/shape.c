@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "config/schema.h"
+#include "config/util/format.h"
 #include "server/identity/users_record.h"
 #include "server/s3/replication/rules.h"
 #include "server/s3/request/params.h"
@@ -257,12 +258,7 @@ static json_t *number_of(const struct catalog_shape *shape, const char *text, ch
 }
 
 json_t *catalog_time_of(uint64_t wall_ms) {
-  const time_t seconds = (time_t)(wall_ms / 1000);
-  struct tm tm;
-  char text[40];
-  if (!gmtime_r(&seconds, &tm)) return NULL;
-  strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &tm);
-  return json_string(text);
+  return json_string(time_iso(wall_ms).text);
 }
 
 static json_t *time_of(const char *text, char *wants) {

@@ -303,7 +303,6 @@ static void worker_advance(struct worker_run *run) {
         fibers_stop(w->objects.env);
         quota_stop(&w->objects);
         replicator_stop(TAKE(w->replicator));
-        catalog_jobs_stop(&w->catalog_jobs);
         first_buckets_stop(w->first_buckets);
         openid_stop(w->s3.openid);
         if (w->s3.report) {

@@ -10,7 +10,6 @@
 #include "server/catalog/cluster/sealed.h"
 #include "storage/object/doc/doc.h"
 
-#define EXPORT_WAIT_MS (UINT64_C(1) << 40)
 #define RETRY_MS 10000
 
 struct s3_target_key catalog_copy_key(const struct config_remote *remote) {
@@ -139,8 +138,9 @@ static void seal_done(struct env_work *w) {
     put_start(c, put_answered);
 }
 
-static void exported(void *arg, json_t *report) {
+static _waits_ void exported(void *arg) {
   struct catalog_copy *c = arg;
+  json_t *report = catalog_export(c->jobs->s3, true);
   if (strcmp(catalog_text(report, "state"), "done") != 0) {
     round_record(c, report ? catalog_text(report, "error") : err_words(-ENOMEM));
     json_decref(report);
@@ -155,16 +155,11 @@ static void exported(void *arg, json_t *report) {
 
 static void record_was_read(void *arg, int err, struct slice text, const char *etag) {
   struct catalog_copy *c = arg;
-  struct catalog_order order = {CATALOG_EXPORT, .secrets = true};
-  struct catalog_job *job = NULL;
   snprintf(c->etag, sizeof c->etag, "%s", err == 0 ? etag : "");
   if (err == 0) err = s3_progress_decode(text, &c->record);
   if (err == 0 || err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT)
-    err = catalog_job_start(c->jobs, &order, &job);
-  if (err < 0)
-    round_end(c, err);
-  else
-    catalog_job_wait(job, EXPORT_WAIT_MS, exported, c);
+    err = fiber_start(c->site->o->env, NULL, "catalog copy", exported, c);
+  if (err < 0) round_end(c, err);
 }
 
 void catalog_copy_turn(struct catalog_copy *c) {

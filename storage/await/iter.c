@@ -125,11 +125,12 @@ static void versions_cancel(void *list) {
 
 static int versions_list(struct iter *it, const void *last_item, struct fiber_wait *wait) {
   const struct object_version_item *last = last_item;
+  const struct id128 *op_id = last ? &last->op_id : it->after_op_id;
   const struct object_versions_args args = {.bucket = it->bucket,
                                             .prefix = it->prefix,
                                             .key_marker = last ? last->key : it->after,
-                                            .has_id_marker = last != NULL,
-                                            .id_marker = last ? last->op_id : (struct id128){{0}},
+                                            .has_id_marker = op_id != NULL,
+                                            .id_marker = op_id ? *op_id : (struct id128){{0}},
                                             .limit = it->page_items,
                                             .shows_undecided = it->shows_undecided};
   struct object_versions *list = NULL;

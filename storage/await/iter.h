@@ -23,6 +23,7 @@ struct iter {
   unsigned page_items;              /* up to 1000; 0 is ITER_PAGE_ITEMS */
   bool with_deleting;               /* as bucket_list_any, which takes no prefix */
   bool shows_undecided;             /* as in object_versions_args */
+  const struct id128 *after_op_id;  /* Versions begin after this one of the key `after`. */
 
   int err;                /* The caller may clear it to try the same page again. */
   struct slice undecided; /* as in object_list_result */
@@ -35,6 +36,10 @@ struct iter {
 };
 
 void iter_free(struct iter *it);
+/* Returns false if no item is left. It does not list the next page to make sure. */
+static inline bool iter_may_have_more(const struct iter *it) {
+  return it->next < it->count || !it->last_page;
+}
 
 _waits_ const struct bucket_info *iter_next_bucket(struct iter *it);
 /* Lists the documents of `set` if that is given. */

@@ -7,23 +7,21 @@
 
 #include "server/identity/identity.h"
 #include "server/s3/request/front.h"
+#include "storage/fiber/fiber.h"
 
 #define DENY_LISTING_WORDS "a policy denies this access key listing the bucket"
 
 struct deny_scope {
   struct s3 *s3;
-  struct s3_identity *caller; /* NULL: the machine's operator */
+  const struct s3_identity *caller; /* NULL: the machine's operator */
   const struct http_request *req;
   const struct bucket_info *bucket;
 };
 
-/* `err` is ERR_REFUSED if a statement denies the request. */
-typedef void (*deny_cb)(void *arg, int err);
-
-/* These call cb once, perhaps before they return. All arguments must live until then. */
-void deny_check_listing(const struct deny_scope *scope, struct slice prefix, deny_cb cb, void *arg);
+/* These return ERR_REFUSED if a statement denies the request. */
+_waits_ int deny_check_listing(const struct deny_scope *scope, struct slice prefix);
 /* Checks a copy of `version` onto its own key, or a delete marker if `version` is NULL. */
-void deny_check_restore(const struct deny_scope *scope, struct slice key,
-                        const struct object_version *version, deny_cb cb, void *arg);
+_waits_ int deny_check_restore(const struct deny_scope *scope, struct slice key,
+                               const struct object_version *version);
 
 #endif

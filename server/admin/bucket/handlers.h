@@ -4,13 +4,14 @@
 
 #include "server/admin/request/gate.h"
 
-#define DIALECT_LEVEL_WORDS                                                                       \
-  "a bucket can have a dialect once every host has been seen to run this release; `kofn status` " \
-  "shows the versions"
+admin_handler_fn admin_bucket_make, admin_bucket_set, admin_bucket_remove; /* make.c */
+admin_keyed_handler_fn admin_bucket_access;                                /* access.c */
+admin_keyed_handler_fn admin_bucket_restore;                               /* restore.c */
 
-admin_route_fn admin_bucket_make, admin_bucket_remove; /* make.c */
-admin_route_fn admin_bucket_set;                       /* dialect.c */
-admin_keyed_fn admin_bucket_access;                    /* access.c */
-admin_keyed_fn admin_bucket_restore;                   /* restore.c */
+/* Returns the reply for an error that the route has no message of its own for. */
+static inline struct admin_reply admin_bucket_failure(int err) {
+  if (err != ERR_NO_SUCH_BUCKET) return admin_error(503, err);
+  return admin_message(404, "no such bucket; `kofn bucket list` names them");
+}
 
 #endif

@@ -1,185 +1,144 @@
-/* make.c: POST and DELETE of /admin/v1/buckets.
+/* make.c: POST, PUT and DELETE of /admin/v1/buckets.
  *
- *   POST    {"name", "owner", "pool", "versioning", "lock", "dialect"} -> find the owner -> make it
- *   DELETE  ?bucket=B, which must be empty */
-#include <stdio.h>
-#include <stdlib.h>
-
+ *   POST    {"name", "owner", "pool", "versioning", "lock", "dialect"} creates a bucket
+ *   PUT     ?bucket=B&dialect=D changes its dialect
+ *   DELETE  ?bucket=B deletes it if it is empty */
 #include "config/config.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
+#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/params.h"
 
-struct make_op {
-  struct worker *worker;
-  struct http_request *req;
-  json_t *in;
-  const char *name, *owner; /* They point into `in`. */
-  struct s3_new_bucket wanted;
-  uint8_t body[ADMIN_BODY_BYTES_MAX + 1];
-};
-
-static void make_answer(struct make_op *op, int status, json_t *doc) {
-  admin_answer_json(op->req, status, doc);
-  json_decref(op->in);
-  free(op);
-}
-
-static void make_refuse(struct make_op *op, int status, json_t *words) {
-  make_answer(op, status, json_pack("{s:o}", "error", words));
-}
-
-static void make_done(void *arg, int err, const struct bucket_info *info) {
-  struct make_op *op = arg;
-  const struct admin_change change = {"CreateBucket", slice_str(op->name), op->owner};
-  if (err != ERR_BUCKET_EXISTS && err != ERR_REFUSED)
-    admin_audit(op->worker, op->req, err ? "perhaps changed" : "changed", &change);
-  if (err == ERR_BUCKET_EXISTS)
-    make_refuse(op, 409, admin_words("there is a bucket %s already", op->name));
-  else if (err == ERR_REFUSED)
-    make_refuse(op, 409, admin_text(DIALECT_LEVEL_WORDS));
-  else if (err < 0)
-    make_refuse(op, err == ERR_CONFLICT ? 409 : 503, admin_text(err_words(err)));
-  else
-    make_answer(op, 200,
-                json_pack("{s:s, s:s, s:s, s:s, s:b, s:s}", "name", info->name, "owner",
-                          info->owner, "pool", op->worker->objects.map->pools[info->pool].name,
-                          "versioning", info->versioning == VERSIONING_ENABLED ? "enabled" : "off",
-                          "lock", op->wanted.lock, "dialect", dialect_name(info->dialect)));
-}
+#define DIALECT_LEVEL_WORDS                                                                       \
+  "a bucket can have a dialect once every host has been seen to run this release; `kofn status` " \
+  "shows the versions"
 
 /* A bucket for a user is aws by default, because only that dialect gives an owner access. */
-static enum dialect make_dialect(const struct make_op *op) {
-  const bool for_user = op->owner[0] && strcmp(op->owner, S3_ROOT_NAME) != 0;
-  const enum dialect of_host = op->worker->host->config->server.dialect;
-  enum dialect dialect = op->wanted.dialect;
-  if (dialect == DIALECT_UNSET && !for_user)
-    return of_host == DIALECT_MINIO ? of_host : DIALECT_UNSET;
-  if (dialect == DIALECT_UNSET && object_layer_level(&op->worker->objects) >= LEVEL_DIALECTS)
-    dialect = DIALECT_AWS;
-  return dialect;
+static enum dialect dialect_default(const struct worker *w, const char *owner) {
+  if (owner[0] && strcmp(owner, S3_ROOT_NAME) != 0)
+    return object_layer_level(&w->objects) >= LEVEL_DIALECTS ? DIALECT_AWS : DIALECT_UNSET;
+  return w->host->config->server.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET;
 }
 
-static void make_for(struct make_op *op, const char *canonical_id) {
-  op->wanted.dialect = make_dialect(op);
-  op->wanted.name = slice_str(op->name);
-  op->wanted.owner = slice_str(canonical_id);
-  int err = s3_new_bucket_start(&op->worker->objects, &op->wanted, make_done, op);
-  if (err < 0) make_done(op, err, NULL);
-}
-
-static void make_has_user(void *arg, int err, struct slice text, const char *etag) {
-  struct make_op *op = arg;
-  struct user_record user = {0};
-  if (err == 0) err = user_record_parse(text, &user);
-  if (err == 0)
-    make_for(op, user.canonical_id);
-  else if (err == ERR_NO_SUCH_KEY)
-    make_refuse(
-        op, 404,
-        admin_words("no user `%.64s` can own the bucket; `kofn user list` names them", op->owner));
-  else
-    make_refuse(op, 503, admin_text(err_words(err)));
-}
-
-static void make_find_owner(struct make_op *op) {
-  char id[CONFIG_CANONICAL_ID_LEN + 1], key[USERS_KEY_BYTES_MAX];
-  if (!op->owner[0] && op->worker->host->config->server.anonymous) {
-    s3_canonical_id_of("anonymous", id);
-    make_for(op, id);
-    return;
+/* Fills at least the canonical id. An empty name stands for the anonymous user. */
+static _waits_ int owner_find(struct worker *w, const char *name, struct user_record *ret_user) {
+  if (!name[0]) {
+    s3_canonical_id_of("anonymous", ret_user->canonical_id);
+    return 0;
   }
-  if (!op->owner[0]) op->owner = S3_ROOT_NAME;
-  const struct principal *configured = users_configured(op->worker->users, op->owner);
+  const struct principal *configured = users_configured(w->users, name);
   if (configured) {
-    make_for(op, configured->canonical_id);
-    return;
+    snprintf(ret_user->canonical_id, sizeof ret_user->canonical_id, "%s", configured->canonical_id);
+    return 0;
   }
-  int err = user_name_valid(op->owner) ? 0 : ERR_NO_SUCH_KEY;
-  if (err == 0) {
-    users_key(USER_KEY_PREFIX, op->owner, key);
-    err = doc_read_start(&op->worker->objects, &users_set, slice_str(key), make_has_user, op);
-  }
-  if (err < 0) make_has_user(op, err, (struct slice){NULL, 0}, NULL);
+  if (!user_name_valid(name)) return ERR_NO_SUCH_KEY;
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(USER_KEY_PREFIX, name, key);
+  const int err = await_doc_read(&w->objects, &users_set, slice_str(key), &doc);
+  return err < 0 ? err : user_record_parse(doc.text, ret_user);
 }
 
-static void make_body(void *arg, int err, size_t len) {
-  struct make_op *op = arg;
-  const struct cluster_map *map = op->worker->objects.map;
-  const char *pool = "", *dialect = NULL;
+static _waits_ struct admin_reply make_for(struct worker *w, struct http_request *req,
+                                           const char *owner, struct s3_new_bucket wanted) {
+  struct user_record user = {0};
+  int err = owner_find(w, owner, &user);
+  if (err == ERR_NO_SUCH_KEY)
+    return admin_message(404, "no user `%.64s` can own the bucket; `kofn user list` names them",
+                         owner);
+  if (err < 0) return admin_error(503, err);
+  wanted.owner = slice_str(user.canonical_id);
+  if (wanted.dialect == DIALECT_UNSET) wanted.dialect = dialect_default(w, owner);
+
+  struct bucket_info b;
+  struct fiber_wait wait = FIBER_WAIT(&b);
+  err = fiber_await(&wait, s3_new_bucket_start(&w->objects, &wanted, await_bucket_done, &wait));
+  if (err == ERR_BUCKET_EXISTS)
+    return admin_message(409, "there is a bucket %s already", (const char *)wanted.name.data);
+  if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
+  admin_audit(w, req, err ? "perhaps changed" : "changed",
+              &(struct admin_change){"CreateBucket", wanted.name, owner});
+  if (err < 0) return admin_error(err == ERR_CONFLICT ? 409 : 503, err);
+  return admin_json(
+      200, json_pack("{s:s, s:s, s:s, s:s, s:b, s:s}", "name", b.name, "owner", b.owner, "pool",
+                     w->objects.map->pools[b.pool].name, "versioning",
+                     b.versioning == VERSIONING_ENABLED ? "enabled" : "off", "lock", wanted.lock,
+                     "dialect", dialect_name(b.dialect)));
+}
+
+_waits_ struct admin_reply admin_bucket_make(struct worker *w, struct http_request *req) {
+  _cleanup_(admin_body_free) struct slice body = {0};
+  json_auto_t *in = NULL;
+  if (admin_body_read(req, ADMIN_BODY_BYTES_MAX, &body) < 0)
+    http_close_after(req);
+  else
+    in = json_loadb((const char *)body.data, body.len, JSON_REJECT_DUPLICATES, NULL);
+  const char *name, *owner = "", *pool = "", *dialect = NULL;
   int versioning = false, lock = false;
-  if (err < 0 || len > ADMIN_BODY_BYTES_MAX)
-    http_close_after(op->req);
-  else
-    op->in = json_loadb((const char *)op->body, len, JSON_REJECT_DUPLICATES, NULL);
-  op->owner = "";
-  if (json_unpack(op->in, "{s:s, s?s, s?s, s?b, s?b, s?s !}", "name", &op->name, "owner",
-                  &op->owner, "pool", &pool, "versioning", &versioning, "lock", &lock, "dialect",
-                  &dialect) < 0) {
-    make_refuse(
-        op, 400,
-        admin_words("the body is a JSON object with the text `name`, and perhaps the texts "
-                    "`owner`, `pool` and `dialect` and the booleans `versioning` and `lock`"));
-    return;
-  }
+  if (json_unpack(in, "{s:s, s?s, s?s, s?b, s?b, s?s !}", "name", &name, "owner", &owner, "pool",
+                  &pool, "versioning", &versioning, "lock", &lock, "dialect", &dialect) < 0)
+    return admin_message(400,
+                         "the body is a JSON object with the text `name`, and perhaps the texts "
+                         "`owner`, `pool` and `dialect` and the booleans `versioning` and `lock`");
+  struct s3_new_bucket wanted = {slice_str(name), .versioning = versioning, .lock = lock};
+  if (!s3_bucket_name_valid(wanted.name))
+    return admin_message(400, "no bucket can be called `%.70s`: a name has " S3_BUCKET_NAME_RULE,
+                         name);
+  if (dialect && dialect_parse(slice_str(dialect), &wanted.dialect) < 0)
+    return admin_message(400, "the dialect is aws or minio, not `%.64s`", dialect);
+  const struct cluster_map *map = w->objects.map;
   const int found = pool[0] ? s3_new_bucket_pool(map, slice_str(pool)) : (int)map->pool_default;
-  op->wanted =
-      (struct s3_new_bucket){.pool = (unsigned)found, .versioning = versioning, .lock = lock};
-  if (!s3_bucket_name_valid(slice_str(op->name)))
-    make_refuse(
-        op, 400,
-        admin_words("no bucket can be called `%.70s`: a name has " S3_BUCKET_NAME_RULE, op->name));
-  else if (dialect && dialect_parse(slice_str(dialect), &op->wanted.dialect) < 0)
-    make_refuse(op, 400, admin_words("the dialect is aws or minio, not `%.64s`", dialect));
-  else if (found < 0)
-    make_refuse(op, 404,
-                admin_words("no pool `%.64s` takes buckets; `kofn status` names them", pool));
-  else
-    make_find_owner(op);
+  if (found < 0)
+    return admin_message(404, "no pool `%.64s` takes buckets; `kofn status` names them", pool);
+  wanted.pool = (unsigned)found;
+  if (!owner[0] && !w->host->config->server.anonymous) owner = S3_ROOT_NAME;
+  return make_for(w, req, owner, wanted);
 }
 
-void admin_bucket_make(struct worker *w, struct http_request *req) {
-  struct make_op *op = calloc(1, sizeof *op);
-  if (!op) {
-    admin_answer_words(req, 503, "out of memory");
-    return;
-  }
-  op->worker = w;
-  op->req = req;
-  if (req->has_body)
-    req->body.ops->read(&req->body, op->body, sizeof op->body, make_body, op);
-  else
-    make_body(op, 0, 0);
+_waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_request *req) {
+  uint8_t name[S3_BUCKET_NAME_MAX + 1], text[8];
+  size_t name_len = 0, text_len = 0;
+  enum dialect dialect;
+  if (admin_param(req, "bucket", name, sizeof name, &name_len) < 0 ||
+      admin_param(req, "dialect", text, sizeof text, &text_len) < 0 ||
+      dialect_parse(slice_of(text, text_len), &dialect) < 0)
+    return admin_message(400, "the parameters are bucket and dialect, which is aws or minio");
+  struct object_layer *o = &w->objects;
+  struct bucket_info b;
+  int err = await_bucket_lookup_anew(o, slice_of(name, name_len), &b);
+  if (err < 0) return admin_bucket_failure(err);
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  err = fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, await_bucket_done, &wait));
+  if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
+  if (err == ERR_INVALID)
+    return admin_message(409,
+                         "the bucket's policy is not valid in that dialect; replace it first, or "
+                         "change both at once with `kofn catalog apply`");
+  if (err < 0) return err == ERR_CONFLICT ? admin_error(409, err) : admin_bucket_failure(err);
+  return admin_json(200, json_pack("{s:s, s:s, s:b}", "dialect", dialect_name(dialect), "previous",
+                                   dialect_name(b.dialect), "changed", b.dialect != dialect));
 }
 
-static void remove_done(void *arg, int err, const struct bucket_info *info) {
-  struct http_request *req = arg;
-  if (err == 0)
-    admin_answer_words(req, 200, "removed");
-  else if (err == ERR_NO_SUCH_BUCKET)
-    admin_answer_words(req, 404, "no such bucket; `kofn bucket list` names them");
-  else if (err == ERR_BUCKET_NOT_EMPTY)
-    admin_answer_words(req, 409,
-                       "the bucket is not empty; delete its objects first, with their older "
-                       "versions and delete markers");
-  else if (err == ERR_CONFLICT)
-    admin_answer_words(req, 409,
-                       "the bucket is being moved or changed; `kofn bucket status` says how far a "
-                       "move is");
-  else
-    admin_answer_words(req, 503, err_words(err));
-}
-
-void admin_bucket_remove(struct worker *w, struct http_request *req) {
+_waits_ struct admin_reply admin_bucket_remove(struct worker *w, struct http_request *req) {
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   size_t len = 0;
   int err = admin_param(req, "bucket", name, sizeof name, &len);
-  if (err == ERR_NOT_FOUND)
-    admin_answer_words(req, 400, "the parameter `bucket` is missing");
-  else if (err < 0 || !s3_bucket_name_valid(slice_of(name, len)))
-    remove_done(req, ERR_NO_SUCH_BUCKET, NULL);
-  else
-    bucket_delete(&w->objects, slice_of(name, len), remove_done, req);
+  if (err == ERR_NOT_FOUND) return admin_message(400, "the parameter `bucket` is missing");
+  if (err < 0 || !s3_bucket_name_valid(slice_of(name, len)))
+    return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  bucket_delete(&w->objects, slice_of(name, len), await_bucket_done, &wait);
+  err = fiber_await(&wait, 0);
+  if (err == ERR_BUCKET_NOT_EMPTY)
+    return admin_message(409,
+                         "the bucket is not empty; delete its objects first, with their older "
+                         "versions and delete markers");
+  if (err == ERR_CONFLICT)
+    return admin_message(
+        409,
+        "the bucket is being moved or changed; `kofn bucket status` says how far a "
+        "move is");
+  return err < 0 ? admin_bucket_failure(err) : admin_message(200, "removed");
 }

@@ -5,8 +5,6 @@
  * The host remembers nothing between two pages. The caller hands back `next`, and `began`, by which
  * later pages know a write that has raced the restore. While a large object is being copied, blanks
  * before the JSON keep the connection alive. The work stops when the caller goes away. */
-#include <stdlib.h>
-
 #include "config/base/hex.h"
 #include "config/schema.h"
 #include "server/admin/bucket/handlers.h"
@@ -14,6 +12,7 @@
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/params.h"
+#include "storage/await/iter.h"
 
 #define PAGE_VERSIONS 500
 #define PAGE_MS 2000 /* No key begins later, so that the caller sees progress. */
@@ -22,208 +21,38 @@
 #define RUNNING_BYTES_MAX (64u << 20) /* A larger object is copied alone. */
 #define CLOCK_SLACK_MS 60000          /* The caller's "now" may be so far ahead. */
 
-struct page_key {
-  struct restore_op *op;
-  struct restore_order order;
-  struct restore_key *running;
-  uint8_t bytes[OBJECT_KEY_BYTES_MAX];
-};
-
-struct restore_op {
-  struct s3 *s3;
-  struct http_request *req;
-  struct deny_scope deny;
-  uint64_t at_ms, began_ms, deadline_ms;
-  bool dry_run, gone;
+struct restore {
+  struct restore_scope scope;
+  uint64_t at_ms;
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1], from_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice prefix, from;
-  struct bucket_info bucket;
-  struct s3_settings *settings;
 
-  unsigned count, started, running, unchanged;
+  /* One fiber works on the page, while the route's own keeps the connection alive. */
+  struct fiber_group page_fiber;
+  struct admin_reply reply;
+  bool client_gone;
+
   uint64_t running_bytes;
-  bool more; /* The bucket has keys behind the page. */
   json_t *changes;
-  struct {
-    struct env_timer timer;
-    struct slice piece; /* of the write that goes on */
-    char *text;
-    bool begun, writing, ready;
-  } answer;
-  struct page_key keys[PAGE_VERSIONS];
+  unsigned unchanged;
 };
 
-/* ---- the answer ---- */
+struct page {
+  struct restore_key *keys; /* Each owns its key's bytes, which end with a NUL. */
+  unsigned count;
+  bool truncated, has_imported;
+};
 
-static struct env *op_env(const struct restore_op *op) {
-  return op->s3->objects->env;
+static void page_drop_last(struct page *p) {
+  free((void *)p->keys[--p->count].key.data);
 }
 
-static void op_free(struct restore_op *op) {
-  op->s3->objects->running--;
-  s3_settings_unref(op->settings);
-  s3_identity_unref(op->deny.caller);
-  json_decref(op->changes);
-  free(op->answer.text);
-  free(op);
+static void page_free(struct page *p) {
+  while (p->count) page_drop_last(p);
+  free(p->keys);
 }
 
-static void op_gone(struct http_request *req) {
-  struct restore_op *op = req->user;
-  op->gone = true;
-  for (unsigned i = 0; i < op->started; i++)
-    if (op->keys[i].running) restore_key_cancel(op->keys[i].running);
-}
-
-static void answer_written(void *arg, int err);
-
-static void answer_write(struct restore_op *op, const char *text) {
-  op->answer.piece = slice_str(text);
-  op->answer.writing = true;
-  op->req->sink.ops->write(&op->req->sink, &op->answer.piece, 1, answer_written, op);
-}
-
-static void answer_finish(struct restore_op *op) {
-  const bool failed = op->gone || !op->answer.text;
-  if (!failed && op->answer.piece.data != (const uint8_t *)op->answer.text) {
-    answer_write(op, op->answer.text);
-    return;
-  }
-  op->req->gone = NULL;
-  if (failed)
-    http_reset(op->req);
-  else
-    http_end(op->req);
-  op_free(op);
-}
-
-static void answer_written(void *arg, int err) {
-  struct restore_op *op = arg;
-  op->answer.writing = false;
-  if (err < 0) op_gone(op->req);
-  if (op->answer.ready)
-    answer_finish(op);
-  else if (err == 0)
-    env_timer_start(op_env(op), &op->answer.timer, BLANK_MS);
-}
-
-static void answer_blank(struct env_timer *timer) {
-  struct restore_op *op = container_of(timer, struct restore_op, answer.timer);
-  if (!op->answer.begun) {
-    http_header_add(op->req, "Content-Type", "application/json");
-    http_begin(op->req, 200, BODY_LENGTH_UNKNOWN);
-  }
-  op->answer.begun = true;
-  answer_write(op, " ");
-}
-
-/* After a blank the status is 200, whatever the document says. */
-static void op_answer(struct restore_op *op, int status, json_t *doc) {
-  env_timer_stop(op_env(op), &op->answer.timer);
-  if (!op->answer.begun) {
-    op->req->gone = NULL;
-    admin_answer_json(op->req, status, doc);
-    op_free(op);
-    return;
-  }
-  op->answer.text = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
-  op->answer.ready = true;
-  json_decref(doc);
-  if (!op->answer.writing) answer_finish(op);
-}
-
-static void op_refuse(struct restore_op *op, int status, json_t *words) {
-  op_answer(op, status, json_pack("{s:o}", "error", words));
-}
-
-static void op_fail(struct restore_op *op, int err) {
-  if (err == ERR_NO_SUCH_BUCKET)
-    op_refuse(op, 404, admin_text("no such bucket; `kofn bucket list` names them"));
-  else
-    op_refuse(op, 503, admin_text(err_words(err)));
-}
-
-/* ---- the keys of the page ---- */
-
-static json_t *key_json(struct slice key) {
-  char text[OBJECT_KEY_BYTES_MAX + 1] = "";
-  memcpy(text, key.data, key.len);
-  return admin_text(text);
-}
-
-static void key_note(struct page_key *k, enum restore_outcome outcome, const char *why) {
-  static const char *const names[RESTORE_OUTCOMES] = {[RESTORE_RESTORED] = "restored",
-                                                      [RESTORE_DELETED] = "deleted",
-                                                      [RESTORE_RACED] = "raced",
-                                                      [RESTORE_FAILED] = "failed"};
-  const struct restore_version *then = &k->order.then;
-  const bool existed = then->kind == VERSION_OBJECT;
-  char id[S3_VERSION_ID_BYTES];
-  k->op->unchanged += outcome == RESTORE_UNCHANGED;
-  if (outcome == RESTORE_UNCHANGED) return;
-  s3_version_text(&then->name, id);
-  json_array_append_new(
-      k->op->changes, json_pack("{s:o, s:s, s:s*, s:I, s:s*}", "key", key_json(k->order.scope.key),
-                                "outcome", names[outcome], "version", existed ? id : NULL, "bytes",
-                                (json_int_t)then->size, "why", why));
-}
-
-static bool key_differs(const struct restore_order *o) {
-  if (o->then.kind != VERSION_OBJECT) return o->newest.kind == VERSION_OBJECT;
-  return !id128_eq(&o->then.name.op_id, &o->newest.name.op_id);
-}
-
-static void page_advance(struct restore_op *op);
-
-static void key_done(void *arg, enum restore_outcome outcome, const char *why) {
-  struct page_key *k = arg;
-  k->running = NULL;
-  k->op->running--;
-  k->op->running_bytes -= k->order.then.size;
-  key_note(k, outcome, why);
-  page_advance(k->op);
-}
-
-static void key_start(struct page_key *k) {
-  k->order.deny = &k->op->deny;
-  k->order.dry_run = k->op->dry_run;
-  k->order.late = k->order.newest.mtime_ms > k->op->began_ms;
-  int err = restore_key_start(&k->order, key_done, k, &k->running);
-  if (err < 0) {
-    key_note(k, RESTORE_FAILED, err_words(err));
-    return;
-  }
-  k->op->running++;
-  k->op->running_bytes += k->order.then.size;
-}
-
-static void page_answer(struct restore_op *op) {
-  char next[2 * OBJECT_KEY_BYTES_MAX + 1] = "";
-  if (op->started && (op->more || op->started < op->count)) {
-    const struct slice last = op->keys[op->started - 1].order.scope.key;
-    hex_encode(last.data, last.len, next);
-  }
-  op_answer(op, 200,
-            json_pack("{s:O, s:i, s:I, s:s}", "keys", op->changes, "unchanged", (int)op->unchanged,
-                      "began", (json_int_t)op->began_ms, "next", next));
-}
-
-static void page_advance(struct restore_op *op) {
-  for (; op->started < op->count && !op->gone; op->started++) {
-    struct page_key *k = &op->keys[op->started];
-    if (op->started && env_now_ms(op_env(op)) > op->deadline_ms) break;
-    if (!key_differs(&k->order))
-      key_note(k, RESTORE_UNCHANGED, NULL);
-    else if (!op->running || (op->running < RUNNING_MAX &&
-                              op->running_bytes + k->order.then.size <= RUNNING_BYTES_MAX))
-      key_start(k);
-    else
-      break;
-  }
-  if (!op->running) page_answer(op);
-}
-
-/* ---- the list ---- */
+/* ---- listing a page ---- */
 
 static struct restore_version version_of_item(const struct object_version_item *item) {
   struct restore_version v = {item->marker ? VERSION_MARKER : VERSION_OBJECT,
@@ -232,117 +61,160 @@ static struct restore_version version_of_item(const struct object_version_item *
   return v;
 }
 
-/* A key's versions come newest first, so the first one that is old enough is what it held. */
-static void page_take(struct restore_op *op, const struct object_version_item *item) {
-  if (!op->count || !slice_eq(op->keys[op->count - 1].order.scope.key, item->key)) {
-    struct page_key *k = &op->keys[op->count++];
-    memcpy(k->bytes, item->key.data, item->key.len);
-    k->op = op;
-    k->order.scope = (struct restore_scope){op->s3, &op->bucket, op->settings,
-                                            slice_of(k->bytes, item->key.len)};
+/* A page ends after PAGE_VERSIONS. If its last key needs more of them, that key is left to the next
+ * page, unless it is the only one. */
+static _waits_ int page_list(struct restore *r, struct page *p) {
+  _cleanup_(iter_free) struct iter it = {r->scope.s3->objects, &r->scope.bucket,
+                                         .prefix = r->prefix, .after = r->from,
+                                         .page_items = PAGE_VERSIONS + 1};
+  const struct object_version_item *item;
+  struct restore_key *k = NULL;
+  p->keys = xcalloc(PAGE_VERSIONS, sizeof *p->keys);
+  for (size_t listed = 0; (item = iter_next_version(&it)); listed++) {
+    const bool same_key = k && slice_eq(k->key, item->key);
+    const bool needed =
+        same_key && (k->then.kind == VERSION_NONE || k->newest.kind == VERSION_NONE);
+    if (listed >= PAGE_VERSIONS && !(needed && p->count == 1)) {
+      if (needed) page_drop_last(p);
+      p->truncated = true;
+      break;
+    }
+    if (!same_key) {
+      k = &p->keys[p->count++];
+      k->scope = &r->scope;
+      k->key = slice_of(xmemdup(item->key.data, item->key.len), item->key.len);
+    }
+    /* A key's versions come newest first, so the first one that is old enough is what it held. */
+    if (k->then.kind == VERSION_NONE && item->mtime_ms <= r->at_ms) k->then = version_of_item(item);
+    if (item->latest) k->newest = version_of_item(item);
+    p->has_imported |= item->foreign;
   }
-  struct restore_order *o = &op->keys[op->count - 1].order;
-  if (item->latest) o->newest = version_of_item(item);
-  if (o->then.kind == VERSION_NONE && item->mtime_ms <= op->at_ms) o->then = version_of_item(item);
+  return it.err;
 }
 
-static void page_listed(void *arg, const struct object_versions_result *page);
+/* ---- restoring a page ---- */
 
-/* Goes on behind the version `last`, or without one behind the key of the request. */
-static void page_list(struct restore_op *op, const struct object_version_item *last) {
-  struct object_versions *list;
-  struct object_versions_args args = {
-      .bucket = &op->bucket, .prefix = op->prefix, .key_marker = op->from, .limit = PAGE_VERSIONS};
-  if (last) {
-    args.key_marker = last->key;
-    args.has_id_marker = true;
-    args.id_marker = last->op_id;
-    args.limit--; /* That key has the first place. */
-  }
-  int err = op->gone ? ERR_CLIENT_GONE
-                     : object_versions_start(op->s3->objects, &args, page_listed, op, &list);
-  if (err < 0) op_fail(op, err);
+static _waits_ void key_restore(void *arg) {
+  static const char *const names[] = {[RESTORE_RESTORED] = "restored",
+                                      [RESTORE_DELETED] = "deleted",
+                                      [RESTORE_RACED] = "raced",
+                                      [RESTORE_FAILED] = "failed"};
+  const struct restore_key *k = arg;
+  struct restore *r = container_of(k->scope, struct restore, scope);
+  r->running_bytes += k->then.size;
+  const struct restore_result result = restore_key_run(k);
+  r->running_bytes -= k->then.size;
+  r->unchanged += result.outcome == RESTORE_UNCHANGED;
+  if (result.outcome == RESTORE_UNCHANGED) return;
+  char id[S3_VERSION_ID_BYTES];
+  s3_version_text(&k->then.name, id);
+  json_t *change = json_pack(
+      "{s:o, s:s, s:s*, s:I, s:s*}", "key", admin_text((const char *)k->key.data), "outcome",
+      names[result.outcome], "version", k->then.kind == VERSION_OBJECT ? id : NULL, "bytes",
+      (json_int_t)k->then.size, "why", result.why);
+  json_array_append_new(r->changes, change);
 }
 
-/* Imported versions are older than their bucket. The first page decides for the whole restore. */
-static bool op_is_too_early(const struct restore_op *op,
-                            const struct object_versions_result *page) {
-  if (op->at_ms >= op->bucket.created_ms || op->from.len || op->count) return false;
-  for (unsigned i = 0; i < page->count; i++)
-    if (page->items[i].foreign) return false;
-  return true;
+static bool has_room(const struct restore *r, unsigned running, uint64_t bytes) {
+  return running == 0 || (running < RUNNING_MAX && r->running_bytes + bytes <= RUNNING_BYTES_MAX);
 }
 
-static void page_listed(void *arg, const struct object_versions_result *page) {
-  struct restore_op *op = arg;
-  if (page->err < 0) {
-    op_fail(op, page->err);
-    return;
+/* Returns how many of the page's keys it has handled. */
+static _waits_ unsigned keys_restore(struct restore *r, const struct page *p) {
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + PAGE_MS;
+  struct fiber_group running = {0};
+  unsigned i = 0;
+  while (i < p->count && !fiber_cancelled() && (i == 0 || env_now_ms(fiber_env()) <= deadline_ms)) {
+    if (!restore_key_differs(&p->keys[i])) {
+      r->unchanged++;
+      i++;
+    } else if (has_room(r, running.count, p->keys[i].then.size)) {
+      fiber_spawn(&running, RUNNING_MAX, key_restore, &p->keys[i++]);
+    } else {
+      fiber_cond_wait(&running.member_ended, FIBER_FOREVER);
+    }
   }
-  if (op_is_too_early(op, page)) {
-    op_refuse(
-        op, 409,
-        admin_text(
-            "the bucket did not exist at that time; `kofn bucket list` says since when it does"));
-    return;
-  }
-  for (unsigned i = 0; i < page->count; i++) page_take(op, &page->items[i]);
-  op->more = page->truncated && page->count;
-  const struct restore_order *last = op->more ? &op->keys[op->count - 1].order : NULL;
-  const bool open = last && (last->then.kind == VERSION_NONE || last->newest.kind == VERSION_NONE);
-  if (open && op->count == 1) {
-    page_list(op, &page->items[page->count - 1]);
-    return;
-  }
-  op->count -= open; /* The next page begins with that key. */
-  op->deadline_ms = env_now_ms(op_env(op)) + PAGE_MS;
-  page_advance(op);
+  fiber_join(&running);
+  return i;
+}
+
+static _waits_ struct admin_reply page_restore(struct restore *r) {
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(page_free) struct page page = {0};
+  int err = await_settings(r->scope.s3, &r->scope.bucket, &settings);
+  if (err == 0) err = page_list(r, &page);
+  if (err < 0) return admin_bucket_failure(err);
+  /* Imported versions are older than their bucket. The first page decides for the whole restore. */
+  if (r->at_ms < r->scope.bucket.created_ms && !r->from.len && !page.has_imported)
+    return admin_message(
+        409, "the bucket did not exist at that time; `kofn bucket list` says since when it does");
+  r->scope.settings = settings;
+  r->changes = alloc_checked(json_array());
+  const unsigned handled = keys_restore(r, &page);
+  char next[2 * OBJECT_KEY_BYTES_MAX + 1] = "";
+  if (handled && (page.truncated || handled < page.count))
+    hex_encode(page.keys[handled - 1].key.data, page.keys[handled - 1].key.len, next);
+  return admin_json(
+      200, json_pack("{s:o, s:i, s:I, s:s}", "keys", r->changes, "unchanged", (int)r->unchanged,
+                     "began", (json_int_t)r->scope.began_ms, "next", next));
+}
+
+static _waits_ void page_main(void *arg) {
+  struct restore *r = arg;
+  r->reply = r->client_gone ? admin_error(503, ERR_CLIENT_GONE) : page_restore(r);
 }
 
 /* ---- the request ---- */
 
-static void op_has_settings(void *arg, int err, struct s3_settings *settings) {
-  struct restore_op *op = arg;
-  op->settings = settings;
-  if (err < 0)
-    op_fail(op, err);
+static void client_gone(struct http_request *req) {
+  struct restore *r = req->user;
+  r->client_gone = true;
+  fiber_group_cancel(&r->page_fiber);
+}
+
+static _waits_ void client_write(struct http_request *req, struct slice text) {
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  req->sink.ops->write(&req->sink, &text, 1, fiber_done, &wait);
+  if (fiber_await(&wait, 0) < 0) client_gone(req);
+}
+
+/* Returns true if the client still waits for the page after BLANK_MS. */
+static _waits_ bool blank_is_due(struct restore *r) {
+  return r->page_fiber.count &&
+         fiber_cond_wait(&r->page_fiber.member_ended, BLANK_MS) == ERR_TIMEOUT && !r->client_gone;
+}
+
+/* After a blank the status is 200, whatever the document says. */
+static _waits_ struct admin_reply page_answer(struct restore *r, struct http_request *req) {
+  fiber_spawn(&r->page_fiber, 1, page_main, r);
+  if (!blank_is_due(r)) {
+    fiber_join(&r->page_fiber);
+    return r->reply;
+  }
+  http_header_add(req, "Content-Type", "application/json");
+  http_begin(req, 200, BODY_LENGTH_UNKNOWN);
+  do client_write(req, SLICE_LIT(" "));
+  while (blank_is_due(r));
+  fiber_join(&r->page_fiber);
+  json_auto_t *doc = r->reply.doc;
+  _cleanup_free_ char *text = doc && !r->client_gone ? json_dumps(doc, JSON_COMPACT) : NULL;
+  if (text) client_write(req, slice_str(text));
+  if (text && !r->client_gone)
+    http_end(req);
   else
-    page_list(op, NULL);
+    http_reset(req);
+  return ADMIN_ANSWERED;
 }
 
 /* Returns why the bucket cannot be restored to that time, or NULL. */
-static const char *op_obstacle(const struct restore_op *op) {
-  if (op->bucket.versioning == VERSIONING_OFF)
+static const char *obstacle_of(const struct restore *r) {
+  if (r->scope.bucket.versioning == VERSIONING_OFF)
     return "the bucket has no versioning, so it has kept nothing to restore";
-  if (op->bucket.versioning == VERSIONING_SUSPENDED)
+  if (r->scope.bucket.versioning == VERSIONING_SUSPENDED)
     return "the bucket's versioning is suspended, so a restore could not be undone; enable it "
            "first";
-  if (op->at_ms > op->began_ms + CLOCK_SLACK_MS) return "that time is still to come";
+  if (r->at_ms > r->scope.began_ms + CLOCK_SLACK_MS) return "that time is still to come";
   return NULL;
-}
-
-static void op_checked(void *arg, int err) {
-  struct restore_op *op = arg;
-  if (err == ERR_REFUSED) {
-    op_refuse(op, 403, admin_text(DENY_LISTING_WORDS));
-  } else if (err < 0) {
-    op_fail(op, err);
-  } else if (op_obstacle(op)) {
-    op_refuse(op, 409, admin_text(op_obstacle(op)));
-  } else {
-    env_timer_start(op_env(op), &op->answer.timer, BLANK_MS);
-    s3_settings_get(op->s3, &op->bucket, op_has_settings, op);
-  }
-}
-
-static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
-  struct restore_op *op = arg;
-  if (err < 0) {
-    op_fail(op, err);
-    return;
-  }
-  op->bucket = *info;
-  deny_check_listing(&op->deny, op->prefix, op_checked, op);
 }
 
 static int param_number(const struct http_request *req, const char *name, uint64_t *ret_number) {
@@ -352,55 +224,48 @@ static int param_number(const struct http_request *req, const char *name, uint64
   return err < 0 ? err : value_parse_uint(text, ret_number);
 }
 
-static bool is_fine(int err) {
+static bool optional(int err) {
   return err >= 0 || err == ERR_NOT_FOUND;
 }
 
 /* Reads all parameters but the bucket. */
-static bool op_parse(struct restore_op *op) {
-  const struct http_request *req = op->req;
+static bool params_read(struct restore *r, const struct http_request *req) {
   char hex[2 * OBJECT_KEY_BYTES_MAX + 1], dry[8] = "false";
   size_t hex_len = 0, len = 0;
-  op->prefix.data = op->prefix_bytes;
+  r->prefix.data = r->prefix_bytes;
   /* What this restore writes is later than `began`, so a restore to that time undoes it. */
-  op->began_ms = env_date_ms(op_env(op)) - 1;
-  const bool fine = param_number(req, "at", &op->at_ms) == 0 &&
-                    is_fine(param_number(req, "began", &op->began_ms)) &&
-                    is_fine(admin_param(req, "prefix", op->prefix_bytes, sizeof op->prefix_bytes,
-                                        &op->prefix.len)) &&
-                    is_fine(admin_param(req, "from", (uint8_t *)hex, sizeof hex, &hex_len)) &&
-                    is_fine(admin_param(req, "dry_run", (uint8_t *)dry, sizeof dry, &len));
-  op->from = slice_of(op->from_bytes, hex_len / 2);
-  return fine && value_parse_bool(dry, &op->dry_run) == 0 && op->began_ms <= INT64_MAX &&
-         (!hex_len || hex_decode(slice_of(hex, hex_len), op->from_bytes, op->from.len) == 0);
+  r->scope.began_ms = env_date_ms(fiber_env()) - 1;
+  const bool fine = param_number(req, "at", &r->at_ms) == 0 &&
+                    optional(param_number(req, "began", &r->scope.began_ms)) &&
+                    optional(admin_param(req, "prefix", r->prefix_bytes, sizeof r->prefix_bytes,
+                                         &r->prefix.len)) &&
+                    optional(admin_param(req, "from", (uint8_t *)hex, sizeof hex, &hex_len)) &&
+                    optional(admin_param(req, "dry_run", (uint8_t *)dry, sizeof dry, &len));
+  r->from = slice_of(r->from_bytes, hex_len / 2);
+  return fine && value_parse_bool(dry, &r->scope.dry_run) == 0 && r->scope.began_ms <= INT64_MAX &&
+         (!hex_len || hex_decode(slice_of(hex, hex_len), r->from_bytes, r->from.len) == 0);
 }
 
-void admin_bucket_restore(struct worker *w, struct http_request *req,
-                          const struct s3_identity *key) {
+_waits_ struct admin_reply admin_bucket_restore(struct worker *w, struct http_request *req,
+                                                const struct s3_identity *key) {
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   size_t len = 0;
-  struct restore_op *op = calloc(1, sizeof *op);
-  if (!op || !(op->changes = json_array())) {
-    free(op);
-    admin_answer_words(req, 503, "out of memory");
-    return;
-  }
-  op->s3 = &w->s3;
-  op->req = req;
-  op->deny = (struct deny_scope){op->s3, key ? s3_identity_ref((struct s3_identity *)key) : NULL,
-                                 req, &op->bucket};
-  op->answer.timer.fire = answer_blank;
-  req->user = op;
-  req->gone = op_gone;
-  w->objects.running++;
-  const int err = admin_param(req, "bucket", name, sizeof name, &len);
-  if (err == ERR_NOT_FOUND || !op_parse(op))
-    op_refuse(
-        op, 400,
-        admin_text("the parameters are bucket and at, in milliseconds since 1970, and perhaps "
-                   "prefix, dry_run, and from and began as the last answer had them"));
-  else if (err < 0)
-    op_fail(op, ERR_NO_SUCH_BUCKET);
-  else
-    bucket_lookup(&w->objects, slice_of(name, len), !op->dry_run, op_has_bucket, op);
+  struct restore r = {.scope = {&w->s3, .deny = {&w->s3, key, req, &r.scope.bucket}}};
+  int err = admin_param(req, "bucket", name, sizeof name, &len);
+  if (err == ERR_NOT_FOUND || !params_read(&r, req))
+    return admin_message(
+        400,
+        "the parameters are bucket and at, in milliseconds since 1970, and perhaps "
+        "prefix, dry_run, and from and began as the last answer had them");
+  if (err < 0) return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
+  req->user = &r;
+  req->gone = client_gone;
+  err = await_bucket_lookup(&w->objects, slice_of(name, len), !r.scope.dry_run, &r.scope.bucket);
+  if (err == 0) err = deny_check_listing(&r.scope.deny, r.prefix);
+  const struct admin_reply reply = err == ERR_REFUSED ? admin_message(403, DENY_LISTING_WORDS)
+                                   : err < 0          ? admin_bucket_failure(err)
+                                   : obstacle_of(&r)  ? admin_message(409, "%s", obstacle_of(&r))
+                                                      : page_answer(&r, req);
+  admin_send(req, reply); /* The request must not outlive `r`. */
+  return ADMIN_ANSWERED;
 }

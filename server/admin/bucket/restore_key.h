@@ -3,7 +3,6 @@
 #define KOFN_SERVER_ADMIN_BUCKET_RESTORE_KEY_H
 
 #include "server/admin/bucket/deny.h"
-#include "server/admin/bucket/source.h"
 
 /* A version as a list shows it. */
 struct restore_version {
@@ -13,12 +12,20 @@ struct restore_version {
   char etag[ETAG_BYTES_MAX + 1];
 };
 
-struct restore_order {
-  struct restore_scope scope;
-  struct restore_version then, newest; /* At least one of them is an object. */
-  const struct deny_scope *deny;
+/* What all keys of a restore share. */
+struct restore_scope {
+  struct s3 *s3;
+  struct bucket_info bucket;
+  struct s3_settings *settings;
+  struct deny_scope deny;
+  uint64_t began_ms; /* A version that a client has written later stays the newest. */
   bool dry_run;
-  bool late; /* The newest was written after the restore had begun. */
+};
+
+struct restore_key {
+  struct restore_scope *scope;
+  struct slice key;
+  struct restore_version then, newest;
 };
 
 enum restore_outcome {
@@ -27,16 +34,16 @@ enum restore_outcome {
   RESTORE_DELETED, /* It did not exist then, and has got a delete marker. */
   RESTORE_RACED,   /* A client has written it meanwhile, and that write stays. */
   RESTORE_FAILED,
-  RESTORE_OUTCOMES
 };
 
-struct restore_key;
-/* `why` is a static text for RESTORE_FAILED, and else NULL. */
-typedef void (*restore_key_cb)(void *arg, enum restore_outcome outcome, const char *why);
-/* The order lives until cb. If this returns 0, cb runs once, later. */
-_must_check_ int restore_key_start(const struct restore_order *order, restore_key_cb cb, void *arg,
-                                   struct restore_key **ret_key);
-/* It may be called at any time before cb, which still runs. */
-void restore_key_cancel(struct restore_key *k);
+struct restore_result {
+  enum restore_outcome outcome;
+  const char *why; /* a static text for RESTORE_FAILED, and else NULL */
+};
+
+/* Returns false if the listing alone shows that the key needs no change. */
+bool restore_key_differs(const struct restore_key *k);
+/* The key must differ, and the bucket's versioning must be enabled. */
+_waits_ struct restore_result restore_key_run(const struct restore_key *k);
 
 #endif

@@ -4,6 +4,6 @@
 
 #include "server/admin/request/gate.h"
 
-admin_route_fn admin_catalog_export, admin_catalog_plan, admin_catalog_apply, admin_catalog_job;
+admin_handler_fn admin_catalog_export, admin_catalog_plan, admin_catalog_apply, admin_catalog_job;
 
 #endif

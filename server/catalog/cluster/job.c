@@ -1,98 +1,112 @@
 /* job.c: see job.h. */
 #include "server/catalog/cluster/job.h"
 
-#include <errno.h>
 #include <malloc.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/config.h"
-#include "server/catalog/cluster/change.h"
+#include "config/util/backoff.h"
+#include "server/catalog/cluster/apply.h"
 #include "server/catalog/cluster/file.h"
 #include "server/catalog/cluster/read.h"
-#include "server/identity/users.h"
+#include "storage/await/await.h"
 
-#define RACES_MAX 12 /* rounds that a request may lose to others */
-#define PAUSE_MS 200
-#define PAUSE_MS_MAX 10000
+#define RACES_MAX 12 /* attempts that a request may lose to others */
+#define RETRY_MS 200
+#define RETRY_MS_MAX 2000
+#define LATE_RETRY_MS_MAX 10000 /* for a file that has failed QUICK_RETRIES times */
+#define QUICK_RETRIES 30
 #define REPORT_KEPT_MS 60000
 /* Readiness waits no longer for a file. That may need the next host's upgrade, or a lost quorum. */
 #define FILE_AWAITED_MS 30000
 #define EXPORT_BYTES_MAX (48u << 20)
 
-struct catalog_job {
-  struct list link;
+struct job {
+  struct s3 *s3;
+  struct catalog_request request;
   struct catalog_jobs *jobs;
-  struct object_layer *o;
-  struct catalog_order order;
+  struct list link;
   char id[ID128_HEX_LEN + 1];
   struct catalog_parsed parsed;
-  json_t *made, *made_names;      /* the changes of all rounds, and the set of their subjects */
-  char said[CATALOG_WORDS_BYTES]; /* why a file waits, as last logged */
-  unsigned rounds;
-  struct env_timer pause;
-
-  /* One round. A CPU thread has these while `work` runs. */
-  struct env_work work;
-  int work_err;
-  struct catalog_stored stored;
-  struct catalog_ground ground;
-  json_t *pools, *export;
-  struct catalog_plan plan;
-  struct catalog_changing changing;
-
-  /* The report. */
-  bool ended;
-  json_t *report;
-  struct env_timer patience; /* of the caller or of readiness, or until the report is dropped */
-  catalog_report_cb cb;
-  void *arg;
+  json_t *made, *made_names; /* the changes of all attempts, and the set of their subjects */
+  json_t *report;            /* from the job's end until it is fetched */
+  struct fiber_cond ended, fetched;
+  bool has_waiter;
 };
 
-static void round_begin(struct env_timer *t);
+/* One pass from reading the cluster to the last change. */
+struct attempt {
+  struct job *job;
+  struct catalog_stored stored;
+  struct catalog_ground ground;
+  struct catalog_plan plan;
+  json_t *export;
+  char failure[CATALOG_WORDS_BYTES]; /* explains an error; may be empty */
+};
 
-static void round_clear(struct catalog_job *job) {
-  catalog_plan_free(&job->plan);
-  catalog_stored_close(&job->stored);
-  json_decref(TAKE(job->pools));
-  json_decref(TAKE(job->export));
+static void attempt_free(struct attempt *a) {
+  catalog_plan_free(&a->plan);
+  catalog_stored_close(&a->stored);
+  json_decref(a->export);
 }
 
-static void text_drop(struct byte_writer *text) {
-  if (text->data) explicit_bzero(text->data, text->len);
-  byte_writer_free(text);
+/* ---- on a CPU thread ---- */
+
+static void text_free(struct slice text) {
+  if (text.data) explicit_bzero((void *)text.data, text.len);
+  free((void *)text.data);
 }
 
-static void job_free(struct catalog_job *job) {
-  env_timer_stop(job->o->env, &job->patience);
-  list_remove(&job->link);
-  job->jobs->count--;
-  json_decref(job->report);
-  free(job);
+static int request_parse(void *arg) {
+  struct job *job = arg;
+  if (job->request.file) return catalog_file_read(job->request.file, &job->parsed);
+  const int err = catalog_parse(job->request.text, NULL, &job->parsed);
+  text_free(job->request.text);
+  return err;
 }
 
-/* ---- the report ---- */
-
-static void job_report(struct env_timer *t) {
-  struct catalog_job *job = container_of(t, struct catalog_job, patience);
-  const catalog_report_cb cb = TAKE(job->cb);
-  void *arg = job->arg;
-  json_t *report = job->ended ? TAKE(job->report)
-                              : json_pack("{s:s, s:s, s:I}", "state", "running", "job", job->id,
-                                          "made", (json_int_t)json_array_size(job->made));
-  const bool ended = job->ended;
-  if (job->order.file) __atomic_store_n(&job->jobs->file_awaited, true, __ATOMIC_SEQ_CST);
-  if (ended) job_free(job);
-  if (cb)
-    cb(arg, report);
-  else
-    json_decref(report);
-  if (ended) malloc_trim(0); /* A large catalog has been millions of small pieces. */
+static int export_write(void *arg) {
+  struct attempt *a = arg;
+  struct byte_writer text = {.max = EXPORT_BYTES_MAX};
+  int err = catalog_stored_finish(&a->stored);
+  if (err == 0) err = catalog_stored_write(&a->stored, a->job->request.secrets, &text);
+  if (err == 0 && !(a->export = json_stringn((const char *)text.data, text.len))) err = -ENOMEM;
+  text_free(slice_of(text.data, text.len));
+  return err;
 }
 
-static void file_log(const struct catalog_job *job, const json_t *report) {
-  const char *file = job->order.file;
+static int plan_make(void *arg) {
+  struct attempt *a = arg;
+  const int err = catalog_stored_finish(&a->stored);
+  if (err < 0) return err;
+  return catalog_plan_make(a->job->parsed.catalog, &a->ground, a->job->request.prune, &a->plan);
+}
+
+/* ---- reports and logs ---- */
+
+static json_t *report_refused(json_t *problems) {
+  json_t *first = catalog_problem_words(json_array_get(problems, 0), "catalog");
+  return json_pack("{s:s, s:O*, s:o*}", "state", "refused", "problems", problems, "error", first);
+}
+
+static json_t *report_failed(const char *words) {
+  return json_pack("{s:s, s:o*}", "state", "failed", "error", catalog_words("%s", words));
+}
+
+/* Returns the report of an attempt that has ended without an error. */
+static json_t *report_of(const struct attempt *a) {
+  if (a->export)
+    return json_pack("{s:s, s:O, s:I}", "state", "done", "catalog", a->export, "damaged",
+                     (json_int_t)json_object_size(a->stored.damaged));
+  if (json_array_size(a->plan.problems) == 0)
+    return json_pack("{s:s, s:O, s:O}", "state", "done", "changes", a->plan.changes, "notes",
+                     a->plan.notes);
+  catalog_problems_place(a->plan.problems, a->job->parsed.lines);
+  return report_refused(a->plan.problems);
+}
+
+static void file_log(const struct job *job, const json_t *report) {
+  const char *file = job->request.file;
   const json_t *item;
   size_t i, created = 0;
   json_array_foreach(json_object_get(report, "problems"), i, item) {
@@ -111,65 +125,17 @@ static void file_log(const struct catalog_job *job, const json_t *report) {
     log_info("catalog", "applied %s: %zu created, %zu changed", file, created,
              json_array_size(job->made) - created);
   else
-    log_line(job->jobs->stop ? LOG_WARN : LOG_ERROR, "catalog",
+    log_line(fiber_cancelled() ? LOG_WARN : LOG_ERROR, "catalog",
              "%s is not applied: %s; `kofn catalog apply` tries it again", file,
              strcmp(state, "refused") == 0 ? "it has faults" : catalog_text(report, "error"));
 }
 
-/* Takes the report over, which holds what is special about the outcome. */
-static void job_end(struct catalog_job *job, json_t *report) {
-  if (job->order.verb == CATALOG_APPLY) json_object_set(report, "changes", job->made);
-  if (job->plan.warnings) json_object_set(report, "warnings", job->plan.warnings);
-  if (job->order.file) file_log(job, report);
-  round_clear(job);
-  catalog_parsed_free(&job->parsed);
-  json_decref(TAKE(job->made));
-  json_decref(TAKE(job->made_names));
-  job->report = report;
-  job->ended = true;
-  job->o->running--;
-  if (job->cb || job->order.file || job->jobs->stop)
-    job_report(&job->patience);
-  else
-    env_timer_start(job->o->env, &job->patience, REPORT_KEPT_MS);
-}
-
-static void job_refuse(struct catalog_job *job, json_t *problems) {
-  json_t *first = catalog_problem_words(json_array_get(problems, 0), "catalog");
-  job_end(job,
-          json_pack("{s:s, s:O, s:o}", "state", "refused", "problems", problems, "error", first));
-}
-
-/* ---- a round ---- */
-
-/* A file waits for whatever time may mend. A request only goes on after a race. */
-static void round_fail(struct catalog_job *job, int err, const char *words) {
-  const bool passes = err != ERR_INVALID && err != ERR_TOO_LARGE && err != ERR_CORRUPT;
-  const bool again = job->order.file ? passes : err == ERR_CONFLICT && job->rounds < RACES_MAX;
-  if (job->jobs->stop) words = err_words(ERR_SHUTDOWN);
-  if (!words || !words[0]) words = err_words(err);
-  if (!again || job->jobs->stop) {
-    job_end(job, json_pack("{s:s, s:o}", "state", "failed", "error", catalog_words("%s", words)));
-    return;
-  }
-  const bool news = err != ERR_CONFLICT || job->rounds >= RACES_MAX;
-  if (job->order.file && news && strncmp(job->said, words, sizeof job->said - 1) != 0) {
-    snprintf(job->said, sizeof job->said, "%s", words);
-    log_info("catalog", "%s waits: %s", job->order.file, words);
-  }
-  uint32_t dice;
-  env_random(job->o->env, &dice, sizeof dice);
-  const uint64_t pause_ms = MIN(PAUSE_MS * (uint64_t)job->rounds, PAUSE_MS_MAX);
-  round_clear(job);
-  env_timer_start(job->o->env, &job->pause, pause_ms / 2 + dice % pause_ms);
-}
-
-static void change_made(struct catalog_changing *c, const json_t *change) {
-  struct catalog_job *job = container_of(c, struct catalog_job, changing);
+static void change_audit(void *arg, const json_t *change) {
+  struct job *job = arg;
   const char *action = catalog_text(change, "action"), *kind = catalog_text(change, "kind");
   const char *name = catalog_text(change, "name");
   char subject[CATALOG_WORDS_BYTES], operation[32], ip[IP_TEXT_BYTES];
-  _cleanup_(byte_writer_free) struct byte_writer told = {.max = CATALOG_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer document = {.max = CATALOG_BYTES_MAX};
   snprintf(subject, sizeof subject, "%s %s", kind, name);
   if (json_object_get(job->made_names, subject)) return;
   json_object_set(job->made_names, subject, json_true());
@@ -179,208 +145,195 @@ static void change_made(struct catalog_changing *c, const json_t *change) {
   size_t i;
   json_array_foreach(json_object_get(change, "fields"), i, field) {
     const char *to = catalog_text(field, "to");
-    put_bytes(&told, slice_str(i ? ", " : ""));
-    put_bytes(&told, slice_str(catalog_text(field, "field")));
-    put_bytes(&told, SLICE_LIT(": "));
-    put_bytes(&told, slice_str(to[0] ? to : "null"));
+    put_bytes(&document, slice_str(i ? ", " : ""));
+    put_bytes(&document, slice_str(catalog_text(field, "field")));
+    put_bytes(&document, SLICE_LIT(": "));
+    put_bytes(&document, slice_str(to[0] ? to : "null"));
   }
   const struct log_field fields[] = {
-      {"request", slice_str(job->order.request)},
+      {"request", slice_str(job->request.id)},
       {"operation", slice_str(operation)},
-      {"caller", slice_str(job->order.caller)},
-      {"from", slice_str(job->order.file ? "" : ip_format(&job->order.from, ip))},
+      {"caller", slice_str(job->request.caller)},
+      {"from", slice_str(job->request.file ? "" : ip_format(&job->request.from, ip))},
       {"subject", slice_str(name)},
-      {"document", slice_of(told.data, told.len)}};
+      {"document", slice_of(document.data, document.len)}};
   const struct log_event e = {LOG_AUDIT, "admin", "changed", fields, ARRAY_LEN(fields)};
   log_write(&e);
   s3_logs_audit(job->jobs->logs, &e);
 }
 
-static void round_changed(struct catalog_changing *c, int err) {
-  struct catalog_job *job = container_of(c, struct catalog_job, changing);
-  if (err < 0)
-    round_fail(job, err, c->failure);
-  else
-    job_end(job, json_pack("{s:s, s:O}", "state", "done", "notes", job->plan.notes));
+/* ---- attempts ---- */
+
+static int attempt_fail(struct attempt *a, int err, const char *words) {
+  snprintf(a->failure, sizeof a->failure, "%s", words);
+  return err;
 }
 
-static void round_think(struct env_work *w) {
-  struct catalog_job *job = container_of(w, struct catalog_job, work);
-  struct byte_writer text = {.max = EXPORT_BYTES_MAX};
-  int err = catalog_stored_finish(&job->stored);
-  if (err == 0 && job->order.verb != CATALOG_EXPORT) {
-    err = catalog_plan_make(job->parsed.catalog, &job->ground, job->order.prune, &job->plan);
-  } else if (err == 0) {
-    err = catalog_stored_write(&job->stored, job->order.secrets, &text);
-    job->export = err == 0 ? json_stringn((const char *)text.data, text.len) : NULL;
-    text_drop(&text);
-  }
-  job->work_err = err;
-}
-
-static void round_thought(struct env_work *w) {
-  struct catalog_job *job = container_of(w, struct catalog_job, work);
-  const struct catalog_plan *plan = &job->plan;
-  if (job->work_err < 0 || job->jobs->stop) {
-    round_fail(job, job->work_err, NULL);
-  } else if (job->order.verb == CATALOG_EXPORT) {
-    job_end(job, json_pack("{s:s, s:O, s:I}", "state", "done", "catalog", job->export, "damaged",
-                           (json_int_t)json_object_size(job->stored.damaged)));
-  } else if (json_array_size(plan->problems) && plan->only_early && job->order.file) {
-    round_fail(job, ERR_UNAVAILABLE, catalog_text(json_array_get(plan->problems, 0), "cause"));
-  } else if (json_array_size(plan->problems)) {
-    catalog_problems_place(plan->problems, job->parsed.lines);
-    job_refuse(job, plan->problems);
-  } else if (job->order.verb == CATALOG_PLAN) {
-    job_end(job, json_pack("{s:s, s:O, s:O}", "state", "done", "changes", plan->changes, "notes",
-                           plan->notes));
-  } else {
-    job->changing =
-        (struct catalog_changing){job->o,           job->jobs->s3->users, &job->stored, plan,
-                                  &job->jobs->stop, change_made,          round_changed};
-    catalog_change_start(&job->changing);
-  }
-}
-
-static int ground_take(struct catalog_job *job) {
-  const struct object_layer *o = job->o;
-  job->pools = json_object();
-  job->ground = (struct catalog_ground){&job->stored, job->jobs->s3->config, job->pools,
-                                        object_layer_level(o)};
-  env_random(o->env, &job->ground.seed, sizeof job->ground.seed);
+static _waits_ int attempt_plan(struct attempt *a) {
+  const struct config *config = a->job->s3->config;
+  const struct object_layer *o = a->job->s3->objects;
+  /* A cluster creates root only while it has no user (users_root.h). */
+  if (!config->server.anonymous && json_object_size(a->stored.ids) == 0)
+    return attempt_fail(a, ERR_CONFLICT, "the cluster has not made the user root yet");
+  json_auto_t *pools = json_object();
   for (unsigned i = 0; i < o->map->pool_count; i++) {
     if (i == MAP_POOL_SYSTEM || o->map->pools[i].state != POOL_IN_USE) continue;
     json_t *open = json_boolean(placement_is_open(o->placement, i));
-    if (json_object_set_new(job->pools, o->map->pools[i].name, open) < 0) return -ENOMEM;
+    json_object_set_new(pools, o->map->pools[i].name, open);
   }
-  return 0;
+  a->ground = (struct catalog_ground){&a->stored, config, pools, object_layer_level(o)};
+  env_random(o->env, &a->ground.seed, sizeof a->ground.seed);
+  return await_work(plan_make, a, CATALOG_BYTES_MAX);
 }
 
-static void round_read(void *arg, int err) {
-  struct catalog_job *job = arg;
-  const struct config *config = job->jobs->s3->config;
-  if (err == 0) err = ground_take(job);
-  if (err < 0) {
-    round_fail(job, err, NULL);
-  } else if (job->order.verb != CATALOG_EXPORT && !config->server.anonymous &&
-             json_object_size(job->stored.ids) == 0) {
-    /* A cluster makes root only while it has no user (users_root.h). */
-    round_fail(job, ERR_CONFLICT, "the cluster has not made the user root yet");
-  } else {
-    job->work = (struct env_work){round_think, round_thought, CATALOG_BYTES_MAX};
-    env_work(job->o->env, &job->work);
+static _waits_ int attempt_run(struct attempt *a) {
+  struct job *job = a->job;
+  const struct catalog_request *request = &job->request;
+  int err = catalog_read(job->s3, request->prune ? job->parsed.catalog : NULL, &a->stored);
+  if (err < 0) return err;
+  if (request->verb == CATALOG_EXPORT) return await_work(export_write, a, CATALOG_BYTES_MAX);
+  err = attempt_plan(a);
+  if (err < 0) return err;
+  const json_t *problem = json_array_get(a->plan.problems, 0), *change;
+  if (problem && a->plan.only_early && request->file)
+    return attempt_fail(a, ERR_UNAVAILABLE, catalog_text(problem, "cause"));
+  if (problem || request->verb == CATALOG_PLAN) return 0;
+  size_t i;
+  json_array_foreach(a->plan.changes, i, change) {
+    INVARIANT(request->prune || !catalog_change_is(change, "delete"));
+  }
+  return catalog_apply(
+      &(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job, a->failure});
+}
+
+/* A file is retried after every transient error, but a request only after a lost race. */
+static bool is_retryable(const struct job *job, int err, unsigned attempts) {
+  if (!job->request.file) return err == ERR_CONFLICT && attempts < RACES_MAX;
+  return err < 0 && err != ERR_INVALID && err != ERR_TOO_LARGE && err != ERR_CORRUPT;
+}
+
+static _waits_ void retry_pause(unsigned retries) {
+  const uint64_t max_ms = retries < QUICK_RETRIES ? RETRY_MS_MAX : LATE_RETRY_MS_MAX;
+  uint32_t random;
+  env_random(fiber_env(), &random, sizeof random);
+  fiber_sleep(backoff_jitter(backoff_ms(RETRY_MS, max_ms, retries), random));
+}
+
+static _waits_ json_t *attempts_run(struct job *job) {
+  char logged[CATALOG_WORDS_BYTES] = "";
+  for (unsigned attempts = 1;; attempts++) {
+    if (attempts > 1) retry_pause(attempts - 2);
+    _cleanup_(attempt_free) struct attempt a = {job};
+    const int err = attempt_run(&a);
+    const char *words = a.failure[0] ? a.failure : err_words(err);
+    if (err < 0 && fiber_cancelled()) return report_failed(err_words(ERR_SHUTDOWN));
+    if (!is_retryable(job, err, attempts)) {
+      json_t *report = err < 0 ? report_failed(words) : report_of(&a);
+      if (a.plan.warnings) json_object_set(report, "warnings", a.plan.warnings);
+      return report;
+    }
+    const bool ordinary_race = err == ERR_CONFLICT && attempts < RACES_MAX;
+    if (job->request.file && !ordinary_race && strcmp(logged, words) != 0) {
+      snprintf(logged, sizeof logged, "%s", words);
+      log_info("catalog", "%s waits: %s", job->request.file, words);
+    }
   }
 }
 
-static void round_begin(struct env_timer *t) {
-  struct catalog_job *job = container_of(t, struct catalog_job, pause);
-  const struct s3 *s3 = job->jobs->s3;
-  int err = job->jobs->stop ? ERR_SHUTDOWN : catalog_stored_open(&job->stored);
-  job->rounds++;
-  for (unsigned i = 0; err == 0 && i < s3->config->user_count; i++) {
-    const struct principal *user = users_configured(s3->users, s3->config->users[i].name);
-    err = catalog_stored_add_configured(&job->stored, user->name, user->canonical_id);
-  }
-  if (err < 0)
-    round_fail(job, err, NULL);
-  else
-    catalog_read_start(&(struct catalog_reading){job->o, &job->stored,
-                                                 job->order.prune ? job->parsed.catalog : NULL,
-                                                 &job->jobs->stop, round_read, job});
+_waits_ json_t *catalog_export(struct s3 *s3, bool secrets) {
+  json_t *report = attempts_run(&(struct job){s3, {CATALOG_EXPORT, .secrets = secrets}});
+  malloc_trim(0); /* A large catalog has been millions of small allocations. */
+  return alloc_checked(report);
 }
 
-/* ---- the job ---- */
+/* ---- jobs ---- */
 
-static void job_parse(struct env_work *w) {
-  struct catalog_job *job = container_of(w, struct catalog_job, work);
-  struct byte_writer *text = &job->order.text;
-  if (job->order.file)
-    job->work_err = catalog_file_read(job->order.file, &job->parsed);
-  else if (job->order.verb != CATALOG_EXPORT)
-    job->work_err = catalog_parse(slice_of(text->data, text->len), NULL, &job->parsed);
-  text_drop(text);
+static _waits_ json_t *job_run(struct job *job) {
+  if (job->request.verb == CATALOG_EXPORT) return attempts_run(job);
+  job->made = alloc_checked(json_array());
+  job->made_names = alloc_checked(json_object());
+  const int err = await_work(request_parse, job, CATALOG_BYTES_MAX);
+  json_t *report = err == ERR_INVALID ? report_refused(job->parsed.problems)
+                   : err < 0          ? report_failed(err_words(-ENOMEM))
+                                      : attempts_run(job);
+  if (job->request.verb == CATALOG_APPLY) json_object_set(report, "changes", job->made);
+  if (job->request.file) file_log(job, report);
+  catalog_parsed_free(&job->parsed);
+  json_decref(TAKE(job->made));
+  json_decref(TAKE(job->made_names));
+  return report;
 }
 
-static void job_parsed(struct env_work *w) {
-  struct catalog_job *job = container_of(w, struct catalog_job, work);
-  if (job->work_err == ERR_INVALID)
-    job_refuse(job, job->parsed.problems);
-  else if (job->work_err < 0 || !job->made || !job->made_names)
-    round_fail(job, ERR_INVALID, err_words(-ENOMEM));
-  else
-    round_begin(&job->pause);
+static _waits_ void job_main(void *arg) {
+  struct job job = *(struct job *)arg;
+  list_push_back(&job.jobs->all, &job.link);
+  job.jobs->count++;
+  job.report = alloc_checked(job_run(&job));
+  fiber_cond_broadcast(&job.ended);
+  if (!job.request.file) fiber_cond_wait(&job.fetched, REPORT_KEPT_MS);
+  list_remove(&job.link);
+  job.jobs->count--;
+  json_decref(job.report);
+  malloc_trim(0);
 }
 
-int catalog_job_start(struct catalog_jobs *jobs, struct catalog_order *order,
-                      struct catalog_job **ret_job) {
-  const int err = !jobs->s3 || jobs->stop           ? ERR_SHUTDOWN
-                  : jobs->count >= CATALOG_JOBS_MAX ? ERR_BUSY
-                                                    : -ENOMEM;
-  struct catalog_job *job = err == -ENOMEM ? calloc(1, sizeof *job) : NULL;
+int catalog_job_start(struct catalog_jobs *jobs, const struct catalog_request *request,
+                      char ret_id[ID128_HEX_LEN + 1]) {
+  if (!jobs->s3 || fiber_cancelled()) return ERR_SHUTDOWN;
+  if (jobs->count >= CATALOG_JOBS_MAX) return ERR_BUSY;
+  struct job job = {jobs->s3, *request, jobs};
   struct id128 id;
-  if (!job) {
-    text_drop(&order->text);
-    return err;
-  }
-  *job = (struct catalog_job){.jobs = jobs, .o = jobs->s3->objects, .order = *order};
-  order->text = (struct byte_writer){0};
-  env_random(job->o->env, &id, sizeof id);
-  id128_hex(&id, job->id);
-  job->made = json_array();
-  job->made_names = json_object();
-  job->pause.fire = round_begin;
-  job->patience.fire = job_report;
-  list_push_back(&jobs->all, &job->link);
-  jobs->count++;
-  job->o->running++;
-  job->work = (struct env_work){job_parse, job_parsed, CATALOG_BYTES_MAX};
-  env_work(job->o->env, &job->work);
-  *ret_job = job;
-  return 0;
+  env_random(fiber_env(), &id, sizeof id);
+  id128_hex(&id, job.id);
+  id128_hex(&id, ret_id);
+  return fiber_start(fiber_env(), NULL, "catalog", job_main, &job);
 }
 
-struct catalog_job *catalog_job_find(struct catalog_jobs *jobs, const char *id) {
+static struct job *job_find(struct catalog_jobs *jobs, const char *id) {
   for (struct list *l = jobs->all.next; l && l != &jobs->all; l = l->next) {
-    struct catalog_job *job = container_of(l, struct catalog_job, link);
-    if (strcmp(job->id, id) == 0 && !job->cb) return job;
+    struct job *job = container_of(l, struct job, link);
+    if (strcmp(job->id, id) == 0) return job;
   }
   return NULL;
 }
 
-void catalog_job_wait(struct catalog_job *job, uint64_t wait_ms, catalog_report_cb cb, void *arg) {
-  job->cb = cb;
-  job->arg = arg;
-  if (job->ended)
-    job_report(&job->patience);
+_waits_ json_t *catalog_job_wait(struct catalog_jobs *jobs, const char *id, uint64_t wait_ms) {
+  struct job *job = job_find(jobs, id);
+  if (!job || job->has_waiter) return NULL;
+  job->has_waiter = true;
+  if (!job->report) fiber_cond_wait(&job->ended, wait_ms);
+  job = job_find(jobs, id); /* A file's job and a cancelled one do not keep their reports. */
+  if (!job) return NULL;
+  if (job->report) {
+    fiber_cond_broadcast(&job->fetched);
+    return TAKE(job->report);
+  }
+  job->has_waiter = false;
+  return alloc_checked(json_pack("{s:s, s:s, s:I}", "state", "running", "job", id, "made",
+                                 (json_int_t)json_array_size(job->made)));
+}
+
+static _waits_ void file_await(void *arg) {
+  struct catalog_jobs *jobs = arg;
+  const char *file = jobs->s3->config->server.catalog_file;
+  const struct catalog_request request = {CATALOG_APPLY, .file = file, .caller = "catalog_file"};
+  char id[ID128_HEX_LEN + 1];
+  const int err = catalog_job_start(jobs, &request, id);
+  if (err < 0)
+    log_error("catalog", "%s is not applied: %s", file, err_words(err));
   else
-    env_timer_start(job->o->env, &job->patience, wait_ms);
+    json_decref(catalog_job_wait(jobs, id, FILE_AWAITED_MS));
+  __atomic_store_n(&jobs->file_awaited, true, __ATOMIC_SEQ_CST);
 }
 
 int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *logs) {
-  struct catalog_order order = {CATALOG_APPLY, .file = s3->config->server.catalog_file,
-                                .caller = "catalog_file"};
-  struct catalog_job *job;
   jobs->s3 = s3;
   jobs->logs = logs;
   list_init(&jobs->all);
-  if (!order.file) return 0;
-  int err = catalog_job_start(jobs, &order, &job);
-  if (err == 0) catalog_job_wait(job, FILE_AWAITED_MS, NULL, NULL);
-  return err;
+  if (!s3->config->server.catalog_file) return 0;
+  return fiber_start(s3->objects->env, NULL, "catalog_file", file_await, jobs);
 }
 
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config) {
   return config->server.catalog_file && !__atomic_load_n(&jobs->file_awaited, __ATOMIC_SEQ_CST);
-}
-
-void catalog_jobs_stop(struct catalog_jobs *jobs) {
-  jobs->stop = true;
-  for (struct list *l = jobs->all.next, *next; l && l != &jobs->all; l = next) {
-    struct catalog_job *job = container_of(l, struct catalog_job, link);
-    next = l->next;
-    if (job->ended)
-      job_free(job);
-    else if (job->pause.armed)
-      env_timer_start(job->o->env, &job->pause, 0);
-  }
 }

@@ -14,6 +14,7 @@
 #include "server/catalog/model.h"
 #include "server/s3/report/logs.h"
 #include "server/s3/request/front.h"
+#include "storage/fiber/fiber.h"
 
 #define CATALOG_JOBS_MAX 8
 
@@ -23,20 +24,19 @@ struct catalog_jobs {
   struct s3_logs *logs;
   struct list all;
   unsigned count;
-  bool stop;
   bool file_awaited; /* atomic: the job of server.catalog_file has ended, or lasts too long */
 };
 
 enum catalog_verb { CATALOG_EXPORT, CATALOG_PLAN, CATALOG_APPLY };
 
-struct catalog_order {
+struct catalog_request {
   enum catalog_verb verb;
   bool prune, secrets;
-  struct byte_writer text; /* the catalog; the job takes it over, also after an error */
+  struct slice text; /* the catalog, from malloc; a job that starts takes it over */
   /* In place of a text. The job then waits for the cluster, and logs what it has done. */
   const char *file;
   /* These are for the audit lines. */
-  char request[sizeof((struct http_request *)0)->id], caller[HTTP_CALLER_BYTES];
+  char id[sizeof((struct http_request *)0)->id], caller[HTTP_CALLER_BYTES];
   struct ip from;
 };
 
@@ -44,20 +44,16 @@ struct catalog_order {
 _must_check_ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *logs);
 /* Returns whether readiness still waits for that file. Any thread may ask, also before the open. */
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config);
-/* Makes all jobs end. They have when objects->running is 0. */
-void catalog_jobs_stop(struct catalog_jobs *jobs);
 
-struct catalog_job;
-/* The errors are ERR_BUSY, ERR_SHUTDOWN and -ENOMEM. */
-_must_check_ int catalog_job_start(struct catalog_jobs *jobs, struct catalog_order *order,
-                                   struct catalog_job **ret_job);
-/* Returns NULL if there is no such job, or if a caller waits for it already. */
-struct catalog_job *catalog_job_find(struct catalog_jobs *jobs, const char *id);
+/* Only a fiber may call this. The errors are ERR_BUSY, ERR_SHUTDOWN and ERR_SLOW_DOWN. */
+_must_check_ int catalog_job_start(struct catalog_jobs *jobs, const struct catalog_request *request,
+                                   char ret_id[ID128_HEX_LEN + 1]);
+/* Returns the job's report (docs/reference/admin.md) within `wait_ms`. Its "state" is "running",
+ * "done", "refused" or "failed", and only a running job can be awaited again. Returns NULL if there
+ * is no such job, or if another caller waits for it. */
+_waits_ json_t *catalog_job_wait(struct catalog_jobs *jobs, const char *id, uint64_t wait_ms);
 
-/* The receiver owns the report (docs/reference/admin.md), which is NULL without memory. Its "state"
- * is "running", "done", "refused" or "failed". Only a job that is running can be found again. */
-typedef void (*catalog_report_cb)(void *arg, json_t *report);
-/* `cb` runs once, now or within `wait_ms`. */
-void catalog_job_wait(struct catalog_job *job, uint64_t wait_ms, catalog_report_cb cb, void *arg);
+/* Runs an export in the caller's fiber, and returns its report. */
+_waits_ json_t *catalog_export(struct s3 *s3, bool secrets);
 
 #endif

@@ -8,18 +8,11 @@
 #define KOFN_SERVER_CATALOG_CLUSTER_READ_H
 
 #include "server/catalog/stored.h"
+#include "server/s3/request/front.h"
+#include "storage/fiber/fiber.h"
 
-struct catalog_reading {
-  struct object_layer *o;
-  struct catalog_stored *into; /* open; the caller finishes it */
-  /* If this is not NULL, the buckets that this catalog does not name are tried for objects. */
-  const json_t *spared;
-  const bool *stop;
-  void (*cb)(void *arg, int err); /* runs once, now or later */
-  void *arg;
-};
-
-/* Copies `reading`, and borrows what that points to. */
-void catalog_read_start(const struct catalog_reading *reading);
+/* Opens and fills `into`, which the caller finishes and closes. If `kept` is not NULL, this also
+ * finds out which of the buckets that are not in that catalog hold objects. */
+_waits_ int catalog_read(struct s3 *s3, const json_t *kept, struct catalog_stored *into);
 
 #endif
