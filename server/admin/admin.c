@@ -6,6 +6,7 @@
 #include "server/admin/bucket/handlers.h"
 #include "server/admin/catalog/handlers.h"
 #include "server/admin/handlers.h"
+#include "server/admin/lost/handlers.h"
 #include "server/admin/replicate/handlers.h"
 
 static admin_keyed_fn admin_me;

@@ -8,7 +8,7 @@
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
 #include "server/s3/meta/settings_document.h"
-#include "storage/maintain/lost/instances.h"
+#include "storage/maintain/lost/register.h"
 #include "storage/object/bucket/move.h"
 #include "storage/protocol/instance.h"
 #include "storage/protocol/outlook.h"
@@ -132,10 +132,10 @@ static void order_measured(void *arg) {
 }
 
 /* An order from an outdated register could drop or fill the instance that has the objects. */
-static void order_has_instances(void *arg, bool outdated, int err) {
+static _waits_ void order_has_instances(void *arg) {
   struct buckets_op *op = arg;
   const struct bucket_info *b = &op->rows[0].info;
-  if (outdated)
+  if (register_check_move(op->o, b, false).found)
     op_refuse(op, 409, admin_text(MOVE_WAITS_MEND));
   else if (op->order.force || b->pool == op->order.pool || is_copied(b))
     order_send(op);
@@ -291,7 +291,7 @@ static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
   if (!op->order.pending)
     report_begin(op);
   else
-    err = instances_check_start(op->o, &row->info, false, order_has_instances, op);
+    err = fiber_start(op->o->env, NULL, "bucket move", order_has_instances, op);
   if (err < 0) op_fail(op, err);
 }
 

@@ -14,7 +14,6 @@ admin_route_fn admin_scrub, admin_bandwidth, admin_drive_job;                  /
 admin_route_fn admin_replace;                                                  /* replace.c */
 admin_route_fn admin_cluster;                                                  /* cluster.c */
 admin_route_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed; /* plan.c */
-admin_route_fn admin_lost;                                                     /* lost.c */
 admin_route_fn admin_lost_accept;                                              /* stranded.c */
 admin_route_fn admin_kernel;                                                   /* kernel.c */
 admin_route_fn admin_log, admin_log_change, admin_support;                     /* logs.c */
@@ -29,9 +28,6 @@ bool admin_is_starting(const struct worker *w);
 
 /* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
 void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);
-/* Adds the keys that cannot be decided to a status, and answers with it, perhaps later. */
-void admin_answer_with_undecided(struct worker *w, struct http_request *req,
-                                 const struct state_poll *c, json_t *status);
 
 /* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has
  * answered. */

@@ -10,6 +10,7 @@
 #include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
 #include "server/admin/health/usage.h"
+#include "server/admin/lost/handlers.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/host/clock_watch.h"
 #include "storage/protocol/survival.h"
@@ -265,6 +266,19 @@ static void status_work(struct worker *w, const struct health *health, const str
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
 
+struct status_end {
+  struct worker *w;
+  struct http_request *req;
+  const struct state_poll *poll; /* valid until the first wait */
+  json_t *doc;
+};
+
+static _waits_ void status_end(void *arg) {
+  const struct status_end e = *(struct status_end *)arg;
+  json_object_set_new(e.doc, "undecided", admin_undecided_json(e.w, e.poll));
+  admin_answer_json(e.req, 200, e.doc);
+}
+
 static void status_answer(struct worker *w, struct http_request *req, const struct health *health) {
   const struct cluster_map *map = w->objects.map;
   char id[ID128_HEX_LEN + 1];
@@ -297,7 +311,9 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   status_work(w, health, &space, &m, doc);
-  admin_answer_with_undecided(w, req, health->poll, doc);
+  struct status_end end = {w, req, health->poll, doc};
+  if (fiber_start(w->objects.env, NULL, "status", status_end, &end) < 0)
+    admin_answer_json(req, 200, doc);
 }
 
 void admin_status(struct worker *w, struct http_request *req) {

@@ -149,13 +149,14 @@ static _waits_ struct admin_reply page_restore(struct restore *r) {
     return admin_message(
         409, "the bucket did not exist at that time; `kofn bucket list` says since when it does");
   r->scope.settings = settings;
-  r->changes = alloc_checked(json_array());
+  json_auto_t *changes = r->changes = alloc_checked(json_array());
   const unsigned handled = keys_restore(r, &page);
+  if (fiber_cancelled()) return admin_error(503, ERR_CANCELLED);
   char next[2 * OBJECT_KEY_BYTES_MAX + 1] = "";
   if (handled && (page.truncated || handled < page.count))
     hex_encode(page.keys[handled - 1].key.data, page.keys[handled - 1].key.len, next);
   return admin_json(
-      200, json_pack("{s:o, s:i, s:I, s:s}", "keys", r->changes, "unchanged", (int)r->unchanged,
+      200, json_pack("{s:O, s:i, s:I, s:s}", "keys", changes, "unchanged", (int)r->unchanged,
                      "began", (json_int_t)r->scope.began_ms, "next", next));
 }
 

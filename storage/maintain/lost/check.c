@@ -7,181 +7,134 @@
  * there, because its other stripes may be good. */
 #include "storage/maintain/lost/check.h"
 
-#include <stdlib.h>
-
-#include "config/base/err.h"
+#include "storage/await/open.h"
 #include "storage/protocol/slots.h"
 
-static void check_next(struct loss_check *q);
+struct blob {
+  const struct state_poll *poll;
+  struct key_place place;
+  struct slice key;
+  struct row row;
+  struct slice encoded;       /* the row as a drive has it; points into `looks` */
+  uint32_t present, possible; /* the slots that have their chunk, and those that may have it */
+  struct peer_call looks[MAP_SLOTS_MAX];
+};
 
-static void check_note(struct loss_check *q, enum finding finding) {
-  q->finding = MAX(q->finding, finding);
+static bool blob_decodes(const struct blob *b, uint32_t slots) {
+  return codec_decodable(b->poll->o->codecs[b->place.pool], slots);
 }
 
-/* ---- one blob ---- */
-
-static bool blob_decodes(const struct loss_check *q, uint32_t slots) {
-  return codec_decodable(q->poll->o->codecs[q->bucket->pool], slots);
-}
-
-static void blob_answered(struct peer_call *call) {
-  struct loss_check *q = container_of(call, struct check_call, call)->q;
-  if (--q->blob.pending == 0) q->timer.fire(&q->timer);
-}
-
-static void blob_wait(struct loss_check *q, void (*step)(struct env_timer *)) {
-  q->timer.fire = step;
-  if (!q->blob.pending) env_timer_start(q->poll->o->env, &q->timer, 0);
-}
-
-static void blob_ask(struct loss_check *q, struct check_call *c, enum peer_verb verb, unsigned slot,
-                     unsigned drive) {
-  struct check_blob *b = &q->blob;
-  const struct state_poll *poll = q->poll;
+/* Leaves the call without a peer if the drive cannot be asked. */
+static void call_prepare(struct blob *b, struct peer_call *call, enum peer_verb verb, unsigned slot,
+                         unsigned drive) {
+  const struct state_poll *poll = b->poll;
   if (!state_poll_votes(poll, drive) || poll->o->peers[drive]->suspect) {
-    if (poll->placement->drives[drive].status != PLACED_DESTROYED) b->hoped |= 1u << slot;
+    if (poll->placement->drives[drive].status != PLACED_DESTROYED) b->possible |= 1u << slot;
     return;
   }
-  object_layer_request(poll->o, &b->place, slot, b->key, verb, &c->call);
-  c->q = q;
-  c->call.done = blob_answered;
-  c->call.req.ver = b->row.ver;
+  object_layer_request(poll->o, &b->place, slot, b->key, verb, call);
+  call->peer = poll->o->peers[drive];
+  call->req.ver = b->row.ver;
   if (verb == PEER_LOOK)
-    c->call.req.look.target = (struct row_target){b->row.keep ? RECORD_KEEP : 0, b->row.op_id};
-  c->call.req.row = b->bytes;
-  b->pending++;
-  peer_send(poll->o->peers[drive], &c->call);
+    call->req.look.target = (struct row_target){b->row.keep ? RECORD_KEEP : 0, b->row.op_id};
+  call->req.row = b->encoded;
 }
 
-static void blob_verified(struct env_timer *timer) {
-  struct loss_check *q = container_of(timer, struct loss_check, timer);
-  struct check_blob *b = &q->blob;
-  for (struct check_call *c = b->verifies; c < b->verifies + ARRAY_LEN(b->verifies); c++) {
-    int err = c->q ? c->call.reply.err : ERR_NOT_FOUND;
-    if (err == 0 || err == ERR_CORRUPT) b->there |= 1u << c->call.req.slot;
-    if (err != ERR_NOT_FOUND) b->hoped |= 1u << c->call.req.slot;
-    peer_call_release(&c->call);
-  }
-  for (unsigned i = 0; i < b->place.n; i++) peer_call_release(&b->looks[i].call);
-  /* Under a newer layout, or in a drop, the chunks may be on drives that were not asked. */
-  bool sure = b->bytes.len && q->poll->placement == q->poll->o->placement &&
-              !placement_leaving(q->poll->placement, b->place.pool);
-  if (!blob_decodes(q, b->there))
-    check_note(q, sure && !blob_decodes(q, b->there | b->hoped) ? FOUND_LOST : FOUND_WAITING);
-  check_next(q);
-}
-
-static void blob_read_look(struct check_blob *b, unsigned slot) {
-  const struct peer_reply *reply = &b->looks[slot].call.reply;
+static void blob_read_look(struct blob *b, unsigned slot) {
+  const struct peer_reply *reply = &b->looks[slot].reply;
   struct peer_look look;
   struct row row;
   if (reply->err < 0 || peer_look_get(slice_of(reply->body, reply->body_len), &look) < 0) {
-    b->hoped |= 1u << slot;
+    b->possible |= 1u << slot;
     return;
   }
-  if (look.ended) b->there = slots_all(b->place.n); /* Nothing needs it any more. */
+  if (look.ended) b->present = slots_all(b->place.n); /* Nothing needs it any more. */
   if (row_decode(look.bytes, &b->place.bucket, b->key, &row) < 0 ||
       !id128_eq(&row.data_id, &b->row.data_id))
     return;
   b->row = row;
-  b->bytes = look.bytes;
-  if (look.has_chunk && !look.queued) b->there |= 1u << slot;
+  b->encoded = look.bytes;
+  if (look.has_chunk && !look.queued) b->present |= 1u << slot;
 }
 
-static void blob_looked(struct env_timer *timer) {
-  struct loss_check *q = container_of(timer, struct loss_check, timer);
-  struct check_blob *b = &q->blob;
+/* The last call asks the former drive of a slot that moves. */
+static _waits_ void blob_verify(struct blob *b) {
+  const unsigned n = b->place.n;
   const struct slot_move *move =
-      placement_move(q->poll->placement, b->place.pool, b->place.partition);
-  for (unsigned i = 0; i < b->place.n; i++)
-    if (b->looks[i].q) blob_read_look(b, i);
-  if (b->bytes.len && !blob_decodes(q, b->there)) {
-    struct stripe_geometry g = row_geometry(&b->row);
-    for (unsigned i = 0; i < b->place.n; i++) {
-      if (stripe_chunk_len(&g, i) == 0) b->there |= 1u << i;
-      if (!(b->there >> i & 1))
-        blob_ask(q, &b->verifies[i], PEER_VERIFY, i, b->place.peers[i]->drive);
-    }
-    if (move) blob_ask(q, &b->verifies[MAP_SLOTS_MAX], PEER_VERIFY, move->slot, move->former);
+      placement_move(b->poll->placement, b->place.pool, b->place.partition);
+  const struct stripe_geometry g = row_geometry(&b->row);
+  _cleanup_free_ struct peer_call *calls = xcalloc(n + 1, sizeof *calls);
+  for (unsigned i = 0; i < n; i++) {
+    if (stripe_chunk_len(&g, i) == 0) b->present |= 1u << i;
+    if (!(b->present >> i & 1))
+      call_prepare(b, &calls[i], PEER_VERIFY, i, b->place.peers[i]->drive);
   }
-  blob_wait(q, blob_verified);
-}
-
-/* Without `part`, the version's own blob is meant. */
-static void blob_look(struct loss_check *q, const struct upload_part *part) {
-  struct check_blob *b = &q->blob;
-  const struct id128 space = part ? space_uuid(&q->bucket->uuid, SPACE_PARTS) : q->bucket->uuid;
-  memset(b, 0, sizeof *b);
-  b->key = q->key;
-  b->row = q->row;
-  if (part) {
-    struct id128 upload = q->row.manifest_len ? upload_of_data(&q->row.data_id) : q->upload;
-    part_key(placement_partition(&q->bucket->uuid, q->key), &upload, part->number, b->part_key);
-    b->key = slice_of(b->part_key, sizeof b->part_key);
-    b->row = (struct row){.ver = version_of_id(&part->op_id),
-                          .keep = true,
-                          .op_id = part->op_id,
-                          .data_id = instance_blob(&space, &part->data_id)};
+  if (move) call_prepare(b, &calls[n], PEER_VERIFY, move->slot, move->former);
+  await_peers(calls, n + 1);
+  for (struct peer_call *c = calls; c <= calls + n; c++) {
+    const int err = c->peer ? c->reply.err : ERR_NOT_FOUND;
+    if (err == 0 || err == ERR_CORRUPT) b->present |= 1u << c->req.slot;
+    if (err != ERR_NOT_FOUND) b->possible |= 1u << c->req.slot;
+    peer_call_release(c);
   }
-  b->place = object_layer_place(q->poll->o, q->bucket->pool, &space, b->key);
-  for (unsigned i = 0; i < b->place.n; i++)
-    blob_ask(q, &b->looks[i], PEER_LOOK, i, b->place.peers[i]->drive);
-  blob_wait(q, blob_looked);
 }
 
-/* ---- parts ---- */
-
-static void parts_failed(struct env_timer *timer) {
-  struct loss_check *q = container_of(timer, struct loss_check, timer);
-  check_note(q, FOUND_WAITING);
-  q->done(q);
+static _waits_ enum finding blob_check(const struct loss_subject *q, const struct id128 *space,
+                                       struct slice key, const struct row *row) {
+  struct object_layer *o = q->poll->o;
+  struct blob b = {q->poll, object_layer_place(o, q->bucket->pool, space, key), key, *row};
+  for (unsigned i = 0; i < b.place.n; i++)
+    call_prepare(&b, &b.looks[i], PEER_LOOK, i, b.place.peers[i]->drive);
+  await_peers(b.looks, b.place.n);
+  for (unsigned i = 0; i < b.place.n; i++)
+    if (b.looks[i].peer) blob_read_look(&b, i);
+  if (b.encoded.len && !blob_decodes(&b, b.present)) blob_verify(&b);
+  for (unsigned i = 0; i < b.place.n; i++) peer_call_release(&b.looks[i]);
+  if (blob_decodes(&b, b.present)) return FOUND_READABLE;
+  /* Under a newer layout, or in a drop, the chunks may be on drives that were not asked. */
+  const bool sure = b.encoded.len && q->poll->placement == o->placement &&
+                    !placement_leaving(q->poll->placement, b.place.pool);
+  return sure && !blob_decodes(&b, b.present | b.possible) ? FOUND_LOST : FOUND_WAITING;
 }
 
-static void parts_known(void *arg, int err, const struct upload_part *parts, unsigned count) {
-  struct loss_check *q = arg;
-  if (err == 0) q->parts = calloc(count + 1, sizeof *parts);
-  for (unsigned i = 0; q->parts && i < count; i++)
-    if (parts[i].size) q->parts[q->part_count++] = parts[i];
-  if (q->get) object_get_close(TAKE(q->get));
-  if (q->parts)
-    check_next(q);
-  else
-    blob_wait(q, parts_failed);
+static _waits_ enum finding parts_check(const struct loss_subject *q, struct id128 upload,
+                                        const struct part_list *list) {
+  const struct id128 space = space_uuid(&q->bucket->uuid, SPACE_PARTS);
+  enum finding worst = FOUND_READABLE;
+  for (unsigned i = 0; i < list->count && worst != FOUND_LOST; i++) {
+    const struct upload_part *part = &list->parts[i];
+    if (fiber_cancelled()) return FOUND_WAITING;
+    if (part->size == 0) continue;
+    uint8_t key[PART_KEY_LEN];
+    part_key(placement_partition(&q->bucket->uuid, q->key), &upload, part->number, key);
+    const struct row row = {.ver = version_of_id(&part->op_id),
+                            .keep = true,
+                            .op_id = part->op_id,
+                            .data_id = instance_blob(&space, &part->data_id)};
+    const enum finding finding = blob_check(q, &space, slice_of(key, sizeof key), &row);
+    worst = MAX(worst, finding);
+  }
+  return worst;
 }
 
-static void parts_listed(void *arg, int err, const struct upload_part *parts, unsigned count,
-                         bool truncated) {
-  parts_known(arg, err, parts, count);
-}
-
-static void manifest_found(void *arg, struct object_get *get, int err, const struct row *row) {
-  struct loss_check *q = arg;
-  q->get = err == 0 ? get : NULL;
-  if (err == 0 && id128_eq(&row->data_id, &q->row.data_id))
-    object_get_parts(get, parts_known, q);
-  else /* Unless drives are lacking, the version has been deleted or overwritten. */
-    parts_known(q, err == ERR_UNAVAILABLE ? err : 0, NULL, 0);
-}
-
-static void check_next(struct loss_check *q) {
-  static const struct object_get_ops ops = {.found = manifest_found};
+/* Leaves the list empty if the version has been deleted or overwritten. */
+static _waits_ int manifest_read(const struct loss_subject *q, struct part_list *ret_list) {
   const struct object_version version = {!q->row.keep, q->row.op_id};
-  if (q->finding == FOUND_READABLE && q->row.manifest_len && !q->parts) {
-    if (object_get_version_start(q->poll->o, q->bucket, q->key, &version, true, &ops, q, &q->get) <
-        0)
-      blob_wait(q, parts_failed);
-  } else if (q->finding != FOUND_LOST && q->parts && q->part_next < q->part_count) {
-    blob_look(q, &q->parts[q->part_next++]);
-  } else {
-    free(TAKE(q->parts));
-    q->done(q);
-  }
+  _cleanup_(open_version_close) struct open_version v = {0};
+  const int err = await_open(q->poll->o, q->bucket, q->key, &version, true, &v);
+  if (err == ERR_UNAVAILABLE || err == -ENOMEM) return err;
+  if (err < 0 || !id128_eq(&v.row->data_id, &q->row.data_id)) return 0;
+  return await_version_parts(&v, ret_list);
 }
 
-void loss_check_start(struct loss_check *q) {
-  if (id128_is_zero(&q->upload))
-    blob_look(q, NULL);
-  else if (upload_parts_start(q->poll->o, q->bucket, q->key, &q->upload, 0, PART_NUMBER_MAX,
-                              parts_listed, q) < 0)
-    blob_wait(q, parts_failed);
+_waits_ enum finding loss_check(const struct loss_subject *q) {
+  _cleanup_(part_list_free) struct part_list list = {0};
+  if (!id128_is_zero(&q->upload)) {
+    const int err = await_upload_parts(q->poll->o, q->bucket, q->key, &q->upload, &list);
+    return err < 0 ? FOUND_WAITING : parts_check(q, q->upload, &list);
+  }
+  const enum finding own = blob_check(q, &q->bucket->uuid, q->key, &q->row);
+  if (own != FOUND_READABLE || !q->row.manifest_len) return own;
+  if (manifest_read(q, &list) < 0) return FOUND_WAITING;
+  return parts_check(q, upload_of_data(&q->row.data_id), &list);
 }

@@ -10,20 +10,23 @@ struct nameless_bucket {
   char key[OBJECT_KEY_BYTES_MAX + 1]; /* one of its objects */
 };
 
-struct nameless_result {
-  int err;
-  const struct nameless_bucket *buckets; /* by uuid */
-  size_t count;
+struct nameless_search {
+  /* The caller fills these and zeroes the rest. */
+  struct object_layer *o;
+  const bool *votes; /* by drive: those to search */
+  const struct bucket_names *known;
+  struct id128 from;
+  uint64_t until_ms; /* The search stops soon after this time. */
+  void (*report)(void *arg, const struct nameless_bucket *bucket); /* in the order of the uuids */
+  void *arg;
+
   bool more;
   struct id128 next; /* with `more`: where the next search begins */
+
+  struct byte_writer found; /* private: struct nameless_bucket */
 };
 
-typedef void (*nameless_cb)(void *arg, const struct nameless_result *result);
-
-/* Searches the drives that vote for uuids that `known` lacks, from `from` on, and stops soon after
- * `until_ms`. If this returns 0, cb runs once, later. `poll` and `known` must live until then. */
-_must_check_ int nameless_search_start(const struct state_poll *poll,
-                                       const struct bucket_names *known, const struct id128 *from,
-                                       uint64_t until_ms, nameless_cb cb, void *arg);
+/* Searches the drives for uuids that `known` lacks. */
+_waits_ int nameless_search(struct nameless_search *s);
 
 #endif

@@ -18,6 +18,11 @@ struct scan_position {
   uint8_t cursor[WORK_CURSOR_BYTES_MAX]; /* the drive's, or with SCAN_BUCKETS a bucket's identity */
 };
 
+static inline void scan_position_set_cursor(struct scan_position *at, struct slice cursor) {
+  at->cursor_len = MIN(cursor.len, sizeof at->cursor);
+  if (at->cursor_len) memcpy(at->cursor, cursor.data, at->cursor_len);
+}
+
 struct loss {
   enum loss_kind { LOSS_VERSION, LOSS_UPLOAD, LOSS_SETTINGS, LOSS_RECORD } kind;
   enum loss_state {
@@ -36,7 +41,7 @@ struct loss {
 };
 
 struct lost_scan {
-  /* The caller fills these, and keeps what they point to until `done`. */
+  /* The caller fills these. */
   const struct state_poll *poll;
   const struct bucket_names *buckets;
   enum scan_action {
@@ -47,18 +52,17 @@ struct lost_scan {
   uint64_t until_ms; /* The piece ends soon after this time, */
   size_t losses_max; /* or after so many losses. */
   void (*found)(struct lost_scan *s, const struct loss *loss);
-  /* Gets the feed's note for giving up a version of this key. It calls cb once, now or later, with
-   * bytes that may be empty and that live until cb returns. It may be NULL. */
-  void (*note)(struct lost_scan *s, const struct bucket_info *bucket, struct slice key,
-               void (*cb)(void *arg, int err, struct slice note), void *arg);
-  /* The error is ERR_PEER_DOWN if a drive has stopped answering, or else ERR_PROTOCOL. */
-  void (*done)(struct lost_scan *s, int err);
-
+  /* Appends the feed's note for giving up a version of this key, if there is one. It may wait. */
+  int (*note)(struct lost_scan *s, const struct bucket_info *bucket, struct slice key,
+              struct byte_writer *ret);
   struct scan_position at;
+
+  size_t losses;
   unsigned partitions_unread; /* none of their drives serves */
 };
 
-/* If this returns 0, `done` runs once, perhaps inside this call. It needs LEVEL_REPAIR. */
-_must_check_ int lost_scan_start(struct lost_scan *s);
+/* Scans one piece, and advances s->at. It needs LEVEL_REPAIR. The error is ERR_PEER_DOWN if a drive
+ * has stopped answering. */
+_waits_ int lost_scan_run(struct lost_scan *s);
 
 #endif

@@ -5,6 +5,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_UNDECIDED_H
 #define KOFN_STORAGE_MAINTAIN_LOST_UNDECIDED_H
 
+#include "storage/fiber/fiber.h"
 #include "storage/object/layer.h"
 
 #define UNDECIDED_PAGE 32
@@ -14,24 +15,21 @@ struct undecided_page {
   /* The caller fills these and zeroes the rest. */
   struct object_layer *o;
   const bool *votes; /* by drive: those to ask */
-  void (*done)(struct undecided_page *p, int err);
+  unsigned drive;
 
-  /* These hold until the next start or the close. Each key is found on one drive only. */
+  /* These hold until the close. Each key is found on one drive only. */
   struct undecided_key {
     bool found;
     struct peer_key_entry entry;       /* op_id is zero unless the row is a kept version */
     char id[VERSION_ID_BYTES_MAX + 1]; /* of a kept version, as clients know it */
-    struct undecided_page *page;
   } keys[UNDECIDED_PAGE];
   struct slice next; /* the cursor; empty after the last page */
 
-  /* The rest is private to undecided.c. */
-  struct peer_call call;
-  unsigned drive, pending;
+  struct peer_call call; /* private */
 };
 
-/* Judges a page of a drive's undecided rows. `from` lives until `done`, which runs once, later. */
-void undecided_page_start(struct undecided_page *p, unsigned drive, struct slice from);
+/* Judges a page of the drive's undecided rows. */
+_waits_ int undecided_page_read(struct undecided_page *p, struct slice from);
 void undecided_page_close(struct undecided_page *p);
 
 #endif
