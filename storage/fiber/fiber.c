@@ -7,19 +7,15 @@
 #include "config/base/invariant.h"
 #include "storage/fiber/stack.h"
 
-#define SPARES_MAX 16 /* stacks that a loop keeps for reuse while it has any fiber */
-
 struct fiber {
   struct env *env;
   struct fiber_group *group;
   struct list env_link, group_link, cond_link;
   struct env_timer timer;
-  fiber_fn *fn;
-  void *arg;
   const char *name, *waits_in;
   uint64_t suspended_ms;
-  bool cancelled, shielded, ended;
-  struct stack stack;
+  bool cancelled, shielded;
+  struct stack *stack;
 };
 
 static _Thread_local struct fiber *running;
@@ -49,69 +45,39 @@ static struct list *lazy(struct list *head) {
 
 /* ---- starting and ending ---- */
 
-static void fiber_entry(void) {
-  struct fiber *f = self();
-  stack_entered(&f->stack);
-  f->fn(f->arg);
-  f->ended = true;
-  stack_leave(&f->stack, true);
-}
-
-static struct fiber *spare_take(struct env_fibers *fibers) {
-  fibers->spare_count--;
-  return container_of(list_pop_front(&fibers->spares), struct fiber, env_link);
-}
-
-static void fiber_release(struct fiber *f) {
-  struct env_fibers *fibers = &f->env->fibers;
-  stack_finish(&f->stack);
+static void fiber_free(struct fiber *f) {
   if (f->group) {
     list_remove(&f->group_link);
     f->group->count--;
     fiber_cond_broadcast(&f->group->member_ended);
   }
   list_remove(&f->env_link);
-  fibers->count--;
-  list_push_front(lazy(&fibers->spares), &f->env_link);
-  fibers->spare_count++;
-  while (fibers->spare_count > (fibers->count ? SPARES_MAX : 0)) {
-    struct fiber *spare = spare_take(fibers);
-    stack_unmap(&spare->stack);
-    free(spare);
-  }
+  f->env->fibers.count--;
+  free(f);
 }
 
 static void fiber_resume(struct env_timer *timer) {
   struct fiber *f = container_of(timer, struct fiber, timer), *caller = *running_slot();
   f->waits_in = NULL;
   *running_slot() = f;
-  stack_enter(&f->stack);
+  const bool ended = stack_enter(f->stack);
   *running_slot() = caller;
-  if (f->ended) fiber_release(f);
+  if (ended) fiber_free(f);
 }
 
 static int fiber_launch(struct env *env, struct fiber_group *group, const char *name, fiber_fn *fn,
                         void *arg, bool cancelled) {
-  struct fiber *f = env->fibers.spare_count ? spare_take(&env->fibers) : calloc(1, sizeof *f);
-  if (!f || (!f->stack.mapping && !stack_map(&f->stack))) {
-    free(f);
-    return ERR_SLOW_DOWN;
-  }
-  *f = (struct fiber){.env = env,
-                      .group = group,
-                      .timer.fire = fiber_resume,
-                      .fn = fn,
-                      .arg = arg,
-                      .name = name,
-                      .cancelled = cancelled,
-                      .stack.mapping = f->stack.mapping};
+  struct stack *stack = stack_new(fn, arg);
+  if (!stack) return ERR_SLOW_DOWN;
+  struct fiber *f = xcalloc(1, sizeof *f);
+  *f = (struct fiber){
+      env, group, .timer.fire = fiber_resume, .name = name, .cancelled = cancelled, .stack = stack};
   list_push_back(lazy(&env->fibers.all), &f->env_link);
   env->fibers.count++;
   if (group) {
     list_push_back(lazy(&group->members), &f->group_link);
     group->count++;
   }
-  stack_prepare(&f->stack, fiber_entry);
   fiber_resume(&f->timer);
   return 0;
 }
@@ -149,7 +115,7 @@ static _waits_ bool suspend(const char *waits_in, uint64_t due_ms) {
   f->suspended_ms = env_now_ms(f->env);
   if (due_ms != FIBER_FOREVER)
     env_timer_start(f->env, &f->timer, due_ms - MIN(due_ms, f->suspended_ms));
-  stack_leave(&f->stack, false);
+  stack_leave(f->stack);
   return env_now_ms(f->env) >= due_ms;
 }
 

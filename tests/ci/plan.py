@@ -52,7 +52,7 @@ EXTRA = (
     Suite("asan-units", 260, 300, "tests/unit/ server/ storage/ codec/ config/"),
     Suite("threads", 350, 450, "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ "
           "tests/unit/ tests/cluster/faults/test_chaos.py"),
-    Suite("compilers", 290, 550, "tests/arm64/ codec/ CMakeLists.txt"),
+    Suite("compilers", 290, 550, "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt"),
 )
 SUITES = (*MAIN, *EXTRA, Suite("release-tests", 470, 600), Suite("s3-tests", 130, 330), Suite("fuzz", 400, 250))
 
