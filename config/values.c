@@ -13,6 +13,7 @@
 #include "config/base/hex.h"
 #include "config/schema.h"
 #include "config/trim.h"
+#include "config/util/base64.h"
 
 /* This fits "18446744073709551615" and a unit. Longer texts are refused. */
 #define NUMBER_BYTES_MAX 32
@@ -202,37 +203,10 @@ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_l
 
 /* ---- keys ---- */
 
-static int base64_digit(uint8_t c) {
-  static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  const char *at = c ? strchr(digits, c) : NULL;
-  return at ? (int)(at - digits) : -1;
-}
-
-/* Decodes `len` digits of `bits` bits each, which must fill the key exactly. */
-static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(uint8_t c),
-                      uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
-  uint32_t held = 0;
-  unsigned have = 0, at = 0;
-  for (size_t i = 0; i < len; i++) {
-    int d = digit((uint8_t)text[i]);
-    if (d < 0) return ERR_INVALID;
-    held = held << bits | (uint32_t)d;
-    have += bits;
-    if (have < 8) continue;
-    have -= 8;
-    out[at++] = (uint8_t)(held >> have);
-    held &= (1u << have) - 1;
-  }
-  return held == 0 && at == CONFIG_CIPHER_KEY_LEN ? 0 : ERR_INVALID;
-}
-
 int value_parse_cipher_key(struct slice text, uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
   const struct slice key = trim(text);
-  const char *digits = (const char *)key.data;
-  if (key.len == 2 * (size_t)CONFIG_CIPHER_KEY_LEN)
-    return key_decode(digits, key.len, 4, hex_value, out);
-  if (key.len != 44 || digits[43] != '=') return ERR_INVALID;
-  return key_decode(digits, 43, 6, base64_digit, out);
+  if (hex_decode(key, out, CONFIG_CIPHER_KEY_LEN) == 0) return 0;
+  return base64_decode(key, out, CONFIG_CIPHER_KEY_LEN) == CONFIG_CIPHER_KEY_LEN ? 0 : ERR_INVALID;
 }
 
 int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) {

@@ -78,57 +78,6 @@ bool digest_equal(const void *a, const void *b, size_t len) {
   return CRYPTO_memcmp(a, b, len) == 0;
 }
 
-void base64_encode(const void *data, size_t len, char *out) {
-  static const char digit[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  const uint8_t *at = data;
-  for (; len >= 3; len -= 3, at += 3) {
-    uint32_t v = (uint32_t)at[0] << 16 | (uint32_t)at[1] << 8 | at[2];
-    *out++ = digit[v >> 18];
-    *out++ = digit[v >> 12 & 63];
-    *out++ = digit[v >> 6 & 63];
-    *out++ = digit[v & 63];
-  }
-  if (len > 0) {
-    uint32_t v = (uint32_t)at[0] << 16 | (len == 2 ? (uint32_t)at[1] << 8 : 0);
-    *out++ = digit[v >> 18];
-    *out++ = digit[v >> 12 & 63];
-    *out++ = len == 2 ? digit[v >> 6 & 63] : '=';
-    *out++ = '=';
-  }
-  *out = 0;
-}
-
-static int base64_value(uint8_t c) {
-  if (c >= 'A' && c <= 'Z') return c - 'A';
-  if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-  if (c >= '0' && c <= '9') return c - '0' + 52;
-  if (c == '+') return 62;
-  if (c == '/') return 63;
-  return -1;
-}
-
-int base64_decode(struct slice text, uint8_t *out, size_t cap) {
-  if (text.len % 4 != 0) return ERR_INVALID;
-  if (text.len == 0) return 0;
-  size_t pad = text.data[text.len - 1] != '=' ? 0 : text.data[text.len - 2] != '=' ? 1 : 2;
-  size_t len = text.len / 4 * 3 - pad;
-  if (len > cap || len > INT32_MAX) return ERR_INVALID;
-  size_t at = 0;
-  for (size_t i = 0; i < text.len; i += 4) {
-    uint32_t v = 0;
-    for (size_t j = i; j < i + 4; j++) {
-      int digit = j < text.len - pad ? base64_value(text.data[j]) : 0;
-      if (digit < 0) return ERR_INVALID;
-      v = v << 6 | (uint32_t)digit;
-    }
-    size_t part = MIN(len - at, (size_t)3);
-    /* Strict: bits that no output byte takes must be zero, so that a text has one encoding. */
-    if (part < 3 && (v & ((1u << (8 * (3 - part))) - 1)) != 0) return ERR_INVALID;
-    for (size_t j = 0; j < part; j++) out[at++] = (uint8_t)(v >> (16 - 8 * j));
-  }
-  return (int)len;
-}
-
 int chunk_digest_begin(struct chunk_digest *c, const struct id128 *data_id, unsigned chunk_index) {
   struct digest sha;
   int err = digest_begin(&sha, DIGEST_SHA256);

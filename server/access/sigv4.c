@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/util/format.h"
 #include "server/access/sigv4_canonical.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
@@ -69,10 +70,8 @@ int sigv4_timestamp_parse(struct slice text, uint64_t *ret_wall_ms) {
 
 void sigv4_timestamp_format(uint64_t wall_ms, char out[SIGV4_TIMESTAMP_LEN + 1]) {
   const uint64_t last = 253402300799u; /* 9999-12-31 23:59:59: four digits of year */
-  time_t seconds = (time_t)MIN(wall_ms / 1000, last);
-  struct tm tm;
-  gmtime_r(&seconds, &tm);
-  if (strftime(out, SIGV4_TIMESTAMP_LEN + 1, "%Y%m%dT%H%M%SZ", &tm) == 0) out[0] = 0;
+  memcpy(out, time_words(MIN(wall_ms, last * 1000), "%Y%m%dT%H%M%SZ").text,
+         SIGV4_TIMESTAMP_LEN + 1);
 }
 
 enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now) {

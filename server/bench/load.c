@@ -1,14 +1,19 @@
 /* load.c: single requests of a benchmark, and a fixed load over many connections.
  *
- * Each connection has one thread and one blocking client. An answer that is not 2xx, or that has
- * the wrong length, counts as an error. */
-#include <errno.h>
+ * Each connection of the load has a thread and a plain socket. libcurl would nearly triple the CPU
+ * time of a small request, and take that from the hosts under test. An answer that is not 2xx, or
+ * that has the wrong length, counts as an error. */
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "config/base/err.h"
 #include "server/bench/system.h"
+#include "server/fetch/fetch.h"
 
 #define PATTERN_BYTES (256u << 10)
 #define LOAD_ERRORS_MAX 16 /* of all connections: then the load ends */
@@ -17,18 +22,13 @@
 
 int bench_http(const struct http_address *to, const char *method, const char *path,
                const char *head, const void *body, size_t len, char *answer, size_t cap) {
-  struct byte_writer whole = {.max = ANSWER_BYTES_MAX};
-  struct http_call call = {.method = method,
-                           .path = path,
-                           .headers = head,
-                           .body = slice_of(body, len),
-                           .length = len,
-                           .answer = &whole};
-  struct http_client *client = http_client_new(to, &bench_stop);
-  int status = client ? http_client_call(client, &call) : -ENOMEM;
-  snprintf(answer, cap, "%.*s", (int)whole.len, whole.data ? (const char *)whole.data : "");
-  byte_writer_free(&whole);
-  http_client_free(client);
+  char url[sizeof "http://127.0.0.1" + sizeof to->text];
+  snprintf(url, sizeof url, "http://%s%s", to->text[0] == ':' ? "127.0.0.1" : "", to->text);
+  const struct fetch_request request = {
+      url, path, method, head, .body = slice_of(body, len), .answer_bytes_max = ANSWER_BYTES_MAX};
+  _cleanup_(fetch_answer_free) struct fetch_answer got = {0};
+  const int status = fetch_blocking(&request, &bench_stop, &got);
+  snprintf(answer, cap, "%.*s", (int)got.body.len, got.body.len ? (const char *)got.body.data : "");
   return status;
 }
 
@@ -36,7 +36,7 @@ int bench_http(const struct http_address *to, const char *method, const char *pa
 
 struct load_shared {
   const struct bench_load *load;
-  const uint8_t *pattern;
+  uint8_t *pattern;
   uint64_t end_ns;
   uint64_t next, requests, errors; /* atomic */
   uint32_t *latency_us;            /* one for each request */
@@ -47,11 +47,12 @@ struct load_shared {
 struct load_thread {
   pthread_t thread;
   struct load_shared *shared;
-  struct http_client *client;
+  const struct http_address *to;
+  int fd;                     /* -1 while there is no connection */
+  char buffer[PATTERN_BYTES]; /* the request's head, then the answer */
 };
 
-static void load_failed(struct load_shared *s, const char *fmt, ...) _printf_(2, 3);
-static void load_failed(struct load_shared *s, const char *fmt, ...) {
+_printf_(2, 3) static void load_failed(struct load_shared *s, const char *fmt, ...) {
   va_list ap;
   va_start(ap, fmt);
   pthread_mutex_lock(&s->lock);
@@ -61,23 +62,92 @@ static void load_failed(struct load_shared *s, const char *fmt, ...) {
   va_end(ap);
 }
 
+static int load_connect(struct load_thread *t) {
+  const struct timeval limit = {.tv_sec = HTTP_CLIENT_TIMEOUT_S};
+  const int on = 1, fd = http_address_connect(t->to, &bench_stop);
+  if (fd < 0) return fd;
+  setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+  setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  t->fd = fd;
+  return fcntl(fd, F_SETFL, 0) < 0 ? -errno : 0; /* It blocks from here on. */
+}
+
+static void load_disconnect(struct load_thread *t) {
+  if (t->fd >= 0) close(t->fd);
+  t->fd = -1;
+}
+
+/* Turns the result of a send or recv into the bytes moved, which may be none, or an error. */
+static int bytes_moved(ssize_t result) {
+  if (result >= 0) return result > 0 ? (int)result : -ECONNRESET;
+  if (errno == EINTR && !bench_stop) return 0;
+  return errno == EAGAIN ? -ETIMEDOUT : -errno;
+}
+
+/* The body of a PUT is the pattern, repeated. */
+static int load_send(struct load_thread *t, const char *path) {
+  const struct bench_load *load = t->shared->load;
+  const uint64_t length = strcmp(load->method, "PUT") == 0 ? load->size : 0;
+  const size_t head_len = (size_t)snprintf(
+      t->buffer, sizeof t->buffer, "%s %s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %llu\r\n\r\n",
+      load->method, path, t->to->text, load->head, (unsigned long long)length);
+  for (uint64_t sent = 0; sent < head_len + length;) {
+    const uint64_t head_sent = MIN(sent, head_len), body_sent = sent - head_sent;
+    const size_t at = body_sent % PATTERN_BYTES;
+    struct iovec iov[] = {{t->buffer + head_sent, head_len - head_sent},
+                          {t->shared->pattern + at, MIN(length - body_sent, PATTERN_BYTES - at)}};
+    const struct msghdr message = {.msg_iov = iov, .msg_iovlen = ARRAY_LEN(iov)};
+    const int n = bytes_moved(sendmsg(t->fd, &message, MSG_NOSIGNAL));
+    if (n < 0) return n;
+    sent += (uint64_t)n;
+  }
+  return 0;
+}
+
+/* Returns the status, and drops the body. kofn sends every object with a Content-Length. */
+static int load_read_answer(struct load_thread *t, uint64_t *ret_length) {
+  static const char length_name[] = "\r\ncontent-length:";
+  char *head = t->buffer, *end;
+  uint64_t got = 0;
+  while (!(end = memmem(head, got, "\r\n\r\n", 4))) {
+    if (got == sizeof t->buffer) return ERR_INVALID;
+    const int n = bytes_moved(recv(t->fd, head + got, sizeof t->buffer - got, 0));
+    if (n < 0) return n;
+    got += (uint64_t)n;
+  }
+  *end = 0;
+  const char *space = strchr(head, ' '), *length = strcasestr(head, length_name);
+  const long status = space && strncmp(head, "HTTP/1.", 7) == 0 ? strtol(space, NULL, 10) : 0;
+  if (status < 200 || status > 599) return ERR_INVALID;
+  const bool closes =
+      head[7] == '0' || (!length && status != 204) || strcasestr(head, "\r\nconnection: close");
+  *ret_length = length ? strtoull(length + strlen(length_name), NULL, 10) : 0;
+  for (got -= (uint64_t)(end + 4 - head); got < *ret_length;) {
+    const int n = bytes_moved(recv(t->fd, t->buffer, MIN(sizeof t->buffer, *ret_length - got), 0));
+    if (n < 0) return n;
+    got += (uint64_t)n;
+  }
+  if (closes) load_disconnect(t);
+  return (int)status;
+}
+
 static int load_request(struct load_thread *t, uint64_t n) {
   const struct bench_load *load = t->shared->load;
   char path[BENCH_PATH_BYTES + sizeof "18446744073709551615"];
   snprintf(path, sizeof path, "%s%llu", load->path, (unsigned long long)n);
-  struct http_call call = {.method = load->method,
-                           .path = path,
-                           .headers = load->head,
-                           .body = slice_of(t->shared->pattern, PATTERN_BYTES),
-                           .length = strcmp(load->method, "PUT") == 0 ? load->size : 0};
-  int status = http_client_call(t->client, &call);
+  uint64_t length = 0;
+  int status = t->fd < 0 ? load_connect(t) : 0;
+  if (status == 0) status = load_send(t, path);
+  if (status == 0) status = load_read_answer(t, &length);
+  if (status < 0) load_disconnect(t);
   if (status < 0)
     load_failed(t->shared, "%s %s: %s", load->method, path, err_words(status));
   else if (status >= 300)
     load_failed(t->shared, "%s %.60s: status %d", load->method, load->path, status);
-  else if (strcmp(load->method, "GET") == 0 && call.answer_length != load->size)
+  else if (strcmp(load->method, "GET") == 0 && length != load->size)
     load_failed(t->shared, "GET %.60s: %llu bytes instead of %llu", load->path,
-                (unsigned long long)call.answer_length, (unsigned long long)load->size);
+                (unsigned long long)length, (unsigned long long)load->size);
   else
     return 0;
   return ERR_INVALID;
@@ -96,6 +166,7 @@ static void *load_main(void *arg) {
     if (done < LATENCIES_MAX)
       s->latency_us[done] = (uint32_t)MIN((bench_now_ns() - begin) / 1000, UINT32_MAX);
   }
+  load_disconnect(t);
   return NULL;
 }
 
@@ -146,15 +217,14 @@ int bench_load_run(const struct bench_load *load, struct bench_load_result *ret_
   if (!threads || !pattern || !s.latency_us) err = -ENOMEM;
   for (unsigned i = 0; i < count && err == 0; i++) {
     threads[i].shared = &s;
-    threads[i].client = http_client_new(&load->addresses[i % load->address_count], &bench_stop);
-    err = threads[i].client ? -pthread_create(&threads[i].thread, NULL, load_main, &threads[i])
-                            : -ENOMEM;
+    threads[i].to = &load->addresses[i % load->address_count];
+    threads[i].fd = -1;
+    err = -pthread_create(&threads[i].thread, NULL, load_main, &threads[i]);
     if (err == 0) started++;
   }
   if (err < 0) __atomic_store_n(&s.next, load->objects * load->passes, __ATOMIC_RELAXED);
   for (unsigned i = 0; i < started; i++) pthread_join(threads[i].thread, NULL);
   uint64_t ns = bench_now_ns() - begin;
-  for (unsigned i = 0; threads && i < count; i++) http_client_free(threads[i].client);
   if (err == 0) load_finish(&s, ns, ret_result);
   pthread_mutex_destroy(&s.lock);
   free(s.latency_us);

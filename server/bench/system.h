@@ -12,7 +12,7 @@
 #include <sys/types.h>
 
 #include "server/bench/bench.h"
-#include "server/http/client.h"
+#include "server/fetch/connect.h"
 
 #define BENCH_HOSTS_MAX 16
 #define BENCH_CONNECTIONS_MAX 256

@@ -4,14 +4,10 @@
 #include "server/cmd/answer.h"
 
 static void print_figure(const json_t *entry, const char *name, bool is_size, const char *absent) {
-  static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-  double size = (double)number_of(entry, name);
-  size_t unit = 0;
-  for (; size >= 1024 && unit + 1 < ARRAY_LEN(units); unit++) size /= 1024;
   if (!json_is_integer(json_object_get(entry, name)))
     printf(" %11s", absent);
   else if (is_size)
-    printf(" %*.*f %s", unit ? 7 : 9, unit > 0, size, units[unit]);
+    printf(" %11s", bytes_words(number_of(entry, name)).text);
   else
     printf(" %11lld", number_of(entry, name));
 }

@@ -1,8 +1,8 @@
 /* scrub.c: `kofn scrub start` and `kofn scrub status`. */
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "config/util/format.h"
 #include "server/cmd/answer.h"
 
 /* Returns each drive's name with its scrub, which is null if the drive does not answer. */
@@ -25,10 +25,7 @@ static json_t *scrubs_get(const char *address) {
 }
 
 static void scrub_print(const char *name, const json_t *s) {
-  time_t finished = (time_t)(number_of(s, "finished_ms") / 1000);
-  struct tm tm;
-  char when[32] = "";
-  if (gmtime_r(&finished, &tm)) (void)strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &tm);
+  const uint64_t finished = (uint64_t)number_of(s, "finished_ms");
   printf("drive %-30s ", name);
   if (!json_is_object(s))
     printf("does not answer\n");
@@ -36,7 +33,8 @@ static void scrub_print(const char *name, const json_t *s) {
     printf("is being scrubbed: %lld of %lld rows, %lld to mend\n", number_of(s, "rows_read"),
            number_of(s, "rows"), number_of(s, "findings"));
   else if (finished)
-    printf("was scrubbed until %s: %lld rows, %lld to mend\n", when, number_of(s, "rows_read"),
+    printf("was scrubbed until %s: %lld rows, %lld to mend\n",
+           time_words(finished, "%Y-%m-%d %H:%M UTC").text, number_of(s, "rows_read"),
            number_of(s, "findings"));
   else
     printf("has not been scrubbed yet\n");

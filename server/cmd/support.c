@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/util/format.h"
 #include "server/cmd/answer.h"
 
 #define TAR_BLOCK_BYTES 512
@@ -62,12 +63,8 @@ static int support_pack(int fd, const char *folder, const json_t *status, const 
 /* The host's id comes over the network, so it must not become a path. */
 static void support_folder(const char *host, char out[FOLDER_BYTES]) {
   static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
-  char stamp[20];
-  struct tm tm;
-  time_t now = time(NULL);
-  strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
   snprintf(out, FOLDER_BYTES, "kofn-support-%.*s-%s", (int)MIN(strspn(host, plain), (size_t)40),
-           host, stamp);
+           host, time_words((uint64_t)time(NULL) * 1000, "%Y%m%dT%H%M%SZ").text);
 }
 
 static int support_write(const char *path, const json_t *status, const json_t *texts) {

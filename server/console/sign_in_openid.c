@@ -4,10 +4,6 @@
  *   {provider, redirect_url, code, verifier} -> ID token -> temporary key -> session
  *
  * The session keeps the temporary key, and the browser never sees it. */
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/config.h"
 #include "server/console/op.h"
 #include "server/identity/openid/code_flow.h"
@@ -16,84 +12,45 @@
 struct openid_sign_in {
   struct console *console;
   struct http_request *req;
-  const struct config_provider *provider;
-  struct users_wait wait;
-  struct session claimed;
+  json_t *body;
 };
 
-static void sign_in_refuse(struct openid_sign_in *op, int status, const char *words) {
-  admin_answer_words(op->req, status, words);
-  free(op->claimed.token);
-  free(op);
+static struct admin_reply denied(struct console *c, struct http_request *req, const char *why) {
+  s3_events_sign_in(&c->worker->report.events, "console", req, (struct slice){NULL, 0}, false, why);
+  return admin_message(403, "%s", why);
 }
 
-static void sign_in_visit(void *arg, const struct code_flow_visit *visit) {
-  struct openid_sign_in *op = arg;
-  if (visit->fault) {
-    sign_in_refuse(op, 503, visit->fault);
-    return;
-  }
-  admin_answer_json(
-      op->req, 200,
-      json_pack("{s:s, s:s, s:s, s:s}", "url", visit->url, "issuer", op->provider->issuer, "state",
-                visit->state, "verifier", visit->verifier));
-  free(op);
-}
+static _waits_ struct admin_reply finish(struct console *c, struct http_request *req,
+                                         const struct code_flow *flow) {
+  struct s3 *s3 = &c->worker->s3;
+  _cleanup_(openid_result_free) struct openid_result r = code_flow_finish(s3->openid, flow);
+  if (r.verdict == OPENID_UNREACHABLE) return admin_message(503, "%s", r.words);
+  if (r.verdict != OPENID_PROVEN) return denied(c, req, r.words);
 
-static void sign_in_key_found(struct users_wait *wait, int err, struct s3_identity *key) {
-  struct openid_sign_in *op = container_of(wait, struct openid_sign_in, wait);
-  if (err < 0) {
-    sign_in_refuse(op, 503, "Policies and groups cannot be read now.");
-    return;
-  }
-  sha256(key->secret_key, strlen(key->secret_key), op->claimed.secret_hash);
-  console_session_open(op->console, op->req, &op->claimed, key);
+  const struct tokens_grant grant = {
+      .proven = &r,
+      .session_name = "console",
+      .life_ms = MIN(c->config->server.console_session_ms, r.provider->session_max_ms),
+      .life_is_asked = true};
+  _cleanup_(tokens_issued_wipe) struct tokens_issued issued = {0};
+  const int err = tokens_issue(s3->tokens, &grant, &issued);
+  if (err == ERR_REFUSED) return denied(c, req, issued.why);
+  if (err < 0) return admin_message(503, "No temporary key can be issued now.");
+
+  struct s3_identity *key = NULL;
+  if (await_tokens_find(s3->tokens, issued.pair.access_key, issued.text, false, &key) < 0)
+    return admin_message(503, "Policies and groups cannot be read now.");
+  struct session session = {.token = xmemdup(issued.text, strlen(issued.text))};
+  memcpy(session.access_key, issued.pair.access_key, sizeof issued.pair.access_key);
+  memcpy(session.holder, issued.canonical_id, sizeof issued.canonical_id);
+  sha256(key->secret_key, strlen(key->secret_key), session.secret_hash);
+  console_session_open(c, req, &session, key);
   s3_identity_unref(key);
-  free(op);
+  return ADMIN_ANSWERED;
 }
 
-static void sign_in_key_issued(void *arg, int err, const char *why,
-                               const struct tokens_issued *issued) {
-  struct openid_sign_in *op = arg;
-  struct session *s = &op->claimed;
-  if (err == ERR_REFUSED) {
-    s3_events_sign_in(&op->console->worker->report.events, "console", op->req,
-                      (struct slice){NULL, 0}, false, why);
-    sign_in_refuse(op, 403, why);
-    return;
-  }
-  if (err < 0 || !(s->token = strdup(issued->text))) {
-    sign_in_refuse(op, 503, "No temporary key can be issued now.");
-    return;
-  }
-  memcpy(s->access_key, issued->pair.access_key, sizeof issued->pair.access_key);
-  memcpy(s->holder, issued->canonical_id, sizeof issued->canonical_id);
-  op->wait.found = sign_in_key_found;
-  tokens_find(op->console->worker->s3.tokens, slice_str(s->access_key), slice_str(s->token),
-              &op->wait);
-}
-
-static void sign_in_verified(void *arg, const struct openid_result *r) {
-  struct openid_sign_in *op = arg;
-  struct worker *w = op->console->worker;
-  if (r->verdict == OPENID_UNREACHABLE) {
-    sign_in_refuse(op, 503, r->words);
-  } else if (r->verdict != OPENID_PROVEN) {
-    s3_events_sign_in(&w->report.events, "console", op->req, (struct slice){NULL, 0}, false,
-                      r->words);
-    sign_in_refuse(op, 403, r->words);
-  } else {
-    const uint64_t life_ms =
-        MIN(op->console->config->server.console_session_ms, r->provider->session_max_ms);
-    tokens_issue(
-        w->s3.tokens,
-        &(struct tokens_grant){
-            .proven = r, .session_name = "console", .life_ms = life_ms, .life_is_asked = true},
-        sign_in_key_issued, op);
-  }
-}
-
-void console_sign_in_openid(struct console *c, struct http_request *req, json_t *body) {
+static _waits_ struct admin_reply sign_in(struct console *c, struct http_request *req,
+                                          json_t *body) {
   struct code_flow flow = {NULL};
   const char *name = "";
   struct url url;
@@ -102,20 +59,24 @@ void console_sign_in_openid(struct console *c, struct http_request *req, json_t 
                   &flow.redirect_url, "code", &flow.code, "verifier", &flow.verifier) == 0 &&
       !url_parse(flow.redirect_url, &url) && !flow.code == !flow.verifier;
   flow.provider = openid_provider(c->worker->s3.openid, slice_str(name));
-  if (!good || !flow.provider || !flow.provider->config->client_id) {
-    admin_answer_words(req, 400, "That is not a sign-in with one of this host's providers.");
-    return;
-  }
-  struct openid_sign_in *op = malloc(sizeof *op);
-  if (!op) {
-    admin_answer_words(req, 503, "out of memory");
-    return;
-  }
-  *op = (struct openid_sign_in){c, req, flow.provider->config};
-  if (flow.code)
-    code_flow_finish(c->worker->s3.openid, &flow, sign_in_verified, op);
-  else
-    code_flow_begin(&flow, sign_in_visit, op);
+  if (!good || !flow.provider || !flow.provider->config->client_id)
+    return admin_message(400, "That is not a sign-in with one of this host's providers.");
+  if (flow.code) return finish(c, req, &flow);
+  json_t *visit = NULL;
+  const char *fault = code_flow_begin(&flow, &visit);
+  return fault ? admin_message(503, "%s", fault) : admin_json(200, visit);
+}
+
+static _waits_ void sign_in_main(void *arg) {
+  const struct openid_sign_in op = *(struct openid_sign_in *)arg;
+  json_auto_t *body = json_incref(op.body);
+  admin_send(op.req, sign_in(op.console, op.req, body));
+}
+
+void console_sign_in_openid(struct console *c, struct http_request *req, json_t *body) {
+  struct openid_sign_in op = {c, req, body};
+  if (fiber_start(c->worker->objects.env, NULL, "sign-in", sign_in_main, &op) < 0)
+    admin_send(req, admin_message(503, "out of memory"));
 }
 
 json_t *console_providers(const struct console *c) {

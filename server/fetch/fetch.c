@@ -1,137 +1,364 @@
-/* fetch.c: see fetch.h. */
+/* fetch.c: see fetch.h.
+ *
+ * libcurl gets a socket that is connected already. By itself it would race only IPv6 against IPv4,
+ * and would return again and again to an address that accepts connections and then hangs. */
 #include "server/fetch/fetch.h"
 
-#include <errno.h>
 #include <pthread.h>
-#include <stdlib.h>
+#include <signal.h>
+#include <unistd.h>
 
-#include "config/base/err.h"
-#include "server/fetch/transfer.h"
-#include "server/http/pem.h"
+#include "config/schema.h"
+#include "config/trim.h"
+#include "config/url.h"
+#include "server/fetch/client.h"
+#include "server/fetch/connect.h"
 
-#define FETCH_IDLE_S 1 /* A server may serve only one connection at a time. */
+#define IDLE_MS 1000 /* A server may serve only one connection at a time. */
+#define STOP_POLL_MS 100
+#define HEADS_BYTES_MAX (64u << 10)  /* of one answer, with those of 1xx */
+#define DROPPED_BYTES_MAX (1u << 20) /* Beyond it, a new connection is cheaper. */
+#define TOKEN_BYTES_MAX (16u << 10)
+#define TIMED_OUT "it does not answer in time"
 
-struct fetch {
-  struct env_uv *env;
-  pthread_t thread;
-  bool started;
-  struct env_timer deadline;
-  fetch_cb cb;
-  void *arg;
-
-  pthread_mutex_t lock; /* guards this paragraph */
-  pthread_cond_t wake;
-  bool has_work, quit;
-
-  /* These belong to the thread from fetch_start until the mail arrives. */
-  struct fetch_request request;
-  struct byte_writer body;
-  struct transfer transfer;
-  struct mail mail;
+struct fetch_session {
+  struct env *env;
+  struct http_client client;
+  struct env_timer idle;
+  unsigned failures; /* Each makes the next connection begin with another address. */
 };
 
-/* ---- on the thread ---- */
+/* One request in progress. */
+struct run {
+  struct fetch_session *session;
+  const struct fetch_request *request;
+  struct fetch_answer *answer;
+  uint64_t deadline_ms;
+  int err; /* the first failure */
+  bool step_done;
+  struct fiber_cond step_ended;
 
-/* Returns true for a request, and false when the thread is to end. */
-static bool fetch_wait(struct fetch *f) {
-  struct timespec idle_at;
-  clock_gettime(CLOCK_REALTIME, &idle_at);
-  idle_at.tv_sec += FETCH_IDLE_S;
-  pthread_mutex_lock(&f->lock);
-  while (!f->has_work && !f->quit) {
-    if (!f->transfer.curl) {
-      pthread_cond_wait(&f->wake, &f->lock);
-    } else if (pthread_cond_timedwait(&f->wake, &f->lock, &idle_at) == ETIMEDOUT) {
-      pthread_mutex_unlock(&f->lock); /* The loop must not wait for the end of TLS. */
-      transfer_close(&f->transfer);
-      pthread_mutex_lock(&f->lock);
-    }
-  }
-  bool has_work = f->has_work;
-  f->has_work = false;
-  pthread_mutex_unlock(&f->lock);
-  return has_work;
+  /* Opening a connection. */
+  int abandoned; /* atomic */
+  struct mail opened;
+  int fd; /* -1 unless a socket waits for libcurl */
+  X509_STORE *trust;
+  char *token;
+
+  /* The transfer. */
+  struct transfer transfer;
+  CURLcode code;
+  bool needs_socket;
+  int status; /* It is set once the final head is whole. */
+  size_t head_bytes, dropped_bytes;
+};
+
+static bool run_fail(struct run *r, int err, const char *lead, const char *words) {
+  if (r->err < 0) return false;
+  r->err = err;
+  snprintf(r->answer->words, sizeof r->answer->words, "%s%s", lead, words);
+  return false;
 }
 
-static void *fetch_thread(void *arg) {
-  struct fetch *f = arg;
-  while (fetch_wait(f)) {
-    transfer_run(&f->transfer, &f->request);
-    if (f->request.last) transfer_close(&f->transfer);
-    mailbox_post(env_uv_mailbox(f->env), &f->mail);
+static void step_end(struct run *r) {
+  r->step_done = true;
+  fiber_cond_broadcast(&r->step_ended);
+}
+
+/* Waits for step_end. Returns false if the time runs out first. */
+static _waits_ bool step_wait(struct run *r) {
+  r->step_done = false;
+  for (uint64_t now; !r->step_done && (now = env_now_ms(fiber_env())) < r->deadline_ms;) {
+    const bool cancelled = fiber_cancelled();
+    if (cancelled) {
+      r->deadline_ms = MIN(r->deadline_ms, now + r->request->grace_ms);
+      fiber_shield(true);
+    }
+    fiber_cond_wait(&r->step_ended, r->deadline_ms - now);
+    if (cancelled) fiber_shield(false);
   }
-  transfer_close(&f->transfer);
+  return r->step_done;
+}
+
+static void secret_free(char *text) {
+  if (text) explicit_bzero(text, strlen(text));
+  free(text);
+}
+
+/* ---- opening a connection, on a thread ---- */
+
+/* The file is read anew each time, because Kubernetes replaces it. */
+static bool token_read(struct run *r) {
+  char *text = NULL;
+  size_t len = 0;
+  const int err = value_read_file(r->request->token_file, TOKEN_BYTES_MAX, &text, &len);
+  if (err < 0) return run_fail(r, ERR_CONFIG, "its token_file cannot be read: ", err_words(err));
+  const struct slice token = trim(slice_of(text, len));
+  bool good = token.len > 0;
+  for (size_t i = 0; i < token.len; i++) good = good && token.data[i] > ' ' && token.data[i] <= '~';
+  r->token = xmemdup(token.data, token.len);
+  secret_free(text);
+  return good || run_fail(r, ERR_CONFIG, "", "its token_file holds no token");
+}
+
+static bool open_blocking(struct run *r) {
+  struct url url;
+  struct http_address address;
+  if (r->request->token_file && !token_read(r)) return false;
+  if (url_parse(r->request->url, &url) || http_address_parse(url.address, &address) < 0)
+    return run_fail(r, -EHOSTUNREACH, "", "its hostname is unknown");
+  if (url.https && (r->answer->ca_fault = http_trust_load(r->request->ca_file, &r->trust)))
+    return run_fail(r, ERR_CONFIG, "its ca_file cannot be read: ", r->answer->ca_fault);
+  address.first = r->session->failures;
+  const int fd = http_address_connect(&address, &r->abandoned);
+  if (fd < 0) return run_fail(r, fd, "", err_words(fd));
+  r->fd = fd;
+  return libcurl_load() || run_fail(r, FETCH_NO_LIBCURL, "", LIBCURL_MISSING);
+}
+
+static void *open_thread(void *arg) {
+  struct run *r = arg;
+  open_blocking(r);
+  mailbox_post(env_uv_mailbox(env_uv_of(r->session->env)), &r->opened);
   return NULL;
 }
 
-/* ---- on the loop ---- */
-
-static void fetch_returned(struct mail *m) {
-  struct fetch *f = container_of(m, struct fetch, mail);
-  struct transfer done = {.status = f->transfer.status, .body = f->transfer.body};
-  memcpy(done.words, f->transfer.words, sizeof done.words);
-  env_timer_stop(env_uv_env(f->env), &f->deadline);
-  byte_writer_free(&f->body);
-  f->cb(f->arg,
-        &(struct fetch_answer){done.status, done.words, slice_of(done.body.data, done.body.len)});
-  byte_writer_free(&done.body);
+static void on_opened(struct mail *m) {
+  step_end(container_of(m, struct run, opened));
 }
 
-static void fetch_late(struct env_timer *t) {
-  fetch_cancel(container_of(t, struct fetch, deadline));
+static _waits_ bool run_open(struct run *r) {
+  pthread_t thread;
+  r->opened.deliver = on_opened;
+  const int err = -pthread_create(&thread, NULL, open_thread, r);
+  if (err < 0) return run_fail(r, err, "", err_words(err));
+  if (!step_wait(r)) {
+    __atomic_store_n(&r->abandoned, 1, __ATOMIC_RELAXED);
+    const bool shielded = fiber_shield(true); /* The thread still uses `r`. */
+    fiber_cond_wait(&r->step_ended, FIBER_FOREVER);
+    fiber_shield(shielded);
+    r->err = 0; /* The timeout is the cause of whatever the thread reports. */
+    run_fail(r, -ETIMEDOUT, "", TIMED_OUT);
+  }
+  pthread_join(thread, NULL);
+  return r->err == 0;
 }
 
-const char *fetch_check_ca(const char *ca_file) {
-  if (!ca_file) return NULL;
-  X509_STORE *store = X509_STORE_new();
-  const char *fault = store ? pem_trust(store, ca_file) : err_words(-ENOMEM);
-  X509_STORE_free(store);
-  return fault;
+/* ---- what libcurl calls ---- */
+
+static curl_socket_t on_open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *unused) {
+  struct run *r = arg;
+  const int fd = r->fd;
+  r->fd = -1;
+  r->needs_socket = fd < 0;
+  return fd < 0 ? CURL_SOCKET_BAD : fd;
 }
 
-struct fetch *fetch_new(struct env_uv *env) {
-  struct fetch *f = calloc(1, sizeof *f);
-  if (!f) return NULL;
-  f->env = env;
-  f->deadline.fire = fetch_late;
-  f->mail.deliver = fetch_returned;
-  pthread_mutex_init(&f->lock, NULL);
-  pthread_cond_init(&f->wake, NULL);
-  return f;
+static int on_socket_options(void *arg, curl_socket_t fd, curlsocktype purpose) {
+  return CURL_SOCKOPT_ALREADY_CONNECTED;
 }
 
-int fetch_start(struct fetch *f, const struct fetch_request *request, fetch_cb cb, void *arg) {
-  int err = f->started ? 0 : -pthread_create(&f->thread, NULL, fetch_thread, f);
-  if (err < 0) return err;
-  f->started = true;
-  f->body = (struct byte_writer){.max = request->body.len};
-  if (request->body.len) put_bytes(&f->body, request->body);
-  if (f->body.failed) return -ENOMEM;
-  f->request = *request;
-  f->request.body = slice_of(f->body.data, f->body.len);
-  f->cb = cb;
-  f->arg = arg;
-  __atomic_store_n(&f->transfer.cancelled, 0, __ATOMIC_RELAXED);
-  env_timer_start(env_uv_env(f->env), &f->deadline, request->timeout_ms);
-  pthread_mutex_lock(&f->lock);
-  f->has_work = true;
-  pthread_cond_signal(&f->wake);
-  pthread_mutex_unlock(&f->lock);
+static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
+  struct run *r = arg;
+  r->head_bytes += len;
+  if (r->head_bytes > HEADS_BYTES_MAX)
+    run_fail(r, ERR_INVALID, "", "the head of its answer is too long");
+  if (r->err < 0) return 0;
+  const long status = transfer_info(&r->transfer, CURLINFO_RESPONSE_CODE);
+  if (len > 0 && (line[0] == '\r' || line[0] == '\n') && status >= 200) r->status = (int)status;
+  return len;
+}
+
+static size_t on_body(char *bytes, size_t one, size_t len, void *arg) {
+  struct run *r = arg;
+  if (r->request->answer_bytes_max)
+    put_bytes(&r->answer->body, slice_of(bytes, len));
+  else
+    r->dropped_bytes += len;
+  if (!r->answer->body.failed && r->dropped_bytes <= DROPPED_BYTES_MAX) return len;
+  run_fail(r, ERR_TOO_LARGE, "", "its answer is too long");
   return 0;
 }
 
-void fetch_cancel(struct fetch *f) {
-  __atomic_store_n(&f->transfer.cancelled, 1, __ATOMIC_RELAXED);
+static void on_ended(struct transfer *t, CURLcode code) {
+  struct run *r = container_of(t, struct run, transfer);
+  r->code = code;
+  step_end(r);
 }
 
-void fetch_free(struct fetch *f) {
-  if (!f) return;
-  pthread_mutex_lock(&f->lock);
-  f->quit = true;
-  pthread_cond_signal(&f->wake);
-  pthread_mutex_unlock(&f->lock);
-  if (f->started) pthread_join(f->thread, NULL);
-  pthread_cond_destroy(&f->wake);
-  pthread_mutex_destroy(&f->lock);
-  free(f);
+/* ---- the transfer ---- */
+
+static void header_add(struct transfer *t, const char *lead, const char *value) {
+  char *line = NULL;
+  if (!value) return;
+  if (asprintf(&line, "%s%s\n", lead, value) < 0) line = alloc_checked(NULL);
+  transfer_add_headers(t, slice_str(line));
+  secret_free(line);
+}
+
+static void run_prepare(struct run *r) {
+  /* A numeric address spares libcurl a lookup. Nothing connects to it: see on_open_socket. */
+  static char any_host[] = "::127.0.0.1:";
+  static struct curl_slist connect_to = {any_host};
+  const struct fetch_request *q = r->request;
+  struct transfer *t = &r->transfer;
+  transfer_open(t, q->url, r->trust);
+  transfer_add_headers(t, slice_str(q->headers ? q->headers : "Accept: */*\nUser-Agent: kofn\n"));
+  header_add(t, "Content-Type: ", q->content_type);
+  header_add(t, "Authorization: ", q->authorization);
+  header_add(t, "Authorization: Bearer ", r->token);
+  TRANSFER_SET(t, REQUEST_TARGET, q->target);
+  TRANSFER_SET(t, CUSTOMREQUEST, q->method);
+  if (q->method) {
+    TRANSFER_SET(t, POSTFIELDSIZE, (long)q->body.len);
+    TRANSFER_SET(t, POSTFIELDS, q->body.len ? (const char *)q->body.data : "");
+  }
+  if (!q->timeout_ms) {
+    TRANSFER_SET(t, CONNECTTIMEOUT, (long)HTTP_CLIENT_TIMEOUT_S);
+    TRANSFER_SET(t, LOW_SPEED_TIME, (long)HTTP_CLIENT_TIMEOUT_S);
+    TRANSFER_SET(t, LOW_SPEED_LIMIT, 1L);
+  }
+  TRANSFER_SET(t, CONNECT_TO, &connect_to);
+  TRANSFER_SET(t, OPENSOCKETFUNCTION, on_open_socket);
+  TRANSFER_SET(t, OPENSOCKETDATA, r);
+  TRANSFER_SET(t, SOCKOPTFUNCTION, on_socket_options);
+  TRANSFER_SET(t, HEADERFUNCTION, on_head_line);
+  TRANSFER_SET(t, HEADERDATA, r);
+  TRANSFER_SET(t, WRITEFUNCTION, on_body);
+  TRANSFER_SET(t, WRITEDATA, r);
+}
+
+static int error_of(const struct transfer *t, CURLcode code) {
+  switch (code) {
+    case CURLE_PEER_FAILED_VERIFICATION:
+      return transfer_info(t, CURLINFO_SSL_VERIFYRESULT) > X509_V_ERR_UNSPECIFIED
+                 ? FETCH_UNTRUSTED
+                 : FETCH_WRONG_NAME;
+    case CURLE_SSL_CONNECT_ERROR:
+      return FETCH_NO_TLS;
+    case CURLE_OPERATION_TIMEDOUT:
+      return -ETIMEDOUT;
+    case CURLE_COULDNT_CONNECT:
+    case CURLE_SEND_ERROR:
+    case CURLE_RECV_ERROR:
+    case CURLE_GOT_NOTHING:
+    case CURLE_PARTIAL_FILE:
+      return -ECONNRESET;
+    default:
+      return ERR_INVALID;
+  }
+}
+
+static _waits_ void run_transfer(struct run *r) {
+  struct transfer *t = &r->transfer;
+  run_prepare(r);
+  r->code = CURLE_FAILED_INIT;
+  if (transfer_start(t, &r->session->client, fiber_env(), on_ended) && !step_wait(r))
+    run_fail(r, -ETIMEDOUT, "", TIMED_OUT);
+  else if (r->code != CURLE_OK || !r->status)
+    run_fail(r, error_of(t, r->code), "", transfer_words(t, r->code));
+  r->answer->connected = transfer_info(t, CURLINFO_REQUEST_SIZE) > 0;
+  transfer_close(t);
+}
+
+_waits_ int fetch(struct fetch_session *session, const struct fetch_request *request,
+                  struct fetch_answer *ret_answer) {
+  struct env *env = fiber_env();
+  struct fetch_session single = {env}, *s = session ? session : &single;
+  const uint64_t deadline_ms =
+      request->timeout_ms ? env_now_ms(env) + request->timeout_ms : FIBER_FOREVER;
+  struct run r = {s, request, ret_answer, deadline_ms, .fd = -1};
+  *ret_answer = (struct fetch_answer){.body.max = request->answer_bytes_max};
+  env_timer_stop(env, &s->idle);
+
+  /* Only libcurl can tell whether the last request's connection is still usable. */
+  const bool reuses = s->client.curl && !request->token_file;
+  if (reuses) run_transfer(&r);
+  if (!reuses || r.needs_socket) {
+    r.err = 0;
+    if (run_open(&r)) run_transfer(&r);
+  }
+  if (r.fd >= 0) close(r.fd);
+  X509_STORE_free(r.trust);
+  secret_free(r.token);
+
+  const bool answered = r.status && (r.err == 0 || !request->answer_bytes_max);
+  const bool failed = !answered || r.status >= 500;
+  if (answered) snprintf(ret_answer->words, sizeof ret_answer->words, "it answers %d", r.status);
+  s->failures += failed;
+  if (failed || !session)
+    http_client_close(&s->client);
+  else
+    env_timer_start(env, &s->idle, IDLE_MS);
+  return answered ? r.status : r.err;
+}
+
+void fetch_answer_free(struct fetch_answer *answer) {
+  if (answer->body.data) explicit_bzero(answer->body.data, answer->body.len);
+  byte_writer_free(&answer->body);
+}
+
+static void session_idle(struct env_timer *t) {
+  http_client_close(&container_of(t, struct fetch_session, idle)->client);
+}
+
+struct fetch_session *fetch_session_new(struct env *env) {
+  const struct fetch_session session = {env, .idle.fire = session_idle};
+  return xmemdup(&session, sizeof session);
+}
+
+void fetch_session_free(struct fetch_session *session) {
+  env_timer_stop(session->env, &session->idle);
+  http_client_close(&session->client);
+  free(session);
+}
+
+/* ---- for commands ---- */
+
+struct blocking {
+  const struct fetch_request *request;
+  const volatile int *stop;
+  struct fetch_answer *answer;
+  int status;
+};
+
+static _waits_ void blocking_fetch(void *arg) {
+  struct blocking *b = arg;
+  b->status = fetch(NULL, b->request, b->answer);
+}
+
+static _waits_ void blocking_main(void *arg) {
+  struct blocking *b = arg;
+  struct fiber_group request = {0};
+  fiber_spawn(&request, 1, blocking_fetch, b);
+  while (request.count) {
+    if (b->stop && *b->stop) fiber_group_cancel(&request);
+    fiber_cond_wait(&request.member_ended, STOP_POLL_MS);
+  }
+}
+
+int fetch_blocking(const struct fetch_request *request, const volatile int *stop,
+                   struct fetch_answer *ret_answer) {
+  uv_loop_t loop;
+  struct env_uv *env;
+  struct blocking b = {request, stop, ret_answer, uv_loop_init(&loop)};
+  *ret_answer = (struct fetch_answer){0};
+  if (b.status < 0) return b.status;
+  b.status = env_uv_open(&loop, NULL, 0, &env);
+  if (b.status == 0) {
+    const sighandler_t on_pipe = signal(SIGPIPE, SIG_IGN);
+    env_uv_run_fiber(env, blocking_main, &b);
+    signal(SIGPIPE, on_pipe);
+    env_uv_close(env);
+  }
+  uv_run(&loop, UV_RUN_DEFAULT);
+  uv_loop_close(&loop);
+  return b.status;
+}
+
+const char *fetch_check_ca(const char *ca_file) {
+  X509_STORE *trust = NULL;
+  const char *fault = ca_file ? http_trust_load(ca_file, &trust) : NULL;
+  X509_STORE_free(trust);
+  return fault;
 }

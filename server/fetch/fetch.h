@@ -1,46 +1,59 @@
-/* fetch.h: asks another server by HTTP, one request at a time, with libcurl on a thread of its own.
+/* fetch.h: sends one HTTP request and waits for its answer, for webhooks, OpenID and commands.
  *
- * Name look-ups, files, TLS and a server that hangs thus never hold up an event loop. The thread
- * starts with the first request, and keeps its connection while requests follow each other. No
- * proxy is used, and no redirect is followed. */
+ * Whatever can block happens on a short-lived thread when a connection is opened: the name lookup,
+ * reading ca_file and token_file, and loading libcurl. The transfer itself runs on the loop. */
 #ifndef KOFN_SERVER_FETCH_FETCH_H
 #define KOFN_SERVER_FETCH_FETCH_H
 
-#include "storage/loop/env_uv.h"
+#include "config/base/bytes.h"
+#include "storage/fiber/fiber.h"
 
-/* The texts stay the caller's and must live until the callback. The body is copied. */
+/* Only `url` is required. */
 struct fetch_request {
-  const char *url;           /* config/url.h accepts it */
-  const char *ca_file;       /* NULL: the system's certificates */
-  const char *authorization; /* that header's value, or NULL */
-  const char *token_file;    /* holds a Bearer token for that header; may be NULL */
-  const char *content_type;  /* of a POST's body; NULL: the request is a GET */
+  const char *url;     /* config/url.h accepts it */
+  const char *target;  /* replaces the URL's path and query */
+  const char *method;  /* NULL: GET */
+  const char *headers; /* lines of "name:value\n"; NULL: User-Agent and Accept */
+  const char *authorization, *content_type; /* the values of these headers */
+  const char *token_file;                   /* holds a Bearer token */
+  const char *ca_file;                      /* NULL: the system's certificates */
   struct slice body;
   size_t answer_bytes_max; /* 0: the answer's body is dropped, and need not be whole */
-  uint64_t timeout_ms;
-  bool last; /* The connection is not kept, so fetch_free will not wait for its end. */
+  uint64_t timeout_ms;     /* 0: the request fails after about 30 s without progress */
+  uint64_t grace_ms;       /* how long the request may continue after its fiber is cancelled */
 };
 
-/* It is valid until the callback returns, which may start another request or free the fetch. */
 struct fetch_answer {
-  int status;        /* 0: there is no answer */
-  const char *words; /* what happened, for the log: "it answers 500" */
-  struct slice body;
+  struct byte_writer body;
+  bool connected;
+  const char *ca_fault; /* with ERR_CONFIG: what is wrong with ca_file, if anything */
+  char words[320];      /* what happened, for the log: "it answers 500" */
 };
+/* Also wipes the body, which may hold a secret. */
+void fetch_answer_free(struct fetch_answer *answer);
 
-struct fetch;
-typedef void (*fetch_cb)(void *arg, const struct fetch_answer *answer);
+/* Keeps the connection to one server open while requests follow each other, one at a time. */
+struct fetch_session;
+struct fetch_session *fetch_session_new(struct env *env);
+void fetch_session_free(struct fetch_session *session);
 
-/* Returns NULL, or what is wrong with a ca_file, which may be NULL itself. */
+#define FETCH_UNTRUSTED (-EKEYREJECTED)
+#define FETCH_WRONG_NAME (-ENOKEY) /* The certificate is trusted, but is for another host. */
+#define FETCH_NO_TLS (-EPROTO)
+#define FETCH_NO_LIBCURL (-ELIBACC)
+
+/* Returns the HTTP status, or an error: one of the above, an error of the socket, ERR_CONFIG for a
+ * file, ERR_INVALID for an answer that is not HTTP, or ERR_TOO_LARGE. The caller always frees the
+ * answer. Without a session, the request has a connection of its own and is never sent twice.
+ * After a timeout or a cancellation, the fiber still waits for a name lookup that has begun. */
+_waits_ int fetch(struct fetch_session *session, const struct fetch_request *request,
+                  struct fetch_answer *ret_answer);
+/* For commands: runs `fetch` on a loop of its own. It gives up once a signal handler sets *stop.
+ * `stop` may be NULL. */
+int fetch_blocking(const struct fetch_request *request, const volatile int *stop,
+                   struct fetch_answer *ret_answer);
+
+/* Returns NULL, or what is wrong with a ca_file, which may be NULL itself. It blocks. */
 const char *fetch_check_ca(const char *ca_file);
-/* Returns NULL without memory. */
-struct fetch *fetch_new(struct env_uv *env);
-/* If this returns 0, cb runs exactly once, later, on the loop. */
-_must_check_ int fetch_start(struct fetch *f, const struct fetch_request *request, fetch_cb cb,
-                             void *arg);
-/* Ends the request in progress soon, but not before its name look-up has ended. */
-void fetch_cancel(struct fetch *f);
-/* No request may be in progress. NULL is allowed. */
-void fetch_free(struct fetch *f);
 
 #endif

@@ -1,7 +1,7 @@
 /* libcurl.h: the functions of libcurl, which is loaded at its first use.
  *
- * Most runs of kofn never need it, and loading it with its thirty dependencies would take longer
- * than many a command does. */
+ * A host without webhooks, OpenID providers or remotes never needs it, and is several megabytes
+ * smaller without it and its thirty dependencies. */
 #ifndef KOFN_SERVER_FETCH_LIBCURL_H
 #define KOFN_SERVER_FETCH_LIBCURL_H
 
@@ -25,8 +25,6 @@
   X(multi_remove_handle)     \
   X(multi_assign)            \
   X(multi_socket_action)     \
-  X(multi_perform)           \
-  X(multi_poll)              \
   X(multi_info_read)         \
   X(slist_append)            \
   X(slist_free_all)
@@ -42,8 +40,5 @@ extern struct libcurl libcurl;
 
 /* Any thread may call it, any number of times. */
 bool libcurl_load(void);
-/* Returns static words that say why a transfer has failed. They quote no URL. `error` is
- * the transfer's CURLOPT_ERRORBUFFER, which may be returned too. */
-const char *libcurl_words(CURL *easy, CURLcode code, const char *error);
 
 #endif

@@ -121,9 +121,9 @@ static int worker_open_servers(struct worker *w) {
                       .board = &w->host->board,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   s3_report_start(&w->report, &w->s3, &w->host->logs);
-  int err = tokens_new(&w->objects, s, w->users, &w->s3.tokens);
-  if (err == 0) err = openid_new(w->env, s, &w->s3.openid);
-  if (err == 0) err = worker_open_s3(w, &limits);
+  w->s3.tokens = tokens_new(&w->objects, s, w->users);
+  w->s3.openid = openid_new(w->objects.env, s);
+  int err = worker_open_s3(w, &limits);
   if (err < 0 || w->index != 0) return err;
   limits.throttle = NULL; /* Health checks must get through. */
   limits.uses_reserve = true;
@@ -160,7 +160,7 @@ static int worker_open_servers(struct worker *w) {
       .first_sizes = cluster_first_sizes(w->host->cluster)};
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
-    err = sender_start(w->env, &w->objects, s, &s->webhooks[i], &w->senders[i]);
+    err = sender_start(&w->objects, s, &s->webhooks[i], &w->senders[i]);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   if (err == 0 && s->remote_count > 0)
     err = replicator_start(w->env, &w->s3, &w->catalog_jobs, &w->replicator);
@@ -277,7 +277,7 @@ static bool worker_phase_lasts(struct worker_run *run) {
   struct worker *w = run->worker;
   if (run->phase == PHASE_WAIT_OBJECTS)
     return w->objects.running > 0 || w->s3.running > 0 || first_buckets_busy(w->first_buckets) ||
-           openid_busy(w->s3.openid) || w->objects.env->fibers.count > 0;
+           w->objects.env->fibers.count > 0;
   if (run->phase != PHASE_HAND_OVER || !run->grace_ms) return false;
   worker_follow(w); /* No news is posted to a worker that stops. */
   return !__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED);
@@ -304,12 +304,11 @@ static void worker_advance(struct worker_run *run) {
         quota_stop(&w->objects);
         replicator_stop(TAKE(w->replicator));
         first_buckets_stop(w->first_buckets);
-        openid_stop(w->s3.openid);
         if (w->s3.report) {
           run->closing++;
           s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);
         }
-        for (unsigned i = 0; i < CONFIG_WEBHOOKS_MAX; i++) sender_stop(TAKE(w->senders[i]));
+        memset(w->senders, 0, sizeof w->senders);
         env_timer_stop(w->objects.env, &w->refresh);
         if (w->maintenance) {
           run->closing++;

@@ -10,10 +10,6 @@
  * that a crash repeats at most the last event of each key. */
 #include "server/notify/drain.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/config.h"
 
 #define DRAIN_TICK_MS 200
@@ -174,8 +170,8 @@ struct drain_entry *drain_take(struct drain *d) {
   return best;
 }
 
-int drain_read(const struct drain_entry *e, doc_read_cb cb, void *arg) {
-  return queue_read(&e->drain->queue, &e->place, cb, arg);
+_waits_ int drain_read(const struct drain_entry *e, struct doc_copy *ret_body) {
+  return queue_read(&e->drain->queue, &e->place, ret_body);
 }
 
 unsigned drain_failures(const struct drain_entry *e) {
@@ -250,8 +246,7 @@ static void drain_tick(struct env_timer *t) {
 
 struct drain *drain_open(struct object_layer *o, const struct config_webhook *hook,
                          void (*ready)(void *arg), void *arg) {
-  struct drain *d = malloc(sizeof *d);
-  if (!d) return NULL;
+  struct drain *d = xcalloc(1, sizeof *d);
   *d =
       (struct drain){.hook = hook,
                      .queue = {o, hook->name},
@@ -267,7 +262,6 @@ struct drain *drain_open(struct object_layer *o, const struct config_webhook *ho
 }
 
 void drain_close(struct drain *d) {
-  if (!d) return;
   d->closing = true;
   env_timer_start(d->queue.o->env, &d->tick, 0);
 }

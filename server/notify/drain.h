@@ -9,7 +9,7 @@
 struct drain;
 struct drain_entry;
 
-/* `ready` says that drain_take may have something new. Returns NULL without memory. */
+/* `ready` says that drain_take may have something new. */
 struct drain *drain_open(struct object_layer *o, const struct config_webhook *hook,
                          void (*ready)(void *arg), void *arg);
 /* These work like their namesakes in storage/object/feed/feed.h. */
@@ -24,7 +24,7 @@ bool drain_serves(const struct drain *d);
 bool drain_is_elsewhere(const struct drain *d);
 
 /* Reads the body of the POST. ERR_NO_SUCH_KEY means that it was delivered since it was listed. */
-_must_check_ int drain_read(const struct drain_entry *e, doc_read_cb cb, void *arg);
+_waits_ int drain_read(const struct drain_entry *e, struct doc_copy *ret_body);
 unsigned drain_failures(const struct drain_entry *e);
 /* Returns whether the queue may have an event of this key, which the feed's must wait for. */
 bool drain_holds(const struct drain *d, struct slice bucket, struct slice key);

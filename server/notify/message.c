@@ -94,59 +94,50 @@ int notify_message(const struct config *config, const struct config_webhook *hoo
 
 struct announcement {
   struct object_layer *o;
-  struct env_timer soon;
-  unsigned pending;
-  int err;
   void (*cb)(void *arg, int err);
   void *arg;
+  int err;
+  /* These borrow from the caller's row, so they are valid only until the first wait. */
+  struct feed_change change;
+  struct slice wants, webhook;
 };
 
-static void announce_queued(void *arg, int err) {
+static _waits_ void announce_to_webhook(void *arg) {
   struct announcement *a = arg;
-  if (err < 0) a->err = err;
-  if (--a->pending > 0) return;
-  if (a->err < 0)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "cannot queue an event: %s",
-                err_words(a->err));
-  a->o->running--;
-  a->cb(a->arg, a->err);
-  free(a);
-}
-
-static void announce_begun(struct env_timer *t) {
-  announce_queued(container_of(t, struct announcement, soon), 0);
-}
-
-static int announce_to(struct announcement *a, const struct feed_change *c, struct slice webhook) {
   const struct config *config = a->o->announce_config;
-  char name[CONFIG_NAME_BYTES_MAX + 1], *json;
-  int err = notify_message(config, notify_webhook(config, TEXT_OF(webhook, name)), c, &json);
-  if (err < 0) return err;
-  const struct queue_event entry = {c->bucket_name, c->key, c->sequencer, slice_str(json)};
-  err = queue_add(&(struct queue){a->o, name}, &entry, announce_queued, a);
-  free(json);
-  if (err == 0) a->pending++;
-  return err;
+  char name[CONFIG_NAME_BYTES_MAX + 1];
+  _cleanup_free_ char *json = NULL;
+  struct queue_place place = {.sequencer = a->change.sequencer};
+  queue_place_key(&place, a->change.bucket_name, a->change.key);
+  int err =
+      notify_message(config, notify_webhook(config, TEXT_OF(a->webhook, name)), &a->change, &json);
+  if (err == 0) err = queue_add(&(struct queue){a->o, name}, place, slice_str(json));
+  if (err < 0) a->err = err;
+}
+
+static _waits_ void announce(void *arg) {
+  struct announcement a = *(struct announcement *)arg;
+  const struct slice prefix = SLICE_LIT(NOTIFY_CONSUMER_PREFIX);
+  struct fiber_group webhooks = {0};
+  for (struct feed_want want; a.err == 0 && feed_note_next(&a.wants, &want);) {
+    if (!slice_starts_with(want.consumer, prefix)) continue;
+    a.change.memo = want.memo;
+    a.webhook = slice_of(want.consumer.data + prefix.len, want.consumer.len - prefix.len);
+    if (fiber_start(a.o->env, &webhooks, "event", announce_to_webhook, &a) < 0)
+      a.err = ERR_SLOW_DOWN;
+  }
+  fiber_shield(true);
+  fiber_sleep(0); /* The callback must not run inside notify_announce. */
+  fiber_join(&webhooks);
+  if (a.err < 0)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "cannot queue an event: %s",
+                err_words(a.err));
+  a.cb(a.arg, a.err);
 }
 
 int notify_announce(struct object_layer *o, struct slice key, const struct row *row,
                     void (*cb)(void *arg, int err), void *arg) {
-  const struct slice prefix = SLICE_LIT(NOTIFY_CONSUMER_PREFIX);
-  struct feed_change change;
-  struct feed_want want;
-  struct slice wants;
-  int err = feed_change_of(key, row, &change, &wants);
-  if (err < 0) return err;
-  struct announcement *a = malloc(sizeof *a);
-  if (!a) return -ENOMEM;
-  *a = (struct announcement){o, {.fire = announce_begun}, .pending = 1, .cb = cb, .arg = arg};
-  while (a->err == 0 && feed_note_next(&wants, &want)) {
-    if (!slice_starts_with(want.consumer, prefix)) continue;
-    change.memo = want.memo;
-    a->err = announce_to(a, &change,
-                         slice_of(want.consumer.data + prefix.len, want.consumer.len - prefix.len));
-  }
-  o->running++;
-  env_timer_start(o->env, &a->soon, 0);
-  return 0;
+  struct announcement a = {o, cb, arg};
+  const int err = feed_change_of(key, row, &a.change, &a.wants);
+  return err < 0 ? err : fiber_start(o->env, NULL, "event", announce, &a);
 }

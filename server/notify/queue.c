@@ -1,10 +1,6 @@
 /* queue.c: see queue.h. */
 #include "server/notify/queue.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
@@ -65,9 +61,10 @@ int queue_list(const struct queue *q, const struct queue_place *from, unsigned l
                         limit, cb, arg, &list);
 }
 
-int queue_read(const struct queue *q, const struct queue_place *place, doc_read_cb cb, void *arg) {
+_waits_ int queue_read(const struct queue *q, const struct queue_place *place,
+                       struct doc_copy *ret_event) {
   char name[ENTRY_NAME_BYTES];
-  return doc_read_start(q->o, &entries.uuid, entry_name(q, place, name), cb, arg);
+  return await_doc_read(q->o, &entries.uuid, entry_name(q, place, name), ret_event);
 }
 
 int queue_remove(const struct queue *q, const struct queue_place *place, object_put_cb cb,
@@ -77,88 +74,38 @@ int queue_remove(const struct queue *q, const struct queue_place *place, object_
 
 /* ---- adding an entry ---- */
 
-struct queue_add {
-  struct queue queue;
-  char webhook[CONFIG_NAME_BYTES_MAX + 1];
-  struct queue_place place;
-  bool sent;    /* An entry may stand at `place`. */
-  bool written; /* It does. */
-  unsigned tries;
-  doc_write_cb cb;
-  void *arg;
-  struct memory_body body;
-  size_t len;
-  uint8_t bytes[];
-};
-
-static void add_cursor_read(void *arg, int err, struct slice text, const char *etag);
-
-static int add_read_cursor(struct queue_add *a) {
-  return doc_read_start(a->queue.o, &queue_cursors, slice_str(a->webhook), add_cursor_read, a);
+static _waits_ int cursor_read(const struct queue *q, struct lease_text *ret_cursor) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(q->o, &queue_cursors, slice_str(q->webhook), &doc);
+  return lease_parse(err, doc.text, ret_cursor);
 }
 
-static void add_end(struct queue_add *a, int err) {
-  a->queue.o->running--;
-  a->cb(a->arg, err);
-  free(a);
-}
-
-/* Reads the cursor, unless `err` was the last failure allowed. */
-static void add_look(struct queue_add *a, int err) {
-  if (err == 0 || ++a->tries < ADD_TRIES) err = add_read_cursor(a);
-  if (err < 0) add_end(a, err);
-}
-
-static void add_written(void *arg, const struct object_put_result *r) {
-  struct queue_add *a = arg;
-  a->written = r->err == 0;
-  add_look(a, r->err);
-}
-
-/* If the removal failed, the entry is at worst delivered twice. */
-static void add_withdrawn(void *arg, const struct object_put_result *r) {
-  add_look(arg, ERR_OVERTAKEN);
-}
-
-static int add_write(struct queue_add *a, uint64_t closed_ms) {
-  /* Neither time ever falls from one write of a key to the next, so their maximum does not. */
-  uint64_t version_ms = version_of_id(&a->place.sequencer).hlc >> VERSION_HLC_SHIFT;
-  if (!a->sent) store_be64(a->place.time_ms, MAX(version_ms, closed_ms + QUEUE_MARGIN_MS));
-  a->sent = true;
-  memory_body_init(&a->body, a->queue.o->env, slice_of(a->bytes, a->len));
-  return entry_write(&a->queue, &a->place, &a->body.body, add_written, a);
-}
-
-static void add_cursor_read(void *arg, int err, struct slice text, const char *etag) {
-  struct queue_add *a = arg;
-  struct lease_text cursor;
-  err = lease_parse(err, text, &cursor);
-  if (err < 0) {
-    add_look(a, err);
-    return;
+_waits_ int queue_add(const struct queue *q, struct queue_place place, struct slice event) {
+  const uint64_t version_ms = version_of_id(&place.sequencer).hlc >> VERSION_HLC_SHIFT;
+  bool sent = false;    /* An entry may exist at `place`. */
+  bool written = false; /* It does exist. */
+  int err = 0;
+  for (unsigned failures = 0; failures < ADD_TRIES; failures += err < 0) {
+    struct lease_text cursor;
+    err = cursor_read(q, &cursor);
+    if (err < 0) continue;
+    const uint64_t closed_ms = cursor.marks[QUEUE_CLOSED];
+    struct fiber_wait wait = FIBER_WAIT(NULL);
+    if (sent && load_be64(place.time_ms) < closed_ms) {
+      /* If the removal fails, the entry is at worst delivered twice. */
+      fiber_await(&wait, queue_remove(q, &place, await_put_done, &wait));
+      sent = written = false;
+      err = ERR_OVERTAKEN;
+      continue;
+    }
+    if (written) return 0;
+    /* Neither time ever falls from one write of a key to the next, so their maximum does not. */
+    if (!sent) store_be64(place.time_ms, MAX(version_ms, closed_ms + QUEUE_MARGIN_MS));
+    struct memory_body body;
+    memory_body_init(&body, q->o->env, event);
+    err = fiber_await(&wait, entry_write(q, &place, &body.body, await_put_done, &wait));
+    sent = true;
+    written = err == 0;
   }
-  if (a->sent && load_be64(a->place.time_ms) < cursor.marks[QUEUE_CLOSED]) {
-    a->sent = a->written = false;
-    err = queue_remove(&a->queue, &a->place, add_withdrawn, a);
-  } else if (!a->written) {
-    err = add_write(a, cursor.marks[QUEUE_CLOSED]);
-  }
-  if (err < 0 || a->written) add_end(a, err);
-}
-
-int queue_add(const struct queue *q, const struct queue_event *event, doc_write_cb cb, void *arg) {
-  struct queue_add *a = malloc(sizeof *a + event->body.len);
-  if (!a) return -ENOMEM;
-  *a = (struct queue_add){.queue = *q, .cb = cb, .arg = arg, .len = event->body.len};
-  memcpy(a->bytes, event->body.data, a->len);
-  a->place.sequencer = event->sequencer;
-  queue_place_key(&a->place, event->bucket, event->key);
-  snprintf(a->webhook, sizeof a->webhook, "%s", q->webhook);
-  a->queue.webhook = a->webhook;
-  int err = add_read_cursor(a);
-  if (err < 0)
-    free(a);
-  else
-    q->o->running++;
   return err;
 }

@@ -16,6 +16,7 @@
 #ifndef KOFN_SERVER_NOTIFY_QUEUE_H
 #define KOFN_SERVER_NOTIFY_QUEUE_H
 
+#include "storage/await/await.h"
 #include "storage/object/feed/lease.h"
 
 /* A new entry stands at least this far after `closed`, so that it is seldom overtaken. */
@@ -58,22 +59,16 @@ enum {
 
 /* If one of the calls with a callback returns 0, that runs exactly once, later. */
 
-struct queue_event {
-  struct slice bucket, key;
-  struct id128 sequencer;
-  struct slice body;
-};
-/* Adds a copy of the event, and reports once it is durable. */
-_must_check_ int queue_add(const struct queue *q, const struct queue_event *event, doc_write_cb cb,
-                           void *arg);
+/* Returns once the event is durable. The caller sets the sequencer and the key of `place`. */
+_waits_ int queue_add(const struct queue *q, struct queue_place place, struct slice event);
 /* Lists entries strictly after `from`. */
 _must_check_ int queue_list(const struct queue *q, const struct queue_place *from, unsigned limit,
                             object_list_cb cb, void *arg);
 /* Parses a listed name, or returns ERR_INVALID. */
 _must_check_ int queue_place_parse(const struct queue *q, struct slice name,
                                    struct queue_place *ret_place);
-_must_check_ int queue_read(const struct queue *q, const struct queue_place *place, doc_read_cb cb,
-                            void *arg);
+_waits_ int queue_read(const struct queue *q, const struct queue_place *place,
+                       struct doc_copy *ret_event);
 _must_check_ int queue_remove(const struct queue *q, const struct queue_place *place,
                               object_put_cb cb, void *arg);
 

@@ -8,13 +8,9 @@
  * event that failed least goes first, so one that the receiver refuses holds up only its key. */
 #include "server/notify/sender.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
+#include "config/util/backoff.h"
 #include "server/fetch/fetch.h"
 #include "server/notify/drain.h"
 #include "server/notify/message.h"
@@ -24,10 +20,10 @@
 #define SENDER_YIELD_FAILURES 8 /* Then another host may try, in case the fault is this one's. */
 #define SENDER_STOP_MS 1000     /* POSTs in progress get this long, to spare duplicates. */
 
-/* A line is free while it has neither a change nor an entry. */
-struct line {
+/* One connection. It is free while it has neither a change nor an entry. */
+struct slot {
   struct sender *sender;
-  struct fetch *fetch;
+  struct fetch_session *session;
   const struct feed_change *change;
   struct drain_entry *entry;
 };
@@ -39,25 +35,22 @@ struct sender {
   char authorization[sizeof "Bearer " + CONFIG_SECRET_BYTES_MAX];
   struct feed *feed;
   struct drain *drain;
-  struct env_timer tick;
+  struct fiber_group deliveries;
+  struct fiber_cond wake;
 
   bool feed_first;
-  unsigned posts;    /* in progress */
   unsigned failures; /* since the last success */
   uint64_t resume_ms;
-  uint64_t stop_ms; /* not 0: the sender is stopping */
   struct sender_stats stats;
-  struct line lines[];
+  struct slot slots[];
 };
-
-static void sender_advance(void *arg);
 
 static uint64_t sender_now(const struct sender *s) {
   return env_now_ms(s->o->env);
 }
 
 static uint64_t sender_pause_ms(const struct sender *s, unsigned failures) {
-  return MIN((uint64_t)SENDER_PAUSE_MS_MIN << MIN(failures - 1, 20u), s->hook->pause_max_ms);
+  return backoff_ms(SENDER_PAUSE_MS_MIN, s->hook->pause_max_ms, failures - 1);
 }
 
 static bool sender_serves(const struct sender *s) {
@@ -71,130 +64,111 @@ static void sender_weigh_lease(struct sender *s) {
   drain_yield(s->drain, yields);
 }
 
-/* ---- the way of one event ---- */
-
-static unsigned line_failures(const struct line *line) {
-  return line->change ? line->change->failures : drain_failures(line->entry);
+static void sender_wake(void *arg) {
+  struct sender *s = arg;
+  fiber_cond_broadcast(&s->wake);
 }
 
-static void line_end(struct line *line, bool delivered) {
-  struct sender *s = line->sender;
-  const uint64_t pause_ms = sender_pause_ms(s, line_failures(line) + 1);
-  s->posts--;
-  if (line->change && delivered)
-    feed_done(s->feed, TAKE(line->change));
-  else if (line->change)
-    feed_retry(s->feed, TAKE(line->change), pause_ms);
-  else if (delivered)
-    drain_done(TAKE(line->entry));
-  else
-    drain_retry(TAKE(line->entry), pause_ms);
-}
+/* ---- one event: each of these returns whether the event is done ---- */
 
-static void sender_failed(struct sender *s, bool refused_again, const char *words) {
-  s->stats.failures++;
-  /* POSTs that fail together count once, and an event that is refused again tells nothing new. */
-  if (s->failures == 0 || (!refused_again && sender_now(s) >= s->resume_ms)) s->failures++;
-  s->resume_ms = sender_now(s) + sender_pause_ms(s, s->failures);
-  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "events wait for webhook %s: %s",
-              s->hook->name, words);
-}
-
-static void line_posted(void *arg, const struct fetch_answer *answer) {
-  struct line *line = arg;
-  struct sender *s = line->sender;
-  const bool delivered = answer->status >= 200 && answer->status < 300;
-  if (delivered) {
+static _waits_ bool post(struct slot *slot, struct slice body, bool is_retry) {
+  struct sender *s = slot->sender;
+  const struct fetch_request request = {.url = s->hook->url,
+                                        .method = "POST",
+                                        .ca_file = s->hook->ca_file,
+                                        .authorization = s->hook->secret ? s->authorization : NULL,
+                                        .content_type = "application/json",
+                                        .body = body,
+                                        .timeout_ms = s->hook->timeout_ms,
+                                        .grace_ms = SENDER_STOP_MS};
+  _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
+  const int status = fetch(slot->session, &request, &answer);
+  if (status >= 200 && status < 300) {
     s->stats.delivered++;
     s->failures = 0;
     s->resume_ms = 0;
-  } else {
-    sender_failed(s, answer->status > 0 && line_failures(line) > 0, answer->words);
+    return true;
   }
-  line_end(line, delivered);
-  sender_advance(s);
+  s->stats.failures++;
+  /* POSTs that fail together count once, and an event that is refused again tells nothing new. */
+  const bool refused_again = status > 0 && is_retry;
+  if (s->failures == 0 || (!refused_again && sender_now(s) >= s->resume_ms)) s->failures++;
+  s->resume_ms = sender_now(s) + sender_pause_ms(s, s->failures);
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "events wait for webhook %s: %s",
+              s->hook->name, answer.words);
+  return false;
 }
 
-/* Posts the body, or ends the line after `err`. Trying again cannot mend a damaged note. */
-static void line_post(struct line *line, int err, struct slice body) {
-  const struct sender *s = line->sender;
-  const struct fetch_request post = {.url = s->hook->url,
-                                     .ca_file = s->hook->ca_file,
-                                     .authorization = s->hook->secret ? s->authorization : NULL,
-                                     .content_type = "application/json",
-                                     .body = body,
-                                     .timeout_ms = s->hook->timeout_ms};
-  if (err == 0) err = fetch_start(line->fetch, &post, line_posted, line);
-  if (err == 0) return;
-  if (err != ERR_NO_SUCH_KEY)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
-                "cannot load an event for webhook %s: %s", s->hook->name, err_words(err));
-  line_end(line, err == (line->change ? ERR_CORRUPT : ERR_NO_SUCH_KEY));
+static bool load_failed(const struct slot *slot, int err) {
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+              "cannot load an event for webhook %s: %s", slot->sender->hook->name, err_words(err));
+  return slot->change && err == ERR_CORRUPT; /* A retry cannot repair a damaged note. */
 }
 
-static void line_read(void *arg, int err, struct slice body, const char *etag) {
-  struct line *line = arg;
-  line_post(line, err, body);
-  sender_advance(line->sender);
+static _waits_ bool post_change(struct slot *slot) {
+  const struct sender *s = slot->sender;
+  const struct feed_change *c = slot->change;
+  if (drain_holds(s->drain, c->bucket_name, c->key)) return false;
+  _cleanup_free_ char *json = NULL;
+  const int err = notify_message(s->config, s->hook, c, &json);
+  return err < 0 ? load_failed(slot, err) : post(slot, slice_str(json), c->failures > 0);
 }
 
-static void line_start(struct line *line) {
-  struct sender *s = line->sender;
-  const struct feed_change *c = line->change;
-  char *json = NULL;
-  s->posts++;
-  if (!c) {
-    int err = drain_read(line->entry, line_read, line);
-    if (err < 0) line_post(line, err, (struct slice){0});
-  } else if (drain_holds(s->drain, c->bucket_name, c->key)) {
-    line_end(line, false);
-  } else {
-    int err = notify_message(s->config, s->hook, c, &json);
-    line_post(line, err, slice_str(json));
-    free(json);
-  }
+static _waits_ bool post_entry(struct slot *slot) {
+  _cleanup_(doc_copy_free) struct doc_copy body = {0};
+  const int err = drain_read(slot->entry, &body);
+  if (err == ERR_NO_SUCH_KEY) return true;
+  return err < 0 ? load_failed(slot, err) : post(slot, body.text, drain_failures(slot->entry) > 0);
 }
 
 /* ---- the task ---- */
 
-/* The only place where deliveries start. */
-static void sender_advance(void *arg) {
-  struct sender *s = arg;
-  if (s->stop_ms || sender_now(s) < s->resume_ms) return;
-  while (s->posts < (s->failures ? 1 : s->hook->connections)) {
-    struct line *line = s->lines;
-    while (line->change || line->entry) line++;
-    /* An old event that is refused again and again must not take every turn. */
-    s->feed_first = !s->feed_first;
-    if (s->feed_first) line->change = feed_take(s->feed);
-    if (!line->change) line->entry = drain_take(s->drain);
-    if (!line->change && !line->entry) line->change = feed_take(s->feed);
-    if (!line->change && !line->entry) break;
-    line_start(line);
-  }
+static _waits_ void deliver(void *arg) {
+  struct slot *slot = arg;
+  struct sender *s = slot->sender;
+  if (slot->change && post_change(slot))
+    feed_done(s->feed, slot->change);
+  else if (slot->change)
+    feed_retry(s->feed, slot->change, sender_pause_ms(s, slot->change->failures + 1));
+  else if (post_entry(slot))
+    drain_done(slot->entry);
+  else
+    drain_retry(slot->entry, sender_pause_ms(s, drain_failures(slot->entry) + 1));
+  *slot = (struct slot){s, slot->session};
+  sender_wake(s);
+}
+
+/* Returns a slot with the next event, or NULL if none may be sent now. */
+static struct slot *sender_take(struct sender *s) {
+  const unsigned width = s->failures ? 1 : s->hook->connections;
+  if (sender_now(s) < s->resume_ms || s->deliveries.count >= width) return NULL;
+  struct slot *slot = s->slots;
+  while (slot->change || slot->entry) slot++;
+  /* An old event that is refused again and again must not take every turn. */
+  s->feed_first = !s->feed_first;
+  if (s->feed_first) slot->change = feed_take(s->feed);
+  if (!slot->change) slot->entry = drain_take(s->drain);
+  if (!slot->change && !slot->entry) slot->change = feed_take(s->feed);
+  return slot->change || slot->entry ? slot : NULL;
 }
 
 static void sender_free(struct sender *s) {
-  env_timer_stop(s->o->env, &s->tick);
   feed_close(s->feed);
   drain_close(s->drain);
-  for (unsigned i = 0; i < s->hook->connections; i++) fetch_free(s->lines[i].fetch);
-  s->o->running--;
+  for (unsigned i = 0; i < s->hook->connections; i++) fetch_session_free(s->slots[i].session);
   explicit_bzero(s->authorization, sizeof s->authorization);
   free(s);
 }
 
-static void sender_tick(struct env_timer *t) {
-  struct sender *s = container_of(t, struct sender, tick);
-  env_timer_start(s->o->env, t, SENDER_TICK_MS);
-  if (!s->stop_ms) {
+static _waits_ void sender_main(void *arg) {
+  struct sender *s = arg;
+  while (fiber_cond_wait(&s->wake, SENDER_TICK_MS) != ERR_CANCELLED) {
     sender_weigh_lease(s);
-    sender_advance(s);
-  } else if (!s->posts) {
-    sender_free(s);
-  } else if (sender_now(s) >= s->stop_ms) {
-    for (unsigned i = 0; i < s->hook->connections; i++) fetch_cancel(s->lines[i].fetch);
+    for (struct slot *slot; !fiber_cancelled() && (slot = sender_take(s));)
+      fiber_spawn(&s->deliveries, s->hook->connections, deliver, slot);
   }
+  fiber_join(&s->deliveries);
+  sender_free(s);
 }
 
 /* A secret may be the header's whole value, such as "Bearer TOKEN". */
@@ -205,40 +179,27 @@ static bool has_scheme(const struct config_webhook *hook) {
          (strncmp(secret, "Basic ", 6) == 0 && blank == strrchr(secret, ' '));
 }
 
-int sender_start(struct env_uv *env, struct object_layer *o, const struct config *config,
+int sender_start(struct object_layer *o, const struct config *config,
                  const struct config_webhook *hook, struct sender **ret_sender) {
-  struct sender *s = calloc(1, sizeof *s + hook->connections * sizeof *s->lines);
-  if (!s) return -ENOMEM;
+  struct sender *s = xcalloc(1, sizeof *s + hook->connections * sizeof *s->slots);
   s->o = o;
   s->config = config;
   s->hook = hook;
   if (hook->secret)
     snprintf(s->authorization, sizeof s->authorization, "%s%s", has_scheme(hook) ? "" : "Bearer ",
              hook->secret);
-  s->tick.fire = sender_tick;
-  o->running++;
+  for (unsigned i = 0; i < hook->connections; i++)
+    s->slots[i] = (struct slot){s, fetch_session_new(o->env)};
   const struct notify_consumer consumer = notify_consumer(hook->name);
   int err =
-      feed_open(o, &(struct feed_args){consumer.text, hook->delay_ms, sender_advance, s}, &s->feed);
-  s->drain = drain_open(o, hook, sender_advance, s);
-  if (!s->drain) err = -ENOMEM;
-  for (unsigned i = 0; err == 0 && i < hook->connections; i++) {
-    s->lines[i] = (struct line){s, fetch_new(env)};
-    if (!s->lines[i].fetch) err = -ENOMEM;
-  }
-  if (err < 0) {
+      feed_open(o, &(struct feed_args){consumer.text, hook->delay_ms, sender_wake, s}, &s->feed);
+  s->drain = drain_open(o, hook, sender_wake, s);
+  if (err == 0) err = fiber_start(o->env, NULL, "webhook", sender_main, s);
+  if (err < 0)
     sender_free(s);
-    return err;
-  }
-  env_timer_start(o->env, &s->tick, SENDER_TICK_MS);
-  *ret_sender = s;
-  return 0;
-}
-
-void sender_stop(struct sender *s) {
-  if (!s) return;
-  s->stop_ms = sender_now(s) + SENDER_STOP_MS;
-  env_timer_start(s->o->env, &s->tick, 0);
+  else
+    *ret_sender = s;
+  return err;
 }
 
 struct sender_stats sender_stats(const struct sender *s) {

@@ -6,7 +6,6 @@
 #define KOFN_SERVER_NOTIFY_SENDER_H
 
 #include "config/base/config_types.h"
-#include "storage/loop/env_uv.h"
 #include "storage/object/layer.h"
 
 struct sender_stats {
@@ -16,11 +15,9 @@ struct sender_stats {
 };
 
 struct sender;
-_must_check_ int sender_start(struct env_uv *env, struct object_layer *o,
-                              const struct config *config, const struct config_webhook *hook,
-                              struct sender **ret_sender);
-/* Stops the task. It counts in o->running until it has freed itself. NULL is allowed. */
-void sender_stop(struct sender *s);
+/* The sender frees itself after fibers_stop. */
+_must_check_ int sender_start(struct object_layer *o, const struct config *config,
+                              const struct config_webhook *hook, struct sender **ret_sender);
 struct sender_stats sender_stats(const struct sender *s);
 
 #endif

@@ -367,7 +367,7 @@ int peer_host_follow(struct peer_host *h, const struct cluster_map *map) {
   h->name.lookup = 0; /* The address may be another one now. */
   if (!h->stream) {
     uv_timer_stop(&h->retry);
-    h->backoff_ms = PEER_BACKOFF_MS_MIN;
+    h->retries = 0;
     link_connect(h);
   }
   return host_add_drives(h, map);
@@ -387,7 +387,7 @@ int peer_host_new_as(enum peer_role role, struct env_uv *env, const struct clust
   h->need =
       role == PEER_FOLLOWER && map->host_count > PEER_EAGER_HOSTS_MAX ? NEED_NONE : NEED_ALWAYS;
   h->slot_free = SLOT_NONE;
-  h->backoff_ms = PEER_BACKOFF_MS_MIN;
+  h->retries = 0;
   list_init(&h->waiting);
   list_init(&h->flights);
   list_init(&h->finished);

@@ -11,6 +11,7 @@
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
+#include "config/util/backoff.h"
 #include "storage/net/peer_tcp_impl.h"
 #include "storage/protocol/level.h"
 
@@ -37,11 +38,8 @@ static void retry_later(struct peer_host *h) {
   if (h->closing) return;
   uint32_t random;
   env_random(env_uv_env(h->env), &random, sizeof random);
-  /* Half of the delay is random, so that hosts that lost the same peer do not reconnect
-   * together. */
-  uint32_t delay = h->backoff_ms / 2 + random % (h->backoff_ms / 2 + 1);
-  h->backoff_ms = MIN(h->backoff_ms * 2, (uint32_t)PEER_BACKOFF_MS_MAX);
-  uv_timer_start(&h->retry, retry_fired, delay, 0);
+  const uint64_t delay_ms = backoff_ms(PEER_BACKOFF_MS_MIN, PEER_BACKOFF_MS_MAX, h->retries++);
+  uv_timer_start(&h->retry, retry_fired, backoff_jitter(delay_ms, random), 0);
 }
 
 /* A host with several addresses is tried at each in turn. */
@@ -201,7 +199,7 @@ static void link_ready(struct stream *s) {
   free(h->hello_bytes);
   h->hello = TAKE(s->hs.remote);
   h->hello_bytes = TAKE(s->hs.theirs);
-  h->backoff_ms = PEER_BACKOFF_MS_MIN;
+  h->retries = 0;
   h->active_ms = h->ping_ms = uv_now(h->loop);
   h->tick_handed = h->tick_unsent = 0;
   h->ping_out = false;
@@ -324,7 +322,7 @@ void link_hurry(struct peer_host *h) {
     if (!h->ping_out && now - h->ping_ms >= HURRY_MS) link_ping(h, now);
     return;
   }
-  h->backoff_ms = PEER_BACKOFF_MS_MIN;
+  h->retries = 0;
   /* The kernel repeats a lost SYN only after seconds. */
   if (h->stream && h->stream->state == STREAM_CONNECTING && now - h->opened_ms >= HURRY_MS)
     stream_reset(TAKE(h->stream));

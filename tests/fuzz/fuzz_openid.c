@@ -2,7 +2,7 @@
  * with 0xff between them. No input has a private key, so none may make a token that counts as
  * signed by a key which it has not brought itself. */
 #include "config/config.h"
-#include "server/identity/openid/base64url.h"
+#include "config/util/base64.h"
 #include "server/identity/openid/claims.h"
 #include "server/identity/openid/discovery.h"
 #include "server/identity/openid/jwt.h"

@@ -1,7 +1,18 @@
 /* main.c: the kofn program runs the command of table.c that its first argument names. */
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "server/cmd/line/table.h"
 
+/* libuv aborts if it gets the number of a closed standard stream. I/O on a stand-in fails too. */
+static void reserve_standard_streams(void) {
+  int fd = 0;
+  while (fd >= 0 && fd <= STDERR_FILENO) fd = open("/", O_PATH | O_CLOEXEC);
+  if (fd >= 0) close(fd);
+}
+
 int main(int argc, char **argv) {
+  reserve_standard_streams();
   if (argc < 2) {
     cmd_help(&(struct cmd_args){0});
     return CMD_REFUSED;

@@ -1,21 +1,11 @@
 /* http.c: the transport to a store on another machine, with libcurl; see transport.h.
  *
  * An attempt rests while its caller has no room or no bytes, and while the limit of bandwidth gives
- * it no credit. One timer hands out that credit in turn, and ends attempts that have stalled. No
- * proxy is used and no redirect is followed, so a signed request reaches only the store named. */
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
-#include "config/config.h"
+ * it no credit. One timer hands out that credit in turn, and ends attempts that have stalled. */
 #include "config/url.h"
-#include "server/copy/remote/multi.h"
 #include "server/copy/remote/sign.h"
 #include "server/copy/remote/transport.h"
-#include "server/fetch/fetch.h"
-#include "server/http/pem.h"
-#include "storage/loop/env_uv_fiber.h"
+#include "server/fetch/client.h"
 
 #define URL_TEXT_BYTES_MAX (64u << 10)
 #define CONNECT_MS_MAX 10000
@@ -24,15 +14,17 @@
 #define TICK_LIMITED_MS 10
 #define TICK_MS 250
 #define BURST_MS 50
+/* The code of SSL_R_WRONG_VERSION_NUMBER, which libcurl passes on only inside its message. */
+#define OPENSSL_NOT_TLS ":0A00010B:"
 
 struct http_remote {
   struct remote_writable base;
-  struct multi multi;
+  struct http_client client;
   struct url url;
   bool virtual_host;
   struct signer signer;
   char *texts[3]; /* the access key, its secret and the token */
-  BIO *ca;        /* NULL: the system's certificates */
+  X509_STORE *trust;
   uint64_t stall_ms;
   struct list attempts;
   struct env_timer tick;
@@ -45,14 +37,12 @@ struct http_remote {
 struct attempt {
   struct http_remote *remote;
   struct remote_call *call;
-  CURL *easy;
-  struct curl_slist *headers;
+  struct transfer transfer;
   struct list link, hungry_link;
   uint64_t credit, moved_ms;
   size_t body_sent;
   size_t taken; /* of the bytes that libcurl will offer again */
   bool resting, sent;
-  char error[CURL_ERROR_SIZE];
 };
 
 static struct env *env_of(const struct http_remote *r) {
@@ -98,7 +88,8 @@ static int on_request(void *arg, char *peer, char *local, int peer_port, int loc
   struct attempt *a = arg;
   if (a->call->cancelled) return CURL_PREREQFUNC_ABORT;
   if (a->sent) {
-    snprintf(a->error, sizeof a->error, "it closes the connection without an answer");
+    snprintf(a->transfer.error, sizeof a->transfer.error,
+             "it closes the connection without an answer");
     return CURL_PREREQFUNC_ABORT;
   }
   a->sent = true;
@@ -107,13 +98,12 @@ static int on_request(void *arg, char *peer, char *local, int peer_port, int loc
 
 static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
   struct attempt *a = arg;
-  long status = 0;
   size_t end = len;
   attempt_moved(a, 0);
   while (end > 0 && (line[end - 1] == '\r' || line[end - 1] == '\n')) end--;
   const char *colon = memchr(line, ':', end);
   if (slice_starts_with(slice_of(line, end), SLICE_LIT("HTTP/"))) {
-    libcurl.easy_getinfo(a->easy, CURLINFO_RESPONSE_CODE, &status);
+    const long status = transfer_info(&a->transfer, CURLINFO_RESPONSE_CODE);
     remote_got_status(a->call, status >= 200 ? (int)status : 0);
   } else if (colon) {
     const size_t name_len = (size_t)(colon - line);
@@ -165,9 +155,7 @@ static size_t on_body_wanted(char *bytes, size_t one, size_t len, void *arg) {
 
 static void attempt_end(struct attempt *a, int err, const char *words) {
   struct http_remote *r = a->remote;
-  if (a->easy) libcurl.multi_remove_handle(r->multi.curl, a->easy);
-  libcurl.easy_cleanup(a->easy);
-  libcurl.slist_free_all(a->headers);
+  transfer_close(&a->transfer);
   list_remove(&a->link);
   list_remove(&a->hungry_link);
   r->budget += a->credit * 1000;
@@ -176,46 +164,25 @@ static void attempt_end(struct attempt *a, int err, const char *words) {
   free(a);
 }
 
-static void attempt_ended(void *arg, CURLcode code) {
-  struct attempt *a = arg;
+static void attempt_ended(struct transfer *t, CURLcode code) {
+  struct attempt *a = container_of(t, struct attempt, transfer);
   int err = a->sent ? ERR_PEER_DOWN : -ECONNREFUSED;
   if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
       code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_URL_MALFORMAT ||
-      strstr(a->error, "wrong version number"))
+      strstr(t->error, OPENSSL_NOT_TLS))
     err = ERR_REFUSED;
   if (code == CURLE_OK && a->call->status)
     attempt_end(a, 0, NULL);
   else
-    attempt_end(a, err, libcurl_words(a->easy, code, a->error));
+    attempt_end(a, err, transfer_words(t, code));
 }
 
 static void attempt_wake(struct attempt *a) {
   if (!a->resting) return;
   a->resting = false;
   attempt_moved(a, 0);
-  if (libcurl.easy_pause(a->easy, CURLPAUSE_CONT) != CURLE_OK)
+  if (libcurl.easy_pause(a->transfer.easy, CURLPAUSE_CONT) != CURLE_OK)
     attempt_end(a, ERR_PEER_DOWN, "the connection has broken");
-}
-
-static bool attempt_line(struct attempt *a, const char *line) {
-  struct curl_slist *longer = libcurl.slist_append(a->headers, line);
-  if (longer) a->headers = longer;
-  return longer != NULL;
-}
-
-/* Hands the lines to libcurl, which takes "name;" for an empty value and "name:" for no header. */
-static bool attempt_headers(struct attempt *a, struct byte_writer *lines) {
-  struct slice left = slice_of(lines->data, lines->len);
-  const bool expect = body_length(a->call) >= EXPECT_BYTES_MIN;
-  bool good = attempt_line(a, "accept:") && attempt_line(a, "user-agent:kofn/" KOFN_VERSION) &&
-              attempt_line(a, expect ? "Expect: 100-continue" : "Expect:");
-  for (struct slice name, value; good && remote_headers_next(&left, &name, &value);) {
-    char *line = (char *)lines->data + (name.data - lines->data);
-    if (value.len == 0) line[name.len] = ';';
-    line[name.len + 1 + value.len] = 0;
-    good = attempt_line(a, line);
-  }
-  return good;
 }
 
 static bool attempt_sign(struct attempt *a, struct slice target, struct byte_writer *lines) {
@@ -229,14 +196,12 @@ static bool attempt_sign(struct attempt *a, struct slice target, struct byte_wri
                       env_wall_ms(env_of(r)), lines);
 }
 
-#define SET(option, value) (libcurl.easy_setopt(a->easy, CURLOPT_##option, value) == CURLE_OK)
-
 /* Objects go without a SHA-256, which would cost more than all else. They have their MD5. */
-static bool attempt_address(struct attempt *a) {
+static bool attempt_open(struct attempt *a) {
   struct http_remote *r = a->remote;
   const struct remote_call *call = a->call;
   const bool in_host = r->virtual_host && call->bucket.len;
-  struct byte_writer url = {.max = URL_TEXT_BYTES_MAX}, lines = {NULL};
+  _cleanup_(byte_writer_free) struct byte_writer url = {.max = URL_TEXT_BYTES_MAX}, lines = {NULL};
   put_bytes(&url, slice_str(r->url.https ? "https://" : "http://"));
   const size_t host_at = url.len;
   if (in_host) put_bytes(&url, call->bucket);
@@ -245,53 +210,42 @@ static bool attempt_address(struct attempt *a) {
   const size_t target_at = url.len;
   remote_call_target(call, !in_host, &url);
   put_u8(&url, 0);
-  bool good = !url.failed;
-  if (good) {
-    remote_headers_add(&lines, SLICE_LIT("host"),
-                       slice_of(url.data + host_at, target_at - host_at));
-    remote_headers_add(&lines, SLICE_LIT("x-amz-content-sha256"),
-                       slice_str(body_length(call) ? SIGV4_UNSIGNED_PAYLOAD : SIGV4_EMPTY_SHA256));
-    if (call->headers.len) put_bytes(&lines, slice_of(call->headers.data, call->headers.len));
-    good = attempt_sign(a, slice_of(url.data + target_at, url.len - target_at - 1), &lines) &&
-           attempt_headers(a, &lines) && SET(URL, url.data) && SET(HTTPHEADER, a->headers);
-  }
-  byte_writer_free(&url);
-  byte_writer_free(&lines);
-  return good;
+  if (url.failed) return false;
+  remote_headers_add(&lines, SLICE_LIT("host"), slice_of(url.data + host_at, target_at - host_at));
+  remote_headers_add(&lines, SLICE_LIT("x-amz-content-sha256"),
+                     slice_str(body_length(call) ? SIGV4_UNSIGNED_PAYLOAD : SIGV4_EMPTY_SHA256));
+  if (call->headers.len) put_bytes(&lines, slice_of(call->headers.data, call->headers.len));
+  if (!attempt_sign(a, slice_of(url.data + target_at, url.len - target_at - 1), &lines))
+    return false;
+  put_bytes(&lines, SLICE_LIT("user-agent:kofn/" KOFN_VERSION "\n"));
+  if (body_length(call) >= EXPECT_BYTES_MIN) put_bytes(&lines, SLICE_LIT("Expect: 100-continue\n"));
+  transfer_open(&a->transfer, (const char *)url.data, r->trust);
+  transfer_add_headers(&a->transfer, slice_of(lines.data, lines.len));
+  return !lines.failed;
 }
 
-static bool attempt_trust(struct attempt *a) {
-  if (!a->remote->url.https) return true;
-  if (!a->remote->ca) { /* Only without a directory does libcurl keep what it has read. */
-    const char *file = getenv("SSL_CERT_FILE"), *directory = getenv("SSL_CERT_DIR");
-    return (!file || SET(CAINFO, file)) && SET(CAPATH, directory);
-  }
-  struct curl_blob blob = {.flags = CURL_BLOB_NOCOPY};
-  blob.len = (size_t)BIO_get_mem_data(a->remote->ca, &blob.data);
-  return SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(CAINFO_BLOB, &blob);
-}
-
-static bool attempt_method(struct attempt *a) {
+static bool attempt_start(struct attempt *a) {
   const struct remote_call *call = a->call;
-  if (call->method == REMOTE_HEAD) return SET(NOBODY, 1L);
-  if (call->method == REMOTE_GET) return !call->take || SET(BUFFERSIZE, STREAM_BUFFER_BYTES);
-  if (!SET(CUSTOMREQUEST, remote_method_name(call->method))) return false;
-  if (call->method == REMOTE_DELETE) return true;
-  return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, (curl_off_t)body_length(call)) &&
-         SET(READFUNCTION, on_body_wanted) && SET(READDATA, a) &&
-         (!call->give || SET(UPLOAD_BUFFERSIZE, STREAM_BUFFER_BYTES));
-}
-
-static bool attempt_prepare(struct attempt *a) {
-  return attempt_address(a) && attempt_trust(a) && attempt_method(a) && SET(PRIVATE, a) &&
-         SET(PATH_AS_IS, 1L) && SET(PROXY, "") && SET(NOSIGNAL, 1L) && SET(TCP_KEEPALIVE, 1L) &&
-         SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-         SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
-         SET(CONNECTTIMEOUT_MS, (long)CONNECT_MS_MAX) &&
-         SET(QUICK_EXIT, 1L) && /* The loop never waits for a name's look-up. */
-         SET(PREREQFUNCTION, on_request) && SET(PREREQDATA, a) &&
-         SET(HEADERFUNCTION, on_head_line) && SET(HEADERDATA, a) &&
-         SET(WRITEFUNCTION, on_answer_bytes) && SET(WRITEDATA, a) && SET(ERRORBUFFER, a->error);
+  struct transfer *t = &a->transfer;
+  TRANSFER_SET(t, CUSTOMREQUEST, remote_method_name(call->method));
+  if (call->method == REMOTE_HEAD) TRANSFER_SET(t, NOBODY, 1L);
+  if (call->method == REMOTE_PUT || call->method == REMOTE_POST) {
+    TRANSFER_SET(t, UPLOAD, 1L);
+    TRANSFER_SET(t, INFILESIZE_LARGE, (curl_off_t)body_length(call));
+    TRANSFER_SET(t, READFUNCTION, on_body_wanted);
+    TRANSFER_SET(t, READDATA, a);
+  }
+  if (call->take) TRANSFER_SET(t, BUFFERSIZE, STREAM_BUFFER_BYTES);
+  if (call->give) TRANSFER_SET(t, UPLOAD_BUFFERSIZE, STREAM_BUFFER_BYTES);
+  TRANSFER_SET(t, TCP_KEEPALIVE, 1L);
+  TRANSFER_SET(t, CONNECTTIMEOUT_MS, (long)CONNECT_MS_MAX);
+  TRANSFER_SET(t, PREREQFUNCTION, on_request);
+  TRANSFER_SET(t, PREREQDATA, a);
+  TRANSFER_SET(t, HEADERFUNCTION, on_head_line);
+  TRANSFER_SET(t, HEADERDATA, a);
+  TRANSFER_SET(t, WRITEFUNCTION, on_answer_bytes);
+  TRANSFER_SET(t, WRITEDATA, a);
+  return transfer_start(t, &a->remote->client, env_of(a->remote), attempt_ended);
 }
 
 /* ---- the transport ---- */
@@ -321,21 +275,16 @@ static void http_tick(struct env_timer *t) {
 
 static void http_start(struct remote *remote, struct remote_call *call) {
   struct http_remote *r = container_of(remote, struct http_remote, base.remote);
-  struct attempt *a = calloc(1, sizeof *a);
-  if (!a) {
-    remote_got_end(call, -ENOMEM, NULL);
-    return;
-  }
+  struct attempt *a = xcalloc(1, sizeof *a);
   a->remote = r;
   a->call = call;
   call->transport = a;
   list_push_back(&r->attempts, &a->link);
   attempt_moved(a, 0);
   http_tick_later(r);
-  a->easy = libcurl.easy_init();
-  if (!a->easy || !attempt_prepare(a))
+  if (!attempt_open(a))
     attempt_end(a, ERR_TOO_LARGE, NULL);
-  else if (libcurl.multi_add_handle(r->multi.curl, a->easy) != CURLM_OK)
+  else if (!attempt_start(a))
     attempt_end(a, -ENOMEM, NULL);
 }
 
@@ -350,8 +299,8 @@ static void http_cancel(struct remote *remote, struct remote_call *call) {
 static void http_close(struct remote *remote) {
   struct http_remote *r = container_of(remote, struct http_remote, base.remote);
   assert(list_empty(&r->attempts));
-  multi_close(&r->multi);
-  BIO_free(r->ca);
+  http_client_close(&r->client);
+  X509_STORE_free(r->trust);
   for (size_t i = 0; i < ARRAY_LEN(r->texts); i++) {
     if (r->texts[i]) explicit_bzero(r->texts[i], strlen(r->texts[i]));
     free(r->texts[i]);
@@ -370,8 +319,7 @@ static int http_configure(struct http_remote *r, const struct remote_config *con
       strchr(config->url, '@') ? "must not hold a key" : url_parse(config->url, &r->url);
   if (!fault && strcmp(r->url.target, "/") != 0) fault = "must have no path";
   if (fault) return refuse(words, "the URL ", fault);
-  fault = fetch_check_ca(config->ca_file);
-  if (!fault && config->ca_file) fault = pem_open(config->ca_file, PEM_CA_FILE_BYTES_MAX, &r->ca);
+  if (config->ca_file || r->url.https) fault = http_trust_load(config->ca_file, &r->trust);
   if (fault) return refuse(words, "the CA file cannot be read: ", fault);
   char *region = r->base.remote.region;
   const char *named = config->region && config->region[0] ? config->region : "us-east-1";
@@ -382,25 +330,20 @@ static int http_configure(struct http_remote *r, const struct remote_config *con
 
   const bool token = config->session_token && config->session_token[0];
   r->signer.region = region;
-  r->texts[0] = strdup(config->access_key);
-  r->texts[1] = strdup(config->secret_key);
-  if (token) r->texts[2] = strdup(config->session_token);
-  if (!r->texts[0] || !r->texts[1] || (token && !r->texts[2]) || !multi_open(&r->multi))
-    return -ENOMEM;
+  r->texts[0] = alloc_checked(strdup(config->access_key));
+  r->texts[1] = alloc_checked(strdup(config->secret_key));
+  if (token) r->texts[2] = alloc_checked(strdup(config->session_token));
   return 0;
 }
 
 int remote_open_writable(struct env *env, const struct remote_config *config,
                          char words[REMOTE_WORDS_BYTES], struct remote_writable **ret_remote) {
   static const struct remote_ops ops = {http_start, http_resume, http_cancel, http_close};
-  snprintf(words, REMOTE_WORDS_BYTES, "%s", err_words(-ENOMEM));
-  struct http_remote *r = calloc(1, sizeof *r);
-  if (!r) return -ENOMEM;
+  struct http_remote *r = xcalloc(1, sizeof *r);
   r->base.remote.ops = &ops;
   r->base.remote.env = env;
   r->base.remote.patience_ms =
       config->patience_ms ? config->patience_ms : REMOTE_PATIENCE_MS_DEFAULT;
-  r->multi = (struct multi){.env = env_uv_of(env), .ended = attempt_ended};
   r->virtual_host = config->virtual_host;
   r->stall_ms = config->stall_ms ? config->stall_ms : REMOTE_STALL_MS_DEFAULT;
   r->bytes_per_second = MIN(config->bytes_per_second, (uint64_t)1 << 50);

@@ -109,13 +109,6 @@ const char *claims_map(const struct config_provider *provider, json_t *claims,
   return NULL;
 }
 
-struct claims_caller claims_caller_copy(const struct claims_caller *c) {
-  json_incref(c->policies);
-  json_incref(c->groups);
-  json_incref(c->claims);
-  return *c;
-}
-
 void claims_caller_free(struct claims_caller *c) {
   json_decref(TAKE(c->policies));
   json_decref(TAKE(c->groups));

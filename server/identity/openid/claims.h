@@ -20,7 +20,6 @@ struct claims_caller {
  * needs claims_caller_free. */
 const char *claims_map(const struct config_provider *provider, json_t *claims,
                        struct claims_caller *ret_caller);
-struct claims_caller claims_caller_copy(const struct claims_caller *c);
 void claims_caller_free(struct claims_caller *c); /* A zeroed one is allowed. */
 
 /* Returns the values of "jwt:" keys as a new object, or NULL without memory. It lacks iss and sub.

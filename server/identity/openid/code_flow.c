@@ -1,35 +1,17 @@
 /* code_flow.c: see code_flow.h. */
 #include "server/identity/openid/code_flow.h"
 
-#include <stdlib.h>
-
 #include "codec/sum/digest.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
+#include "config/util/base64.h"
 #include "config/words.h"
-#include "server/identity/openid/base64url.h"
 #include "server/xml/write.h"
 
 #define FLOW_TEXT_BYTES_MAX (32u << 10)
 #define FLOW_TOKEN_BYTES (BASE64URL_LEN(SHA256_LEN) + 1)
 #define FLOW_BASIC_BYTES_MAX (6 * CONFIG_SECRET_BYTES_MAX + 1) /* id and secret, all escaped */
 #define UNREACHABLE "The provider cannot be reached now. The log of this host says why."
-
-struct flow {
-  struct provider *provider;
-  struct provider_wait wait;
-  struct byte_writer pairs; /* the query of the visit, or the body of the exchange */
-  char verifier[FLOW_TOKEN_BYTES], nonce[FLOW_TOKEN_BYTES];
-  void *arg;
-  code_flow_visit_cb visit;
-
-  /* Of an exchange. */
-  openid_cb proven;
-  struct openid *openid;
-  struct fetch *fetch;
-  char url[URL_BYTES_MAX + 1];
-  char authorization[sizeof "Basic " + 2 * (size_t)FLOW_BASIC_BYTES_MAX];
-};
 
 static void put_pair(struct byte_writer *w, const char *lead, const char *value) {
   put_bytes(w, slice_str(lead));
@@ -43,167 +25,119 @@ static void derive(const char *verifier, const char *purpose, char out[FLOW_TOKE
   base64url_encode(slice_of(hash, sizeof hash), out);
 }
 
-static struct flow *flow_new(const struct code_flow *given, void *arg) {
-  struct flow *f = calloc(1, sizeof *f);
-  if (!f) return NULL;
-  f->provider = given->provider;
-  f->arg = arg;
-  f->pairs.max = FLOW_TEXT_BYTES_MAX;
-  put_pair(&f->pairs, "redirect_uri=", given->redirect_url);
-  return f;
+static void secret_free(struct byte_writer *w) {
+  if (w->data) explicit_bzero(w->data, w->len);
+  byte_writer_free(w);
 }
 
-static void flow_free(struct flow *f) {
-  if (f->pairs.data) explicit_bzero(f->pairs.data, f->pairs.len);
-  byte_writer_free(&f->pairs);
-  explicit_bzero(f, sizeof *f);
-  free(f);
-}
-
-/* Calls `next`, now or later, when the provider's endpoints are known or cannot be. */
-static void flow_discover(struct flow *f, void (*next)(struct provider_wait *w)) {
-  f->wait.done = next;
-  if (provider_keys(f->provider) || provider_wait(f->provider, &f->wait) < 0) next(&f->wait);
-}
-
-static const char *flow_fault(struct flow *f) {
-  const struct discovery *d = &f->provider->endpoints;
-  if (!provider_keys(f->provider) || f->provider->stopped) return UNREACHABLE;
-  return d->authorization_url[0] && d->token_url[0] ? NULL
-                                                    : "The provider offers no sign-in by browser.";
+/* Returns NULL once the provider's endpoints are known, or why they are not. */
+static _waits_ const char *endpoints_discover(struct provider *p) {
+  if (!provider_keys(p)) provider_refresh(p);
+  if (!provider_keys(p) || fiber_cancelled()) return UNREACHABLE;
+  const bool offered = p->endpoints.authorization_url[0] && p->endpoints.token_url[0];
+  return offered ? NULL : "The provider offers no sign-in by browser.";
 }
 
 /* ---- to the provider ---- */
 
-static void visit_discovered(struct provider_wait *w) {
-  struct flow *f = container_of(w, struct flow, wait);
-  const char *endpoint = f->provider->endpoints.authorization_url, *fault = flow_fault(f);
-  char state[FLOW_TOKEN_BYTES];
+_waits_ const char *code_flow_begin(const struct code_flow *flow, json_t **ret_visit) {
+  struct provider *p = flow->provider;
+  const char *fault = endpoints_discover(p), *endpoint = p->endpoints.authorization_url;
+  if (fault) return fault;
+  uint8_t bytes[SHA256_LEN];
+  char verifier[FLOW_TOKEN_BYTES], challenge[FLOW_TOKEN_BYTES];
+  char nonce[FLOW_TOKEN_BYTES], state[FLOW_TOKEN_BYTES];
+  env_random(p->env, bytes, sizeof bytes);
+  base64url_encode(slice_of(bytes, sizeof bytes), verifier);
+  sha256(verifier, strlen(verifier), bytes);
+  base64url_encode(slice_of(bytes, sizeof bytes), challenge);
+  derive(verifier, "nonce", nonce);
+  derive(verifier, "state", state);
+
   _cleanup_(byte_writer_free) struct byte_writer url = {.max = FLOW_TEXT_BYTES_MAX};
-  derive(f->verifier, "state", state);
   put_bytes(&url, slice_str(endpoint));
   put_pair(&url, strchr(endpoint, '?') ? "&state=" : "?state=", state);
-  put_u8(&url, '&');
-  put_bytes(&url, slice_of(f->pairs.data, f->pairs.len));
-  put_u8(&url, 0);
-  if (url.failed || f->pairs.failed) fault = "The address of the sign-in is too long.";
-  f->visit(f->arg, &(struct code_flow_visit){fault, (const char *)url.data, state, f->verifier});
-  flow_free(f);
-}
-
-void code_flow_begin(const struct code_flow *flow, code_flow_visit_cb cb, void *arg) {
-  const struct config_provider *config = flow->provider->config;
-  struct flow *f = flow_new(flow, arg);
-  if (!f) {
-    cb(arg, &(struct code_flow_visit){.fault = "The host is out of memory."});
-    return;
-  }
-  uint8_t bytes[SHA256_LEN];
-  char challenge[FLOW_TOKEN_BYTES];
-  env_random(env_uv_env(f->provider->env), bytes, sizeof bytes);
-  base64url_encode(slice_of(bytes, sizeof bytes), f->verifier);
-  sha256(f->verifier, strlen(f->verifier), bytes);
-  base64url_encode(slice_of(bytes, sizeof bytes), challenge);
-  derive(f->verifier, "nonce", f->nonce);
-  put_pair(&f->pairs, "&response_type=code&client_id=", config->client_id);
-  put_pair(&f->pairs, "&code_challenge_method=S256&code_challenge=", challenge);
-  put_pair(&f->pairs, "&nonce=", f->nonce);
-  put_bytes(&f->pairs, SLICE_LIT("&scope=openid"));
+  put_pair(&url, "&redirect_uri=", flow->redirect_url);
+  put_pair(&url, "&response_type=code&client_id=", p->config->client_id);
+  put_pair(&url, "&code_challenge_method=S256&code_challenge=", challenge);
+  put_pair(&url, "&nonce=", nonce);
+  put_bytes(&url, SLICE_LIT("&scope=openid"));
   struct slice scope;
-  for (const char *left = config->scopes; words_next(&left, &scope);) {
+  for (const char *left = p->config->scopes; words_next(&left, &scope);) {
     if (slice_eq(scope, SLICE_LIT("openid"))) continue;
-    put_bytes(&f->pairs, SLICE_LIT("%20"));
-    put_url(&f->pairs, scope, false);
+    put_bytes(&url, SLICE_LIT("%20"));
+    put_url(&url, scope, false);
   }
-  f->visit = cb;
-  flow_discover(f, visit_discovered);
+  put_u8(&url, 0);
+  if (url.failed) return "The address of the sign-in is too long.";
+  *ret_visit = json_pack("{s:s, s:s, s:s, s:s}", "url", url.data, "issuer", p->config->issuer,
+                         "state", state, "verifier", verifier);
+  return NULL;
 }
 
 /* ---- back from it ---- */
 
-static void exchange_refuse(struct flow *f, enum openid_verdict verdict, const char *words) {
-  f->proven(f->arg, &(struct openid_result){.verdict = verdict, .words = words});
-  flow_free(f);
-}
-
-static void exchange_answered(void *arg, const struct fetch_answer *answer) {
-  struct flow *f = arg;
-  json_t *in = json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL);
-  const char *token = json_string_value(json_object_get(in, "id_token"));
-  const char *error = json_string_value(json_object_get(in, "error"));
-  fetch_free(f->fetch);
-  f->provider->exchanges--;
-  if (answer->status == 200 && token) {
-    openid_verify(f->openid, &(struct openid_query){slice_str(token), f->provider, f->nonce},
-                  f->proven, f->arg);
-    flow_free(f);
-  } else {
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "openid",
-                "provider %s gives no ID token for a sign-in: %s%s%.60s", f->provider->config->name,
-                answer->words, error ? ", " : "", error ? error : "");
-    if (answer->status > 0 && answer->status < 500)
-      exchange_refuse(f, OPENID_INVALID,
-                      "The provider did not confirm the sign-in. The log of this host says why.");
-    else
-      exchange_refuse(f, OPENID_UNREACHABLE, UNREACHABLE);
+/* Names the client in the form, or else in `header`, and returns whether it used the header.
+ * Source: RFC 6749, 2.3.1. */
+static bool client_authenticate(const struct provider *p, struct byte_writer *form, char *header) {
+  const struct config_provider *config = p->config;
+  if (!config->client_secret || p->endpoints.secret_in_body) {
+    put_pair(form, "&client_id=", config->client_id);
+    if (config->client_secret) put_pair(form, "&client_secret=", config->client_secret);
+    return false;
   }
-  json_decref(in);
-}
-
-/* Source: RFC 6749, 2.3.1. */
-static void exchange_name_client(struct flow *f) {
-  const struct config_provider *config = f->provider->config;
-  if (!config->client_secret || f->provider->endpoints.secret_in_body) {
-    put_pair(&f->pairs, "&client_id=", config->client_id);
-    if (config->client_secret) put_pair(&f->pairs, "&client_secret=", config->client_secret);
-    return;
-  }
-  _cleanup_(byte_writer_free) struct byte_writer pair = {.max = FLOW_BASIC_BYTES_MAX};
+  _cleanup_(secret_free) struct byte_writer pair = {.max = FLOW_BASIC_BYTES_MAX};
   put_url(&pair, slice_str(config->client_id), false);
   put_pair(&pair, ":", config->client_secret);
-  memcpy(f->authorization, "Basic ", sizeof "Basic ");
-  base64_encode(pair.data, pair.len, f->authorization + strlen("Basic "));
-  if (pair.data) explicit_bzero(pair.data, pair.len);
+  base64_encode(pair.data, pair.len, mempcpy(header, "Basic ", strlen("Basic ")));
+  return true;
 }
 
-static void exchange_discovered(struct provider_wait *w) {
-  struct flow *f = container_of(w, struct flow, wait);
-  struct provider *p = f->provider;
-  const char *fault = flow_fault(f);
-  if (fault) {
-    exchange_refuse(f, OPENID_UNREACHABLE, fault);
-    return;
-  }
-  exchange_name_client(f);
-  memcpy(f->url, p->endpoints.token_url, sizeof f->url); /* A round may change the provider's. */
-  const struct fetch_request post = {.url = f->url,
+/* Posts the code to the token endpoint. Returns what `fetch` does, or ERR_SLOW_DOWN. */
+static _waits_ int code_exchange(const struct code_flow *flow, struct fetch_answer *ret_answer) {
+  struct provider *p = flow->provider;
+  if (p->exchanges >= CODE_FLOW_EXCHANGES_MAX) return ERR_SLOW_DOWN;
+  char url[URL_BYTES_MAX + 1], basic[sizeof "Basic " + 2 * (size_t)FLOW_BASIC_BYTES_MAX];
+  memcpy(url, p->endpoints.token_url, sizeof url); /* A round may change the provider's. */
+  _cleanup_(secret_free) struct byte_writer form = {.max = FLOW_TEXT_BYTES_MAX};
+  put_pair(&form, "redirect_uri=", flow->redirect_url);
+  put_pair(&form, "&grant_type=authorization_code&code=", flow->code);
+  put_pair(&form, "&code_verifier=", flow->verifier);
+  const bool in_header = client_authenticate(p, &form, basic);
+  const struct fetch_request post = {.url = url,
+                                     .method = "POST",
                                      .ca_file = p->config->ca_file,
-                                     .authorization = f->authorization[0] ? f->authorization : NULL,
+                                     .authorization = in_header ? basic : NULL,
                                      .content_type = "application/x-www-form-urlencoded",
-                                     .body = slice_of(f->pairs.data, f->pairs.len),
+                                     .body = slice_of(form.data, form.len),
                                      .answer_bytes_max = PROVIDER_ANSWER_BYTES_MAX,
-                                     .timeout_ms = p->config->timeout_ms,
-                                     .last = true};
-  if (p->exchanges < CODE_FLOW_EXCHANGES_MAX && !f->pairs.failed) f->fetch = fetch_new(p->env);
-  if (f->fetch && fetch_start(f->fetch, &post, exchange_answered, f) == 0) {
-    p->exchanges++;
-    return;
-  }
-  fetch_free(f->fetch);
-  exchange_refuse(f, OPENID_UNREACHABLE, "Too many sign-ins wait for the provider.");
+                                     .timeout_ms = p->config->timeout_ms};
+  p->exchanges++;
+  const int status = form.failed ? ERR_SLOW_DOWN : fetch(NULL, &post, ret_answer);
+  p->exchanges--;
+  explicit_bzero(basic, sizeof basic);
+  return status;
 }
 
-void code_flow_finish(struct openid *o, const struct code_flow *flow, openid_cb cb, void *arg) {
-  struct flow *f = flow_new(flow, arg);
-  if (!f) {
-    cb(arg, &(struct openid_result){.verdict = OPENID_UNREACHABLE,
-                                    .words = "The host is out of memory."});
-    return;
-  }
-  f->openid = o;
-  f->proven = cb;
-  derive(flow->verifier, "nonce", f->nonce);
-  put_pair(&f->pairs, "&grant_type=authorization_code&code=", flow->code);
-  put_pair(&f->pairs, "&code_verifier=", flow->verifier);
-  flow_discover(f, exchange_discovered);
+_waits_ struct openid_result code_flow_finish(struct openid *o, const struct code_flow *flow) {
+  const char *fault = endpoints_discover(flow->provider);
+  if (fault) return (struct openid_result){OPENID_UNREACHABLE, fault};
+  _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
+  const int status = code_exchange(flow, &answer);
+  if (status == ERR_SLOW_DOWN)
+    return (struct openid_result){OPENID_UNREACHABLE, "Too many sign-ins wait for the provider."};
+
+  json_auto_t *in = json_loadb((const char *)answer.body.data, answer.body.len, 0, NULL);
+  const char *token = json_string_value(json_object_get(in, "id_token"));
+  const char *error = json_string_value(json_object_get(in, "error"));
+  char nonce[FLOW_TOKEN_BYTES];
+  derive(flow->verifier, "nonce", nonce);
+  if (status == 200 && token)
+    return openid_verify(o, &(struct openid_query){slice_str(token), flow->provider, nonce});
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "openid",
+              "provider %s gives no ID token for a sign-in: %s%s%.60s",
+              flow->provider->config->name, answer.words, error ? ", " : "", error ? error : "");
+  if (status < 0 || status >= 500) return (struct openid_result){OPENID_UNREACHABLE, UNREACHABLE};
+  return (struct openid_result){
+      OPENID_INVALID, "The provider did not confirm the sign-in. The log of this host says why."};
 }

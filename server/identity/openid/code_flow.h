@@ -12,23 +12,16 @@
 
 #define CODE_FLOW_EXCHANGES_MAX 16 /* with one provider at a time */
 
-/* The provider must have a client_id. The texts need not outlive the call that gets them. */
+/* The provider must have a client_id. */
 struct code_flow {
   struct provider *provider;
   const char *redirect_url;
   const char *code, *verifier; /* for code_flow_finish */
 };
 
-/* It is valid until the callback returns. */
-struct code_flow_visit {
-  const char *fault; /* a sentence; NULL: the others are set */
-  const char *url;   /* where the browser goes */
-  const char *state, *verifier;
-};
-typedef void (*code_flow_visit_cb)(void *arg, const struct code_flow_visit *visit);
-
-/* Both call `cb` once, inside the call or later. */
-void code_flow_begin(const struct code_flow *flow, code_flow_visit_cb cb, void *arg);
-void code_flow_finish(struct openid *o, const struct code_flow *flow, openid_cb cb, void *arg);
+/* Returns NULL, or a sentence that says why no sign-in is possible. *ret_visit gets the `url` that
+ * the browser visits, and the `issuer`, `state` and `verifier` that it keeps. */
+_waits_ const char *code_flow_begin(const struct code_flow *flow, json_t **ret_visit);
+_waits_ struct openid_result code_flow_finish(struct openid *o, const struct code_flow *flow);
 
 #endif

@@ -5,7 +5,7 @@
 #include <openssl/err.h>
 #include <stdlib.h>
 
-#include "server/identity/openid/base64url.h"
+#include "config/util/base64.h"
 
 #define JWKS_TRIES_MAX 8 /* keys for one token, which a stranger may send */
 

@@ -1,9 +1,6 @@
 /* openid.c: see openid.h. */
 #include "server/identity/openid/openid.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 #include "config/config.h"
 #include "config/words.h"
 
@@ -16,37 +13,19 @@ struct check {
   struct provider *provider;
   struct slice audience;
   struct jwt jwt;
-  struct provider_wait wait;
-  openid_cb cb;
-  void *arg;
-  uint8_t token[];
 };
 
-int openid_new(struct env_uv *env, const struct config *config, struct openid **ret_openid) {
-  struct openid *o = NULL;
-  if (config->provider_count > 0) {
-    o = malloc(sizeof *o + config->provider_count * sizeof *o->providers);
-    if (!o) return -ENOMEM;
-    o->count = config->provider_count;
-    for (unsigned i = 0; i < o->count; i++)
-      provider_init(&o->providers[i], env, &config->providers[i]);
-  }
-  *ret_openid = o;
-  return 0;
-}
-
-void openid_stop(struct openid *o) {
-  for (unsigned i = 0; o && i < o->count; i++) provider_stop(&o->providers[i]);
-}
-
-bool openid_busy(const struct openid *o) {
-  for (unsigned i = 0; o && i < o->count; i++)
-    if (provider_busy(&o->providers[i])) return true;
-  return false;
+struct openid *openid_new(struct env *env, const struct config *config) {
+  if (config->provider_count == 0) return NULL;
+  struct openid *o = xcalloc(1, sizeof *o + config->provider_count * sizeof *o->providers);
+  o->count = config->provider_count;
+  for (unsigned i = 0; i < o->count; i++)
+    o->providers[i] = (struct provider){&config->providers[i], env};
+  return o;
 }
 
 void openid_free(struct openid *o) {
-  for (unsigned i = 0; o && i < o->count; i++) provider_close(&o->providers[i]);
+  for (unsigned i = 0; o && i < o->count; i++) jwks_free(o->providers[i].keys);
   free(o);
 }
 
@@ -54,41 +33,6 @@ struct provider *openid_provider(struct openid *o, struct slice name) {
   for (unsigned i = 0; o && i < o->count; i++)
     if (slice_eq(slice_str(o->providers[i].config->name), name)) return &o->providers[i];
   return NULL;
-}
-
-static void check_end(struct check *c, struct openid_result *result) {
-  const openid_cb cb = c->cb;
-  void *arg = c->arg;
-  jwt_free(&c->jwt);
-  explicit_bzero(c->token, c->jwt.text.len);
-  free(c);
-  cb(arg, result);
-}
-
-static void check_refuse(struct check *c, enum openid_verdict verdict, const char *words) {
-  check_end(c, &(struct openid_result){.verdict = verdict, .words = words});
-}
-
-static void check_conclude(struct check *c, enum jwks_verdict signature) {
-  if (signature == JWKS_FORGED) {
-    check_refuse(c, OPENID_INVALID, "The token's signature is wrong.");
-  } else if (signature == JWKS_NO_KEY && c->provider->failing) {
-    check_refuse(c, OPENID_UNREACHABLE,
-                 "The provider's keys cannot be fetched now. The log of this host says why.");
-  } else if (signature == JWKS_NO_KEY) {
-    check_refuse(c, OPENID_INVALID, "The token is not signed with a key of its provider.");
-  } else {
-    struct openid_result r = {.provider = c->provider->config, .audience = c->audience};
-    r.words = claims_map(r.provider, c->jwt.claims, &r.caller);
-    r.verdict = r.words ? OPENID_NO_RIGHTS : OPENID_PROVEN;
-    check_end(c, &r);
-    claims_caller_free(&r.caller);
-  }
-}
-
-static void check_keys_came(struct provider_wait *w) {
-  struct check *c = container_of(w, struct check, wait);
-  check_conclude(c, jwks_verify(provider_keys(c->provider), &c->jwt));
 }
 
 static bool check_audience(struct check *c, const struct config_provider *p, bool for_client) {
@@ -141,37 +85,45 @@ static const char *check_sign_in(const struct check *c, const char *wanted_nonce
                                                    : "The token is of another sign-in (nonce).";
 }
 
-static void check_signature(struct check *c) {
-  const enum jwks_verdict signature = jwks_verify(provider_keys(c->provider), &c->jwt);
-  if (signature != JWKS_NO_KEY)
-    check_conclude(c, signature);
-  else if (provider_wait(c->provider, &c->wait) < 0)
-    check_refuse(c, OPENID_UNREACHABLE, "Too many requests wait for the provider's keys.");
+static struct openid_result refusal(enum openid_verdict verdict, const char *words) {
+  return (struct openid_result){.verdict = verdict, .words = words};
 }
 
-void openid_verify(struct openid *o, const struct openid_query *query, openid_cb cb, void *arg) {
-  struct check *c = calloc(1, sizeof *c + query->token.len);
-  if (!c) {
-    cb(arg, &(struct openid_result){.verdict = OPENID_UNREACHABLE,
-                                    .words = "The host is out of memory."});
-    return;
+static _waits_ struct openid_result check_token(struct check *c) {
+  struct provider *p = c->provider;
+  const enum jwt_time time = jwt_time(&c->jwt, env_wall_ms(p->env));
+  if (time == JWT_EXPIRED) return refusal(OPENID_EXPIRED, "The token has expired.");
+  if (time == JWT_NOT_YET) return refusal(OPENID_INVALID, "The token is not valid yet (nbf).");
+
+  enum jwks_verdict signature = jwks_verify(provider_keys(p), &c->jwt);
+  if (signature == JWKS_NO_KEY) {
+    if (provider_refresh(p) < 0)
+      return refusal(OPENID_UNREACHABLE, "Too many requests wait for the provider's keys.");
+    signature = jwks_verify(provider_keys(p), &c->jwt);
   }
-  c->cb = cb;
-  c->arg = arg;
-  c->wait.done = check_keys_came;
-  if (query->token.len) memcpy(c->token, query->token.data, query->token.len);
-  const char *fault = jwt_parse(slice_of(c->token, query->token.len), &c->jwt);
-  if (!fault) fault = check_provider(c, o, query);
-  if (!fault && query->nonce) fault = check_sign_in(c, query->nonce);
-  if (fault) {
-    check_refuse(c, OPENID_INVALID, fault);
-    return;
-  }
-  const enum jwt_time time = jwt_time(&c->jwt, env_wall_ms(env_uv_env(c->provider->env)));
-  if (time == JWT_EXPIRED)
-    check_refuse(c, OPENID_EXPIRED, "The token has expired.");
-  else if (time == JWT_NOT_YET)
-    check_refuse(c, OPENID_INVALID, "The token is not valid yet (nbf).");
-  else
-    check_signature(c);
+  if (signature == JWKS_FORGED) return refusal(OPENID_INVALID, "The token's signature is wrong.");
+  if (signature != JWKS_SIGNED && p->failing)
+    return refusal(OPENID_UNREACHABLE,
+                   "The provider's keys cannot be fetched now. The log of this host says why.");
+  if (signature != JWKS_SIGNED)
+    return refusal(OPENID_INVALID, "The token is not signed with a key of its provider.");
+
+  struct openid_result r = {.provider = p->config, .audience = c->audience};
+  r.words = claims_map(r.provider, c->jwt.claims, &r.caller);
+  r.verdict = r.words ? OPENID_NO_RIGHTS : OPENID_PROVEN;
+  return r;
+}
+
+_waits_ struct openid_result openid_verify(struct openid *o, const struct openid_query *query) {
+  struct check c = {NULL};
+  const char *fault = jwt_parse(query->token, &c.jwt);
+  if (!fault) fault = check_provider(&c, o, query);
+  if (!fault && query->nonce) fault = check_sign_in(&c, query->nonce);
+  const struct openid_result result = fault ? refusal(OPENID_INVALID, fault) : check_token(&c);
+  jwt_free(&c.jwt);
+  return result;
+}
+
+void openid_result_free(struct openid_result *result) {
+  claims_caller_free(&result->caller);
 }

@@ -12,14 +12,13 @@
 struct openid;
 
 enum openid_verdict {
-  OPENID_PROVEN,
   OPENID_INVALID,
+  OPENID_PROVEN,
   OPENID_EXPIRED,
   OPENID_NO_RIGHTS,  /* The token is good, but its claims give nothing. */
   OPENID_UNREACHABLE /* The provider's keys are needed, and it does not give them. */
 };
 
-/* It is valid until the callback returns. */
 struct openid_result {
   enum openid_verdict verdict;
   const char *words; /* unless proven: a sentence for the client */
@@ -27,7 +26,7 @@ struct openid_result {
   struct slice audience;
   struct claims_caller caller;
 };
-typedef void (*openid_cb)(void *arg, const struct openid_result *result);
+void openid_result_free(struct openid_result *result);
 
 struct openid_query {
   struct slice token;
@@ -35,17 +34,13 @@ struct openid_query {
   const char *nonce;         /* not NULL: it must be an ID token for client_id, with this nonce */
 };
 
-/* Sets *ret_openid to NULL if there are no providers. The functions below accept that. */
-_must_check_ int openid_new(struct env_uv *env, const struct config *config,
-                            struct openid **ret_openid);
-/* Ends the requests to providers soon. Call openid_free once openid_busy is false. */
-void openid_stop(struct openid *o);
-bool openid_busy(const struct openid *o);
+/* Returns NULL if there are no providers. The functions below accept that. */
+struct openid *openid_new(struct env *env, const struct config *config);
+/* The loop's fibers must have ended. */
 void openid_free(struct openid *o);
 
 /* Returns the provider of that name, or NULL. */
 struct provider *openid_provider(struct openid *o, struct slice name);
-/* Calls `cb` once, inside this call or later. The query's texts need not outlive this call. */
-void openid_verify(struct openid *o, const struct openid_query *query, openid_cb cb, void *arg);
+_waits_ struct openid_result openid_verify(struct openid *o, const struct openid_query *query);
 
 #endif

@@ -1,137 +1,94 @@
 /* provider.c: see provider.h. */
 #include "server/identity/openid/provider.h"
 
-#include <errno.h>
-#include <stdio.h>
-
-#include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
 
 #define PROVIDER_PAUSE_MS 1000 /* from the beginning of one round to that of the next */
 #define PROVIDER_GRACE_MS (UINT64_C(24) * 3600 * 1000)
 
-static uint64_t provider_now(const struct provider *p) {
-  return env_now_ms(env_uv_env(p->env));
-}
-
 static bool keys_usable(const struct provider *p) {
   const uint64_t grace_ms = p->failing ? PROVIDER_GRACE_MS : 0;
   const uint64_t age_max_ms = 2 * p->config->refresh_ms + grace_ms;
-  return p->keys && provider_now(p) - p->keys_ms <= age_max_ms;
+  return p->keys && env_now_ms(p->env) - p->keys_ms <= age_max_ms;
 }
 
-static void round_schedule(struct provider *p) {
-  if (p->fetch || p->scheduled) return;
-  const uint64_t now_ms = provider_now(p),
-                 due_ms = p->round_ms ? p->round_ms + PROVIDER_PAUSE_MS : 0;
-  p->scheduled = true;
-  env_timer_start(env_uv_env(p->env), &p->pause, due_ms - MIN(due_ms, now_ms));
+static _waits_ bool get(const struct provider *p, const char *url,
+                        struct fetch_answer *ret_answer) {
+  const struct fetch_request request = {.url = url,
+                                        .ca_file = p->config->ca_file,
+                                        .token_file = p->config->token_file,
+                                        .answer_bytes_max = PROVIDER_ANSWER_BYTES_MAX,
+                                        .timeout_ms = p->config->timeout_ms};
+  return fetch(NULL, &request, ret_answer) == 200;
 }
 
-static void round_end(struct provider *p, const char *step, const char *fault) {
-  if (fault && !p->stopped)
+static bool step_failed(const struct provider *p, const char *step, const char *fault) {
+  if (!fiber_cancelled())
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "openid", "provider %s: %s failed: %s",
                 p->config->name, step, fault);
-  else if (!fault && p->failing)
-    log_info("openid", "provider %s answers again", p->config->name);
-  p->failing = fault != NULL;
-  fetch_free(TAKE(p->fetch));
-  list_foreach_safe(it, &p->waits) {
-    struct provider_wait *w = container_of(it, struct provider_wait, link);
-    if (w->round > p->rounds && !p->failing) continue;
-    list_remove(it);
-    p->wait_count--;
-    w->done(w);
-  }
-  if (p->wait_count > 0) round_schedule(p);
+  return false;
 }
 
-static void round_get(struct provider *p, fetch_cb cb) {
-  const struct fetch_request get = {.url = p->url,
-                                    .ca_file = p->config->ca_file,
-                                    .token_file = p->config->token_file,
-                                    .answer_bytes_max = PROVIDER_ANSWER_BYTES_MAX,
-                                    .timeout_ms = p->config->timeout_ms,
-                                    .last = true};
-  int err = p->stopped ? -ECANCELED : p->fetch ? fetch_start(p->fetch, &get, cb, p) : -ENOMEM;
-  if (err < 0) round_end(p, "the request", err_words(err));
+static _waits_ bool discover(struct provider *p) {
+  if (p->config->jwks_url && !p->config->client_id) return true;
+  char url[DISCOVERY_URL_BYTES];
+  discovery_url(p->config, url);
+  _cleanup_(fetch_answer_free) struct fetch_answer a = {0};
+  const char *fault =
+      get(p, url, &a) ? discovery_parse(p->config, slice_of(a.body.data, a.body.len), &p->endpoints)
+                      : a.words;
+  return !fault || step_failed(p, "discovery", fault);
 }
 
-static void round_keys_came(void *arg, const struct fetch_answer *answer) {
-  struct provider *p = arg;
-  struct jwks *keys = NULL;
-  const char *fault = answer->status == 200 ? jwks_parse(answer->body, &keys) : answer->words;
-  if (!fault) {
-    jwks_free(p->keys);
-    p->keys = keys;
-    p->keys_ms = provider_now(p);
-  }
-  round_end(p, "the request for its keys", fault);
-}
-
-static void round_get_keys(struct provider *p) {
+static _waits_ bool keys_fetch(struct provider *p) {
   const char *url = p->config->jwks_url ? p->config->jwks_url : p->endpoints.jwks_url;
-  snprintf(p->url, sizeof p->url, "%s", url);
-  round_get(p, round_keys_came);
+  struct jwks *keys = NULL;
+  _cleanup_(fetch_answer_free) struct fetch_answer a = {0};
+  const char *fault =
+      get(p, url, &a) ? jwks_parse(slice_of(a.body.data, a.body.len), &keys) : a.words;
+  if (fault) return step_failed(p, "the request for its keys", fault);
+  jwks_free(p->keys);
+  p->keys = keys;
+  p->keys_ms = env_now_ms(p->env);
+  return true;
 }
 
-static void round_discovered(void *arg, const struct fetch_answer *answer) {
+static _waits_ void refresher_main(void *arg) {
   struct provider *p = arg;
-  const char *fault = answer->status == 200
-                          ? discovery_parse(p->config, answer->body, &p->endpoints)
-                          : answer->words;
-  if (fault)
-    round_end(p, "discovery", fault);
-  else
-    round_get_keys(p);
+  do {
+    const uint64_t now_ms = env_now_ms(p->env);
+    if (fiber_sleep(p->next_round_ms - MIN(p->next_round_ms, now_ms)) < 0) return;
+    p->next_round_ms = env_now_ms(p->env) + PROVIDER_PAUSE_MS;
+    p->rounds_begun++;
+    const bool ok = discover(p) && keys_fetch(p);
+    if (ok && p->failing) log_info("openid", "provider %s answers again", p->config->name);
+    p->failing = !ok;
+    p->rounds_ended++;
+    fiber_cond_broadcast(&p->round_ended);
+  } while (!p->failing && p->rounds_ended < p->rounds_wanted);
 }
 
-static void round_begin(struct env_timer *t) {
-  struct provider *p = container_of(t, struct provider, pause);
-  p->scheduled = false;
-  p->rounds++;
-  p->round_ms = provider_now(p);
-  p->fetch = fetch_new(p->env);
-  if (p->config->jwks_url && !p->config->client_id) {
-    round_get_keys(p);
-    return;
-  }
-  discovery_url(p->config, p->url);
-  round_get(p, round_discovered);
-}
-
-void provider_init(struct provider *p, struct env_uv *env, const struct config_provider *config) {
-  *p = (struct provider){.config = config, .env = env, .pause.fire = round_begin};
-  list_init(&p->waits);
-}
-
-void provider_stop(struct provider *p) {
-  p->stopped = true;
-  if (p->fetch) fetch_cancel(p->fetch);
-  if (p->scheduled) env_timer_start(env_uv_env(p->env), &p->pause, 0);
-}
-
-bool provider_busy(const struct provider *p) {
-  return p->fetch || p->scheduled || p->exchanges > 0;
-}
-
-void provider_close(struct provider *p) {
-  assert(!provider_busy(p));
-  jwks_free(TAKE(p->keys));
+static int refresher_start(struct provider *p) {
+  return p->refresher.count ? 0 : fiber_start(p->env, &p->refresher, "openid", refresher_main, p);
 }
 
 const struct jwks *provider_keys(struct provider *p) {
   if (!keys_usable(p)) return NULL;
-  if (!p->stopped && provider_now(p) - p->keys_ms > p->config->refresh_ms) round_schedule(p);
+  if (env_now_ms(p->env) - p->keys_ms > p->config->refresh_ms) refresher_start(p);
   return p->keys;
 }
 
-int provider_wait(struct provider *p, struct provider_wait *w) {
-  if (p->stopped || p->wait_count == PROVIDER_WAITS_MAX) return ERR_SLOW_DOWN;
-  w->round = p->rounds + (!p->fetch || keys_usable(p));
-  list_push_back(&p->waits, &w->link);
-  p->wait_count++;
-  round_schedule(p);
-  return 0;
+_waits_ int provider_refresh(struct provider *p) {
+  if (p->waiters == PROVIDER_WAITS_MAX) return ERR_SLOW_DOWN;
+  const uint64_t round = (keys_usable(p) ? p->rounds_begun : p->rounds_ended) + 1;
+  p->rounds_wanted = MAX(p->rounds_wanted, round);
+  int err = refresher_start(p);
+  p->waiters++;
+  while (err == 0 && p->rounds_ended < round) {
+    err = fiber_cond_wait(&p->round_ended, FIBER_FOREVER);
+    if (p->failing) break;
+  }
+  p->waiters--;
+  return err;
 }

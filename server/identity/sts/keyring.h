@@ -8,24 +8,21 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/config_types.h"
-#include "storage/object/object.h"
+#include "storage/await/await.h"
 
+/* The owner sets the first two members, and zeroes the rest. */
 struct keyring {
   struct object_layer *o;
   const struct config *config;
   uint8_t keys[2][SHA256_LEN]; /* New tokens get the first. */
   unsigned count;              /* 0: they have not been read yet */
-  bool written;                /* in the attempt that is in progress */
-  struct list waits;
+  bool loading;
+  int load_err; /* of the last attempt */
+  struct fiber_cond load_ended;
 };
 
-struct keyring_wait {
-  void (*ready)(struct keyring_wait *w, int err); /* ERR_UNAVAILABLE or ERR_SLOW_DOWN */
-  struct list link;
-};
-
-void keyring_init(struct keyring *k, struct object_layer *o, const struct config *config);
-/* Calls w->ready once, inside this call or later. */
-void keyring_wait(struct keyring *k, struct keyring_wait *w);
+/* Reads the keys unless they are known. Concurrent callers share one attempt. The errors are
+ * ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+_waits_ int keyring_load(struct keyring *k);
 
 #endif

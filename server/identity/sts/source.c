@@ -1,14 +1,16 @@
 /* source.c: see source.h. */
 #include "server/identity/sts/source.h"
 
-#include <jansson.h>
 #include <stdio.h>
 
 #include "config/base/err.h"
 #include "config/config.h"
 #include "config/words.h"
+#include "server/identity/builtin.h"
 #include "server/identity/openid/claims.h"
+#include "server/identity/users_record.h"
 
+#define EXISTING_READS_MAX 8 /* at once */
 #define NAME_HASH_BYTES 8
 #define UTF8_TAIL_BYTES_MAX 3
 
@@ -63,13 +65,13 @@ static json_t *names_of(const char *words, const char *names[USERS_LINKS_MAX]) {
   return list;
 }
 
-void source_principal(struct users *users, const struct config_provider *provider,
-                      const struct token *token, users_principal_cb cb, void *arg) {
+_waits_ int source_principal(struct users *users, const struct config_provider *provider,
+                             const struct token *token, struct principal **ret_principal) {
   char name[CONFIG_NAME_BYTES_MAX + 1], canonical_id[CONFIG_CANONICAL_ID_LEN + 1];
   const char *policy_names[USERS_LINKS_MAX], *group_names[USERS_LINKS_MAX];
-  json_t *policies = names_of(token->fields[TOKEN_POLICIES], policy_names);
-  json_t *groups = names_of(token->fields[TOKEN_GROUPS], group_names);
-  json_t *claims = json_loads(token->fields[TOKEN_CLAIMS], 0, NULL);
+  json_auto_t *policies = names_of(token->fields[TOKEN_POLICIES], policy_names);
+  json_auto_t *groups = names_of(token->fields[TOKEN_GROUPS], group_names);
+  json_auto_t *claims = json_loads(token->fields[TOKEN_CLAIMS], 0, NULL);
   source_names(provider, token, name, canonical_id);
   const struct users_external who = {.name = name,
                                      .canonical_id = canonical_id,
@@ -83,10 +85,51 @@ void source_principal(struct users *users, const struct config_provider *provide
       json_object_set(claims, "groups", groups) == 0 &&
       json_object_set_new(claims, "iss", json_string(provider->issuer)) == 0 &&
       json_object_set_new(claims, "sub", json_string(token->fields[TOKEN_SUBJECT])) == 0)
-    users_principal_external(users, &who, cb, arg);
-  else
-    cb(arg, ERR_SLOW_DOWN, NULL);
-  json_decref(policies);
-  json_decref(groups);
-  json_decref(claims);
+    return await_users_external(users, &who, ret_principal);
+  return ERR_SLOW_DOWN;
+}
+
+struct candidates {
+  struct object_layer *o;
+  bool are_groups;
+  const char **names; /* Those that do not exist become NULL. */
+};
+
+/* A read that fails ends the search, since it might hide a Deny. */
+static _waits_ int candidate_check(void *arg, size_t i) {
+  struct candidates *c = arg;
+  if (!c->are_groups && builtin_policy_find(c->names[i]) >= 0) return 0;
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(c->are_groups ? GROUP_KEY_PREFIX : POLICY_KEY_PREFIX, c->names[i], key);
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(c->o, &users_set, slice_str(key), &doc);
+  if (err != ERR_NO_SUCH_KEY) return err;
+  c->names[i] = NULL;
+  return 0;
+}
+
+_waits_ int source_existing(struct object_layer *o, json_t *names, bool are_groups,
+                            char **ret_words) {
+  _cleanup_free_ const char **valid = xcalloc(json_object_size(names), sizeof *valid);
+  size_t count = 0;
+  const char *name;
+  json_t *unused;
+  json_object_foreach(names, name, unused) {
+    if (link_name_valid(name)) valid[count++] = name;
+  }
+  if (count > USERS_LINKS_MAX) {
+    struct candidates c = {o, are_groups, valid};
+    const int err = fiber_for_each(count, EXISTING_READS_MAX, candidate_check, &c);
+    if (err < 0) return err == ERR_SLOW_DOWN ? err : ERR_UNAVAILABLE;
+  }
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = USERS_TEXT_BYTES_MAX};
+  for (size_t i = 0, kept = 0; i < count; i++) {
+    if (!valid[i]) continue;
+    if (++kept > USERS_LINKS_MAX) return ERR_TOO_LARGE;
+    if (w.len > 0) put_u8(&w, ',');
+    put_bytes(&w, slice_str(valid[i]));
+  }
+  if (w.failed) return ERR_SLOW_DOWN;
+  *ret_words = xmemdup(w.data, w.len);
+  return 0;
 }

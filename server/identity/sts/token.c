@@ -1,8 +1,8 @@
 /* token.c: see token.h. */
 #include "server/identity/sts/token.h"
 
+#include "config/util/base64.h"
 #include "server/access/sigv4.h"
-#include "server/identity/openid/base64url.h"
 
 #define TOKEN_VERSION 1
 #define TOKEN_VERSION_WITH_DIALECT 2

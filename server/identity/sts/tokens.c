@@ -1,13 +1,12 @@
-/* tokens.c: see tokens.h. */
+/* tokens.c: see tokens.h.
+ *
+ * Lookups are on the path of S3 requests, so they have no fiber of their own. Those that need the
+ * keyring or a principal wait in a list, while one fiber loads that for all of them. */
 #include "server/identity/sts/tokens.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "config/base/cache.h"
-#include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/config.h"
-#include "server/identity/sts/existing.h"
 #include "server/identity/sts/keyring.h"
 #include "server/identity/sts/source.h"
 #include "server/identity/users_cache.h"
@@ -15,6 +14,7 @@
 struct tokens {
   struct users *users;
   struct keyring keyring;
+  struct list waits;   /* of lookups, for the keyring */
   struct cache *cache; /* from access keys to struct opened; NULL until the first token */
 };
 
@@ -38,29 +38,9 @@ struct opened {
 struct lookup {
   struct users_wait *caller;
   struct opened *opened;
-  struct keyring_wait keyring;
   struct users_wait parent;
   struct list link;
   char access_key[TOKEN_ACCESS_KEY_LEN];
-};
-
-struct issue {
-  struct tokens *tokens;
-  struct keyring_wait keyring;
-  struct token token;
-  uint8_t source[SHA256_LEN];
-  struct {
-    const struct config_provider *provider;
-    struct claims_caller caller;
-    char *policies, *groups, *claims; /* the token's fields */
-    char duration_s[24];              /* as asked, or "" */
-  } openid;
-  const char *why;
-  char parent[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
-  char *session_name, *policy;
-  struct tokens_issued issued;
-  tokens_issue_cb cb;
-  void *arg;
 };
 
 static struct env *env_of(const struct tokens *t) {
@@ -135,6 +115,8 @@ static void opened_keep(struct opened *o) {
 
 /* Makes `i`, which may be NULL, the token's identity. */
 static int opened_adopt(struct opened *o, struct s3_identity *i) {
+  INVARIANT(o->key);
+  INVARIANT(o->session || !o->token.fields[TOKEN_POLICY][0]);
   if (!i) return ERR_SLOW_DOWN;
   memcpy(i->access_key, o->pair.access_key, sizeof o->pair.access_key);
   memcpy(i->secret_key, o->pair.secret_key, sizeof o->pair.secret_key);
@@ -177,20 +159,27 @@ static void lookup_parent_found(struct users_wait *w, int err, struct s3_identit
   lookup_end(l, err);
 }
 
-static void lookup_principal_made(void *arg, int err, struct principal *principal) {
+/* The first lookup in a list starts the fiber that serves the list. */
+static void lookup_queue(struct lookup *l, struct list *waits, fiber_fn *load, void *arg) {
+  const bool first = list_empty(waits);
+  list_push_back(waits, &l->link);
+  if (!first || fiber_start(env_of(l->opened->tokens), NULL, "token", load, arg) == 0) return;
+  list_remove(&l->link);
+  lookup_end(l, ERR_SLOW_DOWN);
+}
+
+static _waits_ void principal_main(void *arg) {
   struct opened *o = arg;
+  struct principal *principal = NULL;
+  int err = source_principal(o->tokens->users, o->provider, &o->token, &principal);
   if (err == 0) err = opened_adopt(o, s3_identity_new(principal));
   principal_unref(principal);
   const bool stale_serves = err == ERR_UNAVAILABLE && opened_is_younger(o, USERS_CACHE_STALE_MS);
   struct list ended; /* A callback may begin the next load, or free `o`. */
   list_init(&ended);
-  list_foreach_safe(it, &o->waits) {
-    list_remove(it);
-    list_push_back(&ended, it);
-  }
-  list_foreach_safe(it, &ended) {
+  list_splice_back(&ended, &o->waits);
+  for (struct list *it; (it = list_pop_front(&ended));) {
     struct lookup *l = container_of(it, struct lookup, link);
-    list_remove(it);
     lookup_end(l, stale_serves && l->caller->stale_ok ? 0 : err);
   }
 }
@@ -205,14 +194,11 @@ static void lookup_source(struct lookup *l) {
   } else if (opened_is_younger(o, USERS_CACHE_FRESH_MS)) {
     lookup_end(l, 0);
   } else {
-    const bool first = list_empty(&o->waits);
-    list_push_back(&o->waits, &l->link);
-    if (first) source_principal(o->tokens->users, o->provider, &o->token, lookup_principal_made, o);
+    lookup_queue(l, &o->waits, principal_main, o);
   }
 }
 
-static void lookup_keyring_ready(struct keyring_wait *w, int err) {
-  struct lookup *l = container_of(w, struct lookup, keyring);
+static void lookup_open(struct lookup *l, int err) {
   if (err == 0) err = opened_open(l->opened, l->access_key);
   if (err < 0) {
     lookup_end(l, err);
@@ -220,6 +206,16 @@ static void lookup_keyring_ready(struct keyring_wait *w, int err) {
   }
   opened_keep(l->opened);
   lookup_source(l);
+}
+
+static _waits_ void keyring_main(void *arg) {
+  struct tokens *t = arg;
+  const int err = keyring_load(&t->keyring);
+  struct list ended; /* A callback may begin the next load. */
+  list_init(&ended);
+  list_splice_back(&ended, &t->waits);
+  for (struct list *it; (it = list_pop_front(&ended));)
+    lookup_open(container_of(it, struct lookup, link), err);
 }
 
 void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
@@ -231,7 +227,7 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
     w->found(w, shaped ? ERR_SLOW_DOWN : ERR_INVALID, NULL);
     return;
   }
-  *l = (struct lookup){.caller = w, .keyring.ready = lookup_keyring_ready};
+  *l = (struct lookup){.caller = w};
   struct opened *known = opened_find(t, access_key);
   if (known && slice_eq(text, slice_of(known->text, known->text_len))) {
     l->opened = known;
@@ -248,58 +244,64 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
   list_init(&l->opened->waits);
   memcpy(l->opened->text, text.data, text.len);
   memcpy(l->access_key, access_key.data, sizeof l->access_key);
-  keyring_wait(&t->keyring, &l->keyring);
+  if (t->keyring.count > 0)
+    lookup_open(l, 0);
+  else
+    lookup_queue(l, &t->waits, keyring_main, t);
+}
+
+struct find_wait {
+  struct users_wait users;
+  struct fiber_wait fiber;
+};
+
+static void find_done(struct users_wait *w, int err, struct s3_identity *identity) {
+  struct fiber_wait *wait = &container_of(w, struct find_wait, users)->fiber;
+  *(struct s3_identity **)wait->result = identity;
+  fiber_done(wait, err);
+}
+
+_waits_ int await_tokens_find(struct tokens *t, const char *access_key, const char *text,
+                              bool stale_ok, struct s3_identity **ret_identity) {
+  struct find_wait wait = {{find_done, stale_ok}, FIBER_WAIT(ret_identity)};
+  tokens_find(t, slice_str(access_key), slice_str(text), &wait.users);
+  return fiber_await(&wait.fiber, 0);
 }
 
 /* ---- issuing ---- */
 
-static void issue_end(struct issue *s, int err) {
-  const uint8_t *key = s->tokens->keyring.keys[0];
-  if (err == 0) token_pledge(key, s->source, s->token.pledge);
-  if (err == 0 && !token_seal(key, &s->token, s->issued.text, &s->issued.pair)) err = ERR_TOO_LARGE;
-  s->issued.expires_ms = s->token.expires_ms;
-  s->cb(s->arg, err, s->why, err < 0 ? NULL : &s->issued);
-  claims_caller_free(&s->openid.caller);
-  free(s->openid.policies);
-  free(s->openid.groups);
-  free(s->openid.claims);
-  free(s->session_name);
-  free(s->policy);
-  explicit_bzero(s, sizeof *s);
-  free(s);
-}
-
-static void issue_keyring_ready(struct keyring_wait *w, int err) {
-  issue_end(container_of(w, struct issue, keyring), err);
-}
-
-/* Checks the session policy in the caller's dialect, and goes on to seal the token. */
-static void issue_in_dialect(struct issue *s, enum dialect dialect) {
+/* Checks the session policy in the caller's dialect, and signs the token. */
+static _waits_ int issue_sign(struct tokens *t, struct token *token,
+                              const uint8_t source[SHA256_LEN], enum dialect dialect,
+                              struct tokens_issued *issued) {
+  const struct slice policy = slice_str(token->fields[TOKEN_POLICY]);
   struct policy *parsed = NULL;
-  const int err =
-      s->policy[0] ? policy_parse_identity(slice_str(s->policy), dialect, &parsed, &s->why) : 0;
-  if (parsed && dialect == DIALECT_MINIO) s->token.dialect = dialect;
+  int err = policy.len ? policy_parse_identity(policy, dialect, &parsed, &issued->why) : 0;
+  if (parsed && dialect == DIALECT_MINIO) token->dialect = dialect;
   policy_free(parsed);
-  if (err < 0)
-    issue_end(s, err == -ENOMEM ? ERR_SLOW_DOWN : ERR_INVALID);
-  else
-    keyring_wait(&s->tokens->keyring, &s->keyring);
+  if (err < 0) return err == -ENOMEM ? ERR_SLOW_DOWN : ERR_INVALID;
+  err = keyring_load(&t->keyring);
+  if (err < 0) return err;
+  INVARIANT(t->keyring.count > 0);
+  token_pledge(t->keyring.keys[0], source, token->pledge);
+  issued->expires_ms = token->expires_ms;
+  return token_seal(t->keyring.keys[0], token, issued->text, &issued->pair) ? 0 : ERR_TOO_LARGE;
 }
 
-static void issue_from_parent(struct issue *s, const struct s3_identity *parent) {
-  memcpy(s->parent, parent->access_key, sizeof s->parent);
-  s->token.fields[TOKEN_PARENT] = s->parent;
-  if (parent->expires_ms) s->token.expires_ms = MIN(s->token.expires_ms, parent->expires_ms);
-  source_of_parent(parent, s->source);
-  memcpy(s->issued.name, parent->principal->name, sizeof s->issued.name);
-  memcpy(s->issued.canonical_id, parent->principal->canonical_id, sizeof s->issued.canonical_id);
-  issue_in_dialect(s, s3_identity_dialect(parent, s->tokens->keyring.config));
+static _waits_ int issue_from_parent(struct tokens *t, const struct s3_identity *parent,
+                                     struct token token, struct tokens_issued *issued) {
+  INVARIANT(!parent->is_temporary);
+  uint8_t source[SHA256_LEN];
+  token.fields[TOKEN_PARENT] = parent->access_key;
+  if (parent->expires_ms) token.expires_ms = MIN(token.expires_ms, parent->expires_ms);
+  source_of_parent(parent, source);
+  memcpy(issued->name, parent->principal->name, sizeof issued->name);
+  memcpy(issued->canonical_id, parent->principal->canonical_id, sizeof issued->canonical_id);
+  return issue_sign(t, &token, source, s3_identity_dialect(parent, t->keyring.config), issued);
 }
 
-/* ---- issuing to a provider's caller: policies -> groups -> principal -> claims ---- */
-
-static int issue_refuse(struct issue *s, const char *why) {
-  s->why = why;
+static int issue_refuse(struct tokens_issued *issued, const char *why) {
+  issued->why = why;
   return ERR_REFUSED;
 }
 
@@ -314,107 +316,82 @@ static enum dialect external_dialect(const struct principal *p) {
 }
 
 /* Only MinIO's policies can deny the exchange, and their conditions see only the duration. */
-static int issue_admit(struct issue *s, const struct principal *p) {
-  const struct policy_value duration = {SLICE_LIT(TOKENS_DURATION_KEY),
-                                        slice_str(s->openid.duration_s)};
+static int issue_admit(const struct tokens_grant *grant, const struct principal *p,
+                       struct tokens_issued *issued) {
+  char seconds[24];
+  snprintf(seconds, sizeof seconds, "%llu", (unsigned long long)(grant->life_ms / 1000));
+  const struct policy_value duration = {SLICE_LIT(TOKENS_DURATION_KEY), slice_str(seconds)};
   const struct policy_request r = {.action = SLICE_LIT("sts:AssumeRoleWithWebIdentity"),
                                    .values = &duration,
-                                   .value_count = duration.value.len > 0};
+                                   .value_count = grant->life_is_asked};
   if (p->grant_count + p->group_count == 0)
-    return issue_refuse(s, "The token names no policy and no enabled group that kofn has.");
+    return issue_refuse(issued, "The token names no policy and no enabled group that kofn has.");
   for (unsigned i = 0; i < p->grant_count; i++)
     if (grant_is_minio(&p->grants[i]) && policy_eval(p->grants[i].policy, &r) == POLICY_DENY)
-      return issue_refuse(s, "A policy denies sts:AssumeRoleWithWebIdentity.");
+      return issue_refuse(issued, "A policy denies sts:AssumeRoleWithWebIdentity.");
   return 0;
 }
 
-static int issue_take_claims(struct issue *s, enum dialect dialect) {
-  json_t *variables = claims_variables(&s->openid.caller, dialect, s->openid.groups);
-  s->token.fields[TOKEN_CLAIMS] = s->openid.claims = json_dumps(variables, JSON_COMPACT);
-  json_decref(variables);
-  /* An older host must refuse the token, because it would miss the groups among the claims. */
-  if (json_object_size(s->openid.caller.groups) > USERS_LINKS_MAX) s->token.dialect = DIALECT_AWS;
-  return s->openid.claims ? 0 : ERR_SLOW_DOWN;
-}
+static _waits_ int issue_from_provider(struct tokens *t, const struct tokens_grant *grant,
+                                       struct token token, struct tokens_issued *issued) {
+  INVARIANT(grant->proven->verdict == OPENID_PROVEN);
+  const struct config_provider *provider = grant->proven->provider;
+  const struct claims_caller *caller = &grant->proven->caller;
+  _cleanup_free_ char *policies = NULL, *groups = NULL, *claims = NULL;
+  int err = source_existing(t->keyring.o, caller->policies, false, &policies);
+  if (err == ERR_TOO_LARGE)
+    return issue_refuse(issued, "The token names more than 32 policies that kofn has.");
+  if (err == 0) err = source_existing(t->keyring.o, caller->groups, true, &groups);
+  if (err == ERR_TOO_LARGE)
+    return issue_refuse(issued, "The token names more than 32 groups that kofn has.");
+  if (err < 0) return err;
 
-static void issue_principal_made(void *arg, int err, struct principal *principal) {
-  struct issue *s = arg;
-  if (err == 0) err = issue_admit(s, principal);
-  if (err == 0) err = issue_take_claims(s, external_dialect(principal));
-  if (err < 0)
-    issue_end(s, err);
-  else
-    issue_in_dialect(s, external_dialect(principal));
+  token.fields[TOKEN_PROVIDER] = provider->name;
+  token.fields[TOKEN_SUBJECT] = caller->subject;
+  token.fields[TOKEN_USER] = caller->user;
+  token.fields[TOKEN_POLICIES] = policies;
+  token.fields[TOKEN_GROUPS] = groups;
+  token.fields[TOKEN_CLAIMS] = "{}"; /* until the dialect is known */
+  struct principal *principal = NULL;
+  err = source_principal(t->users, provider, &token, &principal);
+  if (err < 0) return err;
+  const enum dialect dialect = external_dialect(principal);
+  err = issue_admit(grant, principal, issued);
   principal_unref(principal);
+  if (err < 0) return err;
+
+  json_auto_t *variables = claims_variables(caller, dialect, groups);
+  token.fields[TOKEN_CLAIMS] = claims = json_dumps(variables, JSON_COMPACT);
+  if (!claims) return ERR_SLOW_DOWN;
+  /* An older host must refuse the token, because it would miss the groups among the claims. */
+  if (json_object_size(caller->groups) > USERS_LINKS_MAX) token.dialect = DIALECT_AWS;
+  uint8_t source[SHA256_LEN];
+  source_of_provider(provider, source);
+  source_names(provider, &token, issued->name, issued->canonical_id);
+  return issue_sign(t, &token, source, dialect, issued);
 }
 
-static void issue_groups_found(void *arg, int err, char *words) {
-  struct issue *s = arg;
-  s->token.fields[TOKEN_GROUPS] = s->openid.groups = words;
-  if (err == ERR_TOO_LARGE)
-    err = issue_refuse(s, "The token names more than 32 groups that kofn has.");
-  if (err < 0)
-    issue_end(s, err);
-  else
-    source_principal(s->tokens->users, s->openid.provider, &s->token, issue_principal_made, s);
+_waits_ int tokens_issue(struct tokens *t, const struct tokens_grant *grant,
+                         struct tokens_issued *ret_issued) {
+  INVARIANT(!grant->parent != !grant->proven);
+  struct token token = {.expires_ms = env_wall_ms(env_of(t)) + grant->life_ms};
+  token.fields[TOKEN_SESSION_NAME] = grant->session_name;
+  token.fields[TOKEN_POLICY] = grant->policy;
+  env_random(env_of(t), token.random, sizeof token.random);
+  return grant->parent ? issue_from_parent(t, grant->parent, token, ret_issued)
+                       : issue_from_provider(t, grant, token, ret_issued);
 }
 
-static void issue_policies_found(void *arg, int err, char *words) {
-  struct issue *s = arg;
-  s->token.fields[TOKEN_POLICIES] = s->openid.policies = words;
-  if (err == ERR_TOO_LARGE)
-    err = issue_refuse(s, "The token names more than 32 policies that kofn has.");
-  if (err < 0)
-    issue_end(s, err);
-  else
-    existing_find(s->tokens->keyring.o, s->openid.caller.groups, true, issue_groups_found, s);
+void tokens_issued_wipe(struct tokens_issued *issued) {
+  explicit_bzero(issued, sizeof *issued);
 }
 
-static void issue_from_provider(struct issue *s, const struct tokens_grant *grant) {
-  const struct config_provider *provider = s->openid.provider = grant->proven->provider;
-  const char **fields = s->token.fields;
-  s->openid.caller = claims_caller_copy(&grant->proven->caller);
-  if (grant->life_is_asked)
-    snprintf(s->openid.duration_s, sizeof s->openid.duration_s, "%llu",
-             (unsigned long long)(grant->life_ms / 1000));
-  fields[TOKEN_PROVIDER] = provider->name;
-  fields[TOKEN_SUBJECT] = s->openid.caller.subject;
-  fields[TOKEN_USER] = s->openid.caller.user;
-  fields[TOKEN_CLAIMS] = "{}"; /* until the dialect is known */
-  source_of_provider(provider, s->source);
-  source_names(provider, &s->token, s->issued.name, s->issued.canonical_id);
-  existing_find(s->tokens->keyring.o, s->openid.caller.policies, false, issue_policies_found, s);
-}
-
-void tokens_issue(struct tokens *t, const struct tokens_grant *grant, tokens_issue_cb cb,
-                  void *arg) {
-  struct issue *s = malloc(sizeof *s);
-  if (!s) {
-    cb(arg, ERR_SLOW_DOWN, NULL, NULL);
-    return;
-  }
-  *s = (struct issue){.tokens = t, .keyring.ready = issue_keyring_ready, .cb = cb, .arg = arg};
-  s->token.fields[TOKEN_SESSION_NAME] = s->session_name =
-      strdup(grant->session_name ? grant->session_name : "");
-  s->token.fields[TOKEN_POLICY] = s->policy = strdup(grant->policy ? grant->policy : "");
-  s->token.expires_ms = env_wall_ms(env_of(t)) + grant->life_ms;
-  env_random(env_of(t), s->token.random, sizeof s->token.random);
-  if (!s->session_name || !s->policy)
-    issue_end(s, ERR_SLOW_DOWN);
-  else if (grant->parent)
-    issue_from_parent(s, grant->parent);
-  else
-    issue_from_provider(s, grant);
-}
-
-int tokens_new(struct object_layer *o, const struct config *config, struct users *users,
-               struct tokens **ret_tokens) {
-  struct tokens *t = calloc(1, sizeof *t);
-  if (!t) return -ENOMEM;
-  t->users = users;
-  keyring_init(&t->keyring, o, config);
-  *ret_tokens = t;
-  return 0;
+struct tokens *tokens_new(struct object_layer *o, const struct config *config,
+                          struct users *users) {
+  struct tokens *t = xcalloc(1, sizeof *t);
+  *t = (struct tokens){users, {o, config}};
+  list_init(&t->waits);
+  return t;
 }
 
 void tokens_free(struct tokens *t) {

@@ -5,12 +5,11 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <time.h>
 
+#include "config/util/format.h"
 #include "server/s3/format/long_name.h"
 #include "server/xml/write.h"
 
-#define TIME_TEXT_BYTES 48
 #define USER_AGENT_BYTES_MAX 512u
 
 static const struct {
@@ -71,11 +70,7 @@ static json_t *event_bucket(const struct bucket_info *b) {
 }
 
 static json_t *event_time(uint64_t wall_ms) {
-  time_t seconds = (time_t)(wall_ms / 1000);
-  struct tm tm;
-  char date[TIME_TEXT_BYTES];
-  strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
-  return json_sprintf("%s.%03uZ", date, (unsigned)(wall_ms % 1000));
+  return json_string(time_iso_ms(wall_ms).text);
 }
 
 static json_t *event_record(const struct s3_event *e, const char *rule_id) {

@@ -2,9 +2,9 @@
 #include "server/s3/format/lock.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "config/base/err.h"
+#include "config/util/format.h"
 #include "server/s3/format/error.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
@@ -43,11 +43,7 @@ int s3_lock_hold_parse(struct slice name, enum s3_lock_hold *ret) {
 }
 
 void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]) {
-  time_t seconds = (time_t)(wall_ms / 1000);
-  struct tm tm;
-  gmtime_r(&seconds, &tm);
-  size_t len = strftime(out, S3_LOCK_DATE_BYTES - 8, "%Y-%m-%dT%H:%M:%S", &tm);
-  snprintf(out + len, S3_LOCK_DATE_BYTES - len, ".%03uZ", (unsigned)(wall_ms % 1000));
+  snprintf(out, S3_LOCK_DATE_BYTES, "%.*s", S3_LOCK_DATE_BYTES - 1, time_iso_ms(wall_ms).text);
 }
 
 int s3_lock_date_parse(struct slice text, uint64_t *ret_ms) {

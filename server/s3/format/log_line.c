@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 #include <strings.h>
-#include <time.h>
 
 #include "config/base/hex.h"
+#include "config/util/format.h"
 #include "server/http/query.h"
 
 #define HIDDEN "REDACTED"
@@ -100,14 +100,12 @@ void s3_log_number(struct s3_log_line *l, const char *name, uint64_t value) {
 }
 
 void s3_log_time(struct s3_log_line *l, const char *name, uint64_t wall_ms) {
-  char text[64] = "";
-  struct tm tm = {0};
-  time_t seconds = (time_t)(wall_ms / 1000);
-  gmtime_r(&seconds, &tm);
-  size_t len = strftime(text, sizeof text, l->json ? "\"%FT%T" : "[%d/%b/%Y:%T +0000]", &tm);
-  if (l->json) snprintf(text + len, sizeof text - len, ".%03uZ\"", (unsigned)(wall_ms % 1000));
+  const struct words time =
+      l->json ? time_iso_ms(wall_ms) : time_words(wall_ms, "[%d/%b/%Y:%T +0000]");
   put_name(l, name);
-  put_bytes(&l->w, slice_str(text));
+  if (l->json) put_u8(&l->w, '"');
+  put_bytes(&l->w, slice_str(time.text));
+  if (l->json) put_u8(&l->w, '"');
 }
 
 static bool param_is_shown(struct slice name) {

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
+#include "config/util/format.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -92,14 +92,14 @@ enum s3_error s3_logging_read(struct slice xml, struct s3_logging *ret, struct b
 void s3_logging_key(const struct s3_logging *l, const struct bucket_info *source,
                     const char *region, uint64_t event_ms, uint64_t delivery_ms, uint64_t unique,
                     char out[OBJECT_KEY_BYTES_MAX + 1]) {
-  char day[16], stamp[32], folders[256] = "";
-  struct tm tm;
-  time_t at = (time_t)((l->keys == S3_LOGGING_EVENT_TIME ? event_ms : delivery_ms) / 1000);
-  gmtime_r(&at, &tm);
-  if (l->keys == S3_LOGGING_EVENT_TIME) tm.tm_hour = tm.tm_min = tm.tm_sec = 0;
-  strftime(day, sizeof day, "%Y/%m/%d", &tm);
-  strftime(stamp, sizeof stamp, "%Y-%m-%d-%H-%M-%S", &tm);
+  char folders[256] = "";
+  const bool by_event = l->keys == S3_LOGGING_EVENT_TIME;
+  const uint64_t at_ms = by_event ? event_ms : delivery_ms;
+  const struct words day = time_words(at_ms, "%Y/%m/%d");
+  const struct words stamp = time_words(at_ms, by_event ? "%F-00-00-00" : "%F-%H-%M-%S");
   if (l->keys != S3_LOGGING_SIMPLE)
-    snprintf(folders, sizeof folders, "%s/%s/%s/%s/", source->owner, region, source->name, day);
-  snprintf(out, OBJECT_KEY_BYTES_MAX + 1, "%s%s%s-%016" PRIX64, l->prefix, folders, stamp, unique);
+    snprintf(folders, sizeof folders, "%s/%s/%s/%.15s/", source->owner, region, source->name,
+             day.text);
+  snprintf(out, OBJECT_KEY_BYTES_MAX + 1, "%s%s%.31s-%016" PRIX64, l->prefix, folders, stamp.text,
+           unique);
 }

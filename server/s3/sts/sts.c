@@ -21,10 +21,6 @@ _Static_assert(STS_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
 struct sts_op {
   struct sts_params params;
   char body_hash[2 * SHA256_LEN + 1];
-  /* Of a provider's token. */
-  const struct config_provider *provider;
-  struct slice audience;
-  char subject[CLAIMS_NAME_BYTES_MAX + 1];
 };
 
 /* ---- answers ---- */
@@ -64,17 +60,17 @@ static void put_session(struct byte_writer *w, const char *id_element, const cha
   xml_text(w, id_element, slice_str(text));
 }
 
-static void key_issued(void *arg, int err, const char *why, const struct tokens_issued *issued) {
-  struct s3_op *op = arg;
+static void answer_issued(struct s3_op *op, int err, const struct openid_result *proven,
+                          const struct tokens_issued *issued) {
   const struct sts_op *s = op->state;
   if (err == ERR_INVALID) {
-    s3_answer_refusal(
-        op, s3_refuse(op, S3E_STS_MALFORMED_POLICY, "The session policy is not valid: %s", why));
+    s3_answer_refusal(op, s3_refuse(op, S3E_STS_MALFORMED_POLICY,
+                                    "The session policy is not valid: %s", issued->why));
     return;
   }
   if (err == ERR_REFUSED) {
     op->log.sign_in_failed = true;
-    s3_answer_error_words(op, S3E_ACCESS_DENIED, why);
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, issued->why);
     return;
   }
   if (err == ERR_TOO_LARGE) {
@@ -97,10 +93,10 @@ static void key_issued(void *arg, int err, const char *why, const struct tokens_
   xml_open(&w, "AssumedRoleUser", NULL);
   put_session(&w, "AssumedRoleId", issued->canonical_id, issued->name, s->params.session_name);
   xml_close(&w, "AssumedRoleUser");
-  if (s->provider) {
-    xml_text(&w, "SubjectFromWebIdentityToken", slice_str(s->subject));
-    xml_text(&w, "Provider", slice_str(s->provider->issuer));
-    xml_text(&w, "Audience", s->audience);
+  if (proven) {
+    xml_text(&w, "SubjectFromWebIdentityToken", slice_str(proven->caller.subject));
+    xml_text(&w, "Provider", slice_str(proven->provider->issuer));
+    xml_text(&w, "Audience", proven->audience);
   }
   op->log.issued_key = slice_str(issued->pair.access_key);
   op->log.issued_to = slice_str(issued->name);
@@ -109,20 +105,21 @@ static void key_issued(void *arg, int err, const char *why, const struct tokens_
 
 /* ---- the actions ---- */
 
-static void issue(struct s3_op *op, struct tokens_grant grant, uint64_t life_ms_max) {
+static _waits_ void issue(struct s3_op *op, struct tokens_grant grant, uint64_t life_ms_max) {
   const struct sts_params *p = &((const struct sts_op *)op->state)->params;
   grant.session_name = p->session_name;
   grant.policy = p->policy;
   grant.life_is_asked = p->duration_s > 0;
   grant.life_ms = p->duration_s ? p->duration_s * 1000
                                 : MIN(STS_DURATION_S_USUAL * UINT64_C(1000), life_ms_max);
+  _cleanup_(tokens_issued_wipe) struct tokens_issued issued = {0};
   if (grant.life_ms > life_ms_max)
     s3_answer_refusal(
         op, s3_refuse(op, S3E_STS_VALIDATION,
                       "DurationSeconds exceeds the provider's session_max of %" PRIu64 " seconds.",
                       life_ms_max / 1000));
   else
-    tokens_issue(op->s3->tokens, &grant, key_issued, op);
+    answer_issued(op, tokens_issue(op->s3->tokens, &grant, &issued), grant.proven, &issued);
 }
 
 static bool assume_role_is_denied(const struct s3_op *op, struct reason *reason) {
@@ -138,7 +135,7 @@ static bool assume_role_is_denied(const struct s3_op *op, struct reason *reason)
   return denied;
 }
 
-static void assume_role(struct s3_op *op) {
+static _waits_ void assume_role(struct s3_op *op) {
   struct reason reason;
   char words[REASON_BYTES];
   if (op->identity->is_temporary) {
@@ -168,36 +165,29 @@ static void caller_identity(struct s3_op *op) {
   answer_end(op, &w);
 }
 
-static void web_identity_verified(void *arg, const struct openid_result *r) {
+/* SDKs demand some RoleArn. It counts only if it ends in the name of a provider. */
+static _waits_ void web_identity(struct s3_op *op) {
   static const enum s3_error errors[] = {[OPENID_INVALID] = S3E_STS_INVALID_IDENTITY,
                                          [OPENID_EXPIRED] = S3E_STS_EXPIRED_IDENTITY,
                                          [OPENID_NO_RIGHTS] = S3E_ACCESS_DENIED,
                                          [OPENID_UNREACHABLE] = S3E_STS_PROVIDER};
-  struct s3_op *op = arg;
-  struct sts_op *s = op->state;
-  explicit_bzero(s->params.web_token, strlen(s->params.web_token));
-  if (r->verdict != OPENID_PROVEN) {
-    op->log.sign_in_failed = r->verdict != OPENID_UNREACHABLE;
-    s3_answer_error_words(op, errors[r->verdict], r->words);
+  struct sts_params *p = &((struct sts_op *)op->state)->params;
+  if (!p->web_token[0]) {
+    s3_answer_error_words(op, S3E_STS_VALIDATION, "WebIdentityToken is missing.");
     return;
   }
-  s->provider = r->provider;
-  s->audience = r->audience;
-  memcpy(s->subject, r->caller.subject, sizeof s->subject);
-  issue(op, (struct tokens_grant){.proven = r}, r->provider->session_max_ms);
-}
-
-/* SDKs demand some RoleArn. It counts only if it ends in the name of a provider. */
-static void web_identity(struct s3_op *op) {
-  const struct sts_params *p = &((const struct sts_op *)op->state)->params;
   const char *slash = strrchr(p->role, '/');
   const struct openid_query query = {
       slice_str(p->web_token),
       openid_provider(op->s3->openid, slice_str(slash ? slash + 1 : p->role))};
-  if (p->web_token[0])
-    openid_verify(op->s3->openid, &query, web_identity_verified, op);
-  else
-    s3_answer_error_words(op, S3E_STS_VALIDATION, "WebIdentityToken is missing.");
+  _cleanup_(openid_result_free) struct openid_result r = openid_verify(op->s3->openid, &query);
+  explicit_bzero(p->web_token, strlen(p->web_token));
+  if (r.verdict == OPENID_PROVEN) {
+    issue(op, (struct tokens_grant){.proven = &r}, r.provider->session_max_ms);
+  } else {
+    op->log.sign_in_failed = r.verdict != OPENID_UNREACHABLE;
+    s3_answer_error_words(op, errors[r.verdict], r.words);
+  }
 }
 
 #define ACTION(NAME, RUN, ASKS_ITSELF)                                                 \
@@ -213,12 +203,22 @@ static const struct s3_route actions[] = {
 
 /* ---- the way to them ---- */
 
+static _waits_ void action_main(void *arg) {
+  struct s3_op *op = arg;
+  op->route->run(op);
+}
+
+static void action_start(struct s3_op *op) {
+  if (fiber_start(op->s3->objects->env, NULL, "sts", action_main, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
 static void sts_authenticated(struct s3_op *op) {
   op->log.signed_in = true;
   if (!op->identity)
     s3_answer_error(op, S3E_STS_UNSIGNED);
   else if (s3_limits_admit_user(op))
-    op->route->run(op);
+    action_start(op);
 }
 
 static void sts_form_read(struct s3_op *op, struct slice form) {
@@ -239,7 +239,7 @@ static void sts_form_read(struct s3_op *op, struct slice form) {
                                     "AssumeRoleWithWebIdentity and GetCallerIdentity are.",
                                     s->params.action));
   } else if (op->route->asks_itself) {
-    op->route->run(op);
+    action_start(op);
   } else {
     uint8_t hash[SHA256_LEN];
     sha256(form.data, form.len, hash);

@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "config/base/hex.h"
+#include "config/util/format.h"
 #include "storage/drive/salvage/state.h"
 #include "storage/object/bucket/row.h"
 
@@ -72,13 +72,11 @@ static void say_key(struct salvage *s, const struct lost_row *lost) {
 }
 
 static void say_version(struct salvage *s, const struct row *row) {
-  const time_t seconds = (time_t)(row->mtime_ms / 1000);
-  char id[VERSION_ID_BYTES_MAX + 1], date[64] = "";
-  struct tm tm;
-  if (gmtime_r(&seconds, &tm)) strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &tm);
+  char id[VERSION_ID_BYTES_MAX + 1];
   row_version_id(row, id);
   say(s, "the version %s%sof %s (%" PRIu64 " bytes%s)", row->keep ? id : "", row->keep ? " " : "",
-      date, row->size, row_has_a_chunk(s->txn, row) ? "" : ", without data on this drive");
+      time_iso(row->mtime_ms).text, row->size,
+      row_has_a_chunk(s->txn, row) ? "" : ", without data on this drive");
 }
 
 /* Finds the version that a lost mark had deleted, or else the key's newest one. */

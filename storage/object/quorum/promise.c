@@ -3,6 +3,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "config/util/backoff.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -13,7 +14,7 @@ static void promise_end(struct promise *p, int err) {
 }
 
 static void promise_backoff(struct promise *p, unsigned doublings) {
-  uint64_t span = (uint64_t)PROMISE_BACKOFF_MS << MIN(doublings, 6u), jitter = 0;
+  uint64_t span = backoff_ms(PROMISE_BACKOFF_MS, PROMISE_BACKOFF_MS << 6, doublings), jitter = 0;
   env_random(p->o->env, &jitter, sizeof jitter);
   p->state = PROMISE_BACKOFF;
   env_timer_start(p->o->env, &p->timer, 1 + jitter % span);

@@ -1,0 +1,204 @@
+/* client.c: see client.h. Source: libcurl's manual, curl_multi_socket_action. */
+#include "server/fetch/client.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include "server/http/pem.h"
+
+#define CONNECTIONS_KEPT_MAX 512L
+
+struct socket {
+  uv_poll_t poll;
+  struct http_client *client;
+  curl_socket_t fd;
+  struct list link;
+};
+
+static void client_act(struct http_client *c, curl_socket_t fd, int events) {
+  int count = 0;
+  libcurl.multi_socket_action(c->curl, fd, events, &count);
+  for (const CURLMsg *message; (message = libcurl.multi_info_read(c->curl, &count));) {
+    char *arg = NULL;
+    libcurl.easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &arg);
+    struct transfer *t = (struct transfer *)arg;
+    t->ended(t, message->data.result);
+  }
+}
+
+static void socket_ready(uv_poll_t *poll, int status, int events) {
+  const struct socket *s = container_of(poll, struct socket, poll);
+  /* After an error libcurl is to try the socket: an answer may have come before the reset. */
+  if (status < 0) events = UV_READABLE | UV_WRITABLE;
+  client_act(
+      s->client, s->fd,
+      (events & UV_READABLE ? CURL_CSELECT_IN : 0) | (events & UV_WRITABLE ? CURL_CSELECT_OUT : 0));
+}
+
+static void socket_closed(uv_handle_t *handle) {
+  free(container_of(handle, struct socket, poll));
+}
+
+static void socket_drop(struct socket *s) {
+  list_remove(&s->link);
+  uv_close((uv_handle_t *)&s->poll, socket_closed);
+}
+
+/* A socket that cannot be watched makes its transfer stall, and that then times out. */
+static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *known) {
+  struct http_client *c = arg;
+  struct socket *s = known;
+  if (what == CURL_POLL_REMOVE) {
+    if (s) socket_drop(s);
+    return 0;
+  }
+  if (!s) {
+    s = calloc(1, sizeof *s);
+    if (!s || uv_poll_init_socket(env_uv_loop(env_uv_of(c->env)), &s->poll, fd) < 0) {
+      free(s);
+      return 0;
+    }
+    s->client = c;
+    s->fd = fd;
+    list_push_back(&c->sockets, &s->link);
+    libcurl.multi_assign(c->curl, fd, s);
+  }
+  uv_poll_start(&s->poll,
+                (what & CURL_POLL_IN ? UV_READABLE : 0) | (what & CURL_POLL_OUT ? UV_WRITABLE : 0),
+                socket_ready);
+  return 0;
+}
+
+static void client_due(struct env_timer *t) {
+  client_act(container_of(t, struct http_client, timer), CURL_SOCKET_TIMEOUT, 0);
+}
+
+static int on_timer(CURLM *curl, long ms, void *arg) {
+  struct http_client *c = arg;
+  if (ms < 0)
+    env_timer_stop(c->env, &c->timer);
+  else
+    env_timer_start(c->env, &c->timer, (uint64_t)ms);
+  return 0;
+}
+
+static bool client_open(struct http_client *c, struct env *env) {
+  c->env = env;
+  c->timer.fire = client_due;
+  list_init(&c->sockets);
+  c->curl = libcurl.multi_init();
+  if (!c->curl) return false;
+  libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETFUNCTION, on_socket);
+  libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETDATA, c);
+  libcurl.multi_setopt(c->curl, CURLMOPT_TIMERFUNCTION, on_timer);
+  libcurl.multi_setopt(c->curl, CURLMOPT_TIMERDATA, c);
+  libcurl.multi_setopt(c->curl, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT_MAX);
+  return true;
+}
+
+void http_client_close(struct http_client *c) {
+  if (!c->curl) return;
+  libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETFUNCTION, NULL);
+  list_foreach_safe(it, &c->sockets) socket_drop(container_of(it, struct socket, link));
+  libcurl.multi_cleanup(TAKE(c->curl));
+  env_timer_stop(c->env, &c->timer);
+}
+
+/* ---- certificates ---- */
+
+/* Reads libcurl's default locations, unless OpenSSL's variables name others. */
+static void trust_system(X509_STORE *trust) {
+  const char *file = getenv("SSL_CERT_FILE"), *directory = getenv("SSL_CERT_DIR");
+  CURL *easy = alloc_checked(libcurl.easy_init());
+  if (!file) libcurl.easy_getinfo(easy, CURLINFO_CAINFO, &file);
+  if (!directory) libcurl.easy_getinfo(easy, CURLINFO_CAPATH, &directory);
+  if (file) X509_STORE_load_file(trust, file);
+  if (directory) X509_STORE_load_path(trust, directory);
+  ERR_clear_error();
+  libcurl.easy_cleanup(easy);
+}
+
+const char *http_trust_load(const char *ca_file, X509_STORE **ret_trust) {
+  X509_STORE *trust = *ret_trust = alloc_checked(X509_STORE_new());
+  /* As with curl, the file may hold any certificate of the chain. */
+  X509_STORE_set_flags(trust, X509_V_FLAG_PARTIAL_CHAIN);
+  if (ca_file) return pem_trust(trust, ca_file);
+  if (libcurl_load()) trust_system(trust);
+  return NULL;
+}
+
+/* libcurl would read and parse the certificates on the loop, for each new connection. */
+static CURLcode on_tls_context(CURL *easy, void *context, void *trust) {
+  return trust && SSL_CTX_set1_verify_cert_store(context, trust) ? CURLE_OK
+                                                                 : CURLE_SSL_CACERT_BADFILE;
+}
+
+/* ---- transfers ---- */
+
+void transfer_open(struct transfer *t, const char *url, X509_STORE *trust) {
+  *t = (struct transfer){.easy = alloc_checked(libcurl.easy_init())};
+  TRANSFER_SET(t, PRIVATE, t);
+  TRANSFER_SET(t, ERRORBUFFER, t->error);
+  TRANSFER_SET(t, URL, url);
+  TRANSFER_SET(t, PATH_AS_IS, 1L);
+  TRANSFER_SET(t, PROTOCOLS_STR, "http,https");
+  TRANSFER_SET(t, HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+  TRANSFER_SET(t, PROXY, "");
+  TRANSFER_SET(t, NOSIGNAL, 1L);
+  TRANSFER_SET(t, QUICK_EXIT, 1L); /* Otherwise transfer_close would wait for a name lookup. */
+  if (strncasecmp(url, "https:", 6) != 0) return;
+  TRANSFER_SET(t, SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+  TRANSFER_SET(t, CAINFO, NULL);
+  TRANSFER_SET(t, CAPATH, NULL);
+  TRANSFER_SET(t, SSL_CTX_FUNCTION, on_tls_context);
+  TRANSFER_SET(t, SSL_CTX_DATA, trust);
+}
+
+/* libcurl takes "name;" for an empty value, and "name:" to leave out a header of its own. */
+static void header_append(struct transfer *t, const char *line) {
+  t->headers = alloc_checked(libcurl.slist_append(t->headers, line));
+}
+
+void transfer_add_headers(struct transfer *t, struct slice lines) {
+  _cleanup_free_ char *copy = xmemdup(lines.data, lines.len);
+  for (char *left = copy, *line; (line = strsep(&left, "\r\n"));) {
+    char *colon = strchr(line, ':');
+    if (colon && !colon[1]) *colon = ';';
+    if (colon) header_append(t, line);
+  }
+  explicit_bzero(copy, lines.len);
+}
+
+bool transfer_start(struct transfer *t, struct http_client *client, struct env *env,
+                    void (*ended)(struct transfer *t, CURLcode code)) {
+  header_append(t, "Accept:");
+  header_append(t, "Content-Type:");
+  header_append(t, "Expect:");
+  TRANSFER_SET(t, HTTPHEADER, t->headers);
+  if (t->invalid || (!client->curl && !client_open(client, env))) return false;
+  t->client = client;
+  t->ended = ended;
+  return libcurl.multi_add_handle(client->curl, t->easy) == CURLM_OK;
+}
+
+void transfer_close(struct transfer *t) {
+  if (t->client) libcurl.multi_remove_handle(TAKE(t->client)->curl, t->easy);
+  libcurl.easy_cleanup(TAKE(t->easy));
+  for (struct curl_slist *h = t->headers; h; h = h->next) explicit_bzero(h->data, strlen(h->data));
+  libcurl.slist_free_all(TAKE(t->headers));
+}
+
+long transfer_info(const struct transfer *t, CURLINFO what) {
+  long value = 0;
+  libcurl.easy_getinfo(t->easy, what, &value);
+  return value;
+}
+
+const char *transfer_words(const struct transfer *t, CURLcode code) {
+  const long verdict = transfer_info(t, CURLINFO_SSL_VERIFYRESULT);
+  if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY || code == CURLE_OK)
+    return "its answer is not HTTP";
+  if (code == CURLE_PEER_FAILED_VERIFICATION && verdict > X509_V_ERR_UNSPECIFIED)
+    return X509_verify_cert_error_string(verdict);
+  return t->error[0] ? t->error : libcurl.easy_strerror(code);
+}
