@@ -4,9 +4,9 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "config/base/err.h"
+#include "config/util/format.h"
 #include "server/identity/policy/policy_keys.h"
 
 #define FORWARDED_BYTES 512
@@ -195,11 +195,8 @@ static struct slice forwarded_for(const struct http_request *req, char room[FORW
 /* MinIO believes such a header from any sender. Behind a proxy that kofn was not told to trust, the
  * proxy's own address must not satisfy a condition for all clients. */
 static void minio_origin(struct s3_values *v, const struct http_request *req, uint64_t wall_ms) {
-  const time_t now = (time_t)(wall_ms / 1000);
   char text[FORWARDED_BYTES];
-  struct tm tm;
-  const size_t len = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&now, &tm));
-  s3_values_add(v, POLICY_MINIO_VIEW "aws:currenttime", slice_of(text, len));
+  s3_values_add(v, POLICY_MINIO_VIEW "aws:currenttime", slice_str(time_iso(wall_ms).text));
   if (!req) return;
   struct slice address = forwarded_for(req, text);
   if (address.len == 0 && ip_is_known(&req->origin.ip))

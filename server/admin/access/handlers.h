@@ -8,11 +8,7 @@
 /* A policy may come with much white space. */
 #define ADMIN_POLICY_BODY_BYTES_MAX (4 * POLICY_BYTES_MAX)
 
-admin_keyed_fn admin_users, admin_keys, admin_groups, admin_policies; /* routes.c */
-admin_route_fn admin_explain;                                         /* explain.c */
-
-/* Writes the audit line of a result, if one is due. */
-void admin_audit_directory(struct worker *w, const struct http_request *req,
-                           const struct directory_result *result);
+admin_keyed_handler_fn admin_users, admin_keys, admin_groups, admin_policies; /* routes.c */
+admin_handler_fn admin_explain;                                               /* explain.c */
 
 #endif

@@ -1,83 +1,8 @@
 /* routes.c: leads /admin/v1/users, keys, groups and policies to the directory (directory.h).
  *
  *   GET lists, POST creates, PUT changes and DELETE removes. ?name= says which, or ?access_key=. */
-#include <stdlib.h>
-
 #include "server/admin/access/handlers.h"
 #include "server/identity/policy/minio_json.h"
-
-struct call {
-  struct worker *worker;
-  struct http_request *req;
-  struct directory_request request;
-  struct s3_identity *caller;
-  char name[USERS_LINK_NAME_BYTES_MAX + 1], user[CONFIG_NAME_BYTES_MAX + 1];
-  size_t body_max;
-  uint8_t body[]; /* one byte more than body_max */
-};
-
-void admin_audit_directory(struct worker *w, const struct http_request *req,
-                           const struct directory_result *result) {
-  if (!result->message) return;
-  const struct admin_change change = {result->operation, slice_str(result->subject),
-                                      result->of_user, result->document};
-  admin_audit(w, req, result->message, &change);
-}
-
-static void call_free(struct call *c) {
-  json_decref(c->request.in);
-  s3_identity_unref(c->caller);
-  explicit_bzero(c->body, c->body_max + 1);
-  free(c);
-}
-
-static void call_refuse(struct call *c, int status, json_t *words) {
-  if (status == 400 && !directory_admits(&c->request, env_wall_ms(c->worker->objects.env))) {
-    json_decref(words);
-    words = admin_text("no policy lets this key manage users, keys, groups or policies");
-    status = 403;
-  }
-  admin_answer_json(c->req, status, json_pack("{s:o}", "error", words));
-  call_free(c);
-}
-
-static void call_done(void *arg, const struct directory_result *result) {
-  struct call *c = arg;
-  admin_audit_directory(c->worker, c->req, result);
-  if (!result->doc) {
-    call_refuse(c, result->status, admin_text(result->words));
-    return;
-  }
-  admin_answer_json(c->req, 200, json_incref(result->doc));
-  call_free(c);
-}
-
-static void call_start(struct call *c) {
-  if (directory_start(c->worker->users, &c->request, call_done, c) < 0)
-    call_refuse(c, 503, admin_text("out of memory"));
-}
-
-static void call_body_read(void *arg, int err, size_t len) {
-  struct call *c = arg;
-  json_error_t where;
-  if (err < 0 || len > c->body_max) {
-    http_close_after(c->req);
-    call_refuse(c, 400,
-                admin_words("the body cannot be read, or is longer than %zu bytes", c->body_max));
-    return;
-  }
-  c->request.in = c->request.dialect == DIALECT_MINIO
-                      ? minio_json_load(slice_of(c->body, len), &where)
-                      : json_loadb((const char *)c->body, len, JSON_REJECT_DUPLICATES, &where);
-  if (json_is_object(c->request.in))
-    call_start(c);
-  else if (c->request.in || c->request.kind != DIRECTORY_POLICIES) /* `where` may quote a secret */
-    call_refuse(c, 400, admin_text("the body is no JSON object"));
-  else
-    call_refuse(
-        c, 400,
-        admin_words("policy: line %d, column %d: %s", where.line, where.column, where.text));
-}
 
 /* Returns NULL if the parameter is absent. One that is malformed becomes a text that is no name. */
 static const char *param(const struct http_request *req, const char *name, char *out, size_t cap) {
@@ -93,57 +18,82 @@ static bool param_is_true(const struct http_request *req, const char *name) {
   return value && strcmp(value, "true") == 0;
 }
 
-static bool take_dialect(struct call *c) {
+/* Fills r->dialect and r->in. */
+static _waits_ struct admin_reply input_read(struct http_request *req,
+                                             struct directory_request *r) {
+  const bool is_policy = r->kind == DIRECTORY_POLICIES;
+  const size_t body_max = is_policy ? ADMIN_POLICY_BODY_BYTES_MAX : ADMIN_BODY_BYTES_MAX;
+  _cleanup_(admin_body_free) struct slice body = {0};
   char text[8];
-  const char *name = param(c->req, "dialect", text, sizeof text);
-  return !name || dialect_parse(slice_str(name), &c->request.dialect) == 0;
+  const char *dialect = is_policy ? param(req, "dialect", text, sizeof text) : NULL;
+  if (dialect && dialect_parse(slice_str(dialect), &r->dialect) < 0)
+    return admin_message(400, "dialect: aws or minio");
+  if (r->verb == DIRECTORY_LIST || r->verb == DIRECTORY_REMOVE) return ADMIN_CONTINUE;
+  if (!req->has_body)
+    return r->kind == DIRECTORY_GROUPS ? ADMIN_CONTINUE : admin_message(400, "the body is missing");
+  if (admin_body_read(req, body_max, &body) < 0) {
+    http_close_after(req);
+    return admin_message(400, "the body cannot be read, or is longer than %zu bytes", body_max);
+  }
+  json_error_t where;
+  r->in = r->dialect == DIALECT_MINIO
+              ? minio_json_load(body, &where)
+              : json_loadb((const char *)body.data, body.len, JSON_REJECT_DUPLICATES, &where);
+  if (json_is_object(r->in)) return ADMIN_CONTINUE;
+  /* Outside a policy, `where` may quote a secret. */
+  if (r->in || !is_policy) return admin_message(400, "the body is no JSON object");
+  return admin_message(400, "policy: line %d, column %d: %s", where.line, where.column, where.text);
 }
 
-static void serve(struct worker *w, struct http_request *req, const struct s3_identity *key,
-                  enum directory_kind kind) {
+static _waits_ struct admin_reply request_run(struct worker *w, const struct directory_request *r) {
+  _cleanup_(directory_result_free) struct directory_result result = {0};
+  const int status = directory_call(w->users, r, &result);
+  const struct admin_change change = {result.operation, slice_str(result.subject), result.of_user,
+                                      result.document};
+  if (result.message) admin_audit(w, r->req, result.message, &change);
+  if (!result.error) return admin_json(status, TAKE(result.doc));
+  return admin_coded(status, directory_error_code(result.error), result.words);
+}
+
+static _waits_ struct admin_reply serve(struct worker *w, struct http_request *req,
+                                        const struct s3_identity *key, enum directory_kind kind) {
   const enum directory_verb verb = req->method == HTTP_M_POST     ? DIRECTORY_CREATE
                                    : req->method == HTTP_M_PUT    ? DIRECTORY_CHANGE
                                    : req->method == HTTP_M_DELETE ? DIRECTORY_REMOVE
                                                                   : DIRECTORY_LIST;
-  const size_t body_max =
-      kind == DIRECTORY_POLICIES ? ADMIN_POLICY_BODY_BYTES_MAX : ADMIN_BODY_BYTES_MAX;
-  struct call *c = calloc(1, sizeof *c + body_max + 1);
-  if (!c) {
-    admin_answer_words(req, 503, "out of memory");
-    return;
-  }
-  *c = (struct call){w, req, {kind, verb, .caller = key, .req = req}, .body_max = body_max};
-  if (key) c->caller = s3_identity_ref((struct s3_identity *)(uintptr_t)key);
+  char name[USERS_LINK_NAME_BYTES_MAX + 1], user[CONFIG_NAME_BYTES_MAX + 1];
+  struct directory_request r = {kind, verb, .caller = key, .req = req};
   if (verb != DIRECTORY_CREATE || kind == DIRECTORY_GROUPS)
-    c->request.name =
-        param(req, kind == DIRECTORY_KEYS ? "access_key" : "name", c->name, sizeof c->name);
-  if (verb == DIRECTORY_LIST) c->request.user = param(req, "user", c->user, sizeof c->user);
-  c->request.secrets = verb == DIRECTORY_LIST && param_is_true(req, "secrets");
-  c->request.only_existing = param_is_true(req, "existing");
-  c->request.only_unattached = !param_is_true(req, "force");
-  if (kind == DIRECTORY_POLICIES && !take_dialect(c))
-    call_refuse(c, 400, admin_text("dialect: aws or minio"));
-  else if (verb == DIRECTORY_LIST || verb == DIRECTORY_REMOVE ||
-           (kind == DIRECTORY_GROUPS && !req->has_body))
-    call_start(c);
-  else if (req->has_body)
-    req->body.ops->read(&req->body, c->body, body_max + 1, call_body_read, c);
-  else
-    call_refuse(c, 400, admin_text("the body is missing"));
+    r.name = param(req, kind == DIRECTORY_KEYS ? "access_key" : "name", name, sizeof name);
+  if (verb == DIRECTORY_LIST) r.user = param(req, "user", user, sizeof user);
+  r.secrets = verb == DIRECTORY_LIST && param_is_true(req, "secrets");
+  r.only_existing = param_is_true(req, "existing");
+  r.only_unattached = !param_is_true(req, "force");
+
+  struct admin_reply reply = input_read(req, &r);
+  if (!reply.status) reply = request_run(w, &r);
+  json_decref(TAKE(r.in));
+  if (reply.status != 400 || directory_admits(&r, env_wall_ms(w->objects.env))) return reply;
+  json_decref(reply.doc);
+  return admin_message(403, "no policy lets this key manage users, keys, groups or policies");
 }
 
-void admin_users(struct worker *w, struct http_request *req, const struct s3_identity *key) {
-  serve(w, req, key, DIRECTORY_USERS);
+_waits_ struct admin_reply admin_users(struct worker *w, struct http_request *req,
+                                       const struct s3_identity *key) {
+  return serve(w, req, key, DIRECTORY_USERS);
 }
 
-void admin_keys(struct worker *w, struct http_request *req, const struct s3_identity *key) {
-  serve(w, req, key, DIRECTORY_KEYS);
+_waits_ struct admin_reply admin_keys(struct worker *w, struct http_request *req,
+                                      const struct s3_identity *key) {
+  return serve(w, req, key, DIRECTORY_KEYS);
 }
 
-void admin_groups(struct worker *w, struct http_request *req, const struct s3_identity *key) {
-  serve(w, req, key, DIRECTORY_GROUPS);
+_waits_ struct admin_reply admin_groups(struct worker *w, struct http_request *req,
+                                        const struct s3_identity *key) {
+  return serve(w, req, key, DIRECTORY_GROUPS);
 }
 
-void admin_policies(struct worker *w, struct http_request *req, const struct s3_identity *key) {
-  serve(w, req, key, DIRECTORY_POLICIES);
+_waits_ struct admin_reply admin_policies(struct worker *w, struct http_request *req,
+                                          const struct s3_identity *key) {
+  return serve(w, req, key, DIRECTORY_POLICIES);
 }

@@ -42,6 +42,10 @@ struct admin_reply admin_message(int status, const char *fmt, ...) {
   return admin_json(status, json_pack("{s:o}", status < 400 ? "status" : "error", string));
 }
 
+struct admin_reply admin_coded(int status, const char *code, const char *text) {
+  return admin_json(status, json_pack("{s:o, s:s}", "error", admin_text(text), "code", code));
+}
+
 struct admin_reply admin_error(int status, int err) {
   return admin_message(status, "%s", err_words(err));
 }

@@ -26,6 +26,8 @@ struct admin_reply {
 _must_check_ struct admin_reply admin_json(int status, json_t *doc);
 /* Returns {"error": text}, or {"status": text} if the status is below 400. */
 _must_check_ struct admin_reply admin_message(int status, const char *fmt, ...) _printf_(2, 3);
+/* Returns {"error": text, "code": code}, for a refusal that a client has to tell from others. */
+_must_check_ struct admin_reply admin_coded(int status, const char *code, const char *text);
 /* Returns the message of an error code. */
 _must_check_ struct admin_reply admin_error(int status, int err);
 /* Frees the reply and the request. */

@@ -10,31 +10,46 @@
 
 #define BUCKET_ARN "arn:aws:s3:::"
 
-static const char *next_step(const struct cmd_args *a, int status, const char *words,
+/* Hosts up to 0.3.0 send no "code", so their messages are translated here. */
+static const char *code_of(const json_t *refusal) {
+  static const struct {
+    const char *words, *code;
+  } released[] = {{"every host", "NeedsUpgrade"},    {"is attached to", "PolicyAttached"},
+                  {"no override", "NoOverride"},     {"is built in", "BuiltInPolicy"},
+                  {"no such user", "NoSuchUser"},    {"no such key", "NoSuchAccessKey"},
+                  {"no such group", "NoSuchGroup"},  {"no such policy", "NoSuchPolicy"},
+                  {"no such bucket", "NoSuchBucket"}};
+  const char *code = text_of(refusal, "code");
+  for (size_t i = 0; !code[0] && i < ARRAY_LEN(released); i++)
+    if (strstr(text_of(refusal, "error"), released[i].words)) code = released[i].code;
+  return code;
+}
+
+static const char *next_step(const struct cmd_args *a, int status, const char *code,
                              const char *route) {
   static const struct {
-    const char *kind, *route, *list, *help;
+    const char *command, *route, *missing, *list, *help;
   } rows[] = {
-      {"user", "users", "`kofn user list` shows the users", "see `kofn help user`"},
-      {"key", "keys", "`kofn key list` shows the keys", "see `kofn help key`"},
-      {"group", "groups", "`kofn group list` shows the groups", "see `kofn help group`"},
-      {"policy", "policies", "`kofn policy list` shows the policies", "see `kofn help policy`"},
-      {"bucket", "buckets", "`kofn bucket list` shows the buckets", NULL}};
-  const char *missing = strstr(words, "no such ");
-  if (status >= 500 || strstr(words, "every host")) return ADVICE_STATUS;
-  if (strstr(words, "is attached to")) return "`kofn policy detach` takes it from a user or group";
-  if (strstr(words, "is built in") && strcmp(a->verb, "set") == 0)
-    return strstr(words, "no override")
-               ? "it follows each user's dialect, which `kofn user set NAME --dialect` changes"
-               : "`kofn policy rm` removes the override";
-  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-    const char *kind = rows[i].kind;
-    if (missing ? strncmp(missing + strlen("no such "), kind, strlen(kind)) == 0
-                : status == 409 && strncmp(route, rows[i].route, strlen(rows[i].route)) == 0)
+      {"user", "users", "NoSuchUser", "`kofn user list` shows the users", "see `kofn help user`"},
+      {"key", "keys", "NoSuchAccessKey", "`kofn key list` shows the keys", "see `kofn help key`"},
+      {"group", "groups", "NoSuchGroup", "`kofn group list` shows the groups",
+       "see `kofn help group`"},
+      {"policy", "policies", "NoSuchPolicy", "`kofn policy list` shows the policies",
+       "see `kofn help policy`"},
+      {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", NULL}};
+  if (status >= 500 || strcmp(code, "NeedsUpgrade") == 0) return ADVICE_STATUS;
+  if (strcmp(code, "PolicyAttached") == 0)
+    return "`kofn policy detach` takes it from a user or group";
+  if (strcmp(code, "NoOverride") == 0 && strcmp(a->verb, "set") == 0)
+    return "it follows each user's dialect, which `kofn user set NAME --dialect` changes";
+  if (strcmp(code, "BuiltInPolicy") == 0 && strcmp(a->verb, "set") == 0)
+    return "`kofn policy rm` removes the override";
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    if (strcmp(code, rows[i].missing) == 0 ||
+        (status == 409 && strncmp(route, rows[i].route, strlen(rows[i].route)) == 0))
       return rows[i].list;
-  }
   size_t own = 0;
-  while (rows[own + 1].help && strcmp(rows[own].kind, a->command) != 0) own++;
+  while (rows[own + 1].help && strcmp(rows[own].command, a->command) != 0) own++;
   return rows[own].help;
 }
 
@@ -67,7 +82,8 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
   const char *words = json_string_value(json_object_get(doc, "error"));
   if (ignored) words = "the host has stored it as aws; set the dialect once every host is upgraded";
   if (!words) words = "the answer is not understood";
-  advice_print(next_step(a, status, words, route), "kofn: %s", words);
+  advice_print(ignored ? ADVICE_STATUS : next_step(a, status, code_of(doc), route), "kofn: %s",
+               words);
   json_decref(doc);
   return NULL;
 }
@@ -138,8 +154,7 @@ static void warn_if_missing(const char *address, struct slice bucket, json_t *as
   if (!name[0] || strpbrk(name, "*?$") || json_object_get(asked, name)) return;
   json_object_set_new(asked, name, json_true());
   if (cmd_path_append(path, sizeof path, name) &&
-      cmd_ask(address, "GET", path, NULL, &doc) == 404 &&
-      strstr(text_of(doc, "error"), "no such bucket"))
+      cmd_ask(address, "GET", path, NULL, &doc) == 404 && strcmp(code_of(doc), "NoSuchBucket") == 0)
     fprintf(stderr,
             "warning: the policy names the bucket `%s`, which does not exist; `kofn bucket status` "
             "lists those that do\n",

@@ -27,9 +27,9 @@
 #include <jansson.h>
 
 #include "server/http/http.h"
+#include "server/identity/policy/policy_flaw.h"
 #include "server/identity/users.h"
 #include "server/identity/values.h"
-#include "storage/fiber/fiber.h"
 
 #define DIRECTORY_LIST_MAX 50000   /* stored entries of a list */
 #define DIRECTORY_OWN_KEYS_MAX 100 /* of a user who makes them itself */
@@ -52,26 +52,41 @@ struct directory_request {
   bool flaws_checked; /* The caller has accepted the policy despite any flaw; see policy_flaw.h. */
 };
 
-/* All of it is valid until the callback returns; json_incref keeps `doc`. */
+enum directory_error {
+  DIRECTORY_OK,
+  DIRECTORY_INVALID,
+  DIRECTORY_MALFORMED_POLICY,
+  DIRECTORY_DENIED,
+  DIRECTORY_NO_SUCH_USER,
+  DIRECTORY_NO_SUCH_KEY,
+  DIRECTORY_NO_SUCH_GROUP,
+  DIRECTORY_NO_SUCH_POLICY,
+  DIRECTORY_NAME_TAKEN,
+  DIRECTORY_CONTENDED,
+  DIRECTORY_NEEDS_UPGRADE,
+  DIRECTORY_POLICY_ATTACHED,
+  DIRECTORY_BUILT_IN,    /* Only the dialect minio can override a built-in policy. */
+  DIRECTORY_NO_OVERRIDE, /* A built-in policy itself cannot be changed or removed. */
+  DIRECTORY_NOT_ALLOWED, /* any other conflict with what is stored or configured */
+  DIRECTORY_UNAVAILABLE,
+};
+/* Returns the "code" of an error in the admin API, such as "NoSuchUser". */
+const char *directory_error_code(enum directory_error error);
+
 struct directory_result {
-  int status;        /* of HTTP: 200, 400, 403, 404, 409 or 503 */
-  json_t *doc;       /* with 200 */
-  const char *words; /* otherwise */
+  enum directory_error error;
+  int status;                         /* of HTTP: 200, 400, 403, 404, 409 or 503 */
+  json_t *doc;                        /* with 200 */
+  char words[POLICY_FLAW_BYTES + 64]; /* otherwise */
   /* `message` is set if an audit line is due: "changed", "perhaps changed" or "shown". */
   const char *message, *operation, *subject, *of_user, *document;
-  json_t *texts; /* private: owns the strings above */
+  json_t *audit; /* private: owns those strings */
 };
 void directory_result_free(struct directory_result *result);
-/* Returns ret_result->status. The caller frees the result. */
+
+/* Returns ret_result->status. The caller frees the result in any case. */
 _waits_ int directory_call(struct users *users, const struct directory_request *request,
                            struct directory_result *ret_result);
-
-typedef void (*directory_cb)(void *arg, const struct directory_result *result);
-
-/* If this returns 0, cb runs exactly once, later. The names are copied, and `in` and `caller` get a
- * reference. `req` must live until cb. */
-_must_check_ int directory_start(struct users *users, const struct directory_request *request,
-                                 directory_cb cb, void *arg);
 
 /* The admin: actions that these calls ask for. NULL ends the list. */
 extern const char *const directory_actions[];

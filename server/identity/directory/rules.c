@@ -1,9 +1,8 @@
-/* rules.c: what all handlers share: who may do what, and the fields of a request. See job.h. */
+/* rules.c: what all handlers share: who may do what, and the fields of a request. See txn.h. */
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#include "server/identity/directory/job.h"
+#include "server/identity/builtin.h"
+#include "server/identity/directory/txn.h"
 #include "server/identity/operator.h"
 #include "server/identity/rights.h"
 #include "server/xml/read.h"
@@ -69,150 +68,183 @@ bool directory_admits(const struct directory_request *request, uint64_t wall_ms)
   return request->kind == DIRECTORY_KEYS && directory_serves_own_keys(request->caller);
 }
 
-bool job_is_root(const struct job *j) {
-  return !j->r.caller || (operator_is_root(j->r.caller) && !s3_identity_is_limited(j->r.caller));
+bool txn_is_root(const struct txn *t) {
+  return !t->r.caller || (operator_is_root(t->r.caller) && !s3_identity_is_limited(t->r.caller));
 }
 
-static enum policy_verdict judge(const struct job *j, const char *action, struct reason *why) {
-  if (!j->r.caller) return POLICY_ALLOW;
+static enum policy_verdict judge(const struct txn *t, const char *action, struct reason *why) {
+  if (!t->r.caller) return POLICY_ALLOW;
   _cleanup_(s3_values_free) struct s3_values given = {NULL};
-  const struct operator_asks asks = {j->r.caller, j->r.req, env_wall_ms(j->o->env), &given};
-  if (j->r.kind == DIRECTORY_KEYS)
-    directory_add_duration(&given, json_object_get(j->r.in, "expires"), asks.wall_ms);
-  return operator_judge(&asks, directory_action_for(j->r.caller, action), false, why);
+  const struct operator_asks asks = {t->r.caller, t->r.req, env_wall_ms(t->o->env), &given};
+  if (t->r.kind == DIRECTORY_KEYS)
+    directory_add_duration(&given, json_object_get(t->r.in, "expires"), asks.wall_ms);
+  return operator_judge(&asks, directory_action_for(t->r.caller, action), false, why);
 }
 
-enum policy_verdict job_judge(const struct job *j, const char *action) {
-  return judge(j, action, NULL);
+enum policy_verdict txn_judge(const struct txn *t, const char *action) {
+  return judge(t, action, NULL);
 }
 
-bool job_needs(struct job *j, const char *action) {
+bool txn_needs(struct txn *t, const char *action) {
   struct reason why = {REASON_NO_POLICY};
   char words[REASON_BYTES];
-  if (judge(j, action, &why) == POLICY_ALLOW) return true;
-  reason_words(&why, directory_action_for(j->r.caller, action), words);
-  return job_refuse(j, 403, "%s", words);
+  if (judge(t, action, &why) == POLICY_ALLOW) return t->authorized = true;
+  reason_words(&why, directory_action_for(t->r.caller, action), words);
+  return txn_refuse(t, DIRECTORY_DENIED, "%s", words);
 }
 
-bool job_needs_any(struct job *j, const char *const *actions) {
-  while (actions[1] && job_judge(j, actions[0]) != POLICY_ALLOW) actions++;
-  return job_needs(j, actions[0]);
+bool txn_needs_any(struct txn *t, const char *const *actions) {
+  while (actions[1] && txn_judge(t, actions[0]) != POLICY_ALLOW) actions++;
+  return txn_needs(t, actions[0]);
 }
 
-bool job_needs_to_see(struct job *j, const char *all, const char *one) {
+bool txn_needs_to_see(struct txn *t, const char *all, const char *one) {
   const bool by_one =
-      j->r.name && (job_judge(j, one) != POLICY_NOTHING || job_judge(j, all) != POLICY_ALLOW);
-  return job_needs(j, by_one ? one : all);
+      t->r.name && (txn_judge(t, one) != POLICY_NOTHING || txn_judge(t, all) != POLICY_ALLOW);
+  return txn_needs(t, by_one ? one : all);
 }
 
 /* MinIO has two names for this right. */
-bool job_needs_attach(struct job *j) {
+bool txn_needs_attach(struct txn *t) {
   static const char first[] = "admin:AttachUserOrGroupPolicy";
   static const char second[] = "admin:UpdatePolicyAssociation";
-  const enum policy_verdict one = job_judge(j, first), other = job_judge(j, second);
-  return job_needs(j, one == POLICY_NOTHING && other != POLICY_NOTHING ? second : first);
+  const enum policy_verdict one = txn_judge(t, first), other = txn_judge(t, second);
+  return txn_needs(t, one == POLICY_NOTHING && other != POLICY_NOTHING ? second : first);
 }
 
-bool job_needs_level(struct job *j, const char *what) {
-  return object_layer_level(j->o) >= LEVEL_HOLDERS ||
-         job_refuse(j, 409, "%s must wait until every host runs this release", what);
+bool txn_needs_level(struct txn *t, const char *what) {
+  return object_layer_level(t->o) >= LEVEL_HOLDERS ||
+         txn_refuse(t, DIRECTORY_NEEDS_UPGRADE, "%s must wait until every host runs this release",
+                    what);
 }
 
 /* ---- fields ---- */
 
-bool job_has(const struct job *j, const char *field) {
-  return json_object_get(j->r.in, field) != NULL;
+bool txn_has(const struct txn *t, const char *field) {
+  return json_object_get(t->r.in, field) != NULL;
 }
 
-bool job_take_text(struct job *j, const char *field, char *out, size_t cap, const char *rule) {
-  const json_t *value = json_object_get(j->r.in, field);
+bool txn_take_text(struct txn *t, const char *field, char *out, size_t cap, const char *rule) {
+  const json_t *value = json_object_get(t->r.in, field);
   const char *text = json_string_value(value);
   const size_t len = json_string_length(value);
   if (!value) return true;
-  if (!text || len >= cap || strlen(text) != len) return job_refuse(j, 400, "%s", rule);
+  if (!text || len >= cap || strlen(text) != len) {
+    const bool is_policy = strcmp(field, "policy") == 0;
+    return txn_refuse(t, is_policy ? DIRECTORY_MALFORMED_POLICY : DIRECTORY_INVALID, "%s", rule);
+  }
   memcpy(out, text, len + 1);
   return true;
 }
 
-bool job_take_label(struct job *j, const char *field, char *out, size_t cap) {
+bool txn_take_label(struct txn *t, const char *field, char *out, size_t cap) {
   char rule[96];
   snprintf(rule, sizeof rule, "%s: up to %zu bytes without control characters", field, cap - 1);
-  return job_take_text(j, field, out, cap, rule) &&
-         (!out[0] || display_text_valid(out, cap - 1) || job_refuse(j, 400, "%s", rule));
+  return txn_take_text(t, field, out, cap, rule) && (!out[0] || display_text_valid(out, cap - 1) ||
+                                                     txn_refuse(t, DIRECTORY_INVALID, "%s", rule));
 }
 
-bool job_take_flag(struct job *j, const char *field, bool *out) {
-  const json_t *value = json_object_get(j->r.in, field);
-  if (value && !json_is_boolean(value)) return job_refuse(j, 400, "%s: true or false", field);
+bool txn_take_flag(struct txn *t, const char *field, bool *out) {
+  const json_t *value = json_object_get(t->r.in, field);
+  if (value && !json_is_boolean(value))
+    return txn_refuse(t, DIRECTORY_INVALID, "%s: true or false", field);
   if (value) *out = json_is_true(value);
   return true;
 }
 
-bool job_take_dialect(struct job *j, enum dialect *dialect) {
-  const json_t *name = json_object_get(j->r.in, "dialect");
-  if (j->r.dialect != DIALECT_UNSET)
-    *dialect = j->r.dialect;
+bool txn_take_dialect(struct txn *t, enum dialect *dialect) {
+  const json_t *name = json_object_get(t->r.in, "dialect");
+  if (t->r.dialect != DIALECT_UNSET)
+    *dialect = t->r.dialect;
   else if (name && dialect_parse(slice_str(json_string_value(name)), dialect) < 0)
-    return job_refuse(j, 400, "dialect: aws or minio");
-  return *dialect != DIALECT_MINIO || object_layer_level(j->o) >= LEVEL_DIALECTS ||
-         job_refuse(j, 409, "the dialect minio must wait until every host runs this release");
+    return txn_refuse(t, DIRECTORY_INVALID, "dialect: aws or minio");
+  return *dialect != DIALECT_MINIO || object_layer_level(t->o) >= LEVEL_DIALECTS ||
+         txn_refuse(t, DIRECTORY_NEEDS_UPGRADE,
+                    "the dialect minio must wait until every host runs this release");
 }
 
-bool job_has_link_name(struct job *j) {
-  return (j->r.name && link_name_valid(j->r.name)) ||
-         job_refuse(j, 400,
+bool txn_has_link_name(struct txn *t) {
+  return (t->r.name && link_name_valid(t->r.name)) ||
+         txn_refuse(t, DIRECTORY_INVALID,
                     "name: 1 to %d of A-Z a-z 0-9 . _ - @ + = :", USERS_LINK_NAME_BYTES_MAX);
 }
 
 /* It is not 0, and fits the integers of every JSON reader. */
-uint64_t job_new_id(struct job *j) {
+uint64_t txn_new_id(struct txn *t) {
   uint64_t id;
-  env_random(j->o->env, &id, sizeof id);
+  env_random(t->o->env, &id, sizeof id);
   return id >> 11 | 1;
 }
 
-void job_audit_policy(struct job *j, const char *operation, const char *subject,
+void txn_audit_policy(struct txn *t, const char *operation, const char *subject,
                       const char *of_user, const char *text, enum dialect dialect) {
   const bool named =
-      dialect == DIALECT_MINIO || j->r.dialect != DIALECT_UNSET || job_has(j, "dialect");
-  json_t *both = named ? json_sprintf("dialect %s: %s", dialect_name(dialect), text) : NULL;
-  job_audit(j, operation, subject, of_user, both ? json_string_value(both) : text);
-  json_decref(both);
+      dialect == DIALECT_MINIO || t->r.dialect != DIALECT_UNSET || txn_has(t, "dialect");
+  json_auto_t *both = named ? json_sprintf("dialect %s: %s", dialect_name(dialect), text) : NULL;
+  txn_audit(t, operation, subject, of_user, both ? json_string_value(both) : text);
 }
 
-void job_audit_fields(struct job *j, const char *operation, const char *subject) {
+void txn_audit_fields(struct txn *t, const char *operation, const char *subject) {
   static const char *const fields[] = {"enabled",      "create_buckets",  "policies",
                                        "add_policies", "remove_policies", "groups",
                                        "add_groups",   "remove_groups",   "dialect"};
-  json_t *shown = json_object();
+  json_auto_t *shown = json_object();
   for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-    if (job_has(j, fields[i]))
-      json_object_set(shown, fields[i], json_object_get(j->r.in, fields[i]));
+    if (txn_has(t, fields[i]))
+      json_object_set(shown, fields[i], json_object_get(t->r.in, fields[i]));
   const bool plain =
-      json_object_size(shown) == 0 || (json_object_size(j->r.in) == 1 && job_has(j, "enabled"));
-  char *text = plain ? NULL : json_dumps(shown, JSON_COMPACT);
-  job_audit(j, operation, subject, NULL, text);
-  json_decref(shown);
-  free(text);
+      json_object_size(shown) == 0 || (json_object_size(t->r.in) == 1 && txn_has(t, "enabled"));
+  _cleanup_free_ char *text = plain ? NULL : json_dumps(shown, JSON_COMPACT);
+  txn_audit(t, operation, subject, NULL, text);
 }
 
 /* ---- links ---- */
 
-bool job_is_idle(const struct job *j, struct links_change change) {
-  return change.asked && !change.adds && !change.removes && json_object_size(j->r.in) == 1;
+bool txn_is_idle(const struct txn *t, struct links_change change) {
+  return change.asked && !change.adds && !change.removes && json_object_size(t->r.in) == 1;
 }
 
-bool job_link_is_live(struct job *j, const char *prefix, const struct users_link *link) {
+static bool is_policy_prefix(const char *prefix) {
+  return strcmp(prefix, POLICY_KEY_PREFIX) == 0;
+}
+
+static bool target_is_builtin(const char *prefix, const char *name) {
+  return is_policy_prefix(prefix) && builtin_policy_find(name) >= 0;
+}
+
+static void target_want(struct txn *t, const char *prefix, const char *name) {
+  if (!target_is_builtin(prefix, name)) txn_want(t, prefix, name);
+}
+
+/* Returns whether the group or policy exists. A built-in policy has the id 0. */
+static bool target_find(struct txn *t, const char *prefix, const char *name, uint64_t *ret_id) {
+  const bool builtin = target_is_builtin(prefix, name);
+  if (!builtin && !txn_doc(t, prefix, name).data) return false;
+  *ret_id = builtin ? 0 : txn_doc_id(t, prefix, name);
+  return true;
+}
+
+static bool target_needed(struct txn *t, const char *prefix, const char *name, uint64_t *ret_id) {
+  if (target_find(t, prefix, name, ret_id)) return true;
+  return is_policy_prefix(prefix)
+             ? txn_refuse(t, DIRECTORY_NO_SUCH_POLICY, "no such policy: %s", name)
+             : txn_refuse(t, DIRECTORY_NO_SUCH_GROUP, "no such group: %s", name);
+}
+
+void txn_want_links(struct txn *t, const char *prefix, const struct users_links *links) {
+  for (unsigned i = 0; i < links->count; i++) target_want(t, prefix, links->items[i].name);
+}
+
+bool txn_link_is_live(struct txn *t, const char *prefix, const struct users_link *link) {
   uint64_t id;
-  return job_find_id(j, prefix, link->name, &id) && (id == link->id || id == RIGHTS_ANY_ID);
+  return target_find(t, prefix, link->name, &id) && (id == link->id || id == RIGHTS_ANY_ID);
 }
 
-json_t *job_link_names(struct job *j, const char *prefix, const struct users_links *links) {
+json_t *txn_link_names(struct txn *t, const char *prefix, const struct users_links *links) {
   json_t *names = json_array();
-  for (unsigned i = 0; names && i < links->count; i++)
-    if (job_link_is_live(j, prefix, &links->items[i]) &&
-        json_array_append_new(names, json_string(links->items[i].name)) < 0)
-      json_decref(TAKE(names));
+  for (unsigned i = 0; i < links->count; i++)
+    if (txn_link_is_live(t, prefix, &links->items[i]))
+      txn_append(t, names, json_string(links->items[i].name));
   return names;
 }
 
@@ -227,68 +259,71 @@ static void link_drop(struct users_links *links, int at) {
 }
 
 /* Returns the list of names in a field, or NULL if it is absent or refused. */
-static const json_t *names_in(struct job *j, const char *verb, const char *field) {
+static const json_t *names_in(struct txn *t, const char *verb, const char *field) {
   char name[32];
   snprintf(name, sizeof name, "%s%s", verb, field);
-  const json_t *names = json_object_get(j->r.in, name);
+  const json_t *names = json_object_get(t->r.in, name);
   bool good = !names || json_is_array(names);
   for (size_t i = 0; good && i < json_array_size(names); i++) {
     const char *one = json_string_value(json_array_get(names, i));
     good = one && link_name_valid(one);
   }
   if (good) return names;
-  job_refuse(j, 400, "%s: a list of names, each 1 to %d of A-Z a-z 0-9 . _ - @ + = :", name,
+  txn_refuse(t, DIRECTORY_INVALID,
+             "%s: a list of names, each 1 to %d of A-Z a-z 0-9 . _ - @ + = :", name,
              USERS_LINK_NAME_BYTES_MAX);
   return NULL;
 }
 
-/* It goes on after a name that is missing, so that all are read at once. */
-static void links_add(struct job *j, const char *field, const char *prefix, const json_t *names,
-                      const struct users_links *before, struct users_links *links) {
-  const int kind_len = (int)strlen(prefix) - 1;
-  for (size_t i = 0; i < json_array_size(names); i++) {
-    const char *name = json_string_value(json_array_get(names, i));
+/* The new links have no id yet. */
+static bool links_add(struct txn *t, const char *field, const json_t *names,
+                      struct users_links *links) {
+  const char *name;
+  NAMES_FOREACH(name, names) {
     if (link_find(links, name) >= 0) continue;
-    if (links->count == USERS_LINKS_MAX) {
-      j->status = 0;
-      job_refuse(j, 400, "%s: at most %d", field, USERS_LINKS_MAX);
-      return;
-    }
-    struct users_link *link = &links->items[links->count++];
-    const int had = link_find(before, name);
-    snprintf(link->name, sizeof link->name, "%s", name);
-    if (had >= 0)
-      link->id = before->items[had].id;
-    else if (!job_find_id(j, prefix, name, &link->id))
-      job_refuse(j, 404, "no such %.*s: %s", kind_len, prefix, name);
-    else if (link->id == RIGHTS_ANY_ID)
-      job_refuse(j, 409, "the %.*s %s cannot be read", kind_len, prefix, name);
+    if (links->count == USERS_LINKS_MAX)
+      return txn_refuse(t, DIRECTORY_INVALID, "%s: at most %d", field, USERS_LINKS_MAX);
+    snprintf(links->items[links->count++].name, sizeof links->items->name, "%s", name);
   }
+  return true;
 }
 
-bool job_take_links(struct job *j, const char *field, const char *prefix, struct users_links *links,
-                    struct links_change *ret_change) {
-  const json_t *all = names_in(j, "", field), *more = names_in(j, "add_", field);
-  const json_t *less = names_in(j, "remove_", field);
+_waits_ bool txn_take_links(struct txn *t, const char *field, const char *prefix,
+                            struct users_links *links, struct links_change *ret_change) {
+  const json_t *all = names_in(t, "", field), *more = names_in(t, "add_", field);
+  const json_t *less = names_in(t, "remove_", field);
+  const char *name;
   *ret_change = (struct links_change){.asked = all || more || less};
-  if (j->status != 0 || !ret_change->asked) return j->status == 0;
+  if (t->result->error || !ret_change->asked) return !t->result->error;
+  txn_want_links(t, prefix, links);
+  NAMES_FOREACH(name, less) target_want(t, prefix, name);
+  if (!txn_fetch(t)) return false;
   for (unsigned i = links->count; i-- > 0;)
-    if (!job_link_is_live(j, prefix, &links->items[i])) link_drop(links, (int)i);
+    if (!txn_link_is_live(t, prefix, &links->items[i])) link_drop(links, (int)i);
+
   const struct users_links before = *links;
   if (all) links->count = 0;
-  for (size_t i = 0; i < json_array_size(less); i++) {
-    const char *name = json_string_value(json_array_get(less, i));
-    uint64_t id;
-    /* A mistyped name must not look as if it had been taken away. */
-    if (!job_find_id(j, prefix, name, &id))
-      job_refuse(j, 404, "no such %.*s: %s", (int)strlen(prefix) - 1, prefix, name);
-    link_drop(links, link_find(links, name));
+  NAMES_FOREACH(name, less) link_drop(links, link_find(links, name));
+  if (!links_add(t, field, all, links) || !links_add(t, field, more, links)) return false;
+  /* A mistyped name must not look as if it had been detached. */
+  NAMES_FOREACH(name, less) {
+    if (!target_needed(t, prefix, name, &(uint64_t){0})) return false;
   }
-  links_add(j, field, prefix, all, &before, links);
-  links_add(j, field, prefix, more, &before, links);
-  for (unsigned i = 0; i < links->count; i++)
-    ret_change->adds |= link_find(&before, links->items[i].name) < 0;
+
+  txn_want_links(t, prefix, links);
+  if (!txn_fetch(t)) return false;
+  for (struct users_link *link = links->items; link < links->items + links->count; link++) {
+    const int had = link_find(&before, link->name);
+    ret_change->adds |= had < 0;
+    if (had >= 0)
+      link->id = before.items[had].id;
+    else if (!target_needed(t, prefix, link->name, &link->id))
+      return false;
+    else if (link->id == RIGHTS_ANY_ID)
+      return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "the %.*s %s cannot be read",
+                        (int)strlen(prefix) - 1, prefix, link->name);
+  }
   for (unsigned i = 0; i < before.count; i++)
     ret_change->removes |= link_find(links, before.items[i].name) < 0;
-  return j->status == 0;
+  return true;
 }

@@ -1,42 +1,38 @@
 /* ask.c: see ask.h. */
 #include "server/minio/admin/ask.h"
 
-#include <errno.h>
-
+#include "config/base/invariant.h"
 #include "config/base/log.h"
 #include "config/config.h"
 #include "server/identity/operator.h"
-#include "server/identity/users_cache.h"
 
 static const char *const lists[] = {[DIRECTORY_USERS] = "users",
                                     [DIRECTORY_KEYS] = "keys",
                                     [DIRECTORY_GROUPS] = "groups",
                                     [DIRECTORY_POLICIES] = "policies"};
 
-/* The first row that fits counts. The handlers look before they create, so a name that is taken
- * means a race, and mc tries again after a 503. */
-static const struct {
-  int status;
-  const char *words; /* a part of the directory's */
-  enum madmin_error error;
-} refusals[] = {
-    {400, "policy: ", MADMIN_MALFORMED_POLICY},
-    {400, "", MADMIN_INVALID_ARGUMENT},
-    {404, "no such group", MADMIN_NO_SUCH_GROUP},
-    {404, "no such key", MADMIN_NO_SUCH_KEY},
-    {404, "no such policy", MADMIN_NO_SUCH_POLICY},
-    {404, "", MADMIN_NO_SUCH_USER},
-    {409, "another request", MADMIN_UNAVAILABLE},
-    {409, "there is one of that name", MADMIN_UNAVAILABLE},
-    {409, "must wait until", MADMIN_UNAVAILABLE},
-    {409, "", MADMIN_ACTION_NOT_ALLOWED},
-};
-
-static enum madmin_error error_of(const struct directory_result *result) {
-  for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
-    if (refusals[i].status == result->status && strstr(result->words, refusals[i].words))
-      return refusals[i].error;
-  return MADMIN_UNAVAILABLE;
+/* The handlers look before they create, so a name that is taken means a race. It becomes a 503 like
+ * the other transient errors, after which mc retries. */
+static bool refuse(struct madmin_call *call, const struct directory_result *result) {
+  static const enum madmin_error errors[] = {
+      [DIRECTORY_INVALID] = MADMIN_INVALID_ARGUMENT,
+      [DIRECTORY_MALFORMED_POLICY] = MADMIN_MALFORMED_POLICY,
+      [DIRECTORY_NO_SUCH_USER] = MADMIN_NO_SUCH_USER,
+      [DIRECTORY_NO_SUCH_GROUP] = MADMIN_NO_SUCH_GROUP,
+      [DIRECTORY_NO_SUCH_POLICY] = MADMIN_NO_SUCH_POLICY,
+      [DIRECTORY_NAME_TAKEN] = MADMIN_UNAVAILABLE,
+      [DIRECTORY_CONTENDED] = MADMIN_UNAVAILABLE,
+      [DIRECTORY_NEEDS_UPGRADE] = MADMIN_UNAVAILABLE,
+      [DIRECTORY_POLICY_ATTACHED] = MADMIN_ACTION_NOT_ALLOWED,
+      [DIRECTORY_BUILT_IN] = MADMIN_ACTION_NOT_ALLOWED,
+      [DIRECTORY_NO_OVERRIDE] = MADMIN_ACTION_NOT_ALLOWED,
+      [DIRECTORY_NOT_ALLOWED] = MADMIN_ACTION_NOT_ALLOWED,
+      [DIRECTORY_UNAVAILABLE] = MADMIN_UNAVAILABLE,
+  };
+  if (result->error == DIRECTORY_DENIED) return madmin_deny(call, result->words);
+  if (result->error == DIRECTORY_NO_SUCH_KEY)
+    return madmin_refuse(call, MADMIN_NO_SUCH_KEY, MADMIN_NO_SUCH_KEY_WORDS);
+  return madmin_refuse(call, errors[result->error], "%s", result->words);
 }
 
 /* mc has no way to show a warning. */
@@ -58,84 +54,66 @@ static void warn_once_of_dialect(const struct config *config) {
            "public-read publishes an object; for MinIO's rules set server.dialect: minio");
 }
 
-static void ask_done(void *arg, const struct directory_result *result) {
-  struct madmin_call *call = arg;
-  const char *list = call->ask.list;
-  if (result->message && !list)
-    admin_audit(call->worker, call->op->req, result->message,
-                &(struct admin_change){result->operation, slice_str(result->subject),
-                                       result->of_user, result->document});
-  if (result->message && !list) warn_once_of_dialect(call->worker->host->config);
-  if (result->message) log_warnings(result);
-  json_t *found = list ? json_object_get(result->doc, list) : result->doc;
-  /* A name that is not valid names nothing. */
-  if (call->ask.peeks && (result->status == 404 || (list && result->status == 400)))
-    call->ask.next(call, NULL);
-  else if (result->status == 403)
-    madmin_deny(call, result->words);
-  else if (result->status == 404 && error_of(result) == MADMIN_NO_SUCH_KEY)
-    madmin_refuse(call, MADMIN_NO_SUCH_KEY, MADMIN_NO_SUCH_KEY_WORDS);
-  else if (result->status != 200)
-    madmin_refuse(call, error_of(result), "%s", result->words);
-  else if (json_is_true(json_object_get(result->doc, "truncated")))
-    madmin_refuse(call, MADMIN_NOT_IMPLEMENTED, "a list has at most %d entries",
-                  DIRECTORY_LIST_MAX);
-  else
-    call->ask.next(call, call->ask.one ? json_array_get(found, 0) : found);
-}
-
-static void ask(struct madmin_call *call, const struct directory_request *r,
-                madmin_found_step *next) {
+static _waits_ bool ask(struct madmin_call *call, const struct directory_request *r, json_t **ret) {
+  _cleanup_(directory_result_free) struct directory_result result = {0};
   const bool reads = r->verb == DIRECTORY_LIST, removes = r->verb == DIRECTORY_REMOVE;
-  call->ask.next = next;
-  call->ask.list = reads ? lists[r->kind] : NULL;
-  call->ask.one = reads && r->name;
-  call->ask.changed |= removes || r->verb == DIRECTORY_CHANGE;
-  int err =
-      reads || removes || r->in ? directory_start(call->worker->users, r, ask_done, call) : -ENOMEM;
+  INVARIANT(call->op->log.authorized && call->status == 0);
+  if (!reads && !removes && !r->in) return madmin_fail(call, -ENOMEM);
+  const int status = directory_call(call->worker->users, r, &result);
   json_decref(r->in);
-  if (err < 0) madmin_fail(call, err);
+  if (result.message && !reads) {
+    admin_audit(call->worker, call->op->req, result.message,
+                &(struct admin_change){result.operation, slice_str(result.subject), result.of_user,
+                                       result.document});
+    warn_once_of_dialect(call->worker->host->config);
+    log_warnings(&result);
+  }
+  /* A name that is not valid names nothing. */
+  const bool absent = reads ? status == 404 || status == 400 : removes && status == 404;
+  if (result.error && (r->caller || !absent)) return refuse(call, &result);
+  if (json_is_true(json_object_get(result.doc, "truncated")))
+    return madmin_refuse(call, MADMIN_NOT_IMPLEMENTED, "a list has at most %d entries",
+                         DIRECTORY_LIST_MAX);
+  call->changed |= removes || r->verb == DIRECTORY_CHANGE;
+  json_t *found = reads ? json_object_get(result.doc, lists[r->kind]) : result.doc;
+  if (ret) *ret = json_incref(reads && r->name ? json_array_get(found, 0) : found);
+  return true;
 }
 
-void madmin_ask(struct madmin_call *call, struct directory_request request,
-                madmin_found_step *next) {
+_waits_ bool madmin_ask(struct madmin_call *call, struct directory_request request, json_t **ret) {
   request.caller = call->op->identity;
   request.req = call->op->req;
-  call->ask.peeks = false;
-  ask(call, &request, next);
+  INVARIANT(request.caller); /* The directory takes NULL for root. */
+  return ask(call, &request, ret);
 }
 
-void madmin_ask_as_root(struct madmin_call *call, struct directory_request request,
-                        madmin_found_step *next) {
-  call->ask.peeks = request.verb == DIRECTORY_LIST || request.verb == DIRECTORY_REMOVE;
-  ask(call, &request, next);
+_waits_ bool madmin_list(struct madmin_call *call, enum directory_kind kind, const char *name,
+                         json_t **ret) {
+  return madmin_ask(call, (struct directory_request){kind, DIRECTORY_LIST, name}, ret);
 }
 
-void madmin_peek(struct madmin_call *call, enum directory_kind kind, const char *name,
-                 madmin_found_step *next) {
-  madmin_ask_as_root(call, (struct directory_request){kind, DIRECTORY_LIST, name}, next);
+_waits_ bool madmin_change(struct madmin_call *call, enum directory_kind kind, const char *name,
+                           json_t *in) {
+  const struct directory_request r = {kind, DIRECTORY_CHANGE, name, .only_existing = true,
+                                      .in = in};
+  return madmin_ask(call, r, NULL);
 }
 
-static void settle_over(struct env_timer *t) {
-  struct madmin_call *call = container_of(t, struct madmin_call, ask.settle);
-  call->next(call);
+_waits_ bool madmin_remove(struct madmin_call *call, enum directory_kind kind, const char *name) {
+  return madmin_ask(call, (struct directory_request){kind, DIRECTORY_REMOVE, name}, NULL);
 }
 
-void madmin_settle(struct madmin_call *call, madmin_step *next) {
-  call->next = next;
-  call->ask.settle.fire = settle_over;
-  if (call->ask.changed)
-    env_timer_start(call->worker->objects.env, &call->ask.settle, USERS_CACHE_FRESH_MS);
-  else
-    next(call);
+_waits_ bool madmin_ask_as_root(struct madmin_call *call, struct directory_request request,
+                                json_t **ret) {
+  /* A caller without the route's action borrows root's rights only to write its own access key. */
+  INVARIANT(!call->only_own || request.verb == DIRECTORY_LIST ||
+            (request.name && strcmp(request.name, call->op->identity->access_key) == 0));
+  return ask(call, &request, ret);
 }
 
-static void done_settled(struct madmin_call *call) {
-  madmin_answer_empty(call, 200);
-}
-
-void madmin_done(struct madmin_call *call, json_t *found) {
-  madmin_settle(call, done_settled);
+_waits_ bool madmin_peek(struct madmin_call *call, enum directory_kind kind, const char *name,
+                         json_t **ret) {
+  return madmin_ask_as_root(call, (struct directory_request){kind, DIRECTORY_LIST, name}, ret);
 }
 
 enum policy_verdict madmin_judge(const struct madmin_call *call, const char *action) {
@@ -158,14 +136,14 @@ bool madmin_entry_is_minio(const json_t *entry) {
 
 /* ---- lists of names ---- */
 
-static const char *name_at(const json_t *names, size_t i) {
+const char *names_at(const json_t *names, size_t i) {
   const char *name = json_string_value(json_array_get(names, i));
   return name ? name : "";
 }
 
 bool names_have(const json_t *names, const char *name) {
   for (size_t i = 0; i < json_array_size(names); i++)
-    if (strcmp(name_at(names, i), name) == 0) return true;
+    if (strcmp(names_at(names, i), name) == 0) return true;
   return false;
 }
 
@@ -173,7 +151,7 @@ json_t *names_sorted(const json_t *names) {
   json_t *sorted = json_array();
   for (size_t i = 0; i < json_array_size(names); i++) {
     size_t at = json_array_size(sorted);
-    while (at > 0 && strcmp(name_at(sorted, at - 1), name_at(names, i)) > 0) at--;
+    while (at > 0 && strcmp(names_at(sorted, at - 1), names_at(names, i)) > 0) at--;
     json_array_insert(sorted, at, json_array_get(names, i));
   }
   return sorted;
@@ -181,12 +159,11 @@ json_t *names_sorted(const json_t *names) {
 
 json_t *names_joined(const json_t *names) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = ADMIN_TEXT_BYTES_MAX};
-  json_t *sorted = names_sorted(names);
+  json_auto_t *sorted = names_sorted(names);
   for (size_t i = 0; i < json_array_size(sorted); i++) {
     if (i > 0) put_u8(&w, ',');
-    put_bytes(&w, slice_str(name_at(sorted, i)));
+    put_bytes(&w, slice_str(names_at(sorted, i)));
   }
-  json_decref(sorted);
   return w.failed ? NULL : json_stringn(w.len ? (const char *)w.data : "", w.len);
 }
 

@@ -1,7 +1,7 @@
 /* call.h: one request to MinIO's admin API: its parameters, its body and its answer.
  *
- * A call is the state of an S3 op. Exactly one of the functions that answer or refuse frees both,
- * so the caller must not touch the call afterwards. */
+ * A handler runs in a fiber, and records an answer or a refusal, which is sent after it returns.
+ * A function that returns false has recorded a refusal, and its caller returns at once. */
 #ifndef KOFN_SERVER_MINIO_ADMIN_CALL_H
 #define KOFN_SERVER_MINIO_ADMIN_CALL_H
 
@@ -13,38 +13,22 @@
 /* So many calls of one host may wait for the key of an envelope. Further ones get 503. */
 #define MADMIN_DERIVATIONS_MAX 32
 
-struct madmin_call;
-/* A step answers the call, now or later. */
-typedef void madmin_step(struct madmin_call *call);
-/* A step after a request to the directory (ask.h). It borrows `found`. */
-typedef void madmin_found_step(struct madmin_call *call, json_t *found);
-
 struct madmin_call {
   struct s3_op *op;
   struct worker *worker;
   json_t *query; /* maps the name of each parameter to the list of its values */
   json_t *body;  /* an object, once it is read */
-  json_t *kept;  /* an object in which the steps keep what they have found */
-  size_t at;     /* how far the steps have come in a list */
   bool only_own; /* The caller lacks the route's action, and may act only on its own user. */
-  madmin_step *next;
-  madmin_step *after_repair; /* private to repair.c */
-
-  /* This is private to ask.c. */
-  struct {
-    madmin_found_step *next;
-    const char *list; /* the member of the answer that has the entries, or NULL */
-    bool one, peeks, changed;
-    struct env_timer settle;
-  } ask;
+  bool changed;  /* It has changed or removed something that hosts may have cached. */
+  int status;    /* 0 until there is an answer or a refusal */
 
   /* This is private to call.c. An answer is encrypted with the key of its request, if any. */
+  struct byte_writer answer;
   struct envelope_key key;
   bool has_key;
-  uv_work_t derivation;
-  int derivation_err;
-  madmin_step *with_key;
 };
+
+typedef _waits_ bool madmin_handler(struct madmin_call *call);
 
 /* Scripts and mc itself test for these codes, so they are MinIO's. */
 enum madmin_error {
@@ -68,27 +52,29 @@ enum madmin_error {
   MADMIN_VERSION_MISMATCH,
 };
 
-/* Makes the call of an op whose body has been read. Returns NULL after it has answered. */
-struct madmin_call *madmin_call_new(struct s3_op *op);
+/* Parses the query. madmin_call_end must follow in any case. */
+bool madmin_call_begin(struct madmin_call *call, struct s3_op *op);
+/* Sends the answer or the refusal, which frees the op. */
+void madmin_call_end(struct madmin_call *call);
+
 /* Returns the first value of a query parameter, or "". */
 const char *madmin_param(const struct madmin_call *call, const char *name);
 /* Returns the string that a member of `object` holds, or "". */
 const char *madmin_text(const json_t *object, const char *name);
 
-/* These parse the body into call->body, as plain or as encrypted JSON, and then run `next`. A body
- * is decrypted only once. */
-void madmin_read(struct madmin_call *call, madmin_step *next);
-void madmin_read_encrypted(struct madmin_call *call, madmin_step *next);
+/* These parse the body into call->body, as plain or as encrypted JSON. It is decrypted only once. */
+_must_check_ bool madmin_read(struct madmin_call *call);
+_waits_ _must_check_ bool madmin_read_encrypted(struct madmin_call *call);
 
 /* These take over the reference to `doc`. They take NULL for a lack of memory. */
-void madmin_answer(struct madmin_call *call, json_t *doc);
-void madmin_answer_encrypted(struct madmin_call *call, json_t *doc);
-void madmin_answer_empty(struct madmin_call *call, int status);
-void madmin_refuse(struct madmin_call *call, enum madmin_error error, const char *fmt, ...)
+bool madmin_answer(struct madmin_call *call, json_t *doc);
+_waits_ bool madmin_answer_encrypted(struct madmin_call *call, json_t *doc);
+bool madmin_answer_empty(struct madmin_call *call, int status);
+bool madmin_refuse(struct madmin_call *call, enum madmin_error error, const char *fmt, ...)
     _printf_(3, 4);
 /* Refuses with AccessDenied, and gives the access log the reason. */
-void madmin_deny(struct madmin_call *call, const char *why);
+bool madmin_deny(struct madmin_call *call, const char *why);
 /* Answers 503, after which mc tries again. */
-void madmin_fail(struct madmin_call *call, int err);
+bool madmin_fail(struct madmin_call *call, int err);
 
 #endif

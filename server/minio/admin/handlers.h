@@ -7,37 +7,38 @@
 #define MADMIN_NEVER "1970-01-01T00:00:00Z" /* the expiration of a key without an end */
 
 /* info.c */
-madmin_step madmin_info;
+madmin_handler madmin_info;
 /* service.c */
-madmin_step madmin_service;
+madmin_handler madmin_service;
 /* quota.c */
-madmin_step madmin_quota_get, madmin_quota_set;
+madmin_handler madmin_quota_get, madmin_quota_set;
 /* users.c */
-madmin_step madmin_user_add, madmin_user_list, madmin_user_info, madmin_user_status,
+madmin_handler madmin_user_add, madmin_user_list, madmin_user_info, madmin_user_status,
     madmin_user_remove;
 /* groups.c */
-madmin_step madmin_group_members, madmin_group_list, madmin_group_info, madmin_group_status;
+madmin_handler madmin_group_members, madmin_group_list, madmin_group_info, madmin_group_status;
 /* policies.c */
-madmin_step madmin_policy_add, madmin_policy_list, madmin_policy_info, madmin_policy_remove;
+madmin_handler madmin_policy_add, madmin_policy_list, madmin_policy_info, madmin_policy_remove;
 /* attach.c */
-madmin_step madmin_policy_attach, madmin_policy_detach, madmin_policy_set, madmin_policy_entities;
+madmin_handler madmin_policy_attach, madmin_policy_detach, madmin_policy_set,
+    madmin_policy_entities;
 /* keys.c */
-madmin_step madmin_key_add, madmin_key_update, madmin_key_remove;
+madmin_handler madmin_key_add, madmin_key_update, madmin_key_remove;
 /* keys_list.c */
-madmin_step madmin_key_list, madmin_key_list_bulk, madmin_key_info;
+madmin_handler madmin_key_list, madmin_key_list_bulk, madmin_key_info;
 
-/* These stand in repair.c. Each sets the dialect minio if that is due, and then runs `next`. */
+/* These stand in repair.c. Each sets the dialect minio if that is due. */
 
 /* `user` is the entry from before the command changed it, or NULL. */
-void madmin_repair_user(struct madmin_call *call, const json_t *user, madmin_step *next);
+_waits_ bool madmin_repair_user(struct madmin_call *call, const json_t *user);
 /* `key` is the stored entry with its secret, and `asked` what the caller wanted to create. */
-void madmin_repair_key(struct madmin_call *call, const json_t *key, const json_t *asked,
-                       madmin_step *next);
+_waits_ bool madmin_repair_key(struct madmin_call *call, const json_t *key, const json_t *asked);
 
 /* These stand in users.c. */
 
-/* Reads the parameter "status" as a body for the directory. Returns NULL after it has refused. */
-json_t *madmin_status_asked(struct madmin_call *call);
+/* Enables or disables a user or group, as the parameter "status" says, and answers. */
+_waits_ bool madmin_status_set(struct madmin_call *call, enum directory_kind kind,
+                               const char *name);
 const char *madmin_status_of(const json_t *entry);
 /* MinIO knows root by its access key, and takes the caller for "" and for the caller's key. These
  * translate a user's name from MinIO's to ours, and back. */

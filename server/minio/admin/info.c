@@ -2,8 +2,6 @@
  *
  * mc knows pools of equal erasure sets, and kofn has neither. It therefore shows all drives as one
  * pool, in sets as wide as the default pool's stripe. */
-#include <stdio.h>
-
 #include "server/admin/health/health.h"
 #include "server/admin/health/usage.h"
 #include "server/minio/admin/handlers.h"
@@ -63,27 +61,22 @@ static json_t *host_json(const struct worker *w, const struct state_poll *poll, 
   return out;
 }
 
-static void info_has_drives(void *arg, struct state_poll *poll) {
-  struct madmin_call *call = arg;
+static json_t *cluster_json(const struct worker *w, const struct state_poll *poll) {
   const struct cluster_map *map = poll->map;
   const struct map_pool *pool = &map->pools[map->pool_default];
   struct drive_counts counts = {0, 0};
   char id[ID128_HEX_LEN + 1];
   json_t *hosts = json_array();
   for (unsigned h = 0; h < map->host_count; h++)
-    if (!map->hosts[h].gone)
-      json_array_append_new(hosts, host_json(call->worker, poll, h, &counts));
-  id128_hex(cluster_id(call->worker->host->cluster), id);
+    if (!map->hosts[h].gone) json_array_append_new(hosts, host_json(w, poll, h, &counts));
+  id128_hex(cluster_id(w->host->cluster), id);
   json_t *backend =
       json_pack("{s:s, s:i, s:i, s:i, s:[i], s:[i]}", "backendType", "Erasure", "onlineDisks",
                 (int)counts.online, "offlineDisks", (int)counts.offline, "standardSCParity",
                 pool->profile.m, "totalSets", (int)DIV_UP(counts.online + counts.offline, pool->n),
                 "totalDrivesPerSet", (int)pool->n);
-  json_t *doc = json_pack("{s:s, s:s, s:o, s:o}", "mode", "online", "deploymentID", id, "backend",
-                          backend, "servers", hosts);
-  state_poll_close(poll);
-  json_object_update(doc, call->kept);
-  madmin_answer(call, doc);
+  return json_pack("{s:s, s:s, s:o, s:o}", "mode", "online", "deploymentID", id, "backend", backend,
+                   "servers", hosts);
 }
 
 static json_t *figure_json(const char *name, uint64_t value, bool known) {
@@ -91,8 +84,8 @@ static json_t *figure_json(const char *name, uint64_t value, bool known) {
                : json_pack("{s:i, s:s}", name, 0, "error", "it cannot be counted now");
 }
 
-static void info_has_usage(void *arg, const struct use_report *use) {
-  struct madmin_call *call = arg;
+static void usage_done(void *wait, const struct use_report *use) {
+  json_t *doc = ((struct fiber_wait *)wait)->result;
   const unsigned buckets = use ? use->catalogue->buckets : 0;
   struct usage sum = {0};
   bool known = use != NULL;
@@ -100,13 +93,18 @@ static void info_has_usage(void *arg, const struct use_report *use) {
     usage_add(&sum, &use->of[i].used);
     known = known && use->of[i].known;
   }
-  json_object_set_new(call->kept, "buckets", figure_json("count", buckets, use != NULL));
-  json_object_set_new(call->kept, "objects", figure_json("count", sum.objects, known));
-  json_object_set_new(call->kept, "usage", figure_json("size", sum.bytes, known));
-  int err = state_poll_start(&call->worker->objects, POLL_QUICK, info_has_drives, call);
-  if (err < 0) madmin_fail(call, err);
+  json_object_set_new(doc, "buckets", figure_json("count", buckets, use != NULL));
+  json_object_set_new(doc, "objects", figure_json("count", sum.objects, known));
+  json_object_set_new(doc, "usage", figure_json("size", sum.bytes, known));
+  fiber_done(wait, 0);
 }
 
-void madmin_info(struct madmin_call *call) {
-  use_report_polled(call->worker, false, info_has_usage, call);
+_waits_ bool madmin_info(struct madmin_call *call) {
+  _cleanup_(state_poll_closep) struct state_poll *poll =
+      state_poll_take(&call->worker->objects, POLL_QUICK);
+  json_t *doc = cluster_json(call->worker, poll);
+  struct fiber_wait wait = FIBER_WAIT(doc);
+  use_report_polled(call->worker, false, usage_done, &wait);
+  fiber_await(&wait, 0);
+  return madmin_answer(call, doc);
 }

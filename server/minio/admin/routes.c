@@ -1,15 +1,18 @@
 /* routes.c: see routes.h. */
 #include "server/minio/admin/routes.h"
 
-#include <stdio.h>
+#include <stdatomic.h>
 
 #include "config/config.h"
 #include "server/identity/operator.h"
+#include "server/identity/users_cache.h"
 #include "server/minio/admin/handlers.h"
 #include "server/s3/dispatch.h"
 
 #define VERSION_AT (sizeof MADMIN_PREFIX - 1)
 #define NAME_AT (VERSION_AT + 2)
+/* Every user can make calls, so those of one host get only a part of its fibers. */
+#define CALLS_MAX (FIBERS_MAX / 8)
 
 /* Who passes besides those whom a policy allows one of the route's actions. */
 enum reach {
@@ -22,14 +25,116 @@ enum reach {
 struct madmin_route {
   struct s3_route s3; /* its method, and its name in logs and metrics */
   const char *path;
-  madmin_step *run;
+  madmin_handler *run;
   const char *actions[3];
   enum reach reach;
   const char *user;   /* the parameter in which a user of the dialect minio may name only its key */
   const char *expiry; /* the field of the body that gives svc:DurationSeconds */
 };
 
-static void route_run(struct s3_op *op);
+static atomic_uint calls;
+
+static struct slice name_of(const struct http_request *req) {
+  return slice_of(req->path.data + NAME_AT, req->path.len - NAME_AT);
+}
+
+static const struct madmin_route *route_of(const struct s3_op *op) {
+  return container_of(op->route, const struct madmin_route, s3);
+}
+
+/* Returns whether the caller may act on its own user without the route's action. */
+static bool route_serves_own(const struct madmin_call *call) {
+  const struct madmin_route *route = route_of(call->op);
+  const struct s3_identity *caller = call->op->identity;
+  if (route->reach < OR_OWN || !directory_serves_own_keys(caller)) return false;
+  if (!madmin_caller_is_minio(call)) return true;
+  const char *user = route->user ? madmin_param(call, route->user) : "";
+  return (route->reach == OR_OWN || caller->principal->grant_count > 0) &&
+         (!user[0] || strcmp(user, caller->access_key) == 0);
+}
+
+static _waits_ bool route_authorize(struct madmin_call *call) {
+  struct s3_op *op = call->op;
+  const struct madmin_route *route = route_of(op);
+  /* Decrypting is costly, so it comes before the verdict only if the caller may set an expiry. */
+  if (route->expiry && !s3_identity_is_limited(op->identity) && !madmin_read_encrypted(call))
+    return false;
+  _cleanup_(s3_values_free) struct s3_values given = {NULL};
+  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env),
+                                     &given};
+  if (route->expiry)
+    directory_add_duration(&given, json_object_get(call->body, route->expiry), asks.wall_ms);
+  struct reason why, first = {REASON_NO_POLICY};
+  enum policy_verdict verdict = POLICY_NOTHING;
+  for (size_t i = 0; verdict != POLICY_ALLOW && i < ARRAY_LEN(route->actions); i++) {
+    if (!route->actions[i]) break;
+    const char *action = directory_action_for(op->identity, route->actions[i]);
+    verdict = operator_judge(&asks, action, route->reach == OR_READER, &why);
+    if (i == 0) first = why;
+  }
+  call->only_own = verdict == POLICY_NOTHING && route_serves_own(call);
+  if (verdict != POLICY_ALLOW && !call->only_own) {
+    char words[REASON_BYTES];
+    reason_words(&first, route->actions[0], words);
+    return madmin_deny(call, words);
+  }
+  op->log.authorized = true;
+  snprintf(op->req->caller, sizeof op->req->caller, "key:%s", op->identity->access_key);
+  return true;
+}
+
+static _waits_ void route_serve(void *op) {
+  struct madmin_call call;
+  if (madmin_call_begin(&call, op) && route_authorize(&call)) route_of(op)->run(&call);
+  /* The next line of a script may rely on a change, so wait until every host's cache has it. */
+  if (call.changed) fiber_sleep(USERS_CACHE_FRESH_MS);
+  madmin_call_end(&call);
+  atomic_fetch_sub(&calls, 1);
+}
+
+static void route_has_body(struct s3_op *op, struct slice body) {
+  struct madmin_call call;
+  if (atomic_fetch_add(&calls, 1) < CALLS_MAX &&
+      fiber_start(op->s3->objects->env, NULL, op->route->name, route_serve, op) == 0)
+    return;
+  atomic_fetch_sub(&calls, 1);
+  if (madmin_call_begin(&call, op)) madmin_fail(&call, ERR_SLOW_DOWN);
+  madmin_call_end(&call);
+}
+
+/* Version 2 does not sign the parameters, and a browser would lend any page its HTTP Basic. */
+static bool is_signed(const struct s3_op *op) {
+  return op->identity && op->auth.scheme == S3_SCHEME_V4 &&
+         http_header_find(op->req, "authorization").data;
+}
+
+static void route_refuse(struct madmin_call *call) {
+  const struct s3_op *op = call->op;
+  const struct slice name = name_of(op->req);
+  if (op->req->path.data[VERSION_AT] != '3') /* Newer clients then ask again with version 3. */
+    madmin_refuse(call, MADMIN_VERSION_MISMATCH, "kofn has version 3 of MinIO's admin API");
+  else if (!route_of(op)->run)
+    madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
+                  "kofn does not offer %.*s (%.*s) of MinIO's admin API. It has `mc admin info`, "
+                  "`user`, `group`, `policy`, `accesskey` and `mc quota`; for the rest see `kofn "
+                  "help`",
+                  (int)MIN(name.len, (size_t)100), (const char *)name.data,
+                  (int)op->req->method_name.len, (const char *)op->req->method_name.data);
+  else
+    madmin_deny(call, op->s3->config->server.anonymous
+                          ? "under server.anonymous no key is checked, so use the kofn command"
+                          : "this needs a signature of version 4 in the Authorization header");
+}
+
+static void route_run(struct s3_op *op) {
+  struct madmin_call call;
+  if (route_of(op)->run && is_signed(op)) {
+    s3_body_read(op, MADMIN_BODY_BYTES_MAX, route_has_body);
+    return;
+  }
+  if (madmin_call_begin(&call, op)) route_refuse(&call);
+  madmin_call_end(&call);
+}
 
 /* clang-format off */
 #define ROUTE(verb, operation) {HTTP_M_##verb, .name = "Admin" operation, .run = route_run}
@@ -85,92 +190,6 @@ static const struct madmin_route routes[] = {
 };
 static const struct madmin_route other = {ROUTE(OTHER, "Other")};
 /* clang-format on */
-
-static struct slice name_of(const struct http_request *req) {
-  return slice_of(req->path.data + NAME_AT, req->path.len - NAME_AT);
-}
-
-static const struct madmin_route *route_of(const struct s3_op *op) {
-  return container_of(op->route, const struct madmin_route, s3);
-}
-
-/* Returns whether the caller may act on its own user without the route's action. */
-static bool route_serves_own(const struct madmin_call *call) {
-  const struct madmin_route *route = route_of(call->op);
-  const struct s3_identity *caller = call->op->identity;
-  if (route->reach < OR_OWN || !directory_serves_own_keys(caller)) return false;
-  if (!madmin_caller_is_minio(call)) return true;
-  const char *user = route->user ? madmin_param(call, route->user) : "";
-  return (route->reach == OR_OWN || caller->principal->grant_count > 0) &&
-         (!user[0] || strcmp(user, caller->access_key) == 0);
-}
-
-static void route_authorize(struct madmin_call *call) {
-  struct s3_op *op = call->op;
-  const struct madmin_route *route = route_of(op);
-  _cleanup_(s3_values_free) struct s3_values given = {NULL};
-  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env),
-                                     &given};
-  if (route->expiry)
-    directory_add_duration(&given, json_object_get(call->body, route->expiry), asks.wall_ms);
-  struct reason why, first = {REASON_NO_POLICY};
-  enum policy_verdict verdict = POLICY_NOTHING;
-  for (size_t i = 0; verdict != POLICY_ALLOW && i < ARRAY_LEN(route->actions); i++) {
-    if (!route->actions[i]) break;
-    const char *action = directory_action_for(op->identity, route->actions[i]);
-    verdict = operator_judge(&asks, action, route->reach == OR_READER, &why);
-    if (i == 0) first = why;
-  }
-  call->only_own = verdict == POLICY_NOTHING && route_serves_own(call);
-  if (verdict != POLICY_ALLOW && !call->only_own) {
-    char words[REASON_BYTES];
-    reason_words(&first, route->actions[0], words);
-    madmin_deny(call, words);
-    return;
-  }
-  op->log.authorized = true;
-  snprintf(op->req->caller, sizeof op->req->caller, "key:%s", op->identity->access_key);
-  route->run(call);
-}
-
-/* Decrypting is costly, so it comes before the verdict only if the caller may set an expiry. */
-static void route_has_body(struct s3_op *op, struct slice body) {
-  struct madmin_call *call = madmin_call_new(op);
-  if (!call) return;
-  if (route_of(op)->expiry && !s3_identity_is_limited(op->identity))
-    madmin_read_encrypted(call, route_authorize);
-  else
-    route_authorize(call);
-}
-
-/* Version 2 does not sign the parameters, and a browser would lend any page its HTTP Basic. */
-static bool is_signed(const struct s3_op *op) {
-  return op->identity && op->auth.scheme == S3_SCHEME_V4 &&
-         http_header_find(op->req, "authorization").data;
-}
-
-static void route_run(struct s3_op *op) {
-  const struct slice name = name_of(op->req);
-  if (route_of(op) != &other && is_signed(op)) {
-    s3_body_read(op, MADMIN_BODY_BYTES_MAX, route_has_body);
-    return;
-  }
-  struct madmin_call *call = madmin_call_new(op);
-  if (!call) return;
-  if (op->req->path.data[VERSION_AT] != '3') /* Newer clients then ask again with version 3. */
-    madmin_refuse(call, MADMIN_VERSION_MISMATCH, "kofn has version 3 of MinIO's admin API");
-  else if (route_of(op) == &other)
-    madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
-                  "kofn does not offer %.*s (%.*s) of MinIO's admin API. It has `mc admin info`, "
-                  "`user`, `group`, `policy`, `accesskey` and `mc quota`; for the rest see `kofn "
-                  "help`",
-                  (int)MIN(name.len, (size_t)100), (const char *)name.data,
-                  (int)op->req->method_name.len, (const char *)op->req->method_name.data);
-  else
-    madmin_deny(call, op->s3->config->server.anonymous
-                          ? "under server.anonymous no key is checked, so use the kofn command"
-                          : "this needs a signature of version 4 in the Authorization header");
-}
 
 static void route_start(struct worker *w, struct http_request *req) {
   const struct madmin_route *route = &other;

@@ -5,18 +5,16 @@
 #include "config/base/log.h"
 #include "server/minio/admin/handlers.h"
 
-void madmin_service(struct madmin_call *call) {
+bool madmin_service(struct madmin_call *call) {
   const char *action = madmin_param(call, "action");
   const bool dry_run = strcmp(madmin_param(call, "dry-run"), "true") == 0;
-  if (strcmp(action, "restart") != 0) {
-    madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
-                  "kofn does not offer `mc admin service %.32s`; use the host's service manager",
-                  action);
-    return;
-  }
+  if (strcmp(action, "restart") != 0)
+    return madmin_refuse(
+        call, MADMIN_NOT_IMPLEMENTED,
+        "kofn does not offer `mc admin service %.32s`; use the host's service manager", action);
   if (!dry_run)
     log_info("admin", "`mc admin service restart` restarts no host: all changes are in effect");
   const struct cluster_map *map = call->worker->objects.map;
-  madmin_answer(call, json_pack("{s:s, s:b, s:[{s:s}]}", "action", action, "dryRun", dry_run,
-                                "results", "host", map->hosts[map->self].id));
+  return madmin_answer(call, json_pack("{s:s, s:b, s:[{s:s}]}", "action", action, "dryRun", dry_run,
+                                       "results", "host", map->hosts[map->self].id));
 }

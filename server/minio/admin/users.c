@@ -1,10 +1,6 @@
 /* users.c: `mc admin user`. MinIO's user is two things here: a user of the dialect minio,
  * and a key of the same name.
  *
- *   add      look at key and user -> [remove a dead key] -> make or enable the user -> set the key
- *            -> [repair its dialect]
- *   remove   look at the user -> remove its keys -> remove it
- *
  * Each step can be repeated, so the same command finishes what a failure has left half done. */
 #include "config/config.h"
 #include "server/minio/admin/handlers.h"
@@ -36,13 +32,14 @@ static bool is_enabled(const json_t *entry) {
 
 /* ---- for all handlers ---- */
 
-json_t *madmin_status_asked(struct madmin_call *call) {
+_waits_ bool madmin_status_set(struct madmin_call *call, enum directory_kind kind,
+                               const char *name) {
   const char *status = madmin_param(call, "status");
   const bool enables = strcmp(status, "enabled") == 0;
-  json_t *in =
-      enables || strcmp(status, "disabled") == 0 ? json_pack("{s:b}", "enabled", enables) : NULL;
-  if (!in) madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "the status is enabled or disabled");
-  return in;
+  if (!enables && strcmp(status, "disabled") != 0)
+    return madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "the status is enabled or disabled");
+  return madmin_change(call, kind, name, json_pack("{s:b}", "enabled", enables)) &&
+         madmin_answer_empty(call, 200);
 }
 
 const char *madmin_status_of(const json_t *entry) {
@@ -76,7 +73,9 @@ static json_t *user_json(const json_t *user) {
                    list_or_null(names_sorted(json_object_get(user, "groups"))));
 }
 
-static void list_has_users(struct madmin_call *call, json_t *users) {
+_waits_ bool madmin_user_list(struct madmin_call *call) {
+  json_auto_t *users = NULL;
+  if (!madmin_list(call, DIRECTORY_USERS, NULL, &users)) return false;
   json_t *doc = json_object();
   for (size_t i = 0; i < json_array_size(users); i++) {
     const json_t *user = json_array_get(users, i);
@@ -84,217 +83,136 @@ static void list_has_users(struct madmin_call *call, json_t *users) {
     if (!is_root(name) && json_object_set_new(doc, name, user_json(user)) < 0)
       json_decref(TAKE(doc));
   }
-  madmin_answer_encrypted(call, doc);
+  return madmin_answer_encrypted(call, doc);
 }
 
-void madmin_user_list(struct madmin_call *call) {
-  madmin_ask(call, (struct directory_request){DIRECTORY_USERS, DIRECTORY_LIST}, list_has_users);
-}
-
-static void info_has_user(struct madmin_call *call, json_t *user) {
-  if (user)
-    madmin_answer(call, user_json(user));
-  else
-    madmin_refuse(call, MADMIN_NO_SUCH_USER, "no such user: %s", name_asked(call));
-}
-
-void madmin_user_info(struct madmin_call *call) {
-  if (call->only_own && !is_caller(call, name_asked(call)))
-    madmin_deny(call, "no policy allows admin:GetUser");
-  else
-    madmin_peek(call, DIRECTORY_USERS, name_asked(call), info_has_user);
+_waits_ bool madmin_user_info(struct madmin_call *call) {
+  const char *name = name_asked(call);
+  json_auto_t *user = NULL;
+  if (call->only_own && !is_caller(call, name))
+    return madmin_deny(call, "no policy allows admin:GetUser");
+  if (!madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
+  if (!user) return madmin_refuse(call, MADMIN_NO_SUCH_USER, "no such user: %s", name);
+  return madmin_answer(call, user_json(user));
 }
 
 /* ---- adding ---- */
 
-static bool add_enables(const struct madmin_call *call) {
-  return strcmp(madmin_text(call->body, "status"), "disabled") != 0;
+static _waits_ bool add_check_request(struct madmin_call *call, const char *name) {
+  const struct s3_identity *caller = call->op->identity;
+  const bool is_signing_key = strcmp(name, caller->access_key) == 0;
+  if (call->only_own && !(is_caller(call, name) && is_signing_key))
+    return madmin_deny(call, "no policy allows admin:CreateUser");
+  if (madmin_caller_is_minio(call) && is_caller(call, name) && !is_signing_key)
+    return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
+                         "a service account cannot set its user's secret key");
+  if (s3_identity_is_limited(caller))
+    return madmin_deny(call,
+                       "a token, or a key with a limit or an end, cannot set a user's secret key");
+  if (!user_name_valid(name) || !access_key_valid(slice_str(name)))
+    return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
+                         "a user's name is 3 to %d of A-Z a-z 0-9 . _ - @ +",
+                         CONFIG_NAME_BYTES_MAX);
+  if (is_root(name))
+    return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE, "the name root is taken; choose another");
+  if (!madmin_read_encrypted(call)) return false;
+  const char *secret = madmin_text(call->body, "secretKey");
+  if (strlen(secret) < SECRET_BYTES_MIN || !display_text_valid(secret, CONFIG_SECRET_BYTES_MAX))
+    return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
+                         "a secret key has %d to %d printable characters", SECRET_BYTES_MIN,
+                         CONFIG_SECRET_BYTES_MAX);
+  return !madmin_text(call->body, "policy")[0] ||
+         madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
+                       "attach the policy after you have added the user");
 }
 
-static void add_repaired(struct madmin_call *call) {
-  madmin_done(call, NULL);
-}
-
-static void add_key_is_set(struct madmin_call *call, json_t *found) {
-  if (json_object_get(call->kept, "key") && !is_caller(call, name_asked(call)))
-    madmin_repair_user(call, json_object_get(call->kept, "user"), add_repaired);
-  else
-    madmin_done(call, NULL);
+static _waits_ bool add_set_user(struct madmin_call *call, const char *name, const json_t *user) {
+  const bool enables = strcmp(madmin_text(call->body, "status"), "disabled") != 0;
+  if (user)
+    return is_enabled(user) == enables ||
+           madmin_change(call, DIRECTORY_USERS, name, json_pack("{s:b}", "enabled", enables));
+  json_t *in = json_pack("{s:s, s:b, s:s}", "name", name, "enabled", enables, "dialect",
+                         dialect_name(DIALECT_MINIO));
+  return madmin_ask(call, (struct directory_request){DIRECTORY_USERS, DIRECTORY_CREATE, .in = in},
+                    NULL);
 }
 
 /* admin:CreateUser includes the first key only of a new user. An existing one may own a bucket or
  * be named in a bucket policy, so the caller needs the right to create keys. */
-static void add_create_key(struct madmin_call *call) {
-  const json_t *user = json_object_get(call->kept, "user");
+static _waits_ bool add_create_key(struct madmin_call *call, const char *name, const json_t *user) {
   const bool is_native = user && !madmin_entry_is_minio(user);
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CREATE,
-      .in = json_pack("{s:s, s:s, s:s, s:s, s:s}", "user", name_asked(call), "access_key",
-                      name_asked(call), "secret_key", madmin_text(call->body, "secretKey"), "name",
+      .in = json_pack("{s:s, s:s, s:s, s:s, s:s}", "user", name, "access_key", name, "secret_key",
+                      madmin_text(call->body, "secretKey"), "name",
                       is_native ? NATIVE_KEY_LABEL : "", "dialect", dialect_name(DIALECT_MINIO))};
-  if (call->only_own || user)
-    madmin_ask(call, r, add_key_is_set);
-  else
-    madmin_ask_as_root(call, r, add_key_is_set);
+  return call->only_own || user ? madmin_ask(call, r, NULL) : madmin_ask_as_root(call, r, NULL);
 }
 
 /* admin:CreateUser includes the secret, unless the key has an inline policy. A user of the dialect
  * minio may change its own secret, although it may not change its other keys. */
-static void add_change_key(struct madmin_call *call, const json_t *key) {
+static _waits_ bool add_change_key(struct madmin_call *call, const char *name, const json_t *key) {
+  const char *secret = madmin_text(call->body, "secretKey");
+  if (is_enabled(key) && strcmp(madmin_text(key, "secret_key"), secret) == 0) return true;
   const bool included = strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
                         (!call->only_own || madmin_caller_is_minio(call));
   const struct directory_request r = {
-      DIRECTORY_KEYS, DIRECTORY_CHANGE, name_asked(call),
-      .in = json_pack("{s:s, s:o*}", "secret_key", madmin_text(call->body, "secretKey"), "enabled",
+      DIRECTORY_KEYS, DIRECTORY_CHANGE, name,
+      .in = json_pack("{s:s, s:o*}", "secret_key", secret, "enabled",
                       call->only_own ? NULL : json_true())};
-  if (included)
-    madmin_ask_as_root(call, r, add_key_is_set);
-  else
-    madmin_ask(call, r, add_key_is_set);
-}
-
-static void add_set_key(struct madmin_call *call, json_t *found) {
-  const json_t *key = json_object_get(call->kept, "key");
-  const char *secret = madmin_text(call->body, "secretKey");
-  if (!key)
-    add_create_key(call);
-  else if (is_enabled(key) && strcmp(madmin_text(key, "secret_key"), secret) == 0)
-    add_key_is_set(call, NULL);
-  else
-    add_change_key(call, key);
-}
-
-static void add_set_user(struct madmin_call *call, json_t *found) {
-  const json_t *user = json_object_get(call->kept, "user");
-  const bool enables = add_enables(call);
-  if (!user)
-    madmin_ask(call,
-               (struct directory_request){
-                   DIRECTORY_USERS, DIRECTORY_CREATE,
-                   .in = json_pack("{s:s, s:b, s:s}", "name", name_asked(call), "enabled", enables,
-                                   "dialect", dialect_name(DIALECT_MINIO))},
-               add_set_key);
-  else if (is_enabled(user) != enables)
-    madmin_ask(call,
-               (struct directory_request){DIRECTORY_USERS, DIRECTORY_CHANGE, name_asked(call),
-                                          .in = json_pack("{s:b}", "enabled", enables)},
-               add_set_key);
-  else
-    add_set_key(call, NULL);
+  return included ? madmin_ask_as_root(call, r, NULL) : madmin_ask(call, r, NULL);
 }
 
 static json_int_t created_of(const json_t *entry) {
   return json_integer_value(json_object_get(entry, "created"));
 }
 
-/* `kofn user rm` leaves the keys, and they never work for a later user of that name. */
-static void add_has_user(struct madmin_call *call, json_t *user) {
-  const json_t *key = json_object_get(call->kept, "key");
-  if (user && !is_stored(user)) {
-    madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE, "the configuration has that user");
-    return;
-  }
-  if (user) json_object_set(call->kept, "user", user);
-  if (!key || (user && (call->only_own || created_of(key) >= created_of(user)))) {
-    add_set_user(call, NULL);
-    return;
-  }
-  json_object_del(call->kept, "key");
-  madmin_ask_as_root(call,
-                     (struct directory_request){DIRECTORY_KEYS, DIRECTORY_REMOVE, name_asked(call)},
-                     add_set_user);
+static _waits_ bool key_remove_as_root(struct madmin_call *call, const char *access_key) {
+  const struct directory_request r = {DIRECTORY_KEYS, DIRECTORY_REMOVE, access_key};
+  return madmin_ask_as_root(call, r, NULL);
 }
 
-static void add_has_key(struct madmin_call *call, json_t *key) {
+_waits_ bool madmin_user_add(struct madmin_call *call) {
   const char *name = name_asked(call);
-  if (key && (!is_stored(key) || madmin_is_service_account(key))) {
-    madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
-                  "%s is an access key of the configuration or of another user", name);
-    return;
-  }
-  if (key) json_object_set(call->kept, "key", key);
-  madmin_peek(call, DIRECTORY_USERS, name, add_has_user);
-}
+  const struct directory_request find_key = {DIRECTORY_KEYS, DIRECTORY_LIST, name, .secrets = true};
+  json_auto_t *key = NULL, *user = NULL;
+  if (!add_check_request(call, name) || !madmin_ask_as_root(call, find_key, &key)) return false;
+  if (key && (!is_stored(key) || madmin_is_service_account(key)))
+    return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
+                         "%s is an access key of the configuration or of another user", name);
+  if (!madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
+  if (user && !is_stored(user))
+    return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE, "the configuration has that user");
 
-static void add_has_body(struct madmin_call *call) {
-  const char *secret = madmin_text(call->body, "secretKey");
-  if (strlen(secret) < SECRET_BYTES_MIN || !display_text_valid(secret, CONFIG_SECRET_BYTES_MAX))
-    madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "a secret key has %d to %d printable characters",
-                  SECRET_BYTES_MIN, CONFIG_SECRET_BYTES_MAX);
-  else if (madmin_text(call->body, "policy")[0])
-    madmin_refuse(call, MADMIN_NOT_IMPLEMENTED, "attach the policy after you have added the user");
-  else
-    madmin_ask_as_root(call,
-                       (struct directory_request){DIRECTORY_KEYS, DIRECTORY_LIST, name_asked(call),
-                                                  .secrets = true},
-                       add_has_key);
-}
-
-void madmin_user_add(struct madmin_call *call) {
-  const struct s3_identity *caller = call->op->identity;
-  const char *name = name_asked(call);
-  if (call->only_own && !(is_caller(call, name) && strcmp(name, caller->access_key) == 0))
-    madmin_deny(call, "no policy allows admin:CreateUser");
-  else if (madmin_caller_is_minio(call) && is_caller(call, name) &&
-           strcmp(name, caller->access_key) != 0)
-    madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
-                  "a service account cannot set its user's secret key");
-  else if (s3_identity_is_limited(caller))
-    madmin_deny(call, "a token, or a key with a limit or an end, cannot set a user's secret key");
-  else if (!user_name_valid(name) || !access_key_valid(slice_str(name)))
-    madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
-                  "a user's name is 3 to %d of A-Z a-z 0-9 . _ - @ +", CONFIG_NAME_BYTES_MAX);
-  else if (is_root(name))
-    madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE, "the name root is taken; choose another");
-  else
-    madmin_read_encrypted(call, add_has_body);
+  /* `kofn user rm` leaves the keys, and they never work for a later user of that name. */
+  const bool orphaned = key && (!user || (!call->only_own && created_of(key) < created_of(user)));
+  if (orphaned && !key_remove_as_root(call, name)) return false;
+  if (!add_set_user(call, name, user)) return false;
+  if (!key || orphaned) return add_create_key(call, name, user) && madmin_answer_empty(call, 200);
+  if (!add_change_key(call, name, key)) return false;
+  if (!is_caller(call, name) && !madmin_repair_user(call, user)) return false;
+  return madmin_answer_empty(call, 200);
 }
 
 /* ---- disabling and removing ---- */
 
-void madmin_user_status(struct madmin_call *call) {
-  const char *name = name_asked(call);
-  if (is_caller(call, name)) {
-    madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "a user cannot enable or disable itself");
-    return;
-  }
-  json_t *in = madmin_status_asked(call);
-  if (in)
-    madmin_ask(call, (struct directory_request){DIRECTORY_USERS, DIRECTORY_CHANGE, name, .in = in},
-               madmin_done);
+_waits_ bool madmin_user_status(struct madmin_call *call) {
+  if (is_caller(call, name_asked(call)))
+    return madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "a user cannot enable or disable itself");
+  return madmin_status_set(call, DIRECTORY_USERS, name_asked(call));
 }
 
-static void remove_next(struct madmin_call *call, json_t *found) {
-  const json_t *key = json_array_get(json_object_get(call->kept, "keys"), call->at++);
-  if (key)
-    madmin_ask_as_root(call,
-                       (struct directory_request){DIRECTORY_KEYS, DIRECTORY_REMOVE,
-                                                  madmin_text(key, "access_key")},
-                       remove_next);
-  else
-    madmin_ask(call,
-               (struct directory_request){DIRECTORY_USERS, DIRECTORY_REMOVE, name_asked(call)},
-               madmin_done);
-}
-
-static void remove_has_keys(struct madmin_call *call, json_t *keys) {
-  json_object_set(call->kept, "keys", keys);
-  remove_next(call, NULL);
-}
-
-static void remove_has_user(struct madmin_call *call, json_t *user) {
-  if (is_stored(user))
-    madmin_ask_as_root(
-        call, (struct directory_request){DIRECTORY_KEYS, DIRECTORY_LIST, .user = name_asked(call)},
-        remove_has_keys);
-  else
-    remove_next(call, NULL); /* The directory says why it cannot be removed. */
-}
-
-void madmin_user_remove(struct madmin_call *call) {
-  const char *name = madmin_user_named(call, name_asked(call));
-  if (is_root(name) || is_caller(call, name))
-    madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED, "neither root nor the caller can be removed");
-  else
-    madmin_peek(call, DIRECTORY_USERS, name_asked(call), remove_has_user);
+/* For a user that is not stored, the directory says why it cannot be removed. */
+_waits_ bool madmin_user_remove(struct madmin_call *call) {
+  const char *name = name_asked(call), *meant = madmin_user_named(call, name);
+  const struct directory_request find_keys = {DIRECTORY_KEYS, DIRECTORY_LIST, .user = name};
+  json_auto_t *user = NULL, *keys = NULL;
+  if (is_root(meant) || is_caller(call, meant))
+    return madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
+                         "neither root nor the caller can be removed");
+  if (!madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
+  if (is_stored(user) && !madmin_ask_as_root(call, find_keys, &keys)) return false;
+  for (size_t i = 0; i < json_array_size(keys); i++)
+    if (!key_remove_as_root(call, madmin_text(json_array_get(keys, i), "access_key"))) return false;
+  return madmin_remove(call, DIRECTORY_USERS, name) && madmin_answer_empty(call, 200);
 }

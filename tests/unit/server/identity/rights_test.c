@@ -160,3 +160,39 @@ Test(rights, a_key_ends_while_it_is_cached) {
   cr_assert_eq(verdict("KEY1"), ERR_NOT_FOUND);
   cr_assert_eq(fake_calls(cluster, PEER_READ), reads);
 }
+
+static unsigned fibers_most, found_count;
+
+static void count_fibers(struct fake_cluster *c, struct fake_peer *p,
+                         const struct peer_request *req) {
+  fibers_most = MAX(fibers_most, c->objects.env->fibers.count);
+}
+
+static void count_found(struct users_wait *w, int err, struct s3_identity *identity) {
+  found_count += err == 0;
+  s3_identity_unref(identity);
+}
+
+Test(rights, look_ups_take_a_bounded_number_of_fibers) {
+  struct users_wait waits[USERS_LOADERS_MAX + 20];
+  char keys[ARRAY_LEN(waits)][16], text[512];
+  const size_t skip = strlen(ACCESS_KEY_PREFIX);
+  cluster->on_request = count_fibers;
+  cr_assert_eq(verdict("UNKNOWN"), ERR_NOT_FOUND);
+  cr_assert_eq(fibers_most, 0);
+  for (unsigned i = 0; i < ARRAY_LEN(waits); i++) {
+    snprintf(keys[i], sizeof keys[i], ACCESS_KEY_PREFIX "MANY%u", i);
+    snprintf(text, sizeof text, KEY("MANY%u", ""), i);
+    store(keys[i], text);
+    cr_assert_eq(verdict(keys[i] + skip), POLICY_ALLOW);
+    waits[i] = (struct users_wait){count_found};
+  }
+  fake_run_for(&bed, USERS_CACHE_FRESH_MS + 1);
+  for (unsigned i = 0; i < ARRAY_LEN(waits); i++)
+    users_find(users, slice_str(keys[i] + skip), &waits[i]);
+  fake_run_for(&bed, 100);
+  cr_assert_eq(found_count, ARRAY_LEN(waits));
+  cr_assert_eq(fibers_most, USERS_LOADERS_MAX);
+  users_find(users, slice_str(keys[0] + skip), &waits[0]);
+  cr_assert_eq(found_count, ARRAY_LEN(waits) + 1, "a cached key is found within the call");
+}
