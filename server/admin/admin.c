@@ -9,7 +9,25 @@
 #include "server/admin/lost/handlers.h"
 #include "server/admin/replicate/handlers.h"
 
-static admin_keyed_fn admin_me;
+/* Tells the caller who it is and what it may do here, so that a client can offer just that. */
+static struct admin_reply admin_me(struct worker *w, struct http_request *req,
+                                   const struct s3_identity *key) {
+  const struct operator_asks asks = {key, req, env_wall_ms(w->objects.env)};
+  json_t *allowed = json_object(), *actions = json_array(), *value;
+  const char *action;
+  for (const struct admin_route *route = admin_routes; route->path; route++)
+    if (route->action && (!key || admin_route_takes_key(route, &asks, NULL)))
+      json_object_set_new(allowed, route->action, json_true());
+  for (const char *const *one = directory_actions; *one; one++)
+    if (!key || operator_judge(&asks, directory_action_for(key, *one), false, NULL) == POLICY_ALLOW)
+      json_object_set_new(allowed, *one, json_true());
+  json_object_foreach(allowed, action, value) json_array_append_new(actions, json_string(action));
+  json_decref(allowed);
+  return admin_json(
+      200, json_pack("{s:s, s:o, s:b, s:s*}", "user", key ? key->principal->name : S3_ROOT_NAME,
+                     "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key),
+                     "dialect", key && key->principal->dialect == DIALECT_MINIO ? "minio" : NULL));
+}
 
 /* A handler either returns its reply or sends it. */
 #define IF_TYPE(type, fn) _Generic(fn, type * : fn, default : NULL)
@@ -105,26 +123,6 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_GET, "/admin/v1/me", KEYED(admin_me)},
     {0},
 };
-
-/* Tells the caller who it is and what it may do here, so that a client can offer just that. */
-static void admin_me(struct worker *w, struct http_request *req, const struct s3_identity *key) {
-  const struct operator_asks asks = {key, req, env_wall_ms(w->objects.env)};
-  json_t *allowed = json_object(), *actions = json_array(), *value;
-  const char *action;
-  for (const struct admin_route *route = admin_routes; route->path; route++)
-    if (route->action && (!key || admin_route_takes_key(route, &asks, NULL)))
-      json_object_set_new(allowed, route->action, json_true());
-  for (const char *const *one = directory_actions; *one; one++)
-    if (!key || operator_judge(&asks, directory_action_for(key, *one), false, NULL) == POLICY_ALLOW)
-      json_object_set_new(allowed, *one, json_true());
-  json_object_foreach(allowed, action, value) json_array_append_new(actions, json_string(action));
-  json_decref(allowed);
-  admin_answer_json(
-      req, 200,
-      json_pack("{s:s, s:o, s:b, s:s*}", "user", key ? key->principal->name : S3_ROOT_NAME,
-                "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key),
-                "dialect", key && key->principal->dialect == DIALECT_MINIO ? "minio" : NULL));
-}
 
 void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key) {
   bool path_known = false;

@@ -2,12 +2,12 @@
  *
  *   report:  one register or a page of them -> their settings -> measure their instances -> answer
  *   move:    the register -> its instances -> measure -> poll -> does it fit? -> order -> report */
-#include <stdlib.h>
-
+#include "config/base/invariant.h"
 #include "config/config.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
 #include "server/s3/meta/settings_document.h"
+#include "storage/await/iter.h"
 #include "storage/maintain/lost/register.h"
 #include "storage/object/bucket/move.h"
 #include "storage/protocol/instance.h"
@@ -15,81 +15,99 @@
 
 #define PAGE USAGE_BUCKETS_MAX
 #define MIB 1048576.0
+#define NAME_BYTES (BUCKET_NAME_BYTES_MAX + 1)
+_Static_assert(CONFIG_NAME_BYTES_MAX < NAME_BYTES, "the name of a user or pool fits too");
 
-struct name {
-  bool given;
-  char text[BUCKET_NAME_BYTES_MAX + 1]; /* empty if nothing can have that name */
-};
-_Static_assert(CONFIG_NAME_BYTES_MAX <= BUCKET_NAME_BYTES_MAX, "a user's name fits too");
-
-struct buckets_op {
-  struct worker *worker;
-  struct object_layer *o;
-  struct http_request *req;
-  struct {
-    bool pending, force;
-    unsigned pool;
-  } order;
-  struct name user; /* to look for in the buckets' policies */
+struct page {
+  unsigned count;
   bool truncated;
-  unsigned count, next; /* `next` is the bucket whose register is being read */
   struct bucket_row rows[PAGE];
-  struct {
-    unsigned pending;
-    struct settings_read {
-      struct buckets_op *op;
-      bool known, locked, names_user;
-    } of[PAGE];
-  } reads;
+  struct settings_read {
+    struct fiber_wait wait;
+    const char *user; /* to look for in the bucket's policy, or NULL */
+    bool known, locked, names_user;
+  } settings[PAGE];
   struct measured instances[2 * PAGE]; /* each bucket's own, followed by its copy if it has one */
 };
 
-static void op_has_bucket(void *arg, int err, const struct bucket_row *row);
-static void op_measure(struct buckets_op *op, void (*measured)(void *arg));
-
-static void op_refuse(struct buckets_op *op, int status, json_t *words) {
-  admin_answer_words(op->req, status, words ? json_string_value(words) : "out of memory");
-  json_decref(words);
-  free(op);
-}
-
-static void op_fail(struct buckets_op *op, int err) {
-  const struct bucket_info *b = &op->rows[0].info;
+static struct admin_reply bucket_refusal(int err, const char *bucket) {
   if (err == ERR_NO_SUCH_BUCKET)
-    op_refuse(op, 404, admin_words("no such bucket; `kofn bucket list` names them"));
-  else if (err == ERR_BUCKET_MOVING)
-    op_refuse(op, 409,
-              admin_words("another move of this bucket must end first; `kofn bucket status %s "
-                          "--wait` waits for it",
-                          b->name));
-  else if (err == ERR_TOO_LARGE)
-    op_refuse(
-        op, 409,
-        admin_words(
-            "a bucket can begin %d moves, and this one has; copy its objects into a new bucket",
-            INSTANCES_MAX));
-  else
-    op_refuse(op, err == ERR_BUCKET_DELETING ? 409 : 503, admin_text(err_words(err)));
+    return admin_message(404, "no such bucket; `kofn bucket list` names them");
+  if (err == ERR_BUCKET_MOVING)
+    return admin_message(
+        409,
+        "another move of this bucket must end first; `kofn bucket status %s --wait` waits for it",
+        bucket);
+  if (err == ERR_TOO_LARGE)
+    return admin_message(
+        409, "a bucket can begin %d moves, and this one has; copy its objects into a new bucket",
+        INSTANCES_MAX);
+  return admin_error(err == ERR_BUCKET_DELETING ? 409 : 503, err);
 }
 
 static bool is_copied(const struct bucket_info *b) {
   return b->move.phase == MOVE_COPYING || b->move.phase == MOVE_PAUSED;
 }
 
-/* ---- the order ---- */
+/* ---- the registers ---- */
 
-static void order_send(struct buckets_op *op) {
-  op->order.pending = false;
-  int err =
-      bucket_move_order(op->o, slice_str(op->rows[0].info.name), op->order.pool, op_has_bucket, op);
-  if (err < 0) op_fail(op, err);
+static void row_done(void *wait, int err, const struct bucket_row *row) {
+  if (err == 0) *(struct bucket_row *)((struct fiber_wait *)wait)->result = *row;
+  fiber_done(wait, err);
 }
 
-/* Returns why the copy would not fit, or NULL. A drive that is away gets its share by heal. */
-static json_t *order_refusal(const struct buckets_op *op, const struct state_poll *c) {
-  const unsigned pool = op->order.pool;
-  const uint64_t reserve = op->worker->host->config->drive.reserve_bytes;
-  const double slot_bytes = weight_per_slot(op->o, pool, &op->instances[0].used);
+static _waits_ int row_read(struct object_layer *o, const char *name, struct bucket_row *ret_row) {
+  struct fiber_wait wait = FIBER_WAIT(ret_row);
+  return fiber_await(&wait, bucket_move_read(o, slice_str(name), row_done, &wait));
+}
+
+/* A list does not say what a move waits for. If that read fails, the list's entry stays. */
+static _waits_ int page_list(struct object_layer *o, const char *after, struct page *page) {
+  _cleanup_(iter_free) struct iter it = {o, .after = slice_str(after), .page_items = PAGE + 1};
+  const struct bucket_info *b;
+  for (page->count = 0; (b = iter_next_bucket(&it)) && page->count < PAGE; page->count++) {
+    page->rows[page->count].info = *b;
+    if (b->move.phase != MOVE_NONE) row_read(o, b->name, &page->rows[page->count]);
+  }
+  page->truncated = b != NULL;
+  return it.err;
+}
+
+/* ---- the order ---- */
+
+static struct admin_reply pool_find(const struct object_layer *o, const char *name,
+                                    unsigned *ret_pool) {
+  const int pool = cluster_map_find_pool(o->map, slice_str(name));
+  if (object_layer_level(o) < LEVEL_REPAIR)
+    return admin_message(409,
+                         "buckets can move when every host has been seen to run this release; "
+                         "`kofn status` shows the versions");
+  if (strcmp(name, o->map->pools[MAP_POOL_SYSTEM].name) == 0)
+    return admin_message(409,
+                         "that pool holds kofn's own records only; `kofn status` names the others");
+  if (pool < 0 || o->map->pools[pool].state != POOL_IN_USE)
+    return admin_message(
+        409, "no such pool `%.64s`; `kofn status` names them, and `kofn cluster apply` adds one",
+        name);
+  if (!placement_is_open(o->placement, (unsigned)pool))
+    return admin_message(409,
+                         "the pool is new, and opens when all its drives serve; `kofn cluster "
+                         "status` says what it waits for");
+  *ret_pool = (unsigned)pool;
+  return ADMIN_CONTINUE;
+}
+
+/* Refuses a copy that would not fit. A drive that is offline gets its share by heal. */
+static _waits_ struct admin_reply move_check_space(struct worker *w, const struct bucket_info *b,
+                                                   unsigned pool) {
+  struct measured size = {.uuid = b->uuid, .pool = b->pool};
+  if (buckets_measure(&w->objects, &size, 1) < 0 || !size.known)
+    return admin_message(503,
+                         "the bucket's size is not known, because drives are away or still "
+                         "counting; `kofn bucket move --force` does not need it");
+  _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(&w->objects, POLL_QUICK);
+  const uint64_t reserve = w->host->config->drive.reserve_bytes;
+  const double slot_bytes = weight_per_slot(&w->objects, pool, &size.used);
   unsigned slots[MAP_DRIVES_MAX] = {0};
   for (size_t i = 0; i < (size_t)c->placement->partitions * c->placement->n[pool]; i++)
     slots[c->placement->slots[pool][i]]++;
@@ -100,67 +118,31 @@ static json_t *order_refusal(const struct buckets_op *op, const struct state_pol
         MAX(reserve == UINT64_MAX ? 0 : (double)reserve, (double)s->total_bytes * (1 - FILL_MAX));
     double room = s->full || s->index_full ? 0 : MAX((double)s->free_bytes - kept, 0);
     if (slots[d] * slot_bytes > room)
-      return admin_words(
+      return admin_message(
+          409,
           "the copy would not fit: %s would get about %.1f MiB, and has room for %.1f MiB%s; add "
           "drives or delete objects first, or use `kofn bucket move --force`",
           c->map->drives[d].name, slots[d] * slot_bytes / MIB, room / MIB,
           s->index_full ? " because its index is full" : "");
   }
-  return NULL;
+  return ADMIN_CONTINUE;
 }
 
-static void order_has_poll(void *arg, struct state_poll *c) {
-  struct buckets_op *op = arg;
-  json_t *refusal = order_refusal(op, c);
-  state_poll_close(c);
-  if (refusal)
-    op_refuse(op, 409, refusal);
-  else
-    order_send(op);
-}
-
-static void order_measured(void *arg) {
-  struct buckets_op *op = arg;
-  if (!op->instances[0].known) {
-    op_refuse(op, 503,
-              admin_words("the bucket's size is not known, because drives are away or still "
-                          "counting; `kofn bucket move --force` does not need it"));
-    return;
+/* On success `row` is updated. */
+static _waits_ struct admin_reply move_order(struct worker *w, struct bucket_row *row,
+                                             unsigned pool, bool force) {
+  const struct bucket_info b = row->info;
+  INVARIANT(pool != MAP_POOL_SYSTEM);
+  /* An order from an outdated register could drop or fill the instance that has the objects. */
+  if (register_check_move(&w->objects, &b, false).found) return admin_message(409, MOVE_WAITS_MEND);
+  if (!force && b.pool != pool && !is_copied(&b)) {
+    const struct admin_reply refusal = move_check_space(w, &b, pool);
+    if (refusal.status) return refusal;
   }
-  int err = state_poll_start(op->o, POLL_QUICK, order_has_poll, op);
-  if (err < 0) op_fail(op, err);
-}
-
-/* An order from an outdated register could drop or fill the instance that has the objects. */
-static _waits_ void order_has_instances(void *arg) {
-  struct buckets_op *op = arg;
-  const struct bucket_info *b = &op->rows[0].info;
-  if (register_check_move(op->o, b, false).found)
-    op_refuse(op, 409, admin_text(MOVE_WAITS_MEND));
-  else if (op->order.force || b->pool == op->order.pool || is_copied(b))
-    order_send(op);
-  else
-    op_measure(op, order_measured);
-}
-
-/* Returns why no bucket can move to the pool of this name, or NULL. */
-static json_t *order_aim(struct buckets_op *op, const char *name) {
-  const int pool = cluster_map_find_pool(op->o->map, slice_str(name));
-  if (object_layer_level(op->o) < LEVEL_REPAIR)
-    return admin_words(
-        "buckets can move when every host has been seen to run this release; `kofn status` shows "
-        "the versions");
-  if (strcmp(name, op->o->map->pools[MAP_POOL_SYSTEM].name) == 0)
-    return admin_words("that pool holds kofn's own records only; `kofn status` names the others");
-  if (pool < 0 || op->o->map->pools[pool].state != POOL_IN_USE)
-    return admin_words(
-        "no such pool `%.64s`; `kofn status` names them, and `kofn cluster apply` adds one", name);
-  if (!placement_is_open(op->o->placement, (unsigned)pool))
-    return admin_words(
-        "the pool is new, and opens when all its drives serve; `kofn cluster status` says what it "
-        "waits for");
-  op->order.pool = (unsigned)pool;
-  return NULL;
+  struct fiber_wait wait = FIBER_WAIT(row);
+  const int err =
+      fiber_await(&wait, bucket_move_order(&w->objects, slice_str(b.name), pool, row_done, &wait));
+  return err < 0 ? bucket_refusal(err, b.name) : ADMIN_CONTINUE;
 }
 
 /* ---- the report ---- */
@@ -199,7 +181,7 @@ static json_t *warnings_json(const struct object_layer *o, const struct bucket_i
   return list;
 }
 
-static void report_measured(void *arg) {
+static json_t *page_json(const struct cluster_map *map, const struct page *page) {
   static const char *const phases[] = {[MOVE_NONE] = "none",
                                        [MOVE_COPYING] = "copying",
                                        [MOVE_PAUSED] = "switching",
@@ -208,155 +190,90 @@ static void report_measured(void *arg) {
   static const char *const versioning[] = {[VERSIONING_OFF] = "off",
                                            [VERSIONING_ENABLED] = "enabled",
                                            [VERSIONING_SUSPENDED] = "suspended"};
-  struct buckets_op *op = arg;
-  const struct map_pool *pools = op->o->map->pools;
-  const struct measured *instance = op->instances;
+  const struct map_pool *pools = map->pools;
+  const struct measured *instance = page->instances;
   json_t *list = json_array();
-  for (const struct bucket_row *row = op->rows; row < op->rows + op->count; row++) {
+  for (unsigned i = 0; i < page->count; i++) {
+    const struct bucket_row *row = &page->rows[i];
     const struct bucket_info *b = &row->info;
     const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
-    const struct settings_read *read = &op->reads.of[row - op->rows];
-    json_array_append_new(
-        list, json_pack("{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:s}", "name",
-                        admin_text(b->name), "owner", admin_text(b->owner), "created",
-                        (json_int_t)b->created_ms, "versioning", versioning[b->versioning], "lock",
-                        read->known ? json_boolean(read->locked) : json_null(), "pool",
-                        pools[b->pool].name, "target", pools[copy ? b->move.pool : b->pool].name,
-                        "phase", phases[b->move.phase], "holds", use_json(own), "copied",
-                        use_json(copy), "waits", admin_text(row->move_waits), "queued",
-                        strcmp(row->move_waits, MOVE_WAITS_TURN) == 0, "dialect",
-                        dialect_name(b->dialect)));
-    if (op->user.given && read->known)
-      json_object_set_new(json_array_get(list, (size_t)(row - op->rows)), "names_user",
-                          json_boolean(read->names_user));
+    const struct settings_read *read = &page->settings[i];
+    json_t *one = json_pack(
+        "{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:s}", "name",
+        admin_text(b->name), "owner", admin_text(b->owner), "created", (json_int_t)b->created_ms,
+        "versioning", versioning[b->versioning], "lock",
+        read->known ? json_boolean(read->locked) : json_null(), "pool", pools[b->pool].name,
+        "target", pools[copy ? b->move.pool : b->pool].name, "phase", phases[b->move.phase],
+        "holds", use_json(own), "copied", use_json(copy), "waits", admin_text(row->move_waits),
+        "queued", bucket_move_is_queued(row), "dialect", dialect_name(b->dialect));
+    if (read->user && read->known)
+      json_object_set_new(one, "names_user", json_boolean(read->names_user));
+    json_array_append_new(list, one);
   }
-  const char *next = op->truncated ? op->rows[op->count - 1].info.name : "";
-  json_t *doc = json_pack("{s:o, s:o, s:s}", "buckets", list, "next", admin_text(next),
-                          "default_pool", pools[op->o->map->pool_default].name);
-  if (op->req->method == HTTP_M_POST)
-    json_object_set_new(doc, "warnings", warnings_json(op->o, &op->rows[0].info));
-  admin_answer_json(op->req, 200, doc);
-  free(op);
+  const char *next = page->truncated ? page->rows[page->count - 1].info.name : "";
+  return json_pack("{s:o, s:o, s:s}", "buckets", list, "next", admin_text(next), "default_pool",
+                   pools[map->pool_default].name);
 }
 
-static void report_read_ended(struct buckets_op *op) {
-  if (--op->reads.pending == 0) op_measure(op, report_measured);
-}
-
-static void report_has_settings(void *arg, int err, struct s3_settings *settings) {
+static void settings_done(void *arg, int err, struct s3_settings *settings) {
   struct settings_read *read = arg;
-  read->known = err == 0;
   read->locked = err == 0 && settings->lock.on;
   read->names_user =
-      err == 0 && policy_names_user(settings->policy, slice_str(read->op->user.text));
+      err == 0 && read->user && policy_names_user(settings->policy, slice_str(read->user));
   s3_settings_unref(settings);
-  report_read_ended(read->op);
+  fiber_done(&read->wait, err);
 }
 
-/* Only a bucket with versioning can have object lock, so the others' settings are read only to look
- * for a user. */
-static void report_begin(struct buckets_op *op) {
-  op->reads.pending = 1;
-  for (unsigned i = 0; i < op->count; i++) {
-    op->reads.of[i] = (struct settings_read){.op = op, .known = true};
-    if (op->rows[i].info.versioning == VERSIONING_OFF && !op->user.given) continue;
-    op->reads.pending++;
-    s3_settings_get(&op->worker->s3, &op->rows[i].info, report_has_settings, &op->reads.of[i]);
-  }
-  report_read_ended(op);
-}
-
-/* ---- the registers ---- */
-
-static void op_measure(struct buckets_op *op, void (*measured)(void *arg)) {
-  unsigned count = 0;
-  for (unsigned i = 0; i < op->count; i++) {
-    const struct bucket_info *b = &op->rows[i].info, other = bucket_other_instance(b);
-    op->instances[count++] = (struct measured){.uuid = b->uuid, .pool = b->pool};
+/* Reads the settings of all buckets at once, and then their sizes. Only a bucket with versioning
+ * can have object lock, so the settings of the others are read only to look for `user`. */
+static _waits_ int page_complete(struct worker *w, struct page *page, const char *user) {
+  unsigned instances = 0;
+  for (unsigned i = 0; i < page->count; i++) {
+    const struct bucket_info *b = &page->rows[i].info, other = bucket_other_instance(b);
+    page->instances[instances++] = (struct measured){.uuid = b->uuid, .pool = b->pool};
     if (is_copied(b))
-      op->instances[count++] = (struct measured){.uuid = other.uuid, .pool = other.pool};
+      page->instances[instances++] = (struct measured){.uuid = other.uuid, .pool = other.pool};
+    page->settings[i] = (struct settings_read){FIBER_WAIT(NULL), user};
+    if (b->versioning != VERSIONING_OFF || user)
+      s3_settings_get(&w->s3, b, settings_done, &page->settings[i]);
+    else
+      fiber_done(&page->settings[i].wait, 0);
   }
-  int err = measure_start(op->o, op->instances, count, measured, op);
-  if (err < 0) op_fail(op, err);
-}
-
-static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
-  struct buckets_op *op = arg;
-  if (err < 0) {
-    op_fail(op, err);
-    return;
-  }
-  op->rows[0] = *row;
-  op->count = 1;
-  if (!op->order.pending)
-    report_begin(op);
-  else
-    err = fiber_start(op->o->env, NULL, "bucket move", order_has_instances, op);
-  if (err < 0) op_fail(op, err);
-}
-
-/* A list does not say what a move waits for. After a failed read the list's entry stays. */
-static void op_read_next(void *arg, int err, const struct bucket_row *row) {
-  struct buckets_op *op = arg;
-  if (row) op->rows[op->next - 1] = *row;
-  while (op->next < op->count) {
-    const struct bucket_info *b = &op->rows[op->next++].info;
-    if (b->move.phase != MOVE_NONE &&
-        bucket_move_read(op->o, slice_str(b->name), op_read_next, op) == 0)
-      return;
-  }
-  report_begin(op);
-}
-
-static void op_has_page(void *arg, int err, const struct bucket_info *buckets, unsigned count,
-                        bool truncated) {
-  struct buckets_op *op = arg;
-  if (err < 0) {
-    op_fail(op, err);
-    return;
-  }
-  for (; op->count < count; op->count++) op->rows[op->count].info = buckets[op->count];
-  op->truncated = truncated && count > 0;
-  op_read_next(op, 0, NULL);
+  for (unsigned i = 0; i < page->count; i++)
+    page->settings[i].known = fiber_await(&page->settings[i].wait, 0) == 0;
+  return buckets_measure(&w->objects, page->instances, instances);
 }
 
 /* ---- the request ---- */
 
-static struct name name_param(const struct http_request *req, const char *param) {
-  struct name n;
-  size_t len = 0;
-  int err = admin_param(req, param, (uint8_t *)n.text, sizeof n.text, &len);
-  n.given = err != ERR_NOT_FOUND;
-  if (err < 0 || strlen(n.text) != len) n.text[0] = 0;
-  return n;
+/* Returns whether the parameter is there. `out` is empty if nothing can have that name. */
+static bool name_param(const struct http_request *req, const char *param, char out[NAME_BYTES]) {
+  return admin_param_text(req, param, out, NAME_BYTES) != ERR_NOT_FOUND;
 }
 
-void admin_buckets(struct worker *w, struct http_request *req) {
-  const struct name bucket = name_param(req, "bucket"), pool = name_param(req, "pool"),
-                    from = name_param(req, "from"), force = name_param(req, "force");
-  const bool orders = req->method == HTTP_M_POST;
-  struct buckets_op *op = calloc(1, sizeof *op);
-  if (!op) {
-    admin_answer_words(req, 503, "out of memory");
-    return;
-  }
-  op->worker = w;
-  op->o = &w->objects;
-  op->req = req;
-  op->user = name_param(req, "user");
-  op->order.force = strcmp(force.text, "true") == 0;
-  if (orders && (!bucket.given || !pool.given)) {
-    op_refuse(op, 400, admin_words("the parameters are bucket, pool and perhaps force=true"));
-    return;
-  }
-  json_t *refusal = pool.given ? order_aim(op, pool.text) : NULL;
-  op->order.pending = orders;
-  if (pool.given && op->order.pool == MAP_POOL_SYSTEM) {
-    op_refuse(op, 409, refusal);
-  } else if (bucket.given) {
-    int err = bucket_move_read(op->o, slice_str(bucket.text), op_has_bucket, op);
-    if (err < 0) op_fail(op, err);
-  } else {
-    bucket_list(op->o, slice_str(from.text), (struct slice){0}, PAGE, op_has_page, op);
-  }
+_waits_ struct admin_reply admin_buckets(struct worker *w, struct http_request *req) {
+  struct object_layer *o = &w->objects;
+  char bucket[NAME_BYTES], pool_name[NAME_BYTES], from[NAME_BYTES], user[NAME_BYTES];
+  const bool has_bucket = name_param(req, "bucket", bucket),
+             has_pool = name_param(req, "pool", pool_name);
+  const bool moves = req->method == HTTP_M_POST;
+  name_param(req, "from", from);
+  if (moves && (!has_bucket || !has_pool))
+    return admin_message(400, "the parameters are bucket, pool and perhaps force=true");
+  unsigned pool = MAP_POOL_SYSTEM;
+  struct admin_reply refusal = has_pool ? pool_find(o, pool_name, &pool) : ADMIN_CONTINUE;
+  if (refusal.status) return refusal;
+
+  _cleanup_free_ struct page *page = xcalloc(1, sizeof *page);
+  page->count = 1;
+  int err = has_bucket ? row_read(o, bucket, page->rows) : page_list(o, from, page);
+  if (err < 0) return bucket_refusal(err, bucket);
+  if (moves) refusal = move_order(w, page->rows, pool, admin_param_is_true(req, "force"));
+  if (refusal.status) return refusal;
+
+  err = page_complete(w, page, name_param(req, "user", user) ? user : NULL);
+  if (err < 0) return admin_error(503, err);
+  json_t *doc = page_json(o->map, page);
+  if (moves) json_object_set_new(doc, "warnings", warnings_json(o, &page->rows[0].info));
+  return admin_json(200, doc);
 }

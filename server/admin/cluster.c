@@ -5,7 +5,7 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/moves.h"
-#include "storage/object/quota/weight.h"
+#include "server/admin/health/usage.h"
 
 /* ---- the topology that runs, as a file ---- */
 
@@ -131,8 +131,10 @@ static void drives_weigh(const struct moves *m, const struct space *space, json_
   }
 }
 
-static void cluster_answer(struct worker *w, struct http_request *req,
-                           const struct health *health) {
+_waits_ struct admin_reply admin_cluster(struct worker *w, struct http_request *req) {
+  const bool estimates = admin_param_is_true(req, "estimate");
+  _cleanup_(health_freep) struct health *health =
+      admin_health_query(w, estimates ? POLL_PATIENT : POLL_QUICK);
   struct moves m;
   admin_moves_count(&m, health->poll);
   json_t *doc = admin_moves_json(w, &m), *drives = json_array();
@@ -150,13 +152,5 @@ static void cluster_answer(struct worker *w, struct http_request *req,
   json_object_set_new(doc, "drives", drives);
   json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
   json_object_set_new(doc, "s3", s3_json(w->host->config));
-  admin_answer_json(req, 200, doc);
-}
-
-void admin_cluster(struct worker *w, struct http_request *req) {
-  char value[8];
-  size_t len;
-  const bool estimates = admin_param(req, "estimate", (uint8_t *)value, sizeof value, &len) == 0 &&
-                         strcmp(value, "true") == 0;
-  admin_health_query(w, req, estimates ? POLL_PATIENT : POLL_QUICK, cluster_answer);
+  return admin_json(200, doc);
 }

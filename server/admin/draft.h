@@ -3,7 +3,7 @@
 #define KOFN_SERVER_ADMIN_DRAFT_H
 
 #include "server/admin/health/health.h"
-#include "storage/object/quota/weight.h"
+#include "server/admin/health/usage.h"
 #include "storage/protocol/layout.h"
 
 #define FILL_MAX 0.95 /* The slots of a pool differ a little. */

@@ -1,70 +1,56 @@
-/* drives.c: an operator's orders to drives: scrub, bandwidth, check and compact. Any host takes
- * them for any drive. */
-#include <stdio.h>
-#include <stdlib.h>
-
+/* drives.c: an operator's orders to drives: scrub, bandwidth, accepting a loss, check and compact.
+ * Any host takes them for any drive. */
 #include "config/config.h"
 #include "server/admin/handlers.h"
-#include "server/host/host.h"
+#include "server/admin/health/advice.h"
+#include "storage/cluster/report.h"
 #include "storage/drive/salvage/salvage.h"
-#include "storage/maintain/state/poll.h"
+#include "storage/maintain/operator/order.h"
 
-int admin_drive_param(struct worker *w, struct http_request *req) {
+struct admin_reply admin_drive_param(struct worker *w, const struct http_request *req,
+                                     unsigned *ret_drive) {
   const struct cluster_map *map = w->objects.map;
   char name[2 * CONFIG_PATH_BYTES_MAX];
-  size_t len;
-  if (object_layer_level(&w->objects) < LEVEL_REPAIR) {
-    admin_answer_words(req, 409, "this works once every host has been seen to run this release");
-    return ERR_REFUSED;
-  }
-  int err = admin_param(req, "drive", (uint8_t *)name, sizeof name, &len);
-  if (err == ERR_NOT_FOUND) return ALL_DRIVES;
-  while (err == 0 && len > 1 && name[len - 1] == '/') name[--len] = 0;
-  for (unsigned d = 0; err == 0 && d < map->drive_count; d++)
+  *ret_drive = ALL_DRIVES;
+  if (object_layer_level(&w->objects) < LEVEL_REPAIR) return admin_message(409, NEEDS_UPGRADE);
+  const int err = admin_param_text(req, "drive", name, sizeof name);
+  if (err == ERR_NOT_FOUND) return ADMIN_CONTINUE;
+  for (size_t len = strlen(name); len > 1 && name[len - 1] == '/';) name[--len] = 0;
+  for (unsigned d = 0; err == 0 && d < map->drive_count; d++) {
+    *ret_drive = d;
     if (!map->drives[d].gone && (strcmp(map->drives[d].name, name) == 0 ||
                                  (w->local[d] && strcmp(map->drives[d].path, name) == 0)))
-      return (int)d;
-  admin_answer_words(req, 404,
-                     "the cluster has no drive of that name; `kofn status` shows the names");
-  return ERR_NOT_FOUND;
+      return ADMIN_CONTINUE;
+  }
+  return admin_message(404, "the cluster has no drive of that name; `kofn status` shows the names");
 }
 
 /* ---- orders that each drive takes itself ---- */
 
-struct order_op {
-  struct worker *worker;
-  struct http_request *req;
-  json_t *told, *silent; /* names of drives */
-};
-
-static void order_answered(void *arg, unsigned drive, int err, bool last) {
-  struct order_op *op = arg;
-  const struct map_drive *d = &op->worker->objects.map->drives[drive];
-  if (!d->gone) json_array_append_new(err == 0 ? op->told : op->silent, admin_text(d->name));
-  if (!last) return;
-  if (op->worker->maintenance) runner_wake(op->worker->maintenance);
-  admin_answer_json(op->req, 200,
-                    json_pack("{s:o, s:o}", "drives", op->told, "drives_not_heard", op->silent));
-  free(op);
-}
-
-void admin_order(struct worker *w, struct http_request *req, struct operator_order order) {
-  int drive = admin_drive_param(w, req);
-  if (drive < 0) return;
-  struct order_op *op = malloc(sizeof *op);
-  if (!op || operator_order_send(&w->objects, (unsigned)drive, order, order_answered, op) < 0) {
-    free(op);
-    admin_answer_words(req, 503, "out of memory");
-    return;
+/* Sends an order to the drive of the request, or to all, and names the drives that took it. */
+static _waits_ struct admin_reply order_send(struct worker *w, struct http_request *req,
+                                             struct operator_order order) {
+  unsigned drive;
+  const struct admin_reply refusal = admin_drive_param(w, req, &drive);
+  if (refusal.status) return refusal;
+  const unsigned first = drive == ALL_DRIVES ? 0 : drive;
+  const unsigned count = drive == ALL_DRIVES ? w->objects.map->drive_count : 1;
+  int errors[MAP_DRIVES_MAX];
+  operator_order_send(&w->objects, first, count, order, errors);
+  if (w->maintenance) runner_wake(w->maintenance);
+  json_t *told = json_array(), *silent = json_array();
+  for (unsigned i = 0; i < count; i++) {
+    const struct map_drive *d = &w->objects.map->drives[first + i];
+    if (!d->gone) json_array_append_new(errors[i] == 0 ? told : silent, admin_text(d->name));
   }
-  *op = (struct order_op){w, req, json_array(), json_array()};
+  return admin_json(200, json_pack("{s:o, s:o}", "drives", told, "drives_not_heard", silent));
 }
 
-void admin_scrub(struct worker *w, struct http_request *req) {
-  admin_order(w, req, (struct operator_order){OPERATOR_SCRUB});
+_waits_ struct admin_reply admin_scrub(struct worker *w, struct http_request *req) {
+  return order_send(w, req, (struct operator_order){OPERATOR_SCRUB});
 }
 
-void admin_bandwidth(struct worker *w, struct http_request *req) {
+_waits_ struct admin_reply admin_bandwidth(struct worker *w, struct http_request *req) {
   char text[64];
   size_t len = 0;
   uint64_t bytes = BANDWIDTH_AUTO;
@@ -75,11 +61,28 @@ void admin_bandwidth(struct worker *w, struct http_request *req) {
     if (bytes > CONFIG_BANDWIDTH_MAX) err = ERR_TOO_LARGE;
   }
   if (err < 0)
-    admin_answer_words(req, 400,
-                       "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB; see "
-                       "`kofn help heal`");
-  else
-    admin_order(w, req, (struct operator_order){OPERATOR_BANDWIDTH, bytes});
+    return admin_message(
+        400, "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB; see `kofn help heal`");
+  return order_send(w, req, (struct operator_order){OPERATOR_BANDWIDTH, bytes});
+}
+
+/* The operator confirms that the data of the empty drives is lost, so that they may serve. Each
+ * drive checks the rule again. */
+_waits_ struct admin_reply admin_lost_accept(struct worker *w, struct http_request *req) {
+  unsigned drive;
+  const struct admin_reply refusal = admin_drive_param(w, req, &drive);
+  if (refusal.status) return refusal;
+  _cleanup_(health_freep) struct health *health = admin_health_explain(w, POLL_PROBING);
+  json_t *obstacle = admin_stranded_obstacle(health->poll);
+  if (obstacle) return admin_json(409, json_pack("{s:o}", "error", obstacle));
+  if (req->method == HTTP_M_POST)
+    return order_send(w, req, (struct operator_order){OPERATOR_WRITE_OFF});
+  const uint64_t bytes = advice_bytes_at_stake(health);
+  return admin_json(200,
+                    json_pack("{s:o, s:i, s:o, s:o}", "drives", admin_stranded_drives(health->poll),
+                              "partitions", (int)health->stranded, "erases_bytes",
+                              count_or_null(bytes != CHUNK_BYTES_UNKNOWN, bytes), "advice",
+                              advice_json(w, health, PROBLEM_TOO_FEW_DRIVES, 0)));
 }
 
 /* ---- jobs of a drive's own host ---- */
@@ -94,37 +97,9 @@ static json_t *lines_of(struct slice text) {
   return lines;
 }
 
-static void job_answered(void *arg, int err, struct slice reply) {
-  struct drive_job_state job;
-  if (err == 0) err = drive_job_state_get(reply, &job);
-  if (err != 0)
-    admin_answer_words(arg, 503, err_words(err));
-  else
-    admin_answer_json(
-        arg, 200,
-        json_pack("{s:b, s:b, s:o, s:o*}", "runs", job.runs, "votes", job.votes, "failure",
-                  admin_text(job.failure.text), "losses", lines_of(job.losses)));
-}
-
-static void job_send(struct worker *w, struct http_request *req, unsigned drive,
-                     enum drive_action action, bool irreplaceable) {
-  const struct cluster_map *map = w->objects.map;
-  struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);
-  struct slice request = slice_of(order.bytes, sizeof order.bytes);
-  if (!w->local[drive]) {
-    peer_host_control(w->peer_hosts[map->drives[drive].host], request, w->objects.peer_timeout_ms,
-                      job_answered, req);
-    return;
-  }
-  struct hello_policy *policy = cluster_policy(w->host->cluster);
-  struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX + SALVAGE_REPORT_BYTES_MAX};
-  int err = policy->control(policy, (int)map->self, request, &reply);
-  job_answered(req, err, slice_of(reply.data, reply.len));
-  byte_writer_free(&reply);
-}
-
 /* Returns true if the drive could not rejoin even if every silent drive came back. */
-static bool drive_lacks_sources(const struct state_poll *c, unsigned drive) {
+static _waits_ bool drive_lacks_sources(struct object_layer *o, unsigned drive) {
+  _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(o, POLL_PROBING);
   const struct placement *p = c->placement;
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
     for (unsigned part = 0; placement_is_open(p, pool) && part < partition_count; part++) {
@@ -144,45 +119,35 @@ static bool drive_lacks_sources(const struct state_poll *c, unsigned drive) {
   return false;
 }
 
-struct trust_op {
-  struct worker *worker;
-  struct http_request *req;
-  unsigned drive;
-};
-
-static void trust_polled(void *arg, struct state_poll *c) {
-  struct trust_op *op = arg;
-  job_send(op->worker, op->req, op->drive, DRIVE_TRUST, drive_lacks_sources(c, op->drive));
-  state_poll_close(c);
-  free(op);
-}
-
-void admin_drive_job(struct worker *w, struct http_request *req) {
+_waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request *req) {
   static const char *const names[DRIVE_ACTIONS] = {[DRIVE_CHECK] = "check",
                                                    [DRIVE_REBUILD] = "rebuild",
                                                    [DRIVE_TRUST] = "trust",
                                                    [DRIVE_COMPACT] = "compact"};
   enum drive_action action = DRIVE_ASK;
   char name[16];
-  size_t len;
-  int drive = admin_drive_param(w, req);
-  if (drive < 0) return;
-  bool orders = req->method == HTTP_M_POST;
-  if (orders && admin_param(req, "action", (uint8_t *)name, sizeof name, &len) == 0)
-    for (enum drive_action a = DRIVE_CHECK; a < DRIVE_ACTIONS; a++)
-      if (strcmp(names[a], name) == 0) action = a;
-  if (drive == ALL_DRIVES || (orders && action == DRIVE_ASK)) {
-    admin_answer_words(req, 400,
-                       "wants ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
-    return;
-  }
-  if (action != DRIVE_TRUST) {
-    job_send(w, req, (unsigned)drive, action, false);
-    return;
-  }
-  struct trust_op *op = malloc(sizeof *op);
-  if (op) *op = (struct trust_op){w, req, (unsigned)drive};
-  if (op && state_poll_start(&w->objects, POLL_PROBING, trust_polled, op) == 0) return;
-  free(op);
-  admin_answer_words(req, 503, "out of memory");
+  unsigned drive;
+  const struct admin_reply refusal = admin_drive_param(w, req, &drive);
+  if (refusal.status) return refusal;
+  const bool orders = req->method == HTTP_M_POST;
+  admin_param_text(req, "action", name, sizeof name);
+  for (enum drive_action a = DRIVE_CHECK; orders && a < DRIVE_ACTIONS; a++)
+    if (strcmp(names[a], name) == 0) action = a;
+  if (drive == ALL_DRIVES || (orders && action == DRIVE_ASK))
+    return admin_message(
+        400, "wants ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
+
+  const bool irreplaceable = action == DRIVE_TRUST && drive_lacks_sources(&w->objects, drive);
+  const struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);
+  _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX +
+                                                                 SALVAGE_REPORT_BYTES_MAX};
+  struct drive_job_state job;
+  int err = cluster_control(w->host->cluster, w->peer_hosts[w->objects.map->drives[drive].host],
+                            slice_of(order.bytes, sizeof order.bytes), w->objects.peer_timeout_ms,
+                            &reply);
+  if (err == 0) err = drive_job_state_get(slice_of(reply.data, reply.len), &job);
+  if (err != 0) return admin_error(503, err);
+  return admin_json(
+      200, json_pack("{s:b, s:b, s:o, s:o*}", "runs", job.runs, "votes", job.votes, "failure",
+                     admin_text(job.failure.text), "losses", lines_of(job.losses)));
 }

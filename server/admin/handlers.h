@@ -4,21 +4,22 @@
 
 #include "server/admin/health/health.h"
 #include "server/admin/request/gate.h"
-#include "storage/maintain/operator/order.h"
 
-admin_route_fn admin_live, admin_ready, admin_metrics;                         /* monitor.c */
-admin_route_fn admin_status;                                                   /* status.c */
-admin_route_fn admin_heal;                                                     /* heal.c */
-admin_route_fn admin_where;                                                    /* where.c */
-admin_route_fn admin_scrub, admin_bandwidth, admin_drive_job;                  /* drives.c */
-admin_route_fn admin_replace;                                                  /* replace.c */
-admin_route_fn admin_cluster;                                                  /* cluster.c */
-admin_route_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed; /* plan.c */
-admin_route_fn admin_lost_accept;                                              /* stranded.c */
-admin_route_fn admin_kernel;                                                   /* kernel.c */
-admin_route_fn admin_log, admin_log_change, admin_support;                     /* logs.c */
-admin_route_fn admin_buckets;                                                  /* buckets.c */
-admin_route_fn admin_quota;                                                    /* quota.c */
+#define ALL_DRIVES MAP_DRIVES_MAX
+#define NEEDS_UPGRADE "this works once every host has been seen to run this release"
+
+admin_handler_fn admin_live, admin_ready, admin_metrics;                           /* monitor.c */
+admin_handler_fn admin_status;                                                     /* status.c */
+admin_handler_fn admin_heal;                                                       /* heal.c */
+admin_handler_fn admin_where;                                                      /* where.c */
+admin_handler_fn admin_scrub, admin_bandwidth, admin_lost_accept, admin_drive_job; /* drives.c */
+admin_handler_fn admin_replace;                                                    /* replace.c */
+admin_handler_fn admin_cluster;                                                    /* cluster.c */
+admin_handler_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed;   /* plan.c */
+admin_handler_fn admin_kernel;                                                     /* kernel.c */
+admin_handler_fn admin_log, admin_log_change, admin_support;                       /* logs.c */
+admin_handler_fn admin_buckets;                                                    /* buckets.c */
+admin_handler_fn admin_quota;                                                      /* quota.c */
 
 /* These return NULL, or in words why the host must not stop now, or lacks a quorum. */
 json_t *admin_stop_obstacle(const struct worker *w);
@@ -27,12 +28,10 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write);
 bool admin_is_starting(const struct worker *w);
 
 /* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
-void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);
+admin_keyed_handler_fn admin_quota_own;
 
-/* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has
- * answered. */
-int admin_drive_param(struct worker *w, struct http_request *req);
-/* Sends an order to the drive of the request, or to all, and answers with those that took it. */
-void admin_order(struct worker *w, struct http_request *req, struct operator_order order);
+/* Finds the drive that ?drive= names, or ALL_DRIVES without that parameter. */
+struct admin_reply admin_drive_param(struct worker *w, const struct http_request *req,
+                                     unsigned *ret_drive);
 
 #endif

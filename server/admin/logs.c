@@ -2,23 +2,21 @@
  *
  *   GET /admin/v1/log
  *   PUT /admin/v1/log?level=L&format=F&access_format=F    any of the three
- *   GET /admin/v1/support                                  {"settings", "log", "metrics"} */
-#include <stdio.h>
-#include <stdlib.h>
-
+ *   GET /admin/v1/support    {"settings", "log", "metrics", "fibers"} */
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
 #include "server/http/query.h"
 #include "server/xml/write.h"
 
+#define FIBER_LISTS_WAIT_MS 10000
+
 /* ---- level and format ---- */
 
-void admin_log(struct worker *w, struct http_request *req) {
-  admin_answer_json(req, 200,
-                    json_pack("{s:s, s:s, s:s}", "level", log_level_name(), "format",
-                              log_is_json() ? "json" : "text", "access_format",
-                              w->host->logs.access_json ? "json" : "text"));
+struct admin_reply admin_log(struct worker *w, struct http_request *req) {
+  return admin_json(200, json_pack("{s:s, s:s, s:s}", "level", log_level_name(), "format",
+                                   log_is_json() ? "json" : "text", "access_format",
+                                   w->host->logs.access_json ? "json" : "text"));
 }
 
 /* Checks one parameter, and obeys it if `apply` is set. Returns NULL, or what is wrong with it. */
@@ -49,14 +47,11 @@ static const char *log_switch_all(struct host *h, struct slice query, bool apply
   return fault;
 }
 
-void admin_log_change(struct worker *w, struct http_request *req) {
+struct admin_reply admin_log_change(struct worker *w, struct http_request *req) {
   const char *fault = log_switch_all(w->host, req->query, false);
-  if (fault) {
-    admin_answer_words(req, 400, fault);
-    return;
-  }
+  if (fault) return admin_message(400, "%s", fault);
   log_switch_all(w->host, req->query, true);
-  admin_log(w, req);
+  return admin_log(w, req);
 }
 
 /* ---- support; each part is NULL without memory ---- */
@@ -91,19 +86,68 @@ static json_t *support_log(void) {
   return string;
 }
 
-static json_t *support_metrics(struct worker *w, const struct health *health) {
+static _waits_ json_t *support_metrics(struct worker *w) {
   _cleanup_(byte_writer_free) struct byte_writer page = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, health, &page);
+  admin_metrics_write(w, &page);
   return page.failed ? NULL : json_stringn((const char *)page.data, page.len);
 }
 
-static void support_answer(struct worker *w, struct http_request *req,
-                           const struct health *health) {
-  admin_answer_json(req, 200,
-                    json_pack("{s:o, s:o, s:o}", "settings", support_settings(w->host->config),
-                              "log", support_log(), "metrics", support_metrics(w, health)));
+/* Only a worker's own thread may list its fibers. That thread may hang, so the list is freed by
+ * the side that releases it last. */
+struct fiber_list {
+  struct mail mail;
+  struct worker *worker;
+  struct byte_writer text;
+  _Atomic unsigned references;
+};
+
+static void fiber_list_release(struct fiber_list *list) {
+  if (--list->references > 0) return;
+  byte_writer_free(&list->text);
+  free(list);
 }
 
-void admin_support(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, POLL_PATIENT, support_answer);
+static void fiber_list_add(void *arg, const struct fiber_info *f) {
+  struct fiber_list *list = arg;
+  char line[256];
+  snprintf(line, sizeof line, "worker %u: %.100s: in %.64s for %llu ms%s\n", list->worker->index,
+           f->name, f->waits_in, (unsigned long long)f->waited_ms,
+           f->cancelled ? ", cancelled" : "");
+  put_text_utf8(&list->text, line);
+}
+
+static void fiber_list_fill(struct mail *mail) {
+  struct fiber_list *list = container_of(mail, struct fiber_list, mail);
+  fibers_describe(list->worker->objects.env, fiber_list_add, list);
+  fiber_list_release(list);
+}
+
+static _waits_ json_t *support_fibers(struct host *h) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = ADMIN_ANSWER_BYTES_MAX};
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + FIBER_LISTS_WAIT_MS;
+  _cleanup_free_ struct fiber_list **lists = xcalloc(h->worker_count, sizeof(void *));
+  if (!host_look_begin(h)) return json_string("the host is starting or stopping\n");
+  for (unsigned i = 0; i < h->worker_count; i++) {
+    const struct fiber_list empty = {{.deliver = fiber_list_fill}, &h->workers[i], text, 2};
+    lists[i] = xmemdup(&empty, sizeof empty);
+    mailbox_post(env_uv_mailbox(h->workers[i].env), &lists[i]->mail);
+  }
+  host_look_end(h);
+  for (unsigned i = 0; i < h->worker_count; i++) {
+    char silent[48];
+    snprintf(silent, sizeof silent, "worker %u does not answer\n", i);
+    while (lists[i]->references > 1 && env_now_ms(fiber_env()) < deadline_ms)
+      if (fiber_sleep(1) < 0) break;
+    put_bytes(&text, lists[i]->references > 1 ? slice_str(silent)
+                                              : slice_of(lists[i]->text.data, lists[i]->text.len));
+    fiber_list_release(lists[i]);
+  }
+  return json_stringn((const char *)text.data, text.len);
+}
+
+_waits_ struct admin_reply admin_support(struct worker *w, struct http_request *req) {
+  json_t *metrics = support_metrics(w), *fibers = support_fibers(w->host);
+  return admin_json(
+      200, json_pack("{s:o, s:o, s:o, s:o}", "settings", support_settings(w->host->config), "log",
+                     support_log(), "metrics", metrics, "fibers", fibers));
 }

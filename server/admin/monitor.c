@@ -1,30 +1,26 @@
 /* monitor.c: the routes that monitors poll: whether this host lives, can read or write, and may
  * stop; and its metrics. */
-#include <stdio.h>
-
 #include "config/base/fd_limit.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
 
-void admin_live(struct worker *w, struct http_request *req) {
-  admin_answer_words(req, 200, "live");
+struct admin_reply admin_live(struct worker *w, struct http_request *req) {
+  return admin_message(200, "live");
 }
 
-static void ready_for_room(struct worker *w, struct http_request *req, const struct health *p) {
+static _waits_ struct admin_reply ready_for_room(struct worker *w) {
+  _cleanup_(health_freep) struct health *health = admin_health_query(w, POLL_QUICK);
   const struct cluster_map *map = w->objects.map;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
-    unsigned writable = admin_pool_writable(w, p->poll, i);
+    unsigned writable = admin_pool_writable(w, health->poll, i);
     if (writable >= map->pools[i].w) continue;
-    char words[256];
-    snprintf(words, sizeof words,
-             "pool %s: drives or their indexes are full: %u of its worst partition have room, %u "
-             "are needed",
-             map->pools[i].name, writable, map->pools[i].w);
-    admin_answer_words(req, 503, words);
-    return;
+    return admin_message(503,
+                         "pool %s: drives or their indexes are full: %u of its worst partition "
+                         "have room, %u are needed",
+                         map->pools[i].name, writable, map->pools[i].w);
   }
-  admin_answer_words(req, 200, "ready");
+  return admin_message(200, "ready");
 }
 
 /* Without memory for the words, the obstacle must still count. */
@@ -78,41 +74,28 @@ bool admin_is_starting(const struct worker *w) {
   return catalog_jobs_delay_ready(&w->host->workers[0].catalog_jobs, w->host->config);
 }
 
-void admin_ready(struct worker *w, struct http_request *req) {
-  uint8_t what[16] = "read";
-  size_t len = 4;
-  int err = admin_param(req, "for", what, sizeof what, &len);
-  const bool for_stop = strcmp((char *)what, "stop") == 0;
-  const bool for_write = strcmp((char *)what, "write") == 0;
-  if ((err < 0 && err != ERR_NOT_FOUND) ||
-      (!for_stop && !for_write && strcmp((char *)what, "read") != 0)) {
-    admin_answer_words(req, 400, "`for` is read, write or stop");
-    return;
-  }
+/* Without parameters this runs outside a fiber, and must not wait. */
+_waits_ struct admin_reply admin_ready(struct worker *w, struct http_request *req) {
+  char what[16];
+  const bool given = admin_param_text(req, "for", what, sizeof what) != ERR_NOT_FOUND;
+  const bool for_stop = strcmp(what, "stop") == 0, for_write = strcmp(what, "write") == 0;
+  if (given && !for_stop && !for_write && strcmp(what, "read") != 0)
+    return admin_message(400, "`for` is read, write or stop");
   json_t *obstacle = for_stop ? admin_stop_obstacle(w) : admin_quorum_obstacle(w, for_write);
   if (!obstacle && !for_stop && admin_is_starting(w))
     obstacle = obstacle_of(admin_words("the host is applying server.catalog_file"));
   if (!obstacle && !for_stop && !fd_admits_clients())
     obstacle = obstacle_of(admin_words("the host has no file descriptor for another client"));
   if (obstacle && !for_stop) http_header_add(req, "Retry-After", "1");
-  if (obstacle)
-    admin_answer_json(req, 503, json_pack("{s:o}", "error", obstacle));
-  else if (for_write)
-    admin_health_query(w, req, POLL_QUICK, ready_for_room);
-  else
-    admin_answer_words(req, 200, "ready");
+  if (obstacle) return admin_json(503, json_pack("{s:o}", "error", obstacle));
+  return for_write ? ready_for_room(w) : admin_message(200, "ready");
 }
 
-static void metrics_answer(struct worker *w, struct http_request *req,
-                           const struct health *health) {
-  struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, health, &out);
+_waits_ struct admin_reply admin_metrics(struct worker *w, struct http_request *req) {
+  _cleanup_(byte_writer_free) struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
+  admin_metrics_write(w, &out);
+  if (out.failed) return admin_json(503, NULL);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
-  http_respond(req, out.failed ? 503 : 200,
-               out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));
-  byte_writer_free(&out);
-}
-
-void admin_metrics(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, POLL_PATIENT, metrics_answer);
+  http_respond(req, 200, slice_of(out.data, out.len));
+  return ADMIN_ANSWERED;
 }

@@ -5,9 +5,7 @@
  *     -> check that the pools to remove are empty -> compare-and-swap -> wait for it -> answer
  *
  * After a conflict, a new attempt begins by asking the drives. */
-#include <errno.h>
-#include <stdlib.h>
-
+#include "config/base/invariant.h"
 #include "config/cluster_members.h"
 #include "config/config.h"
 #include "config/topology.h"
@@ -26,70 +24,29 @@
 
 struct plan {
   struct worker *worker;
-  struct http_request *req;
   bool stores, force;
   const struct config *wanted; /* NULL: the drive `destroyed` is meant */
-  struct config *parsed;
   unsigned destroyed;
   uint64_t began_ms;
-  struct env_timer timer;
   struct weight weight;
-  uint32_t stored; /* the number of the layout that it has stored */
 
-  struct plan_attempt {
-    struct env_work work;
-    struct state_poll *poll;
-    struct cluster_map *merged;
-    struct draft draft;
-    int err;
-    struct config_error error; /* after the draft: why only --force applies it, or "" */
-    json_t *forecast;
-    struct removal removal;
-    unsigned asked; /* the host that is to say which layout it uses */
-  } attempt;
-  uint8_t body[TOPOLOGY_BYTES_MAX + 1];
+  /* Each attempt fills the rest in a copy of its own. */
+  struct state_poll *poll;
+  struct cluster_map *merged;
+  struct draft draft;
+  struct config_error error; /* after the draft: why only --force applies it, or "" */
+  json_t *forecast;
 };
 
-static void plan_body_read(void *arg, int err, size_t len);
-static void plan_weighed(struct weight *weight);
-static void plan_ask_drives(struct env_timer *timer);
-static void plan_draft(void *arg, struct state_poll *c);
-static void plan_surveyed(void *arg, const struct surveyed_drive *found);
-static void plan_assign(struct env_work *work);
-static void plan_assigned(struct env_work *work);
-static void plan_ask_hosts(struct plan *p);
-static void plan_host_answered(void *arg, int err, struct slice reply);
-static void plan_store(struct removal *r, enum removal_verdict verdict);
-static void plan_stored(void *arg, int err);
-static void plan_finish(struct env_timer *timer);
-
-static void plan_forget_attempt(struct plan *p) {
-  state_poll_close(p->attempt.poll);
-  cluster_map_free(p->attempt.merged);
-  placement_free(p->attempt.draft.next);
-  json_decref(p->attempt.forecast);
-  p->attempt = (struct plan_attempt){0};
-}
-
-static void plan_answer(struct plan *p, int status, json_t *doc) {
-  admin_answer_json(p->req, status, doc);
-  plan_forget_attempt(p);
-  config_free(p->parsed);
-  p->worker->objects.running--;
-  free(p);
-}
-
-static void plan_refuse(struct plan *p, int status, const char *words) {
-  plan_answer(p, status, json_pack("{s:o}", "error", admin_text(words)));
+static void plan_free(struct plan *p) {
+  state_poll_close(p->poll);
+  cluster_map_free(p->merged);
+  placement_free(p->draft.next);
+  json_decref(p->forecast);
 }
 
 static uint64_t plan_age_ms(const struct plan *p) {
   return env_now_ms(p->worker->objects.env) - p->began_ms;
-}
-
-static void plan_later(struct plan *p, void (*step)(struct env_timer *)) {
-  p->timer.fire = step;
-  env_timer_start(p->worker->objects.env, &p->timer, PLAN_POLL_MS);
 }
 
 /* ---- the draft ---- */
@@ -138,11 +95,11 @@ static bool draft_adds_any(const struct draft *d) {
 
 /* A gateway of an earlier release could not follow a change of N. */
 static int draft_copies(struct plan *p) {
-  const struct map_pool *system = &p->attempt.merged->pools[MAP_POOL_SYSTEM];
+  const struct map_pool *system = &p->merged->pools[MAP_POOL_SYSTEM];
   if (object_layer_level(&p->worker->objects) >= LEVEL_HOLDERS)
-    copies_aim(p->attempt.draft.next, cluster_map_copies_due(p->attempt.merged));
+    copies_aim(p->draft.next, cluster_map_copies_due(p->merged));
   else if (system->drive_count < system->n)
-    return map_refuse(&p->attempt.error, p->wanted, 0,
+    return map_refuse(&p->error, p->wanted, 0,
                       "hosts: %u drives are too few for the %u copies of buckets and users, whose "
                       "number can change once every host has been seen to run this release",
                       system->drive_count, system->n);
@@ -151,16 +108,16 @@ static int draft_copies(struct plan *p) {
 
 /* Notes a refusal if a W rises beyond the drives that take writes now. */
 static void draft_quorums(struct plan *p) {
-  const struct state_poll *c = p->attempt.poll;
+  const struct state_poll *c = p->poll;
   bool up[MAP_DRIVES_MAX];
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) up[d] = state_of(c, d) != NULL;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < c->map->pool_count; i++) {
-    const struct map_pool *pool = &p->attempt.merged->pools[i];
+    const struct map_pool *pool = &p->merged->pools[i];
     if (pool->w <= c->map->pools[i].w || !placement_is_open(c->placement, i)) continue;
     unsigned count = pool->w;
     while (!placement_covered(c->placement, i, up, count)) count--;
     if (count < pool->w)
-      map_refuse(&p->attempt.error, p->wanted, 0,
+      map_refuse(&p->error, p->wanted, 0,
                  "pools[%s].write_quorum: %u would stop writes, because some objects have only %u "
                  "of their %u "
                  "drives in service now; wait for the others, which `kofn cluster status` names, "
@@ -170,40 +127,39 @@ static void draft_quorums(struct plan *p) {
 }
 
 static int draft_members(struct plan *p) {
-  struct draft *d = &p->attempt.draft;
-  int err = cluster_map_merge(d->map, p->wanted, &p->attempt.merged, &p->attempt.error);
+  struct draft *d = &p->draft;
+  int err = cluster_map_merge(d->map, p->wanted, &p->merged, &p->error);
   if (err < 0) return err;
-  for (unsigned i = d->map->pool_count; i < p->attempt.merged->pool_count; i++) {
-    const struct map_pool *pool = &p->attempt.merged->pools[i];
+  for (unsigned i = d->map->pool_count; i < p->merged->pool_count; i++) {
+    const struct map_pool *pool = &p->merged->pools[i];
     char why[256];
     if (codec_check(&pool->profile, why, sizeof why) < 0)
-      return map_refuse(&p->attempt.error, p->wanted, 0, "pools[%s].technique: %s", pool->name,
-                        why);
+      return map_refuse(&p->error, p->wanted, 0, "pools[%s].technique: %s", pool->name, why);
   }
-  for (unsigned i = 0; i < p->attempt.merged->pool_count; i++)
-    if (pool_is_changed(&p->attempt.merged->pools[i]) &&
+  for (unsigned i = 0; i < p->merged->pool_count; i++)
+    if (pool_is_changed(&p->merged->pools[i]) &&
         object_layer_level(&p->worker->objects) < LEVEL_HOLDERS)
-      return map_refuse(&p->attempt.error, p->wanted, 0,
-                        "pools[%s]: %s once every host has been seen to run this release; "
-                        "`kofn status --verbose` shows the versions",
-                        p->attempt.merged->pools[i].name,
-                        pool_is_removed(p->attempt.merged, i) ? "it can be removed"
-                                                              : "its write_quorum can change");
+      return map_refuse(
+          &p->error, p->wanted, 0,
+          "pools[%s]: %s once every host has been seen to run this release; "
+          "`kofn status --verbose` shows the versions",
+          p->merged->pools[i].name,
+          pool_is_removed(p->merged, i) ? "it can be removed" : "its write_quorum can change");
   err = draft_copies(p);
   if (err < 0) return err;
   draft_quorums(p);
-  d->map = p->attempt.merged;
+  d->map = p->merged;
   draft_drives(d, p->wanted);
   free(TAKE(d->next->members));
   return cluster_map_encode(d->map, &d->next->members, &d->next->members_len);
 }
 
 static int draft_destruction(struct plan *p) {
-  struct draft *d = &p->attempt.draft;
+  struct draft *d = &p->draft;
   d->next->drives[p->destroyed].status = PLACED_DESTROYED;
   if (!state_of(d->poll, p->destroyed) && !admin_drive_up(p->worker, p->destroyed)) return 0;
   snprintf(
-      p->attempt.error.text, sizeof p->attempt.error.text,
+      p->error.text, sizeof p->error.text,
       "%.700s answers, so it is not destroyed; to drain it, leave it out of the file for `kofn "
       "cluster apply`",
       d->map->drives[p->destroyed].name);
@@ -212,218 +168,154 @@ static int draft_destruction(struct plan *p) {
 
 /* ---- the steps ---- */
 
-static bool is_set(const struct http_request *req, const char *name) {
-  char value[8];
-  size_t len;
-  return admin_param(req, name, (uint8_t *)value, sizeof value, &len) == 0 &&
-         strcmp(value, "true") == 0;
-}
-
-/* Returns NULL after it has answered. */
-static struct plan *plan_new(struct worker *w, struct http_request *req, bool stores) {
-  struct plan *p = NULL;
-  if (object_layer_level(&w->objects) < LEVEL_REPAIR)
-    admin_answer_words(req, 409, "this works once every host has been seen to run this release");
-  else if (!(p = calloc(1, sizeof *p)))
-    admin_answer_words(req, 503, "out of memory");
-  if (!p) return NULL;
-  p->worker = w;
-  p->req = req;
-  p->stores = stores;
-  p->began_ms = env_now_ms(w->objects.env);
-  w->objects.running++;
-  return p;
-}
-
-static void plan_topology(struct worker *w, struct http_request *req, bool stores) {
-  struct plan *p = plan_new(w, req, stores);
-  if (!p) return;
-  p->force = is_set(req, "force");
-  if (is_set(req, "own")) {
-    p->wanted = w->host->config;
-    weight_start(&p->weight, &p->worker->objects, plan_weighed);
-  } else if (req->has_body) {
-    req->body.ops->read(&req->body, p->body, sizeof p->body, plan_body_read, p);
-  } else {
-    plan_refuse(p, 400, "the body is a configuration with hosts and pools, as YAML");
-  }
-}
-
-void admin_cluster_plan(struct worker *w, struct http_request *req) {
-  plan_topology(w, req, false);
-}
-
-void admin_cluster_apply(struct worker *w, struct http_request *req) {
-  plan_topology(w, req, true);
-}
-
-void admin_drive_destroyed(struct worker *w, struct http_request *req) {
-  int drive = admin_drive_param(w, req);
-  if (drive == ALL_DRIVES) admin_answer_words(req, 400, "wants ?drive=NAME");
-  if (drive == ALL_DRIVES || drive < 0) return;
-  struct plan *p = plan_new(w, req, req->method == HTTP_M_POST);
-  if (!p) return;
-  p->destroyed = (unsigned)drive;
-  p->force = true; /* Lack of room does not bring the drive back. */
-  weight_start(&p->weight, &p->worker->objects, plan_weighed);
-}
-
-static void plan_body_read(void *arg, int err, size_t len) {
-  struct plan *p = arg;
-  char name[CONFIG_PATH_BYTES_MAX + 1];
-  size_t name_len;
-  bool named = admin_param(p->req, "file", (uint8_t *)name, sizeof name, &name_len) == 0;
-  if (err < 0 || len > TOPOLOGY_BYTES_MAX) {
-    plan_refuse(p, 400, err < 0 ? err_words(err) : "the file is larger than 128 KiB");
-  } else if (topology_parse(named ? name : "file", slice_of(p->body, len), &p->parsed,
-                            &p->attempt.error) < 0) {
-    plan_refuse(p, 400, p->attempt.error.text);
-  } else {
-    p->wanted = p->parsed;
-    p->began_ms = env_now_ms(p->worker->objects.env);
-    weight_start(&p->weight, &p->worker->objects, plan_weighed);
-  }
-}
-
-static void plan_weighed(struct weight *weight) {
-  plan_ask_drives(&container_of(weight, struct plan, weight)->timer);
-}
-
-static void plan_ask_drives(struct env_timer *timer) {
-  struct plan *p = container_of(timer, struct plan, timer);
-  plan_forget_attempt(p);
-  if (state_poll_start(&p->worker->objects, POLL_PROBING, plan_draft, p) < 0)
-    plan_refuse(p, 503, "out of memory");
-}
-
-static void plan_draft(void *arg, struct state_poll *c) {
-  struct plan *p = arg;
+/* Returns whether all hosts of new drives have answered. A silent host's drive is part of the plan,
+ * but is added only if the file gives its size. */
+static _waits_ bool plan_survey(struct plan *p) {
   const struct worker *w = p->worker;
-  p->attempt.poll = c;
-  p->attempt.work =
-      (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
-  p->attempt.draft = (struct draft){
-      c,      w->host->config,           w->maintenance ? runner_bandwidth(w->maintenance) : 0,
-      c->map, layout_next(c->placement), &p->weight};
-  int err = !p->attempt.draft.next ? -ENOMEM : p->wanted ? draft_members(p) : draft_destruction(p);
-  const bool surveys = err == 0 && draft_adds_any(&p->attempt.draft);
-  if (surveys)
-    err =
-        survey_start(w->host->cluster, w->env, w->peer_hosts, p->attempt.merged, plan_surveyed, p);
-  if (err == ERR_CONFIG)
-    plan_refuse(p, 409, p->attempt.error.text);
-  else if (err < 0)
-    plan_refuse(p, 503, err_words(err));
-  else if (!surveys)
-    env_work(w->objects.env, &p->attempt.work);
-}
-
-/* A silent host's drive is part of the plan, but is added only if the file gives its size. */
-static void plan_surveyed(void *arg, const struct surveyed_drive *found) {
-  struct plan *p = arg;
-  struct draft *d = &p->attempt.draft;
-  bool awaited = false;
+  struct draft *d = &p->draft;
+  _cleanup_free_ struct surveyed_drive *found =
+      survey_drives(w->host->cluster, w->env, w->peer_hosts, p->merged);
+  bool all_heard = true;
   for (unsigned i = 0; i < d->map->drive_count; i++) {
     uint32_t *size_mib = &d->next->drives[i].size_mib;
     if (!draft_adds(d, i) || (!found[i].heard && *size_mib)) continue;
     if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
     d->surveyed[i] = found[i].usable;
     d->free_bytes[i] = found[i].free_bytes;
-    awaited = awaited || !found[i].heard;
+    all_heard = all_heard && found[i].heard;
     if (!found[i].usable)
-      map_refuse(&p->attempt.error, p->wanted, 0, "drive %s cannot be added: %s%s",
-                 d->map->drives[i].name, found[i].trouble,
+      map_refuse(&p->error, p->wanted, 0, "drive %s cannot be added: %s%s", d->map->drives[i].name,
+                 found[i].trouble,
                  found[i].heard ? "" : "; start new hosts with the new file first");
   }
-  if (awaited && plan_age_ms(p) < PLAN_JOIN_MS)
-    plan_later(p, plan_ask_drives);
-  else
-    env_work(p->worker->objects.env, &p->attempt.work);
+  return all_heard;
 }
 
-static void plan_assign(struct env_work *work) {
-  struct plan *p = container_of(work, struct plan, attempt.work);
-  struct draft *d = &p->attempt.draft;
+/* Runs on a CPU thread. */
+static int plan_assign(void *arg) {
+  struct plan *p = arg;
+  struct draft *d = &p->draft;
   int err = p->wanted ? assign_all(d->map, d->next) : assign_without(d->map, d->next, p->destroyed);
-  if (err >= 0 && !(p->attempt.forecast = draft_forecast(d))) err = -ENOMEM;
-  if (p->attempt.error.text[0])
-    json_object_set_new(p->attempt.forecast, "refusal", admin_text(p->attempt.error.text));
-  p->attempt.err = err;
+  if (err >= 0 && !(p->forecast = draft_forecast(d))) err = -ENOMEM;
+  if (p->error.text[0]) json_object_set_new(p->forecast, "refusal", admin_text(p->error.text));
+  return err;
 }
 
-static void plan_assigned(struct env_work *work) {
-  struct plan *p = container_of(work, struct plan, attempt.work);
-  const char *refusal = json_string_value(json_object_get(p->attempt.forecast, "refusal"));
-  p->attempt.removal = (struct removal){p->attempt.poll, p->attempt.draft.map, p->stores, p->force,
-                                        .done = plan_store};
-  if (p->attempt.err < 0)
-    plan_refuse(p, 503, err_words(p->attempt.err));
-  else if (p->stores && refusal && !p->force)
-    plan_refuse(p, 409, refusal);
-  else
-    plan_ask_hosts(p);
+/* Returns the layout that a host uses. Another host is asked only if a closed pool needs that. */
+static _waits_ int64_t host_layout(const struct worker *w, const struct removal *r, unsigned host) {
+  struct peer_host *peer = w->peer_hosts[host];
+  if (host == r->poll->map->self) return cluster_layout_in_use(w->host->cluster);
+  if (!peer || !peer_host_connected(peer)) return REMOVAL_SILENT;
+  if (!removal_needs_layouts(r)) return 0;
+  _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX};
+  const int err = cluster_control(w->host->cluster, peer, cluster_layout_in_use_request(),
+                                  w->objects.peer_timeout_ms, &reply);
+  return err == 0 && reply.len >= sizeof(uint32_t) ? load_be32(reply.data) : 0;
 }
 
-/* Asks one host after the other, if a closed pool makes their layouts matter. */
-static void plan_ask_hosts(struct plan *p) {
-  struct removal *r = &p->attempt.removal;
-  const struct cluster_map *map = r->poll->map;
-  for (; p->attempt.asked < map->host_count; p->attempt.asked++) {
-    struct peer_host *peer = p->worker->peer_hosts[p->attempt.asked];
-    if (p->attempt.asked == map->self) {
-      r->layout_of[map->self] = cluster_layout_in_use(p->worker->host->cluster);
-    } else if (!peer || !peer_host_connected(peer)) {
-      r->layout_of[p->attempt.asked] = REMOVAL_SILENT;
-    } else if (removal_needs_layouts(r)) {
-      peer_host_control(peer, cluster_layout_in_use_request(), r->poll->o->peer_timeout_ms,
-                        plan_host_answered, p);
-      return;
-    }
-  }
-  removal_start(r);
+/* This and plan_attempt return ADMIN_CONTINUE to ask for another attempt. */
+static _waits_ struct admin_reply plan_store(struct plan *p) {
+  struct object_layer *o = &p->worker->objects;
+  const struct placement *next = p->draft.next;
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  /* The compare-and-swap must replace the very layout that the checks have seen. */
+  INVARIANT(next->number == p->poll->placement->number + 1);
+  int err = layout_change_start(o, next, fiber_done, &wait);
+  if (err < 0) return admin_error(503, err);
+  err = fiber_await(&wait, 0);
+  if (err < 0 && plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_QUORUM_MS : PLAN_MS))
+    return ADMIN_CONTINUE;
+  if (err < 0)
+    return admin_message(503,
+                         "too few drives have confirmed the change; it may still take effect, and "
+                         "`kofn cluster status` says whether it has");
+  /* The status that the caller asks for next must show the new layout. */
+  while (o->placement->number < next->number && plan_age_ms(p) < PLAN_MS)
+    if (fiber_sleep(PLAN_POLL_MS) < 0) break;
+  json_object_set_new(p->forecast, "layout", json_integer(next->number));
+  return admin_json(200, TAKE(p->forecast));
 }
 
-static void plan_host_answered(void *arg, int err, struct slice reply) {
-  struct plan *p = arg;
-  struct byte_reader r = byte_reader_of(reply);
-  p->attempt.removal.layout_of[p->attempt.asked++] = err == 0 ? get_u32(&r) : 0;
-  plan_ask_hosts(p);
+static _waits_ struct admin_reply plan_attempt(struct plan *p) {
+  struct worker *w = p->worker;
+  const struct state_poll *c = p->poll = state_poll_take(&w->objects, POLL_PROBING);
+  const uint64_t bandwidth = w->maintenance ? runner_bandwidth(w->maintenance) : 0;
+  p->draft =
+      (struct draft){c, w->host->config, bandwidth, c->map, layout_next(c->placement), &p->weight};
+  int err = !p->draft.next ? -ENOMEM : p->wanted ? draft_members(p) : draft_destruction(p);
+  if (err == ERR_CONFIG) return admin_message(409, "%s", p->error.text);
+  if (err < 0) return admin_error(503, err);
+  if (draft_adds_any(&p->draft) && !plan_survey(p) && plan_age_ms(p) < PLAN_JOIN_MS)
+    return ADMIN_CONTINUE;
+
+  err = await_work(plan_assign, p, PLACEMENT_BYTES_MAX);
+  if (err < 0) return admin_error(503, err);
+  const char *refusal = json_string_value(json_object_get(p->forecast, "refusal"));
+  if (p->stores && refusal && !p->force) return admin_message(409, "%s", refusal);
+
+  struct removal r = {c, p->draft.map, p->stores, p->force};
+  for (unsigned h = 0; h < c->map->host_count; h++) r.layout_of[h] = host_layout(w, &r, h);
+  const enum removal_verdict verdict = removal_check(&r);
+  if (verdict == REMOVAL_LATER && plan_age_ms(p) < PLAN_MS) return ADMIN_CONTINUE;
+  if (verdict != REMOVAL_SAFE)
+    return admin_message(verdict == REMOVAL_REFUSED ? 409 : 503, "%s", r.why);
+  return p->stores ? plan_store(p) : admin_json(200, TAKE(p->forecast));
 }
 
-static void plan_store(struct removal *r, enum removal_verdict verdict) {
-  struct plan *p = container_of(r, struct plan, attempt.removal);
-  int err = 0;
-  if (verdict == REMOVAL_LATER && plan_age_ms(p) < PLAN_MS)
-    plan_later(p, plan_ask_drives);
-  else if (verdict != REMOVAL_SAFE)
-    plan_refuse(p, verdict == REMOVAL_REFUSED ? 409 : 503, r->why);
-  else if (!p->stores)
-    plan_finish(&p->timer);
-  else
-    err = layout_change_start(&p->worker->objects, p->attempt.draft.next, plan_stored, p);
-  if (err < 0) plan_refuse(p, 503, err_words(err));
+static _waits_ struct admin_reply plan_run(struct plan *p) {
+  p->began_ms = env_now_ms(fiber_env());
+  p->weight = weight_measure(&p->worker->objects);
+  do {
+    _cleanup_(plan_free) struct plan attempt = *p;
+    const struct admin_reply reply = plan_attempt(&attempt);
+    if (reply.status) return reply;
+  } while (fiber_sleep(PLAN_POLL_MS) == 0);
+  return admin_error(503, ERR_SHUTDOWN);
 }
 
-static void plan_stored(void *arg, int err) {
-  struct plan *p = arg;
-  if (err == 0) p->stored = p->attempt.draft.next->number;
-  if (err == 0)
-    plan_finish(&p->timer);
-  else if (plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_QUORUM_MS : PLAN_MS))
-    plan_later(p, plan_ask_drives);
-  else
-    plan_refuse(p, 503,
-                "too few drives have confirmed the change; it may still take effect, and `kofn "
-                "cluster status` says whether it has");
+/* ---- the routes ---- */
+
+static _waits_ struct admin_reply topology_read(struct http_request *req,
+                                                struct config **ret_config) {
+  _cleanup_(admin_body_free) struct slice body = {0};
+  char name[CONFIG_PATH_BYTES_MAX + 1];
+  struct config_error error;
+  if (!req->has_body)
+    return admin_message(400, "the body is a configuration with hosts and pools, as YAML");
+  const int err = admin_body_read(req, TOPOLOGY_BYTES_MAX, &body);
+  if (err == ERR_TOO_LARGE) return admin_message(400, "the file is larger than 128 KiB");
+  if (err < 0) return admin_error(400, err);
+  const bool named = admin_param_text(req, "file", name, sizeof name) == 0;
+  if (topology_parse(named ? name : "file", body, ret_config, &error) < 0)
+    return admin_message(400, "%s", error.text);
+  return ADMIN_CONTINUE;
 }
 
-/* The status that the caller asks for next must show the new layout. */
-static void plan_finish(struct env_timer *timer) {
-  struct plan *p = container_of(timer, struct plan, timer);
-  if (p->worker->objects.placement->number < p->stored && plan_age_ms(p) < PLAN_MS) {
-    plan_later(p, plan_finish);
-    return;
-  }
-  if (p->stores) json_object_set_new(p->attempt.forecast, "layout", json_integer(p->stored));
-  plan_answer(p, 200, TAKE(p->attempt.forecast));
+static _waits_ struct admin_reply plan_topology(struct worker *w, struct http_request *req,
+                                                bool stores) {
+  if (object_layer_level(&w->objects) < LEVEL_REPAIR) return admin_message(409, NEEDS_UPGRADE);
+  struct plan plan = {w, stores, admin_param_is_true(req, "force"), w->host->config};
+  if (admin_param_is_true(req, "own")) return plan_run(&plan);
+  struct config *parsed = NULL;
+  struct admin_reply reply = topology_read(req, &parsed);
+  plan.wanted = parsed;
+  if (!reply.status) reply = plan_run(&plan);
+  config_free(parsed);
+  return reply;
+}
+
+_waits_ struct admin_reply admin_cluster_plan(struct worker *w, struct http_request *req) {
+  return plan_topology(w, req, false);
+}
+
+_waits_ struct admin_reply admin_cluster_apply(struct worker *w, struct http_request *req) {
+  return plan_topology(w, req, true);
+}
+
+/* The plan is forced, because a lack of space does not bring the drive back. */
+_waits_ struct admin_reply admin_drive_destroyed(struct worker *w, struct http_request *req) {
+  struct plan plan = {w, .stores = req->method == HTTP_M_POST, .force = true};
+  const struct admin_reply refusal = admin_drive_param(w, req, &plan.destroyed);
+  if (refusal.status) return refusal;
+  return plan.destroyed == ALL_DRIVES ? admin_message(400, "wants ?drive=NAME") : plan_run(&plan);
 }

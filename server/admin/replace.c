@@ -8,54 +8,47 @@
   "wants ?drive=NAME or ?host=ID, and with POST &action=replace, force or cancel; a host " \
   "may get &address=NAME:PORT"
 
-static bool replace_refuse(struct http_request *req, int status, const char *words) {
-  admin_answer_words(req, status, words);
-  return false;
-}
-
-/* These two return false if they have answered. */
-static bool replace_subject(struct worker *w, struct http_request *req, struct replacement *r,
-                            bool *ret_is_host) {
+static struct admin_reply replace_subject(struct worker *w, struct http_request *req,
+                                          struct replacement *r, bool *ret_is_host) {
   const struct cluster_map *map = w->objects.map;
   char id[CONFIG_NAME_BYTES_MAX + 1];
-  size_t len;
-  int drive = admin_drive_param(w, req);
-  if (drive < 0) return false;
-  int err = admin_param(req, "host", (uint8_t *)id, sizeof id, &len);
+  unsigned drive;
+  const struct admin_reply refusal = admin_drive_param(w, req, &drive);
+  if (refusal.status) return refusal;
+  int err = admin_param_text(req, "host", id, sizeof id);
   *ret_is_host = err != ERR_NOT_FOUND;
-  if (*ret_is_host != (drive == ALL_DRIVES)) return replace_refuse(req, 400, REPLACE_USAGE);
+  if (*ret_is_host != (drive == ALL_DRIVES)) return admin_message(400, REPLACE_USAGE);
   *r = (struct replacement){.drives = {(uint16_t)drive}, .drive_count = !*ret_is_host};
-  if (!*ret_is_host) return true;
+  if (!*ret_is_host) return ADMIN_CONTINUE;
   int host = err < 0 ? err : cluster_map_find_host(map, id);
   if (host < 0 || map->hosts[host].gone)
-    return replace_refuse(req, 404,
-                          "the cluster has no host of that name; `kofn status` shows the names");
+    return admin_message(404,
+                         "the cluster has no host of that name; `kofn status` shows the names");
   for (uint16_t d = 0; d < map->drive_count; d++)
     if (map->drives[d].host == host && !map->drives[d].gone) r->drives[r->drive_count++] = d;
-  return true;
+  return ADMIN_CONTINUE;
 }
 
-static bool replace_order(struct worker *w, struct http_request *req, struct replacement *r,
-                          bool is_host) {
+static struct admin_reply replace_order(struct worker *w, struct http_request *req,
+                                        struct replacement *r, bool is_host) {
   static const char *const names[ORDERS] = {"cancel", "replace", "force"};
   char action[16], hostname[256];
   struct drive_error why;
   uint16_t port;
-  size_t len;
-  if (admin_param(req, "action", (uint8_t *)action, sizeof action, &len) < 0) action[0] = 0;
+  admin_param_text(req, "action", action, sizeof action);
   while (r->order < ORDERS && strcmp(names[r->order], action) != 0) r->order++;
-  if (r->order == ORDERS) return replace_refuse(req, 400, REPLACE_USAGE);
-  int err = admin_param(req, "address", (uint8_t *)r->address, sizeof r->address, &len);
+  if (r->order == ORDERS) return admin_message(400, REPLACE_USAGE);
+  int err = admin_param_text(req, "address", r->address, sizeof r->address);
   if (err != ERR_NOT_FOUND &&
       (err < 0 || !is_host || config_parse_address(r->address, hostname, &port) < 0))
-    return replace_refuse(req, 400, "the address is a host's NAME:PORT; see `kofn help host`");
+    return admin_message(400, "the address is a host's NAME:PORT; see `kofn help host`");
   for (unsigned i = 0; is_host && r->order != ORDER_NONE && i < r->drive_count; i++)
     if (admin_drive_up(w, r->drives[i]))
-      return replace_refuse(req, 409,
-                            "that host has drives in service: stop it first, or replace a single "
-                            "drive with `kofn drive replace DRIVE`");
+      return admin_message(409,
+                           "that host has drives in service: stop it first, or replace a single "
+                           "drive with `kofn drive replace DRIVE`");
   err = cluster_replace(w->host->cluster, r, &why);
-  return err == 0 || replace_refuse(req, err == ERR_REFUSED ? 409 : 503, why.text);
+  return err == 0 ? ADMIN_CONTINUE : admin_message(err == ERR_REFUSED ? 409 : 503, "%s", why.text);
 }
 
 static json_t *replace_progress(struct worker *w, unsigned drive) {
@@ -76,13 +69,14 @@ static json_t *replace_progress(struct worker *w, unsigned drive) {
                    ordered && online && t.obstacle == OBSTACLE_UNKNOWN);
 }
 
-void admin_replace(struct worker *w, struct http_request *req) {
-  struct replacement r;
-  bool is_host;
-  if (!replace_subject(w, req, &r, &is_host)) return;
-  if (req->method == HTTP_M_POST && !replace_order(w, req, &r, is_host)) return;
+struct admin_reply admin_replace(struct worker *w, struct http_request *req) {
+  struct replacement r = {0};
+  bool is_host = false;
+  struct admin_reply refusal = replace_subject(w, req, &r, &is_host);
+  if (!refusal.status && req->method == HTTP_M_POST) refusal = replace_order(w, req, &r, is_host);
+  if (refusal.status) return refusal;
   json_t *drives = json_array();
   for (unsigned i = 0; i < r.drive_count; i++)
     json_array_append_new(drives, replace_progress(w, r.drives[i]));
-  admin_answer_json(req, 200, json_pack("{s:o}", "drives", drives));
+  return admin_json(200, json_pack("{s:o}", "drives", drives));
 }

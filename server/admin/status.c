@@ -7,7 +7,6 @@
 #include "config/cluster_spread.h"
 #include "config/config.h"
 #include "server/admin/handlers.h"
-#include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
 #include "server/admin/health/usage.h"
 #include "server/admin/lost/handlers.h"
@@ -266,20 +265,8 @@ static void status_work(struct worker *w, const struct health *health, const str
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
 
-struct status_end {
-  struct worker *w;
-  struct http_request *req;
-  const struct state_poll *poll; /* valid until the first wait */
-  json_t *doc;
-};
-
-static _waits_ void status_end(void *arg) {
-  const struct status_end e = *(struct status_end *)arg;
-  json_object_set_new(e.doc, "undecided", admin_undecided_json(e.w, e.poll));
-  admin_answer_json(e.req, 200, e.doc);
-}
-
-static void status_answer(struct worker *w, struct http_request *req, const struct health *health) {
+_waits_ struct admin_reply admin_status(struct worker *w, struct http_request *req) {
+  _cleanup_(health_freep) struct health *health = admin_health_explain(w, POLL_PATIENT);
   const struct cluster_map *map = w->objects.map;
   char id[ID128_HEX_LEN + 1];
   id128_hex(cluster_id(w->host->cluster), id);
@@ -311,11 +298,6 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   status_work(w, health, &space, &m, doc);
-  struct status_end end = {w, req, health->poll, doc};
-  if (fiber_start(w->objects.env, NULL, "status", status_end, &end) < 0)
-    admin_answer_json(req, 200, doc);
-}
-
-void admin_status(struct worker *w, struct http_request *req) {
-  admin_health_explain(w, req, POLL_PATIENT, status_answer);
+  json_object_set_new(doc, "undecided", admin_undecided_json(w, health->poll));
+  return admin_json(200, doc);
 }

@@ -1,21 +1,8 @@
 /* where.c: answers with the rows of one key, and the state of its chunks, on each of its drives. */
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "server/admin/handlers.h"
 #include "storage/maintain/operator/inspect.h"
 
 #define WHERE_VERIFY_MS 10000 /* The command waits for 30 s. */
-
-struct where_op {
-  struct worker *worker;
-  struct http_request *req;
-  uint8_t key[KEY_BYTES_MAX + 1];
-  size_t key_len;
-};
-
-static void where_inspect(void *arg, int err, const struct bucket_info *bucket);
-static void where_answer(void *arg, const struct key_report *report);
 
 static json_t *row_json(const struct peer_row *r, unsigned slot, int verify_err) {
   static const char *const chunk_words[] = {
@@ -58,39 +45,21 @@ static json_t *slot_json(const struct cluster_map *map, const struct slot_report
   return json_pack("{s:i, s:o, s:o}", "slot", (int)slot, "drive", name, "rows", rows);
 }
 
-void admin_where(struct worker *w, struct http_request *req) {
-  uint8_t bucket[CONFIG_NAME_BYTES_MAX + 1];
-  size_t bucket_len;
-  struct where_op *op = calloc(1, sizeof *op);
-  if (!op || admin_param(req, "bucket", bucket, sizeof bucket, &bucket_len) < 0 ||
-      admin_param(req, "key", op->key, sizeof op->key, &op->key_len) < 0 || op->key_len == 0) {
-    free(op);
-    admin_answer_words(req, 400, "wants ?bucket=NAME&key=KEY, percent-encoded");
-    return;
-  }
-  op->worker = w;
-  op->req = req;
-  bucket_lookup(&w->objects, slice_of(bucket, bucket_len), false, where_inspect, op);
-}
-
-static void where_inspect(void *arg, int err, const struct bucket_info *bucket) {
-  struct where_op *op = arg;
-  if (err == 0)
-    err = key_inspect_start(&op->worker->objects, bucket, slice_of(op->key, op->key_len),
-                            WHERE_VERIFY_MS, where_answer, op);
-  if (err == 0) return;
-  admin_answer_words(op->req, err == ERR_NO_SUCH_BUCKET ? 404 : 503, err_words(err));
-  free(op);
-}
-
-static void where_answer(void *arg, const struct key_report *report) {
-  struct where_op *op = arg;
-  const struct cluster_map *map = op->worker->objects.map;
+_waits_ struct admin_reply admin_where(struct worker *w, struct http_request *req) {
+  uint8_t name[CONFIG_NAME_BYTES_MAX + 1], key[KEY_BYTES_MAX + 1];
+  size_t name_len, key_len;
+  if (admin_param(req, "bucket", name, sizeof name, &name_len) < 0 ||
+      admin_param(req, "key", key, sizeof key, &key_len) < 0 || key_len == 0)
+    return admin_message(400, "wants ?bucket=NAME&key=KEY, percent-encoded");
+  struct bucket_info bucket;
+  const int err = await_bucket_lookup(&w->objects, slice_of(name, name_len), false, &bucket);
+  if (err < 0) return admin_error(err == ERR_NO_SUCH_BUCKET ? 404 : 503, err);
+  _cleanup_(key_report_freep) struct key_report *report =
+      key_inspect(&w->objects, &bucket, slice_of(key, key_len), WHERE_VERIFY_MS);
+  const struct cluster_map *map = w->objects.map;
   json_t *slots = json_array();
   for (unsigned i = 0; i < report->slot_count; i++)
     json_array_append_new(slots, slot_json(map, &report->slots[i], i));
-  admin_answer_json(op->req, 200,
-                    json_pack("{s:s, s:i, s:o}", "pool", map->pools[report->pool].name, "partition",
-                              (int)report->partition, "slots", slots));
-  free(op);
+  return admin_json(200, json_pack("{s:s, s:i, s:o}", "pool", map->pools[report->pool].name,
+                                   "partition", (int)report->partition, "slots", slots));
 }

@@ -53,6 +53,7 @@ static int support_pack(int fd, const char *folder, const json_t *status, const 
   tar_add(f, folder, "settings.yaml", text_of(texts, "settings"));
   tar_add(f, folder, "log.txt", text_of(texts, "log"));
   tar_add(f, folder, "metrics.txt", text_of(texts, "metrics"));
+  tar_add(f, folder, "fibers.txt", text_of(texts, "fibers"));
   fwrite(zeros, sizeof zeros, 1, f);
   int err = ferror(f) ? -errno : 0;
   if (fclose(f) != 0) err = -errno;

@@ -30,7 +30,7 @@ struct worker {
   struct object_sweep *sweep;
   struct runner *maintenance;
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
-  bool reads_catalogue;
+  struct fiber_group catalogue_reader;
   size_t gate_bytes;        /* of the bodies that the admin port holds while it checks their keys */
   struct env_timer refresh; /* of the local peers */
   struct mail news;         /* of a layout */

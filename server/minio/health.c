@@ -13,16 +13,9 @@ static bool has_credentials(const struct http_request *req) {
   return http_header_find(req, "authorization").data;
 }
 
-static bool asks_maintenance(const struct http_request *req) {
-  uint8_t value[8];
-  size_t len;
-  return admin_param(req, "maintenance", value, sizeof value, &len) == 0 &&
-         strcmp((const char *)value, "true") == 0;
-}
-
 static int cluster_status(struct worker *w, const struct http_request *req, bool for_write) {
   json_t *obstacle = admin_quorum_obstacle(w, for_write);
-  const bool maintenance = asks_maintenance(req);
+  const bool maintenance = admin_param_is_true(req, "maintenance");
   if (!obstacle && maintenance) obstacle = admin_stop_obstacle(w);
   const int status = !obstacle ? 200 : maintenance ? 412 : 503;
   json_decref(obstacle);

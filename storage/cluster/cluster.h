@@ -9,11 +9,13 @@
 #define KOFN_STORAGE_CLUSTER_CLUSTER_H
 
 #include "storage/drive/lanes.h"
+#include "storage/fiber/fiber.h"
 #include "storage/net/hello.h"
 #include "storage/protocol/placement.h"
 
 struct cluster;
 struct clone_sighting;
+struct peer_host;
 
 /* Locks the state directory, creating it if needed, then probes and opens this host's drives. Fails
  * with ERR_CONFIG or ERR_BUSY and a message. After success, cluster_ready says whether the drives
@@ -90,6 +92,12 @@ struct drive_job_state {
 /* `irreplaceable` goes with DRIVE_TRUST; see struct drive_options. */
 struct drive_order drive_order_of(uint16_t drive, enum drive_action action, bool irreplaceable);
 _must_check_ int drive_job_state_get(struct slice reply, struct drive_job_state *ret_state);
+
+/* Sends a CONTROL request to `peer`, or to this host if that is NULL, and appends the answer. */
+_waits_ int cluster_control(struct cluster *c, struct peer_host *peer, struct slice request,
+                            uint32_t timeout_ms, struct byte_writer *reply);
+/* A peer_control_cb that completes a struct fiber_wait whose result is a struct byte_writer. */
+void await_control_done(void *wait, int err, struct slice reply);
 
 /* An order for drives of one host. */
 struct replacement {

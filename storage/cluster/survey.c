@@ -6,9 +6,6 @@
  * A host that is not connected gets a connection that lasts only as long as the survey. */
 #include "storage/cluster/survey.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/statvfs.h>
 
 #include "config/base/err.h"
@@ -81,26 +78,13 @@ int survey_answer(struct cluster *c, struct byte_reader *r, struct byte_writer *
 
 /* ---- the host that asks ---- */
 
-struct visit {
-  struct survey *survey;
-  unsigned host;
-  struct peer_host *own_peer; /* the survey's own connection, or NULL */
-  bool asked, over;
-};
-
 struct survey {
   struct cluster *c;
   struct env_uv *env;
   struct peer_host *const *hosts;
   const struct cluster_map *map;
   struct hello_policy policy;
-  struct env_timer poll;
-  uint64_t deadline_ms;
-  unsigned peers_open;
-  survey_cb cb;
-  void *arg;
-  struct visit visits[MAP_HOSTS_MAX];
-  struct surveyed_drive drives[MAP_DRIVES_MAX];
+  struct surveyed_drive *drives;
 };
 
 static void survey_fill(struct hello_policy *p, struct hello *out) {
@@ -114,57 +98,59 @@ static int survey_check(struct hello_policy *p, int host, const struct hello *re
   return 0;
 }
 
-static void visit_fail(struct visit *v, const char *why) {
-  struct survey *s = v->survey;
-  const struct map_host *h = &s->map->hosts[v->host];
-  v->over = true;
+static void host_failed(struct survey *s, unsigned host, const char *why) {
+  const struct map_host *h = &s->map->hosts[host];
   for (unsigned d = 0; d < s->map->drive_count; d++) {
-    if (s->map->drives[d].host != v->host) continue;
+    if (s->map->drives[d].host != host) continue;
     s->drives[d] = (struct surveyed_drive){0};
     snprintf(s->drives[d].trouble, sizeof s->drives[d].trouble, "host %s (%s) cannot be asked: %s",
              h->id, h->address, why);
   }
 }
 
-static void visit_answered(void *arg, int err, struct slice reply) {
-  struct visit *v = arg;
-  struct survey *s = v->survey;
-  struct byte_reader r = byte_reader_of(reply.len ? reply : SLICE_LIT(""));
-  v->over = true;
-  for (unsigned d = 0; d < s->map->drive_count; d++) {
+/* `peer` is NULL for this host. */
+static _waits_ void host_ask(struct survey *s, unsigned host, struct peer_host *peer) {
+  const struct cluster_map *map = s->map;
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = MEMBERS_BYTES_MAX}, reply = w;
+  put_u8(&w, CONTROL_SURVEY);
+  for (const struct map_drive *d = map->drives; d < map->drives + map->drive_count; d++) {
+    if (d->host != host) continue;
+    put_str16(&w, slice_str(drive_first_name(d)));
+    put_str16(&w, slice_str(d->path));
+  }
+  const int err =
+      w.failed ? -ENOMEM
+               : cluster_control(s->c, peer, slice_of(w.data, w.len), SURVEY_WAIT_MS, &reply);
+  struct byte_reader r =
+      byte_reader_of(reply.len ? slice_of(reply.data, reply.len) : SLICE_LIT(""));
+  for (unsigned d = 0; d < map->drive_count; d++) {
     struct surveyed_drive *found = &s->drives[d];
-    if (s->map->drives[d].host != v->host) continue;
+    if (map->drives[d].host != host) continue;
     found->size_bytes = get_u64(&r);
     found->free_bytes = get_u64(&r);
     text_get(&r, found->trouble, sizeof found->trouble);
     found->heard = true;
     found->usable = !found->trouble[0];
   }
-  if (err < 0 || r.failed) visit_fail(v, err_words(err < 0 ? err : ERR_PROTOCOL));
+  if (err < 0 || r.failed) host_failed(s, host, err_words(err < 0 ? err : ERR_PROTOCOL));
 }
 
-/* `peer` is NULL for this host. */
-static void visit_ask(struct visit *v, struct peer_host *peer) {
-  const struct cluster_map *map = v->survey->map;
-  struct hello_policy *p = &v->survey->c->policy;
-  struct byte_writer w = {.max = MEMBERS_BYTES_MAX}, reply = w;
-  v->asked = true;
-  put_u8(&w, CONTROL_SURVEY);
-  for (const struct map_drive *d = map->drives; d < map->drives + map->drive_count; d++) {
-    if (d->host != v->host) continue;
-    put_str16(&w, slice_str(drive_first_name(d)));
-    put_str16(&w, slice_str(d->path));
+static _waits_ void host_connect_and_ask(struct survey *s, unsigned host) {
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SURVEY_WAIT_MS;
+  struct peer_host *peer;
+  if (peer_host_new(s->env, s->map, host, &s->policy, &peer) < 0) {
+    host_failed(s, host, err_words(-ENOMEM));
+    return;
   }
-  if (w.failed) {
-    visit_fail(v, err_words(-ENOMEM));
-  } else if (peer) {
-    peer_host_control(peer, slice_of(w.data, w.len), SURVEY_WAIT_MS, visit_answered, v);
-  } else {
-    int err = p->control(p, (int)v->host, slice_of(w.data, w.len), &reply);
-    visit_answered(v, err, slice_of(reply.data, reply.len));
-  }
-  byte_writer_free(&w);
-  byte_writer_free(&reply);
+  while (fiber_sleep(SURVEY_POLL_MS) == 0 && env_now_ms(fiber_env()) < deadline_ms)
+    if (peer_host_connected(peer) || peer_host_away(peer)) break;
+  if (peer_host_connected(peer))
+    host_ask(s, host, peer);
+  else
+    host_failed(s, host, peer_host_trouble(peer));
+  struct fiber_wait closed = FIBER_WAIT(NULL);
+  peer_host_close(peer, fiber_done_ok, &closed);
+  fiber_await(&closed, 0);
 }
 
 static bool host_is_wanted(const struct cluster_map *map, unsigned host) {
@@ -173,54 +159,32 @@ static bool host_is_wanted(const struct cluster_map *map, unsigned host) {
   return false;
 }
 
-static void visit_advance(struct visit *v) {
-  struct survey *s = v->survey;
-  struct peer_host *peer = v->own_peer ? v->own_peer : s->hosts[v->host];
-  if (v->host == s->map->self || (peer && peer_host_connected(peer)))
-    visit_ask(v, peer);
-  else if (!host_is_wanted(s->map, v->host))
-    visit_fail(v, "it is not connected");
+static _waits_ int host_survey(void *arg, size_t i) {
+  struct survey *s = arg;
+  const unsigned host = (unsigned)i;
+  if (host == s->map->self || (s->hosts[host] && peer_host_connected(s->hosts[host])))
+    host_ask(s, host, s->hosts[host]);
+  else if (!host_is_wanted(s->map, host))
+    host_failed(s, host, "it is not connected");
   else if (!s->policy.secret.len)
-    visit_fail(v, "this host runs without cluster.secret; restart it with the new file");
-  else if (!v->own_peer && peer_host_new(s->env, s->map, v->host, &s->policy, &v->own_peer) == 0)
-    s->peers_open++;
-  else if (!v->own_peer)
-    visit_fail(v, err_words(-ENOMEM));
-  else if (peer_host_away(v->own_peer) || env_now_ms(env_uv_env(s->env)) >= s->deadline_ms)
-    visit_fail(v, peer_host_trouble(v->own_peer));
-}
-
-static void survey_peer_closed(void *arg) {
-  ((struct survey *)arg)->peers_open--;
-}
-
-static void survey_poll(struct env_timer *t) {
-  struct survey *s = container_of(t, struct survey, poll);
-  bool over = true;
-  for (struct visit *v = s->visits; v < s->visits + s->map->host_count; v++) {
-    if (!v->asked && !v->over) visit_advance(v);
-    if (v->over && v->own_peer) peer_host_close(TAKE(v->own_peer), survey_peer_closed, s);
-    over = over && v->over;
-  }
-  if (!over || s->peers_open) {
-    env_timer_start(env_uv_env(s->env), t, SURVEY_POLL_MS);
-    return;
-  }
-  s->cb(s->arg, s->drives);
-  free(s);
-}
-
-int survey_start(struct cluster *c, struct env_uv *env, struct peer_host *const *hosts,
-                 const struct cluster_map *wanted, survey_cb cb, void *arg) {
-  struct survey *s = malloc(sizeof *s);
-  if (!s) return -ENOMEM;
-  *s = (struct survey){c, env, hosts, wanted, .poll.fire = survey_poll, .cb = cb, .arg = arg};
-  s->policy = (struct hello_policy){.fill = survey_fill,
-                                    .check = survey_check,
-                                    .secret = c->policy.secret,
-                                    .encrypt = c->policy.encrypt};
-  s->deadline_ms = env_now_ms(env_uv_env(env)) + SURVEY_WAIT_MS;
-  for (unsigned h = 0; h < wanted->host_count; h++) s->visits[h] = (struct visit){s, h};
-  env_timer_start(env_uv_env(env), &s->poll, 0);
+    host_failed(s, host, "this host runs without cluster.secret; restart it with the new file");
+  else
+    host_connect_and_ask(s, host);
   return 0;
+}
+
+_waits_ struct surveyed_drive *survey_drives(struct cluster *c, struct env_uv *env,
+                                             struct peer_host *const *hosts,
+                                             const struct cluster_map *wanted) {
+  struct survey s = {c,
+                     env,
+                     hosts,
+                     wanted,
+                     {.fill = survey_fill,
+                      .check = survey_check,
+                      .secret = c->policy.secret,
+                      .encrypt = c->policy.encrypt}};
+  s.drives = xcalloc(wanted->drive_count, sizeof *s.drives);
+  fiber_for_each(wanted->host_count, MAP_HOSTS_MAX, host_survey, &s);
+  return s.drives;
 }

@@ -16,12 +16,10 @@ struct surveyed_drive {
   char trouble[SURVEY_WORDS_BYTES_MAX]; /* why it is not usable */
 };
 
-/* `drives` is indexed like the wanted map's, removed ones included, and is borrowed. */
-typedef void (*survey_cb)(void *arg, const struct surveyed_drive *drives);
-
 /* `wanted` comes from cluster_map_merge, and `hosts` is the loop's array of MAP_HOSTS_MAX peers.
- * Both must live until cb. If this returns 0, cb runs once, later. */
-_must_check_ int survey_start(struct cluster *c, struct env_uv *env, struct peer_host *const *hosts,
-                              const struct cluster_map *wanted, survey_cb cb, void *arg);
+ * The caller frees the result, which is indexed like the drives of `wanted`. */
+_waits_ struct surveyed_drive *survey_drives(struct cluster *c, struct env_uv *env,
+                                             struct peer_host *const *hosts,
+                                             const struct cluster_map *wanted);
 
 #endif

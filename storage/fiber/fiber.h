@@ -112,6 +112,10 @@ struct fiber_wait {
 
 /* Completes a struct fiber_wait, before or during fiber_await. */
 void fiber_done(void *wait, int err);
+/* The same, for a callback that has no error. */
+static inline void fiber_done_ok(void *wait) {
+  fiber_done(wait, 0);
+}
 /* Returns `start_err` if that is negative. Otherwise waits for fiber_done, and returns its err. */
 _waits_ int fiber_await(struct fiber_wait *wait, int start_err);
 

@@ -7,7 +7,6 @@
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/util/format.h"
-#include "server/admin/health/reports.h"
 
 #define STEPS_MAX 7
 #define STEP_BYTES_MAX 4000

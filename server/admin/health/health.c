@@ -1,97 +1,103 @@
 /* health.c: see health.h. Each request asks the drives anew.
  *
  *   the state of every drive, and the hosts' reports -> what the buckets hold
- *     -> the figures of each pool -> answer */
+ *     -> the figures of each pool */
 #include "server/admin/health/health.h"
 
-#include <stdlib.h>
-
-#include "server/admin/health/reports.h"
 #include "server/admin/health/usage.h"
+#include "storage/net/frame.h"
 
-struct query {
-  struct worker *worker;
-  struct http_request *req;
-  admin_health_cb answer;
-  enum state_poll_kind kind;
-  bool explains;
+#define REPORT_MS 1000 /* as long as the poll of the drives, which runs at the same time */
 
-  unsigned pending; /* the poll and the reports */
-  struct state_poll *poll;
-  struct reports *reports;
-};
+/* ---- the hosts' reports ---- */
 
-static void query_polled(void *arg, struct state_poll *c);
-static void query_usage(void *arg);
-static void query_answer(void *arg, const struct use_report *use);
-
-static void query_start(struct query wanted) {
-  struct query *op = malloc(sizeof *op);
-  wanted.reports = wanted.explains ? calloc(1, sizeof *wanted.reports) : NULL;
-  wanted.pending = 1 + wanted.explains;
-  if (op) *op = wanted;
-  if (!op || (op->explains && !op->reports) ||
-      state_poll_start(&op->worker->objects, op->kind, query_polled, op) < 0) {
-    free(wanted.reports);
-    free(op);
-    admin_answer_words(wanted.req, 503, "out of memory");
-    return;
+static struct reports *reports_request(struct worker *w) {
+  struct reports *r = xcalloc(1, sizeof *r);
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    struct host_report *of = &r->hosts[h];
+    of->bytes.max = FRAME_CONTROL_BYTES_MAX;
+    of->wait = FIBER_WAIT(&of->bytes);
+    if (w->peer_hosts[h] && peer_host_connected(w->peer_hosts[h]))
+      peer_host_control(w->peer_hosts[h], drive_reports_request(), REPORT_MS, await_control_done,
+                        &of->wait);
+    else
+      fiber_done(&of->wait, ERR_PEER_DOWN);
   }
-  if (op->explains) reports_ask(op->reports, op->worker, query_usage, op);
+  return r;
 }
 
-void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
-                        admin_health_cb answer) {
-  query_start((struct query){w, req, answer, kind});
+static void report_parse(struct reports *r, const struct cluster_map *map, unsigned host, int err) {
+  struct host_report *of = &r->hosts[host];
+  uint16_t drive;
+  of->answers = err != ERR_TIMEOUT && err != ERR_PEER_DOWN;
+  if (!of->bytes.len || of->bytes.failed) return;
+  struct byte_reader reader = byte_reader_of(slice_of(of->bytes.data, of->bytes.len));
+  for (struct drive_report report; drive_report_next(&reader, &drive, &report);)
+    if (drive < map->drive_count && map->drives[drive].host == host) r->drives[drive] = report;
+  of->exhausted_fd_limit = get_u64(&reader);
+  for (struct drive_detail detail; drive_detail_next(&reader, &drive, &detail);)
+    if (drive < map->drive_count && map->drives[drive].host == host)
+      r->drives[drive].detail = detail;
 }
 
-void admin_health_explain(struct worker *w, struct http_request *req, enum state_poll_kind kind,
-                          admin_health_cb answer) {
-  query_start((struct query){w, req, answer, kind, .explains = true});
+/* ---- the query ---- */
+
+void health_freep(struct health **health) {
+  struct health *p = *health;
+  if (!p) return;
+  for (unsigned h = 0; p->reports && h < MAP_HOSTS_MAX; h++)
+    byte_writer_free(&p->reports->hosts[h].bytes);
+  free(p->reports);
+  use_report_freep(&p->use);
+  state_poll_close(p->poll);
+  free(p);
 }
 
-static void query_polled(void *arg, struct state_poll *c) {
-  struct query *op = arg;
-  op->poll = c;
-  query_usage(op);
-}
-
-static void query_usage(void *arg) {
-  struct query *op = arg;
-  if (--op->pending) return;
-  if (op->kind == POLL_PATIENT)
-    use_report_polled(op->worker, !state_poll_whole(op->poll), query_answer, op);
-  else
-    query_answer(op, NULL);
-}
-
-static void query_answer(void *arg, const struct use_report *use) {
-  struct query op = *(struct query *)arg;
-  struct state_poll *c = op.poll;
-  struct health p = {.poll = c, .use = use, .reports = op.reports, .whole = state_poll_whole(c)};
-  free(arg);
-  if (c->map != c->o->map) { /* The answer looks up every drive and pool of the newer map. */
-    state_poll_close(c);
-    reports_free(op.reports);
-    query_start(op);
-    return;
-  }
+static void health_count(const struct worker *w, struct health *p) {
+  const struct state_poll *c = p->poll;
+  p->whole = state_poll_whole(c);
   for (unsigned d = 0; d < c->map->drive_count; d++) {
-    p.up[d] = admin_drive_up(op.worker, d);
-    p.whole = p.whole && (p.up[d] || !c->o->used[d]);
-    if (state_poll_votes(c, d)) p.healed_per_hour += c->drives[d].state.healed_per_hour;
+    p->up[d] = admin_drive_up(w, d);
+    p->whole = p->whole && (p->up[d] || !c->o->used[d]);
+    if (state_poll_votes(c, d)) p->healed_per_hour += c->drives[d].state.healed_per_hour;
   }
   for (unsigned i = 0; i < c->map->pool_count; i++) {
     if (pool_is_removed(c->map, i)) continue;
-    state_poll_pool(c, i, p.up, &p.pools[i]);
-    p.queued += p.pools[i].queued;
-    p.aside += p.pools[i].aside;
+    state_poll_pool(c, i, p->up, &p->pools[i]);
+    p->queued += p->pools[i].queued;
+    p->aside += p->pools[i].aside;
   }
-  if (op.reports) reports_add_own(op.reports, op.worker);
-  if (op.reports) p.stranded = admin_stranded_count(c);
-  op.answer(op.worker, op.req, &p);
-  reports_free(op.reports);
-  state_poll_close(c);
+}
+
+static _waits_ struct health *health_query(struct worker *w, enum state_poll_kind kind,
+                                           bool with_reports) {
+  for (;;) {
+    const struct cluster_map *map = w->objects.map;
+    _cleanup_(health_freep) struct health *p = xcalloc(1, sizeof *p);
+    if (with_reports) p->reports = reports_request(w);
+    p->poll = state_poll_take(&w->objects, kind);
+    for (unsigned h = 0; with_reports && h < map->host_count; h++)
+      report_parse(p->reports, map, h, fiber_await(&p->reports->hosts[h].wait, 0));
+    if (kind == POLL_PATIENT) p->use = use_report_polled(w, !state_poll_whole(p->poll));
+    if (map != w->objects.map) continue; /* Callers look up every drive and pool of the new map. */
+    health_count(w, p);
+    return TAKE(p);
+  }
+}
+
+_waits_ struct health *admin_health_query(struct worker *w, enum state_poll_kind kind) {
+  return health_query(w, kind, false);
+}
+
+/* This host reports last, so that its report is as fresh as its other figures. */
+_waits_ struct health *admin_health_explain(struct worker *w, enum state_poll_kind kind) {
+  struct health *p = health_query(w, kind, true);
+  const struct cluster_map *map = p->poll->map;
+  const int err = cluster_control(w->host->cluster, NULL, drive_reports_request(), REPORT_MS,
+                                  &p->reports->hosts[map->self].bytes);
+  report_parse(p->reports, map, map->self, err);
+  p->stranded = admin_stranded_count(p->poll);
+  return p;
 }
 
 unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool) {
@@ -104,6 +110,7 @@ unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c,
   while (!placement_covered(w->objects.placement, pool, writable, count)) count--;
   return count;
 }
+
 int64_t admin_pool_whole(const struct health *p, unsigned pool) {
   const struct pool_health *h = &p->pools[pool];
   uint64_t all = 0, degraded = h->unreadable;

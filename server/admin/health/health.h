@@ -4,6 +4,7 @@
 #define KOFN_SERVER_ADMIN_HEALTH_HEALTH_H
 
 #include "server/admin/request/request.h"
+#include "storage/cluster/report.h"
 #include "storage/maintain/state/poll.h"
 
 /* ---- local.c: what this host knows without asking ---- */
@@ -19,11 +20,24 @@ struct tls_cert_state admin_certificate(const struct worker *w, unsigned index);
 
 /* ---- health.c: what the drives say ---- */
 
+/* What each host knows of its own drives, so that any host can say why a drive is down. */
+struct reports {
+  struct drive_report drives[MAP_DRIVES_MAX];
+  struct host_report {
+    bool answers;                /* also with a refusal, as an earlier release does */
+    uint64_t exhausted_fd_limit; /* 0 unless the host is short of file descriptors */
+
+    /* The rest is private to health.c. */
+    struct fiber_wait wait;
+    struct byte_writer bytes;
+  } hosts[MAP_HOSTS_MAX];
+};
+
 struct health {
-  const struct state_poll *poll; /* the state of each drive that has answered */
-  const struct use_report *use;  /* only with POLL_PATIENT, and not always */
-  const struct reports *reports; /* only with admin_health_explain */
-  unsigned stranded;             /* admin_stranded_count, likewise */
+  struct state_poll *poll; /* the state of each drive that has answered */
+  struct use_report *use;  /* only with POLL_PATIENT, and not always */
+  struct reports *reports; /* only with admin_health_explain */
+  unsigned stranded;       /* admin_stranded_count, likewise */
   bool up[MAP_DRIVES_MAX];
   bool whole; /* Every drive in use is up and lacks nothing. */
   struct pool_health pools[MAP_POOLS_MAX];
@@ -31,15 +45,11 @@ struct health {
   uint64_t healed_per_hour;
 };
 
-/* `health` is valid until the callback returns. */
-typedef void (*admin_health_cb)(struct worker *w, struct http_request *req,
-                                const struct health *health);
-/* Asks every drive for its state and calls `answer`, or answers 503 itself. */
-void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
-                        admin_health_cb answer);
+/* Asks every drive for its state. The result matches the loop's map until the next wait. */
+_waits_ struct health *admin_health_query(struct worker *w, enum state_poll_kind kind);
 /* Does the same, and asks the hosts for the reports on their drives too. */
-void admin_health_explain(struct worker *w, struct http_request *req, enum state_poll_kind kind,
-                          admin_health_cb answer);
+_waits_ struct health *admin_health_explain(struct worker *w, enum state_poll_kind kind);
+void health_freep(struct health **health);
 /* Returns how many drives of the worst partition of a pool take new objects. */
 unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool);
 /* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */

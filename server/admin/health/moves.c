@@ -4,8 +4,8 @@
  * another host, so they are read off the layout and a poll. */
 #include "server/admin/health/moves.h"
 
+#include "server/admin/health/usage.h"
 #include "storage/object/doc/layout.h"
-#include "storage/object/quota/weight.h"
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
 

@@ -3,7 +3,6 @@
  * A clone comes first, then what is down, lost objects, full drives and missing chunks. The command
  * `drive destroyed` is named only after an absence of cluster.replace_after. */
 #include "server/admin/health/advice.h"
-#include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
 #include "storage/net/runs/runs.h"
 #include "storage/protocol/slots.h"

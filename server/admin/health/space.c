@@ -4,7 +4,6 @@
  * pool is full when the first of its drives is. A drive that does not answer sets no limit. */
 #include "server/admin/health/space.h"
 
-#include "server/admin/health/reports.h"
 #include "server/admin/health/usage.h"
 
 #define NO_LIMIT (-1.0)

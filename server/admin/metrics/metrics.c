@@ -175,7 +175,8 @@ static void metrics_codec(struct byte_writer *out) {
   metric_sample(out, "kofn_codec_plans_total", "cache", "miss", s.plan_misses);
 }
 
-void admin_metrics_write(struct worker *w, const struct health *health, struct byte_writer *out) {
+_waits_ void admin_metrics_write(struct worker *w, struct byte_writer *out) {
+  _cleanup_(health_freep) struct health *health = admin_health_query(w, POLL_PATIENT);
   metrics_process(w, out);
   metrics_drives(w, out);
   metrics_pools(w, out);

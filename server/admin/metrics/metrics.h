@@ -5,8 +5,8 @@
 #include "server/admin/health/health.h"
 #include "server/admin/metrics/prometheus.h"
 
-/* Writes the whole page. */
-void admin_metrics_write(struct worker *w, const struct health *health, struct byte_writer *out);
+/* Polls the drives, and writes the whole page. */
+_waits_ void admin_metrics_write(struct worker *w, struct byte_writer *out);
 
 /* These write its parts. */
 void admin_health_metrics(const struct worker *w, const struct health *p, struct byte_writer *out);

@@ -111,6 +111,19 @@ int admin_param(const struct http_request *req, const char *name, uint8_t *out, 
   return ERR_NOT_FOUND;
 }
 
+int admin_param_text(const struct http_request *req, const char *name, char *out, size_t cap) {
+  size_t len = 0;
+  int err = admin_param(req, name, (uint8_t *)out, cap, &len);
+  if (err == 0 && strlen(out) != len) err = ERR_INVALID;
+  if (err < 0) out[0] = 0;
+  return err;
+}
+
+bool admin_param_is_true(const struct http_request *req, const char *name) {
+  char value[8];
+  return admin_param_text(req, name, value, sizeof value) == 0 && strcmp(value, "true") == 0;
+}
+
 void admin_audit(struct worker *w, const struct http_request *req, const char *message,
                  const struct admin_change *change) {
   char ip[IP_TEXT_BYTES];

@@ -50,6 +50,9 @@ json_t *admin_words(const char *fmt, ...) _printf_(1, 2);
  * lacks it, and ERR_INVALID if it is malformed or too long. */
 _must_check_ int admin_param(const struct http_request *req, const char *name, uint8_t *out,
                              size_t cap, size_t *ret_len);
+/* The same for a text. `out` is empty after an error, and a NUL in the value is ERR_INVALID. */
+int admin_param_text(const struct http_request *req, const char *name, char *out, size_t cap);
+bool admin_param_is_true(const struct http_request *req, const char *name);
 
 struct admin_change {
   const char *operation;

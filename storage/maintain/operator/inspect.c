@@ -3,204 +3,147 @@
  *   READ all slots -> the list of parts -> each slot: VERIFY -> (LOOK at a part -> VERIFY)... */
 #include "storage/maintain/operator/inspect.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "storage/protocol/maintain.h"
 #include "storage/protocol/upload_key.h"
 
 struct inspection {
-  struct object_layer *o;
-  key_report_cb cb;
-  void *arg;
-  struct slice key;
-  struct bucket_info bucket;
   struct key_place place;
-  unsigned pending;
-  uint64_t verify_ms, deadline_ms;
-  struct {
-    bool wanted;
+  struct key_report *report;
+  const struct peer_row *newest[MAP_SLOTS_MAX]; /* NULL: the drive has no data to verify */
+  uint64_t deadline_ms;
+  struct manifest {
     struct object_get *get;
     struct id128 data_id;
-    struct upload_part *parts; /* those with data; NULL: they are not known */
+    struct upload_part *parts; /* NULL: they are not known */
     unsigned count;
   } manifest;
-  struct slot {
-    struct inspection *in;
-    struct slot_report *report;
-    struct peer_call read, look, verify;
-    const struct peer_row *newest; /* NULL: the drive has no data to verify */
-    unsigned parts_done;
-    uint8_t part_key[PART_KEY_LEN];
-  } slots[MAP_SLOTS_MAX];
-  struct key_report report;
 };
 
-static void rows_read(struct peer_call *call);
-static void manifest_found(void *arg, struct object_get *get, int err, const struct row *row);
-static void manifest_read(void *arg, int err, const struct upload_part *parts, unsigned count);
-static void verify_all(struct inspection *in);
-static void slot_verify(struct slot *s, const struct peer_request *found, struct slice row);
-static void slot_verified(struct peer_call *call);
-static void slot_find_part(struct slot *s, const struct upload_part *part);
-static void slot_part_found(struct peer_call *call);
-static void slot_send(struct slot *s, struct peer_call *call);
-static void slot_end(struct slot *s, int err);
-static void inspection_release(struct inspection *in);
+/* ---- the list of parts ---- */
 
-/* ---- the rows, and the list of parts ---- */
-
-int key_inspect_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
-                      uint64_t verify_ms, key_report_cb cb, void *arg) {
-  struct inspection *in = calloc(1, sizeof *in);
-  if (!in) return -ENOMEM;
-  in->o = o;
-  in->cb = cb;
-  in->arg = arg;
-  in->key = key;
-  in->bucket = *bucket;
-  in->verify_ms = verify_ms;
-  in->place = object_layer_place(o, bucket->pool, &bucket->uuid, key);
-  in->report.pool = in->place.pool;
-  in->report.partition = in->place.partition;
-  in->report.slot_count = in->pending = in->place.n;
-  unsigned i = 0;
-  do {
-    struct slot *s = &in->slots[i];
-    s->in = in;
-    s->report = &in->report.slots[i];
-    s->report->drive = in->place.peers[i]->drive;
-    object_layer_request(o, &in->place, i, key, PEER_READ, &s->read);
-    s->read.done = rows_read;
-    peer_send(in->place.peers[i], &s->read);
-  } while (++i < in->place.n);
-  return 0;
+static void manifest_found(void *wait, struct object_get *get, int err, const struct row *row) {
+  struct manifest *m = ((struct fiber_wait *)wait)->result;
+  if (err == 0 && row->manifest_len > 0) m->data_id = row->data_id;
+  fiber_done(wait, err);
 }
 
-static void rows_read(struct peer_call *call) {
+static void manifest_parts_read(void *wait, int err, const struct upload_part *parts,
+                                unsigned count) {
+  struct manifest *m = ((struct fiber_wait *)wait)->result;
+  if (err == 0) m->parts = xmemdup(parts, count * sizeof *parts);
+  m->count = count;
+  fiber_done(wait, err);
+}
+
+static _waits_ void manifest_read(struct object_layer *o, const struct bucket_info *bucket,
+                                  struct slice key, struct manifest *m) {
   static const struct object_get_ops ops = {.found = manifest_found};
-  struct slot *s = container_of(call, struct slot, read);
-  struct inspection *in = s->in;
-  struct slot_report *r = s->report;
-  r->err = call->reply.err;
-  if (r->err == 0)
-    r->err = peer_rows_decode(slice_of(call->reply.body, call->reply.body_len), &in->place.bucket,
-                              in->key, &r->rows);
-  if (r->err == 0 && r->rows.count > 0 && row_has_data(&r->rows.rows[0].row) &&
-      object_layer_level(in->o) >= LEVEL_REPAIR) {
-    s->newest = &r->rows.rows[0];
-    in->manifest.wanted |= s->newest->chosen && s->newest->row.manifest_len > 0;
-  }
-  if (--in->pending > 0) return;
-  if (!in->manifest.wanted ||
-      object_get_start(in->o, &in->bucket, in->key, true, &ops, in, &in->manifest.get) < 0)
-    verify_all(in);
-}
-
-static void manifest_found(void *arg, struct object_get *get, int err, const struct row *row) {
-  struct inspection *in = arg;
-  if (err == 0 && row->manifest_len > 0) {
-    in->manifest.data_id = row->data_id;
-    object_get_parts(get, manifest_read, in);
+  struct fiber_wait found = FIBER_WAIT(m), read = FIBER_WAIT(m);
+  if (fiber_await(&found, object_get_start(o, bucket, key, true, &ops, &found, &m->get)) < 0)
     return;
+  if (!id128_is_zero(&m->data_id)) {
+    object_get_parts(m->get, manifest_parts_read, &read);
+    fiber_await(&read, 0);
   }
-  if (err == 0) object_get_close(get);
-  verify_all(in);
-}
-
-static void manifest_read(void *arg, int err, const struct upload_part *parts, unsigned count) {
-  struct inspection *in = arg;
-  if (err == 0) in->manifest.parts = calloc(count + 1, sizeof *parts);
-  for (unsigned i = 0; in->manifest.parts && i < count; i++)
-    if (parts[i].size > 0) in->manifest.parts[in->manifest.count++] = parts[i];
-  object_get_close(in->manifest.get);
-  verify_all(in);
+  object_get_close(m->get);
 }
 
 /* ---- the chunks of each slot ---- */
 
-static void verify_all(struct inspection *in) {
-  in->deadline_ms = env_now_ms(in->o->env) + in->verify_ms;
-  in->pending = 1;
-  for (struct slot *s = in->slots; s < in->slots + in->place.n; s++) {
-    if (!s->newest) continue;
-    in->pending++;
-    slot_verify(s, &s->read.req, s->newest->bytes);
+static _waits_ int slot_call(const struct inspection *in, size_t slot, struct peer_call *call) {
+  if (env_now_ms(fiber_env()) >= in->deadline_ms) return ERR_TIMEOUT;
+  return await_peer(in->place.peers[slot], call);
+}
+
+/* `req` is the request that returned the row. */
+static _waits_ int chunk_verify(const struct inspection *in, size_t slot, struct peer_request req,
+                                struct slice row) {
+  req.verb = PEER_VERIFY;
+  req.verify = (struct verify_request){0};
+  req.row = row;
+  for (;;) {
+    _cleanup_(peer_call_release) struct peer_call call = {req};
+    const int err = slot_call(in, slot, &call);
+    if (err < 0 || !call.reply.verify.more) return err;
+    req.verify.unit_first = call.reply.verify.unit_next;
   }
-  inspection_release(in);
-}
-
-/* `found` is the request that has brought the row. */
-static void slot_verify(struct slot *s, const struct peer_request *found, struct slice row) {
-  s->verify = (struct peer_call){.req = *found, .done = slot_verified};
-  s->verify.req.verb = PEER_VERIFY;
-  s->verify.req.verify = (struct verify_request){0};
-  s->verify.req.row = row;
-  slot_send(s, &s->verify);
-}
-
-static void slot_verified(struct peer_call *call) {
-  struct slot *s = container_of(call, struct slot, verify);
-  const struct inspection *in = s->in;
-  peer_call_release(call);
-  call->req.verify.unit_first = call->reply.verify.unit_next;
-  if (call->reply.err == 0 && call->reply.verify.more)
-    slot_send(s, call);
-  else if (call->reply.err < 0 || s->newest->row.manifest_len == 0)
-    slot_end(s, call->reply.err);
-  else if (!in->manifest.parts || !id128_eq(&s->newest->row.data_id, &in->manifest.data_id))
-    slot_end(s, ERR_UNAVAILABLE);
-  else if (s->parts_done < in->manifest.count)
-    slot_find_part(s, &in->manifest.parts[s->parts_done++]);
-  else
-    slot_end(s, 0);
 }
 
 /* A part lies in its object's partition, and so on the same drives. */
-static void slot_find_part(struct slot *s, const struct upload_part *part) {
-  const struct id128 upload = upload_of_data(&s->newest->row.data_id);
-  part_key(s->in->place.partition, &upload, part->number, s->part_key);
-  peer_call_release(&s->look);
-  s->look = (struct peer_call){.req = s->read.req, .done = slot_part_found};
-  s->look.req.verb = PEER_LOOK;
-  s->look.req.bucket = space_uuid(&s->in->place.bucket, SPACE_PARTS);
-  s->look.req.key = slice_of(s->part_key, sizeof s->part_key);
-  s->look.req.ver = version_of_id(&part->op_id);
-  s->look.req.look = (struct look_request){.target = {RECORD_KEEP, part->op_id}};
-  slot_send(s, &s->look);
-}
-
-static void slot_part_found(struct peer_call *call) {
-  struct slot *s = container_of(call, struct slot, look);
+static _waits_ int part_verify(const struct inspection *in, size_t slot,
+                               const struct upload_part *part) {
+  const struct id128 upload = upload_of_data(&in->manifest.data_id);
+  uint8_t key[PART_KEY_LEN];
+  part_key(in->place.partition, &upload, part->number, key);
+  _cleanup_(peer_call_release) struct peer_call call = {in->report->reads[slot].req};
+  call.req.verb = PEER_LOOK;
+  call.req.bucket = space_uuid(&in->place.bucket, SPACE_PARTS);
+  call.req.key = slice_of(key, sizeof key);
+  call.req.ver = version_of_id(&part->op_id);
+  call.req.look = (struct look_request){.target = {RECORD_KEEP, part->op_id}};
   struct peer_look look;
-  int err = call->reply.err;
-  if (err == 0) err = peer_look_get(slice_of(call->reply.body, call->reply.body_len), &look);
-  if (err == 0 && look.bytes.len == 0) err = look.unreadable ? ERR_CORRUPT : ERR_NOT_FOUND;
-  if (err == 0)
-    slot_verify(s, &call->req, look.bytes);
-  else
-    slot_end(s, err);
+  int err = slot_call(in, slot, &call);
+  if (err == 0) err = peer_look_get(slice_of(call.reply.body, call.reply.body_len), &look);
+  if (err != 0) return err;
+  if (look.bytes.len == 0) return look.unreadable ? ERR_CORRUPT : ERR_NOT_FOUND;
+  return chunk_verify(in, slot, call.req, look.bytes);
 }
 
-static void slot_send(struct slot *s, struct peer_call *call) {
-  if (env_now_ms(s->in->o->env) < s->in->deadline_ms)
-    peer_send(s->in->place.peers[s - s->in->slots], call);
-  else
-    slot_end(s, ERR_TIMEOUT);
+static _waits_ int slot_verify(void *arg, size_t slot) {
+  const struct inspection *in = arg;
+  const struct manifest *m = &in->manifest;
+  const struct peer_row *newest = in->newest[slot];
+  if (!newest) return 0;
+  int err = chunk_verify(in, slot, in->report->reads[slot].req, newest->bytes);
+  if (err == 0 && newest->row.manifest_len > 0) {
+    if (!m->parts || !id128_eq(&newest->row.data_id, &m->data_id)) err = ERR_UNAVAILABLE;
+    for (unsigned i = 0; err == 0 && i < m->count; i++)
+      if (m->parts[i].size > 0) err = part_verify(in, slot, &m->parts[i]);
+  }
+  in->report->slots[slot].verify_err = err;
+  return 0;
 }
 
-static void slot_end(struct slot *s, int err) {
-  peer_call_release(&s->look);
-  s->report->verify_err = err;
-  inspection_release(s->in);
+_waits_ struct key_report *key_inspect(struct object_layer *o, const struct bucket_info *bucket,
+                                       struct slice key, uint64_t verify_ms) {
+  struct key_report *report = xcalloc(1, sizeof *report);
+  struct inspection in = {object_layer_place(o, bucket->pool, &bucket->uuid, key), report};
+  report->pool = in.place.pool;
+  report->partition = in.place.partition;
+  report->slot_count = in.place.n;
+  for (unsigned i = 0; i < in.place.n; i++) {
+    object_layer_request(o, &in.place, i, key, PEER_READ, &report->reads[i]);
+    report->reads[i].peer = in.place.peers[i];
+  }
+  await_peers(report->reads, in.place.n);
+
+  bool has_parts = false;
+  for (unsigned i = 0; i < in.place.n; i++) {
+    const struct peer_reply *reply = &report->reads[i].reply;
+    struct slot_report *s = &report->slots[i];
+    s->drive = in.place.peers[i]->drive;
+    s->err = reply->err;
+    if (s->err == 0)
+      s->err =
+          peer_rows_decode(slice_of(reply->body, reply->body_len), &in.place.bucket, key, &s->rows);
+    if (s->err != 0 || s->rows.count == 0 || !row_has_data(&s->rows.rows[0].row) ||
+        object_layer_level(o) < LEVEL_REPAIR)
+      continue;
+    s->verify_err = ERR_CANCELLED; /* until slot_verify has run */
+    in.newest[i] = &s->rows.rows[0];
+    has_parts |= in.newest[i]->chosen && in.newest[i]->row.manifest_len > 0;
+  }
+  if (has_parts) manifest_read(o, bucket, key, &in.manifest);
+
+  /* A client may need no access key for this, so many requests must not take all fibers. */
+  const unsigned width = o->env->fibers.count < FIBERS_MAX / 4 ? MAP_SLOTS_MAX : 1;
+  in.deadline_ms = env_now_ms(o->env) + verify_ms;
+  fiber_for_each(in.place.n, width, slot_verify, &in);
+  free(in.manifest.parts);
+  return report;
 }
 
-/* The rows of the report point into the replies. */
-static void inspection_release(struct inspection *in) {
-  if (--in->pending > 0) return;
-  in->cb(in->arg, &in->report);
-  for (unsigned i = 0; i < in->place.n; i++) peer_call_release(&in->slots[i].read);
-  free(in->manifest.parts);
-  free(in);
+void key_report_freep(struct key_report **report) {
+  for (unsigned i = 0; i < (*report)->slot_count; i++) peer_call_release(&(*report)->reads[i]);
+  free(*report);
 }

@@ -5,7 +5,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_OPERATOR_INSPECT_H
 #define KOFN_STORAGE_MAINTAIN_OPERATOR_INSPECT_H
 
-#include "storage/object/object.h"
+#include "storage/await/await.h"
 
 struct key_report {
   unsigned pool, partition, slot_count;
@@ -17,15 +17,12 @@ struct key_report {
      * another error if the drive did not get to the end of its chunks. */
     int verify_err;
   } slots[MAP_SLOTS_MAX];
+  struct peer_call reads[MAP_SLOTS_MAX]; /* private; the rows point into their replies */
 };
 
-/* The report is valid until the callback returns. */
-typedef void (*key_report_cb)(void *arg, const struct key_report *report);
-
-/* If this returns 0, cb runs once, later, and `key` must live until then. No read of chunks begins
- * later than `verify_ms` after the first. */
-_must_check_ int key_inspect_start(struct object_layer *o, const struct bucket_info *bucket,
-                                   struct slice key, uint64_t verify_ms, key_report_cb cb,
-                                   void *arg);
+/* No read of chunks begins later than `verify_ms` after the first. `key` outlives the report. */
+_waits_ struct key_report *key_inspect(struct object_layer *o, const struct bucket_info *bucket,
+                                       struct slice key, uint64_t verify_ms);
+void key_report_freep(struct key_report **report);
 
 #endif

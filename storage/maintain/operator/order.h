@@ -2,9 +2,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_OPERATOR_ORDER_H
 #define KOFN_STORAGE_MAINTAIN_OPERATOR_ORDER_H
 
-#include "storage/object/layer.h"
-
-#define ALL_DRIVES MAP_DRIVES_MAX
+#include "storage/await/await.h"
 
 struct operator_order {
   enum {
@@ -15,10 +13,8 @@ struct operator_order {
   uint64_t bytes_per_second; /* of OPERATOR_BANDWIDTH; may be BANDWIDTH_AUTO */
 };
 
-typedef void (*operator_order_cb)(void *arg, unsigned drive, int err, bool last);
-
-/* If this returns 0, cb runs once for each drive, later, as the answers come. */
-_must_check_ int operator_order_send(struct object_layer *o, unsigned drive,
-                                     struct operator_order order, operator_order_cb cb, void *arg);
+/* Sends the order to `count` drives at once, beginning with drive `first`. */
+_waits_ void operator_order_send(struct object_layer *o, unsigned first, unsigned count,
+                                 struct operator_order order, int *ret_errors);
 
 #endif
