@@ -36,8 +36,8 @@ static struct admin_reply admin_me(struct worker *w, struct http_request *req,
 
 /* A row without a permission is closed: it is ADMIN_MANAGE. */
 const struct admin_route admin_routes[] = {
-    {HTTP_M_GET, "/health/live", RUN(admin_live), ADMIN_MONITOR},
-    {HTTP_M_GET, "/health/ready", RUN(admin_ready), ADMIN_MONITOR},
+    {HTTP_M_GET, "/health/live", RUN(admin_live), ADMIN_MONITOR, .is_health_check = true},
+    {HTTP_M_GET, "/health/ready", RUN(admin_ready), ADMIN_MONITOR, .is_health_check = true},
     {HTTP_M_GET, "/metrics", RUN(admin_metrics), ADMIN_MONITOR},
     {HTTP_M_GET, "/admin/v1/status", RUN(admin_status), ADMIN_INSPECT,
      .action = "admin:ServerInfo"},
@@ -124,21 +124,18 @@ const struct admin_route admin_routes[] = {
     {0},
 };
 
-void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key) {
+void admin_handle_as(struct worker *w, struct http_request *req, struct s3_identity *key) {
   bool path_known = false;
   for (const struct admin_route *route = admin_routes; route->path; route++) {
     if (!slice_eq(req->path, slice_str(route->path))) continue;
     path_known = true;
     bool head = req->method == HTTP_M_HEAD && route->method == HTTP_M_GET;
     if (req->method != route->method && !head) continue;
-    if (key)
-      admin_gate_as(w, req, key, route);
-    else
-      admin_gate(w, req, route);
+    admin_gate(w, req, key, route);
     return;
   }
-  admin_answer_words(req, path_known ? 405 : 404,
-                     path_known ? "the method is not allowed here" : "no such page");
+  admin_send(req, path_known ? admin_message(405, "the method is not allowed here")
+                             : admin_message(404, "no such page"));
 }
 
 static void admin_handle(void *arg, struct http_request *req) {

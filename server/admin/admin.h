@@ -14,6 +14,6 @@ extern const struct admin_route admin_routes[];
 /* `worker` outlives the server. */
 struct http_handler admin_handler(struct worker *worker);
 /* Serves a request whose sender has proven `key` to the caller. With NULL the gate asks for one. */
-void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key);
+void admin_handle_as(struct worker *w, struct http_request *req, struct s3_identity *key);
 
 #endif

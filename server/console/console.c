@@ -1,8 +1,5 @@
 /* console.c: the console's routes, and whether a host serves it. */
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
+#include "config/base/invariant.h"
 #include "config/config.h"
 #include "config/url.h"
 #include "server/admin/admin.h"
@@ -15,38 +12,50 @@
 
 #define NEIGHBOUR_PORTS 3 /* A host has three ports, and people number them in a row. */
 
-static void console_admin(struct console *c, struct http_request *req, struct s3_identity *key) {
+static struct admin_reply console_admin(struct console *c, struct http_request *req,
+                                        struct s3_identity *key) {
   const struct operator_asks asks = {key, req, env_wall_ms(c->worker->objects.env)};
   const bool judged = slice_starts_with(req->path, SLICE_LIT("/admin/")); /* by the gate */
-  if (key->access_key[0] && (key->principal->is_root || judged ||
-                             operator_judge(&asks, "admin:Prometheus", true, NULL) == POLICY_ALLOW))
-    admin_handle_as(c->worker, req, key);
-  else
-    admin_answer_words(req, 403, "this needs a key of the user root, or an operator's");
+  const bool allowed =
+      key->access_key[0] && (key->principal->is_root || judged ||
+                             operator_judge(&asks, "admin:Prometheus", true, NULL) == POLICY_ALLOW);
+  if (!allowed) return admin_message(403, "this needs a key of the user root, or an operator's");
+  admin_handle_as(c->worker, req, key);
+  return ADMIN_ANSWERED;
 }
 
-static void console_quota(struct console *c, struct http_request *req, struct s3_identity *key) {
-  admin_quota_own(c->worker, req, key);
+static _waits_ struct admin_reply console_quota(struct console *c, struct http_request *req,
+                                                struct s3_identity *key) {
+  return admin_quota_own(c->worker, req, key);
 }
 
 /* Any user may name a pool in CreateBucket, so any user may see the choice. */
-static void console_pools(struct console *c, struct http_request *req, struct s3_identity *key) {
+static struct admin_reply console_pools(struct console *c, struct http_request *req,
+                                        struct s3_identity *key) {
   const struct cluster_map *map = c->worker->objects.map;
   json_t *list = json_array();
   for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
     if (s3_new_bucket_pool(map, slice_str(p->name)) >= 0)
       json_array_append_new(list, json_pack("{s:s, s:i, s:i}", "name", p->name, "k", p->profile.k,
                                             "m", p->profile.m));
-  admin_answer_json(
-      req, 200,
-      json_pack("{s:o, s:s}", "pools", list, "default", map->pools[map->pool_default].name));
+  return admin_json(
+      200, json_pack("{s:o, s:s}", "pools", list, "default", map->pools[map->pool_default].name));
 }
 
-static const struct {
+static const struct route {
   const char *prefix;
-  console_route_fn run;
+  console_route_fn *run;
 } routes[] = {{"/s3", console_relay}, {"/host", console_admin},  {"/share", console_share},
               {"/zip", console_zip},  {"/pools", console_pools}, {"/quota", console_quota}};
+
+static _waits_ struct admin_reply route_serve(struct admin_call *call) {
+  const struct route *route = call->route;
+  struct console *c = console_of(call->worker);
+  const struct admin_reply refusal = console_admit(c, call->req, call->req->user, &call->key);
+  if (refusal.status) return refusal;
+  INVARIANT(call->key); /* Without one, the admin port would judge by the client's address. */
+  return route->run(c, call->req, call->key);
+}
 
 static struct slice behind(struct slice s, size_t len) {
   return slice_of(s.data + len, s.len - len);
@@ -60,10 +69,11 @@ static void console_api(struct console *c, struct http_request *req, struct slic
     req->path = behind(rest, prefix.len);
     req->target = behind(req->target, (size_t)(req->path.data - req->target.data));
     req->user = (void *)(uintptr_t)path.data;
-    console_admit(c, req, slice_of(path.data, SESSION_TOKEN_LEN), routes[i].run);
+    admin_enqueue(&(struct admin_call){c->worker, req, QUEUE_SESSION, routes[i].prefix, route_serve,
+                                       &routes[i]});
     return;
   }
-  admin_answer_words(req, 404, "no such page");
+  admin_send(req, admin_message(404, "no such page"));
 }
 
 /* MinIO's console answers 200 for any path, so health checks that ask the wrong port are common. */

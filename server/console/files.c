@@ -25,5 +25,6 @@ void console_file(struct http_request *req) {
     http_respond(req, 200, slice_str(files[i].text));
     return;
   }
-  admin_answer_words(req, 404, "This is kofn's console. S3 has another port (server.s3_listen).");
+  admin_send(req,
+             admin_message(404, "This is kofn's console. S3 has another port (server.s3_listen)."));
 }

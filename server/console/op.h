@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_CONSOLE_OP_H
 #define KOFN_SERVER_CONSOLE_OP_H
 
-#include "server/admin/request/request.h"
+#include "server/admin/request/gate.h"
 #include "server/console/console.h"
 #include "server/console/sessions.h"
 #include "server/identity/users.h"
@@ -16,20 +16,25 @@ struct console {
   size_t zip_bytes; /* what all running zips hold of ZIP_LIST_BYTES_MAX */
 };
 
-/* Answers a request of a signed-in caller. `key` is borrowed for the call, and req->user points
- * to the session's pass. */
-typedef void (*console_route_fn)(struct console *c, struct http_request *req,
-                                 struct s3_identity *key);
+static inline struct console *console_of(const struct worker *w) {
+  return container_of(w->host->fronts.console, struct console, port);
+}
+
+/* Serves a signed-in caller, in a fiber. req->user points to the session's pass. */
+typedef struct admin_reply console_route_fn(struct console *c, struct http_request *req,
+                                            struct s3_identity *key);
 
 /* ---- sign_in.c ---- */
 /* Serves /api/session. */
 void console_session(struct console *c, struct http_request *req);
-/* Calls `run`, now or later, if cookie and pass belong to a session whose key still works. */
-void console_admit(struct console *c, struct http_request *req, struct slice pass,
-                   console_route_fn run);
-/* Answers a sign-in with a new session for `key`, which takes over the token of `claimed`. */
-void console_session_open(struct console *c, struct http_request *req,
-                          const struct session *claimed, const struct s3_identity *key);
+/* Refuses the request unless its cookie and `pass` belong to a session whose key still works. The
+ * caller sets *key to NULL first, and releases it in any case. */
+_waits_ struct admin_reply console_admit(struct console *c, const struct http_request *req,
+                                         const void *pass, struct s3_identity **key);
+/* Opens a session for `key`, which takes over the token of `claimed`. */
+struct admin_reply console_session_open(struct console *c, struct http_request *req,
+                                        const struct session *claimed,
+                                        const struct s3_identity *key);
 /* Returns the session token of an admitted request, or NULL if its key is not temporary. */
 const char *console_session_token(struct console *c, const struct http_request *req);
 
@@ -40,8 +45,6 @@ void console_sign_in_openid(struct console *c, struct http_request *req, json_t 
 json_t *console_providers(const struct console *c);
 
 void console_file(struct http_request *req);
-void console_relay(struct console *c, struct http_request *req, struct s3_identity *key);
-void console_share(struct console *c, struct http_request *req, struct s3_identity *key);
-void console_zip(struct console *c, struct http_request *req, struct s3_identity *key);
+console_route_fn console_relay, console_share, console_zip;
 
 #endif

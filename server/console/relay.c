@@ -55,7 +55,8 @@ static void relay_review(struct http_request *req, const void *arg) {
   byte_writer_free(&sent);
 }
 
-void console_relay(struct console *c, struct http_request *req, struct s3_identity *key) {
+struct admin_reply console_relay(struct console *c, struct http_request *req,
+                                 struct s3_identity *key) {
   const uint8_t *mark = memrchr(req->path.data, '!', req->path.len);
   for (size_t i = 0; mark && i < ARRAY_LEN(types); i++) {
     const size_t len = (size_t)(mark - req->path.data);
@@ -65,7 +66,7 @@ void console_relay(struct console *c, struct http_request *req, struct s3_identi
     req->review = relay_review;
     req->review_arg = &types[i];
     s3_handle_as(&c->worker->s3, req, key);
-    return;
+    return ADMIN_ANSWERED;
   }
-  admin_answer_words(req, 400, "the console does not show that type");
+  return admin_message(400, "the console does not show that type");
 }

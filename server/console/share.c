@@ -1,9 +1,6 @@
 /* share.c: presigns a GET with the session's key, whose secret the browser does not have.
  *
  *   GET share/BUCKET/KEY?host=HOST&seconds=N[&version=ID] -> {"query": "X-Amz-Algorithm=..."} */
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "config/config.h"
 #include "config/url.h"
 #include "server/console/op.h"
@@ -65,39 +62,24 @@ static bool share_sign(const struct share *s, struct slice path, const char *sec
   return whole;
 }
 
-/* Returns true after it has refused a link that would end earlier than its maker believes. */
-static bool share_outlives_key(const struct console *c, struct http_request *req,
-                               const struct share *s, const struct s3_identity *key) {
+struct admin_reply console_share(struct console *c, struct http_request *req,
+                                 struct s3_identity *key) {
+  static const char usage[] = "A link needs an object, a host and a time of at most 7 days.";
+  struct share s = {0};
+  if (c->config->server.anonymous)
+    return admin_message(400, "This server checks no keys, so a link cannot be made to end.");
+  const char *token = console_session_token(c, req);
+  if (token && strlen(token) > TOKEN_URL_BYTES_MAX)
+    return admin_message(400, "This sign-in has more groups and claims than fit into a link.");
+  if (!share_parse(req, &s)) return admin_message(400, usage);
   const uint64_t now_ms = env_wall_ms(c->worker->objects.env);
   const unsigned long long left_s = (key->expires_ms - MIN(key->expires_ms, now_ms)) / 1000;
-  char words[160];
-  snprintf(words, sizeof words, "%.*s", (int)s->seconds_len, (const char *)s->seconds);
-  if (!key->expires_ms || strtoull(words, NULL, 10) <= left_s) return false;
-  snprintf(words, sizeof words,
-           "A link cannot last longer than the key of this sign-in, which ends in %llu minutes.",
-           left_s / 60);
-  admin_answer_words(req, 400, words);
-  return true;
-}
-
-void console_share(struct console *c, struct http_request *req, struct s3_identity *key) {
-  struct share s = {0};
-  struct byte_writer query = {.max = HTTP_TARGET_BYTES_MAX};
-  if (c->config->server.anonymous) {
-    admin_answer_words(req, 400, "This server checks no keys, so a link cannot be made to end.");
-    return;
-  }
-  const char *token = console_session_token(c, req);
-  if (token && strlen(token) > TOKEN_URL_BYTES_MAX) {
-    admin_answer_words(req, 400, "This sign-in has more groups and claims than fit into a link.");
-    return;
-  }
-  const bool parsed = share_parse(req, &s);
-  if (parsed && share_outlives_key(c, req, &s, key)) return;
-  if (parsed) share_query(c, &s, key->access_key, token, &query);
-  if (parsed && share_sign(&s, req->path, key->secret_key, &query))
-    admin_answer_json(req, 200, json_pack("{s:s%}", "query", query.data, query.len));
-  else
-    admin_answer_words(req, 400, "A link needs an object, a host and a time of at most 7 days.");
-  byte_writer_free(&query);
+  if (key->expires_ms && strtoull((const char *)s.seconds, NULL, 10) > left_s)
+    return admin_message(
+        400, "A link cannot last longer than the key of this sign-in, which ends in %llu minutes.",
+        left_s / 60);
+  _cleanup_(byte_writer_free) struct byte_writer query = {.max = HTTP_TARGET_BYTES_MAX};
+  share_query(c, &s, key->access_key, token, &query);
+  if (!share_sign(&s, req->path, key->secret_key, &query)) return admin_message(400, usage);
+  return admin_json(200, json_pack("{s:s%}", "query", query.data, query.len));
 }

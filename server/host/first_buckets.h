@@ -9,11 +9,7 @@
 
 #include "server/host/host.h"
 
-/* Leaves *ret_task as it is if there is nothing to do. */
-_must_check_ int first_buckets_start(struct worker *w, struct first_buckets **ret_task);
-/* Begins no further step. Once the task is not busy, the caller frees it with free. Both calls
- * accept NULL. */
-void first_buckets_stop(struct first_buckets *task);
-bool first_buckets_busy(const struct first_buckets *task);
+/* Runs as a fiber of worker 0. */
+_waits_ void first_buckets_make(void *worker);
 
 #endif

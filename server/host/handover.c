@@ -49,47 +49,25 @@ static uint64_t objects_needing_us(const struct state_poll *c) {
   return count;
 }
 
-static void handover_end(struct handover *h) {
-  __atomic_store_n(&h->worker->host->handed_over, true, __ATOMIC_RELAXED);
-}
-
-static void handover_counted(void *arg, struct state_poll *c) {
-  struct handover *h = arg;
-  struct env *env = h->worker->objects.env;
-  const uint64_t now = env_now_ms(env);
-  const unsigned long long count = objects_needing_us(c);
-  state_poll_close(c);
-  if (count && h->least == UINT64_MAX)
-    log_info("server", "waiting for the heal of %llu objects and parts that need this host", count);
-  if (count < h->least) {
-    h->least = count;
-    h->least_ms = now;
-  }
-  if (count && now < MIN(h->deadline_ms, h->least_ms + HANDOVER_STALL_MS)) {
-    env_timer_start(env, &h->timer, HANDOVER_PAUSE_MS);
-    return;
-  }
-  if (count)
-    log_warn("server",
-             "%llu objects and parts cannot be read until this host is back; next time, wait for "
-             "`kofn heal watch` first",
-             count);
-  handover_end(h);
-}
-
-static void handover_count(struct env_timer *t) {
-  struct handover *h = container_of(t, struct handover, timer);
-  struct object_layer *o = &h->worker->objects;
-  if (state_poll_start(o, POLL_PATIENT, handover_counted, h) < 0) handover_end(h);
-}
-
-void handover_start(struct handover *h, struct worker *w, uint64_t deadline_ms) {
-  *h = (struct handover){
-      .worker = w, .timer.fire = handover_count, .deadline_ms = deadline_ms, .least = UINT64_MAX};
+_waits_ void handover_wait(struct worker *w, uint64_t deadline_ms) {
+  if (!w->chunk_server || env_now_ms(fiber_env()) >= deadline_ms) return;
   const struct hello_policy *policy = cluster_policy(w->host->cluster);
   uint64_t settled = __atomic_load_n(&policy->greeted_ms, __ATOMIC_RELAXED) + HANDOVER_SETTLE_MS;
-  if (!w->chunk_server || env_now_ms(w->objects.env) >= deadline_ms)
-    handover_end(h);
-  else
-    env_timer_start(w->objects.env, &h->timer, settled - MIN(settled, uv_now(&w->loop)));
+  fiber_sleep(settled - MIN(settled, uv_now(&w->loop)));
+  unsigned long long count, least = UINT64_MAX;
+  uint64_t give_up_ms = 0;
+  do {
+    _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(&w->objects, POLL_PATIENT);
+    count = objects_needing_us(c);
+    if (count == 0) return;
+    if (least == UINT64_MAX)
+      log_info("server", "waiting for the heal of %llu objects and parts that need this host",
+               count);
+    if (count < least) give_up_ms = MIN(deadline_ms, env_now_ms(fiber_env()) + HANDOVER_STALL_MS);
+    least = MIN(least, count);
+  } while (env_now_ms(fiber_env()) < give_up_ms && fiber_sleep(HANDOVER_PAUSE_MS) == 0);
+  log_warn("server",
+           "%llu objects and parts cannot be read until this host is back; next time, wait for "
+           "`kofn heal watch` first",
+           count);
 }

@@ -9,14 +9,6 @@
 
 #include "server/host/worker.h"
 
-struct handover {
-  struct worker *worker;
-  struct env_timer timer;
-  uint64_t deadline_ms;
-  uint64_t least, least_ms; /* the fewest objects that have needed this host, and since when */
-};
-
-/* Runs on worker 0, and sets host.handed_over at its end. Until then the caller keeps `h`. */
-void handover_start(struct handover *h, struct worker *w, uint64_t deadline_ms);
+_waits_ void handover_wait(struct worker *w, uint64_t deadline_ms);
 
 #endif

@@ -1,11 +1,9 @@
 /* worker.c: sets one worker up on its loop, and takes it down again in order. */
-#include <errno.h>
-#include <stdlib.h>
-
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/host/adopt.h"
 #include "server/host/first_buckets.h"
+#include "server/host/handover.h"
 #include "server/host/worker_run.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
@@ -28,19 +26,6 @@
 #define TRANCHE_GRACE_MS 500 /* for a layout to reach every loop */
 #define TRANCHE_ROWS 10000
 
-enum worker_phase {
-  PHASE_SERVING,
-  PHASE_DRAIN_HTTP,   /* S3 and admin connections finish */
-  PHASE_HAND_OVER,    /* other hosts heal what only this one can give them */
-  PHASE_STOP_SWEEP,   /* background work ends */
-  PHASE_WAIT_OBJECTS, /* stragglers of answered operations */
-  PHASE_STOP_CHUNKS,  /* peers' calls on our drives end */
-  PHASE_CLOSE_PEERS,  /* connections to other hosts */
-  PHASE_DONE,
-};
-
-static void worker_advance(struct worker_run *run);
-
 static struct http_limits worker_limits(const struct config *s, unsigned workers) {
   return (struct http_limits){.header_timeout_ms = s->server.header_timeout_ms,
                               .idle_timeout_ms = s->server.idle_timeout_ms,
@@ -60,8 +45,8 @@ static void worker_switches(struct object_layer *o) {
 /* No request goes to a drive that is down, so the loop must look whether it is back. */
 static void worker_refresh(struct env_timer *t) {
   struct worker *w = container_of(t, struct worker, refresh);
-  worker_follow(w);
-  env_timer_start(w->objects.env, t, WORKER_REFRESH_MS);
+  if (!w->objects.env->fibers.stopping) worker_follow(w);
+  env_timer_start(w->objects.env, t, w->refresh_ms);
 }
 
 static void worker_s3_handle(void *arg, struct http_request *req) {
@@ -142,7 +127,7 @@ static int worker_open_servers(struct worker *w) {
     err = users_root_start(&w->objects);
     if (err < 0) return err;
   }
-  err = first_buckets_start(w, &w->first_buckets);
+  err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
   if (err < 0) return err;
   bool sweeps = true;
 #ifdef KOFN_TEST_SWITCHES
@@ -182,6 +167,7 @@ static int worker_open(struct worker *w) {
   o->buffer_wait_ms = s->server.buffer_wait_ms;
   o->level = cluster_level(w->host->cluster);
   o->purge_after_ms = s->repair.purge_after_ms;
+  w->refresh_ms = WORKER_REFRESH_MS;
   w->refresh.fire = worker_refresh;
   env_timer_start(o->env, &w->refresh, WORKER_REFRESH_MS);
 #ifdef KOFN_TEST_SWITCHES
@@ -194,155 +180,117 @@ static int worker_open(struct worker *w) {
   return err;
 }
 
-/* A client that came before the first connections to the other hosts would get 503, and one
- * that came before the buckets of the configuration would get 404. */
-static void worker_meet(struct env_timer *t) {
-  struct worker_run *run = container_of(t, struct worker_run, meet);
-  struct worker *w = run->worker;
+/* ---- the worker's own fiber ---- */
+
+static bool worker_is_ready(struct worker *w) {
   bool met = w->index == 0 || __atomic_load_n(&w->host->scouted, __ATOMIC_ACQUIRE);
   worker_follow(w);
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h] && peer_host_pending(w->peer_hosts[h])) met = false;
   if (met && w->index == 0) __atomic_store_n(&w->host->scouted, true, __ATOMIC_RELEASE);
-  if (w->host->config->bucket_count > 0)
-    met &= __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE);
-  if (met)
-    http_server_pause(w->s3_server, 0);
-  else if (env_now_ms(w->objects.env) < run->deadline_ms)
-    env_timer_start(w->objects.env, t, WORKER_POLL_MS);
+  return met && (w->host->config->bucket_count == 0 ||
+                 __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE));
 }
 
-static void worker_meet_start(struct worker_run *run) {
-  struct worker *w = run->worker;
+/* A client that came before the first connections to the other hosts would get 503, and one
+ * that came before the buckets of the configuration would get 404. */
+static _waits_ void worker_hold_clients(struct worker *w) {
   if (!w->chunk_server && w->host->config->bucket_count == 0) return;
   const uint64_t wait_ms = w->chunk_server ? WORKER_MEET_MS : WORKER_BUCKETS_MS;
   uv_update_time(&w->loop);
   http_server_pause(w->s3_server, wait_ms);
-  run->deadline_ms = env_now_ms(w->objects.env) + wait_ms;
-  run->meet.fire = worker_meet;
-  worker_meet(&run->meet);
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + wait_ms;
+  while (!worker_is_ready(w))
+    if (env_now_ms(fiber_env()) >= deadline_ms || fiber_sleep(WORKER_POLL_MS) < 0) return;
+  http_server_pause(w->s3_server, 0);
 }
 
-/* ---- taking down: every callback comes back to worker_advance ---- */
-
-static void worker_poll(struct env_timer *t) {
-  worker_advance(container_of(t, struct worker_run, poll));
-}
-
-static void worker_wait(struct worker_run *run) {
-  env_timer_start(run->worker->objects.env, &run->poll, WORKER_POLL_MS);
-}
-
-static void worker_one_closed(void *arg) {
+static void part_closed(void *arg) {
   struct worker_run *run = arg;
-  run->closing--;
-  worker_advance(run);
+  if (--run->closing == 0) fiber_cond_broadcast(&run->all_closed);
 }
 
-static void worker_grace_over(struct env_timer *t) {
-  struct worker_run *run = container_of(t, struct worker_run, grace);
-  if (run->phase != PHASE_DRAIN_HTTP) return;
-  log_warn("server", "shutdown_grace is over: closing the connections that are left");
-  if (run->worker->s3_server) http_server_abort(run->worker->s3_server);
-  if (run->worker->admin_server) http_server_abort(run->worker->admin_server);
-  if (run->worker->console_server) http_server_abort(run->worker->console_server);
+/* Returns the argument for one call of part_closed. */
+static void *part_closing(struct worker_run *run) {
+  run->closing++;
+  return run;
 }
 
-static void worker_drain_http(struct worker_run *run) {
-  struct worker *w = run->worker;
-  run->grace.fire = worker_grace_over;
-  run->poll.fire = worker_poll;
-  run->deadline_ms = env_now_ms(w->objects.env) + run->grace_ms;
-  env_timer_stop(w->objects.env, &run->meet);
-  env_timer_start(w->objects.env, &run->grace, run->grace_ms);
+static _waits_ bool parts_wait_closed(struct worker_run *run, uint64_t timeout_ms) {
+  return run->closing == 0 || fiber_cond_wait(&run->all_closed, timeout_ms) == 0;
+}
+
+static _waits_ void worker_drain_http(struct worker_run *run) {
+  const struct worker *w = run->worker;
   struct http_server *servers[] = {w->s3_server, w->admin_server, w->console_server};
-  for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
-    if (!servers[i]) continue;
-    run->closing++;
-    http_server_drain(servers[i], worker_one_closed, run);
-  }
+  for (size_t i = 0; i < ARRAY_LEN(servers); i++)
+    if (servers[i]) http_server_drain(servers[i], part_closed, part_closing(run));
+  if (parts_wait_closed(run, run->grace_ms)) return;
+  log_warn("server", "shutdown_grace is over: closing the connections that are left");
+  for (size_t i = 0; i < ARRAY_LEN(servers); i++)
+    if (servers[i]) http_server_abort(servers[i]);
+  parts_wait_closed(run, FIBER_FOREVER);
 }
 
-static void worker_close_peers(struct worker_run *run) {
-  struct worker *w = run->worker;
-  for (unsigned h = 0; h < MAP_HOSTS_MAX; h++) {
-    if (!w->peer_hosts[h]) continue;
-    run->closing++;
-    peer_host_close(TAKE(w->peer_hosts[h]), worker_one_closed, run);
+/* All workers serve their drives until other hosts have healed what only this one can give them. */
+static _waits_ void worker_hand_over(struct worker *w, uint64_t deadline_ms) {
+  if (w->index == 0) {
+    handover_wait(w, deadline_ms);
+    __atomic_store_n(&w->host->handed_over, true, __ATOMIC_RELAXED);
   }
+  while (!__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED)) fiber_sleep(WORKER_POLL_MS);
 }
 
-/* Returns true if the phase waits for something that has no callback. */
-static bool worker_phase_lasts(struct worker_run *run) {
+/* Ends the background work, and waits for it and for the rest of answered operations. */
+static _waits_ void worker_stop_work(struct worker_run *run) {
   struct worker *w = run->worker;
-  if (run->phase == PHASE_WAIT_OBJECTS)
-    return w->objects.running > 0 || w->s3.running > 0 || first_buckets_busy(w->first_buckets) ||
-           w->objects.env->fibers.count > 0;
-  if (run->phase != PHASE_HAND_OVER || !run->grace_ms) return false;
-  worker_follow(w); /* No news is posted to a worker that stops. */
-  return !__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED);
+  fibers_stop(fiber_env());
+  quota_stop(&w->objects);
+  replicator_stop(TAKE(w->replicator));
+  if (w->s3.report) s3_bucket_logs_stop(&w->report.bucket_logs);
+  if (w->maintenance) runner_stop(TAKE(w->maintenance), part_closed, part_closing(run));
+  if (w->sweep) object_sweep_stop(TAKE(w->sweep), part_closed, part_closing(run));
+  parts_wait_closed(run, FIBER_FOREVER);
+  while (w->objects.running > 0 || w->s3.running > 0 || fiber_env()->fibers.count > 1)
+    fiber_sleep(WORKER_POLL_MS);
 }
 
-/* The only place where the next phase starts. */
-static void worker_advance(struct worker_run *run) {
+/* This fiber exists from the start, so that a stop never lacks a stack. Cancelling it stops the
+ * worker. After a failed start it takes down what was set up. */
+static _waits_ void worker_main(void *arg) {
+  struct worker_run *run = arg;
   struct worker *w = run->worker;
-  while (run->closing == 0 && run->phase < PHASE_DONE) {
-    if (worker_phase_lasts(run)) {
-      worker_wait(run);
-      return;
-    }
-    switch (++run->phase) {
-      case PHASE_DRAIN_HTTP:
-        worker_drain_http(run);
-        break;
-      case PHASE_HAND_OVER:
-        if (w->index == 0) handover_start(&run->handover, w, run->deadline_ms);
-        break;
-      case PHASE_STOP_SWEEP:
-        env_timer_stop(w->objects.env, &run->grace);
-        fibers_stop(w->objects.env);
-        quota_stop(&w->objects);
-        replicator_stop(TAKE(w->replicator));
-        first_buckets_stop(w->first_buckets);
-        if (w->s3.report) {
-          run->closing++;
-          s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);
-        }
-        memset(w->senders, 0, sizeof w->senders);
-        env_timer_stop(w->objects.env, &w->refresh);
-        if (w->maintenance) {
-          run->closing++;
-          runner_stop(TAKE(w->maintenance), worker_one_closed, run);
-        }
-        if (!w->sweep) break;
-        run->closing++;
-        object_sweep_stop(TAKE(w->sweep), worker_one_closed, run);
-        break;
-      case PHASE_STOP_CHUNKS:
-        if (!w->chunk_server) break;
-        run->closing++;
-        chunk_server_stop(TAKE(w->chunk_server), worker_one_closed, run);
-        break;
-      case PHASE_CLOSE_PEERS:
-        worker_close_peers(run);
-        break;
-      default:
-        break;
-    }
+  if (run->started == 0) {
+    worker_hold_clients(w);
+    fiber_sleep(FIBER_FOREVER);
   }
+  fiber_shield(true);
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + run->grace_ms;
+  worker_drain_http(run);
+  /* No news is posted to a worker that stops, and its loop must notice the end of this fiber. */
+  w->refresh_ms = WORKER_POLL_MS;
+  env_timer_start(fiber_env(), &w->refresh, 0);
+  if (run->grace_ms) worker_hand_over(w, deadline_ms);
+  worker_stop_work(run);
+  if (w->chunk_server) chunk_server_stop(TAKE(w->chunk_server), part_closed, part_closing(run));
+  parts_wait_closed(run, FIBER_FOREVER);
+  for (unsigned h = 0; h < MAP_HOSTS_MAX; h++)
+    if (w->peer_hosts[h]) peer_host_close(TAKE(w->peer_hosts[h]), part_closed, part_closing(run));
+  parts_wait_closed(run, FIBER_FOREVER);
 }
+
+/* ---- the thread ---- */
 
 static void worker_stop_mail(struct mail *m) {
-  struct worker_run *run = container_of(m, struct worker_run, stop_mail);
-  worker_advance(run);
+  fiber_group_cancel(&container_of(m, struct worker_run, stop_mail)->main);
 }
 
 static void worker_free(struct worker *w) {
+  if (w->env) env_timer_stop(w->objects.env, &w->refresh);
   http_server_free(w->s3_server);
   http_server_free(w->admin_server);
   http_server_free(TAKE(w->console_server));
   w->s3_server = w->admin_server = NULL;
-  free(TAKE(w->first_buckets));
   openid_free(TAKE(w->s3.openid));
   tokens_free(TAKE(w->s3.tokens));
   users_free(TAKE(w->users));
@@ -366,7 +314,7 @@ static void worker_tell(struct worker_run *run, int err) {
 
 static bool worker_is_done(void *arg) {
   const struct worker_run *run = arg;
-  return run->phase == PHASE_DONE;
+  return run->main.count == 0;
 }
 
 static void *worker_thread(void *arg) {
@@ -377,10 +325,9 @@ static void *worker_thread(void *arg) {
     worker_tell(run, err);
     return NULL;
   }
-  err = worker_open(w);
-  if (err == 0) worker_meet_start(run);
-  worker_tell(run, err);
-  if (err < 0 && w->env) worker_advance(run); /* takes down what was set up */
+  worker_tell(run, worker_open(w));
+  if (w->env && fiber_start(w->objects.env, &run->main, "worker", worker_main, run) < 0)
+    alloc_checked(NULL);
   if (w->env) env_uv_run(w->env, worker_is_done, run);
   worker_free(w);
   return NULL;

@@ -14,6 +14,21 @@
 
 struct host; /* host.h */
 
+/* See server/admin/request/queue.h. */
+enum admin_queue_kind {
+  QUEUE_HEALTH,
+  QUEUE_LOCAL,   /* from this machine */
+  QUEUE_REMOTE,  /* from any other */
+  QUEUE_SIGN_IN, /* to the console */
+  QUEUE_SESSION, /* of the console */
+  ADMIN_QUEUES
+};
+struct admin_queue {
+  struct list waiting;
+  struct fiber_group running;
+  struct env_timer turn;
+};
+
 struct worker {
   struct host *host;
   unsigned index;
@@ -31,14 +46,15 @@ struct worker {
   struct runner *maintenance;
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
   struct fiber_group catalogue_reader;
-  size_t gate_bytes;        /* of the bodies that the admin port holds while it checks their keys */
+  struct admin_queue admin_queues[ADMIN_QUEUES];
+  size_t admin_body_bytes;  /* of the requests in those queues */
   struct env_timer refresh; /* of the local peers */
-  struct mail news;         /* of a layout */
-  bool news_posted;         /* atomic */
-  uint32_t layout_number;   /* of `objects`, for other workers to read under the host's `look` */
+  uint64_t refresh_ms;
+  struct mail news;       /* of a layout */
+  bool news_posted;       /* atomic */
+  uint32_t layout_number; /* of `objects`, for other workers to read under the host's `look` */
   struct replicator *replicator;               /* worker 0, if the configuration has remotes */
   struct catalog_jobs catalog_jobs;            /* worker 0 */
-  struct first_buckets *first_buckets;         /* worker 0, if the configuration has buckets */
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };
 

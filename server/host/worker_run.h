@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "server/host/handover.h"
+#include "server/host/worker.h"
 
 struct worker_run {
   struct worker *worker;
@@ -17,11 +17,9 @@ struct worker_run {
   struct mail stop_mail;
   uint64_t grace_ms;
   /* the loop's own */
-  struct env_timer meet, grace, poll;
-  uint64_t deadline_ms; /* of the meeting, and later of the grace */
-  struct handover handover;
-  unsigned phase;
-  unsigned closing; /* handles groups not yet closed */
+  struct fiber_group main; /* The loop runs until this one fiber has ended. */
+  unsigned closing;        /* servers and peers that have not closed yet */
+  struct fiber_cond all_closed;
 };
 
 /* Starts the thread, which sets the worker up on a loop of its own. */

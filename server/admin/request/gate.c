@@ -3,11 +3,10 @@
  *   open to this caller? -> parse Authorization -> read the body -> find the key -> judge -> run */
 #include "server/admin/request/gate.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "config/base/hex.h"
+#include "config/base/invariant.h"
 #include "config/config.h"
 #include "server/access/sigv4.h"
 #include "server/http/local_user.h"
@@ -16,33 +15,13 @@
 #include "server/throttle/throttle.h"
 
 #define WEAK_KEY "this needs a key of the user root with the policy readwrite"
-#define FAULT_BYTES (REASON_BYTES + 128)
-/* A body is read before its sender is known, so the large ones share a bound. */
-#define SMALL_BODY_BYTES (256u << 10)
-#define UNPROVEN_BYTES_MAX (64u << 20)
 #define WRONG_KEY "the access key or its secret is wrong"
 
-struct gate_op {
-  struct worker *worker;
-  struct http_request *req;
-  const struct admin_route *route;
-  struct users_wait wait;
-  const struct s3_identity *key;         /* once it has passed */
+struct credentials {
   struct slice access_key, basic_secret; /* A signed request has no secret. */
   uint8_t basic[CONFIG_ACCESS_KEY_BYTES_MAX + CONFIG_SECRET_BYTES_MAX + 4];
   struct sigv4 v4;
-  size_t body_len, body_max;
-  uint8_t body[]; /* one byte more than body_max */
 };
-
-static void gate_ask_key(struct worker *w, struct http_request *req,
-                         const struct admin_route *route);
-static void gate_body_read(void *arg, int err, size_t len);
-static void gate_key_found(struct users_wait *wait, int err, struct s3_identity *key);
-static void gate_judge(struct gate_op *op, const struct s3_identity *key);
-static void gate_finish(struct gate_op *op, int status, const char *words);
-static void gate_pass(struct worker *w, struct http_request *req, const struct s3_identity *key,
-                      const struct admin_route *route);
 
 /* ---- the rules ---- */
 
@@ -76,21 +55,26 @@ bool admin_route_takes_key(const struct admin_route *route, const struct operato
   return !s3_identity_is_limited(key) || (key->policy.kind == KEY_POLICY_READONLY && inspects);
 }
 
-/* Returns NULL if the key passes, and otherwise the words of the refusal. */
-static const char *key_fault(struct worker *w, const struct http_request *req,
-                             const struct s3_identity *key, const struct admin_route *route,
-                             char out[FAULT_BYTES]) {
+/* Notes a proven key as the caller, and refuses it unless it may use the route. */
+static struct admin_reply authorize(struct worker *w, struct http_request *req,
+                                    const struct s3_identity *key,
+                                    const struct admin_route *route) {
   const struct operator_asks asks = {key, req, env_wall_ms(w->objects.env)};
   struct reason why = {REASON_NO_POLICY};
   char words[REASON_BYTES];
-  if (admin_route_takes_key(route, &asks, &why)) return NULL;
-  if (!route->action) return WEAK_KEY;
+  snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
+  if (admin_route_takes_key(route, &asks, &why)) return ADMIN_CONTINUE;
+  http_close_after(req);
+  if (!route->action) return admin_message(403, WEAK_KEY);
   reason_words(&why, route->action, words);
-  snprintf(out, FAULT_BYTES, WEAK_KEY ", or an operator's: %s", words);
-  return out;
+  return admin_message(403, WEAK_KEY ", or an operator's: %s", words);
 }
 
 /* ---- the credentials ---- */
+
+static void credentials_wipe(struct credentials *c) {
+  explicit_bzero(c, sizeof *c);
+}
 
 static bool take_scheme(struct slice *value, const char *scheme) {
   size_t n = strlen(scheme);
@@ -101,199 +85,158 @@ static bool take_scheme(struct slice *value, const char *scheme) {
 }
 
 /* Returns NULL, or what is wrong with the Authorization header. */
-static const char *gate_parse(struct gate_op *op) {
-  struct slice value = http_header_find(op->req, "authorization");
+static const char *credentials_parse(const struct admin_call *call, struct credentials *c) {
+  struct slice value = http_header_find(call->req, "authorization");
   if (take_scheme(&value, "basic ")) {
-    int len = base64_decode(value, op->basic, sizeof op->basic);
-    const uint8_t *colon = len > 0 ? memchr(op->basic, ':', (size_t)len) : NULL;
+    int len = base64_decode(value, c->basic, sizeof c->basic);
+    const uint8_t *colon = len > 0 ? memchr(c->basic, ':', (size_t)len) : NULL;
     if (!colon) return WRONG_KEY;
-    op->access_key = slice_of(op->basic, (size_t)(colon - op->basic));
-    op->basic_secret = slice_of(colon + 1, (size_t)len - op->access_key.len - 1);
+    c->access_key = slice_of(c->basic, (size_t)(colon - c->basic));
+    c->basic_secret = slice_of(colon + 1, (size_t)len - c->access_key.len - 1);
     return NULL;
   }
   if (!take_scheme(&value, "aws4-hmac-sha256 "))
     return "this needs an access key, as HTTP Basic or as a signature of version 4";
-  const struct sigv4_request r = sigv4_request_of(op->req);
-  enum sigv4_fault fault = sigv4_parse_header(&r, value, &op->v4);
-  if (fault == SIGV4_OK) fault = sigv4_time(&op->v4, env_wall_ms(op->worker->objects.env));
+  const struct sigv4_request r = sigv4_request_of(call->req);
+  enum sigv4_fault fault = sigv4_parse_header(&r, value, &c->v4);
+  if (fault == SIGV4_OK) fault = sigv4_time(&c->v4, env_wall_ms(call->worker->objects.env));
   if (fault == SIGV4_SKEWED) return "the clocks of client and host differ by more than 15 minutes";
-  if (fault != SIGV4_OK) return op->v4.words ? op->v4.words : "the signature is malformed";
-  op->access_key = op->v4.access_key;
+  if (fault != SIGV4_OK) return c->v4.words ? c->v4.words : "the signature is malformed";
+  c->access_key = c->v4.access_key;
   return NULL;
 }
 
-static bool secret_is_proven(const struct gate_op *op, struct slice secret) {
+static bool secret_is_proven(const struct admin_call *call, const struct credentials *c,
+                             struct slice secret) {
   uint8_t sent[SHA256_LEN], known[SHA256_LEN];
-  if (op->basic_secret.data) {
-    sha256(op->basic_secret.data, op->basic_secret.len, sent);
+  if (c->basic_secret.data) {
+    sha256(c->basic_secret.data, c->basic_secret.len, sent);
     sha256(secret.data, secret.len, known);
     return digest_equal(sent, known, SHA256_LEN);
   }
   char body_hash[2 * SHA256_LEN + 1];
-  const struct sigv4_request r = sigv4_request_of(op->req);
-  sha256(op->body, op->body_len, sent);
+  const struct sigv4_request r = sigv4_request_of(call->req);
+  sha256(call->body.data, call->body.len, sent);
   hex_encode(sent, SHA256_LEN, body_hash);
-  sigv4_signing_key(secret, op->v4.date, op->v4.region, known);
-  return sigv4_verify(&r, &op->v4, slice_str(body_hash), known);
+  sigv4_signing_key(secret, c->v4.date, c->v4.region, known);
+  return sigv4_verify(&r, &c->v4, slice_str(body_hash), known);
 }
 
-static void gate_note_failure(struct gate_op *op, bool known, const char *reason) {
-  s3_events_sign_in(&op->worker->report.events, "admin", op->req, op->access_key, known, reason);
+int admin_sign_in_check(struct worker *w, const struct http_request *req, const char *port,
+                        struct slice access_key, const struct s3_identity *key, bool proven) {
+  struct throttle *throttle = w->host->throttle;
+  /* All unknown access keys share one counter. */
+  const struct throttle_client client = {&req->origin.ip, key ? key->access_key : NULL};
+  const uint64_t now_ms = env_now_ms(w->objects.env);
+  INVARIANT(key || !proven);
+  if (!throttle_allows(throttle, THROTTLE_SIGN_INS, client, now_ms)) return ERR_SLOW_DOWN;
+  if (proven) return 0;
+  throttle_spend(throttle, THROTTLE_SIGN_INS, client, now_ms);
+  s3_events_sign_in(&w->report.events, port, req, access_key, key != NULL,
+                    key ? "SignatureDoesNotMatch" : "InvalidAccessKeyId");
+  return key && throttle_refuses_unknown_keys(throttle, client.ip, now_ms) ? ERR_SLOW_DOWN
+                                                                           : ERR_REFUSED;
 }
 
-static void refuse(struct http_request *req, int status, const char *words) {
-  if (status == 401) http_header_add(req, "WWW-Authenticate", "Basic realm=\"kofn admin\"");
-  if (status == 503) http_header_add(req, "Retry-After", "1");
-  http_close_after(req);
-  admin_answer_words(req, status, words);
+/* Sets call->key, and refuses the request unless the client has that key's secret. */
+static _waits_ struct admin_reply authenticate(struct admin_call *call) {
+  struct http_request *req = call->req;
+  _cleanup_(credentials_wipe) struct credentials c = {0};
+  const char *fault = credentials_parse(call, &c);
+  if (fault) return admin_turn_away(req, 401, fault);
+  int err =
+      await_users_find(call->worker->users, c.access_key, only_reads(call->route), &call->key);
+  if (err < 0 && err != ERR_NOT_FOUND)
+    return admin_turn_away(
+        req, 503, "stored keys cannot be read now; a key of the configuration still works");
+  const bool proven = call->key && secret_is_proven(call, &c, slice_str(call->key->secret_key));
+  err = admin_sign_in_check(call->worker, req, "admin", c.access_key, call->key, proven);
+  if (err == ERR_SLOW_DOWN) return admin_turn_away(req, 503, throttle_message(THROTTLE_SIGN_INS));
+  return err < 0 ? admin_turn_away(req, 401, WRONG_KEY) : ADMIN_CONTINUE;
 }
 
-/* ---- the steps ---- */
+/* ---- in the request's fiber ---- */
 
-void admin_gate_as(struct worker *w, struct http_request *req, const struct s3_identity *key,
-                   const struct admin_route *route) {
-  snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
-  char words[FAULT_BYTES];
-  const char *fault = key_fault(w, req, key, route, words);
-  if (fault)
-    refuse(req, 403, fault);
-  else
-    gate_pass(w, req, key, route);
+static struct admin_reply body_refusal(const struct admin_call *call) {
+  return admin_turn_away(
+      call->req, 400,
+      call->body_err == ERR_TOO_LARGE ? "the body is too long" : err_words(call->body_err));
 }
 
-void admin_gate(struct worker *w, struct http_request *req, const struct admin_route *route) {
+static _waits_ struct admin_reply serve_admitted(struct admin_call *call) {
+  const struct admin_route *route = call->route;
+  struct http_request *req = call->req;
+  struct worker *w = call->worker;
+  /* A route takes a missing key for root's rights. */
+  INVARIANT(call->key || admin_route_is_open(route, w->host->config, req));
+  if (call->body_err < 0) return body_refusal(call);
+  if (call->body.len > 0 && http_body_put_back(req, call->body) < 0)
+    return admin_turn_away(req, 503, "out of memory");
+  if (!only_reads(route) && !route->audits_itself && !judges_itself(route)) {
+    char method[8];
+    snprintf(method, sizeof method, "%.*s", (int)req->method_name.len,
+             (const char *)req->method_name.data);
+    admin_audit(w, req, "asked",
+                &(struct admin_change){.operation = method, .subject = req->target});
+  }
+  if (route->run_keyed_void) route->run_keyed_void(w, req, call->key);
+  if (route->run_void) route->run_void(w, req);
+  if (route->run_void || route->run_keyed_void) return ADMIN_ANSWERED;
+  return route->run_keyed ? route->run_keyed(w, req, call->key) : route->run(w, req);
+}
+
+static _waits_ struct admin_reply serve_with_key(struct admin_call *call) {
+  struct admin_reply refusal = call->body_err < 0 ? body_refusal(call) : authenticate(call);
+  if (refusal.status) return refusal;
+  INVARIANT(call->key);
+  refusal = authorize(call->worker, call->req, call->key, call->route);
+  return refusal.status ? refusal : serve_admitted(call);
+}
+
+/* ---- before it has one ---- */
+
+/* Decides how a request without a proven key is served. It may also reply at once. */
+static struct admin_reply admit(struct admin_call *call) {
+  const struct admin_route *route = call->route;
+  struct http_request *req = call->req;
   const bool manages = route->permission == ADMIN_MANAGE;
   /* A browser lends its user id and its remembered passwords to any page. */
   if (manages && http_header_find(req, "origin").data)
-    refuse(req, 403, "a page in a browser may not manage kofn");
-  else if (admin_route_is_open(route, w->host->config, req))
-    gate_pass(w, req, NULL, route);
-  else if (req->origin.secure)
-    gate_ask_key(w, req, route);
-  else if (manages)
-    refuse(req, 403,
-           "kofn is managed from this machine, by the user that kofn runs as or by root; "
-           "or over HTTPS with a key of root (--host)");
-  else
-    refuse(req, 403, "from another machine this needs HTTPS and an access key (--host)");
-}
-
-static void gate_ask_key(struct worker *w, struct http_request *req,
-                         const struct admin_route *route) {
-  size_t body_max = route->body_bytes_max ? route->body_bytes_max : ADMIN_BODY_BYTES_MAX;
-  body_max = req->has_body ? (size_t)MIN(body_max, req->body.length) : 0;
-  const bool fits = body_max <= SMALL_BODY_BYTES || w->gate_bytes + body_max <= UNPROVEN_BYTES_MAX;
-  struct gate_op *op = fits ? calloc(1, sizeof *op + body_max + 1) : NULL;
-  if (!op) {
-    refuse(req, 503, "out of memory");
-    return;
-  }
-  op->worker = w;
-  op->req = req;
-  op->route = route;
-  op->body_max = body_max;
-  w->gate_bytes += body_max;
-  const char *fault = gate_parse(op);
-  if (fault)
-    gate_finish(op, 401, fault);
-  else if (req->has_body)
-    req->body.ops->read(&req->body, op->body, body_max + 1, gate_body_read, op);
-  else
-    gate_body_read(op, 0, 0);
-}
-
-static void gate_body_read(void *arg, int err, size_t len) {
-  struct gate_op *op = arg;
-  if (err < 0 || len > op->body_max) {
-    gate_finish(op, 400, err < 0 ? err_words(err) : "the body is too long");
-    return;
-  }
-  op->body_len = len;
-  op->wait = (struct users_wait){.found = gate_key_found, .stale_ok = only_reads(op->route)};
-  users_find(op->worker->users, op->access_key, &op->wait);
-}
-
-static void gate_key_found(struct users_wait *wait, int err, struct s3_identity *key) {
-  struct gate_op *op = container_of(wait, struct gate_op, wait);
-  if (err < 0 && err != ERR_NOT_FOUND) {
-    gate_finish(op, 503, "stored keys cannot be read now; a key of the configuration still works");
-  } else {
-    gate_judge(op, key);
-    s3_identity_unref(key);
-  }
-}
-
-/* `key` is NULL if it is unknown. All such keys count as one, which is no key that works. */
-static void gate_judge(struct gate_op *op, const struct s3_identity *key) {
-  const struct http_request *req = op->req;
-  struct throttle *throttle = op->worker->host->throttle;
-  const struct throttle_client client = {&req->origin.ip, key ? key->access_key : NULL};
-  const uint64_t now_ms = env_now_ms(op->worker->objects.env);
-  if (!throttle_allows(throttle, THROTTLE_SIGN_INS, client, now_ms)) {
-    gate_finish(op, 503, throttle_message(THROTTLE_SIGN_INS));
-  } else if (!key || !secret_is_proven(op, slice_str(key->secret_key))) {
-    throttle_spend(throttle, THROTTLE_SIGN_INS, client, now_ms);
-    gate_note_failure(op, key != NULL, key ? "SignatureDoesNotMatch" : "InvalidAccessKeyId");
-    if (key && throttle_refuses_unknown_keys(throttle, &req->origin.ip, now_ms))
-      gate_finish(op, 503, throttle_message(THROTTLE_SIGN_INS));
-    else
-      gate_finish(op, 401, WRONG_KEY);
-  } else {
-    char words[FAULT_BYTES];
-    const char *fault = key_fault(op->worker, req, key, op->route, words);
-    op->key = key;
-    snprintf(op->req->caller, sizeof op->req->caller, "key:%s", key->access_key);
-    gate_finish(op, fault ? 403 : 0, fault);
-  }
-}
-
-/* Runs the route if `status` is 0, and refuses the request otherwise. */
-static void gate_finish(struct gate_op *op, int status, const char *words) {
-  if (status != 0)
-    refuse(op->req, status, words);
-  else if (http_body_put_back(op->req, slice_of(op->body, op->body_len)) < 0)
-    refuse(op->req, 503, "out of memory");
-  else
-    gate_pass(op->worker, op->req, op->key, op->route);
-  op->worker->gate_bytes -= op->body_max;
-  explicit_bzero(op, sizeof *op + op->body_max + 1);
-  free(op);
-}
-
-struct route_call {
-  struct worker *worker;
-  struct http_request *req;
-  const struct s3_identity *key;
-  const struct admin_route *route;
-};
-
-static _waits_ void route_run(void *arg) {
-  const struct route_call call = *(struct route_call *)arg;
-  struct s3_identity *key = call.key ? s3_identity_ref((struct s3_identity *)call.key) : NULL;
-  if (call.route->run_keyed)
-    admin_send(call.req, call.route->run_keyed(call.worker, call.req, key));
-  else if (call.route->run)
-    admin_send(call.req, call.route->run(call.worker, call.req));
-  else if (call.route->run_keyed_void)
-    call.route->run_keyed_void(call.worker, call.req, key);
-  else
-    call.route->run_void(call.worker, call.req);
-  s3_identity_unref(key);
-}
-
-static void gate_pass(struct worker *w, struct http_request *req, const struct s3_identity *key,
-                      const struct admin_route *route) {
-  if (!only_reads(route) || judges_itself(route)) {
-    char method[8];
-    int uid = req->caller[0] ? -1 : http_peer_uid(req);
+    return admin_turn_away(req, 403, "a page in a browser may not manage kofn");
+  if (admin_route_is_open(route, call->worker->host->config, req)) {
+    const int uid = !only_reads(route) || judges_itself(route) ? http_peer_uid(req) : -1;
     if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
-    snprintf(method, sizeof method, "%.*s", (int)req->method_name.len,
-             (const char *)req->method_name.data);
-    if (!route->audits_itself && !judges_itself(route))
-      admin_audit(w, req, "asked",
-                  &(struct admin_change){.operation = method, .subject = req->target});
+    /* A GET reads no body, and kofn's own user may take its time to send one. */
+    if (manages || only_reads(route)) call->body_bytes_max = 0;
+    return route->is_health_check && !req->query.len ? route->run(call->worker, req)
+                                                     : ADMIN_CONTINUE;
   }
-  struct route_call call = {w, req, key, route};
-  const int err = fiber_start(w->objects.env, NULL, route->path, route_run, &call);
-  if (err < 0) refuse(req, 503, err_words(err));
+  if (!req->origin.secure && manages)
+    return admin_turn_away(
+        req, 403,
+        "kofn is managed from this machine, by the user that kofn runs as or by root; "
+        "or over HTTPS with a key of root (--host)");
+  if (!req->origin.secure)
+    return admin_turn_away(req, 403,
+                           "from another machine this needs HTTPS and an access key (--host)");
+  call->serve = serve_with_key;
+  /* A request without credentials is refused before its body is read. */
+  _cleanup_(credentials_wipe) struct credentials c = {0};
+  const char *fault = credentials_parse(call, &c);
+  return fault ? admin_turn_away(req, 401, fault) : ADMIN_CONTINUE;
+}
+
+void admin_gate(struct worker *w, struct http_request *req, struct s3_identity *key,
+                const struct admin_route *route) {
+  struct admin_call call = {
+      w, req, req->origin.local ? QUEUE_LOCAL : QUEUE_REMOTE, route->path, serve_admitted, route};
+  if (route->is_health_check) call.queue = QUEUE_HEALTH;
+  call.body_bytes_max = route->body_bytes_max ? route->body_bytes_max : ADMIN_BODY_BYTES_MAX;
+  const struct admin_reply reply = key ? authorize(w, req, key, route) : admit(&call);
+  if (reply.status) {
+    admin_send(req, reply);
+    return;
+  }
+  if (key) call.key = s3_identity_ref(key);
+  admin_enqueue(&call);
 }

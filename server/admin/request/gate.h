@@ -11,9 +11,8 @@
 #ifndef KOFN_SERVER_ADMIN_REQUEST_GATE_H
 #define KOFN_SERVER_ADMIN_REQUEST_GATE_H
 
-#include "server/admin/request/request.h"
+#include "server/admin/request/queue.h"
 #include "server/identity/operator.h"
-#include "storage/await/await.h"
 
 /* The strictest is zero, so that a row which says nothing opens nothing. */
 enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };
@@ -37,19 +36,25 @@ struct admin_route {
   admin_route_fn *run_void;
   admin_handler_fn *run;
   enum admin_permission permission;
-  size_t body_bytes_max; /* that the gate reads to check a key; 0 is ADMIN_BODY_BYTES_MAX */
+  size_t body_bytes_max; /* that the gate reads first; 0 is ADMIN_BODY_BYTES_MAX */
   bool audits_itself;    /* once it knows the outcome; the gate audits all other changes */
   const char *action;    /* such as "admin:ServerInfo"; NULL: only root */
   /* In place of `run`. Without an `action`, every key passes, and it audits itself. */
   admin_keyed_handler_fn *run_keyed;
   admin_keyed_fn *run_keyed_void;
+  bool is_health_check; /* Without parameters it never waits, and so needs no fiber. */
 };
 
-/* Runs the route, now or later, or answers with a refusal. */
-void admin_gate(struct worker *w, struct http_request *req, const struct admin_route *route);
-/* Judges by a key that is already proven, wherever the request comes from. */
-void admin_gate_as(struct worker *w, struct http_request *req, const struct s3_identity *key,
-                   const struct admin_route *route);
+/* Queues the request for its route, or refuses it. With a `key`, which the caller has proven, it
+ * does not matter where the request comes from. */
+void admin_gate(struct worker *w, struct http_request *req, struct s3_identity *key,
+                const struct admin_route *route);
+
+/* Counts and logs a failed attempt to sign in at `port`. `key` is NULL if `access_key` is unknown.
+ * Returns 0 if the secret is proven, ERR_REFUSED, or ERR_SLOW_DOWN after too many failures. */
+_must_check_ int admin_sign_in_check(struct worker *w, const struct http_request *req,
+                                     const char *port, struct slice access_key,
+                                     const struct s3_identity *key, bool proven);
 
 bool admin_route_is_open(const struct admin_route *route, const struct config *config,
                          const struct http_request *req);

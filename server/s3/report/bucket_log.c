@@ -1,9 +1,6 @@
 /* bucket_log.c: see bucket_log.h. */
 #include "server/s3/report/bucket_log.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 #include "config/base/log_limit.h"
 #include "config/config.h"
 #include "server/s3/format/log_line.h"
@@ -25,37 +22,70 @@ struct batch {
   struct byte_writer text;
   unsigned lines;
   char key[OBJECT_KEY_BYTES_MAX + 1];
-  /* While it is being stored. The op has no request; encryption keeps its state there. */
-  struct s3_op *op;
-  struct memory_body body;
 };
 
 static struct env *logs_env(const struct s3_bucket_logs *logs) {
   return logs->s3->objects->env;
 }
 
-static void logs_kick(struct s3_bucket_logs *logs) {
-  if (!logs->kick.armed) env_timer_start(logs_env(logs), &logs->kick, 0);
-}
-
 static void logs_wait_interval(struct s3_bucket_logs *logs) {
-  if (logs->interval.armed) return;
+  if (logs->interval.armed || logs->give_up_ms) return;
   env_timer_start(logs_env(logs), &logs->interval, logs->s3->config->server.bucket_log_interval_ms);
 }
 
 /* ---- storing one batch ---- */
 
-/* `trouble` is NULL after a success. `passing` says that another attempt may succeed. */
-static void store_end(struct batch *b, const char *trouble, bool passing) {
+/* The op has no request. Encryption keeps its state there. */
+static void op_freep(struct s3_op **op) {
+  s3_settings_unref((*op)->settings);
+  explicit_bzero(&(*op)->sse, sizeof(*op)->sse);
+  free(*op);
+}
+
+/* Returns NULL after a success, and otherwise what went wrong. */
+static _waits_ const char *batch_put(const struct batch *b, int *ret_err) {
+  struct s3 *s3 = b->logs->s3;
+  _cleanup_(op_freep) struct s3_op *op = xcalloc(1, sizeof *op);
+  op->s3 = s3;
+  op->key = slice_str(b->key);
+  *ret_err = await_bucket_lookup(s3->objects, slice_str(b->logging.target), true, &op->bucket);
+  if (*ret_err < 0) return err_words(*ret_err);
+  if (strcmp(op->bucket.owner, b->source.owner) != 0) return "the target now has another owner";
+  memcpy(op->bucket_name, op->bucket.name, sizeof op->bucket_name);
+  *ret_err = await_settings(s3, &op->bucket, &op->settings);
+  if (*ret_err < 0) return err_words(*ret_err);
+  if (op->settings->lock.days > 0) return "the target has a default retention";
+  op->write.attrs[op->write.attr_count++] =
+      (struct attr){SLICE_LIT("content-type"), SLICE_LIT("text/plain")};
+  if (s3_sse_collect(op, NULL, 0) != S3E_NONE) return "this host lacks the target's encryption key";
+
+  struct memory_body body;
+  memory_body_init(&body, fiber_env(), slice_of(b->text.data, b->text.len));
+  struct object_put_args args = {.bucket = &op->bucket,
+                                 .key = op->key,
+                                 .kind = ROW_PUT,
+                                 .body = &body.body,
+                                 .attrs = op->write.attrs,
+                                 .attr_count = op->write.attr_count};
+  s3_sse_put(op, &args);
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  *ret_err = fiber_await(&wait, s3_change_put(s3_change_by(op, op->key, S3_EVENT_NONE), &args,
+                                              await_put_done, &wait, &op->running.put));
+  return *ret_err < 0 ? err_words(*ret_err) : NULL;
+}
+
+/* A target that is gone or full must not use up the memory that other buckets' logs need. */
+static bool is_transient(int err) {
+  return err == -ENOMEM || err == ERR_UNKNOWN_OUTCOME ||
+         s3_error_status(s3_error_of(err, false)) == 503;
+}
+
+static _waits_ void batch_store(struct batch *b) {
   struct s3_bucket_logs *logs = b->logs;
-  bool again = passing && !logs->stopped;
-  if (b->op) {
-    s3_settings_unref(b->op->settings);
-    explicit_bzero(&b->op->sse, sizeof b->op->sse);
-    free(TAKE(b->op));
-  }
-  logs->storing = false;
-  logs_kick(logs);
+  const bool too_late = logs->give_up_ms && env_now_ms(fiber_env()) >= logs->give_up_ms;
+  int err = ERR_SHUTDOWN;
+  const char *trouble = too_late ? err_words(err) : batch_put(b, &err);
+  const bool again = err < 0 && is_transient(err) && !logs->give_up_ms;
   if (trouble)
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "s3",
                 "the log of bucket %s for bucket %s %s: %s", b->source.name, b->logging.target,
@@ -74,83 +104,17 @@ static void store_end(struct batch *b, const char *trouble, bool passing) {
   free(b);
 }
 
-/* A target that is gone or full must not use up the memory that other buckets' logs need. */
-static void store_result(struct batch *b, int err) {
-  bool passing = err == -ENOMEM || err == ERR_UNKNOWN_OUTCOME ||
-                 s3_error_status(s3_error_of(err, false)) == 503;
-  store_end(b, err < 0 ? err_words(err) : NULL, passing);
+static _waits_ void queue_store(void *arg) {
+  struct s3_bucket_logs *logs = arg;
+  fiber_shield(true); /* A host that stops still stores its logs. */
+  while (!list_empty(&logs->queue) && fiber_sleep(0) == 0)
+    batch_store(container_of(list_pop_front(&logs->queue), struct batch, link));
 }
 
-static void store_done(void *arg, const struct object_put_result *r) {
-  store_result(arg, r->err);
-}
-
-static void store_put(struct batch *b) {
-  struct s3_op *op = b->op;
-  op->write.attrs[op->write.attr_count++] =
-      (struct attr){SLICE_LIT("content-type"), SLICE_LIT("text/plain")};
-  if (s3_sse_collect(op, NULL, 0) != S3E_NONE) {
-    store_end(b, "this host lacks the target's encryption key", false);
-    return;
-  }
-  memory_body_init(&b->body, logs_env(b->logs), slice_of(b->text.data, b->text.len));
-  struct object_put_args args = {.bucket = &op->bucket,
-                                 .key = op->key,
-                                 .kind = ROW_PUT,
-                                 .body = &b->body.body,
-                                 .attrs = op->write.attrs,
-                                 .attr_count = op->write.attr_count};
-  s3_sse_put(op, &args);
-  int err = s3_change_put(s3_change_by(op, op->key, S3_EVENT_NONE), &args, store_done, b,
-                          &op->running.put);
-  if (err < 0) store_result(b, err);
-}
-
-static void store_configured(void *arg, int err, struct s3_settings *settings) {
-  struct batch *b = arg;
-  if (err < 0) {
-    store_result(b, err);
-    return;
-  }
-  b->op->settings = settings;
-  if (settings->lock.days > 0)
-    store_end(b, "the target has a default retention", false);
-  else
-    store_put(b);
-}
-
-static void store_found(void *arg, int err, const struct bucket_info *target) {
-  struct batch *b = arg;
-  if (err < 0) {
-    store_result(b, err);
-  } else if (strcmp(target->owner, b->source.owner) != 0) {
-    store_end(b, "the target now has another owner", false);
-  } else if (!(b->op = calloc(1, sizeof *b->op))) {
-    store_result(b, -ENOMEM);
-  } else {
-    b->op->s3 = b->logs->s3;
-    b->op->bucket = *target;
-    b->op->key = slice_str(b->key);
-    memcpy(b->op->bucket_name, target->name, sizeof b->op->bucket_name);
-    s3_settings_get(b->op->s3, target, store_configured, b);
-  }
-}
-
-/* The only place where a store begins, and where the stop ends. */
-static void logs_advance(struct env_timer *t) {
-  struct s3_bucket_logs *logs = container_of(t, struct s3_bucket_logs, kick);
-  if (logs->storing) return;
-  struct list *link = list_pop_front(&logs->queue);
-  if (!link) {
-    if (logs->stopped) logs->stopped(logs->stopped_arg);
-    return;
-  }
-  struct batch *b = container_of(link, struct batch, link);
-  logs->storing = true;
-  if (logs->stopped && env_now_ms(logs_env(logs)) >= logs->give_up_ms)
-    store_result(b, ERR_SHUTDOWN);
-  else
-    bucket_lookup(logs->s3->objects, slice_str(b->logging.target), true, store_found, b);
+static void logs_kick(struct s3_bucket_logs *logs) {
+  if (logs->writer.count == 0 &&
+      fiber_start(logs_env(logs), &logs->writer, "bucket logs", queue_store, logs) < 0)
+    logs_wait_interval(logs);
 }
 
 /* ---- collecting ---- */
@@ -205,7 +169,7 @@ static struct batch *batch_for(struct s3_bucket_logs *logs, const struct bucket_
 void s3_bucket_logs_add(struct s3_bucket_logs *logs, const struct bucket_info *source,
                         const struct s3_logging *logging, struct slice line) {
   bool fits = line.len > 0 && logs->bytes + line.len <= S3_BUCKET_LOG_BYTES_MAX;
-  struct batch *b = fits && !logs->stopped ? batch_for(logs, source, logging) : NULL;
+  struct batch *b = fits && !logs->give_up_ms ? batch_for(logs, source, logging) : NULL;
   if (b) put_bytes(&b->text, line);
   if (!b || b->text.failed) {
     STAT_ADD(logs->lines_lost, 1);
@@ -217,15 +181,13 @@ void s3_bucket_logs_add(struct s3_bucket_logs *logs, const struct bucket_info *s
 }
 
 void s3_bucket_logs_start(struct s3_bucket_logs *logs, struct s3 *s3) {
-  *logs = (struct s3_bucket_logs){.s3 = s3, .interval.fire = logs_flush, .kick.fire = logs_advance};
+  *logs = (struct s3_bucket_logs){.s3 = s3, .interval.fire = logs_flush};
   for (unsigned i = 0; i < S3_BUCKET_LOG_CHAINS; i++) list_init(&logs->open[i]);
   list_init(&logs->queue);
   list_init(&logs->postponed);
 }
 
-void s3_bucket_logs_stop(struct s3_bucket_logs *logs, void (*stopped)(void *arg), void *arg) {
-  logs->stopped = stopped;
-  logs->stopped_arg = arg;
+void s3_bucket_logs_stop(struct s3_bucket_logs *logs) {
   logs->give_up_ms = env_now_ms(logs_env(logs)) + STOP_WAIT_MS;
   env_timer_stop(logs_env(logs), &logs->interval);
   logs_flush(&logs->interval);

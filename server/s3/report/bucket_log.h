@@ -10,6 +10,7 @@
 #define KOFN_SERVER_S3_REPORT_BUCKET_LOG_H
 
 #include "server/s3/request/op.h"
+#include "storage/await/await.h"
 
 #define S3_BUCKET_LOG_BATCH_BYTES (1u << 20)
 #define S3_BUCKET_LOG_BYTES_MAX (8u << 20) /* of all batches of one loop */
@@ -19,12 +20,10 @@ struct s3_bucket_logs {
   struct s3 *s3;
   struct list open[S3_BUCKET_LOG_CHAINS]; /* by the uuid of the source */
   struct list queue, postponed;
-  struct env_timer interval, kick;
+  struct env_timer interval;
+  struct fiber_group writer;
   size_t bytes;
-  bool storing;
-  void (*stopped)(void *arg); /* not NULL: the host is stopping */
-  void *stopped_arg;
-  uint64_t give_up_ms;
+  uint64_t give_up_ms;               /* 0 until the host stops */
   uint64_t lines_stored, lines_lost; /* Other threads may read these. */
 };
 
@@ -32,7 +31,7 @@ void s3_bucket_logs_start(struct s3_bucket_logs *logs, struct s3 *s3);
 /* Copies a line for a bucket that has this logging. An empty slice counts as a lost line. */
 void s3_bucket_logs_add(struct s3_bucket_logs *logs, const struct bucket_info *source,
                         const struct s3_logging *logging, struct slice line);
-/* Tries once to store what is left, and calls `stopped` later. */
-void s3_bucket_logs_stop(struct s3_bucket_logs *logs, void (*stopped)(void *arg), void *arg);
+/* Tries once to store what is left, in a fiber. */
+void s3_bucket_logs_stop(struct s3_bucket_logs *logs);
 
 #endif

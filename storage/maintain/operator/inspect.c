@@ -3,6 +3,7 @@
  *   READ all slots -> the list of parts -> each slot: VERIFY -> (LOOK at a part -> VERIFY)... */
 #include "storage/maintain/operator/inspect.h"
 
+#include "storage/await/open.h"
 #include "storage/protocol/maintain.h"
 #include "storage/protocol/upload_key.h"
 
@@ -11,44 +12,17 @@ struct inspection {
   struct key_report *report;
   const struct peer_row *newest[MAP_SLOTS_MAX]; /* NULL: the drive has no data to verify */
   uint64_t deadline_ms;
-  struct manifest {
-    struct object_get *get;
-    struct id128 data_id;
-    struct upload_part *parts; /* NULL: they are not known */
-    unsigned count;
-  } manifest;
+  struct part_list manifest; /* Its `parts` are NULL if they are not known. */
+  struct id128 manifest_data_id;
 };
 
-/* ---- the list of parts ---- */
-
-static void manifest_found(void *wait, struct object_get *get, int err, const struct row *row) {
-  struct manifest *m = ((struct fiber_wait *)wait)->result;
-  if (err == 0 && row->manifest_len > 0) m->data_id = row->data_id;
-  fiber_done(wait, err);
+static _waits_ void manifest_read(struct inspection *in, struct object_layer *o,
+                                  const struct bucket_info *bucket, struct slice key) {
+  _cleanup_(open_version_close) struct open_version v = {0};
+  if (await_open(o, bucket, key, NULL, true, &v) < 0 || v.row->manifest_len == 0) return;
+  in->manifest_data_id = v.row->data_id;
+  await_version_parts(&v, &in->manifest);
 }
-
-static void manifest_parts_read(void *wait, int err, const struct upload_part *parts,
-                                unsigned count) {
-  struct manifest *m = ((struct fiber_wait *)wait)->result;
-  if (err == 0) m->parts = xmemdup(parts, count * sizeof *parts);
-  m->count = count;
-  fiber_done(wait, err);
-}
-
-static _waits_ void manifest_read(struct object_layer *o, const struct bucket_info *bucket,
-                                  struct slice key, struct manifest *m) {
-  static const struct object_get_ops ops = {.found = manifest_found};
-  struct fiber_wait found = FIBER_WAIT(m), read = FIBER_WAIT(m);
-  if (fiber_await(&found, object_get_start(o, bucket, key, true, &ops, &found, &m->get)) < 0)
-    return;
-  if (!id128_is_zero(&m->data_id)) {
-    object_get_parts(m->get, manifest_parts_read, &read);
-    fiber_await(&read, 0);
-  }
-  object_get_close(m->get);
-}
-
-/* ---- the chunks of each slot ---- */
 
 static _waits_ int slot_call(const struct inspection *in, size_t slot, struct peer_call *call) {
   if (env_now_ms(fiber_env()) >= in->deadline_ms) return ERR_TIMEOUT;
@@ -72,7 +46,7 @@ static _waits_ int chunk_verify(const struct inspection *in, size_t slot, struct
 /* A part lies in its object's partition, and so on the same drives. */
 static _waits_ int part_verify(const struct inspection *in, size_t slot,
                                const struct upload_part *part) {
-  const struct id128 upload = upload_of_data(&in->manifest.data_id);
+  const struct id128 upload = upload_of_data(&in->manifest_data_id);
   uint8_t key[PART_KEY_LEN];
   part_key(in->place.partition, &upload, part->number, key);
   _cleanup_(peer_call_release) struct peer_call call = {in->report->reads[slot].req};
@@ -91,12 +65,12 @@ static _waits_ int part_verify(const struct inspection *in, size_t slot,
 
 static _waits_ int slot_verify(void *arg, size_t slot) {
   const struct inspection *in = arg;
-  const struct manifest *m = &in->manifest;
+  const struct part_list *m = &in->manifest;
   const struct peer_row *newest = in->newest[slot];
   if (!newest) return 0;
   int err = chunk_verify(in, slot, in->report->reads[slot].req, newest->bytes);
   if (err == 0 && newest->row.manifest_len > 0) {
-    if (!m->parts || !id128_eq(&newest->row.data_id, &m->data_id)) err = ERR_UNAVAILABLE;
+    if (!m->parts || !id128_eq(&newest->row.data_id, &in->manifest_data_id)) err = ERR_UNAVAILABLE;
     for (unsigned i = 0; err == 0 && i < m->count; i++)
       if (m->parts[i].size > 0) err = part_verify(in, slot, &m->parts[i]);
   }
@@ -133,13 +107,13 @@ _waits_ struct key_report *key_inspect(struct object_layer *o, const struct buck
     in.newest[i] = &s->rows.rows[0];
     has_parts |= in.newest[i]->chosen && in.newest[i]->row.manifest_len > 0;
   }
-  if (has_parts) manifest_read(o, bucket, key, &in.manifest);
+  if (has_parts) manifest_read(&in, o, bucket, key);
 
   /* A client may need no access key for this, so many requests must not take all fibers. */
   const unsigned width = o->env->fibers.count < FIBERS_MAX / 4 ? MAP_SLOTS_MAX : 1;
   in.deadline_ms = env_now_ms(o->env) + verify_ms;
   fiber_for_each(in.place.n, width, slot_verify, &in);
-  free(in.manifest.parts);
+  part_list_free(&in.manifest);
   return report;
 }
 
