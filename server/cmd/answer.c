@@ -10,6 +10,12 @@
 #include "config/base/hex.h"
 #include "server/cmd/advice.h"
 
+bool route_is_unknown(const json_t *answer) {
+  const char *code = text_of(answer, "code"); /* Hosts up to 0.3.0 send only the words. */
+  return code[0] ? strcmp(code, "NoSuchRoute") == 0
+                 : strcmp(text_of(answer, "error"), "no such page") == 0;
+}
+
 void print_json(json_t *doc) {
   json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
   putchar('\n');

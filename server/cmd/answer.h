@@ -12,6 +12,9 @@
 /* Asks for "yes" on standard input. It prints the refusal if it gets anything else. */
 bool cmd_confirmed(const char *command);
 
+/* Returns true if the answer says that the host lacks the route, as an older release may. */
+bool route_is_unknown(const json_t *answer);
+
 void print_json(json_t *doc);
 /* Prints a text so that a shell reads it as one word. */
 void print_shell_word(FILE *out, const char *text);

@@ -10,19 +10,17 @@
  *
  * A new machine in a lost one's place starts here too. It waits until a member shows it the
  * order. A host that is to be added waits for a layout that names it, and starts over with it. */
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/random.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
 #include "config/cluster_spread.h"
 #include "config/config.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
-#include "storage/loop/env_uv.h"
+#include "storage/loop/env_uv_fiber.h"
 #include "storage/net/chunk_server.h"
 #include "storage/net/peer_tcp.h"
 
@@ -32,17 +30,17 @@
 #define BOOT_SAY_MS 15000
 #define BOOT_INIT_TIMEOUT_MS 60000 /* a host syncs a few hundred directories per drive */
 #define BOOT_INIT_RETRY_MS 3000
-#define BOOT_LINGER_TICKS 3 /* our answer to INIT goes out before the connections close */
+#define BOOT_LINGER_MS 200 /* our answer to INIT goes out before the connections close */
 #define BOOT_BUFFER_BYTES (1u << 20)
 #define BOOT_WORDS_BYTES_MAX 1024
+#define BOOT_WAITS 1 /* A step returns this, or the result of the whole start. */
 
 struct boot_host {
   struct boot *boot;
-  struct peer_host *peer; /* NULL: this host, or closed */
+  struct peer_host *peer; /* NULL: this host, or one that is gone */
   unsigned host;
-  bool asked; /* INIT is under way */
-  bool done;  /* it is formatted with our id */
-  uint64_t ask_again_ms;
+  struct fiber_group init; /* has a fiber while INIT is under way, and for a pause afterwards */
+  bool done;               /* it is formatted with our id */
 };
 
 struct boot {
@@ -54,11 +52,8 @@ struct boot {
   struct chunk_server *server;
   struct peer *no_peers[MAP_DRIVES_MAX];
   struct boot_host hosts[MAP_HOSTS_MAX];
-  uv_timer_t tick;
-  unsigned open; /* peers, server and timer that have not closed */
-  bool finished;
+  struct id128 init_id; /* as recorded in the state, or zero */
   int result;
-  unsigned linger;
   uint64_t say_ms;
   bool asks; /* only for a layout */
   unsigned ticks;
@@ -72,39 +67,10 @@ static const char *host_id(const struct boot *b, unsigned host) {
   return b->c->map->hosts[host].id;
 }
 
-static void boot_ids(struct boot *b, struct id128 *ret_cluster, struct id128 *ret_init) {
-  struct state *s = state_lock(b->c->dir);
-  *ret_cluster = s->cluster_id;
-  *ret_init = s->init_id;
-  state_unlock(b->c->dir);
-}
-
-/* ---- closing ---- */
-
-static void boot_part_closed(void *arg) {
-  struct boot *b = arg;
-  if (--b->open == 0) env_uv_close(b->env);
-}
-
-static void boot_timer_closed(uv_handle_t *handle) {
-  boot_part_closed(handle->data);
-}
-
-static void boot_finish(struct boot *b, int result) {
-  if (b->finished) return;
-  b->finished = true;
-  b->result = result;
-  b->c->policy.starting = result == 0 || result == -EAGAIN;
-  for (unsigned i = 0; i < b->c->map->host_count; i++)
-    if (b->hosts[i].peer) peer_host_close(TAKE(b->hosts[i].peer), boot_part_closed, b);
-  if (b->server) chunk_server_stop(b->server, boot_part_closed, b);
-  uv_close((uv_handle_t *)&b->tick, boot_timer_closed);
-}
-
 /* ---- checking the other hosts ---- */
 
-/* Returns true if a member has the order to add or replace this host, which ends the wait. */
-static bool boot_joins(struct boot *b) {
+/* Joins the cluster if a member has the order to add or replace this host. */
+static int boot_join(struct boot *b) {
   const struct cluster_map *map = b->c->map;
   for (const struct boot_host *h = b->hosts; h < b->hosts + map->host_count; h++) {
     if (!h->peer || !peer_host_connected(h->peer)) continue;
@@ -115,28 +81,24 @@ static bool boot_joins(struct boot *b) {
         memcmp(hello->map_digest, b->c->map_digest, SHA256_LEN) != 0 ||
         !incarnations_order_host(hello->incarnations, map, map->self))
       continue;
-    boot_finish(b, replace_join(b->c, hello, b->e));
-    return true;
+    return replace_join(b->c, hello, b->e);
   }
-  return false;
+  return BOOT_WAITS;
 }
 
-/* Returns true if an initialised host refuses this one or has another cluster id. Either this host
+/* Fails if an initialised host refuses this one or has another cluster id. Either this host
  * replaces a lost member, or the coordinator has lost its state. */
-static bool boot_refused(struct boot *b, const struct id128 *init_id) {
+static int boot_check_others(struct boot *b) {
   for (unsigned i = 0; i < b->c->map->host_count; i++) {
     struct boot_host *h = &b->hosts[i];
     if (!h->peer) continue;
-    const char *trouble = peer_host_trouble(h->peer);
-    if (strstr(trouble, INITIALISED_WORDS) && !strstr(trouble, AWAITED_WORDS)) {
-      boot_finish(b, error_words(b->e, ERR_CONFIG, "%s", trouble));
-      return true;
-    }
+    if (peer_host_refusal(h->peer) == REFUSED_EMPTY)
+      return error_words(b->e, ERR_CONFIG, "%s", peer_host_trouble(h->peer));
     const struct hello *hello = peer_host_hello(h->peer);
     if (!is_coordinator(b) || !peer_host_connected(h->peer) || hello->boot != BOOT_FORMATTED ||
         hello->layout_number)
       continue;
-    if (id128_eq(&hello->cluster_id, init_id)) {
+    if (id128_eq(&hello->cluster_id, &b->init_id)) {
       h->done = true;
       continue;
     }
@@ -148,17 +110,15 @@ static bool boot_refused(struct boot *b, const struct id128 *init_id) {
       continue;
     char hex[ID128_HEX_LEN + 1];
     id128_hex(&hello->cluster_id, hex);
-    boot_finish(
-        b,
-        error_words(b->e, ERR_CONFIG,
-                    "the drives of this host (%s) are empty, but host %s " INITIALISED_WORDS
-                    " with cluster id %s, which this host does not remember: are its "
-                    "disks and state directory mounted? If they are lost, run `kofn host replace "
-                    "%s` on another host and start this one again",
-                    host_id(b, b->c->map->self), host_id(b, i), hex, host_id(b, b->c->map->self)));
-    return true;
+    return error_words(
+        b->e, ERR_CONFIG,
+        "the drives of this host (%s) are empty, but host %s " INITIALISED_WORDS
+        " with cluster id %s, which this host does not remember: are its "
+        "disks and state directory mounted? If they are lost, run `kofn host replace "
+        "%s` on another host and start this one again",
+        host_id(b, b->c->map->self), host_id(b, i), hex, host_id(b, b->c->map->self));
   }
-  return false;
+  return BOOT_WAITS;
 }
 
 /* Logs periodically which hosts are still missing. */
@@ -186,47 +146,34 @@ static void boot_say(struct boot *b) {
 
 /* ---- the coordinator ---- */
 
-static void init_answered(void *arg, int err, struct slice reply) {
+static _waits_ void host_initialise(void *arg) {
   struct boot_host *h = arg;
   struct boot *b = h->boot;
-  h->asked = false;
-  if (b->finished) return;
-  h->ask_again_ms = uv_now(&b->loop) + BOOT_INIT_RETRY_MS;
-  if (err < 0) {
-    log_warn("cluster", "first start: host %s did not answer: %s", host_id(b, h->host),
-             err_words(err));
-    return;
-  }
-  struct byte_reader r = byte_reader_of(reply);
-  bool accepted = get_u8(&r) == 1;
-  struct slice words = accepted ? (struct slice){0} : get_str16(&r);
-  if (accepted && !r.failed) {
-    h->done = true; /* the next tick goes on */
-    return;
-  }
-  char text[BOOT_WORDS_BYTES_MAX];
-  snprintf(text, sizeof text, "%.*s", (int)MIN(words.len, sizeof text - 1),
-           words.data ? (const char *)words.data : "");
-  if (strstr(text, INITIALISED_WORDS)) {
-    boot_finish(b, error_words(b->e, ERR_CONFIG, "host %s refuses to be initialised: %s",
-                               host_id(b, h->host), text));
-    return;
-  }
-  log_warn("cluster", "first start: host %s cannot be initialised yet: %s", host_id(b, h->host),
-           text);
-}
-
-static void init_send(struct boot_host *h, const struct id128 *id) {
-  struct boot *b = h->boot;
-  struct byte_writer w = {.max = 256};
+  const char *id = host_id(b, h->host);
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 2 * sizeof *b->e}, reply = w;
+  INVARIANT(!id128_is_zero(&b->init_id));
   put_u8(&w, CONTROL_INIT);
-  put_id(&w, id);
+  put_id(&w, &b->init_id);
   put_bytes(&w, slice_of(b->c->map_digest, SHA256_LEN));
-  if (!w.failed) {
-    h->asked = true;
-    peer_host_control(h->peer, slice_of(w.data, w.len), BOOT_INIT_TIMEOUT_MS, init_answered, h);
-  }
-  byte_writer_free(&w);
+  if (w.failed) return;
+  const int err =
+      cluster_control(b->c, h->peer, slice_of(w.data, w.len), BOOT_INIT_TIMEOUT_MS, &reply);
+  struct byte_reader r =
+      byte_reader_of(reply.len ? slice_of(reply.data, reply.len) : SLICE_LIT(""));
+  h->done |= get_u8(&r) == 1;
+  if (h->done || fiber_cancelled()) return;
+  const struct slice words = get_str16(&r);
+  char text[BOOT_WORDS_BYTES_MAX];
+  snprintf(text, sizeof text, "%.*s", (int)words.len, words.data ? (const char *)words.data : "");
+  const bool permanent =
+      byte_reader_left(&r) ? get_u8(&r) : hello_refusal_of_released(text) == REFUSED_EMPTY;
+  if (err < 0)
+    log_warn("cluster", "first start: host %s did not answer: %s", id, err_words(err));
+  else if (permanent)
+    b->result = error_words(b->e, ERR_CONFIG, "host %s refuses to be initialised: %s", id, text);
+  else
+    log_warn("cluster", "first start: host %s cannot be initialised yet: %s", id, text);
+  fiber_sleep(BOOT_INIT_RETRY_MS);
 }
 
 /* The coordinator may create a cluster only when all other hosts are connected and empty. */
@@ -245,73 +192,58 @@ static bool all_know_even_table(const struct boot *b) {
   return true;
 }
 
-static void coordinate(struct boot *b, struct id128 id) {
-  uint64_t now = uv_now(&b->loop);
-  if (id128_is_zero(&id)) {
+static _waits_ int coordinate(struct boot *b) {
+  if (id128_is_zero(&b->init_id)) {
     struct config_error why;
-    if (!all_are_empty(b)) return;
-    if (spread_check(b->c->map, NULL, b->c->config, &why) < 0) {
-      boot_finish(b, error_words(b->e, ERR_CONFIG, "%s", why.text));
-      return;
-    }
-    if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return;
+    struct id128 id;
+    if (!all_are_empty(b)) return BOOT_WAITS;
+    if (spread_check(b->c->map, NULL, b->c->config, &why) < 0)
+      return error_words(b->e, ERR_CONFIG, "%s", why.text);
+    if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return BOOT_WAITS;
     founding_mark(&id, all_know_even_table(b));
-    int err = cluster_record_init(b->c, &id, b->e);
-    if (err < 0) {
-      boot_finish(b, err);
-      return;
-    }
+    const int err = cluster_record_init(b->c, &id, b->e);
+    if (err < 0) return err;
+    b->init_id = id;
   }
   bool all_done = true;
-  for (unsigned i = 0; i < b->c->map->host_count; i++) {
-    struct boot_host *h = &b->hosts[i];
+  for (struct boot_host *h = b->hosts; h < b->hosts + b->c->map->host_count; h++) {
     if (!h->peer || h->done) continue;
     all_done = false;
-    if (!h->asked && now >= h->ask_again_ms && peer_host_connected(h->peer)) init_send(h, &id);
+    if (h->init.count == 0 && peer_host_connected(h->peer))
+      fiber_spawn(&h->init, 1, host_initialise, h);
   }
-  if (all_done) boot_finish(b, cluster_format_own(b->c, b->e));
+  return all_done ? cluster_format_own(b->c, b->e) : BOOT_WAITS;
 }
 
 /* ---- the loop ---- */
 
-static void ask_advance(struct boot *b) {
+/* Waits while some host may still send a newer layout. */
+static int ask_step(struct boot *b) {
   bool hope = false;
   for (const struct boot_host *h = b->hosts; h < b->hosts + b->c->map->host_count; h++) {
     if (!h->peer || peer_host_away(h->peer)) continue;
     hope = hope || !peer_host_connected(h->peer) ||
            peer_host_hello(h->peer)->layout_number > hello_layout_number(&b->c->policy);
   }
-  if (!hope || ++b->ticks * BOOT_TICK_MS >= BOOT_ASK_MS) boot_finish(b, 0);
+  return hope && ++b->ticks * BOOT_TICK_MS < BOOT_ASK_MS ? BOOT_WAITS : 0;
 }
 
-static void boot_advance(struct boot *b) {
-  struct id128 cluster, init;
-  if (b->finished) return;
-  if (__atomic_load_n(b->stop, __ATOMIC_SEQ_CST)) {
-    boot_finish(b, error_words(b->e, ERR_SHUTDOWN, "stopped before the first start was complete"));
-    return;
-  }
-  boot_ids(b, &cluster, &init);
-  if (!id128_is_zero(&cluster)) { /* INIT came */
-    if (++b->linger >= BOOT_LINGER_TICKS) boot_finish(b, 0);
-    return;
-  }
-  if ((b->c->older.met && id128_is_zero(&init)) ||
-      (b->c->layouts.newest && members_differ(b->c, b->c->layouts.newest->layout))) {
-    boot_finish(b, -EAGAIN);
-    return;
-  }
-  if (boot_joins(b) || boot_refused(b, &init)) return;
-  if (is_coordinator(b)) coordinate(b, init);
-  if (!b->finished) boot_say(b);
-}
-
-static void boot_tick(uv_timer_t *timer) {
-  struct boot *b = timer->data;
-  if (b->asks)
-    ask_advance(b);
-  else
-    boot_advance(b);
+static _waits_ int boot_step(struct boot *b) {
+  if (__atomic_load_n(b->stop, __ATOMIC_SEQ_CST))
+    return error_words(b->e, ERR_SHUTDOWN, "stopped before the first start was complete");
+  const struct state *s = state_lock(b->c->dir);
+  const bool got_init = !id128_is_zero(&s->cluster_id);
+  b->init_id = s->init_id;
+  state_unlock(b->c->dir);
+  if (got_init) return fiber_sleep(BOOT_LINGER_MS);
+  if ((b->c->older.met && id128_is_zero(&b->init_id)) ||
+      (b->c->layouts.newest && members_differ(b->c, b->c->layouts.newest->layout)))
+    return -EAGAIN;
+  int result = boot_join(b);
+  if (result == BOOT_WAITS) result = boot_check_others(b);
+  if (result == BOOT_WAITS && is_coordinator(b)) result = coordinate(b);
+  if (result == BOOT_WAITS) boot_say(b);
+  return result;
 }
 
 static int boot_start(struct boot *b) {
@@ -322,7 +254,6 @@ static int boot_start(struct boot *b) {
   if (err < 0)
     return error_words(b->e, err, "server.peer_listen: cannot listen on %s: %s", listen,
                        next_listen_error(err).text);
-  b->open += !b->asks;
   for (unsigned i = 0; i < map->host_count; i++) {
     struct boot_host *h = &b->hosts[i];
     h->boot = b;
@@ -331,9 +262,28 @@ static int boot_start(struct boot *b) {
     err = peer_host_new(b->env, map, i, &b->c->policy, &h->peer);
     if (err < 0)
       return error_words(b->e, err, "cannot connect to host %s: %s", host_id(b, i), err_words(err));
-    b->open++;
   }
-  return 0;
+  return BOOT_WAITS;
+}
+
+static _waits_ void boot_main(void *arg) {
+  struct boot *b = arg;
+  b->say_ms = uv_now(&b->loop) + BOOT_SAY_FIRST_MS;
+  b->result = boot_start(b);
+  while (b->result == BOOT_WAITS && fiber_sleep(BOOT_TICK_MS) == 0)
+    if (b->result == BOOT_WAITS) b->result = b->asks ? ask_step(b) : boot_step(b);
+  b->c->policy.starting = b->result == 0 || b->result == -EAGAIN;
+
+  /* Everything closes at once, so that no INIT or layout arrives after the result. */
+  struct fiber_wait closed[MAP_HOSTS_MAX + 1];
+  for (size_t i = 0; i < ARRAY_LEN(closed); i++) closed[i] = FIBER_WAIT(NULL);
+  unsigned count = 0;
+  fibers_stop(fiber_env());
+  for (struct boot_host *h = b->hosts; h < b->hosts + MAP_HOSTS_MAX; h++)
+    if (h->peer) peer_host_close(h->peer, fiber_done_ok, &closed[count++]);
+  if (b->server) chunk_server_stop(b->server, fiber_done_ok, &closed[count++]);
+  while (count > 0) fiber_await(&closed[--count], 0);
+  for (unsigned i = 0; i < MAP_HOSTS_MAX; i++) fiber_join(&b->hosts[i].init);
 }
 
 static int boot_run(struct boot *b) {
@@ -344,13 +294,8 @@ static int boot_run(struct boot *b) {
     uv_loop_close(&b->loop);
     return error_words(b->e, err, "no event loop: %s", err_words(err));
   }
-  uv_timer_init(&b->loop, &b->tick);
-  b->tick.data = b;
-  b->open = 1;
-  b->say_ms = uv_now(&b->loop) + BOOT_SAY_FIRST_MS;
-  uv_timer_start(&b->tick, boot_tick, BOOT_TICK_MS, BOOT_TICK_MS);
-  err = boot_start(b);
-  if (err < 0) boot_finish(b, err);
+  env_uv_run_fiber(b->env, boot_main, b);
+  env_uv_close(b->env);
   uv_run(&b->loop, UV_RUN_DEFAULT);
   uv_loop_close(&b->loop);
   b->c->policy.starting = false;
@@ -373,15 +318,8 @@ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e) {
   /* Resume formatting if INIT has arrived or, on the coordinator, if all other hosts have
    * answered. */
   if (begun && (any_formatted || c->map->self != COORDINATOR_HOST)) return cluster_format_own(c, e);
-  struct boot *b = calloc(1, sizeof *b);
-  if (!b) return error_words(e, -ENOMEM, "out of memory");
-  b->c = c;
-  b->stop = stop;
-  b->e = e;
   if (!c->placement)
     log_info("cluster", "first start of cluster %s: the drives of this host are empty",
              c->map->name);
-  int result = boot_run(b);
-  free(b);
-  return result;
+  return boot_run(&(struct boot){c, stop, e});
 }

@@ -22,13 +22,9 @@
 
 /* The host that coordinates a first start and formats its own drives last. */
 #define COORDINATOR_HOST 0
-/* An initialised host includes this text whenever it refuses an empty one. */
-#define INITIALISED_WORDS "was initialised before"
-/* It includes this one too if an order can still let the empty host in. */
-#define AWAITED_WORDS "it waits for `kofn host replace"
 
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
- * a u8 "accepted" and, on refusal, a str16 message. */
+ * a u8 "accepted" and, on refusal, a str16 message and (after 0.3.0) a u8 "permanent". */
 #define CONTROL_INIT 1
 #define CONTROL_DRIVE 2  /* struct drive_order */
 #define CONTROL_LAYOUT 3 /* layouts_put, both ways */

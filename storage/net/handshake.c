@@ -134,7 +134,7 @@ static int handshake_run(struct handshake *hs, int host) {
            RUN_CLONE_WORDS
            " %s: stop the refused one, or stop the other and then restart the refused one",
            hs->map->hosts[host].id);
-  return ERR_REFUSED;
+  return REFUSED_CLONE;
 }
 
 /* Checks that an authenticated HELLO comes from the expected host. */
@@ -176,8 +176,7 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
                          !digest_equal(proof, bytes.data, SHA256_LEN);
   if (hs->by_second_secret) err = proof_of(hs, role, proof);
   if (err < 0) return refuse(hs, err, "no memory");
-  if (!digest_equal(proof, bytes.data, SHA256_LEN))
-    return refuse(hs, ERR_REFUSED, "cluster secret differs");
+  if (!digest_equal(proof, bytes.data, SHA256_LEN)) return refuse(hs, REFUSED_SECRET, SECRET_WORDS);
   bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;
   if (!they_can && hs->policy->encrypt == CONFIG_ON) {
     snprintf(hs->why, sizeof hs->why,

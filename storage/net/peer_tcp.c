@@ -438,6 +438,10 @@ const struct peer_release *peer_host_release(const struct peer_host *h) {
   return &h->release;
 }
 
+int peer_host_refusal(const struct peer_host *h) {
+  return peer_host_connected(h) ? 0 : h->refusal;
+}
+
 const char *peer_host_trouble(const struct peer_host *h) {
   return peer_host_connected(h) ? "" : h->trouble;
 }

@@ -59,6 +59,8 @@ bool peer_host_connected(const struct peer_host *h);
 bool peer_host_encrypted(const struct peer_host *h);
 /* Returns why the host is not connected, or "", for the status page. */
 const char *peer_host_trouble(const struct peer_host *h);
+/* Returns the code with which the host has refused us, or 0. Either end can find REFUSED_SECRET. */
+int peer_host_refusal(const struct peer_host *h);
 /* Any thread may read the stats until peer_host_close. */
 const struct call_stats *peer_host_stats(const struct peer_host *h);
 /* Sends a CONTROL frame. The callback runs exactly once, with a borrowed reply, or with

@@ -92,6 +92,7 @@ struct peer_host {
   struct hello *hello;   /* the last one, while it is needed */
   uint8_t *hello_bytes;
   char trouble[PEER_TROUBLE_BYTES];
+  int refusal; /* see peer_host_refusal */
   bool away_logged;
   unsigned retries; /* of connecting, for the back-off */
   uv_timer_t retry; /* the next attempt, or the next poll of the resolver */

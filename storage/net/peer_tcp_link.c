@@ -65,6 +65,7 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
   }
   waiting_release(h);
   snprintf(key, sizeof key, "away %s", host_id(h));
+  h->refusal = end == STREAM_REFUSED_US || err == REFUSED_SECRET ? err : 0;
   if (end == STREAM_REFUSED_US && err != ERR_SHUTDOWN) {
     snprintf(h->trouble, sizeof h->trouble, "host %s refused us: %s", host_id(h), why);
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "host %s (%s) refused us: %s",

@@ -46,9 +46,9 @@ static const char *host_reason(const struct worker *w, unsigned host) {
   return trouble[0] ? trouble : "it does not answer";
 }
 
-/* Such a host runs, and needs no bringing back. The words are those of the handshake. */
+/* Such a host runs, and needs no bringing back. */
 static bool has_other_secret(const struct worker *w, unsigned host) {
-  return host != w->objects.map->self && strstr(host_reason(w, host), "cluster secret differs");
+  return host != w->objects.map->self && peer_host_refusal(w->peer_hosts[host]) == REFUSED_SECRET;
 }
 
 json_t *admin_drive_reason(const struct worker *w, const struct health *health, unsigned drive) {
@@ -201,7 +201,7 @@ static json_t *find_down(const struct scene *s) {
 
 static bool is_refused_as_clone(const struct scene *s) {
   for (unsigned h = 0; h < s->map->host_count; h++)
-    if (h != s->map->self && strstr(host_reason(s->worker, h), "refused us: " RUN_CLONE_WORDS))
+    if (h != s->map->self && peer_host_refusal(s->worker->peer_hosts[h]) == REFUSED_CLONE)
       return true;
   return false;
 }

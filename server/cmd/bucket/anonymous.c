@@ -27,9 +27,9 @@ static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t v
     return NULL;
   }
   const char *error = text_of(doc, "error");
-  json_t *why = json_string(strcmp(error, "no such page") == 0 ? "the host runs an older release"
-                            : error[0]                         ? error
-                                                               : "the host did not answer");
+  json_t *why = json_string(route_is_unknown(doc) ? "the host runs an older release"
+                            : error[0]            ? error
+                                                  : "the host did not answer");
   json_decref(doc);
   return why;
 }

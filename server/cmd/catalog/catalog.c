@@ -33,7 +33,7 @@ json_t *cmd_catalog_job(const char *address, const char *method, const char *pat
     status = cmd_ask(address, "GET", again, NULL, &report);
   }
   if (status < 0 || text_of(report, "state")[0]) return report;
-  const bool old = status == 404 && strcmp(text_of(report, "error"), "no such page") == 0;
+  const bool old = route_is_unknown(report);
   advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
                "kofn: %s answers %d: %s", address, status,
                old                           ? "that host runs a release without catalogs"

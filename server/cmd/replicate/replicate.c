@@ -36,7 +36,7 @@ static int ask(const struct cmd_args *a, const char *method, const struct path *
   const char *error = text_of(*ret_doc, "error");
   const bool refused = status == 400 || status == 404 || status == 409;
   if (status == 200 && *ret_doc) return CMD_OK;
-  if (strcmp(error, "no such page") == 0) error = "that host runs a release without replication";
+  if (route_is_unknown(*ret_doc)) error = "that host runs a release without replication";
   fflush(stdout);
   if (status >= 0)
     advice_print(refused || status == 502         ? "see `kofn help replicate`"

@@ -464,7 +464,7 @@ static void believes(struct policy_bed *p, int host, const struct hello *h) {
 static void disbelieves(struct policy_bed *p, int host, const struct hello *h, const char *text) {
   char why[512] = "";
   int err = p->policy->check(p->policy, host, h, why, sizeof why);
-  cr_assert_eq(err, ERR_REFUSED, "not refused: %s", text);
+  cr_assert_eq(err, hello_refusal_of_released(why), "not refused: %s", text);
   cr_assert(strstr(why, text), "no \"%s\" in: %s", text, why);
 }
 

@@ -543,7 +543,8 @@ static void test_refusals(void) {
       p.canonical = cases[i].canonical;
       p.host_id = cases[i].host;
       struct raw r = raw_connect(n.address);
-      CHECK(raw_shake(&r, &p.policy, &client_map, HELLO_CONNECTOR, why) == ERR_REFUSED);
+      CHECK(raw_shake(&r, &p.policy, &client_map, HELLO_CONNECTOR, why) ==
+            (i == 0 ? REFUSED_SECRET : ERR_REFUSED));
       CHECK(strstr(why, cases[i].words));
       raw_close(&r);
     }

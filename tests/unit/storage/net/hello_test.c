@@ -197,10 +197,37 @@ Test(handshake, two_hosts_of_one_cluster_agree) {
   free(e);
 }
 
+Test(hello, a_refusal_has_its_code_whatever_the_words_and_also_from_a_released_host) {
+  const struct {
+    int sent;
+    const char *words;
+    int meant;
+  } cases[] = {
+      {REFUSED_CLONE, "reworded", REFUSED_CLONE},
+      {REFUSED_EMPTY, "cluster secret differs", REFUSED_EMPTY},
+      {ERR_REFUSED, "cluster secret differs", REFUSED_SECRET},
+      {ERR_REFUSED, "two machines have been running as host n1: stop", REFUSED_CLONE},
+      {ERR_REFUSED, "c was initialised before: takes `kofn host replace n1`", REFUSED_EMPTY},
+      {ERR_REFUSED, "c was initialised before: it waits for `kofn host replace n1`",
+       REFUSED_EMPTY_REPLACEABLE},
+      {ERR_REFUSED, "membership differs", ERR_REFUSED},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    struct byte_writer w = {0};
+    char words[HELLO_WORDS_BYTES_MAX];
+    int err;
+    hello_put_bye(&w, cases[i].sent, cases[i].words);
+    cr_assert_eq(hello_get_bye(slice_of(w.data, w.len), &err, words), 0);
+    cr_assert_eq(err, cases[i].meant, "%s", words);
+    byte_writer_free(&w);
+  }
+}
+
 static void assert_refused(struct ends *e, bool by_listener, const char *words) {
   char why[HELLO_WORDS_BYTES_MAX];
   bool listener;
-  cr_assert_eq(shake(e, why, &listener), ERR_REFUSED);
+  const int err = shake(e, why, &listener);
+  cr_assert_eq(err, hello_refusal_of_released(why), "a released host would misread: %s", why);
   cr_assert_eq(listener, by_listener);
   cr_assert(strstr(why, words), "\"%s\" lacks \"%s\"", why, words);
   cr_assert_eq(e->l.host, by_listener ? -1 : 0);
@@ -282,7 +309,7 @@ Test(handshake, steps_out_of_order_are_refused) {
   cr_assert_eq(handshake_hello(&e->l, ours(&e->c)), 0);
   cr_assert_eq(handshake_hello(&e->l, ours(&e->c)), ERR_PROTOCOL);
   cr_assert_eq(handshake_proof(&e->l, slice_of(proof, 31)), ERR_PROTOCOL);
-  cr_assert_eq(handshake_proof(&e->l, slice_of(proof, 32)), ERR_REFUSED);
+  cr_assert_eq(handshake_proof(&e->l, slice_of(proof, 32)), REFUSED_SECRET);
   ends_close(e);
   free(e);
 }
