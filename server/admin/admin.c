@@ -135,8 +135,7 @@ void admin_handle_as(struct worker *w, struct http_request *req, struct s3_ident
     return;
   }
   admin_send(req, path_known ? admin_message(405, "the method is not allowed here")
-                             : admin_json(404, json_pack("{s:s, s:s}", "error", "no such page",
-                                                         "code", "NoSuchRoute")));
+                             : admin_coded(404, "NoSuchRoute", "no such page"));
 }
 
 static void admin_handle(void *arg, struct http_request *req) {

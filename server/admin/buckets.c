@@ -32,7 +32,7 @@ struct page {
 
 static struct admin_reply bucket_refusal(int err, const char *bucket) {
   if (err == ERR_NO_SUCH_BUCKET)
-    return admin_message(404, "no such bucket; `kofn bucket list` names them");
+    return admin_coded(404, "NoSuchBucket", "no such bucket; `kofn bucket list` names them");
   if (err == ERR_BUCKET_MOVING)
     return admin_message(
         409,

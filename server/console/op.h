@@ -39,8 +39,9 @@ struct admin_reply console_session_open(struct console *c, struct http_request *
 const char *console_session_token(struct console *c, const struct http_request *req);
 
 /* ---- sign_in_openid.c ---- */
-/* Answers a PUT of /api/session that names a provider. It borrows `body` for the call. */
-void console_sign_in_openid(struct console *c, struct http_request *req, json_t *body);
+/* Serves a PUT of /api/session that names a provider. */
+_waits_ struct admin_reply console_sign_in_openid(struct console *c, struct http_request *req,
+                                                  json_t *body);
 /* Returns the names of the providers that the sign-in page offers. */
 json_t *console_providers(const struct console *c);
 

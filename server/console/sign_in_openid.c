@@ -9,12 +9,6 @@
 #include "server/identity/openid/code_flow.h"
 #include "server/identity/sts/tokens.h"
 
-struct openid_sign_in {
-  struct console *console;
-  struct http_request *req;
-  json_t *body;
-};
-
 static struct admin_reply denied(struct console *c, struct http_request *req, const char *why) {
   s3_events_sign_in(&c->worker->report.events, "console", req, (struct slice){NULL, 0}, false, why);
   return admin_message(403, "%s", why);
@@ -44,13 +38,13 @@ static _waits_ struct admin_reply finish(struct console *c, struct http_request 
   memcpy(session.access_key, issued.pair.access_key, sizeof issued.pair.access_key);
   memcpy(session.holder, issued.canonical_id, sizeof issued.canonical_id);
   sha256(key->secret_key, strlen(key->secret_key), session.secret_hash);
-  console_session_open(c, req, &session, key);
+  const struct admin_reply reply = console_session_open(c, req, &session, key);
   s3_identity_unref(key);
-  return ADMIN_ANSWERED;
+  return reply;
 }
 
-static _waits_ struct admin_reply sign_in(struct console *c, struct http_request *req,
-                                          json_t *body) {
+_waits_ struct admin_reply console_sign_in_openid(struct console *c, struct http_request *req,
+                                                  json_t *body) {
   struct code_flow flow = {NULL};
   const char *name = "";
   struct url url;
@@ -65,18 +59,6 @@ static _waits_ struct admin_reply sign_in(struct console *c, struct http_request
   json_t *visit = NULL;
   const char *fault = code_flow_begin(&flow, &visit);
   return fault ? admin_message(503, "%s", fault) : admin_json(200, visit);
-}
-
-static _waits_ void sign_in_main(void *arg) {
-  const struct openid_sign_in op = *(struct openid_sign_in *)arg;
-  json_auto_t *body = json_incref(op.body);
-  admin_send(op.req, sign_in(op.console, op.req, body));
-}
-
-void console_sign_in_openid(struct console *c, struct http_request *req, json_t *body) {
-  struct openid_sign_in op = {c, req, body};
-  if (fiber_start(c->worker->objects.env, NULL, "sign-in", sign_in_main, &op) < 0)
-    admin_send(req, admin_message(503, "out of memory"));
 }
 
 json_t *console_providers(const struct console *c) {

@@ -247,6 +247,7 @@ static _waits_ void worker_stop_work(struct worker_run *run) {
   fibers_stop(fiber_env());
   quota_stop(&w->objects);
   replicator_stop(TAKE(w->replicator));
+  memset(w->senders, 0, sizeof w->senders);
   if (w->s3.report) s3_bucket_logs_stop(&w->report.bucket_logs);
   if (w->maintenance) runner_stop(TAKE(w->maintenance), part_closed, part_closing(run));
   if (w->sweep) object_sweep_stop(TAKE(w->sweep), part_closed, part_closing(run));

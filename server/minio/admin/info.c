@@ -84,8 +84,11 @@ static json_t *figure_json(const char *name, uint64_t value, bool known) {
                : json_pack("{s:i, s:s}", name, 0, "error", "it cannot be counted now");
 }
 
-static void usage_done(void *wait, const struct use_report *use) {
-  json_t *doc = ((struct fiber_wait *)wait)->result;
+_waits_ bool madmin_info(struct madmin_call *call) {
+  _cleanup_(use_report_freep) struct use_report *use = use_report_polled(call->worker, false);
+  _cleanup_(state_poll_closep) struct state_poll *poll =
+      state_poll_take(&call->worker->objects, POLL_QUICK);
+  json_t *doc = cluster_json(call->worker, poll);
   const unsigned buckets = use ? use->catalogue->buckets : 0;
   struct usage sum = {0};
   bool known = use != NULL;
@@ -96,15 +99,5 @@ static void usage_done(void *wait, const struct use_report *use) {
   json_object_set_new(doc, "buckets", figure_json("count", buckets, use != NULL));
   json_object_set_new(doc, "objects", figure_json("count", sum.objects, known));
   json_object_set_new(doc, "usage", figure_json("size", sum.bytes, known));
-  fiber_done(wait, 0);
-}
-
-_waits_ bool madmin_info(struct madmin_call *call) {
-  _cleanup_(state_poll_closep) struct state_poll *poll =
-      state_poll_take(&call->worker->objects, POLL_QUICK);
-  json_t *doc = cluster_json(call->worker, poll);
-  struct fiber_wait wait = FIBER_WAIT(doc);
-  use_report_polled(call->worker, false, usage_done, &wait);
-  fiber_await(&wait, 0);
   return madmin_answer(call, doc);
 }

@@ -2,9 +2,11 @@
 
 A PROXY protocol header makes a client count as another machine. tests/proof/https.py uses a real network."""
 import base64
+import contextlib
 import datetime
 import json
 import re
+import signal
 
 import pytest
 
@@ -12,7 +14,7 @@ from cluster import SOURCE
 from program import kofn
 from sign import UNSIGNED, Signed
 from tls_bed import Pair, TlsWire, client, says
-from wire import Wire, head, running
+from wire import Wire, eventually, head, running
 
 ADMIN_C = SOURCE / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', ADMIN_C.read_text()))
@@ -121,3 +123,33 @@ def test_without_tls():
     with running("1 host", server=PROXIES) as c:
         assert admitted(c, tls=False) == READS - {("GET", "/admin/v1/me")} | {("PUT", "/admin/v1/xor-kernel")}
         says(kofn("status", "--host", f"127.0.0.1:{c.hosts[0].admin_port}", ends=None), 1, "server.tls")
+
+
+def test_many_clients():
+    """Slow clients hold no fiber. Other machines get 256 at a time, and hold up neither this one nor health checks."""
+    with running("3 hosts", server=PROXIES + "peer_timeout: 120s") as c, contextlib.ExitStack() as stack:
+        host = c.hosts[0]
+
+        def begin(request):
+            wires = [stack.enter_context(Wire(host.admin_port)) for _ in range(300)]
+            for w in wires:
+                w.send(FAR + request)
+            return wires
+
+        def fibers(route):
+            return host.admin_json("/admin/v1/support")["fibers"].count(route)
+
+        slow = begin(head("PUT", "/admin/v1/xor-kernel", "Content-Length: 4", "Expect: 100-continue"))
+        assert all(b" 100 " in w.receive() for w in slow)
+        assert fibers("/xor-kernel") == 0
+
+        c.hosts[2].kill(signal.SIGSTOP)
+        try:
+            waiting = begin(head("GET", "/admin/v1/drive?drive=n3/d1"))
+            eventually("the queue is full", lambda: fibers("/drive") >= 256)
+            for check in ("live", "ready", "ready?for=read"):
+                assert send(c, head("GET", f"/health/{check}"), tls=False) == 200
+            assert fibers("/drive") == 256
+        finally:
+            c.hosts[2].kill(signal.SIGCONT)
+        assert all(w.answer().status == 200 for w in waiting)

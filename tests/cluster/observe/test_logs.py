@@ -120,7 +120,7 @@ def test_clients_that_leave(c, log):
 
 
 def test_support(c, log):
-    """`kofn support` packs four files without a secret, with the newest whole lines of the log"""
+    """`kofn support` packs five files without a secret, with the newest whole lines of the log"""
     def packed(*words):
         path = c.dir / kofn(c, "support", *words, cwd=c.dir).strip()
         assert path.stat().st_mode & 0o077 == 0
@@ -132,6 +132,9 @@ def test_support(c, log):
     files = packed()
     assert json.loads(files["status.json"])["host"] == "n1" and "secret_key: (set)" in files["settings.yaml"]
     assert checked_page(files["metrics.txt"])["kofn_build_info"] and "serving S3" in files["log.txt"]
+    assert "worker 0: /admin/v1/support: in fiber_sleep for " in files["fibers.txt"]
+    workers = int(files["log.txt"].split(" workers")[0].split()[-1])
+    assert files["fibers.txt"].count(": worker: ") == workers, files["fibers.txt"]
     kofn(c, "log", "--level", "debug")
     last = [c.get(B, "\1" * 900) for _ in range(300)][-1]
     about(log, last)

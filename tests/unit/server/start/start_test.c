@@ -1,0 +1,126 @@
+/* start_test.c: what `kofn server DIR...` makes of its directories, variables and options. */
+#include "server/start/start.h"
+
+#include <criterion/criterion.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "config/config.h"
+#include "server/start/minio_value.h"
+#include "server/start/volumes.h"
+
+static char work[] = "/tmp/kofn-start-XXXXXX";
+static struct config_error error;
+static struct config *config;
+static struct dirs dirs;
+
+/* Each test has a process of its own, with an empty environment and directory. */
+static void enter(void) {
+  cr_assert(mkdtemp(work) && chdir(work) == 0 && clearenv() == 0);
+  setenv("container", "test", 1);
+}
+
+static int remove_one(const char *path, const struct stat *st, int type, struct FTW *at) {
+  return remove(path);
+}
+
+static void leave(void) {
+  config_free(config);
+  dirs_free(&dirs);
+  nftw(work, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+TestSuite(start, .init = enter, .fini = leave);
+
+static void file_write(const char *path, const char *text) {
+  FILE *f = fopen(path, "w");
+  cr_assert(f && fputs(text, f) >= 0 && fclose(f) == 0);
+}
+
+static int start(char *dir, const char *address) {
+  static struct start_notes notes;
+  config_free(TAKE(config));
+  return start_config(&(struct start_options){&dir, 1, address}, &notes, &config, &error);
+}
+
+Test(start, ranges_expand_in_order) {
+  const struct {
+    const char *word, *first, *last;
+    unsigned count;
+  } cases[] = {
+      {"d{1...4}", "d1", "d4", 4},
+      {"d{08..11}", "d08", "d11", 4},
+      {"a{1..2}/b{1..3}", "a1/b1", "a2/b3", 6},
+      {"d{1.4}", "d{1.4}", "d{1.4}", 1},
+      {"real{1..2}", "real{1..2}", "real{1..2}", 1},
+  };
+  cr_assert_eq(mkdir("real{1..2}", 0700), 0);
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++, dirs_free(&dirs)) {
+    cr_assert_eq(dirs_add(&dirs, cases[i].word, &error), 0);
+    cr_assert_eq(dirs.count, cases[i].count);
+    cr_assert_str_eq(dirs.paths[0], cases[i].first);
+    cr_assert_str_eq(dirs.paths[dirs.count - 1], cases[i].last);
+  }
+  cr_assert_eq(dirs_add(&dirs, "http://n{1...4}/d", &error), ERR_CONFIG);
+  cr_assert_eq(dirs_add(&dirs, "d{4...1}", &error), ERR_CONFIG);
+  cr_assert_eq(dirs_add(&dirs, "d{1...999999}", &error), ERR_CONFIG);
+}
+
+Test(start, a_volume_holds_drive_and_state) {
+  cr_assert_eq(start("data", NULL), 0, "%s", error.text);
+  cr_assert(strstr(config_self(config)->drives[0].path, "data/" VOLUME_DRIVE));
+  cr_assert(strstr(config->server.state_dir, "data/" VOLUME_STATE));
+}
+
+Test(start, minios_data_stays_untouched) {
+  cr_assert(mkdir("old", 0700) == 0 && mkdir("old/.minio.sys", 0700) == 0);
+  cr_assert_eq(start("old", NULL), ERR_CONFIG);
+  cr_assert_eq(start("old/inside", NULL), ERR_CONFIG);
+  cr_assert(access("old/" VOLUME_DRIVE, F_OK) < 0 && access("old/inside", F_OK) < 0);
+}
+
+Test(start, each_source_overrides_the_one_before) {
+  setenv("MINIO_ROOT_USER", "operator", 1);
+  setenv("MINIO_ROOT_PASSWORD", "long-enough", 1);
+  setenv("MINIO_ADDRESS", ":7001", 1);
+  cr_assert_eq(start("data", NULL), 0, "%s", error.text);
+  cr_assert_str_eq(config->server.s3_listen, ":7001");
+  setenv("KOFN_SERVER_S3_LISTEN", ":7002", 1);
+  cr_assert_eq(start("data", NULL), 0, "%s", error.text);
+  cr_assert_str_eq(config->server.s3_listen, ":7002");
+  cr_assert(strstr(config->server.admin_listen, ":9002"));
+  cr_assert_eq(start("data", ":9002"), 0, "%s", error.text);
+  cr_assert_str_eq(config->server.s3_listen, ":9002");
+  cr_assert(!strstr(config->server.admin_listen, ":9002"), "the default port must give way");
+  cr_assert_eq(start("data", "no port"), ERR_CONFIG);
+}
+
+Test(start, a_file_wins_over_its_variable) {
+  char path[sizeof work + sizeof "/value"];
+  struct minio_value v = {""};
+  snprintf(path, sizeof path, "%s/value", work);
+  setenv("MINIO_ROOT_USER_FILE", path, 1);
+  cr_assert_eq(minio_value_read("MINIO_ROOT_USER", &v, &error), ERR_CONFIG);
+  setenv("MINIO_ROOT_USER", "plain", 1);
+  cr_assert_eq(minio_value_read("MINIO_ROOT_USER", &v, &error), 0);
+  cr_assert_str_eq(v.text, "plain");
+  file_write(path, "filed\n");
+  cr_assert_eq(minio_value_read("MINIO_ROOT_USER", &v, &error), 0);
+  cr_assert_str_eq(v.text, "filed");
+  file_write(path, "");
+  cr_assert_eq(minio_value_read("MINIO_ROOT_USER", &v, &error), ERR_CONFIG);
+  minio_value_free(&v);
+}
+
+Test(start, durations_are_read_like_minios) {
+  uint64_t ms;
+  cr_assert(minio_parse_duration("1h30m", &ms) == 0 && ms == 5400000);
+  cr_assert(minio_parse_duration("1.5s", &ms) == 0 && ms == 1500);
+  cr_assert_eq(minio_parse_duration("-1h", &ms), ERR_INVALID);
+  cr_assert_eq(minio_parse_duration("", &ms), ERR_INVALID);
+  cr_assert(minio_duration_fits_a_day("24h") && !minio_duration_fits_a_day("24h1s"));
+}
