@@ -6,6 +6,7 @@
  * later pages know a write that has raced the restore. While a large object is being copied, blanks
  * before the JSON keep the connection alive. The work stops when the caller goes away. */
 #include "config/base/hex.h"
+#include "config/base/invariant.h"
 #include "config/schema.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/admin/bucket/restore_key.h"
@@ -148,6 +149,7 @@ static _waits_ struct admin_reply page_restore(struct restore *r) {
   if (r->at_ms < r->scope.bucket.created_ms && !r->from.len && !page.has_imported)
     return admin_message(
         409, "the bucket did not exist at that time; `kofn bucket list` says since when it does");
+  INVARIANT(r->scope.bucket.versioning == VERSIONING_ENABLED);
   r->scope.settings = settings;
   json_auto_t *changes = r->changes = alloc_checked(json_array());
   const unsigned handled = keys_restore(r, &page);

@@ -1,7 +1,7 @@
 /* search.c: see search.h.
  *
  * A bucket whose record is gone leaves its objects, which know its uuid but not its name. A user
- * leaves its access keys. No list of the system pool works then, so each drive is read by itself. */
+ * leaves its access keys. No list of the system pool works then, so each drive is read alone. */
 #include "server/admin/lost/search.h"
 
 #include "config/base/hex.h"

@@ -15,16 +15,11 @@ struct reader {
   struct object_layer *o;
   const json_t *kept;
   struct catalog_stored *into;
-  struct fiber_group reads;
-  int err;
-};
-
-/* A record that one fiber reads: a bucket, or the document with this key. */
-struct record {
-  struct reader *reader;
-  struct bucket_info bucket;
-  const struct id128 *set;
-  char key[USERS_KEY_BYTES_MAX];
+  const struct id128 *set; /* of the keys in the page */
+  union {
+    struct bucket_info bucket;
+    char key[USERS_KEY_BYTES_MAX];
+  } page[PAGE];
 };
 
 static int name_note(json_t *names, const char *name, json_t *value) {
@@ -45,7 +40,9 @@ static _waits_ int settings_read(struct object_layer *o, struct bucket_info *buc
   return 0;
 }
 
-static _waits_ int bucket_read(const struct reader *r, struct bucket_info *b) {
+static _waits_ int bucket_read(void *arg, size_t i) {
+  struct reader *r = arg;
+  struct bucket_info *b = &r->page[i].bucket;
   _cleanup_(doc_copy_free) struct doc_copy settings = {0};
   int err = settings_read(r->o, b, &settings);
   if (err < 0) return err == ERR_NO_SUCH_BUCKET || err == ERR_BUCKET_DELETING ? 0 : err;
@@ -58,55 +55,58 @@ static _waits_ int bucket_read(const struct reader *r, struct bucket_info *b) {
   return iter_next_version(&it) ? name_note(r->into->filled, b->name, json_true()) : it.err;
 }
 
-static _waits_ int document_read(const struct reader *r, const struct id128 *set, const char *key) {
+static _waits_ int document_read(void *arg, size_t i) {
+  const struct reader *r = arg;
+  const struct slice key = slice_str(r->page[i].key);
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const int err = await_doc_read(r->o, set, slice_str(key), &doc);
+  const int err = await_doc_read(r->o, r->set, key, &doc);
   if (err < 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
-  return catalog_stored_add_document(r->into, slice_str(key), doc.text);
+  return catalog_stored_add_document(r->into, key, doc.text);
 }
 
-static _waits_ void record_read(void *arg) {
-  struct record record = *(struct record *)arg;
-  struct reader *r = record.reader;
-  const int err =
-      record.set ? document_read(r, record.set, record.key) : bucket_read(r, &record.bucket);
-  if (r->err == 0) r->err = err;
-}
-
-static _waits_ void buckets_read(struct reader *r) {
+static _waits_ int buckets_read(struct reader *r) {
   _cleanup_(iter_free) struct iter it = {r->o, .page_items = PAGE};
-  for (const struct bucket_info *b; r->err == 0 && (b = iter_next_bucket(&it));)
-    fiber_spawn(&r->reads, READS_MAX, record_read, &(struct record){r, *b});
-  fiber_join(&r->reads);
-  if (r->err == 0) r->err = it.err;
+  int err = 0;
+  while (err == 0 && iter_may_have_more(&it)) {
+    size_t count = 0;
+    for (const struct bucket_info *b; count < PAGE && (b = iter_next_bucket(&it));)
+      r->page[count++].bucket = *b;
+    err = it.err < 0 ? it.err : fiber_for_each(count, READS_MAX, bucket_read, r);
+  }
+  return err;
 }
 
-static _waits_ void documents_read(struct reader *r, const struct id128 *set, const char *prefix) {
+static _waits_ int documents_read(struct reader *r, const struct id128 *set, const char *prefix) {
   _cleanup_(iter_free) struct iter it = {r->o, NULL, set, slice_str(prefix), .page_items = PAGE};
-  for (const struct object_list_item *item; r->err == 0 && (item = iter_next_object(&it));) {
-    struct record record = {r, .set = set};
-    if (item->key.len >= sizeof record.key) {
-      r->err = ERR_CORRUPT;
-      break;
+  int err = 0;
+  r->set = set;
+  while (err == 0 && iter_may_have_more(&it)) {
+    size_t count = 0;
+    for (const struct object_list_item *item; count < PAGE && (item = iter_next_object(&it));) {
+      char *key = r->page[count++].key;
+      if (item->key.len >= USERS_KEY_BYTES_MAX) return ERR_CORRUPT;
+      memcpy(key, item->key.data, item->key.len);
+      key[item->key.len] = 0;
     }
-    memcpy(record.key, item->key.data, item->key.len);
-    fiber_spawn(&r->reads, READS_MAX, record_read, &record);
+    err = it.err < 0 ? it.err : fiber_for_each(count, READS_MAX, document_read, r);
   }
-  fiber_join(&r->reads);
-  if (r->err == 0) r->err = it.err;
+  return err;
 }
 
 _waits_ int catalog_read(struct s3 *s3, const json_t *kept, struct catalog_stored *into) {
-  struct reader r = {s3->objects, kept, into, .err = catalog_stored_open(into)};
-  for (unsigned i = 0; r.err == 0 && i < s3->config->user_count; i++) {
+  _cleanup_free_ struct reader *r = xcalloc(1, sizeof *r);
+  r->o = s3->objects;
+  r->kept = kept;
+  r->into = into;
+  int err = catalog_stored_open(into);
+  for (unsigned i = 0; err == 0 && i < s3->config->user_count; i++) {
     const struct principal *user = users_configured(s3->users, s3->config->users[i].name);
-    r.err = catalog_stored_add_configured(into, user->name, user->canonical_id);
+    err = catalog_stored_add_configured(into, user->name, user->canonical_id);
   }
-  buckets_read(&r);
-  documents_read(&r, &quota_set, LIMITS_KEY_PREFIX);
-  documents_read(&r, &users_set, ACCESS_KEY_PREFIX);
-  documents_read(&r, &users_set, USER_KEY_PREFIX);
-  documents_read(&r, &users_set, GROUP_KEY_PREFIX);
-  documents_read(&r, &users_set, POLICY_KEY_PREFIX);
-  return r.err;
+  if (err == 0) err = buckets_read(r);
+  if (err == 0) err = documents_read(r, &quota_set, LIMITS_KEY_PREFIX);
+  if (err == 0) err = documents_read(r, &users_set, ACCESS_KEY_PREFIX);
+  if (err == 0) err = documents_read(r, &users_set, USER_KEY_PREFIX);
+  if (err == 0) err = documents_read(r, &users_set, GROUP_KEY_PREFIX);
+  return err < 0 ? err : documents_read(r, &users_set, POLICY_KEY_PREFIX);
 }
