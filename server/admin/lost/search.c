@@ -121,22 +121,21 @@ unsigned lost_record_partitions(const struct state_poll *c) {
 
 /* ---- buckets ---- */
 
-/* Without its name, the record may have been in any partition. */
 static void bucket_add(void *arg, const struct nameless_bucket *b) {
   struct lost_search *s = arg;
-  bool waits = false;
-  for (unsigned part = 0; part < partition_count && !waits; part++) {
-    const struct quorum quorum = quorum_of(s->scan.poll, part);
-    waits = quorum.too_few && quorum.may_return;
-  }
   json_t *entry = lost_entry(lost_name_of(s->scan.buckets, &b->uuid).text, SLICE_LIT(""),
-                             waits ? "waiting" : "lost");
+                             s->records_may_return ? "waiting" : "lost");
   json_object_set_new(entry, "no_record", json_string("bucket"));
   json_object_set_new(entry, "holds", admin_text(b->key));
   json_array_append_new(s->entries, entry);
 }
 
 _waits_ int lost_search_buckets(struct lost_search *s) {
+  /* Without its name, a bucket's record may have been in any partition. */
+  for (unsigned part = 0; part < partition_count; part++) {
+    const struct quorum quorum = quorum_of(s->scan.poll, part);
+    s->records_may_return |= quorum.too_few && quorum.may_return;
+  }
   struct nameless_search n = {&s->worker->objects,  s->votes,
                               s->scan.buckets,      .until_ms = s->scan.until_ms,
                               .report = bucket_add, .arg = s};

@@ -10,6 +10,8 @@ struct lost_search {
   json_t *entries;
   bool votes[MAP_DRIVES_MAX];
   struct lost_scan scan; /* The searches share its poll, buckets, deadline and position. */
+
+  bool records_may_return; /* private to lost_search_buckets */
 };
 
 /* A search appends entries, from the position's drive and cursor on. It returns 0 at its end, an
