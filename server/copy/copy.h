@@ -1,7 +1,6 @@
 /* copy.h: copies, compares and counts the versions of a bucket, from one S3 store to another.
  *
- *   copy_walk: both lists in step -> a job for each key -> its versions, oldest first
- *   copy_key:                        one such job
+ *   walk.c -> key.c: list both sides -> format/plan.c: the actions -> send.c or check.c
  *
  * Nothing is remembered between runs: what is left to do follows from the two stores. A kofn gets
  * an exact copy through its import path. Any other target gets the bytes, metadata, tags and locks,
@@ -10,11 +9,19 @@
 #define KOFN_SERVER_COPY_COPY_H
 
 #include "server/copy/remote/remote.h"
-#include "storage/fiber/fiber.h"
 
 #define COPY_KEYS_DEFAULT 64
-/* copy_newest needs this header from the source: Last-Modified in milliseconds. */
-#define COPY_TIME_HEADER "x-kofn-time-ms"
+
+struct s3;
+
+/* Where a copy reads from (store/store.h). It borrows its argument. */
+struct copy_source {
+  const struct copy_store_ops *ops;
+  void *arg;
+};
+struct copy_source copy_source_s3(struct remote *remote);
+/* The host's own cluster. No policy, rate limit or access log applies to these reads. */
+struct copy_source copy_source_local(struct s3 *s3);
 
 enum copy_mode {
   COPY_COUNT,         /* reads only the source, and reports what has no counterpart */
@@ -72,7 +79,7 @@ struct copy_progress {
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three
  * paragraphs. All that it points to must live until copy_close. */
 struct copy {
-  struct remote *source;
+  struct copy_source source;
   struct remote_writable *target; /* may be NULL for COPY_COUNT */
   struct slice source_bucket, target_bucket;
   struct slice prefix; /* of the keys that copy_walk visits */
@@ -86,56 +93,44 @@ struct copy {
   /* Imported versions that the source no longer has are deleted. With `replica` no version is ever
    * deleted by its id: a key that is gone from a source without versioning gets a plain DELETE. */
   bool deletes;
-  bool skip_markers;
   /* A target's bucket that lacks versioning or object lock gets what it can hold, as a replica
    * does. Without this the copy fails there. */
   bool fits_target;
 
-  /* May be NULL. A version for which it returns false is neither copied nor missed. */
+  /* Each hook may be NULL, and only the first two may wait.
+   * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
-  /* May be NULL. It may call copy_cancel, and nothing else of this header. */
   void (*found)(struct copy *copy, const struct copy_finding *finding);
-  /* May be NULL. Runs for each version that has been written, or that was found at the target. */
+  /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
-  /* May be NULL. Returns whether a version that the target lacks has `arrived` in an earlier run.
+  /* Returns whether a version that the target lacks has `arrived` in an earlier run.
    * It is then a conflict, and is not copied again. */
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
-  /* May be NULL. Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
+  /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
   void (*key_used)(struct copy *copy, struct slice name);
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */
 };
 
-/* `err` is 0 if the work has come to its end and has no finding of the kind COPY_FAILED.
- * Otherwise it is ERR_CANCELLED, or ERR_UNAVAILABLE, which is worth another try. */
-typedef void (*copy_cb)(void *arg, int err);
+/* Sends nothing yet. The first call below asks both stores what they are and whether the buckets
+ * have versions, and later calls ask again after a minute or a failure. */
+void copy_open(struct copy *copy);
+/* No call may be running. It is safe on a copy that is not open. */
+void copy_close(struct copy *copy);
 
-/* Sends nothing yet. The first job asks both stores what they are and whether the buckets have
- * versions, and later jobs ask again after a minute or a failure. */
-int copy_open(struct copy *copy);
-/* If these return 0, cb runs exactly once, later. Any number may run at once, but the caller must
- * not let two write the same key to a target that is no kofn. Between the jobs of one `struct
- * copy`, this room sees to that.
+/* These return 0 if the work has ended without a finding of the kind COPY_FAILED, and otherwise
+ * ERR_UNAVAILABLE, which is worth a retry. In a cancelled fiber they abort their open uploads and
+ * return ERR_CANCELLED. Any number may run at once, and they take turns at each key. Two different
+ * `struct copy` must not write the same key to a target that is no kofn.
  *
  * copy_key copies all versions that the target lacks. Of those that it has, it looks for changed
- * tags and locks in the version `changed_id` ("null" is an id), or in all if that is empty. The
- * slices are copied. */
-_must_check_ int copy_key_start(struct copy *copy, struct slice key, struct slice changed_id,
-                                copy_cb cb, void *arg);
-/* Is copy_key for a version that is probably the key's newest, and whose older ones are dealt with.
- * If a read of the source bears that out, a small one goes to a kofn without any list. */
-_must_check_ int copy_newest_start(struct copy *copy, const struct copy_candidate *version,
-                                   uint64_t size, copy_cb cb, void *arg);
-_must_check_ int copy_walk_start(struct copy *copy, copy_cb cb, void *arg);
-/* The same for a fiber. They return the `err` of copy_cb, and end soon if it is cancelled. */
+ * tags and locks in the version `changed_id` ("null" is an id), or in all if that is empty. */
 _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id);
+/* Is copy_key for a version that is probably the key's newest, and whose older ones are copied. If
+ * a read of the source confirms that, a small one goes to a kofn without any list. */
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size);
 _waits_ int copy_walk(struct copy *copy);
-/* Ends all jobs soon, and all later ones at once. Their open uploads are aborted first. */
-void copy_cancel(struct copy *copy);
-/* No job may be running, but a job's callback may call it. It is safe on one that is not open. */
-void copy_close(struct copy *copy);
 
 /* Returns "missing", "differs", "extra", "conflict", "unsupported", "failed" or "note". */
 const char *copy_finding_name(enum copy_finding_kind kind);

@@ -1,185 +1,167 @@
 /* history.c: see history.h. */
 #include "server/copy/history.h"
 
-#include <stdlib.h>
-
 #include "codec/sum/crc32c.h"
 
-#define FIRST_PAGE 16 /* The page also holds the keys that begin with this one. */
+#define PAGE_TRIES_MAX 5 /* of a page that has come whole, but makes no sense */
+#define FIRST_PAGE 16    /* The page also holds the keys that begin with this one. */
 
-static struct history *history_of(struct lister *l) {
-  return container_of(l, struct history, lister);
+struct history_window {
+  struct place from, oldest;
+  unsigned count;
+};
+
+static bool place_is(const struct place *place, struct slice key, struct slice id) {
+  return slice_eq(slice_str(place->key), key) && slice_eq(slice_str(place->id), id);
 }
 
-static void history_note(struct history *h, const struct version *v) {
-  const uint64_t numbers[] = {v->time_ms, v->size, v->marker};
-  uint32_t crc = crc32c((uint32_t)h->hash, v->id.data, v->id.len);
-  crc = crc32c(crc, v->etag.data, v->etag.len);
-  h->hash = crc32c(crc, numbers, sizeof numbers);
-  h->count++;
-  h->bytes += v->size;
-  h->markers += v->marker;
-}
-
-/* Drops the other keys from what has been listed, and returns the count of the rest. */
-static unsigned history_sift(struct history *h) {
-  struct lister *l = &h->lister;
-  struct list others;
-  unsigned count = 0;
-  list_init(&others);
-  list_foreach_safe(it, &l->versions) {
-    if (slice_eq(version_of(it)->key, l->prefix)) {
-      count++;
-      continue;
-    }
-    l->ended = true;
-    list_remove(it);
-    list_push_back(&others, it);
-  }
-  versions_free(&others);
-  return count;
-}
-
-/* Remembers where the window begins that is listed next. */
-static bool window_open(struct history *h) {
-  struct window *more = realloc(h->windows, (h->window_count + 1) * sizeof *more);
-  if (!more) return false;
-  h->windows = more;
-  struct window *w = &more[h->window_count++];
-  *w = (struct window){.count = 0};
-  return place_set(&w->from, slice_str(h->lister.place.key), slice_str(h->lister.place.id));
-}
-
-static bool window_close(struct history *h, unsigned count) {
-  struct window *w = &h->windows[h->window_count - 1];
-  w->count = count;
-  if (count == 0) return true;
-  const struct slice id = version_of(h->lister.versions.prev)->id;
-  w->oldest_id = strndup((const char *)id.data, id.len);
-  versions_free(&h->lister.versions);
-  return w->oldest_id != NULL;
-}
-
-static void history_listed(struct lister *l) {
-  struct history *h = history_of(l);
-  const unsigned count = history_sift(h);
-  if (!l->failed && !l->ended && count < HISTORY_WINDOW) {
-    lister_fetch(l, HISTORY_WINDOW - count, history_listed);
-    return;
-  }
-  if (!l->failed) {
-    list_foreach(it, &l->versions) history_note(h, version_of(it));
-    if (!h->known) list_splice_back(&h->newest, &l->versions);
-    if (h->known && !window_close(h, count)) l->failed = true;
-    h->known = true;
-    h->counted = l->ended;
-    if (!l->ended && !window_open(h)) l->failed = true;
-  }
-  h->next(h);
-}
-
-void history_read(struct history *h, void (*next)(struct history *h)) {
-  h->next = next;
-  lister_fetch(&h->lister, h->known ? HISTORY_WINDOW : FIRST_PAGE, history_listed);
-}
-
-/* Ends the window at the version that it ended with before, in case others have gone since. */
-static bool window_is_whole(struct history *h) {
-  const struct window *w = &h->windows[h->window_at];
-  struct list *versions = &h->lister.versions;
-  const unsigned count = history_sift(h);
-  list_foreach(it, versions) {
-    if (!slice_eq(version_of(it)->id, slice_str(w->oldest_id))) continue;
-    versions_move(versions, it, &h->older);
-    return true;
-  }
-  if (!h->lister.ended && count < w->count) return false;
-  list_splice_back(&h->older, versions);
-  return true;
-}
-
-static void window_listed(struct lister *l) {
-  struct history *h = history_of(l);
-  if (l->failed || window_is_whole(h))
-    h->next(h);
-  else
-    lister_fetch(l, HISTORY_WINDOW, window_listed);
-}
-
-void history_rewind(struct history *h) {
-  versions_free(&h->older);
-  h->window_at = h->window_count;
-  h->in_newest = false;
-  h->at = &h->older;
-}
-
-bool history_next(struct history *h, struct version **ret_version,
-                  void (*next)(struct history *h)) {
-  struct lister *l = &h->lister;
-  if (!h->in_newest && h->at->prev == &h->older) {
-    versions_free(&h->older);
-    h->at = &h->older;
-    while (h->window_at > 0 && h->windows[h->window_at - 1].count == 0) h->window_at--;
-    if (h->window_at > 0) {
-      const struct window *w = &h->windows[--h->window_at];
-      lister_begin(l, l->copy, l->side, l->prefix);
-      h->next = next;
-      if (!place_set(&l->place, slice_str(w->from.key), slice_str(w->from.id))) l->failed = true;
-      lister_fetch(l, w->count, window_listed);
-      return false;
-    }
-    h->in_newest = true;
-    h->at = &h->newest;
-  }
-  const bool over = h->in_newest && h->at->prev == &h->newest;
-  if (!over) h->at = h->at->prev;
-  *ret_version = over ? NULL : version_of(h->at);
-  return true;
-}
-
-struct version *history_find(const struct history *h, struct slice id) {
-  list_foreach(it, &h->newest) if (slice_eq(version_of(it)->id, id)) return version_of(it);
+static const struct list *place_find(const struct place *place, const struct list *versions) {
+  list_foreach(it,
+               versions) if (place_is(place, version_of(it)->key, version_of(it)->id)) return it;
   return NULL;
 }
 
-static void windows_free(struct history *h) {
-  for (size_t i = 0; i < h->window_count; i++) {
-    place_free(&h->windows[i].from);
-    free(h->windows[i].oldest_id);
+/* Frees the page. Returns false if its marker would make the list go round in circles. */
+static bool lister_take(struct lister *l, struct page *page, struct list *versions) {
+  if (page->truncated && place_is(&l->place, slice_str(page->next.key), slice_str(page->next.id))) {
+    page_free(page);
+    return false;
   }
-  free(TAKE(h->windows));
-  h->window_count = 0;
+  /* A page may begin with versions that the last one had. */
+  const struct list *repeated = place_find(&l->last, &page->versions);
+  const uint64_t count_before = l->count;
+  l->ended = !page->truncated;
+  list_foreach_safe(it, &page->versions) {
+    if (repeated) {
+      if (it == repeated) repeated = NULL;
+    } else if (l->one_key && !slice_eq(version_of(it)->key, l->prefix)) {
+      l->ended = true;
+    } else {
+      list_remove(it);
+      list_push_back(versions, it);
+      l->count++;
+    }
+  }
+  if (l->count > count_before)
+    place_set(&l->last, version_of(versions->prev)->key, version_of(versions->prev)->id);
+  place_set(&l->place, slice_str(page->next.key), slice_str(page->next.id));
+  page_free(page);
+  return true;
 }
 
-void history_adopt(struct history *h, struct list *versions) {
-  list_foreach(it, versions) history_note(h, version_of(it));
-  list_splice_back(&h->newest, versions);
-  h->known = h->counted = true;
+_waits_ enum outcome lister_fetch(struct lister *l, unsigned count_max, struct list *versions,
+                                  char *why) {
+  struct copy_store *s = l->store;
+  for (unsigned tries = 0; tries < PAGE_TRIES_MAX; tries++) {
+    struct page page;
+    const enum outcome outcome = s->ops->list(s, l->prefix, &l->place, count_max, &page, why);
+    if (outcome ? outcome != OUTCOME_INCONSISTENT : lister_take(l, &page, versions)) return outcome;
+  }
+  return explain(OUTCOME_FAILED, why, "the %s: its answer cannot be understood",
+                 s->is_target ? "target" : "source");
 }
 
-void history_cut(struct history *h, uint64_t keep) {
+/* Fetches pages until `count` more versions are there, or the list ends. */
+static _waits_ enum outcome lister_fill(struct lister *l, uint64_t count, struct list *versions,
+                                        char *why) {
+  enum outcome outcome = OUTCOME_OK;
+  for (const uint64_t end = l->count + count; !outcome && !l->ended && l->count < end;)
+    outcome = lister_fetch(l, (unsigned)(end - l->count), versions, why);
+  return outcome;
+}
+
+void lister_free(struct lister *l) {
+  place_free(&l->place);
+  place_free(&l->last);
+}
+
+/* ---- one key ---- */
+
+void history_init(struct key_history *h, struct copy_store *store, struct slice key) {
+  *h = (struct key_history){.lister = {store, key, .one_key = true}};
+  list_init(&h->versions.newest);
+  list_init(&h->loaded);
+}
+
+void history_clear(struct key_history *h) {
+  for (size_t i = 0; i < h->older_count; i++) {
+    place_free(&h->older[i].from);
+    place_free(&h->older[i].oldest);
+  }
+  free(h->older);
+  versions_free(&h->versions.newest);
+  versions_free(&h->loaded);
+  lister_free(&h->lister);
+  history_init(h, h->lister.store, h->lister.prefix);
+}
+
+static void totals_add(struct key_versions *totals, const struct list *window) {
+  list_foreach(it, window) {
+    const struct copy_version *v = version_of(it);
+    const uint64_t numbers[] = {v->time_ms, v->size, v->marker};
+    totals->hash = crc32c(totals->hash, v->id.data, v->id.len);
+    totals->hash = crc32c(totals->hash, v->etag.data, v->etag.len);
+    totals->hash = crc32c(totals->hash, numbers, sizeof numbers);
+    totals->count++;
+    totals->bytes += v->size;
+    totals->markers += v->marker;
+  }
+}
+
+void history_adopt(struct key_history *h, struct list *versions) {
+  totals_add(&h->versions, versions);
+  list_splice_back(&h->versions.newest, versions);
+}
+
+_waits_ enum outcome history_read_newest(struct key_history *h, char *why) {
+  struct lister *l = &h->lister;
+  history_clear(h);
+  enum outcome outcome = lister_fetch(l, FIRST_PAGE, &h->loaded, why);
+  if (!outcome && l->count < PLAN_WINDOW)
+    outcome = lister_fill(l, PLAN_WINDOW - l->count, &h->loaded, why);
+  history_adopt(h, &h->loaded);
+  h->versions.has_older = !l->ended;
+  return outcome;
+}
+
+void history_cut(struct key_history *h, uint64_t keep) {
   struct list kept;
   list_init(&kept);
-  for (; keep > 0 && !list_empty(&h->newest); keep--)
-    list_push_back(&kept, list_pop_front(&h->newest));
-  versions_free(&h->newest);
-  windows_free(h);
-  h->count = h->bytes = h->markers = h->hash = 0;
+  for (; keep > 0 && !list_empty(&h->versions.newest); keep--)
+    list_push_back(&kept, list_pop_front(&h->versions.newest));
+  history_clear(h);
   history_adopt(h, &kept);
 }
 
-void history_free(struct history *h) {
-  if (!h->lister.copy) return;
-  versions_free(&h->newest);
-  versions_free(&h->older);
-  windows_free(h);
-  lister_free(&h->lister);
+_waits_ enum outcome history_count_older(struct key_history *h, char *why) {
+  struct lister *l = &h->lister;
+  enum outcome outcome = OUTCOME_OK;
+  while (!outcome && h->versions.has_older && !l->ended) {
+    struct history_window w = {0};
+    place_set(&w.from, slice_str(l->place.key), slice_str(l->place.id));
+    outcome = lister_fill(l, PLAN_WINDOW, &h->loaded, why);
+    place_set(&w.oldest, slice_str(l->last.key), slice_str(l->last.id));
+    w.count = (unsigned)(l->count - h->versions.count);
+    totals_add(&h->versions, &h->loaded);
+    versions_free(&h->loaded);
+    h->older = alloc_checked(reallocarray(h->older, h->older_count + 1, sizeof w));
+    h->older[h->older_count++] = w;
+  }
+  return outcome;
 }
 
-void history_begin(struct history *h, struct copy *copy, enum side side, struct slice key) {
-  history_free(h);
-  *h = (struct history){.known = false};
-  list_init(&h->newest);
-  list_init(&h->older);
-  lister_begin(&h->lister, copy, side, key);
+_waits_ enum outcome history_load(struct key_history *h, size_t index,
+                                  const struct list **ret_window, char *why) {
+  versions_free(&h->loaded);
+  *ret_window = index == h->older_count ? &h->versions.newest : &h->loaded;
+  if (index == h->older_count) return OUTCOME_OK;
+  const struct history_window *w = &h->older[h->older_count - 1 - index];
+  _cleanup_(lister_free) struct lister l = {h->lister.store, h->lister.prefix, .one_key = true};
+  place_set(&l.place, slice_str(w->from.key), slice_str(w->from.id));
+  _cleanup_(versions_free) struct list listed;
+  list_init(&listed);
+  const enum outcome outcome = lister_fill(&l, w->count, &listed, why);
+  /* The window ends where it ended before, even if some of its versions are gone by now. */
+  versions_move(&listed, place_find(&w->oldest, &listed), &h->loaded);
+  return outcome;
 }

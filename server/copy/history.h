@@ -1,59 +1,49 @@
-/* history.h: the versions of one key on one side, oldest first, in bounded memory.
+/* history.h: lists a bucket page by page, and the versions of one key in bounded memory.
  *
- * Stores list the newest first. A history keeps the newest window of versions. Of each older window
- * it keeps only the place, and lists it again when its turn comes. */
+ * Stores list the newest version first, but a copy needs the oldest first. A history keeps the
+ * newest window. Of each older window it keeps only the place, and lists it again when asked. */
 #ifndef KOFN_SERVER_COPY_HISTORY_H
 #define KOFN_SERVER_COPY_HISTORY_H
 
-#include "server/copy/lister.h"
+#include "server/copy/store/store.h"
 
-#define HISTORY_WINDOW 200
-
-struct window {
-  struct place from;
-  char *oldest_id;
-  unsigned count;
+/* The caller sets the first three members, and zeroes the rest. */
+struct lister {
+  struct copy_store *store;
+  struct slice prefix;
+  bool one_key;       /* The list ends at the first key other than `prefix`. */
+  struct place place; /* of the next page */
+  struct place last;  /* the last version that has been listed */
+  uint64_t count;     /* of the versions listed so far */
+  bool ended;
 };
 
-/* The owner embeds and zeroes it. After a failure, lister.failed is set. */
-struct history {
+/* Appends one page, which may be empty, to `versions`. */
+_waits_ enum outcome lister_fetch(struct lister *l, unsigned count_max, struct list *versions,
+                                  char *why);
+void lister_free(struct lister *l);
+
+struct key_history {
+  struct key_versions versions;
   struct lister lister;
-  struct list newest; /* newest first */
-  bool known;         /* `newest` has been read */
-  bool counted;       /* The rest is known too. */
-  uint64_t count, bytes, markers;
-  uint64_t hash; /* of the ids, times, sizes and ETags, in their order */
-
-  struct window *windows;
-  size_t window_count;
-  size_t window_at;  /* the one in `older`, or window_count */
-  struct list older; /* newest first */
-  struct list *at;   /* the version that history_next has returned */
-  bool in_newest;
-  void (*next)(struct history *h);
+  struct history_window *older; /* newest first */
+  size_t older_count;
+  struct list loaded; /* one of the older windows */
 };
 
-/* Frees what an earlier use has left. `key` stays the caller's. */
-void history_begin(struct history *h, struct copy *copy, enum side side, struct slice key);
-void history_free(struct history *h);
-/* Takes over all versions of the key, which the caller has listed. */
-void history_adopt(struct history *h, struct list *versions);
-/* Forgets all but the newest `keep` of the versions that have been read, and reads no more. */
-void history_cut(struct history *h, uint64_t keep);
-
-/* Reads the newest window, or else counts one more, and then calls `next`. The calls below may be
- * used once the history is counted. */
-void history_read(struct history *h, void (*next)(struct history *h));
-void history_rewind(struct history *h);
-/* Returns true with the next version, which is NULL at the end. Returns false if it has to list
- * first; call it again from `next`. A version lives until the next call. */
-bool history_next(struct history *h, struct version **ret_version, void (*next)(struct history *h));
-
-/* Returns the newest version, or NULL. */
-static inline struct version *history_newest(const struct history *h) {
-  return list_empty(&h->newest) ? NULL : version_of(h->newest.next);
-}
-/* Looks only in the newest window. */
-struct version *history_find(const struct history *h, struct slice id);
+/* `key` is borrowed. */
+void history_init(struct key_history *h, struct copy_store *store, struct slice key);
+/* Frees all that has been listed. The history can then be read again. */
+void history_clear(struct key_history *h);
+/* Takes over the newest window from a list of the caller. */
+void history_adopt(struct key_history *h, struct list *versions);
+_waits_ enum outcome history_read_newest(struct key_history *h, char *why);
+/* Forgets all but the newest `keep` versions of the newest window. */
+void history_cut(struct key_history *h, uint64_t keep);
+/* Counts the older windows, and notes their places. */
+_waits_ enum outcome history_count_older(struct key_history *h, char *why);
+/* Gives a window, from 0 for the oldest to older_count. It is valid until the next call. */
+_waits_ enum outcome history_load(struct key_history *h, size_t index,
+                                  const struct list **ret_window, char *why);
 
 #endif

@@ -1,221 +1,228 @@
-/* send.c: see send.h.
+/* send.c: writes a version or a delete marker to the target, or deletes one there.
  *
- *   describe -> [see whether the target encrypts] -> one PUT from memory, a stream, or parts.c
+ *   describe the source's version -> one PUT from memory, one streamed PUT, or multipart.c
  *
  * The source's ETag or checksum travels with the PUT, so the target itself refuses wrong bytes. */
-#include "server/copy/send.h"
+#include "config/util/format.h"
+#include "server/copy/transfer.h"
 
-#include <stdlib.h>
+#define USER_METADATA_BYTES_MAX 2048 /* S3's limit */
 
-#include "server/copy/describe.h"
-#include "server/copy/layout.h"
-#include "server/copy/parts.h"
-#include "server/copy/pump.h"
-#include "server/copy/uploads.h"
-#include "server/copy/write.h"
+/* ---- the headers of a write ---- */
 
-struct stream {
-  struct pump pump;
-  struct checksum md5;
-};
-
-/* ---- in one piece ---- */
-
-/* Returns false if the request still lacks a Content-MD5. */
-static bool put_prepare(struct job *job, struct ask *ask, const uint8_t *md5) {
-  struct remote_call *call = ask_prepare(ask, job->copy, TARGET, job->key);
-  const struct stated_checksum checksum = write_checksum(job);
-  uint8_t stated[MD5_LEN];
-  char text[CHECKSUM_TEXT_MAX + 1];
-  const bool is_md5 = write_etag_digest(job, stated);
-  job->checksum_is_spare = is_md5 && checksum.value.data;
-  write_describe(job, call);
-  write_identify(job, call, !is_md5);
-  if (checksum.value.data) remote_call_header(call, checksum_header(checksum.kind), checksum.value);
-  if (is_md5) md5 = stated;
-  if (!md5) return false;
-  base64_encode(md5, MD5_LEN, text);
-  remote_call_header(call, "content-md5", slice_str(text));
-  return true;
+static bool is_kms(const struct transfer *t) {
+  return slice_starts_with(fact(&t->source, FACT_SSE), SLICE_LIT("aws:kms"));
 }
 
-static void put_answered(struct job *job) {
-  if (remote_call_ok(&job->ask.call)) write_committed(job, &job->ask.call);
-  job_end_step(job, remote_call_ok(&job->ask.call) ? STEP_DONE : write_judge(job, &job->ask));
+bool send_etag_digest(const struct transfer *t, uint8_t ret_md5[MD5_LEN]) {
+  return !is_kms(t) && etag_digest(fact(&t->source, "etag"), ret_md5);
 }
 
-static void stream_ended(struct pump *pump) {
-  struct job *job = pump->job;
-  if (!pump->failed) write_committed(job, &pump->put.call);
-  job_end_step(job, !pump->failed                ? STEP_DONE
-                    : pump->failed == &pump->put ? write_judge(job, &pump->put)
-                                                 : pump_judge(pump));
-  pump_free(pump);
-  free(container_of(pump, struct stream, pump));
+/* MinIO's CopyObject keeps the checksum of an upload's parts on a copy that has no parts. Any other
+ * wrong checksum shows in the target's refusals, of which one may be due to a bad transfer. */
+static bool checksum_is_wrong(const struct transfer *t) {
+  return t->checksum_refusals >= 2 || (facts_checksum(written(&t->source.facts)).composite &&
+                                       !etag_parts(fact(&t->source, "etag")));
 }
 
-static void stream_summed(struct pump *pump) {
+struct stated_checksum send_checksum(const struct transfer *t) {
+  if (!t->rules->target.exact || checksum_is_wrong(t)) return (struct stated_checksum){0};
+  return facts_checksum(written(&t->source.facts));
+}
+
+unsigned send_groups(const struct transfer *t) {
+  const struct store_traits *target = &t->rules->target;
+  unsigned groups = FACTS_HEADERS | FACTS_TAGS;
+  if (target->exact) groups |= FACTS_CLASS;
+  if (t->source.store->traits.acls) groups |= FACTS_ACL;
+  if (!(t->copy->replica || t->copy->fits_target) || target->locks)
+    groups |= FACTS_RETENTION | FACTS_HOLD;
+  /* Other stores refuse a date that has passed, or that passes on the way. */
+  if (!target->exact && facts_retained_until_ms(written(&t->source.facts)) <=
+                            env_wall_ms(fiber_env()) + target->clock_slack_ms)
+    groups &= ~(unsigned)FACTS_RETENTION;
+  return groups;
+}
+
+void send_mark_import(const struct transfer *t, struct remote_call *call) {
+  const uint64_t time_ms = t->source.listed ? t->source.listed->time_ms : env_wall_ms(fiber_env());
+  if (!t->rules->target.exact) return;
+  remote_call_header(call, "x-kofn-import-time", slice_str(time_iso_ms(time_ms).text));
+  if (t->copy->replica) remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
+}
+
+/* The stamp is left out where it would make the target refuse the object. */
+static void stamp_add(const struct transfer *t, struct remote_call *call) {
+  const struct stamp stamp = align_stamp(t->source.listed);
+  struct slice lines = written(&call->headers);
+  size_t bytes = strlen(FACT_STAMP) + strlen(stamp.text);
+  for (struct slice name, value; remote_headers_next(&lines, &name, &value);)
+    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) bytes += name.len + value.len;
+  if (bytes <= USER_METADATA_BYTES_MAX) remote_call_header(call, FACT_STAMP, slice_str(stamp.text));
+}
+
+void send_add_metadata(const struct transfer *t, struct remote_call *call) {
+  const struct copy_state *s = t->copy->state;
+  const bool exact = t->rules->target.exact;
+  const struct slice key = transfer_kms_key(t), redirect = fact(&t->source, FACT_REDIRECT);
+  facts_put(written(&t->source.facts), send_groups(t), &call->headers);
+  if (!exact) stamp_add(t, call);
+  if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
+  if (!fact(&t->source, FACT_SSE).data) return;
+  INVARIANT(exact || s->target_encrypts);
+  remote_call_header(call, FACT_SSE, slice_str(exact && is_kms(t) ? "aws:kms" : "AES256"));
+  if (exact && is_kms(t) && key.len && key.len < sizeof s->unknown_kms_key &&
+      !slice_eq(key, slice_str(s->unknown_kms_key)))
+    remote_call_header(call, FACT_KMS_KEY, key);
+}
+
+void send_add_identity(const struct transfer *t, struct remote_call *call, bool with_etag) {
+  const struct store_traits *target = &t->rules->target;
+  char room[PLAN_ID_BYTES];
+  INVARIANT(!key_is_unfit(t->rules));
+  INVARIANT(!t->beneath.len || keeps_ids(t->rules)); /* Elsewhere it would become current. */
+  send_mark_import(t, call);
+  call->once = !target->exact && target->versioned; /* A repetition would be another version. */
+  if (!target->exact || !t->source.listed) return;
+  const struct slice id = plan_id_at_target(t->plan, t->source.listed, room);
+  const struct slice etag = fact(&t->source, "etag");
+  if (id.len) remote_call_header(call, "x-kofn-import-version-id", id);
+  if (t->beneath.len) remote_call_header(call, "x-kofn-import-beneath", t->beneath);
+  if (with_etag && etag.len) remote_call_header(call, "x-kofn-import-etag", etag);
+}
+
+/* ---- the answer to a write ---- */
+
+static bool import_result_is(const struct remote_call *call, const char *result) {
+  return slice_eq(remote_call_answer(call, "x-kofn-import-result"), slice_str(result));
+}
+
+enum outcome send_refusal(const struct transfer *t, const struct remote_call *call, char *why) {
+  struct copy_state *s = t->copy->state;
+  const enum outcome outcome = request_outcome(t->target.store, call, why);
+  const struct slice key = transfer_kms_key(t);
+  const bool mismatch = code_is(call, "BadDigest") || code_is(call, "XAmzContentChecksumMismatch");
+  /* What keeps a version from going beneath another is usually transient. */
+  if (code_is(call, "ImportConflict") && !t->beneath.len)
+    return import_result_is(call, "client-deleted")
+               ? explain(OUTCOME_CLIENT_CHANGE, why,
+                         "a client has deleted this version at the target")
+               : explain(OUTCOME_CONFLICT, why,
+                         "a client has written or deleted the key at the target");
+  /* The next attempt names no key, and so gets the target's first one. */
+  if (code_is(call, "KMS.NotFoundException") && key.len) {
+    snprintf(s->unknown_kms_key, sizeof s->unknown_kms_key, "%.*s", (int)key.len, key.data);
+    return OUTCOME_STALE;
+  }
+  if (t->checksum_is_redundant && !t->copy->replica && (mismatch || request_is_invalid(call)))
+    return OUTCOME_BAD_CHECKSUM;
+  if (!mismatch) return outcome;
+  return explain(OUTCOME_INCONSISTENT, why, "its bytes do not match the source's ETag or checksum");
+}
+
+_waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
+  if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
+  t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
+  if (t->result == SENT) {
+    t->copy->progress.versions_copied++;
+    t->copy->progress.bytes_copied += t->source.size;
+  }
+  if (t->rules->target.exact && fact(&t->source, FACT_REDIRECT).data)
+    transfer_report(t, OUTCOME_NOTE, "its website redirect is left out");
+  if (t->rules->target.exact && checksum_is_wrong(t))
+    transfer_report(t, OUTCOME_NOTE,
+                    "its checksum at the source is not that of its bytes, and is left out");
+  transfer_arrived(t);
+  return OUTCOME_OK;
+}
+
+/* ---- versions ---- */
+
+/* Reads the object an extra time, for its Content-MD5. */
+static _waits_ enum outcome md5_add(struct transfer *t, struct remote_call *call) {
+  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_MD5), NULL};
   uint8_t md5[MD5_LEN];
-  checksum_end(TAKE(pump->sums[0]), md5);
-  if (pump->failed) {
-    stream_ended(pump);
-    return;
-  }
-  put_prepare(pump->job, &pump->put, md5);
-  pump->done = stream_ended;
-  pump_start(pump);
+  const enum outcome outcome = stream_sum(t, &t->source, NULL, sums, t->why);
+  checksum_end(&sum, md5);
+  request_add_md5(call, md5);
+  return outcome;
 }
 
-static void stream_begin(struct job *job) {
-  struct stream *s = calloc(1, sizeof *s);
-  if (!s) {
-    job_report(job, COPY_FAILED, "there is not enough memory");
-    job_end_step(job, STEP_STOP);
-    return;
-  }
-  s->pump.job = job;
-  s->pump.length = job->version[SOURCE]->size;
-  s->pump.done = stream_ended;
-  if (!put_prepare(job, &s->pump.put, NULL) && !traits_of(job->copy, TARGET)->exact &&
-      checksum_begin(&s->md5, CHECKSUM_MD5) == 0) {
-    s->pump.sums[0] = &s->md5;
-    s->pump.done = stream_summed;
-  }
-  pump_start(&s->pump);
-}
-
-static void object_send(struct job *job) {
-  const uint64_t size = job->version[SOURCE]->size;
-  if (etag_parts(job_fact(job, SOURCE, "etag")) || size > PUT_BYTES_MAX) {
-    layout_read(job, SOURCE, parts_send);
-  } else if (size > SMALL_BYTES_MAX) {
-    stream_begin(job);
+static _waits_ enum outcome object_put(struct transfer *t) {
+  REQUEST call = {.key = t->target.key};
+  const struct stated_checksum checksum = send_checksum(t);
+  enum outcome outcome = OUTCOME_OK;
+  uint8_t md5[MD5_LEN];
+  const bool has_md5 = send_etag_digest(t, md5);
+  t->checksum_is_redundant = has_md5 && checksum.value.data;
+  send_add_metadata(t, &call);
+  send_add_identity(t, &call, !has_md5);
+  if (checksum.value.data)
+    remote_call_header(&call, checksum_header(checksum.kind), checksum.value);
+  if (has_md5) request_add_md5(&call, md5);
+  if (t->source.size <= SMALL_BYTES_MAX) {
+    call.body = written(&t->source.bytes);
+    INVARIANT(call.body.len == t->source.size);
+    if (!has_md5) request_set_body(&call, call.body);
+    request_send(t->target.store, REMOTE_PUT, &call);
   } else {
-    const bool summed = put_prepare(job, &job->ask, NULL);
-    job->ask.call.body = written(&job->bytes);
-    if (!summed) ask_sum_body(&job->ask);
-    job_send(job, REMOTE_PUT, put_answered);
+    if (!has_md5 && !t->rules->target.exact) outcome = md5_add(t, &call);
+    if (!outcome) outcome = stream_put(t, NULL, &call, t->why);
   }
+  return outcome ? outcome : send_committed(t, &call);
 }
 
-/* ---- whether the target encrypts ----
- *
- * A store may ignore the header and keep the object in clear. So before the first encrypted object
- * it gets a part of one byte, in an upload that is aborted, and must say that it has encrypted it.
- * job->state is that upload's id. */
-
-static void trial_ended(void *arg) {
-  struct job *job = arg;
-  if (job->copy->state->encrypts)
-    object_send(job);
-  else
-    job_end_step(job, job->outcome);
+static _waits_ enum outcome marker_put(struct transfer *t) {
+  REQUEST call = {.key = t->target.key};
+  send_add_identity(t, &call, false);
+  request_send(t->target.store, REMOTE_DELETE, &call);
+  return send_committed(t, &call);
 }
 
-/* The request that created the upload may have been repeated. */
-static void trial_aborted(struct job *job) {
-  free(TAKE(job->state));
-  uploads_abort(job->copy, job->key, false, trial_ended, job);
+static _waits_ enum outcome send_once(struct transfer *t) {
+  enum outcome outcome = transfer_select(t, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS);
+  if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
+      !t->copy->state->target_encrypts)
+    outcome = multipart_try_encryption(t);
+  if (outcome) return outcome;
+  if (t->source.listed->marker) return marker_put(t);
+  const bool in_parts = etag_parts(fact(&t->source, "etag")) || t->source.size > PUT_BYTES_MAX;
+  return in_parts ? multipart_send(t) : object_put(t);
 }
 
-static void trial_sent(struct job *job) {
-  job->outcome = STEP_STOP;
-  if (!remote_call_ok(&job->ask.call)) {
-    job->outcome = job_outcome(job, &job->ask);
-  } else if (remote_call_answer(&job->ask.call, FACT_SSE).len) {
-    job->copy->state->encrypts = true;
-  } else {
-    job->denied = true;
-    job_report(job, COPY_FAILED, "it is encrypted, and the target would keep it in clear");
+/* The third try has no checksum, and so is the last. */
+_waits_ enum outcome send_version(struct transfer *t) {
+  for (const uint64_t bytes_before = t->bytes_done;; t->checksum_refusals++) {
+    const enum outcome outcome = send_once(t);
+    if (outcome != OUTCOME_BAD_CHECKSUM) return outcome;
+    t->bytes_done = bytes_before;
   }
-  parts_address(job, &job->ask, job->state, 0);
-  job->ask.cleans_up = true;
-  job_send(job, REMOTE_DELETE, trial_aborted);
-}
-
-static void trial_created(struct job *job) {
-  job->state = parts_upload_id(&job->ask.call);
-  if (!job->state) {
-    job_fail_step(job);
-    return;
-  }
-  parts_address(job, &job->ask, job->state, 1)->body = SLICE_LIT("0");
-  ask_sum_body(&job->ask);
-  job_send(job, REMOTE_PUT, trial_sent);
-}
-
-static void object_described(struct job *job) {
-  if (describe_is_unwanted(job) || job_refuses_key(job)) {
-    job_end_step(job, STEP_DONE);
-  } else if (!job_fact(job, SOURCE, FACT_SSE).data || traits_of(job->copy, TARGET)->exact ||
-             job->copy->state->encrypts) {
-    object_send(job);
-  } else {
-    remote_call_header(parts_address(job, &job->ask, NULL, 0), FACT_SSE, SLICE_LIT("AES256"));
-    job_send(job, REMOTE_POST, trial_created);
-  }
-}
-
-void send_version(struct job *job) {
-  if (!job->version[SOURCE]->marker) {
-    describe(job, SOURCE, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS, object_described);
-  } else if (describe_is_unwanted(job) || job_refuses_key(job)) {
-    job_end_step(job, STEP_DONE);
-  } else {
-    write_identify(job, ask_prepare(&job->ask, job->copy, TARGET, job->key), false);
-    job_send(job, REMOTE_DELETE, put_answered);
-  }
-}
-
-void send_again(struct job *job) {
-  job->checksum_refusals++;
-  job->checksum_is_spare = false;
-  layout_free(&job->layout[SOURCE]);
-  byte_writer_free(&job->bytes);
-  send_version(job);
 }
 
 /* ---- deletions ---- */
 
-/* An import may leave a version that is locked. A replica's DELETE is owed until it has arrived. */
-static void deletion_answered(struct job *job) {
-  const bool deleted = remote_call_ok(&job->ask.call);
-  job->copy->progress.deleted += deleted;
-  if (job->ask.call.status == 403 && !job->copy->replica) {
-    job_report(job, COPY_EXTRA, "it is gone from the source, but %s", job->ask.call.words);
-    job_end_step(job, STEP_DONE);
-    return;
-  }
-  job_end_step(job, deleted ? STEP_DONE : job_outcome(job, &job->ask));
-}
+_waits_ enum outcome send_deletion(struct transfer *t) {
+  struct copy *copy = t->copy;
+  const struct copy_version *v = t->target.listed;
+  /* A list may be old, or may hide a key, as MinIO's hides a/b behind a. */
+  const enum outcome outcome = t->source.store->ops->exists(&t->source, t->why);
+  if (outcome != OUTCOME_GONE) return outcome;
+  const struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
+                                        .hides = {v->time_ms, t->rules->target.exact, v->imported}};
+  if (copy->replica && copy->wanted && !copy->wanted(copy, &marker)) return OUTCOME_UNWANTED;
+  if (!copy->deletes || copy->mode != COPY_WRITE)
+    return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
 
-/* A list may be old, or may hide a key, as MinIO's hides a/b behind a. */
-static void deletion_confirmed(struct job *job) {
-  struct copy *copy = job->copy;
-  const struct remote_call *call = &job->ask.call;
-  const struct version *v = job->version[TARGET];
-  const struct copy_candidate marker = {
-      job->key, v->id, env_wall_ms(copy->state->env), true,
-      .hides = {v->time_ms, traits_of(copy, TARGET)->exact, v->imported}};
-  if (call->status != 404) {
-    const bool there = remote_call_ok(call) || call->status == 400 || call->status == 405;
-    job_end_step(job, there ? STEP_DONE : job_outcome(job, &job->ask));
-  } else if (copy->replica &&
-             (copy->skip_markers || (copy->wanted && !copy->wanted(copy, &marker)))) {
-    job_end_step(job, STEP_DONE);
-  } else if (!copy->deletes || copy->mode != COPY_WRITE) {
-    job_report(job, COPY_EXTRA, "it is gone from the source");
-    job_end_step(job, STEP_DONE);
-  } else {
-    if (newest_only(copy))
-      write_identify(job, ask_prepare(&job->ask, copy, TARGET, job->key), false);
-    else
-      job_mark_import(job, job_address(job, &job->ask, TARGET));
-    job_send(job, REMOTE_DELETE, deletion_answered);
+  /* Replication deletes no version by its id, and an import deletes nothing of a client's. */
+  INVARIANT(copy->replica ? newest_only(t->rules) : v->imported);
+  REQUEST call = {.key = t->target.key};
+  if (!newest_only(t->rules)) remote_call_param(&call, "versionId", v->id);
+  send_add_identity(t, &call, false);
+  if (request_send(t->target.store, REMOTE_DELETE, &call)) {
+    copy->progress.deleted++;
+    return OUTCOME_OK;
   }
-}
-
-void send_deletion(struct job *job) {
-  job_address(job, &job->ask, SOURCE);
-  job_send(job, REMOTE_HEAD, deletion_confirmed);
+  /* An import may leave a locked version. A replica's DELETE stays pending until it arrives. */
+  if (call.status != 403 || copy->replica) return send_refusal(t, &call, t->why);
+  return explain(OUTCOME_EXTRA, t->why, "it is gone from the source, but %s", call.words);
 }

@@ -1,194 +1,116 @@
-/* walk.c: lists a bucket on both sides in step, and starts a job for each key; see copy.h.
+/* walk.c: lists a bucket on both sides in step, and copies each key in a fiber; see copy.h.
  *
- * Each side holds at most two pages. A key with more versions than a history's window is only
- * counted here, and its job lists it again. No job relies on the order of the lists: it asks again
- * before it reports or deletes what one of them seems to lack. */
-#include <errno.h>
-#include <stdlib.h>
-
-#include "server/copy/history.h"
-#include "server/copy/key.h"
-#include "server/copy/survey.h"
-#include "server/copy/uploads.h"
+ * Each side holds at most two pages. A key with more versions than a window is only counted here,
+ * and key.c lists it again. Nothing relies on the order of the lists: key.c asks again before it
+ * reports or deletes what one of them seems to lack. */
+#include "server/copy/transfer.h"
 
 #define PAGE_VERSIONS 1000
 
 struct walk_side {
   struct lister lister;
-  struct walk *walk;
-  struct list page;
+  struct list page, next_page;
+  struct fiber_group prefetch;
+  enum outcome outcome; /* of the next page */
+  char why[WHY_BYTES];
+  struct key_versions gathered;
 };
 
 struct walk {
   struct copy *copy;
-  struct waiter waiter;
-  struct env_timer timer;
-  struct walk_side sides[2];
-  uint8_t key[PAGE_TEXT_BYTES_MAX]; /* whose versions are being gathered */
-  size_t key_len;
-  struct listed listed[2];
-  unsigned running;
-  bool begun, stopped, failed;
-  copy_cb cb;
-  void *arg;
+  struct walk_side source, target;
+  struct slice key; /* that has been gathered; its fiber frees it */
+  bool stopped, failed;
 };
 
-static void walk_later(struct walk *w) {
-  if (!w->timer.armed) env_timer_start(w->copy->state->env, &w->timer, 0);
-}
-
-static void walk_stop(struct walk *w, const char *words) {
-  if (!w->stopped && words) copy_report_bucket(w->copy, words, false);
+static _waits_ void walk_stop(struct walk *w, enum outcome outcome, const char *words) {
+  if (w->stopped) return;
   w->stopped = w->failed = true;
+  fiber_group_cancel(&w->source.prefetch);
+  fiber_group_cancel(&w->target.prefetch);
+  copy_report_bucket(w->copy, outcome, words);
 }
 
-static void walk_listed(struct lister *l) {
-  struct walk *w = container_of(l, struct walk_side, lister)->walk;
-  char words[WORDS_BYTES];
-  if (l->failed && !w->stopped) {
-    ask_words(&l->ask, words);
-    copy_report_bucket(w->copy, words, ask_is_denied(&l->ask));
-    walk_stop(w, NULL);
+static _waits_ void side_fetch(void *arg) {
+  struct walk_side *s = arg;
+  s->outcome = lister_fetch(&s->lister, PAGE_VERSIONS, &s->next_page, s->why);
+}
+
+static _waits_ void side_open(struct walk_side *s, struct lister lister) {
+  s->lister = lister;
+  list_init(&s->page);
+  list_init(&s->next_page);
+  list_init(&s->gathered.newest);
+  if (!lister.ended) fiber_spawn(&s->prefetch, 1, side_fetch, s);
+}
+
+static _waits_ void side_close(struct walk_side *s) {
+  fiber_join(&s->prefetch);
+  versions_free(&s->page);
+  versions_free(&s->next_page);
+  versions_free(&s->gathered.newest);
+  lister_free(&s->lister);
+}
+
+/* Returns the side's next version, or NULL at its end or once the walk has stopped. */
+static _waits_ struct copy_version *side_peek(struct walk *w, struct walk_side *s) {
+  for (bool more = true; more && list_empty(&s->page);) {
+    fiber_join(&s->prefetch);
+    if (s->outcome) walk_stop(w, s->outcome, s->why);
+    list_splice_back(&s->page, &s->next_page);
+    more = !w->stopped && !s->lister.ended;
+    if (more) fiber_spawn(&s->prefetch, 1, side_fetch, s);
   }
-  walk_later(w);
+  return w->stopped || list_empty(&s->page) ? NULL : version_of(s->page.next);
 }
 
-static void walk_key_done(void *arg, int err) {
+static _waits_ void side_gather(struct walk *w, struct walk_side *s) {
+  struct key_versions *gathered = &s->gathered;
+  *gathered = (struct key_versions){0};
+  list_init(&gathered->newest);
+  for (struct copy_version *v; (v = side_peek(w, s)) && slice_eq(v->key, w->key);) {
+    list_push_back(&gathered->newest, list_pop_front(&s->page));
+    gathered->bytes += v->size;
+    gathered->markers += v->marker;
+    gathered->has_older = ++gathered->count > PLAN_WINDOW;
+    if (gathered->has_older) versions_free(&gathered->newest);
+  }
+}
+
+/* Takes what has been gathered before it first waits. */
+static _waits_ void walk_key(void *arg) {
   struct walk *w = arg;
-  w->running--;
-  if (err < 0) w->failed = true;
-  if (err == ERR_PEER_DOWN) walk_stop(w, "a store does not answer, so the other keys are left");
-  walk_later(w);
+  const struct slice key = w->key;
+  _cleanup_free_ const void *owned = key.data;
+  if (w->stopped) return; /* The versions may be incomplete. */
+  const int err = key_copy_listed(w->copy, key, &w->source.gathered, &w->target.gathered);
+  w->failed |= err < 0;
+  if (err == ERR_PEER_DOWN)
+    walk_stop(w, OUTCOME_UNREACHABLE, "a store does not answer, so the other keys are left");
 }
 
-/* Returns true if the side's next version is known. It is NULL at the end. The next page is asked
- * for as soon as this one is begun with. */
-static bool side_peek(struct walk_side *s, struct version **ret_version) {
-  struct lister *l = &s->lister;
-  if (list_empty(&s->page) && !l->busy) {
-    list_splice_back(&s->page, &l->versions);
-    if (!l->ended) lister_fetch(l, PAGE_VERSIONS, walk_listed);
-  }
-  *ret_version = list_empty(&s->page) ? NULL : version_of(s->page.next);
-  return *ret_version || !l->busy;
-}
-
-static void walk_gather(struct walk *w, enum side side, struct version *v) {
-  struct copy_progress *progress = &w->copy->progress;
-  struct listed *listed = &w->listed[side];
-  if (side == SOURCE) {
-    progress->keys += listed->count == 0;
-    progress->versions++;
-    progress->markers += v->marker;
-    progress->bytes += v->size;
-  }
-  listed->bytes += v->size;
-  list_remove(&v->link);
-  list_push_back(&listed->versions, &v->link);
-  if (++listed->count > HISTORY_WINDOW) versions_free(&listed->versions);
-}
-
-static void walk_drop_listed(struct walk *w) {
-  w->key_len = 0;
-  for (enum side side = SOURCE; side <= TARGET; side++) {
-    versions_free(&w->listed[side].versions);
-    w->listed[side].count = w->listed[side].bytes = 0;
-  }
-}
-
-/* Returns false if it must wait for a page, and at the end. */
-static bool walk_next_key(struct walk *w) {
-  struct version *next[2];
-  for (;;) {
-    const bool source_known = side_peek(&w->sides[SOURCE], &next[SOURCE]);
-    if (!side_peek(&w->sides[TARGET], &next[TARGET]) || !source_known) return false;
-    const enum side side =
-        next[SOURCE] && (!next[TARGET] || slice_cmp(next[SOURCE]->key, next[TARGET]->key) <= 0)
-            ? SOURCE
-            : TARGET;
-    if (w->key_len == 0 && !next[side]) {
-      w->stopped = true;
-      return false;
-    }
-    if (w->key_len == 0) {
-      w->key_len = next[side]->key.len;
-      memcpy(w->key, next[side]->key.data, w->key_len);
-    }
-    const struct slice key = slice_of(w->key, w->key_len);
-    if (next[SOURCE] && slice_eq(next[SOURCE]->key, key))
-      walk_gather(w, SOURCE, next[SOURCE]);
-    else if (next[TARGET] && slice_eq(next[TARGET]->key, key))
-      walk_gather(w, TARGET, next[TARGET]);
-    else
-      break;
-  }
-  if (key_start(w->copy, slice_of(w->key, w->key_len), w->listed, walk_key_done, w) == 0)
-    w->running++;
-  else
-    walk_stop(w, err_words(-ENOMEM));
-  walk_drop_listed(w);
-  return true;
-}
-
-static void walk_end(struct walk *w) {
-  const copy_cb cb = w->cb;
-  void *arg = w->arg;
-  const int err = w->copy->state->cancelled ? ERR_CANCELLED : w->failed ? ERR_UNAVAILABLE : 0;
-  walk_drop_listed(w);
-  for (enum side side = SOURCE; side <= TARGET; side++) {
-    versions_free(&w->sides[side].page);
-    lister_free(&w->sides[side].lister);
-  }
-  free(w);
-  cb(arg, err);
-}
-
-static void walk_swept(void *arg) {
-  walk_later(arg);
-}
-
-static void walk_surveyed(struct waiter *waiter, bool good) {
-  struct walk *w = container_of(waiter, struct walk, waiter);
-  if (!good) walk_stop(w, NULL);
+_waits_ int copy_walk(struct copy *copy) {
+  struct copy_state *s = copy->state;
+  struct walk w = {copy};
+  struct fiber_group keys = {0};
+  if (!copy_survey(copy)) return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
   /* Replication has uploads of its own open beside a walk. */
-  if (good && w->copy->mode == COPY_WRITE && !w->copy->replica)
-    uploads_abort(w->copy, w->copy->prefix, true, walk_swept, w);
-  else
-    walk_later(w);
-}
-
-static void walk_advance(struct env_timer *t) {
-  struct walk *w = container_of(t, struct walk, timer);
-  const unsigned most = w->copy->keys_max ? w->copy->keys_max : COPY_KEYS_DEFAULT;
-  if (!w->begun) {
-    w->begun = true;
-    if (survey_known(w->copy, &w->waiter)) walk_surveyed(&w->waiter, true);
-    return;
+  if (copy->mode == COPY_WRITE && !copy->replica)
+    multipart_abort_old(&s->target, copy->prefix, true);
+  side_open(&w.source, (struct lister){&s->source, copy->prefix});
+  side_open(&w.target,
+            (struct lister){&s->target, copy->prefix, .ended = copy->mode == COPY_COUNT});
+  while (!fiber_cancelled()) {
+    const struct copy_version *next = side_peek(&w, &w.source), *theirs = side_peek(&w, &w.target);
+    if (!next || (theirs && slice_cmp(theirs->key, next->key) < 0)) next = theirs;
+    if (!next) break;
+    w.key = slice_of(xmemdup(next->key.data, next->key.len), next->key.len);
+    side_gather(&w, &w.source);
+    side_gather(&w, &w.target);
+    fiber_spawn(&keys, copy->keys_max ? copy->keys_max : COPY_KEYS_DEFAULT, walk_key, &w);
   }
-  if (w->copy->state->cancelled) w->stopped = true;
-  while (!w->stopped && w->running < most && walk_next_key(w)) {
-  }
-  if (!w->stopped) return;
-  for (enum side side = SOURCE; side <= TARGET; side++)
-    remote_cancel(&w->sides[side].lister.ask.call);
-  if (!w->running && !w->sides[SOURCE].lister.busy && !w->sides[TARGET].lister.busy) walk_end(w);
-}
-
-int copy_walk_start(struct copy *copy, copy_cb cb, void *arg) {
-  struct walk *w = calloc(1, sizeof *w);
-  if (!w) return -ENOMEM;
-  w->copy = copy;
-  w->cb = cb;
-  w->arg = arg;
-  w->timer.fire = walk_advance;
-  w->waiter.go = walk_surveyed;
-  for (enum side side = SOURCE; side <= TARGET; side++) {
-    w->sides[side].walk = w;
-    list_init(&w->sides[side].page);
-    list_init(&w->listed[side].versions);
-    lister_begin(&w->sides[side].lister, copy, side, copy->prefix);
-  }
-  w->sides[TARGET].lister.ended = copy->mode == COPY_COUNT;
-  walk_later(w);
-  return 0;
+  fiber_join(&keys);
+  side_close(&w.source);
+  side_close(&w.target);
+  return fiber_cancelled() ? ERR_CANCELLED : w.failed ? ERR_UNAVAILABLE : 0;
 }

@@ -15,7 +15,9 @@ static void inner_write(struct sink *sink, const struct slice *slices, unsigned 
   ex->inner->write(ex->inner, slices, count, cb, arg);
 }
 
-int http_inner_open_own(struct http_inner *inner, bool head, struct slice target, uint64_t now_ms) {
+int http_inner_open(struct http_inner *inner, const struct http_request *outer,
+                    struct slice target) {
+  static const char *const inherited[] = {"cookie", "host", "user-agent"};
   static const struct sink_ops sink_ops = {.write = inner_write};
   struct http_exchange *ex = calloc(1, sizeof *ex + target.len);
   if (!ex) return -ENOMEM;
@@ -23,11 +25,9 @@ int http_inner_open_own(struct http_inner *inner, bool head, struct slice target
   const uint8_t *copy = memcpy(ex + 1, target.data, target.len);
   const uint8_t *mark = memchr(copy, '?', target.len);
   ex->inner = inner;
-  ex->no_body = head;
-  req->origin = (struct http_origin){.secure = true, .local = true};
-  req->started_ms = now_ms;
-  req->method = head ? HTTP_M_HEAD : HTTP_M_GET;
-  req->method_name = slice_str(head ? "HEAD" : "GET");
+  req->started_ms = http_server_now(outer->conn->server);
+  req->method = HTTP_M_GET;
+  req->method_name = SLICE_LIT("GET");
   req->target = slice_of(copy, target.len);
   req->path = slice_of(copy, mark ? (size_t)(mark - copy) : target.len);
   if (mark) req->query = slice_of(mark + 1, target.len - req->path.len - 1);
@@ -35,16 +35,7 @@ int http_inner_open_own(struct http_inner *inner, bool head, struct slice target
   inner->req = req;
   inner->status = 0;
   inner->body = (struct byte_writer){.max = INNER_BODY_BYTES_MAX};
-  return 0;
-}
-
-int http_inner_open(struct http_inner *inner, const struct http_request *outer,
-                    struct slice target) {
-  static const char *const inherited[] = {"cookie", "host", "user-agent"};
-  int err = http_inner_open_own(inner, false, target, http_server_now(outer->conn->server));
-  if (err < 0) return err;
-  struct http_request *req = inner->req;
-  http_exchange_of(req)->tls_cipher = http_exchange_of(outer)->tls_cipher;
+  ex->tls_cipher = http_exchange_of(outer)->tls_cipher;
   req->conn = outer->conn;
   req->origin = outer->origin;
   memcpy(req->id, outer->id, sizeof req->id);

@@ -25,9 +25,6 @@ struct http_inner {
 /* Makes inner->req, with the cookie, host and user agent of `outer`. `target` is copied. */
 _must_check_ int http_inner_open(struct http_inner *inner, const struct http_request *outer,
                                  struct slice target);
-/* Makes a GET or HEAD of the server itself, without a connection. The caller may add headers. */
-_must_check_ int http_inner_open_own(struct http_inner *inner, bool head, struct slice target,
-                                     uint64_t now_ms);
 /* Returns a header of the answer, spelled as its handler spells it, or a slice without data. */
 struct slice http_inner_header(const struct http_inner *inner, const char *name);
 /* Tells the handler that the client is gone. `ended` still follows. */

@@ -312,7 +312,7 @@ void http_end(struct http_request *req) {
   struct http_conn *conn = req->conn;
   assert(ex->begun && (!ex->sink_active || conn->dead));
   if (ex->inner) {
-    const uint64_t length = ex->no_body ? 0 : ex->inner->length;
+    const uint64_t length = ex->inner->length;
     out_inner_ended(ex, length == BODY_LENGTH_UNKNOWN || length == ex->sent_out ? 0 : ERR_INVALID);
     return;
   }

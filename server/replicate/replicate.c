@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "config/config.h"
-#include "server/replicate/local.h"
 #include "server/s3/dispatch.h"
 
 #define TURN_MS 500
@@ -44,7 +43,6 @@ static void replicator_advance(struct env_timer *turn) {
   }
   for (unsigned i = 0; i < r->remote_count; i++)
     remote_close(remote_of(r->remotes[i].shipper.site.remote));
-  remote_close(r->source);
   s3_close(&r->s3);
   free(r);
   o->running--;
@@ -64,7 +62,7 @@ static int remote_start(struct replicator *r, struct env_uv *env, const struct s
   struct replicator_remote *one = &r->remotes[r->remote_count++];
   struct site *site = &one->shipper.site;
   char words[REMOTE_WORDS_BYTES];
-  *site = (struct site){c, &r->s3, r->s3.objects, r->source};
+  *site = (struct site){c, &r->s3, r->s3.objects};
   one->shipper.clients = s3;
   one->catalog = (struct catalog_copy){site, jobs};
   const int err = remote_open_writable(env_uv_env(env), &config, words, &site->remote);
@@ -80,7 +78,6 @@ int replicator_start(struct env_uv *env, const struct s3 *s3, struct catalog_job
   r->s3 = (struct s3){.objects = s3->objects,
                       .config = s3->config,
                       .users = s3->users,
-                      .is_internal = true,
                       .buffer_bytes = s3->buffer_bytes};
   r->watch = (struct watch){&r->s3, s3->board, replicator_scanned};
   r->turn.fire = replicator_advance;
@@ -88,7 +85,7 @@ int replicator_start(struct env_uv *env, const struct s3 *s3, struct catalog_job
   s3->objects->running++;
   watch_start(&r->watch);
   env_timer_start(s3->objects->env, &r->turn, TURN_MS);
-  int err = replicate_local_open(env, &r->s3, &r->source);
+  int err = 0;
   while (err == 0 && r->remote_count < s3->config->remote_count)
     err = remote_start(r, env, s3, jobs);
   return err;

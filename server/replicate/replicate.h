@@ -19,7 +19,6 @@ struct replicator_guest {
 
 struct replicator {
   struct s3 s3;
-  struct remote *source;
   struct watch watch;
   struct list guests;
   struct env_timer turn;

@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_REPLICATE_SITE_H
 #define KOFN_SERVER_REPLICATE_SITE_H
 
-#include "server/copy/copy.h"
+#include "server/replicate/bridge.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
 
@@ -13,7 +13,6 @@ struct site {
   const struct config_remote *config;
   struct s3 *s3; /* the internal one */
   struct object_layer *o;
-  struct remote *source;
   struct remote_writable *remote;
   struct feed *feed;
   uint64_t answered_ms; /* when one of its buckets last answered a probe */

@@ -173,11 +173,16 @@ static int task_copy(struct target *t, struct target_task *task) {
   const struct s3_unnamed *unnamed = &t->record.is.unnamed;
   if (!row || task->whole || task->failures || t->record.is.owed_ms ||
       unnamed->count > unnamed->hash_count || s3_unnamed_has(unnamed, task->key))
-    return copy_key_start(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
-                          task_copied, task);
+    return fiber_start(
+        t->site->o->env, &t->copies, "copy", bridge_run,
+        &(struct bridge){&t->copy,
+                         task_copied,
+                         task,
+                         {task->key, task->whole ? SLICE_LIT("") : task->version_id}});
   const struct copy_candidate version = {task->key, task->version_id, row->mtime_ms,
                                          .etag = row->etag};
-  return copy_newest_start(&t->copy, &version, row->size, task_copied, task);
+  return fiber_start(t->site->o->env, &t->copies, "copy", bridge_run,
+                     &(struct bridge){&t->copy, task_copied, task, version, &row->size});
 }
 
 static void task_start(struct target *t, struct target_task *task) {
@@ -310,7 +315,8 @@ static void walk_start(struct target *t) {
   s3_old_keys_begin(&t->walk.old_keys, t->copy.prefix, !t->copy.deletes);
   s3_unnamed_free(&t->walk.unnamed);
   t->walk.versions_before = t->copy.progress.versions_done;
-  t->walk.busy = copy_walk_start(&t->copy, walk_ended, t) == 0;
+  t->walk.busy = fiber_start(t->site->o->env, &t->copies, "copy", bridge_run,
+                             &(struct bridge){&t->copy, walk_ended, t}) == 0;
 }
 
 static void retry_done(struct target_task *task, bool settled) {
@@ -413,7 +419,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->turn.fire = target_advance;
   struct list *const lists[] = {&t->waiting, &t->running, &t->failed, &t->unstored, &t->storing};
   for (size_t i = 0; i < ARRAY_LEN(lists); i++) list_init(lists[i]);
-  t->copy = (struct copy){.source = site->source,
+  t->copy = (struct copy){.source = copy_source_local(site->s3),
                           .target = site->remote,
                           .source_bucket = slice_str(t->bucket.name),
                           .target_bucket = slice_str(t->to.bucket),
@@ -423,10 +429,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
                           .wanted = copy_wanted,
                           .found = copy_found,
                           .arrived = copy_arrived};
-  if (copy_open(&t->copy) < 0) {
-    free(t);
-    return NULL;
-  }
+  copy_open(&t->copy);
   target_adopt(t, bucket, settings, index);
   return t;
 }
@@ -441,7 +444,7 @@ void target_stop(struct target *t) {
   if (t->closing) return;
   t->closing = true;
   probe_set_health(t, TARGET_UNKNOWN);
-  copy_cancel(&t->copy);
+  fiber_group_cancel(&t->copies);
   remote_cancel(&t->probe.call);
   target_soon(t);
 }

@@ -53,6 +53,7 @@ struct target {
   bool closing;
   struct env_timer turn;
   struct list waiting, running, failed, unstored, storing; /* of tasks */
+  struct fiber_group copies;
   struct copy copy;
   uint64_t counted_versions, counted_bytes;
   uint64_t ahead[TARGET_AHEAD_SLOTS]; /* hashes of versions that have arrived before their turn */

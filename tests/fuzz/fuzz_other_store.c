@@ -1,6 +1,6 @@
 /* fuzz_other_store.c: what another store answers to a copy: lists, tags, ACLs and parts. Whatever
  * comes, it yields only well-formed header lines, and tags survive being written back. */
-#include "server/copy/layout.h"
+#include "server/copy/format/layout.h"
 #include "server/http/token.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -18,7 +18,7 @@ static void page_check(struct slice input) {
   if (page_parse(input, false, &page) < 0) return;
   FUZZ_CHECK(page.truncated == (page.next.key != NULL));
   list_foreach(it, &page.versions) {
-    const struct version *v = version_of(it);
+    const struct copy_version *v = version_of(it);
     FUZZ_CHECK(v->key.len > 0 && v->key.len <= PAGE_TEXT_BYTES_MAX && v->id.len > 0);
     FUZZ_CHECK(!etag_digest(v->etag, md5) || v->etag.len == 32 || etag_parts(v->etag) > 0);
     FUZZ_CHECK(facts_differ(v->facts, v->facts, FACTS_OTHER - 1) == 0);

@@ -149,24 +149,17 @@ static void op_answer(struct rule_op *op) {
   op_free(op);
 }
 
-static void prefix_listed(struct remote_call *call) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  struct rule_op *op = op_of(call);
-  op->unmatched =
-      remote_call_ok(call) &&
-      xml_read(slice_of(call->answer.data, call->answer.len), LIST_ELEMENTS_MAX, &doc) == 0 &&
-      !xml_child(doc.root, "Contents");
+static void prefix_listed(void *arg, const struct object_list_result *r) {
+  struct rule_op *op = arg;
+  op->unmatched = r->err == 0 && r->count == 0;
   op_answer(op);
 }
 
 /* A mistyped prefix would give an empty copy that is always current. */
 static void prefix_list(struct rule_op *op) {
-  struct remote_call *call = call_anew(op, prefix_listed);
-  call->bucket = slice_str(op->name);
-  remote_call_param(call, "prefix", op->rule.prefix);
-  remote_call_param(call, "max-keys", SLICE_LIT("1"));
-  remote_call_param(call, "encoding-type", SLICE_LIT("url"));
-  remote_read(op->site->source, call);
+  const struct object_list_args args = {&op->bucket, op->rule.prefix, .limit = 1};
+  struct object_list *list;
+  if (object_list_start(op->site->o, &args, prefix_listed, op, &list) < 0) op_answer(op);
 }
 
 static void rules_stored(void *arg, int err, const struct bucket_info *info) {

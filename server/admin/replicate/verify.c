@@ -25,6 +25,7 @@ struct verify {
   unsigned index;
   uint64_t since_ms, through_ms;
   struct remote_call probe;
+  struct fiber_group copies;
   struct copy copy;
   struct env_timer forget;
   json_t *findings;
@@ -40,7 +41,7 @@ static void verify_cancel(struct replicator_guest *guest) {
   struct verify *v = container_of(guest, struct verify, guest);
   v->forgotten = true;
   remote_cancel(&v->probe);
-  if (v->running) copy_cancel(&v->copy);
+  if (v->running) fiber_group_cancel(&v->copies);
   if (v->running || v->req) return;
   env_timer_stop(env_of(v), &v->forget);
   list_remove(&guest->link);
@@ -79,7 +80,7 @@ static void verify_ended(void *arg, int err) {
   struct verify *v = arg;
   v->running = false;
   v->err = err;
-  if (v->forgotten) verify_cancel(&v->guest);
+  if (v->forgotten) env_timer_start(env_of(v), &v->forget, 0);
 }
 
 /* A bucket that is its own target would pass the comparison, but fails the probe. */
@@ -87,7 +88,9 @@ static void verify_probed(struct remote_call *call) {
   struct verify *v = container_of(call, struct verify, probe);
   const bool ok = remote_call_ok(call);
   if (!ok) verify_found(&v->copy, &(struct copy_finding){COPY_FAILED, .words = call->words});
-  const int err = ok ? copy_walk_start(&v->copy, verify_ended, v) : ERR_UNAVAILABLE;
+  const int err = ok ? fiber_start(env_of(v), &v->copies, "copy", bridge_run,
+                                   &(struct bridge){&v->copy, verify_ended, v})
+                     : ERR_UNAVAILABLE;
   if (err < 0) verify_ended(v, err);
 }
 
@@ -113,7 +116,7 @@ static int verify_begin(struct verify *v, const struct target_report *t) {
   const struct s3_replication *rules = v->settings->replication;
   v->index = (unsigned)(t->to - rules->targets);
   v->since_ms = t->progress->rules_ms ? t->progress->since_ms : rules->written_ms;
-  v->copy = (struct copy){.source = site->source,
+  v->copy = (struct copy){.source = copy_source_local(site->s3),
                           .target = site->remote,
                           .source_bucket = slice_str(v->bucket),
                           .target_bucket = slice_str(v->to.bucket),
@@ -123,11 +126,11 @@ static int verify_begin(struct verify *v, const struct target_report *t) {
                           .replica = true,
                           .wanted = verify_wants,
                           .found = verify_found};
-  const int err = copy_open(&v->copy);
-  v->running = err == 0;
+  copy_open(&v->copy);
+  v->running = true;
   v->probe.done = verify_probed;
   if (v->running) site_ask_versioning(site, &v->probe, v->to.bucket, &t->of->bucket);
-  return err;
+  return 0;
 }
 
 static void verify_has_rules(struct watch_wait *wait, int err) {

@@ -39,9 +39,9 @@ struct comparison {
 /* ---- real objects ---- */
 
 static json_t *sample_parse(const struct page *page) {
-  const struct version *chosen = NULL;
+  const struct copy_version *chosen = NULL;
   list_foreach(it, &page->versions) {
-    const struct version *v = version_of(it);
+    const struct copy_version *v = version_of(it);
     if (!v->marker && (!chosen || (v->latest && !chosen->latest))) chosen = v;
   }
   if (!chosen) return NULL;
@@ -50,7 +50,8 @@ static json_t *sample_parse(const struct page *page) {
 }
 
 /* Returns {"key", "version_id", "latest"} of an object below the prefix, or null. */
-static const json_t *sample_of(struct comparison *c, const char *bucket, const char *prefix) {
+static _waits_ const json_t *sample_of(struct comparison *c, const char *bucket,
+                                       const char *prefix) {
   if (json_object_get(c->samples, prefix)) return json_object_get(c->samples, prefix);
   CALL call = {.bucket = slice_str(bucket)};
   struct page page;
@@ -59,7 +60,7 @@ static const json_t *sample_of(struct comparison *c, const char *bucket, const c
   remote_call_param(&call, "encoding-type", SLICE_LIT("url"));
   remote_call_param(&call, "max-keys", SLICE_LIT("100"));
   remote_call_param(&call, "prefix", slice_str(prefix));
-  if (remote_read_now(remote_of(c->r->target), &call) &&
+  if (await_remote_read(remote_of(c->r->target), &call) &&
       page_parse(answer_of(&call), true, &page) == 0) {
     sample = sample_parse(&page);
     page_free(&page);
@@ -74,7 +75,7 @@ static const json_t *sample_of(struct comparison *c, const char *bucket, const c
 
 /* ---- one caller in one bucket ---- */
 
-static void query_send(struct comparison *c, struct probe probe, const char *query) {
+static _waits_ void query_send(struct comparison *c, struct probe probe, const char *query) {
   probe.query = query;
   probe_send(&c->probes, &probe);
 }
@@ -86,7 +87,7 @@ static bool is_first(struct comparison *c, json_t *seen, const char *name) {
   return true;
 }
 
-static void lists_compare(struct comparison *c, struct probe probe, const char *prefix) {
+static _waits_ void lists_compare(struct comparison *c, struct probe probe, const char *prefix) {
   probe.prefix = prefix[0] ? prefix : NULL;
   query_send(c, probe, LIST);
   query_send(c, probe, LIST_VERSIONS);
@@ -94,7 +95,7 @@ static void lists_compare(struct comparison *c, struct probe probe, const char *
   query_send(c, probe, LIST "&delimiter=%2F");
 }
 
-static void object_compare(struct comparison *c, struct probe probe, const json_t *sample) {
+static _waits_ void object_compare(struct comparison *c, struct probe probe, const json_t *sample) {
   probe.key = text_of(sample, "key");
   if (flag_of(sample, "latest")) {
     query_send(c, probe, NULL);
@@ -104,7 +105,7 @@ static void object_compare(struct comparison *c, struct probe probe, const json_
   query_send(c, probe, NULL);
 }
 
-static void paths_compare(struct comparison *c, struct probe probe) {
+static _waits_ void paths_compare(struct comparison *c, struct probe probe) {
   struct import_run *r = c->r;
   _cleanup_(catalog_unrefp) json_t *paths = json_object(), *prefixes = json_object(),
                                    *keys = json_object();
@@ -131,7 +132,8 @@ static void paths_compare(struct comparison *c, struct probe probe) {
 }
 
 /* The bucket "" stands for the list of buckets. */
-static void caller_compare(struct comparison *c, struct remote_caller caller, const char *bucket) {
+static _waits_ void caller_compare(struct comparison *c, struct remote_caller caller,
+                                   const char *bucket) {
   const struct probe probe = {caller, bucket};
   probe_send(&c->probes, &(struct probe){caller, bucket, .head = bucket[0] != 0});
   if (!bucket[0]) return;
@@ -141,7 +143,7 @@ static void caller_compare(struct comparison *c, struct remote_caller caller, co
 
 /* ---- all of them ---- */
 
-static void bucket_compare(struct comparison *c, const char *bucket) {
+static _waits_ void bucket_compare(struct comparison *c, const char *bucket) {
   const char *access_key;
   json_t *secret;
   json_object_clear(c->samples);
@@ -152,7 +154,7 @@ static void bucket_compare(struct comparison *c, const char *bucket) {
 }
 
 /* kofn may have the source's own pair in its configuration, which its catalog does not show. */
-static void callers_choose(struct comparison *c) {
+static _waits_ void callers_choose(struct comparison *c) {
   struct import_run *r = c->r;
   const char *name;
   json_t *key;
@@ -167,7 +169,7 @@ static void callers_choose(struct comparison *c) {
 }
 
 static void progress_show(struct comparison *c, size_t done, size_t all) {
-  const uint64_t now_ms = uv_now(env_uv_loop(c->r->env));
+  const uint64_t now_ms = env_now_ms(fiber_env());
   const bool has_bar = isatty(STDERR_FILENO);
   if (!has_bar && now_ms - c->line_ms < LINE_EVERY_MS) return;
   fflush(stdout);
@@ -197,9 +199,9 @@ static void sum_report(const struct comparison *c, size_t buckets, json_t *total
   if (!c->r->a->json) sentence_print("access: ", &s);
 }
 
-int import_access_compare(struct import_run *r, json_t *totals) {
+_waits_ int import_access_compare(struct import_run *r, json_t *totals) {
   _cleanup_(catalog_unrefp) json_t *secrets = json_object(), *samples = json_object();
-  struct comparison c = {r, {r}, secrets, samples, uv_now(env_uv_loop(r->env))};
+  struct comparison c = {r, {r}, secrets, samples, env_now_ms(fiber_env())};
   json_t *buckets = catalog_entries(r->found.catalog, CATALOG_BUCKETS), *unused;
   const char *name;
   size_t done = 0;
@@ -216,7 +218,7 @@ int import_access_compare(struct import_run *r, json_t *totals) {
     progress_show(&c, done++, json_object_size(buckets));
     bucket_compare(&c, name);
   }
-  probes_finish(&c.probes);
+  fiber_join(&c.probes.lanes);
   import_bar_clear(r);
   if (import_stopped) return import_report_error(r, CMD_FAILED, "interrupted");
   sum_report(&c, done, totals);

@@ -16,6 +16,7 @@
 #include "config/config.h"
 #include "server/catalog/plan.h"
 #include "server/cmd/import/run.h"
+#include "storage/loop/env_uv_fiber.h"
 
 #define BUFFER_BYTES (64u << 20)
 
@@ -85,7 +86,7 @@ static long long bytes_held(const struct import_run *r) {
   return bytes;
 }
 
-static int run_plan(struct import_run *r, const json_t *changes, json_t *totals) {
+static _waits_ int run_plan(struct import_run *r, const json_t *changes, json_t *totals) {
   const json_t *summary = json_object_get(r->status, "summary"), *change;
   struct copy_progress whole;
   struct sentence s = {""};
@@ -131,7 +132,7 @@ static void change_name(struct import_run *r, const json_t *change) {
                                   text_of(change, "name"), "why", s.text));
 }
 
-static int run_verify(struct import_run *r, const json_t *changes, json_t *totals) {
+static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_t *totals) {
   const enum copy_mode mode = r->a->verify_bytes ? COPY_COMPARE_BYTES : COPY_COMPARE;
   const bool has_bar = isatty(STDERR_FILENO);
   struct copy_progress whole, sum;
@@ -152,7 +153,7 @@ static int run_verify(struct import_run *r, const json_t *changes, json_t *total
 
 /* ---- the import ---- */
 
-static int run_import(struct import_run *r, json_t *totals) {
+static _waits_ int run_import(struct import_run *r, json_t *totals) {
   const bool may_refuse = lacks_keys(r) && !import_minio_lacks_kms(r);
   const bool counts = may_refuse || isatty(STDERR_FILENO);
   struct copy_progress whole = {0}, sum;
@@ -195,10 +196,12 @@ static void on_signal(int number) {
   import_stopped = 1;
 }
 
-static int run_steps(struct import_run *r) {
+static _waits_ void run_steps(void *arg) {
+  struct import_run *r = arg;
   const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
   _cleanup_(catalog_unrefp) json_t *changes = NULL;
   json_t *totals = json_object();
+  r->began_ms = env_now_ms(fiber_env());
   signal(SIGPIPE, SIG_IGN);
   int status = import_target_ask(r);
   if (status == CMD_OK) status = import_settings_read(r);
@@ -214,28 +217,28 @@ static int run_steps(struct import_run *r) {
                                                   : run_import(r, totals);
   import_target_close(r);
   remote_close(TAKE(r->source));
-  return import_report_end(r, status, totals);
+  r->exit_status = import_report_end(r, status, totals);
 }
 
 static int run_on_loop(struct import_run *r) {
   struct cpu_lanes *lanes = NULL;
   uv_loop_t loop;
-  int status = CMD_FAILED, err = uv_loop_init(&loop);
+  struct env_uv *env;
+  int err = uv_loop_init(&loop);
   if (err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(err));
   err = cpu_lanes_start(MIN(uv_available_parallelism(), 8), &lanes);
-  if (err == 0) err = env_uv_open(&loop, lanes, BUFFER_BYTES, &r->env);
+  if (err == 0) err = env_uv_open(&loop, lanes, BUFFER_BYTES, &env);
   if (err == 0) {
-    r->began_ms = uv_now(&loop);
-    status = run_steps(r);
+    env_uv_run_fiber(env, run_steps, r);
     uv_run(&loop, UV_RUN_NOWAIT);
-    env_uv_close(r->env);
+    env_uv_close(env);
     uv_run(&loop, UV_RUN_NOWAIT);
   } else {
-    import_report_error(r, CMD_FAILED, "%s", err_words(err));
+    r->exit_status = import_report_error(r, CMD_FAILED, "%s", err_words(err));
   }
   if (lanes) cpu_lanes_stop(lanes);
   uv_loop_close(&loop);
-  return status;
+  return r->exit_status;
 }
 
 int cmd_import(const struct cmd_args *a) {

@@ -9,25 +9,26 @@
 #define QUICK_TRIES 2 /* The first may meet a connection that MinIO has closed. */
 
 /* A 500 lasts here, so only other failures are worth the remote's patience. */
-int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call) {
+_waits_ int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call) {
   call->bucket = SLICE_LIT("minio");
   call->key = slice_str(key);
   call->answer_bytes_max = ANSWER_BYTES_MAX;
   for (unsigned tries = 0; tries <= QUICK_TRIES; tries++) {
     call->once = tries < QUICK_TRIES;
-    remote_read_now(r->source, call);
+    await_remote_read(r->source, call);
     if (call->err == 0 && (call->status == 500 || !remote_call_may_pass(call))) return call->status;
   }
   return 0;
 }
 
-bool import_minio_lacks_kms(struct import_run *r) {
+_waits_ bool import_minio_lacks_kms(struct import_run *r) {
   CALL call = {0};
   return r->of_minio && import_minio_ask(r, "admin/v3/kms/key/status", &call) == 501 &&
          call.answer.len && memmem(call.answer.data, call.answer.len, "KMS", strlen("KMS"));
 }
 
-static bool encrypted_read(struct import_run *r, const char *path, struct byte_writer *text) {
+static _waits_ bool encrypted_read(struct import_run *r, const char *path,
+                                   struct byte_writer *text) {
   struct envelope_key key;
   CALL call = {0};
   return import_minio_ask(r, path, &call) == 200 && envelope_head(answer_of(&call), &key) >= 0 &&
@@ -35,7 +36,7 @@ static bool encrypted_read(struct import_run *r, const char *path, struct byte_w
          envelope_open(&key, answer_of(&call), text) >= 0;
 }
 
-static json_t *json_read(struct import_run *r, const char *path) {
+static _waits_ json_t *json_read(struct import_run *r, const char *path) {
   CALL call = {0};
   if (import_minio_ask(r, path, &call) != 200) return NULL;
   return json_loadb((const char *)call.answer.data, call.answer.len, 0, NULL);
@@ -91,7 +92,7 @@ static void unimported_settings_name(struct import_run *r) {
 }
 
 /* Only the servers' information has the variables that belong to no subsystem. */
-void import_minio_config_read(struct import_run *r) {
+_waits_ void import_minio_config_read(struct import_run *r) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
   _cleanup_(catalog_unrefp) json_t *info = json_read(r, "admin/v3/info");
   json_t *server, *variables = r->needs.variables = json_object();
@@ -112,7 +113,7 @@ void import_minio_config_read(struct import_run *r) {
 
 /* ---- keys that the lists hide ---- */
 
-void import_minio_usage_read(struct import_run *r) {
+_waits_ void import_minio_usage_read(struct import_run *r) {
   r->usage = json_read(r, "admin/v3/datausageinfo");
 }
 
@@ -131,14 +132,14 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
 
 /* ---- policies that break the export ---- */
 
-static json_t *attachments_read(struct import_run *r) {
+static _waits_ json_t *attachments_read(struct import_run *r) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
   if (!encrypted_read(r, "admin/v3/idp/builtin/policy-entities", &text)) return NULL;
   return json_loadb((const char *)text.data, text.len, 0, NULL);
 }
 
 /* Its list of policies fails for the same reason, so only those that are attached can be named. */
-void import_minio_policies_name(struct import_run *r) {
+_waits_ void import_minio_policies_name(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *attachments = attachments_read(r);
   const json_t *one;
   size_t i;

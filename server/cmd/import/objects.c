@@ -16,9 +16,8 @@ struct walk {
   struct copy copy;
   const char *bucket;
   struct ledger ledger;
-  bool quiet, over;
+  bool quiet;
   int err;
-  struct env_timer tick;
   const struct copy_progress *whole; /* may be NULL */
   struct copy_progress sum;          /* of the buckets before this one */
 
@@ -104,15 +103,6 @@ static void progress_show(struct walk *w, uint64_t now_ms) {
   }
 }
 
-static void walk_tick(struct env_timer *t) {
-  struct walk *w = container_of(t, struct walk, tick);
-  const uint64_t now_ms = uv_now(env_uv_loop(w->r->env));
-  if (import_stopped) copy_cancel(&w->copy);
-  rates_update(w, now_ms);
-  progress_show(w, now_ms);
-  env_timer_start(env_uv_env(w->r->env), t, TICK_MS - now_ms % TICK_MS);
-}
-
 /* ---- one bucket ---- */
 
 static json_t *words_of(struct slice text) {
@@ -157,16 +147,32 @@ static void walk_ledger_close(struct walk *w) {
                 err_words(w->ledger.err));
 }
 
-static void walk_ended(void *arg, int err) {
+static _waits_ void walk_copy(void *arg) {
   struct walk *w = arg;
-  w->err = err;
-  w->over = true;
+  copy_open(&w->copy);
+  w->err = copy_walk(&w->copy);
+  copy_close(&w->copy);
 }
 
-static int bucket_walk(struct walk *w, enum copy_mode mode) {
+/* Shows the progress and watches for a signal, while another fiber copies. */
+static _waits_ int walk_watch(struct walk *w) {
+  struct fiber_group copier = {0};
+  fiber_spawn(&copier, 1, walk_copy, w);
+  while (copier.count) {
+    const uint64_t now_ms = env_now_ms(fiber_env());
+    if (import_stopped) fiber_group_cancel(&copier);
+    rates_update(w, now_ms);
+    progress_show(w, now_ms);
+    if (fiber_cond_wait(&copier.member_ended, TICK_MS - now_ms % TICK_MS) != ERR_TIMEOUT) break;
+  }
+  fiber_join(&copier);
+  return w->err;
+}
+
+static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   struct import_run *r = w->r;
   const uint64_t findings = r->report.findings;
-  w->copy = (struct copy){.source = r->source,
+  w->copy = (struct copy){.source = copy_source_s3(r->source),
                           .target = r->target,
                           .source_bucket = slice_str(w->bucket),
                           .target_bucket = slice_str(w->bucket),
@@ -175,17 +181,8 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
                           .fits_target = r->a->objects_only,
                           .found = walk_found,
                           .key_used = walk_key_used};
-  w->over = false;
   if (mode == COPY_WRITE) walk_ledger_open(w);
-  int err = copy_open(&w->copy);
-  if (err == 0) err = copy_walk_start(&w->copy, walk_ended, w);
-  if (err == 0) {
-    walk_tick(&w->tick);
-    while (!w->over) uv_run(env_uv_loop(r->env), UV_RUN_ONCE);
-    env_timer_stop(env_uv_env(r->env), &w->tick);
-    err = w->err;
-  }
-  copy_close(&w->copy);
+  const int err = walk_watch(w);
   if (mode == COPY_WRITE) walk_ledger_close(w);
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
@@ -205,13 +202,13 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
   return CMD_OK;
 }
 
-int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
-                const struct copy_progress *whole, struct copy_progress *ret_sum) {
-  struct walk w = {.r = r, .quiet = quiet, .whole = whole, .tick.fire = walk_tick};
+_waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
+                        const struct copy_progress *whole, struct copy_progress *ret_sum) {
+  struct walk w = {.r = r, .quiet = quiet, .whole = whole};
   const char **names = catalog_sorted_keys(catalog_entries(r->found.catalog, CATALOG_BUCKETS));
   int status = names ? CMD_OK : import_report_error(r, CMD_FAILED, "out of memory");
-  uv_update_time(env_uv_loop(r->env));
-  w.began_ms = w.seen_ms = w.line_ms = uv_now(env_uv_loop(r->env));
+  fiber_sleep(0); /* The loop's clock has stood still during the calls to the admin port. */
+  w.began_ms = w.seen_ms = w.line_ms = env_now_ms(fiber_env());
   for (const char **name = names; name && *name && status == CMD_OK; name++) {
     w.bucket = *name;
     /* A bucket that kofn lacks is named among the settings. */

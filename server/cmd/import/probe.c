@@ -9,6 +9,14 @@
 
 enum verdict { ALLOWED, DENIED, UNKNOWN, FAILED };
 
+struct probe_lane {
+  struct probes *probes;
+  struct remote_caller caller;
+  const char *bucket;
+  char key[PROBE_KEY_BYTES_MAX + 1];
+  struct remote_call calls[2]; /* the source's, then kofn's */
+};
+
 static const char *const side_names[] = {"the source", "kofn"};
 
 /* A store says that a key or setting is missing only to a caller who has passed its check. */
@@ -20,9 +28,9 @@ static enum verdict verdict_of(const struct remote_call *call) {
 
 static json_t *request_words(const struct probe_lane *lane) {
   _cleanup_(byte_writer_free) struct byte_writer target = {.max = TARGET_BYTES_MAX};
-  remote_call_target(&lane->sides[0].call, true, &target);
+  remote_call_target(&lane->calls[0], true, &target);
   if (target.failed) return json_string("a request");
-  return catalog_words("%s %.*s", lane->sides[0].call.head_only ? "HEAD" : "GET",
+  return catalog_words("%s %.*s", lane->calls[0].head_only ? "HEAD" : "GET",
                        (int)target.len - (target.data[target.len - 1] == '='),
                        (const char *)target.data);
 }
@@ -35,7 +43,7 @@ static void lane_report(const struct probe_lane *lane, const char *finding, cons
       json_pack(
           "{s:s, s:s, s:s?, s:O, s:i, s:i, s:o}", "kind", "access", "name",
           lane->bucket[0] ? lane->bucket : "*", "access_key", key, "request", request,
-          "source_status", lane->sides[0].call.status, "status", lane->sides[1].call.status, "why",
+          "source_status", lane->calls[0].status, "status", lane->calls[1].status, "why",
           catalog_words("%s %s%s: %s", request ? json_string_value(request) : "",
                         key ? "with the access key " : "without a key", key ? key : "", words)));
 }
@@ -45,8 +53,8 @@ static void unknown_note(const struct probe_lane *lane, unsigned side) {
   _cleanup_(catalog_unrefp) json_t *request = request_words(lane);
   import_note(&lane->probes->r->found, CATALOG_BUCKETS, lane->bucket[0] ? lane->bucket : "*",
               "access is not compared for %s, because %s answers %d %s",
-              request ? json_string_value(request) : "", side_names[side],
-              lane->sides[side].call.status, lane->sides[side].call.code);
+              request ? json_string_value(request) : "", side_names[side], lane->calls[side].status,
+              lane->calls[side].code);
 }
 
 /* Compares two answers to ListBuckets, in the buckets that both stores have. */
@@ -59,7 +67,7 @@ static void names_judge(const struct probe_lane *lane) {
   const char *name;
   json_t *unused;
   for (unsigned side = 0; side < 2; side++) {
-    if (!import_bucket_page_parse(answer_of(&lane->sides[side].call), side ? ours : theirs, &token,
+    if (!import_bucket_page_parse(answer_of(&lane->calls[side]), side ? ours : theirs, &token,
                                   &of_minio) ||
         token.len) {
       unknown_note(lane, side);
@@ -79,13 +87,13 @@ static void names_judge(const struct probe_lane *lane) {
 
 static void lane_judge(const struct probe_lane *lane) {
   struct probes *p = lane->probes;
-  const struct remote_call *source = &lane->sides[0].call, *kofn = &lane->sides[1].call;
+  const struct remote_call *source = &lane->calls[0], *kofn = &lane->calls[1];
   const enum verdict theirs = verdict_of(source), ours = verdict_of(kofn);
   const unsigned worse = ours > theirs;
   char words[2 * REMOTE_WORDS_BYTES];
   if (MAX(theirs, ours) == FAILED) {
     snprintf(words, sizeof words, "the comparison of access ends here; %s: %s", side_names[worse],
-             lane->sides[worse].call.words);
+             lane->calls[worse].words);
     if (!p->given_up) lane_report(lane, "failed", words);
     p->given_up = true;
     return;
@@ -108,68 +116,45 @@ static void lane_judge(const struct probe_lane *lane) {
 }
 
 /* A 500 of MinIO lasts, so only other failures are worth the remote's patience. */
-static void side_answered(struct remote_call *call) {
-  struct probe_side *side = container_of(call, struct probe_side, call);
-  struct probe_lane *lane = side->lane;
-  struct import_run *r = lane->probes->r;
-  if (call->once && verdict_of(call) == FAILED && !import_stopped) {
-    call->once = false;
-    remote_read(side == lane->sides ? r->source : remote_of(r->target), call);
-    return;
-  }
-  if (--lane->running > 0) return;
-  lane_judge(lane);
-  remote_call_reset(&lane->sides[0].call);
-  remote_call_reset(&lane->sides[1].call);
-  uv_stop(env_uv_loop(r->env)); /* The loop must not go on to wait for other events. */
+static _waits_ int side_ask(void *arg, size_t side) {
+  struct probe_lane *lane = arg;
+  const struct import_run *r = lane->probes->r;
+  struct remote *remote = side == 0 ? r->source : remote_of(r->target);
+  struct remote_call *call = &lane->calls[side];
+  call->once = true;
+  await_remote_read(remote, call);
+  call->once = false;
+  if (verdict_of(call) == FAILED && !import_stopped) await_remote_read(remote, call);
+  return 0;
 }
 
-static void side_send(struct probe_lane *lane, unsigned side, struct remote *remote,
-                      const struct probe *probe) {
-  struct remote_call *call = &lane->sides[side].call;
-  lane->sides[side].lane = lane;
-  *call = (struct remote_call){.bucket = slice_str(lane->bucket),
-                               .key = slice_str(lane->key),
-                               .query.max = TARGET_BYTES_MAX,
-                               .caller = &lane->caller,
-                               .head_only = probe->head,
-                               .once = true,
-                               .done = side_answered};
-  if (probe->query) put_bytes(&call->query, slice_str(probe->query));
-  if (probe->prefix) remote_call_param(call, "prefix", slice_str(probe->prefix));
-  if (probe->version_id) remote_call_param(call, "versionId", slice_str(probe->version_id));
-  if (probe->key && !probe->query) remote_call_header(call, "range", SLICE_LIT("bytes=0-0"));
-  remote_read(remote, call);
+static _waits_ void lane_run(void *arg) {
+  _cleanup_free_ struct probe_lane *lane = arg;
+  if (!lane->probes->given_up && !import_stopped && fiber_for_each(2, 2, side_ask, lane) == 0)
+    lane_judge(lane);
+  remote_call_reset(&lane->calls[0]);
+  remote_call_reset(&lane->calls[1]);
 }
 
-static struct probe_lane *lane_await(struct probes *p) {
-  for (;;) {
-    for (unsigned i = 0; i < PROBE_LANES; i++)
-      if (!p->lanes[i].running) return &p->lanes[i];
-    uv_run(env_uv_loop(p->r->env), UV_RUN_ONCE);
-  }
-}
-
-void probes_await_caches(const struct probes *p) {
-  uv_loop_t *loop = env_uv_loop(p->r->env);
+_waits_ void probes_await_caches(const struct probes *p) {
   const uint64_t fresh_ms = p->r->began_ms + USERS_CACHE_FRESH_MS + RIGHTS_REUSE_MS;
-  if (uv_now(loop) < fresh_ms) uv_sleep((unsigned)(fresh_ms - uv_now(loop)));
-  uv_update_time(loop);
+  fiber_sleep(fresh_ms - MIN(fresh_ms, env_now_ms(fiber_env())));
 }
 
-void probe_send(struct probes *p, const struct probe *probe) {
-  struct probe_lane *lane = lane_await(p);
-  if (p->given_up || import_stopped) return;
-  lane->probes = p;
-  lane->caller = probe->caller;
-  lane->bucket = probe->bucket;
-  lane->running = 2;
+_waits_ void probe_send(struct probes *p, const struct probe *probe) {
+  struct probe_lane *lane = xcalloc(1, sizeof *lane);
+  *lane = (struct probe_lane){p, probe->caller, probe->bucket};
   snprintf(lane->key, sizeof lane->key, "%s", probe->key ? probe->key : "");
-  side_send(lane, 0, p->r->source, probe);
-  side_send(lane, 1, remote_of(p->r->target), probe);
-}
-
-void probes_finish(struct probes *p) {
-  for (unsigned i = 0; i < PROBE_LANES; i++)
-    while (p->lanes[i].running) uv_run(env_uv_loop(p->r->env), UV_RUN_ONCE);
+  for (struct remote_call *call = lane->calls; call < lane->calls + 2; call++) {
+    *call = (struct remote_call){.bucket = slice_str(lane->bucket),
+                                 .key = slice_str(lane->key),
+                                 .query.max = TARGET_BYTES_MAX,
+                                 .caller = &lane->caller,
+                                 .head_only = probe->head};
+    if (probe->query) put_bytes(&call->query, slice_str(probe->query));
+    if (probe->prefix) remote_call_param(call, "prefix", slice_str(probe->prefix));
+    if (probe->version_id) remote_call_param(call, "versionId", slice_str(probe->version_id));
+    if (probe->key && !probe->query) remote_call_header(call, "range", SLICE_LIT("bytes=0-0"));
+  }
+  fiber_spawn(&p->lanes, PROBE_LANES, lane_run, lane);
 }

@@ -8,7 +8,7 @@
 #define PROBE_LANES 16
 #define PROBE_KEY_BYTES_MAX 1024
 
-/* `caller` and `bucket` must live until probes_finish. The rest is copied, and may be NULL. */
+/* `caller` and `bucket` must live until the probe has ended. The rest is copied, and may be NULL. */
 struct probe {
   struct remote_caller caller;
   const char *bucket;
@@ -17,31 +17,17 @@ struct probe {
   bool head;
 };
 
-struct probe_lane {
-  struct probe_side {
-    struct remote_call call;
-    struct probe_lane *lane;
-  } sides[2]; /* the source's, then kofn's */
-  struct probes *probes;
-  struct remote_caller caller;
-  const char *bucket;
-  char key[PROBE_KEY_BYTES_MAX + 1];
-  unsigned running;
-};
-
 /* The caller zeroes it and sets `r`. */
 struct probes {
   struct import_run *r;
   uint64_t compared, different;
   bool given_up; /* A store is unavailable. That has been reported, and nothing more is sent. */
-  struct probe_lane lanes[PROBE_LANES];
+  struct fiber_group lanes; /* The caller joins them at the end. */
 };
 
 /* Waits until no host has cached the rights from before an import that has just ended. */
-void probes_await_caches(const struct probes *p);
-/* Runs the loop until a lane is free, and starts the probe there. */
-void probe_send(struct probes *p, const struct probe *probe);
-/* Runs the loop until all probes have ended. */
-void probes_finish(struct probes *p);
+_waits_ void probes_await_caches(const struct probes *p);
+/* Waits until a lane is free, and starts the probe there. */
+_waits_ void probe_send(struct probes *p, const struct probe *probe);
 
 #endif

@@ -18,7 +18,7 @@
 
 struct import_run {
   const struct cmd_args *a;
-  struct env_uv *env;
+  int exit_status;
   uint64_t bytes_per_second;
   uint64_t began_ms; /* by the loop's clock */
   json_t *profile;   /* of the source; see import_profile_read */
@@ -55,49 +55,50 @@ extern volatile sig_atomic_t import_stopped;
 _must_check_ int import_profile_read(struct import_run *r);
 
 /* source.c: connects to the source, and fills r->found. */
-_must_check_ int import_source_read(struct import_run *r);
+_must_check_ _waits_ int import_source_read(struct import_run *r);
 /* Adds an answer to ListBuckets to the set `names`, and leaves the next page's token in `token`. It
  * sets *of_minio if the answer has MinIO's owner, and returns false if it is no such list. */
 bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_writer *token,
                               bool *of_minio);
 
 /* minio.c: sends a GET, and returns its status, or 0 if no answer has come that lasts. */
-int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call);
+_waits_ int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call);
 /* Returns true only if the source is known to have no keys for SSE-S3 and SSE-KMS. */
-bool import_minio_lacks_kms(struct import_run *r);
+_waits_ bool import_minio_lacks_kms(struct import_run *r);
 /* Fills r->needs.variables, and notes what the key may not read. */
-void import_minio_config_read(struct import_run *r);
+_waits_ void import_minio_config_read(struct import_run *r);
 /* Sets r->usage. */
-void import_minio_usage_read(struct import_run *r);
+_waits_ void import_minio_usage_read(struct import_run *r);
 /* Notes in r->found if MinIO has counted more keys than the bucket's whole list has shown. */
 void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t listed);
 /* Names in r->found the policies that keep MinIO from exporting its users. */
-void import_minio_policies_name(struct import_run *r);
+_waits_ void import_minio_policies_name(struct import_run *r);
 
 /* target.c: asks kofn about itself. */
 _must_check_ int import_target_ask(struct import_run *r);
 /* Opens r->target with a key of root. */
-_must_check_ int import_target_open(struct import_run *r);
+_must_check_ _waits_ int import_target_open(struct import_run *r);
 void import_target_close(struct import_run *r);
 /* Returns whether kofn's S3 service accepts the source's key pair. */
-bool import_target_knows_pair(struct import_run *r);
+_waits_ bool import_target_knows_pair(struct import_run *r);
 
 /* settings.c: reads r->cluster and r->base. */
 _must_check_ int import_settings_read(struct import_run *r);
 /* Changes nothing. It leaves out what kofn would refuse, and returns the changes that remain. The
  * caller owns them. If no import can do without what is left out, it sets r->refusal. */
-_must_check_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
+_must_check_ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
 _must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
 /* Opens the ledger of a bucket, which lies beside the base. A failure stands in l->err. */
 void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l);
 
 /* objects.c: walks every bucket, and adds up what it has done. `whole` is the result of a count,
  * for the bar, or NULL. A quiet walk reports only failures. */
-_must_check_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
-                             const struct copy_progress *whole, struct copy_progress *ret_sum);
+_must_check_ _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
+                                     const struct copy_progress *whole,
+                                     struct copy_progress *ret_sum);
 
 /* access.c: compares who may read what, and adds "access" to `totals`. r->target must be open. */
-_must_check_ int import_access_compare(struct import_run *r, json_t *totals);
+_must_check_ _waits_ int import_access_compare(struct import_run *r, json_t *totals);
 
 /* report.c: each of these prints at once, as text or as a piece of one JSON document. A finding
  * makes the exit status 1. `item` has "kind", "name" and "why", and for an object "key" and perhaps

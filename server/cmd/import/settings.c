@@ -180,7 +180,7 @@ static json_t *deletions_of(const json_t *gone) {
 /* ---- the plan ---- */
 
 /* A host that has MinIO's variables has the key pair of MinIO's root in its configuration. */
-static bool pair_is_there(struct import_run *r, const char *where) {
+static _waits_ bool pair_is_there(struct import_run *r, const char *where) {
   const char *access_key = text_of(r->profile, "access_key");
   if (strncmp(where, "keys.", strlen("keys.")) != 0 ||
       strcmp(where + strlen("keys."), access_key) != 0 || !import_target_knows_pair(r))
@@ -197,7 +197,7 @@ static void refusal_keep(struct import_run *r, const json_t *problem) {
 }
 
 /* Returns false if another plan would get no further. */
-static bool problems_drop(struct import_run *r, const json_t *problems) {
+static _waits_ bool problems_drop(struct import_run *r, const json_t *problems) {
   _cleanup_(catalog_unrefp) json_t *before = json_deep_copy(r->found.catalog);
   const json_t *one;
   size_t i;
@@ -228,7 +228,7 @@ static void lost_base_note(struct import_run *r) {
 }
 
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
-int import_settings_plan(struct import_run *r, json_t **ret_changes) {
+_waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
   if (r->a->objects_only) return CMD_OK;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
   for (;;) {

@@ -32,7 +32,7 @@ static int source_open(struct import_run *r, uint64_t patience_ms) {
                                        .patience_ms = patience_ms};
   char words[REMOTE_WORDS_BYTES];
   remote_close(TAKE(r->source));
-  if (remote_open(env_uv_env(r->env), &config, words, &r->source) == 0) return CMD_OK;
+  if (remote_open(fiber_env(), &config, words, &r->source) == 0) return CMD_OK;
   return import_report_error(r, CMD_REFUSED, "--from %s: %s", config.url, words);
 }
 
@@ -63,12 +63,12 @@ bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_write
   return !token->failed;
 }
 
-static int buckets_list(struct import_run *r, json_t *names) {
+static _waits_ int buckets_list(struct import_run *r, json_t *names) {
   _cleanup_(byte_writer_free) struct byte_writer token = {.max = 4096};
   for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
     CALL call = {.answer_bytes_max = EXPORT_BYTES_MAX};
     if (token.len) remote_call_param(&call, "continuation-token", slice_of(token.data, token.len));
-    const bool ok = remote_read_now(r->source, &call);
+    const bool ok = await_remote_read(r->source, &call);
     if (slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("MinIO")))
       r->of_minio = true;
     if (!ok && r->a->bucket && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
@@ -82,7 +82,7 @@ static int buckets_list(struct import_run *r, json_t *names) {
 }
 
 /* A key may be able to read a bucket that its list does not show. */
-static int buckets_choose(struct import_run *r, json_t *names) {
+static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
   json_object_clear(names);
   for (unsigned i = 0; i < r->a->given_count; i++) {
     const char *name = r->a->given[i].value;
@@ -94,7 +94,7 @@ static int buckets_choose(struct import_run *r, json_t *names) {
       return import_report_error(
           r, CMD_REFUSED, "`%s` is no name that a bucket can have: a name has " S3_BUCKET_NAME_RULE,
           name);
-    if (!remote_read_now(r->source, &call) && call.status == 404)
+    if (!await_remote_read(r->source, &call) && call.status == 404)
       return import_report_error(r, CMD_REFUSED, "the source has no bucket `%s`", name);
     if (json_object_setn_new(names, name, len, json_true()) < 0) return CMD_FAILED;
   }
@@ -128,12 +128,12 @@ static void setting_spare(const struct import_run *r, struct import_bucket *b, c
   if (is) import_put(b->found, b->entry, field, json_incref(is));
 }
 
-static int document_ask(struct import_run *r, struct import_bucket *b,
-                        const struct import_document *d) {
+static _waits_ int document_ask(struct import_run *r, struct import_bucket *b,
+                                const struct import_document *d) {
   CALL call = {.bucket = slice_str(b->name)};
   char what[128];
   remote_call_param(&call, d->param, SLICE_LIT(""));
-  if (remote_read_now(r->source, &call)) return document_take(r, b, d, answer_of(&call));
+  if (await_remote_read(r->source, &call)) return document_take(r, b, d, answer_of(&call));
   /* Stores differ in how they say that they lack a setting, or its whole kind. */
   const bool lacks = call.status == 404 || call.status == 405 || call.status == 501 ||
                      (call.status == 400 && !strstr(call.code, "Token"));
@@ -157,11 +157,11 @@ static json_t *names_by_id(const json_t *cluster) {
 }
 
 /* Another kofn names the dialect in its answer to HeadBucket. */
-static int dialect_read(struct import_run *r, struct import_bucket *b) {
+static _waits_ int dialect_read(struct import_run *r, struct import_bucket *b) {
   CALL call = {.bucket = slice_str(b->name), .head_only = true};
   char what[128];
   snprintf(what, sizeof what, "the bucket %.63s", b->name);
-  if (!r->of_minio && !remote_read_now(r->source, &call) &&
+  if (!r->of_minio && !await_remote_read(r->source, &call) &&
       (call.err < 0 || slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("kofn"))))
     return source_failed(r, what, &call);
   if (r->of_minio || slice_eq(remote_call_answer(&call, "x-kofn-dialect"), SLICE_LIT("minio")))
@@ -170,21 +170,21 @@ static int dialect_read(struct import_run *r, struct import_bucket *b) {
 }
 
 /* The origins are a setting of the whole server, so one bucket without CORS rules tells. */
-static int cors_probe(struct import_run *r, const struct import_bucket *b) {
+static _waits_ int cors_probe(struct import_run *r, const struct import_bucket *b) {
   if (!json_object_get(b->entry, "dialect") || json_object_get(b->entry, "cors") ||
       r->needs.cors_open || r->needs.cors_restricted)
     return CMD_OK;
   CALL call = {.bucket = slice_str(b->name), .head_only = true};
   remote_call_header(&call, "origin", SLICE_LIT("https://kofn-import.invalid"));
-  if (!remote_read_now(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
+  if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
   r->needs.cors_open = remote_call_answer(&call, "access-control-allow-origin").len > 0;
   r->needs.cors_restricted = !r->needs.cors_open;
   return CMD_OK;
 }
 
 /* `export` is NULL if there is none. */
-static int bucket_read(struct import_run *r, const char *name, const struct zip *export,
-                       const json_t *users) {
+static _waits_ int bucket_read(struct import_run *r, const char *name, const struct zip *export,
+                               const json_t *users) {
   const json_t *there = catalog_entry(r->cluster, CATALOG_BUCKETS, name);
   _cleanup_(catalog_unrefp) json_t *entry = json_object();
   struct import_bucket b = {&r->found,
@@ -216,7 +216,7 @@ static int bucket_read(struct import_run *r, const char *name, const struct zip 
 /* ---- MinIO's exports ---- */
 
 /* A refusal leaves the call's answer empty. */
-static int export_ask(struct import_run *r, const char *key, struct remote_call *call) {
+static _waits_ int export_ask(struct import_run *r, const char *key, struct remote_call *call) {
   if (!import_minio_ask(r, key, call)) return source_failed(r, key, call);
   if (!remote_call_ok(call)) call->answer.len = 0;
   return CMD_OK;
@@ -235,7 +235,7 @@ static void root_keys_spare(struct import_run *r) {
   }
 }
 
-static void users_leave(struct import_run *r, const struct remote_call *call) {
+static _waits_ void users_leave(struct import_run *r, const struct remote_call *call) {
   if (call->status != 500 || !strstr(call->words, "policies.json")) {
     import_leave(&r->found, CATALOG_USERS, "*", "MinIO does not export its users: %s", call->words);
     return;
@@ -247,7 +247,7 @@ static void users_leave(struct import_run *r, const struct remote_call *call) {
 }
 
 /* If the export fails half way, MinIO still answers 200. The buckets do not wait for the users. */
-static int users_read(struct import_run *r) {
+static _waits_ int users_read(struct import_run *r) {
   CALL call = {0};
   if (export_ask(r, "admin/v3/export-iam", &call) != CMD_OK) return CMD_FAILED;
   if (call.answer.len == 0) {
@@ -268,7 +268,7 @@ static int users_read(struct import_run *r) {
                              err_words(err));
 }
 
-static int buckets_read(struct import_run *r, const json_t *names) {
+static _waits_ int buckets_read(struct import_run *r, const json_t *names) {
   _cleanup_(catalog_unrefp) json_t *users = names_by_id(r->cluster);
   CALL call = {0};
   struct zip export;
@@ -298,12 +298,12 @@ static int buckets_name(struct import_run *r, json_t *names) {
   return CMD_OK;
 }
 
-int import_source_read(struct import_run *r) {
+_waits_ int import_source_read(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *names = json_object();
   int status = source_open(r, PATIENCE_FIRST_MS);
   if (status == CMD_OK) {
     CALL call = {.head_only = true};
-    if (!remote_read_now(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
+    if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
   }
   if (status == CMD_OK) status = source_open(r, 0);
   if (status == CMD_OK) status = buckets_list(r, names);

@@ -38,21 +38,22 @@ static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_m
       .secret_key = text_of(pair, "secret_key"),
       .ca_file = r->a->cacert ? r->a->cacert : import_env("AWS_CA_BUNDLE"),
       .patience_ms = patience_ms};
-  return remote_open_writable(env_uv_env(r->env), &config, words, ret_remote);
+  return remote_open_writable(fiber_env(), &config, words, ret_remote);
 }
 
-static bool s3_accepts(struct import_run *r, const json_t *pair, char words[REMOTE_WORDS_BYTES]) {
+static _waits_ bool s3_accepts(struct import_run *r, const json_t *pair,
+                               char words[REMOTE_WORDS_BYTES]) {
   CALL call = {0};
   struct remote_writable *s3;
   if (s3_open(r, pair, PATIENCE_PROBE_MS, words, &s3) < 0) return false;
   remote_call_param(&call, "max-buckets", SLICE_LIT("1"));
-  const bool accepts = remote_read_now(remote_of(s3), &call);
+  const bool accepts = await_remote_read(remote_of(s3), &call);
   memcpy(words, call.words, REMOTE_WORDS_BYTES);
   remote_close(remote_of(s3));
   return accepts;
 }
 
-bool import_target_knows_pair(struct import_run *r) {
+_waits_ bool import_target_knows_pair(struct import_run *r) {
   char words[REMOTE_WORDS_BYTES];
   return s3_accepts(r, r->profile, words);
 }
@@ -104,7 +105,7 @@ static json_t *string_of(struct slice text) {
   return json_stringn((const char *)text.data, text.len);
 }
 
-int import_target_open(struct import_run *r) {
+_waits_ int import_target_open(struct import_run *r) {
   const char *access_key = import_env("KOFN_ROOT_ACCESS_KEY");
   const char *secret_key = import_env("KOFN_ROOT_SECRET_KEY");
   char words[REMOTE_WORDS_BYTES];

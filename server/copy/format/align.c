@@ -1,10 +1,26 @@
 /* align.c: see align.h. */
 #include "server/copy/format/align.h"
 
-#include "server/copy/format/facts.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
-bool align_fits(const struct align_rules *rules, const struct version *original,
-                const struct version *copy) {
+struct stamp align_stamp(const struct copy_version *original) {
+  struct stamp stamp;
+  snprintf(stamp.text, sizeof stamp.text, "%" PRIu64 "/%.*s/%.*s", original->time_ms,
+           (int)original->id.len, (const char *)original->id.data, (int)original->etag.len,
+           (const char *)original->etag.data);
+  return stamp;
+}
+
+/* The time is compared first only because that is faster. */
+static bool stamp_names(const char *stamp, const struct copy_version *original) {
+  return strtoull(stamp, NULL, 10) == original->time_ms &&
+         strcmp(stamp, align_stamp(original).text) == 0;
+}
+
+bool align_fits(const struct align_rules *rules, const struct copy_version *original,
+                const struct copy_version *copy) {
   /* A replica that was made before its source had versioning has an id of the target's own. */
   const bool renamed = version_is_null(original) &&
                        (copy->replica || slice_starts_with(copy->id, SLICE_LIT(ALIGN_NULL_PREFIX)));
@@ -13,21 +29,31 @@ bool align_fits(const struct align_rules *rules, const struct version *original,
   if (original->marker != copy->marker || original->size != copy->size) return false;
   const bool same_etag = slice_eq(original->etag, copy->etag);
   if (rules->exact) return same_etag && original->time_ms == copy->time_ms;
-  if (copy->time_ms + rules->slack_ms < original->time_ms) return false;
-  /* The copy may have been cut into other parts. */
-  return same_etag || rules->any_etag ||
-         (etag_parts(copy->etag) && etag_parts(copy->etag) != etag_parts(original->etag));
+  if (copy->stamp && stamp_names(copy->stamp, original)) return true;
+  /* With another stamp it copies another write, unless the original was imported from this copy. */
+  if (copy->stamp && !rules->newest_only) return same_etag && original->time_ms == copy->time_ms;
+  /* Only its time tells a marker from an earlier one. */
+  const uint64_t earliest_ms = original->time_ms + (copy->marker ? rules->ahead_ms : 0);
+  return same_etag && copy->time_ms + rules->slack_ms >= earliest_ms;
+}
+
+/* A stamp is certain, so it outweighs any number of markers and objects that only look alike. */
+static unsigned weight_of(const struct copy_version *copy) {
+  return copy->stamp ? ALIGN_VERSIONS_MAX : 1;
 }
 
 void align_begin(struct align *a, const struct align_rules *rules, const struct list *newest,
                  uint64_t target_count) {
   *a = (struct align){.rules = *rules, .target_count = target_count};
-  list_foreach(it, newest) a->count += a->count < ALIGN_VERSIONS_MAX;
+  list_foreach(it, newest) a->count += a->count < MIN(target_count, ALIGN_VERSIONS_MAX);
   const struct list *it = newest->next;
-  for (unsigned j = a->count; j > 0; j--, it = it->next) a->target[j - 1] = version_of(it);
+  for (unsigned j = a->count; j > 0; j--, it = it->next) {
+    a->target[j - 1] = version_of(it);
+    a->weight += weight_of(version_of(it));
+  }
 }
 
-static void align_add_by_id(struct align *a, const struct version *original) {
+static void align_add_by_id(struct align *a, const struct copy_version *original) {
   for (unsigned j = 0; j < a->count; j++) {
     if (!align_fits(&a->rules, original, a->target[j])) continue;
     if (a->reached && j < a->last) a->out_of_order = true;
@@ -37,16 +63,16 @@ static void align_add_by_id(struct align *a, const struct version *original) {
 }
 
 /* Returns the oldest object or marker that is not reordered yet, or NULL. */
-static const struct version *align_next(struct align *a, bool marker) {
+static const struct copy_version *align_next(struct align *a, bool marker) {
   unsigned *at = &a->next[marker];
   while (*at < a->count && a->target[*at]->marker != marker) ++*at;
   return *at < a->count ? a->target[*at] : NULL;
 }
 
 /* Returns true once every copy has its original, in an order that the times allow. */
-static bool align_reorder(struct align *a, const struct version *original) {
-  const struct version *copy = align_next(a, original->marker);
-  const struct version *other = align_next(a, !original->marker);
+static bool align_reorder(struct align *a, const struct copy_version *original) {
+  const struct copy_version *copy = align_next(a, original->marker);
+  const struct copy_version *other = align_next(a, !original->marker);
   if (!copy || !align_fits(&a->rules, original, copy)) return false;
   if (other && (other->time_ms < copy->time_ms || copy == a->target[a->count - 1])) return false;
   a->next[original->marker]++;
@@ -54,29 +80,30 @@ static bool align_reorder(struct align *a, const struct version *original) {
   return a->reordered_count == a->count;
 }
 
-void align_add(struct align *a, const struct version *original) {
+void align_add(struct align *a, const struct copy_version *original) {
   a->seen++;
   if (a->rules.by_id) {
     align_add_by_id(a, original);
     return;
   }
   const unsigned longest = a->common[a->count];
-  if (longest < a->count && a->target_count == a->count && align_reorder(a, original)) {
+  if (longest < a->weight && a->target_count == a->count && align_reorder(a, original)) {
     memcpy(a->target, a->reordered, sizeof a->target);
-    a->common[a->count] = (uint16_t)a->count;
+    a->common[a->count] = a->weight;
     a->reached = a->seen;
     a->last = a->count - 1;
     return;
   }
   unsigned before = 0, best = 0, best_at = 0;
   for (unsigned j = 0; j < a->count; j++) {
-    const unsigned with = align_fits(&a->rules, original, a->target[j]) ? before + 1 : 0;
+    const unsigned with =
+        align_fits(&a->rules, original, a->target[j]) ? before + weight_of(a->target[j]) : 0;
     if (with > best || (with == best && j + 1 + a->target_count - a->count <= a->seen)) {
       best = with;
       best_at = j;
     }
     before = a->common[j + 1];
-    a->common[j + 1] = (uint16_t)MAX(MAX(before, a->common[j]), with);
+    a->common[j + 1] = MAX(MAX(before, a->common[j]), with);
   }
   /* Of a long history we know only the newest, so there the count must decide among equals. */
   const bool counts = best > 0 && best == longest && a->target_count > a->count &&
@@ -86,21 +113,21 @@ void align_add(struct align *a, const struct version *original) {
   a->last = best_at;
 }
 
-void align_pair(const struct align *a, struct list *newest) {
+void align_pair(const struct align *a, const struct list *newest,
+                const struct copy_version **copies) {
   uint64_t place = a->seen;
   unsigned below = a->reached ? a->last + 1 : 0;
   bool after_marker = false;
   list_foreach(it, newest) {
-    struct version *original = version_of(it);
-    original->peer = NULL;
+    const struct copy_version *original = version_of(it), **copy = copies++;
     if (place-- > a->reached) continue;
     /* A store may keep one of several markers in a row. The others must take no older one. */
     if (!a->rules.by_id && original->marker && after_marker && below &&
         !a->target[below - 1]->marker)
       continue;
-    for (unsigned j = a->rules.by_id ? a->count : below; j > 0 && !original->peer; j--) {
+    for (unsigned j = a->rules.by_id ? a->count : below; j > 0 && !*copy; j--) {
       if (!align_fits(&a->rules, original, a->target[j - 1])) continue;
-      original->peer = a->target[j - 1];
+      *copy = a->target[j - 1];
       after_marker = original->marker;
       below = j - 1;
     }

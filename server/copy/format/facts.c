@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "config/util/format.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/xml/read.h"
@@ -21,6 +21,7 @@ static const struct {
   const char *name;
   enum facts_group group;
 } known[] = {
+    {FACT_STAMP, FACTS_OTHER},
     {"x-amz-meta-", FACTS_HEADERS},
     {"content-type", FACTS_HEADERS},
     {"content-encoding", FACTS_HEADERS},
@@ -41,7 +42,7 @@ static const struct {
     {FACT_KMS_KEY, FACTS_OTHER},
     {FACT_SSE_C, FACTS_OTHER},
     {FACT_REDIRECT, FACTS_OTHER},
-    {"x-amz-replication-status", FACTS_OTHER},
+    {FACT_REPLICATION, FACTS_OTHER},
     {"x-amz-restore", FACTS_OTHER},
     {"etag", FACTS_OTHER},
     {"content-length", FACTS_OTHER},
@@ -75,7 +76,7 @@ static void encoding_add(struct byte_writer *facts, struct slice name, struct sl
 }
 
 void facts_add(struct byte_writer *facts, struct slice name, struct slice value) {
-  char text[TIME_TEXT_BYTES];
+  struct words until;
   uint64_t ms = 0;
   const unsigned group = group_of(name);
   value = http_trim(value);
@@ -88,23 +89,21 @@ void facts_add(struct byte_writer *facts, struct slice name, struct slice value)
   if (group == FACTS_CLASS &&
       (http_slice_is(value, "glacier") || http_slice_is(value, "deep_archive")))
     value = SLICE_LIT("GLACIER_IR"); /* The copy can be read at once. */
-  if (http_slice_is(name, FACT_LOCK_UNTIL) && xml_timestamp_exact(value, &ms) == 0)
-    value = time_text(ms, text);
+  if (http_slice_is(name, FACT_LOCK_UNTIL) && xml_timestamp_exact(value, &ms) == 0) {
+    until = time_iso_ms(ms);
+    value = slice_str(until.text);
+  }
   if (http_slice_is(name, "etag")) value = etag_bare(value);
   remote_headers_add(facts, name, value);
 }
 
 /* ---- tags ---- */
 
-struct tag {
-  struct slice name, value;
-};
-
 static int tag_cmp(const void *a, const void *b) {
-  return slice_cmp(((const struct tag *)a)->name, ((const struct tag *)b)->name);
+  return slice_cmp(((const struct fact_tag *)a)->name, ((const struct fact_tag *)b)->name);
 }
 
-static bool tags_add(struct byte_writer *facts, struct tag *tags, size_t count) {
+bool facts_add_tag_set(struct byte_writer *facts, struct fact_tag *tags, size_t count) {
   struct byte_writer text = {.max = LINE_BYTES_MAX};
   if (count == 0) return true;
   qsort(tags, count, sizeof *tags, tag_cmp);
@@ -120,7 +119,7 @@ static bool tags_add(struct byte_writer *facts, struct tag *tags, size_t count) 
 }
 
 bool facts_add_tags(struct byte_writer *facts, struct slice query) {
-  struct tag tags[TAGS_MAX];
+  struct fact_tag tags[TAGS_MAX];
   size_t count = 0, used = 0;
   if (query.len == 0) return true;
   const size_t cap = query.len;
@@ -132,18 +131,18 @@ bool facts_add_tags(struct byte_writer *facts, struct slice query) {
     const int value_len = http_query_decode(value, plain + at, cap - at);
     good = name_len >= 0 && value_len >= 0 && count < TAGS_MAX;
     if (!good) break;
-    tags[count++] =
-        (struct tag){slice_of(plain + used, at - used), slice_of(plain + at, (size_t)value_len)};
+    tags[count++] = (struct fact_tag){slice_of(plain + used, at - used),
+                                      slice_of(plain + at, (size_t)value_len)};
     used = at + (size_t)value_len;
   }
-  good = good && tags_add(facts, tags, count);
+  good = good && facts_add_tag_set(facts, tags, count);
   free(plain);
   return good;
 }
 
 bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
   struct xml_doc doc = {NULL};
-  struct tag tags[TAGS_MAX];
+  struct fact_tag tags[TAGS_MAX];
   size_t count = 0;
   bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0 && xml_is(doc.root, "Tagging");
   const struct xml_node *set = good ? xml_child(doc.root, "TagSet") : NULL;
@@ -151,9 +150,9 @@ bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
        n = xml_next(n, "Tag")) {
     const struct xml_node *name = xml_child(n, "Key"), *value = xml_child(n, "Value");
     good = name && count < TAGS_MAX;
-    if (good) tags[count++] = (struct tag){name->text, value ? value->text : SLICE_LIT("")};
+    if (good) tags[count++] = (struct fact_tag){name->text, value ? value->text : SLICE_LIT("")};
   }
-  good = good && tags_add(facts, tags, count);
+  good = good && facts_add_tag_set(facts, tags, count);
   xml_doc_free(&doc);
   return good;
 }
@@ -350,13 +349,4 @@ bool class_is_known(struct slice class) {
   for (size_t i = 0; i < ARRAY_LEN(classes); i++)
     if (slice_eq(class, slice_str(classes[i]))) return true;
   return class.len == 0;
-}
-
-struct slice time_text(uint64_t wall_ms, char out[TIME_TEXT_BYTES]) {
-  const time_t seconds = (time_t)(wall_ms / 1000);
-  struct tm tm = {0};
-  gmtime_r(&seconds, &tm);
-  const size_t len = strftime(out, TIME_TEXT_BYTES - 8, "%Y-%m-%dT%H:%M:%S", &tm);
-  snprintf(out + len, 8, ".%03uZ", (unsigned)(wall_ms % 1000));
-  return slice_str(out);
 }

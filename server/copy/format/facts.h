@@ -17,7 +17,8 @@
 #define FACT_LOCK_UNTIL "x-amz-object-lock-retain-until-date"
 #define FACT_HOLD "x-amz-object-lock-legal-hold"
 #define FACT_REDIRECT "x-amz-website-redirect-location"
-#define TIME_TEXT_BYTES 40
+#define FACT_REPLICATION "x-amz-replication-status"
+#define FACT_STAMP "x-amz-meta-kofn-source" /* see align.h */
 
 enum facts_group {
   FACTS_HEADERS = 1 << 0, /* Content-Type, its like, and the user's metadata */
@@ -30,9 +31,18 @@ enum facts_group {
   FACTS_OTHER = 1 << 7, /* These are read one by one, and never sent or compared as a group. */
 };
 
+struct fact_tag {
+  struct slice name, value;
+};
+
+static inline struct slice written(const struct byte_writer *w) {
+  return slice_of(w->data, w->len);
+}
+
 /* Adds a header in its one spelling, or drops it if it is no fact. */
 void facts_add(struct byte_writer *facts, struct slice name, struct slice value);
 /* These return false for what they cannot read. */
+bool facts_add_tag_set(struct byte_writer *facts, struct fact_tag *tags, size_t count);
 bool facts_add_tags(struct byte_writer *facts, struct slice query);
 bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml);
 bool facts_add_acl_xml(struct byte_writer *facts, struct slice xml);
@@ -65,7 +75,5 @@ unsigned etag_parts(struct slice etag);
 bool etag_digest(struct slice etag, uint8_t ret_md5[MD5_LEN]);
 /* Returns true for a storage class of S3, and false for the name of one of MinIO's tiers. */
 bool class_is_known(struct slice class);
-/* Writes a time such as 2026-11-30T17:53:49.572Z. */
-struct slice time_text(uint64_t wall_ms, char out[TIME_TEXT_BYTES]);
 
 #endif

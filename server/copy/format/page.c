@@ -2,9 +2,8 @@
 #include "server/copy/format/page.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/copy/format/facts.h"
@@ -74,6 +73,20 @@ static struct slice keep(uint8_t **at, struct slice text) {
   return kept;
 }
 
+struct copy_version *version_clone(struct copy_version v) {
+  struct copy_version *made =
+      malloc(sizeof v + v.key.len + v.id.len + v.etag.len + v.class.len + v.facts.len);
+  if (!made) return NULL;
+  uint8_t *at = (uint8_t *)(made + 1);
+  v.key = keep(&at, v.key);
+  v.id = keep(&at, v.id);
+  v.etag = keep(&at, v.etag);
+  v.class = keep(&at, v.class);
+  if (v.facts.data) v.facts = keep(&at, v.facts);
+  *made = v;
+  return made;
+}
+
 static bool says_true(const struct xml_node *node, const char *name) {
   return slice_eq(xml_child_text(node, name), SLICE_LIT("true"));
 }
@@ -81,13 +94,13 @@ static bool says_true(const struct xml_node *node, const char *name) {
 static int version_add(const struct reader *r, const struct xml_node *node, struct list *to) {
   uint8_t key[PAGE_TEXT_BYTES_MAX];
   const int key_len = key_decode(r, xml_child(node, "Key"), key);
-  struct version v = {.id = xml_child_text(node, "VersionId"),
-                      .etag = etag_bare(xml_child_text(node, "ETag")),
-                      .class = xml_child_text(node, "StorageClass"),
-                      .marker = xml_is(node, "DeleteMarker"),
-                      .latest = says_true(node, "IsLatest"),
-                      .imported = says_true(node, "Imported"),
-                      .replica = says_true(node, "Replica")};
+  struct copy_version v = {.id = xml_child_text(node, "VersionId"),
+                           .etag = etag_bare(xml_child_text(node, "ETag")),
+                           .class = xml_child_text(node, "StorageClass"),
+                           .marker = xml_is(node, "DeleteMarker"),
+                           .latest = says_true(node, "IsLatest"),
+                           .imported = says_true(node, "Imported"),
+                           .replica = says_true(node, "Replica")};
   if (!v.id.len) v.id = SLICE_LIT("null");
   if (v.marker) v.etag.len = 0;
   if (key_len <= 0 || memchr(key, 0, (size_t)key_len) || v.id.len > PAGE_TEXT_BYTES_MAX ||
@@ -102,23 +115,15 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
     facts_add(&facts, n->name, n->text);
   const bool has_facts =
       listed && facts_add_tags(&facts, xml_child_text(node, "UserTags")) && !facts.failed;
-  struct version *made =
-      malloc(sizeof v + (size_t)key_len + v.id.len + v.etag.len + v.class.len + facts.len);
-  if (made) {
-    uint8_t *at = (uint8_t *)(made + 1);
-    v.key = keep(&at, slice_of(key, (size_t)key_len));
-    v.id = keep(&at, v.id);
-    v.etag = keep(&at, v.etag);
-    v.class = keep(&at, v.class);
-    if (has_facts) v.facts = keep(&at, slice_of(facts.data, facts.len));
-    *made = v;
-    list_push_back(to, &made->link);
-  }
+  v.key = slice_of(key, (size_t)key_len);
+  if (has_facts) v.facts = facts.len ? written(&facts) : SLICE_LIT("");
+  struct copy_version *made = version_clone(v);
+  if (made) list_push_back(to, &made->link);
   byte_writer_free(&facts);
   return made ? 0 : -ENOMEM;
 }
 
-static bool comes_before(const struct version *a, const struct version *b) {
+static bool comes_before(const struct copy_version *a, const struct copy_version *b) {
   const int by_key = slice_cmp(a->key, b->key);
   if (by_key != 0) return by_key < 0;
   return a->latest != b->latest ? a->latest : a->time_ms > b->time_ms;
@@ -144,9 +149,16 @@ static void runs_merge(struct list *versions) {
   }
 }
 
+static bool page_ends_with(const struct page *page, struct slice key) {
+  return !list_empty(&page->versions) && slice_eq(version_of(page->versions.prev)->key, key);
+}
+
+/* Ceph 16 encodes the keys but not the marker, and decoding that would skip keys. */
 static int next_read(const struct reader *r, const struct xml_node *root, struct page *page) {
   uint8_t key[PAGE_TEXT_BYTES_MAX];
-  const int len = key_decode(r, xml_child(root, "NextKeyMarker"), key);
+  const struct xml_node *node = xml_child(root, "NextKeyMarker");
+  const bool raw = node && page_ends_with(page, node->text);
+  const int len = key_decode(raw ? &(struct reader){0} : r, node, key);
   if (len < 0) return ERR_INVALID;
   struct slice marker = slice_of(key, (size_t)len);
   struct slice id = xml_child_text(root, "NextVersionIdMarker");
@@ -157,7 +169,8 @@ static int next_read(const struct reader *r, const struct xml_node *root, struct
     id = version_of(page->versions.prev)->id;
   }
   if (!marker.len) return ERR_INVALID;
-  return place_set(&page->next, marker, id) ? 0 : -ENOMEM;
+  place_set(&page->next, marker, id);
+  return 0;
 }
 
 static int page_read(struct reader *r, const struct xml_node *root, bool ordered,
@@ -190,7 +203,10 @@ int page_parse(struct slice xml, bool ordered, struct page *ret_page) {
 }
 
 void versions_free(struct list *versions) {
-  for (struct list *link; (link = list_pop_front(versions));) free(version_of(link));
+  for (struct list *link; (link = list_pop_front(versions));) {
+    free(version_of(link)->stamp);
+    free(version_of(link));
+  }
 }
 
 void versions_move(struct list *from, const struct list *last, struct list *to) {
@@ -203,11 +219,10 @@ void page_free(struct page *page) {
   place_free(&page->next);
 }
 
-bool place_set(struct place *to, struct slice key, struct slice id) {
+void place_set(struct place *to, struct slice key, struct slice id) {
   place_free(to);
-  if (key.len) to->key = strndup((const char *)key.data, key.len);
-  if (id.len) to->id = strndup((const char *)id.data, id.len);
-  return (!key.len || to->key) && (!id.len || to->id);
+  if (key.len) to->key = xmemdup(key.data, key.len);
+  if (id.len) to->id = xmemdup(id.data, id.len);
 }
 
 void place_free(struct place *place) {

@@ -10,15 +10,15 @@
 #define PAGE_BYTES_MAX (32u << 20)
 #define PAGE_TEXT_BYTES_MAX 4096 /* of a key, a marker, an id or an ETag */
 
-/* It is one allocation, with its texts. */
-struct version {
+/* It is one allocation with its texts, except for the stamp. */
+struct copy_version {
   struct list link;
   struct slice key, id, etag; /* The ETag has no quotes. */
   struct slice class;
   struct slice facts; /* see facts.h; only MinIO lists them, and otherwise `data` is NULL */
   uint64_t size, time_ms;
   bool marker, latest, imported, replica;
-  const struct version *peer; /* its copy at the target, once that is known */
+  char *stamp; /* its FACT_STAMP, if it has one and a HEAD has read that; see align.h */
 };
 
 /* Where a list goes on. Both are NULL at its beginning. */
@@ -38,18 +38,20 @@ struct page {
 _must_check_ int page_parse(struct slice xml, bool ordered, struct page *ret_page);
 void page_free(struct page *page);
 
+/* Returns a deep copy, or NULL without memory. */
+struct copy_version *version_clone(struct copy_version v);
 /* Frees the versions of a list. */
 void versions_free(struct list *versions);
 /* Moves the first versions of a list, up to and with `last`, to the end of another. */
 void versions_move(struct list *from, const struct list *last, struct list *to);
-/* Frees what `to` holds first. Returns false without memory. */
-bool place_set(struct place *to, struct slice key, struct slice id);
+/* Frees what `to` holds first. */
+void place_set(struct place *to, struct slice key, struct slice id);
 void place_free(struct place *place);
 
-static inline struct version *version_of(const struct list *link) {
-  return container_of(link, struct version, link);
+static inline struct copy_version *version_of(const struct list *link) {
+  return container_of(link, struct copy_version, link);
 }
-static inline bool version_is_null(const struct version *v) {
+static inline bool version_is_null(const struct copy_version *v) {
   return slice_eq(v->id, SLICE_LIT("null"));
 }
 

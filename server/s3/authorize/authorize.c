@@ -247,7 +247,7 @@ bool s3_may_list_no_buckets(struct s3_op *op) {
 
 bool s3_may_know_missing_bucket(struct s3_op *op, const char *bucket, struct slice key,
                                 const char *action) {
-  if (op->route->asks_itself || op->s3->is_internal) return true;
+  if (op->route->asks_itself) return true;
   if (!op->identity) return op->s3->config->server.dialect != DIALECT_MINIO;
   if (!action) action = "s3:DeleteObject"; /* DeleteObjects has no action of its own. */
   if (!s3_identity_follows_minio(op->identity) || caller_may(op, bucket, key, action)) return true;

@@ -242,7 +242,6 @@ static bool caller_denies(struct s3_may *m, struct question *q, const char *mini
 }
 
 bool may_action(struct s3_may *m, const char *action, struct slice key) {
-  if (m->op->s3->is_internal) return true;
   struct question q;
   question_init(&q, m, action, key);
   if (!q.r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &q.r);
@@ -264,7 +263,6 @@ bool may_without_bucket(struct s3_may *m, const char *action) {
 }
 
 bool may_denied(struct s3_may *m, const char *action) {
-  if (m->op->s3->is_internal) return false;
   const struct s3_identity *i = m->op->identity;
   struct question q;
   question_init(&q, m, action, m->key);

@@ -129,8 +129,6 @@ void s3_replication_header(struct s3_op *op, const struct row *row) {
                                       [S3_COPY_PENDING] = "PENDING",
                                       [S3_COPY_FAILED] = "FAILED"};
   struct foreign foreign;
-  if (op->s3->is_internal) /* as COPY_TIME_HEADER of server/copy */
-    http_header_addf(op->req, "x-kofn-time-ms", "%llu", (unsigned long long)row->mtime_ms);
   if (!op->settings->replication || !op->s3->board) return;
   if (row_foreign(row, &foreign) && foreign.replica) return;
   const struct slice stored = row_attr_find(row, S3_TAGS_ATTR);

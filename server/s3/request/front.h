@@ -23,7 +23,6 @@ struct s3 {
   struct openid *openid;     /* NULL: there are no providers */
   struct throttle *throttle; /* the host's; NULL: no limits */
   struct s3_board *board;    /* the host's; NULL: answers have no replication status */
-  bool is_internal;          /* It serves only the server itself, whom no policy stops. */
   bool founded_before_tls;   /* storage/cluster/founding.h */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */

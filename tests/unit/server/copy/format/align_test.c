@@ -6,18 +6,19 @@
 
 #define VERSIONS_MAX 700
 
-static void history_make(const char *text, uint64_t time_ms, struct version *versions,
+static void history_make(const char *text, uint64_t time_ms, struct copy_version *versions,
                          struct list *newest) {
   list_init(newest);
   for (size_t i = 0; text[i]; i++) {
     const struct slice letter = slice_of(text + i, 1);
-    versions[i] = (struct version){
+    versions[i] = (struct copy_version){
         .id = letter, .etag = letter, .marker = text[i] == '-', .time_ms = time_ms};
     list_push_front(newest, &versions[i].link);
   }
 }
 
-static struct version originals[VERSIONS_MAX], copies[VERSIONS_MAX];
+static struct copy_version originals[VERSIONS_MAX], copies[VERSIONS_MAX];
+static const struct copy_version *paired[VERSIONS_MAX];
 
 static struct align aligned(struct align_rules rules, const char *source, const char *target,
                             uint64_t copied_ms) {
@@ -27,7 +28,9 @@ static struct align aligned(struct align_rules rules, const char *source, const 
   history_make(target, copied_ms, copies, &newest[1]);
   align_begin(&a, &rules, &newest[1], strlen(target));
   for (size_t i = 0; source[i]; i++) align_add(&a, &originals[i]);
-  align_pair(&a, &newest[0]);
+  const struct copy_version *newest_first[VERSIONS_MAX] = {0};
+  align_pair(&a, &newest[0], newest_first);
+  for (size_t i = 0; i < a.seen; i++) paired[i] = newest_first[a.seen - 1 - i];
   return a;
 }
 
@@ -57,21 +60,21 @@ Test(copy_align, a_copy_is_not_older_than_its_original) {
 /* A store that lists markers apart leaves their order among objects of the same time open. */
 Test(copy_align, markers_and_objects_of_one_time) {
   cr_assert_eq(aligned(plain, "aa--ba", "a-a-", 20000).reached, 4);
-  cr_assert(originals[0].peer == &copies[0] && originals[1].peer == &copies[2]);
+  cr_assert(paired[0] == &copies[0] && paired[1] == &copies[2]);
   cr_assert_eq(aligned(plain, "a-xa-a-", "aa--", 20000).reached, 5);
   cr_assert_eq(aligned(plain, "-a", "a-", 20000).reached, 1, "the newest one is certain");
 }
 
 Test(copy_align, pairs_end_at_the_newest) {
   aligned(plain, "abac", "ba", 20000);
-  cr_assert(!originals[0].peer && originals[1].peer == &copies[0]);
-  cr_assert(originals[2].peer == &copies[1] && !originals[3].peer);
+  cr_assert(!paired[0] && paired[1] == &copies[0]);
+  cr_assert(paired[2] == &copies[1] && !paired[3]);
 }
 
 /* MinIO writes no marker on top of another. */
 Test(copy_align, a_dropped_marker_hides_no_copy) {
   aligned(plain, "a-b--c", "a-b-c", 20000);
-  cr_assert(originals[0].peer == &copies[0] && originals[2].peer == &copies[2]);
+  cr_assert(paired[0] == &copies[0] && paired[2] == &copies[2]);
 }
 
 Test(copy_align, the_count_decides_in_a_long_history_of_equals) {

@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-#include "server/copy/layout.h"
+#include "server/copy/format/layout.h"
 
 static struct byte_writer facts_of(const char *head) {
   struct byte_writer facts = {NULL};

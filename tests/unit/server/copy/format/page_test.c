@@ -34,6 +34,12 @@ Test(copy_page, keys_order_and_markers) {
            1) "<Size>0</Size></Contents>" MORE URL
               "<NextContinuationToken>x+y=</NextContinuationToken></ListBucketResult>",
        "a:null,>x+y=:"},
+      {LIST(OBJECT("a%253A", "1", 1) MORE URL "<NextKeyMarker>a%253A</NextKeyMarker>"),
+       "a%3A:1,>a%3A:"},
+      {LIST(OBJECT("a%253A", "1", 1) MORE URL "<NextKeyMarker>a%3A</NextKeyMarker>"),
+       "a%3A:1,>a%3A:"},
+      {LIST(OBJECT("a%2B%25", "1", 1) MORE URL "<NextKeyMarker>a+%</NextKeyMarker>"),
+       "a+%:1,>a+%:"},
       {LIST(MORE), NULL},
       {"<ListVersionsResult>" OBJECT("a", "1", 1), NULL},
       {"<html/>", NULL},
@@ -48,7 +54,7 @@ Test(copy_page, keys_order_and_markers) {
     cr_assert_eq(page_parse(slice_str(cases[i].xml), false, &page), cases[i].want ? 0 : ERR_INVALID,
                  "case %zu", i);
     list_foreach(it, &page.versions) {
-      const struct version *v = version_of(it);
+      const struct copy_version *v = version_of(it);
       len += (size_t)snprintf(got + len, sizeof got - len, "%.*s:%.*s,", (int)v->key.len,
                               v->key.data, (int)v->id.len, v->id.data);
     }
@@ -70,7 +76,7 @@ Test(copy_page, minio_lists_facts) {
                                  "UserMetadata><UserTags>z=a+b&amp;a=%2B</UserTags></Version>")),
                           true, &page),
                0);
-  const struct version *v = version_of(page.versions.next);
+  const struct copy_version *v = version_of(page.versions.next);
   cr_assert(v->size == 7 && v->time_ms == 1767225601250 && slice_eq(v->etag, SLICE_LIT("e")));
   cr_assert(slice_eq(
       v->facts, SLICE_LIT("x-amz-meta-a:b x-amz-acl:public-read\n" FACT_TAGS ":a=%2B&z=a%20b\n")));

@@ -1,0 +1,181 @@
+/* copy.c: what all keys of a copy share: the survey of the two stores, and the caller's hooks. */
+#include "server/copy/transfer.h"
+
+#define SURVEY_GOOD_MS 60000
+#define SURVEY_IN_DOUBT_MS 2000
+
+struct copy_source copy_source_s3(struct remote *remote) {
+  return (struct copy_source){&copy_store_s3, remote};
+}
+
+struct copy_source copy_source_local(struct s3 *s3) {
+  return (struct copy_source){&copy_store_local, s3};
+}
+
+void copy_open(struct copy *copy) {
+  struct copy_state *s = copy->state = xcalloc(1, sizeof *s);
+  s->source = (struct copy_store){copy->source.ops, copy->source.arg, .bucket = copy->source_bucket,
+                                  .marks_imports = copy->replica, .needs_acls = !copy->replica};
+  s->target = (struct copy_store){&copy_store_s3,
+                                  remote_of(copy->target),
+                                  .writable = copy->mode == COPY_WRITE ? copy->target : NULL,
+                                  .bucket = copy->target_bucket,
+                                  .is_target = true,
+                                  .marks_imports = true,
+                                  .needs_locks = copy->replica || copy->fits_target};
+  list_init(&s->keys);
+  list_init(&s->stream_queue);
+}
+
+void copy_close(struct copy *copy) {
+  INVARIANT(!copy->state || list_empty(&copy->state->keys));
+  free(TAKE(copy->state));
+}
+
+/* ---- findings ---- */
+
+const char *copy_finding_name(enum copy_finding_kind kind) {
+  static const char *const names[] = {"missing",     "differs", "extra", "conflict",
+                                      "unsupported", "failed",  "note"};
+  return names[kind];
+}
+
+static enum copy_finding_kind finding_kind(enum outcome outcome) {
+  if (outcome == OUTCOME_NOTE) return COPY_NOTE;
+  if (outcome == OUTCOME_MISSING) return COPY_MISSING;
+  if (outcome == OUTCOME_DIFFERS) return COPY_DIFFERS;
+  if (outcome == OUTCOME_EXTRA) return COPY_EXTRA;
+  if (outcome == OUTCOME_UNSUPPORTED || outcome == OUTCOME_UNLISTED) return COPY_UNSUPPORTED;
+  if (outcome == OUTCOME_CLIENT_CHANGE || outcome == OUTCOME_CONFLICT) return COPY_CONFLICT;
+  return COPY_FAILED;
+}
+
+static _waits_ void finding_report(struct copy *copy, struct copy_finding finding) {
+  if (fiber_cancelled()) return;
+  if (finding.kind != COPY_NOTE) copy->progress.findings++;
+  if (copy->found) copy->found(copy, &finding);
+}
+
+_waits_ void copy_report_bucket(struct copy *copy, enum outcome outcome, const char *words) {
+  finding_report(copy, (struct copy_finding){COPY_FAILED, SLICE_LIT(""), SLICE_LIT(""), words,
+                                             outcome == OUTCOME_DENIED});
+}
+
+_waits_ void transfer_report(struct transfer *t, enum outcome outcome, const char *words) {
+  const enum copy_finding_kind kind = finding_kind(outcome);
+  t->report->has_finding |= kind != COPY_NOTE;
+  t->report->failed |= kind == COPY_FAILED;
+  t->report->unreachable |= outcome == OUTCOME_UNREACHABLE;
+  finding_report(t->copy, (struct copy_finding){kind, t->source.key, t->source.id, words,
+                                                outcome == OUTCOME_DENIED});
+}
+
+/* ---- the survey ---- */
+
+static _waits_ enum outcome stores_survey(struct copy *copy, char *why) {
+  struct copy_state *s = copy->state;
+  struct store_traits source = {0}, target = {0};
+  const bool imports = copy->mode != COPY_COUNT && !copy->replica;
+  enum outcome outcome = s->source.ops->survey(&s->source, copy->prefix, &source, why);
+  if (!outcome && copy->mode != COPY_COUNT)
+    outcome = s->target.ops->survey(&s->target, copy->prefix, &target, why);
+  if (outcome) return outcome;
+  if (imports && !target.exact)
+    return explain(OUTCOME_FAILED, why,
+                   "the target takes no imports: all its hosts must run a release that does, and "
+                   "the key needs kofn:ImportObject");
+  if (imports && source.versioned && !target.versioned && !copy->fits_target)
+    return explain(OUTCOME_FAILED, why,
+                   "the bucket has versioning at the source, but not at the target");
+  s->source.traits = source;
+  s->target.traits = target;
+  return OUTCOME_OK;
+}
+
+/* One fiber asks, and the others share its result. */
+_waits_ bool copy_survey(struct copy *copy) {
+  struct copy_state *s = copy->state;
+  const uint64_t good_ms = s->survey.in_doubt ? SURVEY_IN_DOUBT_MS : SURVEY_GOOD_MS;
+  char why[WHY_BYTES];
+  if (s->survey.good && env_now_ms(fiber_env()) - s->survey.ended_ms < good_ms) return true;
+  if (s->survey.running)
+    return fiber_cond_wait(&s->survey.ended, FIBER_FOREVER) == 0 && s->survey.good;
+  s->survey.running = true;
+  const enum outcome outcome = stores_survey(copy, why);
+  if (outcome) copy_report_bucket(copy, outcome, why);
+  s->survey.good = !outcome;
+  s->survey.running = s->survey.in_doubt = false;
+  s->survey.ended_ms = env_now_ms(fiber_env());
+  fiber_cond_broadcast(&s->survey.ended);
+  return s->survey.good;
+}
+
+/* ---- one version ---- */
+
+void transfer_advance(struct transfer *t, uint64_t bytes) {
+  t->bytes_done += bytes;
+  if (t->bytes_done <= t->report->bytes_shown) return;
+  t->copy->progress.bytes_done += t->bytes_done - t->report->bytes_shown;
+  t->report->bytes_shown = t->bytes_done;
+}
+
+struct copy_candidate transfer_candidate(const struct transfer *t) {
+  const struct copy_version *v = t->source.listed;
+  return (struct copy_candidate){
+      t->source.key, v->id, v->time_ms, v->marker, fact(&t->source, FACT_TAGS), v->etag};
+}
+
+void transfer_arrived(const struct transfer *t) {
+  const struct copy_candidate version = transfer_candidate(t);
+  if (t->copy->arrived) t->copy->arrived(t->copy, &version);
+}
+
+struct slice transfer_kms_key(const struct transfer *t) {
+  const struct slice id = fact(&t->source, FACT_KMS_KEY);
+  if (!slice_starts_with(id, SLICE_LIT("arn:"))) return id;
+  size_t at = id.len;
+  while (id.data[at - 1] != ':' && id.data[at - 1] != '/') at--;
+  return slice_of(id.data + at, id.len - at);
+}
+
+_waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o, unsigned flags) {
+  struct copy *copy = t->copy;
+  const struct slice listed = o->listed ? o->listed->facts : (struct slice){0};
+  enum outcome outcome = OUTCOME_OK;
+  copy_object_clear(o);
+  if (flags & DESCRIBE_TAGS && t->source.store->traits.acls) flags |= DESCRIBE_ACL;
+  if (t->unconfirmed) flags |= DESCRIBE_IF_NEWEST;
+  if (remote_headers_find(listed, FACT_SSE_C).data)
+    return explain(OUTCOME_UNSUPPORTED, t->why, WHY_SSE_C);
+  if (listed.data && !(flags & DESCRIBE_HEAD))
+    facts_put(listed, ~0u, &o->facts);
+  else
+    outcome = o->store->ops->describe(o, flags, t->why);
+  if (outcome) return outcome;
+  copy->progress.bytes_moved += o->bytes.len;
+  if (o == &t->source && copy->key_used && fact(o, FACT_SSE).data)
+    copy->key_used(copy, transfer_kms_key(t));
+  return o->facts.failed ? explain(OUTCOME_FAILED, t->why, "its metadata is too long") : OUTCOME_OK;
+}
+
+_waits_ enum outcome transfer_read_layout(struct transfer *t, struct copy_object *o) {
+  const unsigned count = etag_parts(fact(o, "etag"));
+  if (count == 0) return OUTCOME_OK;
+  o->layout = layout_new(count);
+  return o->store->ops->parts(o, t->why);
+}
+
+_waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
+  struct copy *copy = t->copy;
+  const struct copy_version *v = t->source.listed;
+  const enum outcome outcome = v->marker ? OUTCOME_OK : transfer_describe(t, &t->source, flags);
+  if (outcome) return outcome;
+  const struct copy_candidate candidate = transfer_candidate(t);
+  const bool is_replica =
+      v->replica || slice_eq(fact(&t->source, FACT_REPLICATION), SLICE_LIT("REPLICA"));
+  if ((copy->replica && is_replica) || (copy->wanted && !copy->wanted(copy, &candidate)))
+    return OUTCOME_UNWANTED;
+  if (!key_is_unfit(t->rules)) return OUTCOME_OK;
+  return explain(OUTCOME_UNSUPPORTED, t->why,
+                 "the target cannot hold it; MinIO drops a key's leading slash");
+}

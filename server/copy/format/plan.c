@@ -1,0 +1,331 @@
+/* plan.c: see plan.h. */
+#include "server/copy/format/plan.h"
+
+#include <inttypes.h>
+
+#include "config/base/alloc.h"
+#include "config/base/invariant.h"
+
+const struct copy_version *versions_newest(const struct key_versions *side) {
+  return list_empty(&side->newest) ? NULL : version_of(side->newest.next);
+}
+
+const struct copy_version *versions_find(const struct key_versions *side, struct slice id) {
+  list_foreach(it, &side->newest) if (slice_eq(version_of(it)->id, id)) return version_of(it);
+  return NULL;
+}
+
+static struct align_rules align_rules_of(const struct plan_rules *r) {
+  return (struct align_rules){r->target.exact, keeps_ids(r), newest_only(r),
+                              r->target.clock_slack_ms, r->target.clock_ahead_ms};
+}
+
+static bool fits(const struct plan *p, const struct copy_version *original,
+                 const struct copy_version *copy) {
+  const struct align_rules rules = align_rules_of(&p->rules);
+  return align_fits(&rules, original, copy);
+}
+
+const struct copy_version *plan_find_copy(const struct plan *p, const struct copy_version *v) {
+  list_foreach(it, &p->target->newest) if (fits(p, v, version_of(it))) return version_of(it);
+  return NULL;
+}
+
+static unsigned originals_count(const struct plan *p, const struct copy_version *copy) {
+  unsigned count = 0;
+  list_foreach(it, &p->source->newest) count += fits(p, version_of(it), copy);
+  return count;
+}
+
+/* ---- how much of the two sides has to be read ---- */
+
+bool plan_needs_only_newest(const struct plan *p) {
+  const struct plan_rules *r = &p->rules;
+  const struct copy_version *newest = versions_newest(p->target);
+  if (r->goal == PLAN_COUNT) return false;
+  if (newest_only(r)) return true;
+  if (!r->replica || !newest || !versions_find(p->source, r->changed_id)) return false;
+  if (keeps_ids(r) ? slice_eq(r->changed_id, SLICE_LIT("null")) : newest->marker) return false;
+  return originals_count(p, newest) == 1;
+}
+
+bool plan_needs_stamp(const struct plan *p, const struct copy_version *object) {
+  const struct plan_rules *r = &p->rules;
+  if (r->target.exact || originals_count(p, object) > 0) return false;
+  list_foreach(it, &p->source->newest) {
+    const struct copy_version *v = version_of(it);
+    /* An ordinary overwrite is sent without a look at the copy that it replaces. */
+    const bool overwrites = newest_only(r) && r->changed_id.len &&
+                            object->time_ms + r->target.clock_slack_ms < v->time_ms;
+    if (!v->marker && v->size == object->size && !overwrites) return true;
+  }
+  return p->source->has_older;
+}
+
+bool plan_can_start_at(const struct plan *p, const struct copy_version *object) {
+  const struct copy_version *changed = versions_find(p->source, p->rules.changed_id);
+  const struct list *older = object->link.next;
+  if (!changed || !object->stamp || older == &p->target->newest) return false;
+  /* Within one tick of the target's clock, a list may put markers and objects in any order. */
+  if (object != versions_newest(p->target) && version_of(older)->time_ms >= object->time_ms)
+    return false;
+  for (const struct list *it = &changed->link; it != &p->source->newest; it = it->next)
+    if (fits(p, version_of(it), object)) return true;
+  return false;
+}
+
+/* ---- which versions the target has ---- */
+
+/* Of a folder, only the newest object is copied. */
+static bool target_cannot_keep(const struct plan *p, const struct copy_version *v) {
+  if (!key_is_folder(&p->rules)) return false;
+  list_foreach(it, &p->source->newest) if (!version_of(it)->marker) return version_of(it) != v;
+  return true;
+}
+
+void plan_begin(struct plan *p) {
+  const struct align_rules rules = align_rules_of(&p->rules);
+  const uint64_t count = rules.newest_only ? MIN(p->target->count, 1) : p->target->count;
+  /* An older version would overwrite the current one. */
+  INVARIANT(!rules.newest_only || p->rules.goal == PLAN_COUNT || p->source->count <= 1);
+  align_begin(&p->align, &rules, &p->target->newest, count);
+}
+
+void plan_align(struct plan *p, const struct list *source_window) {
+  const bool seeks_null = p->rules.replica && keeps_ids(&p->rules) && p->target->has_older;
+  for (const struct list *it = source_window->prev; it != source_window; it = it->prev) {
+    const struct copy_version *v = version_of(it);
+    if (target_cannot_keep(p, v))
+      align_skip(&p->align);
+    else
+      align_add(&p->align, v);
+    if (seeks_null && !p->null && version_is_null(v)) p->null = alloc_checked(version_clone(*v));
+  }
+}
+
+/* The replica of a "null" version may have any id. */
+void plan_find_null_copy(struct plan *p, const struct list *target_window) {
+  list_foreach(it, target_window) {
+    const struct slice id = version_of(it)->id;
+    if (fits(p, p->null, version_of(it)))
+      snprintf(p->null_copy, sizeof p->null_copy, "%.*s", (int)id.len, (const char *)id.data);
+  }
+}
+
+/* ---- the versions of the source ---- */
+
+static void action_add(struct plan *p, struct action action) {
+  if (p->count == p->capacity) {
+    p->capacity = 2 * p->capacity + 2;
+    p->actions = alloc_checked(reallocarray(p->actions, p->capacity, sizeof action));
+  }
+  p->actions[p->count++] = action;
+}
+
+static bool written_by_client(const struct plan *p, const struct copy_version *v) {
+  return v && !v->imported && !p->rules.replica &&
+         !(keeps_ids(&p->rules) && !version_is_null(v) && versions_find(p->source, v->id));
+}
+
+static struct action conflict_action(struct plan *p) {
+  p->has_conflict = true;
+  if (p->source->count > 0)
+    return (struct action){ACTION_CONFLICT,
+                           .words = "a client has written or deleted the key at the target"};
+  if (p->rules.goal == PLAN_WRITE) return (struct action){ACTION_NONE};
+  return (struct action){ACTION_EXTRA, .words = "a client has written it at the target"};
+}
+
+static const char *listed_difference(const struct copy_version *a, const struct copy_version *b) {
+  if (a->marker != b->marker) return "the two differ in their kind: one is a delete marker";
+  if (a->size != b->size) return "the two differ in their size";
+  if (!slice_eq(a->etag, b->etag)) return "the two differ in their ETag";
+  return a->time_ms != b->time_ms ? "the two differ in their time" : NULL;
+}
+
+static bool can_fill_gaps(const struct plan_rules *r) {
+  return r->replica && r->goal == PLAN_WRITE && keeps_ids(r);
+}
+
+struct action plan_missing(const struct plan *p, const struct copy_version *v) {
+  const struct plan_rules *r = &p->rules;
+  if (can_fill_gaps(r)) return (struct action){ACTION_FILL_GAPS, v};
+  if (r->goal != PLAN_WRITE)
+    return (struct action){ACTION_MISSING, v, .words = "the target lacks it"};
+  /* Another store may have let its old versions expire. */
+  if (r->replica && !r->changed_id.len) return (struct action){ACTION_NONE, v};
+  return (struct action){
+      ACTION_MISSING, v,
+      .words = "the target lacks it but has newer versions, beneath which none can be put"};
+}
+
+/* The target has this version or a newer one. `copy` is NULL unless the alignment has found it. */
+static struct action old_version_action(const struct plan *p, const struct copy_version *v,
+                                        const struct copy_version *copy) {
+  const struct plan_rules *r = &p->rules;
+  const bool target_is_long = p->align.target_count > p->align.count;
+  if (r->changed_id.len && !newest_only(r) && !slice_eq(v->id, r->changed_id))
+    return (struct action){ACTION_NONE, v};
+  if (!copy && keeps_ids(r)) copy = versions_find(p->target, v->id);
+  /* The target has an earlier "null" version. */
+  if (copy && copy->imported && can_fill_gaps(r) && !fits(p, v, copy)) return plan_missing(p, v);
+  if (copy && keeps_ids(r) && listed_difference(v, copy))
+    return (struct action){ACTION_DIFFERS, v, copy, listed_difference(v, copy)};
+  if (copy || (keeps_ids(r) && target_is_long)) return (struct action){ACTION_CHECK, v, copy};
+  if (!keeps_ids(r) && (target_is_long || p->source->has_older))
+    return (struct action){ACTION_LEAVE_OUT, v};
+  /* MinIO drops a marker that hides nothing. */
+  return v->marker && !r->target.exact ? (struct action){ACTION_NONE, v} : plan_missing(p, v);
+}
+
+/* MinIO lists no key a/b while it has the key a. Finding that out costs a round trip, which is not
+ * spent on a new key's only version. */
+static bool key_may_be_unlisted(const struct plan *p) {
+  const struct plan_rules *r = &p->rules;
+  return r->replica && r->target.minio && p->target->count == 0 && !key_is_unfit(r) &&
+         memchr(r->key.data, '/', r->key.len) && r->key.data[r->key.len - 1] != '/' &&
+         !(r->changed_id.len && p->source->count == 1);
+}
+
+/* The target has neither this version nor a newer one of the source. */
+static struct action new_version_action(struct plan *p, const struct copy_version *v) {
+  const struct plan_rules *r = &p->rules;
+  const struct copy_version *newest = versions_newest(p->target);
+  const bool only_state_counts = newest_only(r) || (!r->target.exact && r->goal != PLAN_WRITE);
+  if (only_state_counts && v->marker && (!newest || newest->marker))
+    return (struct action){ACTION_NONE, v};
+  /* The source's newer version has been deleted permanently, which a replica does not follow. */
+  if (newest_only(r) && r->replica && r->source.versioned && newest && newest->imported &&
+      newest->time_ms > v->time_ms)
+    return (struct action){ACTION_NONE, v};
+  if (written_by_client(p, newest)) return conflict_action(p);
+  if (r->goal == PLAN_COMPARE && newest && r->target.exact && newest_only(r) &&
+      !(newest->marker && r->replica))
+    return (struct action){ACTION_DIFFERS, v, newest, listed_difference(v, newest)};
+  struct action action =
+      r->goal == PLAN_WRITE ? (struct action){ACTION_SEND, v} : plan_missing(p, v);
+  action.may_be_unlisted = p->planned == 1 && key_may_be_unlisted(p);
+  return action;
+}
+
+static struct action version_action(struct plan *p, const struct copy_version *v,
+                                    const struct copy_version *copy) {
+  p->planned++;
+  if (p->rules.goal == PLAN_COUNT) return (struct action){ACTION_COUNT, v};
+  if (target_cannot_keep(p, v))
+    return (struct action){ACTION_UNSUPPORTED, v,
+                           .words =
+                               "the target cannot hold all its versions; of a key that ends in a "
+                               "slash, MinIO keeps one object and no delete marker"};
+  return p->planned <= p->align.reached ? old_version_action(p, v, copy) : new_version_action(p, v);
+}
+
+void plan_versions(struct plan *p, const struct list *source_window) {
+  size_t left = 0;
+  list_foreach(it, source_window) left++;
+  _cleanup_free_ const struct copy_version **copies = xcalloc(left, sizeof(void *));
+  if (source_window == &p->source->newest && p->align.reached) {
+    p->planned = p->align.seen - left; /* Older windows may have shrunk since the alignment. */
+    align_pair(&p->align, source_window, copies);
+  }
+  for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev)
+    action_add(p, version_action(p, version_of(it), copies[--left]));
+}
+
+/* ---- what only the target has ---- */
+
+bool plan_has_extras(const struct plan *p) {
+  const struct plan_rules *r = &p->rules;
+  if (r->replica)
+    return r->deletes && !r->source.versioned && p->source->count == 0 && !key_is_folder(r);
+  if (newest_only(r)) return p->source->count == 0;
+  return p->source->count != p->target->count || p->source->hash != p->target->hash;
+}
+
+void plan_extras(struct plan *p, const struct list *target_window) {
+  INVARIANT(!p->rules.replica || (!p->rules.source.versioned && p->source->count == 0));
+  for (const struct list *it = target_window->prev; it != target_window; it = it->prev) {
+    const struct copy_version *v = version_of(it);
+    if (newest_only(&p->rules) && (v != versions_newest(p->target) || v->marker)) continue;
+    if (written_by_client(p, v)) {
+      if (!p->has_conflict) action_add(p, conflict_action(p));
+    } else if (!versions_find(p->source, v->id)) {
+      action_add(p, (struct action){ACTION_DELETE, .target = v});
+    }
+  }
+}
+
+/* Returns true if a replica's current version is one that the source does not have. */
+static bool target_is_ahead(const struct plan *p) {
+  const struct copy_version *ours = versions_newest(p->source),
+                            *theirs = versions_newest(p->target);
+  if (!p->rules.replica || !theirs) return false;
+  if (p->align.reached && p->align.last + 1 == p->align.count) return false;
+  if (!ours) return !theirs->marker && (theirs->imported || !p->rules.target.exact);
+  return !(ours->marker && theirs->marker) && !fits(p, ours, theirs);
+}
+
+void plan_summary(struct plan *p) {
+  const struct copy_version *theirs = versions_newest(p->target);
+  const bool hash_differs =
+      p->source->has_older && p->source->count == p->target->count && plan_has_extras(p);
+  if (p->rules.goal != PLAN_COMPARE) return;
+  if (keeps_ids(&p->rules) && (p->align.out_of_order || hash_differs)) {
+    const char *words = "the two differ in the order or the times of their versions";
+    action_add(p, (struct action){ACTION_DIFFERS, .words = words,
+                                  .if_no_finding = !p->align.out_of_order});
+  }
+  if (!target_is_ahead(p)) return;
+  const char *words =
+      theirs->marker
+          ? "this delete marker is current at the target, and the source does not have it"
+          : "this version is current at the target, and the source does not have it";
+  action_add(p, (struct action){ACTION_NOTE, NULL, theirs, words, .if_no_finding = true});
+}
+
+/* ---- the whole key ---- */
+
+/* Stale lists must cause no false finding, and no write that the target could not refuse. */
+static bool needs_fresh_lists(const struct plan *p) {
+  const struct plan_rules *r = &p->rules;
+  if (r->goal == PLAN_COMPARE && (p->align.reached < p->source->count || target_is_ahead(p)))
+    return true;
+  for (size_t i = 0; r->replica && !keeps_ids(r) && i < p->count; i++)
+    if (p->actions[i].kind == ACTION_SEND || p->actions[i].kind == ACTION_DELETE) return true;
+  return false;
+}
+
+void plan_key(struct plan *p) {
+  INVARIANT(!p->source->has_older && !p->target->has_older);
+  plan_begin(p);
+  plan_align(p, &p->source->newest);
+  plan_versions(p, &p->source->newest);
+  if (plan_has_extras(p)) plan_extras(p, &p->target->newest);
+  plan_summary(p);
+  if (!p->rules.stale || !needs_fresh_lists(p)) return;
+  p->count = 0;
+  action_add(p, (struct action){ACTION_RELIST});
+}
+
+void plan_free(struct plan *p) {
+  free(TAKE(p->actions));
+  free(TAKE(p->null));
+}
+
+struct slice plan_id_at_target(const struct plan *p, const struct copy_version *v,
+                               char room[PLAN_ID_BYTES]) {
+  const struct plan_rules *r = &p->rules;
+  const struct copy_version *newest = versions_newest(p->target);
+  /* A marker hides the copy. Without a new id, the kofn would answer that it has the version. */
+  if (r->replica && !r->source.versioned && newest && newest->marker && plan_find_copy(p, v)) {
+    snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64 "-%" PRIu64, v->time_ms,
+             newest->time_ms);
+    return slice_str(room);
+  }
+  if (newest_only(r)) return SLICE_LIT("");
+  if (!version_is_null(v) || !r->replica || !r->target.locks) return v->id;
+  const struct copy_version *null = versions_find(p->target, v->id);
+  if (null ? null->marker : p->target->count < PLAN_WINDOW) return v->id;
+  snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
+  return slice_str(room);
+}

@@ -1,0 +1,136 @@
+/* plan.h: decides what to do with one key. It is pure: no I/O, no clock, and no input is changed.
+ *
+ *   the source's versions, the target's versions -> plan_key -> a list of actions
+ *
+ * The list has an action for each version of the source, oldest first, and then those for what only
+ * the target has. A history that is longer than one window is planned window by window. */
+#ifndef KOFN_SERVER_COPY_FORMAT_PLAN_H
+#define KOFN_SERVER_COPY_FORMAT_PLAN_H
+
+#include "server/copy/format/align.h"
+
+#define PLAN_WINDOW 200   /* How many versions of a key are listed into memory at a time. */
+#define PLAN_ID_BYTES 256 /* A kofn's version ids are shorter. */
+
+enum list_form { LIST_WITH_FACTS, LIST_VERSIONS, LIST_OBJECTS };
+
+/* What a store and its bucket can do. */
+struct store_traits {
+  enum list_form form;
+  bool kofn, minio;
+  bool exact; /* It has kofn's import path, which keeps ids, times and ETags. */
+  bool versioned, locks, acls;
+  uint64_t clock_slack_ms; /* by how much a copy there may seem older than its original */
+  uint64_t clock_ahead_ms; /* by how much its clock is ahead of ours */
+};
+
+struct plan_rules {
+  enum { PLAN_COUNT, PLAN_WRITE, PLAN_COMPARE } goal;
+  bool replica, deletes; /* as in struct copy */
+  struct store_traits source, target;
+  struct slice key, changed_id; /* as for copy_key */
+  bool stale;                   /* The lists come from a walk, and may be minutes old. */
+};
+
+/* The versions of the key on one side. */
+struct key_versions {
+  struct list newest; /* the newest window, newest first */
+  bool has_older;     /* There are more windows. The numbers below include them. */
+  uint64_t count, bytes, markers;
+  uint32_t hash; /* of the ids, times, sizes and ETags, in their order */
+};
+
+enum action_kind {
+  ACTION_NONE,      /* The version needs nothing. */
+  ACTION_LEAVE_OUT, /* Its copy lies too deep to be found, so it does not count as compared. */
+  ACTION_COUNT,
+  ACTION_SEND,      /* Write it as the target's newest version. */
+  ACTION_CHECK,     /* Amend or compare its copy. Without `target`, ask for the copy by id. */
+  ACTION_FILL_GAPS, /* Write the versions that are missing beneath newer ones. */
+  ACTION_DELETE,    /* Delete `target`, once the source confirms that it is gone. */
+  ACTION_RELIST,    /* Plan again with fresh lists. It is then the only action. */
+  /* The rest only report `words`. The first two do so only for a version that the caller wants. */
+  ACTION_MISSING,
+  ACTION_UNSUPPORTED,
+  ACTION_DIFFERS,
+  ACTION_CONFLICT,
+  ACTION_EXTRA,
+  ACTION_NOTE,
+};
+
+struct action {
+  enum action_kind kind;
+  const struct copy_version *source, *target; /* Either may be NULL. */
+  const char *words;
+  bool may_be_unlisted; /* The target may have the key although its list is empty. */
+  bool if_no_finding;   /* Skip the action if the key has a finding already. */
+};
+
+struct plan {
+  /* The input. The caller zeroes the rest. */
+  struct plan_rules rules;
+  const struct key_versions *source, *target;
+
+  struct action *actions;
+  size_t count, capacity;
+  char null_copy[PLAN_ID_BYTES]; /* in a long history, the id of the "null" version's copy */
+
+  struct align align;
+  struct copy_version *null; /* the source's "null" version, if its copy has to be searched */
+  uint64_t planned;          /* how many versions of the source have their action */
+  bool has_conflict;
+};
+
+/* Plans a key that has one window on each side. */
+void plan_key(struct plan *p);
+void plan_free(struct plan *p);
+
+/* The stages of plan_key, in their order. Each gets all windows of its side, oldest first. They
+ * append to `actions`, which the caller may carry out and clear after each window. */
+void plan_begin(struct plan *p);
+void plan_align(struct plan *p, const struct list *source_window);
+void plan_find_null_copy(struct plan *p, const struct list *target_window); /* if `null` is set */
+void plan_versions(struct plan *p, const struct list *source_window);
+bool plan_has_extras(const struct plan *p);
+void plan_extras(struct plan *p, const struct list *target_window); /* if plan_has_extras */
+void plan_summary(struct plan *p);
+
+/* ---- for the lists, before the plan is made ---- */
+
+/* Returns whether the windows beyond the newest make no difference. */
+bool plan_needs_only_newest(const struct plan *p);
+/* Returns whether only its stamp can tell if an object of the target is a copy. */
+bool plan_needs_stamp(const struct plan *p, const struct copy_version *object);
+/* Returns whether the stamp of an object makes the target's older versions irrelevant. */
+bool plan_can_start_at(const struct plan *p, const struct copy_version *object);
+
+/* ---- for the actions ---- */
+
+/* Returns the action for a version that the target lacks, although it may have newer ones. */
+struct action plan_missing(const struct plan *p, const struct copy_version *v);
+/* Returns the id that a version gets at a kofn, or nothing if that kofn chooses one. */
+struct slice plan_id_at_target(const struct plan *p, const struct copy_version *v,
+                               char room[PLAN_ID_BYTES]);
+
+/* These search only the newest window, and may return NULL. */
+const struct copy_version *versions_newest(const struct key_versions *side);
+const struct copy_version *versions_find(const struct key_versions *side, struct slice id);
+const struct copy_version *plan_find_copy(const struct plan *p, const struct copy_version *v);
+
+/* Only the newest version of a key counts, and it has no id at the target. */
+static inline bool newest_only(const struct plan_rules *r) {
+  return !r->source.versioned || !r->target.versioned;
+}
+static inline bool keeps_ids(const struct plan_rules *r) {
+  return r->target.exact && !newest_only(r);
+}
+/* The target would take the key for another one, so no request may name it there. */
+static inline bool key_is_unfit(const struct plan_rules *r) {
+  return r->target.minio && r->key.data[0] == '/';
+}
+/* The target keeps one version of the key despite its versioning, and a plain DELETE removes it. */
+static inline bool key_is_folder(const struct plan_rules *r) {
+  return r->target.minio && r->target.versioned && r->key.data[r->key.len - 1] == '/';
+}
+
+#endif

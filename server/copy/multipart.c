@@ -1,0 +1,296 @@
+/* multipart.c: writes a version as a multipart upload, several parts at a time.
+ *
+ *   abort old uploads -> create -> each part: [sum it ->] stream it -> check the ETag -> complete
+ *
+ * The parts are the source's, so their MD5s must give its ETag before anything is committed. A kofn
+ * returns the MD5 of each part. For other targets a part is read twice, first for its Content-MD5:
+ * their ETags may be no MD5s, and with object lock they demand that header. */
+#include "config/util/format.h"
+#include "server/copy/transfer.h"
+#include "server/http/query.h"
+#include "server/xml/read.h"
+#include "server/xml/write.h"
+
+#define PARTS_AT_ONCE 8
+#define PARTS_MAX 10000
+#define PART_BYTES_MIN (5u << 20)
+#define OWN_PART_BYTES (16u << 20)
+#define COMPLETE_BYTES_MAX (8u << 20)
+#define ANSWER_ELEMENTS_MAX 64
+#define UPLOADS_ELEMENTS_MAX 40000
+#define CLEAN_UP_MS 3000
+
+struct multipart {
+  struct transfer *t;
+  struct stated_checksum checksum;
+  char *id;
+  bool may_have_twin; /* The request that created it was repeated. */
+  bool own_parts;     /* The source has none, or none that the target would take. */
+  /* How the bytes are checked against the source's ETag. For the second, parts go one by one. */
+  enum { VERIFY_NOTHING, VERIFY_WHOLE, VERIFY_PARTS } verify;
+  uint8_t stated_md5[MD5_LEN];
+  struct checksum md5;
+  enum outcome outcome; /* of the first part that has failed */
+};
+
+/* ---- old uploads ---- */
+
+static struct slice listed_key(const struct xml_node *root, const struct xml_node *node,
+                               uint8_t room[PAGE_TEXT_BYTES_MAX]) {
+  if (!node) return SLICE_LIT("");
+  if (!xml_child_text(root, "EncodingType").len) return node->text;
+  const int len = http_query_decode(node->text, room, PAGE_TEXT_BYTES_MAX);
+  return slice_of(room, (size_t)MAX(len, 0));
+}
+
+/* A kofn says which uploads came by its import path. At any other target, all open uploads of the
+ * key are taken for ours. A failure only leaves them to the next run. */
+_waits_ void multipart_abort_old(const struct copy_store *target, struct slice key,
+                                 bool as_prefix) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  uint8_t room[PAGE_TEXT_BYTES_MAX];
+  do {
+    REQUEST list = {.answer_bytes_max = PAGE_BYTES_MAX};
+    remote_call_param(&list, "uploads", SLICE_LIT(""));
+    remote_call_param(&list, "encoding-type", SLICE_LIT("url"));
+    if (key.len) remote_call_param(&list, "prefix", key);
+    remote_call_header(&list, "x-kofn-import-list", SLICE_LIT("true"));
+    if (doc.root) {
+      remote_call_param(&list, "key-marker",
+                        listed_key(doc.root, xml_child(doc.root, "NextKeyMarker"), room));
+      remote_call_param(&list, "upload-id-marker", xml_child_text(doc.root, "NextUploadIdMarker"));
+    }
+    xml_doc_free(&doc);
+    if (!request_send(target, REMOTE_GET, &list) ||
+        xml_read(written(&list.answer), UPLOADS_ELEMENTS_MAX, &doc) < 0)
+      return;
+    for (const struct xml_node *n = xml_child(doc.root, "Upload"); n; n = xml_next(n, "Upload")) {
+      REQUEST call = {.key = listed_key(doc.root, xml_child(n, "Key"), room)};
+      const struct slice id = xml_child_text(n, "UploadId");
+      if (!call.key.len || !id.len || (!as_prefix && !slice_eq(call.key, key))) continue;
+      if (target->traits.exact && !xml_child_text(n, "Imported").len) continue;
+      remote_call_param(&call, "uploadId", id);
+      if (target->traits.exact)
+        remote_call_header(&call, "x-kofn-import-time", slice_str(time_iso_ms(0).text));
+      request_send(target, REMOTE_DELETE, &call);
+    }
+  } while (as_prefix && slice_eq(xml_child_text(doc.root, "IsTruncated"), SLICE_LIT("true")));
+}
+
+/* ---- creating and aborting ---- */
+
+struct graceful_request {
+  const struct copy_store *store;
+  enum remote_method method;
+  struct remote_call *call;
+};
+
+static _waits_ void graceful_run(void *arg) {
+  const struct graceful_request *r = arg;
+  request_send(r->store, r->method, r->call);
+}
+
+/* Lets a request go on for CLEAN_UP_MS after a cancellation, so that no upload is left open. */
+static _waits_ void graceful_send(struct graceful_request request) {
+  struct fiber_group child = {0};
+  const bool was_shielded = fiber_shield(true);
+  fiber_spawn(&child, 1, graceful_run, &request);
+  fiber_shield(was_shielded);
+  if (child.count) fiber_cond_wait(&child.member_ended, FIBER_FOREVER);
+  fiber_shield(true);
+  if (child.count) fiber_cond_wait(&child.member_ended, CLEAN_UP_MS);
+  fiber_shield(was_shielded);
+  fiber_join(&child);
+}
+
+/* `number` is 0 unless the request is for a part. */
+static struct remote_call upload_request(const struct multipart *u, unsigned number) {
+  struct remote_call call = {.key = u->t->target.key};
+  remote_call_param(&call, u->id ? "uploadId" : "uploads", slice_str(u->id));
+  if (number) request_add_number(&call, "partNumber", number);
+  return call;
+}
+
+static _waits_ enum outcome upload_create(struct multipart *u, struct remote_call *call) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  if (fiber_cancelled()) return OUTCOME_FAILED;
+  send_mark_import(u->t, call);
+  graceful_send((struct graceful_request){u->t->target.store, REMOTE_POST, call});
+  u->may_have_twin = call->attempts > 1;
+  if (remote_call_ok(call) && xml_read(written(&call->answer), ANSWER_ELEMENTS_MAX, &doc) == 0) {
+    const struct slice id = xml_child_text(doc.root, "UploadId");
+    if (id.len) u->id = xmemdup(id.data, id.len);
+  }
+  return u->id ? OUTCOME_OK : send_refusal(u->t, call, u->t->why);
+}
+
+/* Aborts the upload, unless it has become the version. */
+static _waits_ void upload_close(struct multipart *u) {
+  const struct copy_object *target = &u->t->target;
+  if (u->id && u->t->result != SENT) {
+    REQUEST call = upload_request(u, 0);
+    send_mark_import(u->t, &call);
+    graceful_send((struct graceful_request){target->store, REMOTE_DELETE, &call});
+  }
+  if (u->may_have_twin) multipart_abort_old(target->store, target->key, false);
+  checksum_abort(&u->md5);
+  free(u->id);
+}
+
+/* A store may ignore the header and keep the object in clear. So before the first encrypted object
+ * it gets a part of one byte, in an upload that is aborted, and must say that it has encrypted it. */
+_waits_ enum outcome multipart_try_encryption(struct transfer *t) {
+  _cleanup_(upload_close) struct multipart u = {t};
+  REQUEST create = upload_request(&u, 0);
+  remote_call_header(&create, FACT_SSE, SLICE_LIT("AES256"));
+  const enum outcome outcome = upload_create(&u, &create);
+  if (outcome) return outcome;
+  REQUEST put = upload_request(&u, 1);
+  request_set_body(&put, SLICE_LIT("0"));
+  if (!request_send(t->target.store, REMOTE_PUT, &put)) return send_refusal(t, &put, t->why);
+  if (!remote_call_answer(&put, FACT_SSE).len)
+    return explain(OUTCOME_DENIED, t->why,
+                   "it is encrypted, and the target would keep it in clear");
+  t->copy->state->target_encrypts = true;
+  return OUTCOME_OK;
+}
+
+/* ---- the parts ---- */
+
+static bool part_lacks_checksum(const struct multipart *u, const struct part *part) {
+  return u->checksum.composite && !part->checksum;
+}
+
+static _waits_ enum outcome part_sum(struct multipart *u, struct part *part, char *why) {
+  struct checksum md5, checksum, *sums[4] = {sum_begin(&md5, CHECKSUM_MD5)}, **next = sums + 1;
+  const bool lacks_checksum = part_lacks_checksum(u, part);
+  if (lacks_checksum) *next++ = sum_begin(&checksum, u->checksum.kind);
+  if (u->verify == VERIFY_WHOLE) *next = &u->md5;
+  const enum outcome outcome = stream_sum(u->t, &u->t->source, part, sums, why);
+  checksum_end(&md5, part->md5);
+  if (lacks_checksum) {
+    uint8_t sum[CHECKSUM_LEN_MAX];
+    checksum_end(&checksum, sum);
+    part->checksum = xcalloc(CHECKSUM_TEXT_MAX + 1, 1);
+    checksum_encode(u->checksum.kind, sum, part->checksum);
+  }
+  return outcome;
+}
+
+static _waits_ enum outcome part_put(struct multipart *u, struct part *part, char *why) {
+  const bool exact = u->t->rules->target.exact;
+  REQUEST call = upload_request(u, part->number);
+  enum outcome outcome = OUTCOME_OK;
+  send_mark_import(u->t, &call);
+  if (!exact || part_lacks_checksum(u, part) || u->verify == VERIFY_WHOLE) {
+    outcome = part_sum(u, part, why);
+    request_add_md5(&call, part->md5);
+  }
+  if (u->checksum.composite)
+    remote_call_header(&call, checksum_header(u->checksum.kind), slice_str(part->checksum));
+  if (!outcome) outcome = stream_put(u->t, part, &call, why);
+  if (outcome) return outcome;
+  const struct slice etag = remote_call_answer(&call, "etag");
+  if (!remote_call_ok(&call) || !etag.len || (exact && !etag_digest(etag_bare(etag), part->md5)))
+    return send_refusal(u->t, &call, why);
+  part->etag = xmemdup(etag.data, etag.len);
+  return OUTCOME_OK;
+}
+
+static _waits_ int part_send(void *arg, size_t index) {
+  struct multipart *u = arg;
+  char why[WHY_BYTES];
+  const enum outcome outcome = part_put(u, &u->t->source.layout.parts[index], why);
+  if (outcome && !u->outcome) u->outcome = explain(outcome, u->t->why, "%s", why);
+  return outcome ? ERR_UNAVAILABLE : 0;
+}
+
+/* ---- the whole upload ---- */
+
+static bool layout_suits(const struct layout *layout, bool exact) {
+  for (unsigned i = 0; i < layout->count; i++) {
+    const uint64_t size = layout->parts[i].size;
+    if (size > PUT_BYTES_MAX || (!exact && i + 1 < layout->count && size < PART_BYTES_MIN))
+      return false;
+  }
+  return layout->count > 0;
+}
+
+static void layout_cut(struct layout *layout, uint64_t size) {
+  const uint64_t each = MAX(OWN_PART_BYTES, DIV_UP(size, PARTS_MAX));
+  layout_free(layout);
+  *layout = layout_new((unsigned)MAX(DIV_UP(size, each), 1));
+  for (unsigned i = 0; i < layout->count; i++)
+    layout->parts[i] = (struct part){i + 1, .offset = i * each, .size = MIN(each, size - i * each)};
+}
+
+/* Chooses the parts, the checksum, and how the bytes are verified. */
+static _waits_ void upload_prepare(struct multipart *u) {
+  struct transfer *t = u->t;
+  u->checksum = send_checksum(t);
+  if (u->checksum.value.data && !checksum_combines(u->checksum.kind)) u->checksum.composite = true;
+  u->own_parts = !layout_suits(&t->source.layout, t->rules->target.exact);
+  if (u->own_parts) layout_cut(&t->source.layout, t->source.size);
+  if (u->own_parts && u->checksum.composite) u->checksum = (struct stated_checksum){0};
+  if (u->own_parts && etag_parts(fact(&t->source, "etag")))
+    transfer_report(t, OUTCOME_NOTE,
+                    "its parts cannot be kept, so its ETag does not check the copy");
+  else if (send_etag_digest(t, u->stated_md5))
+    u->verify = u->own_parts ? VERIFY_WHOLE : VERIFY_PARTS;
+  t->checksum_is_redundant = u->checksum.value.data && u->verify != VERIFY_NOTHING;
+  sum_begin(&u->md5, CHECKSUM_MD5);
+}
+
+static _waits_ enum outcome upload_complete(struct multipart *u) {
+  struct transfer *t = u->t;
+  const struct layout *layout = &t->source.layout;
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = COMPLETE_BYTES_MAX};
+  uint8_t md5[MD5_LEN];
+  xml_open(&w, "CompleteMultipartUpload", XML_S3_NAMESPACE);
+  for (const struct part *part = layout->parts; part < layout->parts + layout->count; part++) {
+    INVARIANT(part->etag);
+    if (u->verify == VERIFY_PARTS) checksum_update(&u->md5, part->md5, MD5_LEN);
+    xml_open(&w, "Part", NULL);
+    xml_u64(&w, "PartNumber", part->number);
+    xml_text(&w, "ETag", slice_str(part->etag));
+    if (u->checksum.composite)
+      xml_text(&w, checksum_element(u->checksum.kind), slice_str(part->checksum));
+    xml_close(&w, "Part");
+  }
+  xml_close(&w, "CompleteMultipartUpload");
+  checksum_end(&u->md5, md5);
+  if (u->verify != VERIFY_NOTHING && memcmp(md5, u->stated_md5, MD5_LEN) != 0)
+    return explain(OUTCOME_INCONSISTENT, t->why, "its bytes do not match the source's ETag");
+
+  REQUEST call = upload_request(u, 0);
+  send_add_identity(t, &call, u->verify != VERIFY_PARTS);
+  call.once = false; /* An upload can be completed only once anyway. */
+  call.body = written(&w);
+  if (u->checksum.value.data)
+    remote_call_header(&call, checksum_header(u->checksum.kind), u->checksum.value);
+  request_send(t->target.store, REMOTE_POST, &call);
+  return send_committed(t, &call);
+}
+
+_waits_ enum outcome multipart_send(struct transfer *t) {
+  _cleanup_(upload_close) struct multipart u = {t};
+  enum outcome outcome = transfer_read_layout(t, &t->source);
+  if (outcome) return outcome;
+  upload_prepare(&u);
+  multipart_abort_old(t->target.store, t->target.key, false);
+
+  REQUEST create = upload_request(&u, 0);
+  send_add_metadata(t, &create);
+  if (u.checksum.value.data) {
+    remote_call_header(&create, "x-amz-checksum-algorithm",
+                       slice_str(checksum_algorithm(u.checksum.kind)));
+    remote_call_header(&create, "x-amz-checksum-type",
+                       slice_str(u.checksum.composite ? "COMPOSITE" : "FULL_OBJECT"));
+  }
+  outcome = upload_create(&u, &create);
+  if (outcome) return outcome;
+  const unsigned width = u.verify == VERIFY_WHOLE ? 1 : PARTS_AT_ONCE;
+  if (fiber_for_each(t->source.layout.count, width, part_send, &u) < 0)
+    return u.outcome ? u.outcome : OUTCOME_FAILED;
+  return upload_complete(&u);
+}

@@ -1,0 +1,297 @@
+/* s3.c: reads a bucket of another S3 store, with as few requests as it allows; see store.h. */
+#include <inttypes.h>
+
+#include "server/copy/store/request.h"
+#include "server/http/http.h"
+#include "server/http/token.h"
+#include "server/xml/read.h"
+
+#define CLOCK_SLACK_MS 2000 /* Date and Last-Modified may have whole seconds. */
+#define SETTING_ELEMENTS_MAX 256
+#define ATTRIBUTES_BYTES_MAX (512u << 10)
+#define READ_TRIES_MAX 8 /* in a row without a byte */
+
+static _waits_ bool subresource_get(const struct copy_store *s, struct remote_call *call,
+                                    const char *name) {
+  remote_call_param(call, name, SLICE_LIT(""));
+  return request_send(s, REMOTE_GET, call);
+}
+
+static bool is_not_implemented(const struct remote_call *call) {
+  return call->status == 405 || call->status == 501;
+}
+
+/* ---- lists ---- */
+
+static struct remote_call list_request(const struct copy_store *s, enum list_form form,
+                                       struct slice prefix, unsigned count_max) {
+  struct remote_call call = {.answer_bytes_max = PAGE_BYTES_MAX};
+  if (form == LIST_OBJECTS)
+    remote_call_param(&call, "list-type", SLICE_LIT("2"));
+  else
+    remote_call_param(&call, "versions", SLICE_LIT(""));
+  if (form == LIST_WITH_FACTS) remote_call_param(&call, "metadata", SLICE_LIT("true"));
+  remote_call_param(&call, "encoding-type", SLICE_LIT("url"));
+  request_add_number(&call, "max-keys", count_max);
+  if (prefix.len) remote_call_param(&call, "prefix", prefix);
+  if (form != LIST_OBJECTS && s->marks_imports)
+    remote_call_header(&call, "x-kofn-import-list", SLICE_LIT("true"));
+  return call;
+}
+
+static _waits_ enum outcome s3_list(struct copy_store *s, struct slice prefix,
+                                    const struct place *from, unsigned count_max,
+                                    struct page *ret_page, char *why) {
+  REQUEST call = list_request(s, s->traits.form, prefix, count_max);
+  const char *marker = s->traits.form == LIST_OBJECTS ? "continuation-token" : "key-marker";
+  if (from->key) remote_call_param(&call, marker, slice_str(from->key));
+  if (from->id) remote_call_param(&call, "version-id-marker", slice_str(from->id));
+  if (!request_send(s, REMOTE_GET, &call)) return request_failure(s, &call, why);
+  const int err = page_parse(written(&call.answer), s->traits.kofn || s->traits.minio, ret_page);
+  return err < 0 ? OUTCOME_INCONSISTENT : OUTCOME_OK;
+}
+
+/* ---- the survey ---- */
+
+/* Returns false if the store has answered in another form than it was asked for. */
+static bool traits_from_list(const struct remote_call *call, struct store_traits *traits) {
+  const struct slice server = remote_call_answer(call, "server");
+  const uint64_t now_ms = env_wall_ms(fiber_env());
+  _cleanup_(page_free) struct page page;
+  uint64_t date_ms = 0;
+  if (page_parse(written(&call->answer), true, &page) == 0 &&
+      page.of_objects != (traits->form == LIST_OBJECTS))
+    return false;
+  traits->minio = http_slice_is(server, "minio") ||
+                  (!list_empty(&page.versions) && version_of(page.versions.next)->facts.data);
+  traits->exact = remote_call_answer(call, "x-kofn-import-list").data != NULL;
+  traits->kofn = traits->exact || slice_starts_with(server, SLICE_LIT("kofn"));
+  if (http_date_parse(remote_call_answer(call, "date"), &date_ms) < 0) date_ms = now_ms;
+  traits->clock_slack_ms = CLOCK_SLACK_MS + now_ms - MIN(date_ms, now_ms);
+  traits->clock_ahead_ms = date_ms - MIN(date_ms, now_ms);
+  return true;
+}
+
+/* Tries ever simpler forms of the list. */
+static _waits_ enum outcome list_form_find(const struct copy_store *s, struct slice prefix,
+                                           struct store_traits *traits, char *why) {
+  for (traits->form = s->is_target ? LIST_VERSIONS : LIST_WITH_FACTS;; traits->form++) {
+    REQUEST call = list_request(s, traits->form, prefix, 1);
+    const bool ok = request_send(s, REMOTE_GET, &call);
+    if (ok && traits_from_list(&call, traits)) return OUTCOME_OK;
+    if (traits->form == LIST_OBJECTS || !(ok || call.status == 400 || is_not_implemented(&call)))
+      return request_failure(s, &call, why);
+  }
+}
+
+/* Finds out whether an element of a bucket's setting is there, and is `value` unless that is NULL. */
+static _waits_ enum outcome setting_read(const struct copy_store *s, const char *name,
+                                         const char *element, const char *value, bool *ret_set,
+                                         char *why) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  REQUEST call = {0};
+  const bool ok = subresource_get(s, &call, name);
+  if (call.status == 400 || call.status == 404 || is_not_implemented(&call)) return OUTCOME_OK;
+  if (!ok || xml_read(written(&call.answer), SETTING_ELEMENTS_MAX, &doc) < 0)
+    return request_failure(s, &call, why);
+  const struct slice text = xml_child_text(doc.root, element);
+  *ret_set = value ? slice_eq(text, slice_str(value)) : text.len > 0;
+  return OUTCOME_OK;
+}
+
+static _waits_ enum outcome s3_survey(struct copy_store *s, struct slice prefix,
+                                      struct store_traits *traits, char *why) {
+  enum outcome outcome = list_form_find(s, prefix, traits, why);
+  /* While versioning is suspended, only the import path can add a version. */
+  const char *status = s->is_target && !traits->exact ? "Enabled" : NULL;
+  if (!outcome && traits->form != LIST_OBJECTS)
+    outcome = setting_read(s, "versioning", "Status", status, &traits->versioned, why);
+  if (!outcome && s->needs_locks && traits->versioned)
+    outcome = setting_read(s, "object-lock", "ObjectLockEnabled", NULL, &traits->locks, why);
+  if (outcome || !s->needs_acls || traits->minio) return outcome;
+  REQUEST call = {0};
+  traits->acls = !subresource_get(s, &call, "ownershipControls") || !call.answer.len ||
+                 !memmem(call.answer.data, call.answer.len, "BucketOwnerEnforced", 19);
+  return remote_call_may_pass(&call) ? request_failure(s, &call, why) : OUTCOME_OK;
+}
+
+/* ---- metadata ---- */
+
+/* SSE-C causes a 400, and a delete marker a 405. */
+static _waits_ enum outcome s3_exists(const struct copy_object *o, char *why) {
+  REQUEST call = request_for(o);
+  if (request_send(o->store, REMOTE_HEAD, &call) || call.status == 400 || call.status == 405)
+    return OUTCOME_OK;
+  return request_outcome(o->store, &call, why);
+}
+
+static _waits_ enum outcome tags_read(struct copy_object *o, char *why) {
+  REQUEST call = request_for(o);
+  const bool good = subresource_get(o->store, &call, "tagging")
+                        ? facts_add_tags_xml(&o->facts, written(&call.answer))
+                        : is_not_implemented(&call) || code_is(&call, "NoSuchTagSet");
+  return good ? OUTCOME_OK : request_outcome(o->store, &call, why);
+}
+
+static _waits_ enum outcome acl_read(struct copy_object *o, char *why) {
+  REQUEST call = request_for(o);
+  if (subresource_get(o->store, &call, "acl") &&
+      facts_add_acl_xml(&o->facts, written(&call.answer)))
+    return OUTCOME_OK;
+  if (o->store->is_target || !is_not_implemented(&call))
+    return request_outcome(o->store, &call, why);
+  o->store->traits.acls = false;
+  return OUTCOME_OK;
+}
+
+/* The answer to a HEAD has no body, so only a GET tells why it was refused. */
+static _waits_ enum outcome head_refusal(const struct copy_object *o, char *why) {
+  REQUEST call = request_for(o);
+  remote_call_header(&call, "range", SLICE_LIT("bytes=0-0"));
+  request_send(o->store, REMOTE_GET, &call);
+  return request_outcome(o->store, &call, why);
+}
+
+/* An id other than "null" always names the same bytes. */
+static bool is_as_listed(const struct copy_object *o, const struct remote_call *call) {
+  uint64_t size = call->answer.len;
+  if (call->head_only && xml_number(fact(o, "content-length"), INT64_MAX, &size) < 0)
+    size = o->size;
+  return size == o->size &&
+         (!version_is_null(o->listed) || slice_eq(fact(o, "etag"), o->listed->etag));
+}
+
+/* Not every store counts the tags in its answer to a HEAD. */
+static bool may_have_tags(const struct copy_store *s, const struct remote_call *call) {
+  const struct slice count = remote_call_answer(call, "x-amz-tagging-count");
+  if (count.data) return !slice_eq(count, SLICE_LIT("0"));
+  return call->head_only && !s->traits.kofn && !s->traits.minio;
+}
+
+static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, char *why) {
+  const bool small = flags & DESCRIBE_BYTES && o->size <= SMALL_BYTES_MAX;
+  if (flags & DESCRIBE_IF_NEWEST) return OUTCOME_STALE; /* Only lists have exact times. */
+  REQUEST call = request_for(o);
+  call.answer_bytes_max = SMALL_BYTES_MAX;
+  remote_call_header(&call, "x-amz-checksum-mode", SLICE_LIT("ENABLED"));
+  const bool ok = request_send(o->store, small ? REMOTE_GET : REMOTE_HEAD, &call);
+  if (!small && (call.status == 400 || call.status == 403)) return head_refusal(o, why);
+  if (!ok && call.err != ERR_TOO_LARGE) return request_outcome(o->store, &call, why);
+  struct slice lines = written(&call.answer_headers);
+  for (struct slice name, value; remote_headers_next(&lines, &name, &value);)
+    facts_add(&o->facts, name, value);
+  if (!ok || (!o->store->is_target && !is_as_listed(o, &call)))
+    return explain(OUTCOME_INCONSISTENT, why, WHY_NOT_AS_LISTED);
+  o->bytes = call.answer;
+  call.answer = (struct byte_writer){NULL};
+
+  enum outcome outcome = OUTCOME_OK;
+  if (o->listed && remote_headers_find(o->listed->facts, FACT_TAGS).data)
+    facts_put(o->listed->facts, FACTS_TAGS, &o->facts);
+  else if (flags & DESCRIBE_TAGS && may_have_tags(o->store, &call))
+    outcome = tags_read(o, why);
+  return !outcome && flags & DESCRIBE_ACL ? acl_read(o, why) : outcome;
+}
+
+/* ---- parts ----
+ *
+ * GetObjectAttributes names the parts with their numbers, but MinIO gives their stored sizes,
+ * Amazon gives them only with checksums, and older stores send the object instead. Then a HEAD of
+ * each part gives its size, except that MinIO is wrong there if the numbers have gaps. */
+
+static _waits_ enum outcome part_sizes_read(struct copy_object *o, char *why) {
+  bool known = true;
+  for (unsigned i = 0; known && i < o->layout.count; i++) {
+    struct part *part = &o->layout.parts[i];
+    REQUEST call = request_for(o);
+    request_add_number(&call, "partNumber", i + 1);
+    known = request_send(o->store, REMOTE_HEAD, &call) &&
+            xml_number(remote_call_answer(&call, "content-length"), LAYOUT_PART_BYTES_MAX,
+                       &part->size) == 0;
+    if (call.err < 0 || remote_call_may_pass(&call)) return request_outcome(o->store, &call, why);
+    if (!part->number) part->number = i + 1;
+  }
+  if (!known || !layout_settle(&o->layout, o->size)) layout_free(&o->layout);
+  return OUTCOME_OK;
+}
+
+static _waits_ enum outcome s3_parts(struct copy_object *o, char *why) {
+  const enum checksum_kind kind = facts_checksum(written(&o->facts)).kind;
+  const unsigned count = o->layout.count;
+  int known = 0;
+  while (known >= 0 && (unsigned)known < count) {
+    REQUEST call = request_for(o);
+    char after[16];
+    snprintf(after, sizeof after, "%u", known ? o->layout.parts[known - 1].number : 0);
+    call.answer_bytes_max = ATTRIBUTES_BYTES_MAX;
+    remote_call_header(&call, "x-amz-object-attributes", SLICE_LIT("ObjectParts,Checksum"));
+    remote_call_header(&call, "x-amz-max-parts", SLICE_LIT("1000"));
+    if (known) remote_call_header(&call, "x-amz-part-number-marker", slice_str(after));
+    const bool ok = subresource_get(o->store, &call, "attributes");
+    if (call.err == ERR_CANCELLED || remote_call_may_pass(&call))
+      return request_outcome(o->store, &call, why);
+    known = ok ? layout_parse(written(&call.answer), kind, &o->layout, (unsigned)known) : -1;
+  }
+  if (known > 0 && layout_settle(&o->layout, o->size)) return OUTCOME_OK;
+  if (known < 0) {
+    layout_free(&o->layout);
+    o->layout = layout_new(count);
+  }
+  return part_sizes_read(o, why);
+}
+
+/* ---- bytes ---- */
+
+struct range_get {
+  struct remote_call call;
+  const struct copy_object *object;
+  struct ring *ring;
+  uint64_t at, end;
+  bool changed;
+};
+
+/* A store may ignore the range, and the object may have been replaced. */
+static bool range_is_right(const struct range_get *g) {
+  char range[64];
+  snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/", g->at, g->end - 1);
+  const bool whole = g->at == 0 && g->end == g->object->size;
+  return (whole ||
+          slice_starts_with(remote_call_answer(&g->call, "content-range"), slice_str(range))) &&
+         slice_eq(etag_bare(remote_call_answer(&g->call, "etag")), fact(g->object, "etag"));
+}
+
+static size_t range_take(struct remote_call *call, const uint8_t *bytes, size_t len) {
+  struct range_get *g = container_of(call, struct range_get, call);
+  g->changed |= len > g->end - g->at || (!call->streamed && !range_is_right(g));
+  if (g->changed) fiber_group_cancel(&g->ring->reader);
+  const size_t taken = g->changed ? 0 : ring_fill(g->ring, slice_of(bytes, len));
+  g->at += taken;
+  return taken;
+}
+
+/* A GET that is cut short is resumed where it ended. */
+static _waits_ enum outcome s3_read(const struct copy_object *o, uint64_t offset, uint64_t length,
+                                    struct ring *ring, char *why) {
+  enum outcome outcome = OUTCOME_OK;
+  for (unsigned tries = 0; !outcome && ring->filled < length;) {
+    struct range_get g = {request_for(o), o, ring, offset + ring->filled, offset + length};
+    char range[64];
+    snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, g.at, g.end - 1);
+    remote_call_header(&g.call, "range", slice_str(range));
+    g.call.take = range_take;
+    ring->get = &g.call;
+    const bool resumable = request_send(o->store, REMOTE_GET, &g.call) ||
+                           (g.call.streamed && remote_call_may_pass(&g.call));
+    ring->get = NULL;
+    tries = g.call.streamed ? 0 : tries + 1;
+    if (g.changed)
+      outcome = explain(OUTCOME_STALE, why, WHY_CHANGED);
+    else if (g.at < g.end && (!resumable || tries == READ_TRIES_MAX))
+      outcome = request_outcome(o->store, &g.call, why);
+    remote_call_reset(&g.call);
+  }
+  return outcome;
+}
+
+const struct copy_store_ops copy_store_s3 = {s3_survey,   s3_list,  s3_exists,
+                                             s3_describe, s3_parts, s3_read};

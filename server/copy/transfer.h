@@ -1,0 +1,123 @@
+/* transfer.h: what the files of this room share. A transfer is the work on one version. */
+#ifndef KOFN_SERVER_COPY_TRANSFER_H
+#define KOFN_SERVER_COPY_TRANSFER_H
+
+#include "server/copy/copy.h"
+#include "server/copy/history.h"
+#include "server/copy/store/request.h"
+
+#define PUT_BYTES_MAX ((uint64_t)5 << 30)
+
+struct copy_state {
+  struct copy_store source, target;
+  struct {
+    bool running, good;
+    bool in_doubt; /* A key has failed since. */
+    uint64_t ended_ms;
+    struct fiber_cond ended;
+  } survey;
+  bool target_encrypts;      /* A trial has shown that. */
+  char unknown_kms_key[256]; /* a key id of SSE-KMS that the target lacks */
+  struct list keys;          /* that are being copied, or wait for their turn */
+  unsigned streams;
+  struct list stream_queue;
+};
+
+/* What has been reported of one key. It outlasts a restart of the key. */
+struct key_report {
+  bool has_finding, failed, unreachable;
+  uint64_t bytes_shown; /* in the progress, which does not count repeated work */
+};
+
+struct transfer {
+  struct copy *copy;
+  const struct plan *plan;
+  const struct plan_rules *rules;
+  struct key_report *report;
+  struct copy_object source, target;
+  bool unconfirmed;           /* The version comes from copy_newest, and not from a list. */
+  struct slice beneath;       /* the id of the newer version that it goes beneath, or empty */
+  uint64_t bytes_done;        /* of the key */
+  bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
+  unsigned checksum_refusals;
+  enum { NOT_SENT, SENT, WAS_PRESENT } result;
+  char why[WHY_BYTES];
+};
+
+/* ---- copy.c ---- */
+
+/* Makes sure that the traits of both stores are known. It reports a failure. */
+_waits_ bool copy_survey(struct copy *copy);
+_waits_ void copy_report_bucket(struct copy *copy, enum outcome outcome, const char *words);
+/* Passes the finding that belongs to an outcome to the caller's hook. */
+_waits_ void transfer_report(struct transfer *t, enum outcome outcome, const char *words);
+/* Counts more bytes of the key as done. */
+void transfer_advance(struct transfer *t, uint64_t bytes);
+struct copy_candidate transfer_candidate(const struct transfer *t);
+void transfer_arrived(const struct transfer *t);
+/* Returns the name of the source's KMS key, without the rest of an ARN. It may be empty. */
+struct slice transfer_kms_key(const struct transfer *t);
+/* These read the facts or the layout of t->source or t->target. */
+_waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o, unsigned flags);
+_waits_ enum outcome transfer_read_layout(struct transfer *t, struct copy_object *o);
+/* Describes the source's version, and returns OUTCOME_OK if it belongs at the target. */
+_waits_ enum outcome transfer_select(struct transfer *t, unsigned flags);
+
+/* ---- key.c ---- */
+
+/* Copies a key of a walk, and takes over its versions. If a side `has_older`, only its totals are
+ * known. It returns ERR_PEER_DOWN if a store has stopped answering. */
+_waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,
+                            struct key_versions *target);
+
+/* ---- send.c ---- */
+
+_waits_ enum outcome send_version(struct transfer *t);
+/* Carries out ACTION_DELETE. It only reports the version if the copy may not delete. */
+_waits_ enum outcome send_deletion(struct transfer *t);
+
+/* Returns true if the source's ETag follows from the bytes, and then gives its digest. */
+bool send_etag_digest(const struct transfer *t, uint8_t ret_md5[MD5_LEN]);
+/* These return the source's checksum and the groups of facts, as far as the target gets them. */
+struct stated_checksum send_checksum(const struct transfer *t);
+unsigned send_groups(const struct transfer *t);
+/* These add headers: for any write, for one that begins an object, and for one that commits it. */
+void send_mark_import(const struct transfer *t, struct remote_call *call);
+void send_add_metadata(const struct transfer *t, struct remote_call *call);
+void send_add_identity(const struct transfer *t, struct remote_call *call, bool with_etag);
+/* Is request_outcome for a write. */
+enum outcome send_refusal(const struct transfer *t, const struct remote_call *call, char *why);
+/* Judges the answer to the request that commits a version, and counts a success. */
+_waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call);
+
+/* ---- multipart.c ---- */
+
+_waits_ enum outcome multipart_send(struct transfer *t);
+/* Fails unless the target shows that it encrypts what it is told to. */
+_waits_ enum outcome multipart_try_encryption(struct transfer *t);
+/* Aborts the uploads that an earlier run has left open, of one key or of all with that prefix. */
+_waits_ void multipart_abort_old(const struct copy_store *target, struct slice key, bool as_prefix);
+
+/* ---- stream.c: a NULL part stands for the whole object ---- */
+
+/* Sends bytes of the source as the body of a PUT. The outcome is that of the read. */
+_waits_ enum outcome stream_put(struct transfer *t, const struct part *part,
+                                struct remote_call *put, char *why);
+/* Feeds bytes to the checksums, whose array ends with NULL. */
+_waits_ enum outcome stream_sum(struct transfer *t, const struct copy_object *o,
+                                const struct part *part, struct checksum *const *sums, char *why);
+/* Begins a checksum, and returns it. */
+struct checksum *sum_begin(struct checksum *sum, enum checksum_kind kind);
+
+/* ---- check.c ---- */
+
+_waits_ enum outcome check_count(struct transfer *t);
+/* Carries out ACTION_CHECK. It returns OUTCOME_MISSING, without words, if there is no copy. */
+_waits_ enum outcome check_copy(struct transfer *t);
+/* Asks by HEAD whether the target has the key without listing it. OUTCOME_OK means to go on. */
+_waits_ enum outcome check_unlisted(struct transfer *t);
+/* Asks a kofn by HEAD whether it has the source's version under `id`. If not, the outcome is
+ * OUTCOME_MISSING, or OUTCOME_UNWANTED if a client's version has that id. */
+_waits_ enum outcome check_id(struct transfer *t, struct slice id);
+
+#endif

@@ -1,0 +1,229 @@
+/* plan_test.c: a table of decisions, and the properties of plans for random histories. */
+#include "server/copy/format/plan.h"
+
+#include <criterion/criterion.h>
+#include <ctype.h>
+#include <stdio.h>
+
+#define VERSIONS_MAX 64
+#define TICK_MS UINT64_C(10000) /* between two versions */
+#define AHEAD_MS 3600000        /* another store's clock */
+
+struct side {
+  struct copy_version at[VERSIONS_MAX]; /* oldest first */
+  struct stamp stamps[VERSIONS_MAX];
+  unsigned count;
+  uint64_t now_ms;
+  struct key_versions listed;
+};
+
+enum {
+  KOFN = 1,
+  OPAQUE = 2, /* The target's ETags are no MD5s. */
+  FLAT_SOURCE = 4,
+  FLAT_TARGET = 8,
+  IMPORT = 16,
+  COMPARE = 32,
+  STALE = 64,
+  UNSTAMPED = 128,
+  FOLDER = 256,
+};
+
+static struct plan_rules rules_of(unsigned flags) {
+  return (struct plan_rules){.goal = flags & COMPARE ? PLAN_COMPARE : PLAN_WRITE,
+                             .replica = !(flags & IMPORT),
+                             .deletes = true,
+                             .source.versioned = !(flags & FLAT_SOURCE),
+                             .target = {.minio = flags & FOLDER,
+                                        .exact = flags & (KOFN | IMPORT),
+                                        .versioned = !(flags & FLAT_TARGET),
+                                        .clock_slack_ms = 2000,
+                                        .clock_ahead_ms = AHEAD_MS},
+                             .key = slice_str(flags & FOLDER ? "key/" : "key"),
+                             .stale = flags & STALE};
+}
+
+static struct slice name_of(unsigned n) {
+  static char names[256][4];
+  snprintf(names[n], sizeof names[n], "%u", n % 256);
+  return slice_str(names[n]);
+}
+
+/* All objects have one size, and `bytes` is 0 for a marker. */
+static struct copy_version original_of(unsigned flags, unsigned serial, unsigned bytes) {
+  return (struct copy_version){.id = flags & FLAT_SOURCE ? SLICE_LIT("null") : name_of(serial),
+                               .etag = bytes ? name_of(bytes) : SLICE_LIT(""),
+                               .size = bytes > 0,
+                               .time_ms = serial * TICK_MS,
+                               .marker = !bytes};
+}
+
+/* Writes a copy as the target would. */
+static void target_write(unsigned flags, struct side *target, struct copy_version v) {
+  if (flags & FLAT_TARGET) target->count = 0;
+  if (flags & FLAT_TARGET && v.marker) return;
+  const unsigned n = target->count++;
+  cr_assert(n < VERSIONS_MAX);
+  target->stamps[n] = align_stamp(&v);
+  v.imported = flags & (KOFN | IMPORT);
+  if (!v.imported) {
+    v.id = name_of(128 + n);
+    v.time_ms = target->now_ms + AHEAD_MS + n;
+    if (!v.marker && flags & OPAQUE) v.etag = SLICE_LIT("opaque-2");
+    if (!v.marker && !(flags & UNSTAMPED)) v.stamp = target->stamps[n].text;
+  }
+  target->at[n] = v;
+}
+
+static const struct key_versions *side_list(struct side *s, unsigned count) {
+  s->listed = (struct key_versions){.count = count};
+  list_init(&s->listed.newest);
+  for (unsigned i = s->count - count; i < s->count; i++) {
+    list_push_front(&s->listed.newest, &s->at[i].link);
+    s->listed.hash = s->listed.hash * 131 + (uint32_t)s->at[i].time_ms;
+  }
+  return &s->listed;
+}
+
+static struct plan planned(struct plan_rules rules, struct side *source, struct side *target) {
+  const unsigned count = newest_only(&rules) ? MIN(source->count, 1) : source->count;
+  struct plan p = {rules, side_list(source, count), side_list(target, target->count)};
+  plan_key(&p);
+  return p;
+}
+
+/* Histories are written oldest first. A letter is an object, a digit a delete marker, and a capital
+ * an object that a client has written at the target. */
+Test(copy_plan, table) {
+  static const char *const verbs[] = {"none",    "leave",    "count",  "send",    "check",
+                                      "fill",    "delete",   "relist", "missing", "unsupported",
+                                      "differs", "conflict", "extra",  "note"};
+  static const struct {
+    unsigned flags;
+    const char *source, *target, *actions;
+    char changed;
+  } cases[] = {
+      {KOFN, "a1b", "", "send send send "},
+      {KOFN, "abc", "ab", "check check send "},
+      {KOFN, "abc", "ab", "none check send ", 'b'},
+      {KOFN, "abc", "ac", "check fill check "},
+      {KOFN, "b", "abX", "check "},
+      {KOFN | COMPARE, "abc", "b", "missing check missing "},
+      {KOFN | COMPARE, "a", "a1", "check note "},
+      {KOFN | COMPARE, "ab", "ba", "check check differs note "},
+      {KOFN | FLAT_SOURCE, "", "ab", "delete "},
+      {KOFN | FLAT_SOURCE, "", "a1", ""},
+      {KOFN | FLAT_SOURCE, "a", "a1", "send "},
+      {KOFN | FLAT_TARGET, "a", "b", "none "},
+      {KOFN | FLAT_TARGET, "a1", "", "none "},
+      {KOFN | FLAT_TARGET | COMPARE, "ab", "a", "differs note "},
+      {IMPORT, "ac", "ab", "check send delete "},
+      {IMPORT, "abc", "aX", "check conflict "},
+      {IMPORT, "ab", "b", "missing check "},
+      {IMPORT, "", "X", "none "},
+      {IMPORT | COMPARE, "", "XY", "extra "},
+      {KOFN | STALE, "a", "", "send "},
+      {KOFN | STALE | COMPARE, "a", "", "relist "},
+      {STALE, "ab", "a", "relist "},
+      {STALE, "a", "a", "check "},
+      {STALE | FLAT_SOURCE, "", "a", "relist "},
+      {UNSTAMPED, "a12b", "a1b", "check none check check "},
+      {UNSTAMPED, "ab", "b", "none check "},
+      {UNSTAMPED, "ab", "b", "missing none ", 'a'},
+      {FOLDER, "ab1", "", "unsupported send unsupported "},
+      {FOLDER | FLAT_SOURCE, "", "a", ""},
+      {OPAQUE | FLAT_TARGET, "ab", "a", "send "},
+      {OPAQUE | FLAT_TARGET, "ab", "b", "check "},
+      {OPAQUE | FLAT_TARGET | COMPARE, "b", "a", "missing note "},
+      {OPAQUE | UNSTAMPED, "a", "a", "send "},
+      {OPAQUE, "c3d4", "a1b2c", "check send send send "},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    const unsigned flags = cases[i].flags;
+    struct side source = {0}, target = {.now_ms = 256 * TICK_MS};
+    struct plan_rules rules = rules_of(flags);
+    char got[200] = "";
+    for (const char *c = cases[i].source; *c; c++)
+      source.at[source.count++] = original_of(flags, *c, isdigit(*c) ? 0 : *c);
+    for (const char *c = cases[i].target; *c; c++) {
+      target_write(flags, &target, original_of(flags, *c, isdigit(*c) ? 0 : *c));
+      if (isupper(*c)) target.at[target.count - 1].imported = false;
+    }
+    if (cases[i].changed) rules.changed_id = name_of(cases[i].changed);
+    _cleanup_(plan_free) struct plan p = planned(rules, &source, &target);
+    for (size_t n = 0, len = 0; n < p.count; n++)
+      len += (size_t)snprintf(got + len, sizeof got - len, "%s ", verbs[p.actions[n].kind]);
+    cr_expect_str_eq(got, cases[i].actions, "case %zu gives %s", i, got);
+  }
+}
+
+Test(copy_plan, a_version_that_was_imported_from_its_copy_is_not_sent_back) {
+  struct side source = {.count = 1}, target = {0};
+  target_write(OPAQUE, &target, original_of(0, 1, 1));
+  source.at[0] = target.at[0];
+  _cleanup_(plan_free) struct plan p = planned(rules_of(OPAQUE), &source, &target);
+  cr_assert(p.count == 1 && p.actions[0].kind == ACTION_CHECK);
+}
+
+/* ---- properties ---- */
+
+static unsigned below(uint64_t *state, unsigned bound) {
+  *state = *state * 6364136223846793005u + 1442695040888963407u;
+  return (unsigned)(*state >> 33) % bound;
+}
+
+static unsigned copies_of(const struct side *target, const struct copy_version *v) {
+  unsigned count = 0;
+  for (unsigned i = 0; i < target->count; i++)
+    count += strcmp(target->stamps[i].text, align_stamp(v).text) == 0;
+  return count;
+}
+
+/* Carries out a plan until it is killed after `writes_max` writes, and returns their number. */
+static unsigned replicate(unsigned flags, struct side *source, struct side *target,
+                          unsigned writes_max) {
+  _cleanup_(plan_free) struct plan p = planned(rules_of(flags), source, target);
+  unsigned writes = 0;
+  for (size_t i = 0; i < p.count && writes < writes_max; i++) {
+    const struct action *a = &p.actions[i];
+    cr_assert(a->kind != ACTION_DELETE, "a key that the source has is never deleted");
+    if (a->kind != ACTION_SEND) continue;
+    target_write(flags, target, *a->source);
+    writes++;
+  }
+  return writes;
+}
+
+/* Clients write few different bytes and delete markers, old versions expire, and runs are killed.
+ * A marker has no stamp, so it expires only when nothing is pending (docs/use/replication.md). */
+static void history_play(unsigned flags, uint64_t seed) {
+  static struct side source, target;
+  const struct plan_rules rules = rules_of(flags);
+  uint64_t state = seed;
+  source.count = target.count = 0;
+  for (unsigned serial = 1; serial <= 12; serial++) {
+    target.now_ms = serial * TICK_MS;
+    source.at[source.count++] =
+        original_of(flags, serial, below(&state, 3) + !!(flags & FLAT_SOURCE));
+    const unsigned writes_max = below(&state, 4);
+    const bool finished = replicate(flags, &source, &target, writes_max) < writes_max;
+    if (source.count > 1 && (finished || !source.at[0].marker) && below(&state, 2))
+      memmove(source.at, source.at + 1, --source.count * sizeof *source.at);
+  }
+  replicate(flags, &source, &target, VERSIONS_MAX);
+  cr_assert_eq(replicate(flags, &source, &target, 1), 0, "flags %u, seed %u: not idempotent", flags,
+               (unsigned)seed);
+
+  const struct copy_version *ours = &source.at[source.count - 1];
+  const char *theirs = target.count ? strrchr(target.stamps[target.count - 1].text, '/') + 1 : "";
+  cr_assert(slice_eq(slice_str(theirs), ours->etag), "flags %u, seed %u: wrong current bytes",
+            flags, (unsigned)seed);
+  for (const struct copy_version *v = source.at; !newest_only(&rules) && v <= ours; v++)
+    cr_assert(v->marker || copies_of(&target, v) == 1, "flags %u, seed %u: %u copies", flags,
+              (unsigned)seed, copies_of(&target, v));
+}
+
+Test(copy_plan, each_object_arrives_once_and_the_newest_is_current) {
+  for (unsigned flags = 0; flags < IMPORT; flags++)
+    for (uint64_t seed = 0; seed < 500; seed++) history_play(flags, seed);
+}
