@@ -130,7 +130,7 @@ static _waits_ void conditions(void *arg) {
   fiber_join(&group);
 }
 
-#if __has_include(<jansson.h>) /* The cross build for arm64 lacks it. */
+#ifndef WITHOUT_JANSSON /* The cross build for arm64 lacks it. */
 #include <jansson.h>
 static _waits_ void deepest_json(void *arg) {
   static char text[5 * 4096];
@@ -170,7 +170,7 @@ int main(void) {
   run(for_each, 0);
   run(cancel_reaches_grandchildren, 0);
   run(conditions, 0);
-#ifdef JANSSON_VERSION
+#ifndef WITHOUT_JANSSON
   run(deepest_json, 0);
 #endif
 #ifndef __SANITIZE_THREAD__
