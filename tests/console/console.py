@@ -71,7 +71,7 @@ def obey(c, order):
     elif order == "return the disk":
         shelf.rename(disk)
     if order != "stop the host":
-        c.wait_ready([host.start({"KOFN_REPAIR_BANDWIDTH": "128KiB"} if order == "return the disk" else {})])
+        c.wait_ready([host.start({"KOFN_REPAIR_BANDWIDTH": "64KiB"} if order == "return the disk" else {})])
 
 
 def with_provider(c):

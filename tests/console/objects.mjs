@@ -114,6 +114,29 @@ export async function folders(person) {
   await person.sees('Uploaded 106 files');
 }
 
+// The browser reads a dropped folder more slowly than its files are sent.
+export async function slowFolder(person, page) {
+  for (const name of ['a', 'b']) file(`slow/${name}`, name);
+  await person.opens('slowly');
+  await page.evaluate(() => {
+    const gate = new Promise(resolve => { window.readOn = resolve; });
+    const { webkitGetAsEntry } = DataTransferItem.prototype;
+    DataTransferItem.prototype.webkitGetAsEntry = function () {
+      const entry = webkitGetAsEntry.call(this);
+      const reader = entry.createReader();
+      const readEntries = take => reader.readEntries(([first, second]) => take(!first ? []
+        : [first, { isFile: true, fullPath: second.fullPath, file: got => gate.then(() => second.file(got)) }]));
+      return { isDirectory: true, createReader: () => ({ readEntries }) };
+    };
+  });
+  await person.drop(`${bed.dir}/files/slow`);
+  await person.sees(/1 of 1 |Uploaded 1 file/);
+  await person.sees('slow/', page.getByRole('table'));
+  assert.equal(await page.getByText('Uploaded').count(), 0);
+  await page.evaluate(() => readOn());
+  await person.sees('Uploaded 2 files');
+}
+
 export async function previews(person, page) {
   const script = '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script></svg>';
   await person.opens('previews', { 'clip.webm': await video(page), 'paper.pdf': await page.pdf(), 'fake.png': script,

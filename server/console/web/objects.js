@@ -27,6 +27,13 @@ async function* filesBelow(entry) {
   }
 }
 
+async function* filesDropped(items) {
+  for (const [entry, file] of items) {
+    if (entry?.isDirectory) yield* filesBelow(entry);
+    else if (file) yield [file.name, file];
+  }
+}
+
 function takeDrops(zone, take, signal) {
   const mark = on => zone.classList.toggle('dropping', on);
   addEventListener('dragover', event => mark(event.dataTransfer.types.includes('Files')), { signal });
@@ -35,19 +42,12 @@ function takeDrops(zone, take, signal) {
     mark(false);
     // The browser empties the list at the first await.
     const items = [...event.dataTransfer.items].map(item => [item.webkitGetAsEntry(), item.getAsFile()]);
-    try {
-      for (const [entry, file] of items) {
-        if (entry?.isDirectory) for await (const found of filesBelow(entry)) take(...found);
-        else if (file) take(file.name, file);
-      }
-    } catch (error) {
-      dialog(say.unreadable, fault(error));
-    }
+    await take(filesDropped(items)).catch(error => dialog(say.unreadable, fault(error)));
   }, { signal });
 }
 
 function chooseFiles(webkitdirectory, take) {
-  const onchange = ({ target }) => [...target.files].forEach(file => take(file.webkitRelativePath || file.name, file));
+  const onchange = ({ target }) => take([...target.files].map(file => [file.webkitRelativePath || file.name, file]));
   h('input', { type: 'file', multiple: true, webkitdirectory, onchange }).click();
 }
 
@@ -98,7 +98,7 @@ function entryTable(entries, view, onselect) {
 export function objectsPage({ bucket, prefix = '', versions }, signal) {
   let selected = [];
   let typing;
-  const take = (path, file) => upload({ bucket, key: prefix + encode(path) }, file);
+  const take = files => upload(files, path => ({ bucket, key: prefix + encode(path) }));
   const thumbnail = thumbnails(signal);
   const actions = h('div.row');
   const search = input({ type: 'search', 'aria-label': say.search, placeholder: say.search, oninput });

@@ -12,6 +12,7 @@ const TROUBLES_SHOWN = 20;
 const DRAW_MS = 100;
 const say = words.uploads;
 
+const reading = new Set(); // the dropped folders that may yield more files
 const waiting = [];
 const running = new Map(); // from a transfer to the promise of its end
 const failed = [];
@@ -33,7 +34,7 @@ const end = button('', forgetUploads);
 export const uploadsPanel = h('section.card.uploads', { 'aria-label': say.title, hidden: true },
   h('div.heading', h('div.row', title, amount), h('div.row', retry, replace, pause, end)), bar, current, troubles);
 
-const active = () => waiting.length + running.size > 0;
+const active = () => reading.size + waiting.length + running.size > 0;
 
 function draw() {
   drawing = undefined;
@@ -45,7 +46,7 @@ function draw() {
   if (title.textContent !== state) fill(title, state);
   fill(amount, active() ? say.amount(total.filesDone, total.files, bytes(sent), bytes(total.bytes)) : bytes(sent));
   bar.value = total.bytes ? sent / total.bytes : Number(!active());
-  fill(current, active() && shown(begun[0].place.key));
+  fill(current, begun.length > 0 && shown(begun[0].place.key));
   pause.textContent = paused ? say.resume : say.pause;
   end.textContent = active() ? words.cancel : words.close;
   pause.hidden = !active();
@@ -112,6 +113,7 @@ function startCounting() {
 }
 
 export async function forgetUploads() {
+  reading.clear();
   brake.abort();
   await Promise.all(running.values());
   const left = [waiting, failed, existing].flatMap(transfers => transfers.splice(0));
@@ -121,12 +123,22 @@ export async function forgetUploads() {
   draw();
 }
 
-export function upload(place, file) {
-  if (total.filesDone === total.files && !drawing) startCounting();
-  total.files++;
-  total.bytes += file.size;
-  waiting.push(new Transfer(place, file));
-  advance();
+// `files` yields [path, file], and may be slower than the uploads.
+export async function upload(files, placeOf) {
+  if (!active() && total.filesDone === total.files && !drawing) startCounting();
+  reading.add(files);
+  try {
+    for await (const [path, file] of files) {
+      if (!reading.has(files)) return;
+      total.files++;
+      total.bytes += file.size;
+      waiting.push(new Transfer(placeOf(path), file));
+      advance();
+    }
+  } finally {
+    reading.delete(files);
+    drawSoon();
+  }
 }
 
 addEventListener('beforeunload', event => active() && event.preventDefault());
