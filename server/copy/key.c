@@ -151,7 +151,7 @@ static _waits_ enum outcome stamp_read(struct key *k, struct copy_version *v, ch
   return OUTCOME_OK;
 }
 
-/* Lists do not show stamps, so each costs a HEAD. A target whose ETags are MD5s rarely needs one. */
+/* Lists do not show stamps, so each costs a HEAD. That is rare where ETags are MD5s. */
 static _waits_ enum outcome stamps_read(struct key *k, char *why) {
   uint64_t count = 0;
   list_foreach(it, &k->target.versions.newest) {

@@ -138,7 +138,7 @@ static _waits_ void upload_close(struct multipart *u) {
 }
 
 /* A store may ignore the header and keep the object in clear. So before the first encrypted object
- * it gets a part of one byte, in an upload that is aborted, and must say that it has encrypted it. */
+ * it gets a part of one byte, in an upload that is aborted, and must report it as encrypted. */
 _waits_ enum outcome multipart_try_encryption(struct transfer *t) {
   _cleanup_(upload_close) struct multipart u = {t};
   REQUEST create = upload_request(&u, 0);

@@ -1,6 +1,8 @@
 /* fuzz_other_store.c: what another store answers to a copy: lists, tags, ACLs and parts. Whatever
  * comes, it yields only well-formed header lines, and tags survive being written back. */
+#include "server/copy/format/facts.h"
 #include "server/copy/format/layout.h"
+#include "server/copy/format/page.h"
 #include "server/http/token.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -8,7 +8,7 @@
 #define PROBE_LANES 16
 #define PROBE_KEY_BYTES_MAX 1024
 
-/* `caller` and `bucket` must live until the probe has ended. The rest is copied, and may be NULL. */
+/* `caller` and `bucket` must live until the probe ends. The rest is copied, and may be NULL. */
 struct probe {
   struct remote_caller caller;
   const char *bucket;

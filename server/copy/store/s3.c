@@ -84,7 +84,7 @@ static _waits_ enum outcome list_form_find(const struct copy_store *s, struct sl
   }
 }
 
-/* Finds out whether an element of a bucket's setting is there, and is `value` unless that is NULL. */
+/* Finds out whether an element of a setting is there, and is `value` unless that is NULL. */
 static _waits_ enum outcome setting_read(const struct copy_store *s, const char *name,
                                          const char *element, const char *value, bool *ret_set,
                                          char *why) {

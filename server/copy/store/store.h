@@ -117,7 +117,7 @@ struct copy_store_ops {
   enum outcome (*describe)(struct copy_object *o, unsigned flags, char *why);
   /* Fills `layout`, which has as many parts as the ETag says, or frees it if they are unknown. */
   enum outcome (*parts)(struct copy_object *o, char *why);
-  /* Fills a ring with a range. It returns OUTCOME_STALE if the ETag is no longer that in `facts`. */
+  /* Fills a ring with a range. Returns OUTCOME_STALE if the ETag is no longer that in `facts`. */
   enum outcome (*read)(const struct copy_object *o, uint64_t offset, uint64_t length,
                        struct ring *ring, char *why);
 };
