@@ -21,8 +21,8 @@ static inline struct console *console_of(const struct worker *w) {
 }
 
 /* Serves a signed-in caller, in a fiber. req->user points to the session's pass. */
-typedef struct admin_reply console_route_fn(struct console *c, struct http_request *req,
-                                            struct s3_identity *key);
+typedef _waits_ struct admin_reply console_route_fn(struct console *c, struct http_request *req,
+                                                    struct s3_identity *key);
 
 /* ---- sign_in.c ---- */
 /* Serves /api/session. */

@@ -21,9 +21,10 @@
 struct users;
 
 struct users_wait {
-  /* Runs once, inside users_find or later. On success the receiver owns a reference to `identity`.
-   * ERR_NOT_FOUND means that the key is unknown or past its end, or that it or its user is
-   * disabled. The other errors are ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+  /* Runs once: inside users_find if the key is configured or cached or no read can start, and
+   * otherwise after the read. On success the receiver owns a reference to `identity`. ERR_NOT_FOUND
+   * means that the key is unknown or past its end, or that it or its user is disabled. The other
+   * errors are ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
   void (*found)(struct users_wait *w, int err, struct s3_identity *identity);
   bool stale_ok; /* while no quorum answers, what was read within USERS_CACHE_STALE_MS will do */
   struct list link;

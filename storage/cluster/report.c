@@ -67,7 +67,8 @@ static uint16_t sharers_of(const struct own_drive *o) {
   return count;
 }
 
-/* The caller holds the state's lock. */
+/* The caller holds the state's lock. The state file keeps a failure only as text, in which
+ * DENIED_WORDS serves as the code. */
 static enum drive_defect defect_of(const struct own_drive *o, struct next_text *fix) {
   const int index_err = o->diagnosis.index_err;
   if (index_err < 0 && index_err != -EACCES) {

@@ -58,7 +58,8 @@ _must_check_ int handshake_hello(struct handshake *hs, struct slice bytes);
 /* Computes this host's PROOF. Call it after handshake_hello. */
 _must_check_ int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]);
 /* Verifies the peer's PROOF, checks its identity and consults the policy. Returns the same results
- * as handshake_hello, an enum hello_refusal, or HANDSHAKE_AGAIN while another process of that host may still run. */
+ * as handshake_hello, an enum hello_refusal, or HANDSHAKE_AGAIN while another process of that host
+ * may still run. */
 _must_check_ int handshake_proof(struct handshake *hs, struct slice bytes);
 /* Goes on RUN_RETRY_MS after HANDSHAKE_AGAIN, with the same results. */
 _must_check_ int handshake_retry(struct handshake *hs);

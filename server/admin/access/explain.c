@@ -25,7 +25,7 @@ struct explain {
   struct slice bucket, key;
   const char *bucket_dialect; /* NULL without a bucket */
   struct s3_values given;
-  struct fiber_wait wait;
+  struct admin_reply verdict;
   struct s3_identity *identity;
 };
 
@@ -52,25 +52,20 @@ static struct admin_reply verdict_reply(const struct explain *e, const struct re
   return admin_json(200, doc);
 }
 
-/* The reply is made here, because `why` is valid only during the callback. */
-static void judge_s3_done(void *arg, int err, const struct reason *why) {
+static void verdict_keep(void *arg, const struct reason *why) {
   struct explain *e = arg;
-  if (err == 0) *(struct admin_reply *)e->wait.result = verdict_reply(e, why);
-  fiber_done(&e->wait, err);
+  e->verdict = verdict_reply(e, why);
 }
 
 /* s3_explain reports a missing bucket, if the action needs one. */
 static _waits_ struct admin_reply judge_s3(struct explain *e) {
   const struct s3_question q = {e->identity, e->action, e->bucket, e->key, &e->given};
-  struct admin_reply reply = ADMIN_CONTINUE;
   struct bucket_info bucket;
   if (e->bucket.len > 0 && await_bucket_lookup(&e->worker->objects, e->bucket, false, &bucket) == 0)
     e->bucket_dialect = dialect_name(bucket.dialect);
-  e->wait = FIBER_WAIT(&reply);
-  s3_explain(&e->worker->s3, &q, judge_s3_done, e);
-  const int err = fiber_await(&e->wait, 0);
+  const int err = s3_explain(&e->worker->s3, &q, verdict_keep, e);
   if (err == ERR_NO_SUCH_BUCKET) return admin_coded(404, "NoSuchBucket", err_words(err));
-  return err < 0 ? admin_error(503, err) : reply;
+  return err < 0 ? admin_error(503, err) : e->verdict;
 }
 
 static struct admin_reply judge_operator(struct explain *e) {

@@ -25,10 +25,11 @@ typedef void admin_keyed_fn(struct worker *w, struct http_request *req,
                             const struct s3_identity *key);
 
 /* A route's handler runs in a fiber of its own, and may wait. */
-typedef struct admin_reply admin_handler_fn(struct worker *w, struct http_request *req);
+typedef _waits_ struct admin_reply admin_handler_fn(struct worker *w, struct http_request *req);
 /* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */
-typedef struct admin_reply admin_keyed_handler_fn(struct worker *w, struct http_request *req,
-                                                  const struct s3_identity *key);
+typedef _waits_ struct admin_reply admin_keyed_handler_fn(struct worker *w,
+                                                          struct http_request *req,
+                                                          const struct s3_identity *key);
 
 struct admin_route {
   enum http_method method; /* A GET also serves HEAD. */

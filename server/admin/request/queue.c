@@ -27,11 +27,18 @@ static _waits_ void call_run(void *arg) {
   if (!list_empty(&q->waiting)) env_timer_start(fiber_env(), &q->turn, 0);
 }
 
+/* A request is dropped if its connection ends while it is queued, also at a shutdown. */
+static void client_left(struct http_request *req) {
+  req->gone = NULL;
+}
+
 static void queue_start_calls(struct env_timer *turn) {
   struct admin_queue *q = container_of(turn, struct admin_queue, turn);
   while (q->running.count < ADMIN_QUEUE_FIBERS_MAX && !list_empty(&q->waiting)) {
     struct admin_call *call = container_of(list_pop_front(&q->waiting), struct admin_call, link);
-    const int err = fiber_start(call->worker->objects.env, &q->running, call->name, call_run, call);
+    const int err = !TAKE(call->req->gone) ? ERR_CLIENT_GONE
+                                           : fiber_start(call->worker->objects.env, &q->running,
+                                                         call->name, call_run, call);
     if (err < 0) call_end(call, admin_turn_away(call->req, 503, err_words(err)));
   }
 }
@@ -45,6 +52,7 @@ static void call_has_body(void *arg, int err, size_t len) {
     q->turn.fire = queue_start_calls;
     list_init(&q->waiting);
   }
+  call->req->gone = client_left;
   list_push_back(&q->waiting, &call->link);
   queue_start_calls(&q->turn);
 }

@@ -11,9 +11,10 @@
 #include "server/s3/request/op.h"
 
 /* Decides whether the op's caller may do `action` ("s3:GetObject") with this key, or with the
- * bucket if the key is empty. `cb` runs once, now or later, with 0, ERR_REFUSED or an error of the
- * object layer; the client may have gone by then. A NULL `version` means the newest. `bucket` and
- * `version` are copied, and `key` must live until cb. */
+ * bucket if the key is empty. `cb` runs once, with 0, ERR_REFUSED or an error of the object layer;
+ * the client may have gone by then. It runs inside this call if the settings are cached and the
+ * object need not be read. A NULL `version` means the newest. `bucket` and `version` are copied,
+ * and `key` must live until cb. */
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg);
@@ -37,7 +38,7 @@ bool s3_may_know_missing_bucket(struct s3_op *op, const char *bucket, struct sli
                                 const char *action);
 
 /* Authorizes the request for its route's action and those of actions.h, after the bucket was looked
- * up. Calls `next`, now or later, or answers with the error. */
+ * up. Calls `next`, or answers with the error; inside this call if nothing has to be read. */
 void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op));
 /* These authorize tags that only the handler learns of: those of a copy's source, in their stored
  * form, and those in the body of CreateBucket. An error has its message in op->refusal. */

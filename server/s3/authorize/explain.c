@@ -1,8 +1,6 @@
 /* explain.c: see explain.h. */
 #include "server/s3/authorize/explain.h"
 
-#include <stdlib.h>
-
 #include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/may.h"
 
@@ -10,38 +8,24 @@ struct explanation {
   struct s3_op op; /* without a request */
   struct s3_may may;
   struct reason why;
-  void (*cb)(void *arg, int err, const struct reason *why);
-  void *arg;
+  struct fiber_wait wait;
+  s3_verdict_fn *describe;
 };
 
 static void explained(void *arg, int err) {
   struct explanation *e = arg;
-  e->cb(e->arg, err, &e->why);
-  free(e);
+  if (err == 0) e->describe(e->wait.result, &e->why);
+  fiber_done(&e->wait, err);
 }
 
-static void bucket_found(void *arg, int err, const struct bucket_info *info) {
-  struct explanation *e = arg;
-  if (err < 0) {
-    explained(e, err);
-    return;
-  }
-  e->may.bucket = *info;
-  may_start(&e->may, NULL);
-}
-
-void s3_explain(struct s3 *s3, const struct s3_question *q,
-                void (*cb)(void *arg, int err, const struct reason *why), void *arg) {
-  struct explanation *e = calloc(1, sizeof *e);
-  if (!e) {
-    cb(arg, ERR_SLOW_DOWN, NULL);
-    return;
-  }
+_waits_ int s3_explain(struct s3 *s3, const struct s3_question *q, s3_verdict_fn *describe,
+                       void *arg) {
+  _cleanup_free_ struct explanation *e = xcalloc(1, sizeof *e);
   struct s3_may *m = &e->may;
   e->op.s3 = s3;
   e->op.identity = q->caller;
-  e->cb = cb;
-  e->arg = arg;
+  e->wait = FIBER_WAIT(arg);
+  e->describe = describe;
   *m = (struct s3_may){.op = &e->op,
                        .key = q->key,
                        .action = q->action,
@@ -51,14 +35,15 @@ void s3_explain(struct s3 *s3, const struct s3_question *q,
                        .arg = e};
   const unsigned row = policy_action_row(slice_str(q->action));
   if (!row || !(policy_actions[row - 1].traits & POLICY_KEY_ONLY)) {
-    bucket_lookup(s3->objects, q->bucket, false, bucket_found, e);
-    return;
+    const int err = await_bucket_lookup(s3->objects, q->bucket, false, &m->bucket);
+    if (err == 0) may_start(m, NULL);
+    return fiber_await(&e->wait, err);
   }
   if (q->bucket.len > 0) memcpy(m->bucket.name, q->bucket.data, q->bucket.len);
   may_collect(m, (struct slice){NULL, 0});
   may_without_bucket(m, q->action);
   const int err = m->values.err;
   s3_values_free(&m->values);
-  e->why = m->why;
-  explained(e, err);
+  if (err == 0) describe(arg, &m->why);
+  return err;
 }

@@ -4,9 +4,10 @@
 
 #include "server/identity/values.h"
 #include "server/s3/request/op.h"
+#include "storage/await/await.h"
 
 /* Conditions see the caller, the time, the bucket's owner, the object's tags, and `given`, which
- * outweighs those. All of it must live until the callback. */
+ * outweighs those. */
 struct s3_question {
   struct s3_identity *caller;
   const char *action;       /* of policy_actions */
@@ -14,9 +15,10 @@ struct s3_question {
   const struct s3_values *given;
 };
 
-/* `cb` runs once, now or later. `why` is valid until it returns, and only without an error, such as
- * ERR_NO_SUCH_BUCKET. */
-void s3_explain(struct s3 *s3, const struct s3_question *q,
-                void (*cb)(void *arg, int err, const struct reason *why), void *arg);
+/* `why` points into cached policies, so it is valid only during this call. */
+typedef void s3_verdict_fn(void *arg, const struct reason *why);
+/* Gives the verdict to `describe` and returns 0, or returns an error such as ERR_NO_SUCH_BUCKET. */
+_waits_ int s3_explain(struct s3 *s3, const struct s3_question *q, s3_verdict_fn *describe,
+                       void *arg);
 
 #endif

@@ -53,8 +53,9 @@ bool may_without_bucket(struct s3_may *m, const char *action);
 bool may_denied(struct s3_may *m, const char *action);
 bool may_acl_allows(const struct s3_may *m, const char *action);
 
-/* Looks up the settings and, if it matters, the object, and then calls `cb`, now or later.
- * `asked` is copied. It stands in authorize.c. */
+/* Looks up the settings and, if it matters, the object, and then calls `cb`. It does so inside this
+ * call if the settings are cached and the object does not matter. `asked` is copied. It stands in
+ * authorize.c. */
 void may_start(const struct s3_may *asked, const struct object_version *version);
 
 #endif

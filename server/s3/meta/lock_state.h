@@ -46,7 +46,8 @@ _must_check_ int s3_version_kill(struct s3_change change, const struct object_ve
                                  object_kill_cb cb, void *arg);
 
 struct s3_op;
-/* Calls cb once, now or later, with 0 if the request asks to bypass GOVERNANCE and may do so. */
+/* Calls cb once, with 0 if the request asks to bypass GOVERNANCE and may do so. The callback runs
+ * inside this call unless the verdict needs a read from the drives. */
 void s3_lock_may_bypass(struct s3_op *op, struct slice key, const struct object_version *version,
                         void (*cb)(void *arg, int err), void *arg);
 /* Adds the x-amz-object-lock-* headers. `row` must come from s3_version_now. */

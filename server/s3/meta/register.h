@@ -48,8 +48,9 @@ _must_check_ int s3_register_change(struct s3_change change, enum feed_kind kind
 bool s3_register_raced(int err);
 
 /* To read a version's current tags, ACL or lock, call s3_version_now from object_get_ops.found with
- * the same arguments. It calls `known` in the same way, now or later, with the current attributes
- * in the row. `key` must live until then. */
+ * the same arguments. It calls `known` in the same way, with the current attributes in the row. It
+ * does so inside this call after an error, or if the cached settings need no register. `key` must
+ * live until then. */
 typedef void (*s3_version_known)(void *arg, struct object_get *get, int err, const struct row *row);
 void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                     struct object_get *get, int err, const struct row *row, s3_version_known known,

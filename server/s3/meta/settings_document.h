@@ -22,11 +22,13 @@ _must_check_ int s3_settings_edit(struct slice text, enum s3_section section, st
 
 /* If err is 0, the callback owns one reference to `settings`. */
 typedef void (*s3_settings_cb)(void *arg, int err, struct s3_settings *settings);
-/* Gets a bucket's settings from the loop's cache or the drives. `cb` runs once, now or later. */
+/* Gets a bucket's settings from the loop's cache or the drives. `cb` runs once: inside this call if
+ * they are cached or memory is short, and otherwise after the read. */
 void s3_settings_get(struct s3 *s3, const struct bucket_info *bucket, s3_settings_cb cb, void *arg);
 _waits_ int await_settings(struct s3 *s3, const struct bucket_info *bucket,
                            struct s3_settings **ret_settings);
-/* Sets op->settings and calls `next`, now or later. On an error it answers the request instead. */
+/* Sets op->settings and calls `next`, inside this call if they are cached. On an error it answers
+ * the request instead. */
 void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op));
 
 #endif

@@ -17,9 +17,9 @@ struct s3_whole_body {
 };
 
 /* Reads a body of at most `max_bytes`, checks it against Content-MD5, x-amz-content-sha256, the
- * checksums and S3's schemas, and calls `cb`, now or later. On an error it answers the request
- * instead. `body` lives as long as the op, and is empty if the request has none. A later call gets
- * the same body. */
+ * checksums and S3's schemas, and calls `cb`: inside this call if there is no body or it has been
+ * read before. On an error it answers the request instead. `body` lives as long as the op, and is
+ * empty if the request has none. A later call gets the same body. */
 void s3_body_read(struct s3_op *op, size_t max_bytes,
                   void (*cb)(struct s3_op *op, struct slice body));
 

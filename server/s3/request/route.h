@@ -17,8 +17,8 @@ struct s3_route {
   const char *action; /* "s3:GetObject"; NULL: the handler authorizes each thing that it does */
   bool lookup;        /* the bucket must exist, and is looked up before `run` */
   bool write;         /* without a quorum, the look-up may not use a cache entry up to 60 s old */
-  /* The handler gets an authorized op and must answer it (answer.h), now or later. An operation
-   * without a handler is not offered: the answer is 501. */
+  /* The handler gets an authorized op and must answer it (answer.h), which it may do after it
+   * returns. An operation without a handler is not offered: the answer is 501. */
   void (*run)(struct s3_op *op);
   const char *header;               /* a header that the request must have; may be NULL */
   bool asks_itself;                 /* `run` authenticates and authorizes the request itself */

@@ -41,7 +41,8 @@ static void file_write(const char *path, const char *text) {
   cr_assert(f && fputs(text, f) >= 0 && fclose(f) == 0);
 }
 
-static int start(char *dir, const char *address) {
+static int start(const char *path, const char *address) {
+  char *dir = (char *)path;
   static struct start_notes notes;
   config_free(TAKE(config));
   return start_config(&(struct start_options){&dir, 1, address}, &notes, &config, &error);
