@@ -213,7 +213,7 @@ Test(hello, a_refusal_has_its_code_whatever_the_words_and_also_from_a_released_h
       {ERR_REFUSED, "membership differs", ERR_REFUSED},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-    struct byte_writer w = {0};
+    struct byte_writer w = {.max = HELLO_WORDS_BYTES_MAX};
     char words[HELLO_WORDS_BYTES_MAX];
     int err;
     hello_put_bye(&w, cases[i].sent, cases[i].words);
