@@ -118,16 +118,21 @@ endforeach()
 
 # The simulator compiles the object layer and the drives' rules once more, with the mutants and with assertions.
 # It is built by a test, so that the build overlaps with the tests that wait.
-file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.c ${CMAKE_SOURCE_DIR}/storage/object/*.c
+file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/storage/object/*.c
   ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c ${CMAKE_SOURCE_DIR}/storage/maintain/*.c
   ${CMAKE_SOURCE_DIR}/storage/fiber/*.c ${CMAKE_SOURCE_DIR}/storage/await/*.c)
 list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lanes|presence|salvage/.*|store/.*)\\.c$")
 list(FILTER sim_sources EXCLUDE REGEX "/storage/maintain/(operator/.*|lost/(scan|label))\\.c$")
-add_executable(kofn-sim EXCLUDE_FROM_ALL ${sim_sources})
-target_compile_definitions(kofn-sim PRIVATE KOFN_SIM_MUTANTS)
-target_compile_options(kofn-sim PRIVATE -UNDEBUG $<$<CONFIG:Quick,RelWithDebInfo,Release>:-O1>)
-target_precompile_headers(kofn-sim PRIVATE ${common_headers})
-target_link_libraries(kofn-sim PRIVATE kofn_codec)
+file(GLOB sim_parts CONFIGURE_DEPENDS sim/*.c)
+list(FILTER sim_parts EXCLUDE REGEX "/sim_main\\.c$")
+add_library(sim_parts OBJECT EXCLUDE_FROM_ALL ${sim_parts})
+add_executable(kofn-sim EXCLUDE_FROM_ALL sim/sim_main.c ${sim_sources} $<TARGET_OBJECTS:sim_parts>)
+foreach(target sim_parts kofn-sim)
+  target_compile_definitions(${target} PRIVATE KOFN_SIM_MUTANTS)
+  target_compile_options(${target} PRIVATE -UNDEBUG $<$<CONFIG:Quick,RelWithDebInfo,Release>:-O1>)
+  target_precompile_headers(${target} PRIVATE ${common_headers})
+  target_link_libraries(${target} PRIVATE kofn_codec)
+endforeach()
 add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target kofn-sim)
 set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 600)
 add_test(NAME sim.short COMMAND $<TARGET_FILE:kofn-sim> --seeds 1500)

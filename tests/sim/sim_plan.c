@@ -242,7 +242,7 @@ static void nemesis_drive(struct sim *s, const struct sim_nemesis *n) {
   }
 }
 
-static void nemesis_fire(struct sim_event *e) {
+void nemesis_fire(struct sim_event *e) {
   struct sim_nemesis *n = container_of(e, struct sim_nemesis, event);
   struct sim *s = n->sim;
   struct sim_host *h = &s->hosts[n->at % s->host_count];
