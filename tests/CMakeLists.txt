@@ -133,7 +133,7 @@ foreach(target sim_parts kofn-sim)
   target_precompile_headers(${target} PRIVATE ${common_headers})
   target_link_libraries(${target} PRIVATE kofn_codec)
 endforeach()
-add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target kofn-sim)
+add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target kofn-sim kofn-sites)
 set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 600)
 add_test(NAME sim.short COMMAND $<TARGET_FILE:kofn-sim> --seeds 1500)
 add_test(NAME sim.races COMMAND $<TARGET_FILE:kofn-sim> --seeds 700 --bias "race clock")
@@ -157,6 +157,8 @@ set_tests_properties(sim.feed sim.feed_foreign
   sim.short sim.races sim.moves sim.copies sim.scripts sim.twice sim.late_rejoin sim.slow_survivors
   sim.beneath sim.foreign sim.thin sim.windows sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
+
+add_subdirectory(sites)
 
 add_executable(kofn-scale bench/kofn-scale.c)
 target_link_libraries(kofn-scale PRIVATE kofn_storage)

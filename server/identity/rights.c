@@ -4,6 +4,7 @@
 
 #include "config/base/cache.h"
 #include "config/base/invariant.h"
+#include "config/base/site_mutant.h"
 #include "server/identity/builtin.h"
 #include "storage/object/doc/doc.h"
 
@@ -57,6 +58,7 @@ static void known_release(void *value) {
 }
 
 static struct known *known_find(struct rights *r, const char *key, uint64_t age_max_ms) {
+  if (SITE_MUTANT(policy_cached_for_ever)) age_max_ms = UINT64_MAX;
   struct known *const *at = cache_find(r->cache, slice_str(key), env_now_ms(r->o->env), age_max_ms);
   if (at) (*at)->refs++;
   return at ? *at : NULL;
@@ -162,7 +164,9 @@ static int lookup_apply(const struct lookup *l, struct principal *p, struct look
     return principal_add_grant(p, k && !k->absent ? k->policy : standard, link->name, l->group);
   }
   if (!k || k->absent) return 0;
-  if (link->id != RIGHTS_ANY_ID && k->id != RIGHTS_ANY_ID && k->id != link->id) return 0;
+  if (link->id != RIGHTS_ANY_ID && k->id != RIGHTS_ANY_ID && k->id != link->id &&
+      !SITE_MUTANT(link_by_name))
+    return 0;
   if (!l->is_group) return principal_add_grant(p, k->policy, link->name, l->group);
   if (!k->unreadable && !k->group->enabled) {
     p->in_disabled_group = minio && p->is_stored;

@@ -5,6 +5,7 @@
 
 #include "config/base/invariant.h"
 #include "config/base/log.h"
+#include "config/base/site_mutant.h"
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/rights.h"
@@ -197,7 +198,7 @@ static _waits_ int principal_read(struct users *u, const char *name, struct prin
   int err = await_doc_read(u->o, &users_set, slice_str(key), &doc);
   if (err == 0) err = user_record_parse(doc.text, &user);
   if (err < 0) return err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
-  if (!user.enabled) return ERR_NOT_FOUND;
+  if (!user.enabled && !SITE_MUTANT(disabled_user_passes)) return ERR_NOT_FOUND;
   struct principal *p = principal_new(user.name, user.canonical_id);
   if (!p) return ERR_SLOW_DOWN;
   memcpy(p->display_name, user.display_name, sizeof p->display_name);
@@ -331,7 +332,8 @@ static _waits_ int identity_load(struct users_read *r) {
   struct s3_identity *i = r->identity = s3_identity_new(p);
   principal_unref(p);
   if (!i) return -ENOMEM;
-  if (strcmp(p->canonical_id, k->canonical_id) != 0) return ERR_NOT_FOUND;
+  if (strcmp(p->canonical_id, k->canonical_id) != 0 && !SITE_MUTANT(key_outlives_user))
+    return ERR_NOT_FOUND;
   memcpy(i->access_key, k->access_key, sizeof i->access_key);
   memcpy(i->secret_key, k->secret_key, sizeof i->secret_key);
   i->life =

@@ -5,6 +5,7 @@
 #include "server/lifecycle/lifecycle.h"
 
 #include "config/base/invariant.h"
+#include "config/base/site_mutant.h"
 #include "config/config.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/lock_state.h"
@@ -24,9 +25,14 @@ struct scan {
   struct s3_settings *settings;
 };
 
+/* Returns 0 while the clocks are in doubt, so that nothing is due. */
+static uint64_t sure_now_ms(void) {
+  return SITE_MUTANT(doubt_ignored) ? wall_clock_ms() : wall_clock_sure_ms();
+}
+
 /* Pauses while the clocks are in doubt. Returns false if the host stops. */
 static _waits_ bool clocks_await(void) {
-  while (!wall_clock_sure_ms() && fiber_sleep(PERIOD_MS_MIN) == 0) continue;
+  while (!sure_now_ms() && fiber_sleep(PERIOD_MS_MIN) == 0) continue;
   return !fiber_cancelled();
 }
 
@@ -34,6 +40,7 @@ static _waits_ bool clocks_await(void) {
 static _waits_ bool scan_refresh(struct scan *s) {
   struct bucket_info now;
   struct s3_settings *settings;
+  if (SITE_MUTANT(rules_not_refreshed)) return true;
   if (await_bucket_lookup(s->s3->objects, slice_str(s->bucket.name), true, &now) < 0 ||
       !bucket_is_same(&now.uuid, &s->bucket.uuid) || await_settings(s->s3, &now, &settings) < 0)
     return false;
@@ -49,6 +56,7 @@ static struct s3_change expiry_of(const struct scan *s, struct slice key) {
 }
 
 static bool rules_need_tags(const struct scan *s) {
+  if (SITE_MUTANT(tags_not_read)) return false;
   return s->settings->lifecycle && s3_lifecycle_wants_tags(s->settings->lifecycle);
 }
 
@@ -70,7 +78,7 @@ static _waits_ bool tags_read(const struct scan *s, const struct object_version 
 static bool object_is_due(const struct scan *s, const struct s3_lifecycle_object *object) {
   const struct s3_lifecycle *rules = s->settings->lifecycle;
   const struct s3_lifecycle_rule *rule;
-  return rules && s3_lifecycle_expires_ms(rules, object, s->day_ms, &rule) <= wall_clock_sure_ms();
+  return rules && s3_lifecycle_expires_ms(rules, object, s->day_ms, &rule) <= sure_now_ms();
 }
 
 /* Deletes the object only if it still has the ETag, size and time that were judged. */
@@ -81,14 +89,15 @@ static _waits_ void object_expire(struct scan *s, const struct object_list_item 
   if (!object_is_due(s, &object) || !scan_refresh(s)) return;
   if (rules_need_tags(s) && !tags_read(s, NULL, &object, &tags)) return;
   if (!object_is_due(s, &object)) return;
-  const struct object_put_args args = {.bucket = &s->bucket,
-                                       .key = item->key,
-                                       .kind = ROW_TOMB,
-                                       .conditions = {.if_match = item->etag,
-                                                      .has_if_size = true,
-                                                      .if_size = item->size,
-                                                      .has_if_mtime = true,
-                                                      .if_mtime_ms = item->mtime_ms}};
+  struct object_put_args args = {.bucket = &s->bucket,
+                                 .key = item->key,
+                                 .kind = ROW_TOMB,
+                                 .conditions = {.if_match = item->etag,
+                                                .has_if_size = true,
+                                                .if_size = item->size,
+                                                .has_if_mtime = true,
+                                                .if_mtime_ms = item->mtime_ms}};
+  if (SITE_MUTANT(expiry_unconditional)) args.conditions = (struct write_conditions){0};
   struct fiber_wait wait = FIBER_WAIT(NULL);
   struct object_put *put;
   fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args, await_put_done, &wait, &put));
@@ -116,7 +125,7 @@ static bool version_is_due(const struct scan *s, const struct listed_version *v)
   const uint64_t due_ms = v->newer ? s3_lifecycle_noncurrent_ms(rules, &v->object, v->noncurrent_ms,
                                                                 v->newer - 1, s->day_ms)
                                    : s3_lifecycle_marker_ms(rules, &v->object, s->day_ms);
-  return due_ms <= wall_clock_sure_ms();
+  return due_ms <= sure_now_ms();
 }
 
 /* In the few milliseconds between the HEAD and the DELETE, a client could delete all newer
@@ -125,14 +134,16 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
   _cleanup_(object_head_free) struct object_head current = {0};
   struct s3_tags tags;
   INVARIANT(v.newer > 0 || v.marker);
+  if (SITE_MUTANT(noncurrent_since_written)) v.noncurrent_ms = v.object.mtime_ms;
+  if (SITE_MUTANT(current_counts_as_kept) && v.newer) v.newer++;
   if (!version_is_due(s, &v) || !scan_refresh(s)) return;
   await_head(s->s3->objects, &s->bucket, v.object.key, NULL, &current);
   if (!current.found || id128_eq(&current.row.op_id, &v.id.op_id) != (v.newer == 0)) return;
   if (!v.marker && rules_need_tags(s) && !tags_read(s, &v.id, &v.object, &tags)) return;
   if (!version_is_due(s, &v)) return;
   struct fiber_wait wait = FIBER_WAIT(NULL);
-  fiber_await(&wait, s3_version_kill(expiry_of(s, v.object.key), &v.id, NULL, false,
-                                     await_kill_done, &wait));
+  fiber_await(&wait, s3_version_kill(expiry_of(s, v.object.key), &v.id, NULL,
+                                     SITE_MUTANT(governance_bypassed), await_kill_done, &wait));
 }
 
 static _waits_ void versions_expire(struct scan *s) {
@@ -142,7 +153,8 @@ static _waits_ void versions_expire(struct scan *s) {
   while (clocks_await()) {
     const struct object_version_item *item = iter_next_version(&it);
     const bool same_key = item && slice_eq(item->key, v.object.key);
-    if (!same_key && it.err == 0 && v.marker && v.latest && !v.newer) version_expire(s, v);
+    const bool was_oldest = (!same_key && it.err == 0) || SITE_MUTANT(marker_not_alone);
+    if (was_oldest && v.marker && v.latest && !v.newer) version_expire(s, v);
     if (!item) return;
     memcpy(key, item->key.data, item->key.len);
     v = (struct listed_version){.object = {.key = slice_of(key, item->key.len),
@@ -173,19 +185,18 @@ static _waits_ bool upload_is_due(const struct scan *s, const struct upload_item
   const struct s3_lifecycle_rule *rule;
   uint64_t due_ms = UINT64_MAX, active_ms = item->begun_ms;
   if (rules) due_ms = s3_lifecycle_upload_ms(rules, item->key, item->begun_ms, s->day_ms, &rule);
-  if (due_ms != UINT64_MAX) return due_ms <= wall_clock_sure_ms();
-  if (s->bucket.dialect != DIALECT_MINIO || active_ms + s->day_ms > wall_clock_sure_ms())
-    return false;
+  if (due_ms != UINT64_MAX) return due_ms <= sure_now_ms() || SITE_MUTANT(upload_age_ignored);
+  if (s->bucket.dialect != DIALECT_MINIO || active_ms + s->day_ms > sure_now_ms()) return false;
   struct fiber_wait wait = FIBER_WAIT(&active_ms);
   const int err = upload_parts_start(s->s3->objects, &s->bucket, item->key, &item->upload, 0,
                                      PART_NUMBER_MAX, parts_listed, &wait);
-  return fiber_await(&wait, err) == 0 && active_ms + s->day_ms <= wall_clock_sure_ms();
+  return fiber_await(&wait, err) == 0 && active_ms + s->day_ms <= sure_now_ms();
 }
 
 static _waits_ void uploads_abort(struct scan *s) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket};
   for (const struct upload_item *item; clocks_await() && (item = iter_next_upload(&it));) {
-    if (!scan_refresh(s) || !upload_is_due(s, item)) continue;
+    if (!scan_refresh(s) || !upload_is_due(s, item) || SITE_MUTANT(uploads_skipped)) continue;
     struct fiber_wait wait = FIBER_WAIT(NULL);
     fiber_await(&wait,
                 upload_abort_start(it.o, &s->bucket, item->key, &item->upload, fiber_done, &wait));

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "config/base/log.h"
+#include "config/base/site_mutant.h"
 #include "config/util/backoff.h"
 #include "server/identity/rights.h"
 #include "storage/await/iter.h"
@@ -222,14 +223,16 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
   INVARIANT(verb != DIRECTORY_LIST && (verb == DIRECTORY_REMOVE) == !t->text.data);
 
   const json_t *old = verb == DIRECTORY_CREATE ? NULL : doc_find(t, prefix, name);
+  const char *etag = json_string_value(json_object_get(old, "etag"));
+  if (SITE_MUTANT(update_unconditional) && etag) etag = "*";
   users_key(prefix, name, key);
   const int err =
-      await_doc_write(t->o, &users_set, slice_str(key), slice_of(t->text.data, t->text.len),
-                      json_string_value(json_object_get(old, "etag")));
+      await_doc_write(t->o, &users_set, slice_str(key), slice_of(t->text.data, t->text.len), etag);
   const bool lost = err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_NO_SUCH_KEY;
   /* Concurrent writers may not learn who has won. A change does no harm if it is made twice. */
   t->retryable = lost || (err == ERR_UNKNOWN_OUTCOME && verb == DIRECTORY_CHANGE);
   t->uncertain |= err == ERR_UNKNOWN_OUTCOME;
+  if (SITE_MUTANT(lost_race_is_done) && lost) return true;
   if (lost) return txn_refuse(t, DIRECTORY_CONTENDED, "another request is changing it; try again");
   if (err < 0) return txn_fail(t, err);
   log_info("admin", "%.*s %s: %s", (int)strlen(prefix) - 1, prefix, name, done);

@@ -1,0 +1,29 @@
+# kofn-sites links the product's libraries as they are. Only the files that have a SITE_MUTANT are compiled again, and
+# the linker takes them in the place of the libraries' own.
+set(mutated
+  identity/directory/txn.c
+  identity/rights.c
+  identity/users.c
+  lifecycle/lifecycle.c)
+list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
+file(GLOB sources CONFIGURE_DEPENDS *.c)
+add_executable(kofn-sites EXCLUDE_FROM_ALL ${sources} ${mutated} $<TARGET_OBJECTS:sim_parts>)
+set_target_properties(kofn-sites PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+target_compile_definitions(kofn-sites PRIVATE KOFN_SITE_MUTANTS)
+target_compile_options(kofn-sites PRIVATE -Og)
+target_precompile_headers(kofn-sites PRIVATE ${common_headers} ${server_headers})
+target_link_libraries(kofn-sites PRIVATE kofn_server)
+
+# Each REPLACE(type, name, ...) of these files takes the place of the function of that name.
+foreach(source curl.c faults.c process.c wire.c)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
+  file(STRINGS ${source} replaced REGEX "^REPLACE\\(")
+  list(TRANSFORM replaced REPLACE "^[^,]*, ([a-z_]+),.*" "LINKER:--wrap=\\1")
+  target_link_options(kofn-sites PRIVATE ${replaced})
+endforeach()
+
+add_test(NAME sim.sites COMMAND kofn-sites --seeds 8)
+add_test(NAME sim.sites_twice COMMAND kofn-sites --seeds 2 --from 4711 --twice)
+add_test(NAME sim.sites_mutant COMMAND kofn-sites --mutants --mutant rules_not_refreshed)
+set_tests_properties(sim.sites sim.sites_twice sim.sites_mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
+  FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")

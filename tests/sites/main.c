@@ -1,0 +1,175 @@
+/* main.c: campaigns of seeds, one seed with its trace, and the mutants. See docs/sites.md. */
+#include <ftw.h>
+#include <getopt.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "config/base/site_mutant.h"
+#include "tests/sites/world.h"
+
+#define CAMPAIGN_SEEDS 200
+#define COUNTED_SEEDS_MIN 30 /* A shorter campaign may miss a kind of fault by chance. */
+
+#define USAGE                                                           \
+  "usage: kofn-sites [--seeds N] [--from S] [--keep-going] [--twice]\n" \
+  "       kofn-sites --seed S [--trace] [--twice]\n"                    \
+  "       kofn-sites --mutants\n"                                       \
+  "Each form also takes --bias WORDS and --mutant NAME.\n"
+
+static const struct mutant {
+  const char *name, *bias;
+  const char *finding; /* The check that is meant to catch it says this. */
+} mutants[] = {
+    {"rules_not_refreshed", "lifecycle", "after their rule was removed"},
+    {"expiry_unconditional", "lifecycle", "no rule selects it"},
+    {"tags_not_read", "lifecycle", "no rule selects it"},
+    {"doubt_ignored", "lifecycle", "no rule selects it"},
+    {"noncurrent_since_written", "lifecycle", "no rule selects it"},
+    {"current_counts_as_kept", "lifecycle", "no rule selects it"},
+    {"marker_not_alone", "lifecycle", "no rule selects it"},
+    {"governance_bypassed", "lifecycle", "although it is locked"},
+    {"upload_age_ignored", "lifecycle", "is aborted"},
+    {"uploads_skipped", "lifecycle", "no progress"},
+    {"disabled_user_passes", "users", "after the revocation"},
+    {"key_outlives_user", "users", "after the revocation"},
+    {"policy_cached_for_ever", "users", "after the revocation"},
+    {"link_by_name", "users", "after the revocation"},
+    {"update_unconditional", "users", "after the revocation"},
+    {"lost_race_is_done", "users", "after the revocation"},
+};
+
+const char *site_mutant;
+
+static struct {
+  uint64_t seeds, from;
+  int trace, twice, mutants, keep_going;
+  const char *bias;
+  const struct mutant *mutant;
+} opts = {CAMPAIGN_SEEDS, 1};
+
+static int file_remove(const char *path, const struct stat *stat, int kind, struct FTW *at) {
+  return remove(path);
+}
+
+/* The child has a directory for the files of commands, and none of the caller's environment. */
+static struct outcome seed_run(uint64_t seed, const char *bias, const struct mutant *mutant) {
+  struct text directory = text("%s/kofn-sites-XXXXXX", getenv("TMPDIR") ?: "/tmp");
+  struct outcome *shared =
+      mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  int status;
+  SIM_CHECK(shared != MAP_FAILED && mkdtemp(directory.s));
+  const pid_t pid = fork();
+  if (pid == 0) {
+    SIM_CHECK(chdir(directory.s) == 0 && clearenv() == 0 && setenv("HOME", ".", 1) == 0);
+    site_mutant = mutant ? mutant->name : NULL;
+    world_run(seed, bias, opts.trace, shared);
+    shared->passed = true;
+    exit(0);
+  }
+  SIM_CHECK(pid > 0 && waitpid(pid, &status, 0) == pid);
+  nftw(directory.s, file_remove, 4, FTW_DEPTH | FTW_PHYS);
+  struct outcome o = *shared;
+  o.passed &= status == 0;
+  if (!o.passed && !o.why[0])
+    snprintf(o.why, sizeof o.why, "it ends with status %#x after: %s", status, shared->last_line);
+  munmap(shared, sizeof *shared);
+  return o;
+}
+
+static const char *bias_of(const struct mutant *mutant) {
+  return opts.bias ? opts.bias : mutant ? mutant->bias : "";
+}
+
+/* Returns false if the campaign should have counted some. */
+static bool count_print(uint64_t count, const char *story, const char *words) {
+  const char *bias = bias_of(opts.mutant);
+  if (!story_is_chosen(bias, story)) return true;
+  const bool missing = !count && !bias[0] && opts.seeds >= COUNTED_SEEDS_MIN;
+  printf("%9llu %s%s\n", (unsigned long long)count, words, missing ? ": FAILED" : "");
+  return !missing;
+}
+
+static bool campaign_run(void) {
+  struct counts sum = {0};
+  bool passed = true;
+  for (uint64_t seed = opts.from; seed - opts.from < opts.seeds; seed++) {
+    const struct outcome o = seed_run(seed, bias_of(opts.mutant), opts.mutant);
+    const bool same =
+        !opts.twice || seed_run(seed, bias_of(opts.mutant), opts.mutant).hash == o.hash;
+#define COUNT_ADD(name, story, words) sum.name += o.counts.name;
+    COUNTS(COUNT_ADD)
+    if (o.passed && same) continue;
+    printf("seed %llu FAILED: %s\n", (unsigned long long)seed, same ? o.why : "two runs differ");
+    if (!opts.keep_going) return false;
+    passed = false;
+  }
+#define COUNT_PRINT(name, story, words) passed &= count_print(sum.name, story, words);
+  COUNTS(COUNT_PRINT)
+  puts(passed ? "passed" : "FAILED");
+  return passed;
+}
+
+/* A seed has caught a mutant only if it passes without it. */
+static bool mutant_catch(const struct mutant *m) {
+  for (uint64_t seed = opts.from; seed - opts.from < opts.seeds; seed++) {
+    const struct outcome o = seed_run(seed, bias_of(m), m);
+    if (o.passed || !strstr(o.why, m->finding)) continue;
+    const bool caught = seed_run(seed, bias_of(m), NULL).passed;
+    printf("%s: seed %llu%s: %s\n", m->name, (unsigned long long)seed,
+           caught ? "" : " FAILS WITHOUT IT TOO", o.why);
+    return caught;
+  }
+  printf("%s: NOT CAUGHT in %llu seeds\n", m->name, (unsigned long long)opts.seeds);
+  return false;
+}
+
+static _Noreturn void misused(const char *word, const char *fault) {
+  fprintf(stderr, "kofn-sites: %s %s\n" USAGE, word, fault);
+  exit(2);
+}
+
+static uint64_t number_parse(const char *word) {
+  char *end;
+  const uint64_t n = strtoull(word, &end, 10);
+  if (*word < '1' || *end) misused(word, "is no positive number");
+  return n;
+}
+
+static const struct mutant *mutant_find(const char *name) {
+  for (size_t i = 0; i < ARRAY_LEN(mutants); i++)
+    if (strcmp(mutants[i].name, name) == 0) return &mutants[i];
+  misused(name, "is no mutant");
+}
+
+static void options_parse(int argc, char **argv) {
+  static const struct option options[] = {{"seeds", 1, NULL, 'n'},
+                                          {"from", 1, NULL, 'f'},
+                                          {"seed", 1, NULL, 's'},
+                                          {"bias", 1, NULL, 'b'},
+                                          {"mutant", 1, NULL, 'm'},
+                                          {"trace", 0, &opts.trace, 1},
+                                          {"twice", 0, &opts.twice, 1},
+                                          {"mutants", 0, &opts.mutants, 1},
+                                          {"keep-going", 0, &opts.keep_going, 1},
+                                          {0}};
+  for (int c; (c = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
+    if (c == 'n' || c == 's') opts.seeds = c == 's' ? 1 : number_parse(optarg);
+    if (c == 'f' || c == 's') opts.from = number_parse(optarg);
+    if (c == 'b') opts.bias = optarg;
+    if (c == 'm') opts.mutant = mutant_find(optarg);
+    if (c == '?' || c == ':')
+      misused(argv[optind - 1], c == '?' ? "is no option" : "needs a value");
+  }
+  if (optind < argc) misused(argv[optind], "is no option");
+}
+
+int main(int argc, char **argv) {
+  bool passed = true;
+  setlinebuf(stdout);
+  options_parse(argc, argv);
+  if (!opts.mutants) return !campaign_run();
+  for (const struct mutant *m = mutants; m < mutants + ARRAY_LEN(mutants); m++)
+    if (!opts.mutant || opts.mutant == m) passed &= mutant_catch(m);
+  return !passed;
+}

@@ -1,0 +1,17 @@
+/* story.h: what clients and operators do in a seed, and what they may expect. All stories run side
+ * by side, each with its own buckets. */
+#ifndef KOFN_TESTS_SITES_STORY_H
+#define KOFN_TESTS_SITES_STORY_H
+
+#include "tests/sites/client.h"
+
+struct story {
+  const char *name;
+  void (*prepare)(void); /* runs in a fiber before the faults */
+  fiber_fn *play;        /* runs while world.faulty is set, and then checks for progress */
+  void (*finish)(void);  /* runs alone after all stories, or is NULL */
+};
+
+extern const struct story story_replicate, story_import, story_lifecycle, story_users;
+
+#endif

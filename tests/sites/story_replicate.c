@@ -1,0 +1,77 @@
+/* story_replicate.c: one bucket copies itself to the second cluster, and one to the foreign store.
+ *
+ * An operator runs `wait` and `verify` again and again. In the end a copy is damaged, which
+ * `verify` must notice and `resync` must repair. */
+#include "tests/sites/foreign.h"
+#include "tests/sites/mirror.h"
+#include "tests/sites/story.h"
+
+static struct mirror mirrors[2];
+
+static _waits_ int pair_prepare(void *arg, size_t i) {
+  struct mirror *m = &mirrors[i];
+  const bool no_deletes = chance(0.15);
+  m->source.name = m->target.name = i ? "to-foreign" : "to-backup";
+  m->target.site = i ? SITE_OUTSIDE : SITE_BACKUP;
+  m->source.versioned = chance(0.6);
+  m->target.versioned = i ? !foreign_habits[HABIT_NO_VERSIONING] : chance(0.8);
+  m->prefix = chance(0.2) ? "x/" : "";
+  m->passes_deletes = !no_deletes && (m->source.versioned || m->target.versioned);
+  mirror_make(m);
+  const struct text add =
+      text("replicate add %s %s%s%s%s", m->source.name, site_names[m->target.site],
+           no_deletes ? " --no-deletes" : "", m->prefix[0] ? " --prefix " : "", m->prefix);
+  if (command_run(PROGRESS_MS, add.s) != 0) run_fail("`%s` fails", add.s);
+  return 0;
+}
+
+static _waits_ void replicate_prepare(void) {
+  fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_prepare, NULL);
+}
+
+/* mirror_command fails the run if a `verify` overlooks the damage. */
+static _waits_ void damage_play(struct mirror *m, const char *wait, const char *verify) {
+  _cleanup_free_ struct listing *target = xcalloc(1, sizeof *target);
+  const char *key = "x/damaged";
+  write_send(&m->source, write_new(&m->source, key, 100));
+  mirror_command_must(m, wait);
+  if (m->target.site != SITE_OUTSIDE) return;
+  if (foreign_flip(m->target.name, key) &&
+      !mirror_command(m, PROGRESS_MS, text("%s --deep", verify).s))
+    COUNT(damages);
+  listing_read(&m->target, "versions", target);
+  FOR_ENTRIES(e, target) {
+    if (strcmp(e->key, key) == 0)
+      request_must(m->target.site, "DELETE", object_target(&m->target, key, e->id).s, NULL);
+  }
+  if (!mirror_command(m, PROGRESS_MS, verify)) COUNT(damages);
+  if (command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s) != 0)
+    run_fail("`replicate resync` fails");
+  mirror_command_must(m, wait);
+}
+
+static _waits_ int pair_play(void *arg, size_t i) {
+  struct mirror *m = &mirrors[i];
+  const struct text wait = text("replicate wait %s --timeout 30s", m->source.name);
+  const struct text verify = text("replicate verify %s", m->source.name);
+  struct fiber_group writers = {0};
+  mirror_writers_start(m, &writers);
+  while (world.faulty) {
+    mirror_change(m);
+    if (chance(0.1)) command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
+    mirror_command(m, PROGRESS_MS, chance(0.7) ? wait.s : verify.s);
+    fiber_sleep(below(12 * SECOND_MS));
+  }
+  fiber_group_cancel(&writers);
+  fiber_join(&writers);
+  mirror_command_must(m, wait.s);
+  mirror_command_must(m, text("%s --deep", verify.s).s);
+  damage_play(m, wait.s, verify.s);
+  return 0;
+}
+
+static _waits_ void replicate_play(void *arg) {
+  fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_play, NULL);
+}
+
+const struct story story_replicate = {"replicate", replicate_prepare, replicate_play};
