@@ -93,6 +93,8 @@ const struct admin_route admin_routes[] = {
      .action = "admin:SetBucketTarget"},
     {HTTP_M_POST, "/admin/v1/replication/resync", RUN(admin_replication_resync),
      .action = "admin:SetBucketTarget"},
+    {HTTP_M_GET, "/admin/v1/replication/failed", RUN(admin_replication_failed),
+     .action = "admin:ReplicationDiff"},
     {HTTP_M_POST, "/admin/v1/replication/verify", RUN(admin_replication_verify),
      .action = "admin:ReplicationDiff"},
     {HTTP_M_GET, "/admin/v1/replication/verify", RUN(admin_replication_job),

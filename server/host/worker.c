@@ -147,8 +147,7 @@ static int worker_open_servers(struct worker *w) {
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(&w->objects, s, &s->webhooks[i], &w->senders[i]);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
-  if (err == 0 && s->remote_count > 0)
-    err = replicator_start(w->env, &w->s3, &w->catalog_jobs, &w->replicator);
+  if (err == 0 && s->remote_count > 0) err = replicator_start(&w->s3, &w->replicator);
   return err < 0 ? err : lifecycle_start(&w->s3);
 }
 
@@ -246,7 +245,6 @@ static _waits_ void worker_stop_work(struct worker_run *run) {
   struct worker *w = run->worker;
   fibers_stop(fiber_env());
   quota_stop(&w->objects);
-  replicator_stop(TAKE(w->replicator));
   memset(w->senders, 0, sizeof w->senders);
   if (w->s3.report) s3_bucket_logs_stop(&w->report.bucket_logs);
   if (w->maintenance) runner_stop(TAKE(w->maintenance), part_closed, part_closing(run));
@@ -254,6 +252,7 @@ static _waits_ void worker_stop_work(struct worker_run *run) {
   parts_wait_closed(run, FIBER_FOREVER);
   while (w->objects.running > 0 || w->s3.running > 0 || fiber_env()->fibers.count > 1)
     fiber_sleep(WORKER_POLL_MS);
+  replicator_free(TAKE(w->replicator));
 }
 
 /* This fiber exists from the start, so that a stop never lacks a stack. Cancelling it stops the

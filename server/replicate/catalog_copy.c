@@ -1,191 +1,150 @@
-/* catalog_copy.c: see catalog_copy.h. The steps stand in reverse order. */
+/* catalog_copy.c: see catalog_copy.h. */
 #include "server/replicate/catalog_copy.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <time.h>
-
-#include "config/base/err.h"
+#include "codec/sum/digest.h"
 #include "config/config.h"
+#include "config/util/format.h"
+#include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
-#include "storage/object/doc/doc.h"
+#include "server/replicate/watch.h"
 
 #define RETRY_MS 10000
 
 struct s3_target_key catalog_copy_key(const struct config_remote *remote) {
   struct s3_target_key key;
-  snprintf(key.text, sizeof key.text, "catalog:%s", remote->name);
+  snprintf(key.text, sizeof key.text, CATALOG_RECORD_PREFIX "%s", remote->name);
   return key;
 }
 
 void catalog_copy_name(const struct object_layer *o, uint64_t wall_ms,
                        char out[CATALOG_COPY_NAME_BYTES]) {
-  const time_t seconds = (time_t)(wall_ms / 1000);
-  struct tm tm;
-  char when[24] = "";
-  if (gmtime_r(&seconds, &tm)) strftime(when, sizeof when, "%Y-%m-%dT%H-%M-%S", &tm);
-  snprintf(out, CATALOG_COPY_NAME_BYTES, "%.63s/%s.%03uZ.catalog", o->map->name, when,
-           (unsigned)(wall_ms % 1000));
+  snprintf(out, CATALOG_COPY_NAME_BYTES, "%.63s/%.23s.%03uZ.catalog", o->map->name,
+           time_words(wall_ms, "%Y-%m-%dT%H-%M-%S").text, (unsigned)(wall_ms % 1000));
 }
 
-static void round_end(void *arg, int err) {
-  struct catalog_copy *c = arg;
-  const uint64_t every_ms = c->site->config->catalog_every_ms;
-  const bool failed = err < 0 || c->record.error[0];
-  c->due_ms = env_now_ms(c->site->o->env) + (failed ? MIN(every_ms, RETRY_MS) : every_ms);
-  if (!failed && !c->stopping) c->through_ms = c->began_wall_ms;
-  if (!failed) c->refused_ms = 0;
-  if (c->sealed.len) c->owed = failed;
-  if (err == ERR_PRECONDITION || err == ERR_CONFLICT) c->due_ms = 0;
-  c->busy = false;
-  json_decref(TAKE(c->report));
-  s3_progress_free(&c->record);
-  remote_call_reset(&c->call);
-  byte_writer_free(&c->sealed);
-}
+/* An exported catalog, for the work on a CPU thread. */
+struct content {
+  const struct config_remote *remote;
+  struct slice text;
+  struct byte_writer *encrypted;
+  struct id128 salt;
+  uint64_t hash;
+};
 
-/* Stores the outcome if it is news. `error` is "" after a success. */
-static void round_record(struct catalog_copy *c, const char *error) {
-  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  struct s3_progress *p = &c->record;
-  const bool copied = !error[0] && c->sealed.len;
-  if (c->stopping || (!copied && strncmp(p->error, error, sizeof p->error - 1) == 0)) {
-    round_end(c, 0);
-    return;
-  }
-  if (error[0] && !p->error[0])
-    log_warn("replicate", "the catalog is not copied to %s: %s", c->site->config->name, error);
-  if (copied) p->since_ms = c->began_wall_ms;
-  if (copied) p->rules_ms = c->hash;
-  p->owed_ms = !error[0] ? 0 : p->owed_ms ? p->owed_ms : c->began_wall_ms;
-  snprintf(p->error, sizeof p->error, "%.*s", (int)sizeof p->error - 1, error);
-  s3_progress_encode(p, &w);
-  const int err = w.failed ? -ENOMEM
-                           : doc_write_start(c->site->o, &replicate_set,
-                                             slice_str(catalog_copy_key(c->site->config).text),
-                                             slice_of(w.data, w.len), c->etag[0] ? c->etag : NULL,
-                                             round_end, c);
-  if (err < 0) round_end(c, err);
-}
-
-static void put_start(struct catalog_copy *c, void (*done)(struct remote_call *call)) {
-  remote_call_reset(&c->call);
-  catalog_copy_name(c->site->o, c->began_wall_ms, c->name);
-  c->call.key = slice_str(c->name);
-  c->call.body = slice_of(c->sealed.data, c->sealed.len);
-  c->call.done = done;
-  site_put(c->site, &c->call, c->site->config->catalog_bucket);
-}
-
-/* A bucket that is missing is made, once in a round. */
-static void put_answered(struct remote_call *call) {
-  struct catalog_copy *c = container_of(call, struct catalog_copy, call);
-  const bool ok = remote_call_ok(call);
-  if (!c->stopping && ok && call->key.len == 0) {
-    put_start(c, put_answered);
-  } else if (!c->stopping && !c->made_bucket && strcmp(call->code, "NoSuchBucket") == 0) {
-    c->made_bucket = true;
-    remote_call_reset(call);
-    call->done = put_answered;
-    site_make_bucket(c->site, call, c->site->config->catalog_bucket, false, c->body);
-  } else {
-    if (!ok && !remote_call_may_pass(call)) c->refused_ms = c->began_wall_ms;
-    round_record(c, ok ? "" : call->words);
-  }
-}
-
-/* This runs on a CPU thread. Another key or place needs a new copy too. */
-static void seal_run(struct env_work *w) {
-  struct catalog_copy *c = container_of(w, struct catalog_copy, work);
-  const struct config_remote *remote = c->site->config;
-  const struct slice text = slice_str(catalog_text(c->report, "catalog"));
-  const struct slice parts[] = {slice_str(remote->catalog_key), slice_str(remote->url),
-                                slice_str(remote->catalog_bucket), text};
+/* Another key or place needs a new copy too. */
+static int content_hash(void *arg) {
+  struct content *c = arg;
+  const struct slice parts[] = {slice_str(c->remote->catalog_key), slice_str(c->remote->url),
+                                slice_str(c->remote->catalog_bucket), c->text};
   uint8_t sum[SHA256_LEN] = {0}, key[SHA256_LEN];
   for (size_t i = 0; i < ARRAY_LEN(parts); i++)
     hmac_sha256(slice_of(memcpy(key, sum, sizeof key), sizeof key), parts[i], sum);
   c->hash = load_be64(sum);
-  const bool copied = c->hash == c->record.rules_ms && !c->owed;
-  c->work_err = copied ? 0 : catalog_seal(text, parts[0], &c->salt, &c->sealed);
+  return 0;
 }
 
-/* Only a 404 counts, because the remote may be away, and its key need not be able to read. */
-static void last_copy_answered(struct remote_call *call) {
-  struct catalog_copy *c = container_of(call, struct catalog_copy, call);
-  c->owed = call->status == 404;
-  if (c->owed && !c->stopping)
-    env_work(c->site->o->env, &c->work);
-  else
-    round_record(c, "");
+static int content_encrypt(void *arg) {
+  struct content *c = arg;
+  return catalog_seal(c->text, slice_str(c->remote->catalog_key), &c->salt, c->encrypted);
 }
 
-static void last_copy_ask(struct catalog_copy *c) {
-  catalog_copy_name(c->site->o, c->record.since_ms, c->name);
-  c->call.bucket = slice_str(c->site->config->catalog_bucket);
-  c->call.key = slice_str(c->name);
-  c->call.head_only = true;
-  c->call.done = last_copy_answered;
-  remote_read(remote_of(c->site->remote), &c->call);
+/* Only a 404 counts, because the remote may be offline, and its key need not be able to read. */
+static _waits_ bool last_copy_is_gone(struct site *site, uint64_t copied_ms) {
+  char name[CATALOG_COPY_NAME_BYTES];
+  catalog_copy_name(site->o, copied_ms, name);
+  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(site->config->catalog_bucket),
+                                                          slice_str(name), .head_only = true};
+  await_remote_read(remote_of(site->remote), &call);
+  return call.status == 404;
 }
 
-static void seal_done(struct env_work *w) {
-  struct catalog_copy *c = container_of(w, struct catalog_copy, work);
-  if (c->work_err < 0 || c->stopping)
-    round_record(c, c->work_err < 0 ? err_words(c->work_err) : "");
-  else if (c->sealed.len == 0)
-    last_copy_ask(c);
-  else
-    put_start(c, put_answered);
+/* Creates the bucket if it is missing. */
+static _waits_ bool content_upload(struct catalog_copy *c, struct remote_call *call,
+                                   struct slice body) {
+  const char *bucket = c->site->config->catalog_bucket;
+  char name[CATALOG_COPY_NAME_BYTES];
+  catalog_copy_name(c->site->o, c->began_wall_ms, name);
+  if (site_put(c->site, call, bucket, name, body)) return true;
+  return strcmp(call->code, "NoSuchBucket") == 0 &&
+         site_make_bucket(c->site, call, bucket, false) &&
+         site_put(c->site, call, bucket, name, body);
 }
 
-static _waits_ void exported(void *arg) {
-  struct catalog_copy *c = arg;
-  json_t *report = catalog_export(c->jobs->s3, true);
+/* Uploads the catalog unless the remote has it, and notes the copy or the error in `record`. */
+static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record *record) {
+  _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = CATALOG_BYTES_MAX};
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  json_auto_t *report = catalog_export(c->site->s3, true);
   if (strcmp(catalog_text(report, "state"), "done") != 0) {
-    round_record(c, report ? catalog_text(report, "error") : err_words(-ENOMEM));
-    json_decref(report);
+    error_copy(record->error, report ? catalog_text(report, "error") : err_words(-ENOMEM));
     return;
   }
-  c->report = report;
-  c->sealed = (struct byte_writer){.max = CATALOG_BYTES_MAX};
-  c->work = (struct env_work){seal_run, seal_done, CATALOG_BYTES_MAX};
-  env_random(c->site->o->env, &c->salt, sizeof c->salt);
-  env_work(c->site->o->env, &c->work);
+  struct content content = {c->site->config, slice_str(catalog_text(report, "catalog")),
+                            &encrypted};
+  await_work(content_hash, &content, CATALOG_BYTES_MAX);
+  if (content.hash == record->content_hash && !c->must_upload &&
+      !last_copy_is_gone(c->site, record->copied_ms))
+    return;
+  c->must_upload = true;
+  env_random(fiber_env(), &content.salt, sizeof content.salt);
+  const int err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);
+  if (err == 0 && content_upload(c, &call, slice_of(encrypted.data, encrypted.len))) {
+    *record = (struct catalog_record){content.hash, c->began_wall_ms};
+    return;
+  }
+  if (err == 0 && !remote_call_may_pass(&call)) c->refused_ms = c->began_wall_ms;
+  error_copy(record->error, err < 0 ? err_words(err) : call.words);
 }
 
-static void record_was_read(void *arg, int err, struct slice text, const char *etag) {
+/* Returns 0 if the remote has the catalog, and the record says so. */
+static _waits_ int catalog_replicate(struct catalog_copy *c) {
+  const struct s3_target_key key = catalog_copy_key(c->site->config);
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  int err = await_doc_read(c->site->o, &record_docs, slice_str(key.text), &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  const struct catalog_record old =
+      err == 0 ? catalog_record_decode(doc.text) : (struct catalog_record){0};
+  struct catalog_record now = {old.content_hash, old.copied_ms};
+  remote_update(c, &now);
+  if (fiber_cancelled()) return ERR_CANCELLED;
+  if (now.error[0] && !old.error[0])
+    log_warn("replicate", "the catalog is not copied to %s: %s", c->site->config->name, now.error);
+  if (now.error[0]) now.failing_since_ms = time_earlier(old.failing_since_ms, c->began_wall_ms);
+  catalog_record_encode(&now, &w);
+  if (w.failed) return -ENOMEM;
+  if (now.copied_ms != old.copied_ms || strcmp(now.error, old.error) != 0)
+    err = await_doc_write(c->site->o, &record_docs, slice_str(key.text), slice_of(w.data, w.len),
+                          doc.etag);
+  return err == 0 && now.error[0] ? ERR_UNAVAILABLE : err;
+}
+
+static _waits_ void catalog_round(void *arg) {
   struct catalog_copy *c = arg;
-  snprintf(c->etag, sizeof c->etag, "%s", err == 0 ? etag : "");
-  if (err == 0) err = s3_progress_decode(text, &c->record);
-  if (err == 0 || err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT)
-    err = fiber_start(c->site->o->env, NULL, "catalog copy", exported, c);
-  if (err < 0) round_end(c, err);
+  const uint64_t every_ms = c->site->config->catalog_every_ms;
+  c->site->has_new_rules = false;
+  c->began_wall_ms = env_date_ms(fiber_env());
+  const int err = catalog_replicate(c);
+  c->due_ms = env_now_ms(fiber_env()) + (err < 0 ? MIN(every_ms, RETRY_MS) : every_ms);
+  if (err == ERR_PRECONDITION || err == ERR_CONFLICT) c->due_ms = 0;
+  if (err < 0) return;
+  c->through_ms = c->began_wall_ms;
+  c->refused_ms = 0;
+  c->must_upload = false;
 }
 
-void catalog_copy_turn(struct catalog_copy *c) {
-  struct object_layer *o = c->site->o;
-  if (!c->site->config->catalog_bucket || c->busy || c->stopping) return;
-  if (env_now_ms(o->env) < c->due_ms && !c->site->has_new_rules) return;
-  c->made_bucket = c->site->has_new_rules = false;
-  c->began_wall_ms = env_date_ms(o->env);
-  c->busy = doc_read_start(o, &replicate_set, slice_str(catalog_copy_key(c->site->config).text),
-                           record_was_read, c) == 0;
-}
-
-void catalog_copy_follow_clock(struct catalog_copy *c) {
-  const uint64_t latest_ms = MAX(c->through_ms, c->refused_ms);
-  if (s3_date_is_ahead(latest_ms, env_date_ms(c->site->o->env)))
+void catalog_copy_tick(struct catalog_copy *c, bool serves) {
+  struct env *env = c->site->o->env;
+  /* A round whose date is ahead would vouch for later changes. */
+  if (s3_date_is_ahead(MAX(c->through_ms, c->refused_ms), env_date_ms(env)))
     c->due_ms = c->through_ms = c->refused_ms = 0;
+  if (!serves || !c->site->config->catalog_bucket || c->round.count) return;
+  if (env_now_ms(env) >= c->due_ms || c->site->has_new_rules)
+    (void)!fiber_start(env, &c->round, "replicate catalog", catalog_round, c);
 }
 
 void catalog_copy_hurry(struct catalog_copy *c, uint64_t since_ms) {
   if (c->through_ms >= since_ms) return;
   if (c->began_wall_ms < since_ms) c->due_ms = 0;
-  catalog_copy_turn(c);
-}
-
-bool catalog_copy_stop(struct catalog_copy *c) {
-  c->stopping = true;
-  remote_cancel(&c->call);
-  return !c->busy;
+  catalog_copy_tick(c, true);
 }

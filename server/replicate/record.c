@@ -1,233 +1,238 @@
 /* record.c: see record.h. */
 #include "server/replicate/record.h"
 
-#include <errno.h>
-#include <stdio.h>
-
+#include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "config/base/log_limit.h"
-#include "storage/object/doc/doc.h"
-#include "storage/protocol/instance.h"
+#include "config/base/invariant.h"
 
-#define OWED_AHEAD_MS 60000 /* so that not every change widens the span, and needs a write */
-#define REPEAT_AFTER_MS 3600000
+#define FORMAT 1
+#define CATALOG_UNUSED_BYTES (6 * 8 + 1) /* 0.3.0 reads a catalog's record like a target's. */
 
-void record_owe(struct target *t, uint64_t due_ms, uint64_t from_ms) {
-  struct s3_progress *p = &t->record.is;
-  const uint64_t now_ms = wall_of(t);
-  const bool covered = p->owed_ms && p->owed_until_ms >= now_ms;
-  t->record.dirty |= s3_progress_owe(p, due_ms, from_ms, now_ms + (covered ? 0 : OWED_AHEAD_MS));
-  t->walk.again = true;
+/* Returns the length. `out` gets no NUL. */
+static size_t text_get(struct byte_reader *r, void *out, size_t max) {
+  const struct slice text = get_str16(r);
+  r->failed |= text.len > max;
+  if (r->failed || text.len == 0) return 0;
+  memcpy(out, text.data, text.len);
+  return text.len;
 }
 
-void record_follow_clock(struct target *t) {
-  struct s3_progress *p = &t->record.is;
-  const uint64_t now_ms = wall_of(t), since_ms = p->since_ms;
-  t->record.dirty |= s3_progress_rewind(p, now_ms);
-  /* New versions have counted as existing objects, which the rules may leave out. */
-  if (p->since_ms != since_ms) record_owe(t, p->since_ms, p->since_ms);
-  if (!s3_date_is_ahead(p->repeat_ms, now_ms + REPEAT_AFTER_MS)) return;
-  p->repeat_ms = now_ms + REPEAT_AFTER_MS;
-  t->record.dirty = true;
+void error_copy(char to[RECORD_ERROR_BYTES], const char *text) {
+  snprintf(to, RECORD_ERROR_BYTES, "%.*s", RECORD_ERROR_BYTES - 1, text);
 }
 
-void record_set_error(struct target *t, const char *words) {
-  char *error = t->record.is.error;
-  if (strncmp(error, words, S3_PROGRESS_WORDS_BYTES - 1) == 0) return;
-  if (words[0] && !error[0])
-    log_warn("replicate", "bucket %s: nothing arrives at %s: %s", t->bucket.name, t->to.name,
-             words);
-  if (!words[0]) log_info("replicate", "bucket %s: %s works again", t->bucket.name, t->to.name);
-  snprintf(error, S3_PROGRESS_WORDS_BYTES, "%.*s", S3_PROGRESS_WORDS_BYTES - 1, words);
-  t->record.dirty = true;
+void key_filter_add(struct key_filter *f, struct slice key) {
+  const unsigned bit = s3_key_hash(key) % (8 * sizeof f->bits);
+  f->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
 }
 
-void record_set_refused(struct target *t, bool refused) {
-  t->record.dirty |= refused || t->record.is.refused_ms;
-  t->record.is.refused_ms = refused ? wall_of(t) : 0;
+bool key_filter_may_have(const struct key_filter *f, struct slice key) {
+  const unsigned bit = s3_key_hash(key) % (8 * sizeof f->bits);
+  return f->bits[bit / 8] & 1u << bit % 8;
 }
 
-/* A comparison meets the keys again that the record has counted. */
-void record_add_unnamed(struct target *t, struct slice key) {
-  struct s3_unnamed *known = &t->record.is.unnamed;
-  const uint64_t before = known->count;
-  s3_unnamed_add(known, key, wall_of(t));
-  t->record.dirty = true;
-  if (!t->walk.busy) return;
-  s3_unnamed_add(&t->walk.unnamed, key, wall_of(t));
-  known->count = MAX(MAX(before, known->hash_count), t->walk.unnamed.count);
+/* ---- failed keys ---- */
+
+static void cause_get(struct byte_reader *r, struct failure *f) {
+  f->time_ms = get_u64(r);
+  const uint8_t kind = get_u8(r);
+  f->kind = kind < FAILURE_PERMANENT ? (enum failure_kind)kind : FAILURE_PERMANENT;
+  text_get(r, f->why, sizeof f->why - 1);
 }
 
-void record_drop_unnamed(struct target *t, struct slice key) {
-  t->record.dirty |= s3_unnamed_drop(&t->record.is.unnamed, key);
-  s3_unnamed_drop(&t->walk.unnamed, key);
+static void cause_put(struct byte_writer *w, const struct failure *f) {
+  put_u64(w, f->time_ms);
+  put_u8(w, (uint8_t)f->kind);
+  put_str16(w, slice_str(f->why));
 }
 
-/* A key that may still pass takes the place of one that never will. */
-void record_refuse(struct target *t, struct slice key, uint64_t time_ms, enum s3_refusal kind,
-                   const char *why) {
-  const bool lasting = kind == S3_REFUSAL_LASTING;
-  struct s3_progress *p = &t->record.is;
-  const struct s3_refused_key *before = s3_progress_find(p, key);
-  if (before && before->kind == kind && before->time_ms <= time_ms) return;
-  if (!before)
-    log_warn("replicate", "bucket %s: %.*s is not copied to %s: %s", t->bucket.name, (int)key.len,
-             (const char *)key.data, t->to.name, why);
-  for (unsigned i = 0;
-       !before && !lasting && p->named_count == S3_PROGRESS_NAMED_MAX && i < S3_PROGRESS_NAMED_MAX;
-       i++) {
-    if (p->named[i].kind != S3_REFUSAL_LASTING) continue;
-    record_add_unnamed(t, slice_of(p->named[i].key, p->named[i].key_len));
-    s3_progress_forget(p, &p->named[i]);
+static enum hides hides_get(struct byte_reader *r) {
+  const uint8_t hides = get_u8(r);
+  return r->failed || hides > HIDES_ANYTHING ? HIDES_NEW_COPY : (enum hides)hides;
+}
+
+struct failure failure_decode(struct slice bytes) {
+  struct byte_reader r = byte_reader_of(bytes);
+  struct failure f = {0};
+  cause_get(&r, &f);
+  f.hides = hides_get(&r);
+  f.missed_after_scan = get_id(&r);
+  return r.failed ? (struct failure){0} : f;
+}
+
+void failure_encode(const struct failure *f, struct byte_writer *w) {
+  cause_put(w, f);
+  put_u8(w, (uint8_t)f->hides);
+  put_id(w, &f->missed_after_scan);
+}
+
+void failure_totals_add(struct failure_totals *totals, const struct failure *f) {
+  if (f->kind == FAILURE_TRANSIENT)
+    totals->transient_ms = time_earlier(totals->transient_ms, f->time_ms);
+  if (f->kind == FAILURE_DENIED && totals->denied++ == 0) error_copy(totals->denial, f->why);
+}
+
+struct failure *failure_page_add(struct failure_page *page, struct slice key) {
+  page->items = alloc_checked(reallocarray(page->items, page->count + 1, sizeof *page->items));
+  page->items[page->count] = (struct failed_key){slice_of(xmemdup(key.data, key.len), key.len)};
+  return &page->items[page->count++].failure;
+}
+
+void failure_page_free(struct failure_page *page) {
+  while (page->count) free((void *)page->items[--page->count].key.data);
+  free(TAKE(page->items));
+}
+
+/* ---- a target's record ---- */
+
+/* Reads the part that 0.3.0 knows. It may end after the names, or after the hashes. */
+static bool legacy_get(struct byte_reader *in, struct record *r, struct legacy_failures *legacy) {
+  struct failure_page *named = &legacy->named;
+  uint64_t unnamed;
+  uint64_t *const numbers[] = {&r->rules_ms,     &r->since_ms,      &r->scan.due_ms,
+                               &r->scan.from_ms, &r->scan.until_ms, &r->compared,
+                               &unnamed,         &r->repeat_ms,     &r->refused_ms};
+  if (get_u8(in) != FORMAT) return false;
+  for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(in);
+  r->scan_deletes = get_u8(in);
+  text_get(in, r->error, sizeof r->error - 1);
+  for (unsigned left = get_u8(in); left > 0; left--) {
+    const struct slice key = get_str16(in);
+    if (left > RECORD_NAMES_MAX || key.len == 0 || key.len > OBJECT_KEY_BYTES_MAX) return false;
+    cause_get(in, failure_page_add(named, key));
   }
-  struct s3_refused_key *named = s3_progress_name(p, key, time_ms);
-  if (named) {
-    named->kind = kind;
-    /* The name goes with the next success, which says nothing about a version that was missed. */
-    if (lasting || t->bucket.versioning == VERSIONING_OFF) record_drop_unnamed(t, key);
-    snprintf(named->why, sizeof named->why, "%.*s", (int)sizeof named->why - 1, why);
-  } else {
-    record_add_unnamed(t, key);
-    if (!lasting) record_owe(t, time_ms, time_ms);
+  if (!in->failed && byte_reader_left(in) > 0) {
+    legacy->unknown_ms = get_u64(in);
+    legacy->hashes = get_bytes(in, (size_t)get_u16(in) * S3_KEY_HASH_BYTES);
   }
-  if (named && !before) {
-    t->retry.pause_ms = 0;
-    t->retry.due_ms = now_of(t) + PAUSE_MS;
+  if (in->failed) return false;
+  r->spared.prefix_len = get_u16(in);
+  r->spared.prefix_crc = get_u32(in);
+  r->spared.known =
+      text_get(in, &r->spared.filter, sizeof r->spared.filter) == sizeof r->spared.filter;
+  for (unsigned i = 0; i < named->count; i++) {
+    named->items[i].failure.hides = hides_get(in);
+    failure_totals_add(&r->failed.totals, &named->items[i].failure);
   }
-  t->record.dirty = true;
-}
-
-static enum s3_hides hides_of(const struct s3_progress *p, struct slice key) {
-  const struct s3_refused_key *named = s3_progress_find(p, key);
-  enum s3_hides owed = S3_HIDES_NOTHING;
-  if (p->owes_deletes)
-    owed = s3_old_keys_had(&p->old_keys, key) ? S3_HIDES_OLD_COPY : S3_HIDES_NEW_COPY;
-  return named && named->hides > owed ? named->hides : owed;
-}
-
-/* Until a gap is told, a key that the bucket lacks may be one whose DELETE was dropped. */
-static bool gap_is_untold(const struct target *t) {
-  const struct id128 identity = bucket_identity(&t->bucket.uuid);
-  return feed_has_gap(t->site->feed, &identity);
-}
-
-bool record_may_hide(struct target *t, const struct copy_candidate *marker) {
-  struct s3_progress *p = &t->record.is;
-  const uint64_t since_ms = marker->hides.exact ? t->bucket.created_ms : p->since_ms;
-  enum s3_hides needed = marker->hides.time_ms < since_ms ? S3_HIDES_OLD_COPY : S3_HIDES_NEW_COPY;
-  if (marker->hides.exact && !marker->hides.imported) needed = S3_HIDES_ANYTHING;
-  if (hides_of(p, marker->key) >= needed) return true;
-  if (needed != S3_HIDES_OLD_COPY) return false;
-  s3_old_keys_lack(&t->walk.old_keys, marker->key);
-  /* The comparison that named the key may be over. The record is stored when the name goes. */
-  if (s3_progress_find(p, marker->key) && !gap_is_untold(t))
-    s3_old_keys_lack(&p->old_keys, marker->key);
-  return false;
-}
-
-bool record_note_change(struct target *t, struct slice key) {
-  struct s3_refused_key *named = s3_progress_find(&t->record.is, key);
-  if (!named) return false;
-  t->record.dirty |= named->hides != S3_HIDES_ANYTHING;
-  named->hides = S3_HIDES_ANYTHING;
+  named->more = unnamed > 0;
+  r->failed.count = named->count + unnamed;
+  if (r->scan.due_ms && r->failed.totals.denied == RECORD_NAMES_MAX)
+    r->failed.totals.denied += unnamed;
   return true;
 }
 
-void record_settle_deletes(struct target *t) {
-  struct s3_progress *p = &t->record.is;
-  for (unsigned i = 0; i < p->named_count; i++) {
-    const struct slice key = slice_of(p->named[i].key, p->named[i].key_len);
-    p->named[i].hides = hides_of(p, key);
-    /* The comparison has learnt nothing about this key. */
-    if (!s3_old_keys_had(&p->old_keys, key)) s3_old_keys_lack(&t->walk.old_keys, key);
+/* For keys without a name, 0.3.0 gets their number, a scan that is overdue, and the instruction to
+ * show no version as COMPLETED. */
+static void legacy_put(struct byte_writer *w, const struct record *r,
+                       const struct failure_page *named) {
+  INVARIANT(named->count <= RECORD_NAMES_MAX);
+  const uint64_t unnamed = named->more ? MAX(r->failed.count, named->count + 1) - named->count : 0;
+  const uint64_t repeat_ms = unnamed ? 1 : r->repeat_ms;
+  const uint64_t numbers[] = {r->rules_ms,     r->since_ms,      r->scan.due_ms,
+                              r->scan.from_ms, r->scan.until_ms, r->compared,
+                              unnamed,         repeat_ms,        r->refused_ms};
+  put_u8(w, FORMAT);
+  for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
+  put_u8(w, r->scan_deletes || (unnamed && r->failed.has_deletes));
+  put_str16(w, slice_str(r->error));
+  put_u8(w, (uint8_t)named->count);
+  for (unsigned i = 0; i < named->count; i++) {
+    put_str16(w, named->items[i].key);
+    cause_put(w, &named->items[i].failure);
   }
-  if (!p->old_keys.known || !gap_is_untold(t)) p->old_keys = t->walk.old_keys;
-  p->owes_deletes = false;
-  t->record.dirty = true;
+  put_u64(w, unnamed ? UINT64_MAX : 0); /* unknown_ms */
+  put_u16(w, 0);                        /* no hashes */
+  put_u16(w, r->spared.prefix_len);
+  put_u32(w, r->spared.prefix_crc);
+  put_str16(w, slice_of(&r->spared.filter, r->spared.known ? sizeof r->spared.filter : 0));
+  for (unsigned i = 0; i < named->count; i++) put_u8(w, (uint8_t)named->items[i].failure.hides);
 }
 
-/* A host that lacks the new rules records no change, so every set of them owes a look. Another one
- * follows, for a write of such a host that was stalled until after the first. */
-void record_follow_rules(struct target *t) {
-  const struct s3_replication *rules = t->settings->replication;
-  struct s3_progress *p = &t->record.is;
-  const bool existing = rules->targets[t->index].existing, first = p->rules_ms == 0;
-  /* The record of an earlier release does not say which keys a comparison may hide. */
-  if (!first && !p->old_keys.known && !p->owed_ms && t->bucket.versioning == VERSIONING_OFF)
-    record_owe(t, wall_of(t), wall_of(t));
-  if (p->repeat_ms && wall_of(t) >= p->repeat_ms) {
-    p->repeat_ms = 0;
-    t->record.dirty = true;
-    record_owe(t, wall_of(t), wall_of(t));
+int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy) {
+  struct byte_reader in = byte_reader_of(bytes);
+  struct record r = {0};
+  struct legacy_failures legacy = {.present = true};
+  const bool valid = legacy_get(&in, &r, &legacy);
+  if (valid && (in.failed || byte_reader_left(&in) == 0)) {
+    *ret = r;
+    *ret_legacy = legacy;
+    return 0;
   }
-  if (p->rules_ms == rules->written_ms && !first) return;
-  if (first) p->since_ms = rules->written_ms;
-  p->rules_ms = MAX(rules->written_ms, 1);
-  t->record.dirty = t->site->has_new_rules = true;
-  p->repeat_ms = wall_of(t) + REPEAT_AFTER_MS;
-  s3_progress_owe(p, rules->written_ms, existing ? 0 : p->since_ms, wall_of(t) + RULES_SPREAD_MS);
-  t->walk.again = true;
-  t->walk.pause_ms = 0;
-  t->walk.due_ms = t->retry.due_ms = t->retry.pause_ms = 0;
-  /* What the target has denied gets a new try, which counts as outstanding. */
-  for (unsigned i = 0; i < p->named_count; i++)
-    if (p->named[i].kind == S3_REFUSAL_DENIED) p->named[i].kind = S3_REFUSAL_PASSING;
+  failure_page_free(&legacy.named);
+  r.repeat_ms = get_u64(&in);
+  r.scan_deletes = get_u8(&in);
+  r.scan_id = get_id(&in);
+  r.spared.rows = get_id(&in);
+  r.failed.rows = get_id(&in);
+  r.failed.count = get_u64(&in);
+  r.failed.generation = get_u64(&in);
+  r.failed.has_deletes = get_u8(&in);
+  r.failed.totals = (struct failure_totals){.transient_ms = get_u64(&in)};
+  r.failed.totals.denied = get_u64(&in);
+  text_get(&in, r.failed.totals.denial, RECORD_ERROR_BYTES - 1);
+  if (!valid || in.failed) return ERR_CORRUPT;
+  *ret = r;
+  *ret_legacy = (struct legacy_failures){0};
+  return 0;
 }
 
-/* After an error the record is read anew, and the changes that it had taken over come again. */
-static void record_fail(struct target *t, int err) {
-  log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, NULL, "replicate", "bucket %s: its record: %s",
-              t->bucket.name, err_words(err));
-  tasks_end(&t->storing, false);
-  target_stop(t);
+void record_encode(const struct record *r, const struct failure_page *named,
+                   struct byte_writer *w) {
+  legacy_put(w, r, named);
+  put_u64(w, r->repeat_ms);
+  put_u8(w, r->scan_deletes);
+  put_id(w, &r->scan_id);
+  put_id(w, &r->spared.rows);
+  put_id(w, &r->failed.rows);
+  put_u64(w, r->failed.count);
+  put_u64(w, r->failed.generation);
+  put_u8(w, r->failed.has_deletes);
+  put_u64(w, r->failed.totals.transient_ms);
+  put_u64(w, r->failed.totals.denied);
+  put_str16(w, slice_str(r->failed.totals.denial));
 }
 
-static void record_was_read(void *arg, int err, struct slice text, const char *etag) {
-  struct target *t = arg;
-  const struct slice sent = slice_of(t->record.sent.data, t->record.sent.len);
-  t->record.busy = false;
-  target_soon(t);
-  if (t->record.known && (err < 0 || !slice_eq(text, sent))) {
-    record_fail(t, err < 0 ? err : ERR_CONFLICT);
-    return;
+bool record_add_scan(struct record *r, struct s3_pending_scan span) {
+  const struct s3_pending_scan old = r->scan;
+  r->scan.due_ms = time_earlier(old.due_ms, MAX(span.due_ms, 1));
+  r->scan.from_ms = old.due_ms ? MIN(old.from_ms, span.from_ms) : span.from_ms;
+  r->scan.until_ms = MAX(old.until_ms, span.until_ms);
+  return memcmp(&old, &r->scan, sizeof old) != 0;
+}
+
+/* A span must include what other hosts have written since their clocks came back. */
+bool record_rewind(struct record *r, uint64_t now_ms) {
+  uint64_t *const dates_ms[] = {&r->since_ms, &r->scan.due_ms, &r->scan.from_ms, &r->refused_ms,
+                                &r->failed.totals.transient_ms};
+  bool changed = false;
+  for (size_t i = 0; i < ARRAY_LEN(dates_ms); i++) {
+    if (!s3_date_is_ahead(*dates_ms[i], now_ms)) continue;
+    *dates_ms[i] = now_ms > S3_DATES_APART_MS ? now_ms - S3_DATES_APART_MS : 1;
+    changed = true;
   }
-  if (err < 0 && err != ERR_NO_SUCH_KEY) {
-    record_fail(t, err);
-    return;
-  }
-  snprintf(t->record.etag, sizeof t->record.etag, "%s", err == 0 ? etag : "");
-  byte_writer_free(&t->record.sent);
-  tasks_end(&t->storing, true);
-  if (!t->record.known && err == 0 && s3_progress_decode(text, &t->record.is) < 0)
-    t->record.is.rules_ms = 1; /* A damaged record stands for other rules, of unknown age. */
-  t->record.known = true;
+  return changed;
 }
 
-void record_read(struct target *t) {
-  const int err =
-      doc_read_start(t->site->o, &replicate_set, slice_str(t->key.text), record_was_read, t);
-  t->record.busy = err == 0;
-  if (err < 0) record_fail(t, err);
+/* ---- a catalog's record ---- */
+
+struct catalog_record catalog_record_decode(struct slice bytes) {
+  struct byte_reader r = byte_reader_of(bytes);
+  struct catalog_record c = {0};
+  if (get_u8(&r) != FORMAT) return c;
+  c.content_hash = get_u64(&r);
+  c.copied_ms = get_u64(&r);
+  c.failing_since_ms = get_u64(&r);
+  get_bytes(&r, CATALOG_UNUSED_BYTES);
+  text_get(&r, c.error, sizeof c.error - 1);
+  return r.failed ? (struct catalog_record){0} : c;
 }
 
-/* A write does not tell its ETag, and one with an unknown outcome may have worked. */
-static void record_written(void *arg, int err) {
-  record_read(arg);
-  target_soon(arg);
-}
-
-void record_store(struct target *t) {
-  struct byte_writer *w = &t->record.sent;
-  *w = (struct byte_writer){.max = DOC_BYTES_MAX};
-  s3_progress_encode(&t->record.is, w);
-  list_splice_back(&t->storing, &t->unstored);
-  t->record.dirty = false;
-  t->record.stored_ms = now_of(t);
-  const int err =
-      w->failed ? -ENOMEM
-                : doc_write_start(t->site->o, &replicate_set, slice_str(t->key.text),
-                                  slice_of(w->data, w->len),
-                                  t->record.etag[0] ? t->record.etag : NULL, record_written, t);
-  t->record.busy = err == 0;
-  if (err < 0) record_fail(t, err);
+void catalog_record_encode(const struct catalog_record *c, struct byte_writer *w) {
+  put_u8(w, FORMAT);
+  put_u64(w, c->content_hash);
+  put_u64(w, c->copied_ms);
+  put_u64(w, c->failing_since_ms);
+  for (unsigned i = 0; i < CATALOG_UNUSED_BYTES; i++) put_u8(w, 0);
+  put_str16(w, slice_str(c->error));
+  put_u8(w, 0); /* no names */
 }

@@ -1,63 +1,137 @@
-/* record.h: keeps a target's record of what it lacks, for target.c alone.
+/* record.h: the stored forms of what a target lacks. Pure; all times are those of the wall clock.
  *
- * These calls change t->record.is and mark it dirty. The tasks in t->unstored wait for the next
- * record_store, and are settled when it has been read back. */
+ * A target has one record, and one row for each failed key (rows.h). Release 0.3.0 has no rows: its
+ * record holds 20 names and 4,096 hashes. Our record begins with one of that form, which tells such
+ * a host that keys have failed, and makes it scan for those that are not named. It ignores the
+ * rest, and drops it when it writes. */
 #ifndef KOFN_SERVER_REPLICATE_RECORD_H
 #define KOFN_SERVER_REPLICATE_RECORD_H
 
-#include "server/replicate/target.h"
+#include "server/s3/replication/board.h"
 
-#define PAUSE_MS 1000        /* before the first repetition of anything */
-#define RULES_SPREAD_MS 1500 /* until every gateway notes its writes for new rules */
+#define RECORD_ERROR_BYTES 400
+#define RECORD_NAMES_MAX 20
 
-static inline uint64_t now_of(const struct target *t) {
-  return env_now_ms(t->site->o->env);
+/* Ordered from transient to permanent. Only transient failures count in the lag. */
+enum failure_kind {
+  FAILURE_TRANSIENT,
+  FAILURE_DENIED, /* until an operator changes a quota or a right at the target */
+  FAILURE_PERMANENT,
+};
+
+/* What a delete marker may hide at the target if a bucket without versions lacks the key. Each
+ * includes those before it. An old copy is one that predates the bucket. */
+enum hides {
+  HIDES_NOTHING,
+  HIDES_NEW_COPY, /* The feed may have dropped a DELETE. */
+  HIDES_OLD_COPY, /* Besides, the bucket had the key at the last scan. */
+  HIDES_ANYTHING, /* The feed has delivered a change of the key. */
+};
+
+/* The row of a failed key. */
+struct failure {
+  uint64_t time_ms; /* of its oldest change that is not copied */
+  enum failure_kind kind;
+  enum hides hides;
+  /* The record's scan_id when a version came too late to be copied in order, or zero. */
+  struct id128 missed_after_scan;
+  char why[RECORD_ERROR_BYTES];
+};
+
+/* Failed keys with their rows. All zero is empty. */
+struct failure_page {
+  struct failed_key {
+    struct slice key;
+    struct failure failure;
+  } * items;
+  unsigned count;
+  bool more; /* Further keys have failed. */
+};
+
+struct failure_totals {
+  uint64_t transient_ms; /* the time of the oldest change that the next retry may copy, or 0 */
+  uint64_t denied;
+  char denial[RECORD_ERROR_BYTES]; /* why one of those was denied */
+};
+
+/* A Bloom filter in front of a set of rows, which saves reads. */
+struct key_filter {
+  uint8_t bits[1024];
+};
+
+/* The keys of old copies that a scan has not found in the bucket. */
+struct spared_keys {
+  bool known;
+  uint16_t prefix_len; /* The scan has looked within this prefix only. */
+  uint32_t prefix_crc;
+  struct key_filter filter;
+  struct id128 rows; /* If this is zero, every key that passes the filter is spared. */
+};
+
+/* All zero is the record of a new target. */
+struct record {
+  uint64_t rules_ms; /* the written_ms of the rules that it is about */
+  uint64_t since_ms; /* Older versions are "existing objects". */
+  struct s3_pending_scan scan;
+  bool scan_deletes;    /* The pending scan stands in for DELETEs too. */
+  struct id128 scan_id; /* of the last scan that has begun, and of the rows that it spares */
+  uint64_t compared;    /* versions that the running scan has dealt with */
+  uint64_t repeat_ms;   /* when to scan once more, or 0 */
+  uint64_t refused_ms;  /* when the remote last refused the bucket, or 0 if it no longer does */
+  char error[RECORD_ERROR_BYTES]; /* why nothing arrives, or "" */
+  struct spared_keys spared;
+  struct {
+    struct id128 rows;
+    uint64_t count;
+    uint64_t generation; /* It grows with every write of a row. */
+    bool has_deletes;    /* Some row may stand for a DELETE. */
+    struct failure_totals totals;
+  } failed;
+};
+
+/* The failed keys inside a record that 0.3.0 has written. */
+struct legacy_failures {
+  bool present;
+  struct failure_page named;
+  struct slice hashes; /* of unnamed keys; it borrows from the record's bytes */
+  uint64_t unknown_ms; /* when a key last found no room for its hash, or 0 */
+};
+
+/* How far a remote's copy of the catalog is. */
+struct catalog_record {
+  uint64_t content_hash; /* keyed, of what was copied last and where to */
+  uint64_t copied_ms, failing_since_ms;
+  char error[RECORD_ERROR_BYTES];
+};
+
+/* Returns the earlier of two times, of which 0 means none. */
+static inline uint64_t time_earlier(uint64_t a_ms, uint64_t b_ms) {
+  return a_ms && b_ms ? MIN(a_ms, b_ms) : a_ms | b_ms;
 }
 
-static inline uint64_t wall_of(const struct target *t) {
-  return env_date_ms(t->site->o->env);
-}
+/* The error is ERR_CORRUPT. The caller frees ret_legacy->named. */
+int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy);
+/* `named` has the failed keys that 0.3.0 is to see. */
+void record_encode(const struct record *r, const struct failure_page *named, struct byte_writer *w);
+/* Widens the span of the pending scan. Returns whether the record has changed. */
+bool record_add_scan(struct record *r, struct s3_pending_scan span);
+/* Moves the dates that are ahead back to the present. Returns whether the record has changed. */
+bool record_rewind(struct record *r, uint64_t now_ms);
 
-static inline void target_soon(struct target *t) {
-  env_timer_start(t->site->o->env, &t->turn, 0);
-}
+/* These two return all zero for damaged bytes, which leads to a new attempt. */
+struct catalog_record catalog_record_decode(struct slice bytes);
+struct failure failure_decode(struct slice bytes);
+void catalog_record_encode(const struct catalog_record *c, struct byte_writer *w);
+void failure_encode(const struct failure *f, struct byte_writer *w);
 
-static inline struct target_task *task_pop(struct list *tasks) {
-  struct list *link = list_pop_front(tasks);
-  return link ? container_of(link, struct target_task, link) : NULL;
-}
+void failure_totals_add(struct failure_totals *totals, const struct failure *f);
+/* Appends a copy of the key, and returns its zeroed row. */
+struct failure *failure_page_add(struct failure_page *page, struct slice key);
+void failure_page_free(struct failure_page *page);
+/* Copies as much of the text as fits. */
+void error_copy(char to[RECORD_ERROR_BYTES], const char *text);
 
-static inline void tasks_end(struct list *tasks, bool settled) {
-  struct list all;
-  list_init(&all);
-  list_splice_back(&all, tasks);
-  for (struct target_task *task; (task = task_pop(&all));) task->done(task, settled);
-}
-
-/* Owes a comparison for the versions since `from_ms`. */
-void record_owe(struct target *t, uint64_t due_ms, uint64_t from_ms);
-/* Corrects the dates that the record has got from a clock that was ahead. */
-void record_follow_clock(struct target *t);
-void record_set_error(struct target *t, const char *words);
-/* Notes whether the remote has just refused the bucket. */
-void record_set_refused(struct target *t, bool refused);
-/* Names a key as not copied, or counts it if there is no room. */
-void record_refuse(struct target *t, struct slice key, uint64_t time_ms, enum s3_refusal kind,
-                   const char *why);
-void record_add_unnamed(struct target *t, struct slice key);
-void record_drop_unnamed(struct target *t, struct slice key);
-void record_follow_rules(struct target *t);
-
-/* Without versions, a key that only the target has may be one that a rebuilt cluster has not got
- * back yet, or one that it never had. Returns whether the record may hold its DELETE. */
-bool record_may_hide(struct target *t, const struct copy_candidate *marker);
-/* Returns whether the key is named. Its name then stands for a change from the feed. */
-bool record_note_change(struct target *t, struct slice key);
-/* A comparison has ended well. The named keys keep what it owed them. */
-void record_settle_deletes(struct target *t);
-
-/* Neither may be called while t->record.busy. A failure stops the target. */
-void record_read(struct target *t);
-void record_store(struct target *t);
+void key_filter_add(struct key_filter *f, struct slice key);
+bool key_filter_may_have(const struct key_filter *f, struct slice key);
 
 #endif

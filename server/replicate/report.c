@@ -2,59 +2,57 @@
 #include "server/replicate/report.h"
 
 #include "config/config.h"
+#include "server/xml/write.h"
 
-#define CLOCKS_MS 1000 /* that the host which took a change may be ahead */
+#define CLOCKS_MS 1000     /* that the host which took a change may be ahead */
+#define DENIED_KEYS_MAX 20 /* More point to a quota or a right, and not to the keys. */
+#define TEXT_BYTES_MAX 16384
 
-static const struct s3_progress *progress_of(const struct replicator *r, struct s3_target_key key) {
-  static const struct s3_progress none;
-  const struct s3_board_record *record = s3_board_find(r->watch.board, &key);
-  return record ? &record->progress : &none;
-}
-
-const struct s3_progress *report_catalog(const struct replicator *r, unsigned remote) {
-  return progress_of(r, catalog_copy_key(&r->s3.config->remotes[remote]));
+const struct catalog_record *report_catalog(const struct replicator *r, unsigned remote) {
+  return &watch_record(&r->watch, catalog_copy_key(&r->s3->config->remotes[remote]))->catalog;
 }
 
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
-  const uint64_t now_ms = env_date_ms(r->s3.objects->env);
+  const uint64_t now_ms = env_date_ms(r->s3->objects->env);
   return wall_ms && wall_ms < now_ms ? (now_ms - wall_ms) / 1000 : 0;
-}
-
-static uint64_t earlier(uint64_t a_ms, uint64_t b_ms) {
-  return a_ms && b_ms ? MIN(a_ms, b_ms) : a_ms | b_ms;
-}
-
-static bool is_stuck(const struct s3_progress *p) {
-  for (unsigned i = 0; i < p->named_count; i++)
-    if (p->named[i].kind != S3_REFUSAL_DENIED) return false;
-  return p->owed_ms && p->unnamed.count && p->named_count == S3_PROGRESS_NAMED_MAX;
 }
 
 static void report_fill(const struct replicator *r, struct target_report *t) {
   static const struct s3_board_remote unknown;
-  const struct config_remote *remote = s3_remote_find(r->s3.config, t->to->remote);
+  const struct config_remote *remote = s3_remote_find(r->s3->config, t->to->remote);
   const struct s3_board_remote *feed =
-      remote ? &r->watch.board->remotes[remote - r->s3.config->remotes] : &unknown;
-  const struct s3_progress *p = progress_of(r, s3_target_key_of(&t->of->bucket, t->to->name));
+      remote ? &r->watch.feeds[remote - r->s3->config->remotes] : &unknown;
+  const struct watched_record *watched =
+      watch_record(&r->watch, s3_target_key_of(&t->of->bucket, t->to->name));
+  const struct record *p = &watched->record;
+  const struct failure_totals *failed = &p->failed.totals;
   const uint64_t rules_ms = t->of->settings->replication->written_ms;
   const bool begun = remote && p->rules_ms == rules_ms;
-  const uint64_t recorded_ms = earlier(s3_progress_oldest_ms(p), begun ? 0 : rules_ms);
-  const uint64_t oldest_ms = earlier(feed->oldest_ms, recorded_ms);
-  t->progress = p;
+  const uint64_t recorded_ms =
+      time_earlier(time_earlier(p->scan.due_ms, failed->transient_ms), begun ? 0 : rules_ms);
+  const uint64_t oldest_ms = time_earlier(feed->oldest_ms, recorded_ms);
+  t->record = p;
+  t->failures = watched->failures;
   t->error = remote ? p->error : "this host's configuration has no remote of that name";
-  t->stuck = begun && t->to->enabled && is_stuck(p);
-  if (t->stuck && !t->error[0]) t->error = p->named[0].why;
-  t->state = !t->to->enabled        ? "disabled"
-             : t->error[0]          ? "failing"
-             : !begun || p->owed_ms ? "comparing"
-             : oldest_ms            ? "copying"
-                                    : "current";
+  t->stuck = begun && t->to->enabled && !failed->transient_ms &&
+             MIN(failed->denied, p->failed.count) > DENIED_KEYS_MAX;
+  if (t->stuck && !t->error[0]) t->error = failed->denial;
+  t->state = !t->to->enabled            ? "disabled"
+             : t->error[0]              ? "failing"
+             : !begun || p->scan.due_ms ? "comparing"
+             : oldest_ms                ? "copying"
+                                        : "current";
   if (!t->to->enabled) return;
   t->through_ms =
       oldest_ms ? MIN(feed->through_ms, oldest_ms - MIN(oldest_ms, CLOCKS_MS)) : feed->through_ms;
-  if (s3_date_is_ahead(recorded_ms, env_date_ms(r->s3.objects->env))) t->through_ms = 0;
+  const uint64_t now_ms = env_date_ms(r->s3->objects->env);
+  const uint64_t newest_ms =
+      MAX(MAX(feed->newest_ms, p->scan.due_ms), begun ? recorded_ms : rules_ms);
+  if (s3_date_is_ahead(recorded_ms, now_ms)) t->through_ms = 0;
+  if (!s3_date_is_ahead(newest_ms, now_ms))
+    t->horizon_ms = newest_ms - MIN(newest_ms, CLOCKS_MS - 1);
   t->lag_seconds = report_age(r, oldest_ms);
-  t->refused = p->named_count + p->unnamed.count;
+  t->refused = p->failed.count;
 }
 
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret) {
@@ -65,4 +63,39 @@ bool report_next(const struct replicator *r, struct report_cursor *at, struct ta
   report_fill(r, ret);
   if (++at->target == rules->target_count) *at = (struct report_cursor){at->bucket + 1, 0};
   return true;
+}
+
+_waits_ int report_find(struct replicator *r, const char *bucket, const char *to,
+                        struct target_report *ret) {
+  const int err = watch_refresh(&r->watch);
+  if (err < 0) return err;
+  for (struct report_cursor at = {0}; report_next(r, &at, ret);)
+    if (strcmp(ret->of->bucket.name, bucket) == 0 && strcmp(ret->to->name, to) == 0)
+      return ret->to->enabled && replicator_site(r, ret->to->remote) ? 0 : ERR_NOT_FOUND;
+  return ERR_NOT_FOUND;
+}
+
+json_t *report_text(struct slice text) {
+  _cleanup_(byte_writer_free) struct byte_writer utf8 = {.max = TEXT_BYTES_MAX};
+  _cleanup_free_ char *string = xmemdup(text.data, MIN(text.len, TEXT_BYTES_MAX));
+  put_text_utf8(&utf8, string);
+  return json_stringn(utf8.data ? (const char *)utf8.data : "", utf8.len);
+}
+
+json_t *report_rules(const struct s3_replication *all, const char *target) {
+  const int index = s3_replication_target_find(all, target);
+  json_t *list = json_array();
+  for (unsigned i = 0; index >= 0 && i < all->rule_count; i++) {
+    const struct s3_replication_rule *rule = &all->rules[i];
+    if (!rule->enabled || (int)rule->target != index) continue;
+    json_t *tags = json_array();
+    for (const struct s3_tag *tag = rule->tags; tag < rule->tags + rule->tag_count; tag++)
+      json_array_append_new(tags, json_pack("{s:o, s:o}", "key", report_text(tag->key), "value",
+                                            report_text(tag->value)));
+    json_array_append_new(
+        list, json_pack("{s:o, s:o, s:b, s:b}", "prefix", report_text(rule->prefix), "tags", tags,
+                        "delete_markers", rule->markers && !rule->tag_count, "existing_objects",
+                        rule->existing));
+  }
+  return list;
 }

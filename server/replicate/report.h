@@ -2,17 +2,24 @@
 #ifndef KOFN_SERVER_REPLICATE_REPORT_H
 #define KOFN_SERVER_REPLICATE_REPORT_H
 
+#include <jansson.h>
+
 #include "server/replicate/replicate.h"
 
+/* It is valid until the next wait. */
 struct target_report {
   const struct watched *of;
   const struct s3_replication_target *to;
-  const struct s3_progress *progress; /* never NULL */
-  const char *error;                  /* why it is failing, or "" */
-  const char *state;                  /* disabled, failing, comparing, copying or current */
-  uint64_t through_ms;                /* All changes before it are copied, or will never be. */
+  const struct record *record;
+  const struct watched_failures *failures;
+  const char *error;   /* why it is failing, or "" */
+  const char *state;   /* disabled, failing, comparing, copying or current */
+  uint64_t through_ms; /* All changes before it are copied, or will never be. */
+  /* When through_ms has reached this, all that is pending now is dealt with. It is in the future
+   * if the clock of a host that took a change is ahead of ours. */
+  uint64_t horizon_ms;
   uint64_t lag_seconds, refused;
-  bool stuck; /* The target denies more keys than can be named, so the comparison stays owed. */
+  bool stuck; /* The target denies so many keys that it counts as failing. */
 };
 
 /* A zeroed cursor begins at the first target. Returns false after the last. */
@@ -21,10 +28,18 @@ struct report_cursor {
   unsigned target;
 };
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret);
+/* Refreshes the watch first. Returns ERR_NOT_FOUND unless the bucket is copied to that target. */
+_waits_ int report_find(struct replicator *r, const char *bucket, const char *to,
+                        struct target_report *ret);
 
 /* Returns the record of a remote's catalog (catalog_copy.h). It is never NULL. */
-const struct s3_progress *report_catalog(const struct replicator *r, unsigned remote);
+const struct catalog_record *report_catalog(const struct replicator *r, unsigned remote);
 /* Returns the whole seconds since a time of the wall clock, or 0 for the time 0. */
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms);
+
+/* Makes a JSON string in which bytes that are not UTF-8 are escaped. */
+json_t *report_text(struct slice text);
+/* Returns the enabled rules for a target as an array. `all` may be NULL. */
+json_t *report_rules(const struct s3_replication *all, const char *target);
 
 #endif

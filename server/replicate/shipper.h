@@ -1,32 +1,30 @@
 /* shipper.h: the consumer of the feed for one remote.
  *
- *   feed_take -> the bucket's rules -> a task for each of its targets there, in turn -> feed_done
+ *   feed_take -> the bucket's rules -> target_apply for each of its targets there -> feed_done
  *
  * Every host has one, and the host that serves the feed works: it alone has targets (target.h), so
  * the remote's limits hold for the whole cluster. */
 #ifndef KOFN_SERVER_REPLICATE_SHIPPER_H
 #define KOFN_SERVER_REPLICATE_SHIPPER_H
 
-#include "server/replicate/target.h"
+#include "server/replicate/catalog_copy.h"
 #include "server/replicate/watch.h"
 
+/* The caller fills in `site`, and zeroes the rest. */
 struct shipper {
-  /* The caller fills in these two, and zeroes the rest. */
   struct site site;
-  const struct s3 *clients; /* what this loop serves besides */
-
-  const struct watch *watch;
+  struct catalog_copy catalog;
+  bool serves;
   struct list targets;
-  struct env_timer turn;
-  unsigned job_count, removals;
-  bool serves, stopping;
-  uint64_t tidied_ms, away_since_ms, started_ms, pause_ms;
+  struct fiber_group changes;
+  struct fiber_cond wake;
+  uint64_t offline_since_ms;
 };
 
-_must_check_ int shipper_start(struct shipper *s, const struct watch *watch);
-/* Opens and closes targets by the rules that the watch has just read, and drops stale records. */
-void shipper_follow(struct shipper *s);
-/* Returns false while work is pending. It is safe on a shipper that has not started. */
-bool shipper_stop(struct shipper *s);
+/* It runs until the loop's fibers are stopped. */
+_must_check_ int shipper_start(struct shipper *s);
+/* Opens and closes targets by the rules that the watch has just read, and deletes the records of
+ * removed targets. Only the watch's fiber may call it. */
+_waits_ void shipper_follow(struct shipper *s, const struct watch *w);
 
 #endif

@@ -11,9 +11,6 @@
 
 #define ANSWER_ELEMENTS_MAX 256
 
-const struct id128 replicate_set = {
-    {'k', 'o', 'f', 'n', ' ', 'r', 'e', 'p', 'l', 'i', 'c', 'a', 't', 'i', 'o', 'n'}};
-
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
                 const struct copy_candidate *version) {
   struct s3_tags tags;
@@ -25,51 +22,82 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
   return s3_replication_selects(rules, target, &object);
 }
 
-void site_ask_versioning(struct site *site, struct remote_call *call, const char *bucket,
-                         const struct bucket_info *source) {
+struct copy site_copier(const struct site *site, const char *from, const char *to,
+                        enum copy_mode mode) {
+  return (struct copy){.source = copy_source_local(site->s3),
+                       .target = site->remote,
+                       .source_bucket = slice_str(from),
+                       .target_bucket = slice_str(to),
+                       .mode = mode,
+                       .keys_max = DIV_UP(site->config->connections, 2),
+                       .replica = true};
+}
+
+static void call_reuse(struct remote_call *call) {
+  const uint64_t timeout_ms = call->timeout_ms;
+  remote_call_reset(call);
+  call->timeout_ms = timeout_ms;
+}
+
+_waits_ bool site_probe(struct site *site, struct remote_call *call, const char *bucket,
+                        const struct bucket_info *source, bool *ret_versioned) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   char uuid[ID128_HEX_LEN + 1];
   const struct id128 identity = bucket_identity(&source->uuid);
   id128_hex(&identity, uuid);
+  call_reuse(call);
   remote_call_header(call, S3_SOURCE_BUCKET, slice_str(uuid));
   call->bucket = slice_str(bucket);
   remote_call_param(call, "versioning", SLICE_LIT(""));
-  remote_read(remote_of(site->remote), call);
+  if (!await_remote_read(remote_of(site->remote), call)) return false;
+  *ret_versioned =
+      xml_read(slice_of(call->answer.data, call->answer.len), ANSWER_ELEMENTS_MAX, &doc) == 0 &&
+      slice_eq(xml_child_text(doc.root, "Status"), SLICE_LIT("Enabled"));
+  return true;
 }
 
-bool site_answer_is_versioned(const struct remote_call *call) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  return xml_read(slice_of(call->answer.data, call->answer.len), ANSWER_ELEMENTS_MAX, &doc) == 0 &&
-         slice_eq(xml_child_text(doc.root, "Status"), SLICE_LIT("Enabled"));
-}
-
-void site_put(struct site *site, struct remote_call *call, const char *bucket) {
+/* Buckets with object lock demand Content-MD5. */
+static _waits_ bool put_send(struct site *site, struct remote_call *call, const char *bucket,
+                             struct slice body) {
   struct digest md5;
   uint8_t sum[MD5_LEN];
   char text[2 * MD5_LEN];
-  if (call->body.len && digest_begin(&md5, DIGEST_MD5) == 0) {
-    digest_update(&md5, call->body.data, call->body.len);
+  if (body.len && digest_begin(&md5, DIGEST_MD5) == 0) {
+    digest_update(&md5, body.data, body.len);
     digest_end(&md5, sum);
     base64_encode(sum, sizeof sum, text);
     remote_call_header(call, "content-md5", slice_str(text));
   }
   call->bucket = slice_str(bucket);
-  remote_write(site->remote, REMOTE_PUT, call);
+  call->body = body;
+  return await_remote_write(site->remote, REMOTE_PUT, call);
 }
 
-void site_make_bucket(struct site *site, struct remote_call *call, const char *bucket, bool lock,
-                      char body[SITE_BODY_BYTES]) {
-  snprintf(body, SITE_BODY_BYTES,
-           "<CreateBucketConfiguration xmlns=\"" XML_S3_NAMESPACE
-           "\"><LocationConstraint>%.63s</LocationConstraint></CreateBucketConfiguration>",
-           site->config->region);
-  if (strcmp(site->config->region, "us-east-1") != 0) call->body = slice_str(body);
+_waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,
+                      const char *key, struct slice body) {
+  call_reuse(call);
+  call->key = slice_str(key);
+  return put_send(site, call, bucket, body);
+}
+
+_waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
+                              bool lock) {
+  char body[256] = "";
+  if (strcmp(site->config->region, "us-east-1") != 0)
+    snprintf(body, sizeof body,
+             "<CreateBucketConfiguration xmlns=\"" XML_S3_NAMESPACE
+             "\"><LocationConstraint>%.63s</LocationConstraint></CreateBucketConfiguration>",
+             site->config->region);
+  call_reuse(call);
   if (lock) remote_call_header(call, "x-amz-bucket-object-lock-enabled", SLICE_LIT("true"));
-  site_put(site, call, bucket);
+  return put_send(site, call, bucket, slice_str(body));
 }
 
-void site_enable_versioning(struct site *site, struct remote_call *call, const char *bucket) {
-  call->body = SLICE_LIT("<VersioningConfiguration xmlns=\"" XML_S3_NAMESPACE
-                         "\"><Status>Enabled</Status></VersioningConfiguration>");
+_waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
+                                    const char *bucket) {
+  call_reuse(call);
   remote_call_param(call, "versioning", SLICE_LIT(""));
-  site_put(site, call, bucket);
+  return put_send(site, call, bucket,
+                  SLICE_LIT("<VersioningConfiguration xmlns=\"" XML_S3_NAMESPACE
+                            "\"><Status>Enabled</Status></VersioningConfiguration>"));
 }

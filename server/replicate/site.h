@@ -1,23 +1,21 @@
-/* site.h: one remote of the configuration, as the files of this room share it. */
+/* site.h: one remote of the configuration, and the requests about its buckets. */
 #ifndef KOFN_SERVER_REPLICATE_SITE_H
 #define KOFN_SERVER_REPLICATE_SITE_H
 
-#include "server/replicate/bridge.h"
+#include "server/copy/copy.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
 
-/* The set of documents that holds the record of each target, and one for each remote's catalog. */
-extern const struct id128 replicate_set;
-
 struct site {
   const struct config_remote *config;
-  struct s3 *s3; /* the internal one */
+  struct s3 *s3;
   struct object_layer *o;
   struct remote_writable *remote;
   struct feed *feed;
-  uint64_t answered_ms; /* when one of its buckets last answered a probe */
-  unsigned away_count;  /* its buckets that do not */
-  bool has_new_rules;   /* The copy of the catalog may lack them. */
+  uint64_t answered_ms;   /* when one of its buckets last answered a probe */
+  unsigned offline_count; /* its buckets that do not */
+  unsigned bulk_jobs;     /* running scans and rounds of retries */
+  bool has_new_rules;     /* The copy of the catalog may lack them. */
   struct {
     uint64_t versions, bytes, failures;
   } stats; /* of this host */
@@ -26,18 +24,22 @@ struct site {
 /* Returns whether a version goes to a target. Those before `since_ms` are existing objects. */
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
                 const struct copy_candidate *version);
+/* Returns a copier between two buckets, without hooks. It borrows the names. */
+struct copy site_copier(const struct site *site, const char *from, const char *to,
+                        enum copy_mode mode);
 
-/* Asks whether a bucket has versions. The call is zeroed except for `done`. It fails if that bucket
- * is `source` itself, which would pass every comparison. */
-void site_ask_versioning(struct site *site, struct remote_call *call, const char *bucket,
-                         const struct bucket_info *source);
-bool site_answer_is_versioned(const struct remote_call *call);
-/* These make a bucket and enable its versioning. `body` must live until the call is done. */
-#define SITE_BODY_BYTES 256
-void site_make_bucket(struct site *site, struct remote_call *call, const char *bucket, bool lock,
-                      char body[SITE_BODY_BYTES]);
-void site_enable_versioning(struct site *site, struct remote_call *call, const char *bucket);
-/* Sends call->body as a PUT with Content-MD5, which buckets with object lock demand. */
-void site_put(struct site *site, struct remote_call *call, const char *bucket);
+/* These requests keep only the timeout of `call`, put the answer there, and return whether it is
+ * a success. */
+
+/* Asks whether a bucket has versions. It fails if that bucket is `source` itself, which would pass
+ * every comparison. */
+_waits_ bool site_probe(struct site *site, struct remote_call *call, const char *bucket,
+                        const struct bucket_info *source, bool *ret_versioned);
+_waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
+                              bool lock);
+_waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
+                                    const char *bucket);
+_waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,
+                      const char *key, struct slice body);
 
 #endif

@@ -1,68 +1,107 @@
-/* target.c: see target.h. Callbacks record, and target_advance decides. */
+/* target.c: see target.h. A change enters at target_apply, and task_run does the work. */
 #include "server/replicate/target.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "codec/sum/digest.h"
+#include "config/base/invariant.h"
 #include "config/base/log.h"
 #include "config/config.h"
-#include "server/replicate/record.h"
+#include "config/util/backoff.h"
+#include "storage/protocol/instance.h"
 
-#define TURN_MS 500
-#define TRIES_IN_FEED 2 /* before a key is named as refused */
+#define TRIES_IN_FEED 2 /* before a key gets a row */
+#define PAUSE_MS 1000   /* before the first repetition of anything */
 #define PROBE_PAUSE_MS_MAX 10000
 #define RETRY_PAUSE_MS_MAX 600000
-#define WALK_PAUSE_MS_MAX 3600000
-#define PROGRESS_STORE_MS 5000
+#define RETRY_PAUSE_MS_PER_KEY 10 /* so that many failed keys do not keep the remote busy */
+#define SCAN_PAUSE_MS_MAX 3600000
+#define SCAN_REPORT_MS 5000
+#define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
 #define YOUNG_MS (TARGET_RACE_MS - 100)
 
-static uint64_t pause_double(uint64_t *pause_ms, uint64_t max_ms) {
-  return *pause_ms = MIN(MAX(2 * *pause_ms, PAUSE_MS), max_ms);
+/* One attempt to copy one key. */
+struct task {
+  struct slice key;
+  const struct feed_change *change; /* NULL: it retries a failed key */
+  char version_id[VERSION_ID_BYTES_MAX + 1];
+  struct list link;
+  bool failed;
+  struct failure failure;
+  bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
+};
+
+static uint64_t now_of(const struct target *t) {
+  return env_now_ms(t->site->o->env);
 }
 
-static enum s3_refusal refusal_of(bool may_pass, bool denied) {
-  return !may_pass ? S3_REFUSAL_LASTING : denied ? S3_REFUSAL_DENIED : S3_REFUSAL_PASSING;
+static uint64_t date_of(const struct target *t) {
+  return env_date_ms(t->site->o->env);
 }
 
-/* ---- what the copier asks and tells ---- */
+static bool target_has_gap(const struct target *t) {
+  const struct id128 identity = bucket_identity(&t->bucket.uuid);
+  return feed_has_gap(t->site->feed, &identity);
+}
 
-static struct target_task *task_running(struct target *t, struct slice key) {
-  list_foreach(it, &t->running) {
-    struct target_task *task = container_of(it, struct target_task, link);
+static bool schedule_is_due(const struct schedule *s, uint64_t now_ms, uint64_t min_ms,
+                            uint64_t max_ms) {
+  const uint64_t pause_ms = s->attempts ? backoff_ms(PAUSE_MS, max_ms, s->attempts - 1) : 0;
+  return !s->running && (s->at_once || now_ms >= s->ended_ms + MAX(pause_ms, MIN(min_ms, max_ms)));
+}
+
+static void schedule_begin(struct schedule *s) {
+  *s = (struct schedule){.attempts = s->at_once ? 1 : s->attempts + 1, .running = true};
+}
+
+static void schedule_end(struct schedule *s) {
+  s->ended_ms = env_now_ms(fiber_env());
+  s->running = false;
+}
+
+/* ---- the copier's hooks, for tasks and for scans ---- */
+
+static struct task *task_find(struct target *t, struct slice key) {
+  list_foreach(it, &t->copying) {
+    struct task *task = container_of(it, struct task, link);
     if (slice_eq(task->key, key)) return task;
   }
   return NULL;
 }
 
-static bool task_adds_version(const struct target_task *task) {
-  return task->kind == FEED_CREATED || task->kind == FEED_MARKER;
+static bool adds_version(const struct feed_change *c) {
+  return c && (c->kind == FEED_CREATED || c->kind == FEED_MARKER);
 }
 
-/* A job must not run ahead of the feed's rest either. The versions that it leaves have changes of
- * their own, which a comparison cannot count on. */
-static bool task_holds(struct target *t, struct target_task *task,
-                       const struct copy_candidate *version) {
-  const uint64_t now_ms = wall_of(t);
-  const bool versioned = t->bucket.versioning == VERSIONING_ENABLED && t->probe.versioned;
-  task->held |= versioned && !t->record.is.owed_ms && version->time_ms + YOUNG_MS > now_ms &&
-                version->time_ms < now_ms + YOUNG_MS;
-  task->own_held |= task->held && slice_eq(task->version_id, version->version_id);
-  return task->held;
+/* Skips versions younger than TARGET_RACE_MS, as the feed does. Their own changes copy them, unless
+ * a scan stands in for those. */
+static bool task_skips(struct target *t, struct task *task, const struct copy_candidate *version) {
+  const uint64_t now_ms = date_of(t);
+  task->skipped_young |= t->bucket.versioning == VERSIONING_ENABLED && t->versioned &&
+                         !t->tracker.record.scan.due_ms && version->time_ms + YOUNG_MS > now_ms &&
+                         version->time_ms < now_ms + YOUNG_MS;
+  task->skipped_own |=
+      task->skipped_young && slice_eq(slice_str(task->version_id), version->version_id);
+  return task->skipped_young;
 }
 
-static bool copy_wanted(struct copy *copy, const struct copy_candidate *version) {
+static enum hides marker_hides(const struct target *t, const struct copy_candidate *marker) {
+  const uint64_t since_ms = marker->hides.exact ? t->bucket.created_ms : t->tracker.record.since_ms;
+  if (marker->hides.exact && !marker->hides.imported) return HIDES_ANYTHING;
+  return marker->hides.time_ms < since_ms ? HIDES_OLD_COPY : HIDES_NEW_COPY;
+}
+
+static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
-  uint64_t since_ms = t->record.is.since_ms;
-  const bool gone = version->marker && t->bucket.versioning == VERSIONING_OFF;
-  struct target_task *task = task_running(t, version->key);
-  if (task && task_holds(t, task, version)) return false;
-  if (gone && !(task && task->kind) && !record_may_hide(t, version)) return false;
+  struct task *task = task_find(t, version->key);
+  const struct feed_change *change = task ? task->change : NULL;
+  if (task && task_skips(t, task, version)) return false;
+  if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
+      !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
+    return false;
   /* An imported version may be of any age, and is new all the same. */
-  if (task && task->kind && task->kind <= FEED_MARKER &&
-      slice_eq(task->version_id, version->version_id))
-    since_ms = 0;
-  return site_wants(t->settings->replication, t->index, since_ms, version);
+  const bool is_new = change && change->kind <= FEED_MARKER &&
+                      slice_eq(slice_str(task->version_id), version->version_id);
+  return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
+                    version);
 }
 
 static uint64_t version_hash(struct slice key, struct slice version_id) {
@@ -71,332 +110,321 @@ static uint64_t version_hash(struct slice key, struct slice version_id) {
   return load_be64(sum) | UINT64_C(1) << 63;
 }
 
-/* A job takes later versions along. Their changes then need no round trip, so that a busy key does
+/* A task takes later versions along. Their changes then need no round trip, so that a busy key does
  * not fill the feed's window. */
-static void copy_arrived(struct copy *copy, const struct copy_candidate *version) {
+static void version_arrived(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
-  const struct target_task *task = task_running(t, version->key);
-  if (!task || slice_eq(task->version_id, version->version_id) ||
+  const struct task *task = task_find(t, version->key);
+  if (!task || slice_eq(slice_str(task->version_id), version->version_id) ||
       slice_eq(version->version_id, SLICE_LIT("null")))
     return;
   const uint64_t hash = version_hash(version->key, version->version_id);
   t->ahead[hash % TARGET_AHEAD_SLOTS] = hash;
 }
 
-static bool task_is_needless(const struct target *t, const struct target_task *task) {
-  if (!task_adds_version(task)) return false;
-  const uint64_t hash = version_hash(task->key, task->version_id);
-  return t->ahead[hash % TARGET_AHEAD_SLOTS] == hash;
-}
-
-/* Only a kofn takes a version beneath a newer one, so no further try can help here. Other changes
- * may concern a version that has expired at the target, unless new tags select it. */
-static void copy_missed(struct target *t, const struct target_task *task,
-                        const struct copy_finding *f) {
-  if (!task_adds_version(task) &&
-      !(task->kind == FEED_TAGS && t->settings->replication->targets[t->index].wants_tags))
-    return;
+/* Only a kofn takes a version beneath a newer one, so no retry can help here. Other changes may
+ * concern a version that has expired at the target, unless new tags select it. */
+static _waits_ void version_missed(struct target *t, const struct feed_change *change,
+                                   const struct copy_finding *f) {
+  const bool wants_tags = t->settings->replication->targets[t->index].wants_tags;
+  if (!adds_version(change) && !(change && change->kind == FEED_TAGS && wants_tags)) return;
   log_warn("replicate", "bucket %s: version %.*s of %.*s is not copied to %s: %s", t->bucket.name,
            (int)f->version_id.len, (const char *)f->version_id.data, (int)f->key.len,
            (const char *)f->key.data, t->to.name, f->words);
-  record_add_unnamed(t, f->key);
+  struct failure failure = {change->time_ms, FAILURE_PERMANENT,
+                            .missed_after_scan = t->tracker.record.scan_id};
+  error_copy(failure.why, f->words);
+  tracker_add_failure(&t->tracker, f->key, failure);
 }
 
-static void copy_found(struct copy *copy, const struct copy_finding *finding) {
+/* Of several failures, the most transient counts. */
+static void task_fail(struct task *task, enum failure_kind kind, const char *why) {
+  if (task->failed && task->failure.kind <= kind) return;
+  task->failed = true;
+  task->failure.kind = kind;
+  error_copy(task->failure.why, why);
+}
+
+static _waits_ void finding_record(struct copy *copy, const struct copy_finding *f) {
   struct target *t = container_of(copy, struct target, copy);
-  struct target_task *task = task_running(t, finding->key);
-  const bool may_pass = finding->kind == COPY_FAILED;
-  if (finding->kind == COPY_NOTE || t->closing) return;
+  struct tracker *tr = &t->tracker;
+  struct task *task = task_find(t, f->key);
+  if (f->kind == COPY_NOTE || tr->closed) return;
   t->site->stats.failures++;
-  if (finding->key.len == 0) {
-    t->walk.broke = true;
-    t->walk.denied |= finding->denied;
-    if (finding->denied) record_owe(t, wall_of(t), wall_of(t));
-    record_set_error(t, finding->words);
-  } else if (task && finding->kind == COPY_MISSING) {
-    copy_missed(t, task, finding);
-  } else if (task) {
-    if (may_pass || !task->refused) snprintf(task->why, sizeof task->why, "%s", finding->words);
-    task->refused = true;
-    if (may_pass) task->denied = finding->denied && (task->denied || !task->may_pass);
-    task->may_pass |= may_pass;
+  if (f->key.len == 0) {
+    t->scan.aborted = true;
+    t->scan.denied |= f->denied;
+    if (f->denied) tracker_add_scan(tr, date_of(t), false);
+    tracker_set_error(tr, f->words);
+  } else if (task && f->kind == COPY_MISSING) {
+    version_missed(t, task->change, f);
   } else {
-    record_refuse(t, finding->key, t->record.is.owed_ms ? t->record.is.owed_ms : wall_of(t),
-                  refusal_of(may_pass, finding->denied), finding->words);
-  }
-}
-
-/* ---- tasks ---- */
-
-static void task_copied(void *arg, int err) {
-  struct target_task *task = arg;
-  struct target *t = task->target;
-  struct s3_refused_key *named = task->whole ? s3_progress_find(&t->record.is, task->key) : NULL;
-  list_remove(&task->link);
-  target_soon(t);
-  task->may_pass |= err < 0;
-  if (task->may_pass || task->refused) {
-    list_push_back(&t->failed, &task->link);
-    return;
-  }
-  if (task->own_held) {
-    task->done(task, false);
-    return;
-  }
-  /* What has kept this key out may also have kept out those that found no room for their names. */
-  if (named && named->kind == S3_REFUSAL_DENIED) t->walk.due_ms = t->walk.pause_ms = 0;
-  if (named) s3_progress_forget(&t->record.is, named);
-  t->record.dirty |= named != NULL;
-  if (t->bucket.versioning == VERSIONING_OFF) record_drop_unnamed(t, task->key);
-  if (t->probe.health == TARGET_GOOD) record_set_error(t, "");
-  if (t->record.dirty || t->record.busy)
-    list_push_back(&t->unstored, &task->link);
-  else
-    task->done(task, true);
-}
-
-static void task_owe_delete(struct target *t, const struct target_task *task) {
-  if (t->record.is.owes_deletes || (task->kind != FEED_DELETED && task->kind != FEED_GAP)) return;
-  t->record.is.owes_deletes = t->record.dirty = true;
-}
-
-static void task_hand_over(struct target *t, struct target_task *task) {
-  task_owe_delete(t, task);
-  record_owe(t, task->time_ms, task->time_ms);
-  list_push_back(&t->unstored, &task->link);
-}
-
-/* Unless the record holds the key, its older versions are dealt with. Those of a gap that is still
- * to come will be put beneath. */
-static int task_copy(struct target *t, struct target_task *task) {
-  const struct row *row = task->row;
-  const struct s3_unnamed *unnamed = &t->record.is.unnamed;
-  if (!row || task->whole || task->failures || t->record.is.owed_ms ||
-      unnamed->count > unnamed->hash_count || s3_unnamed_has(unnamed, task->key))
-    return fiber_start(
-        t->site->o->env, &t->copies, "copy", bridge_run,
-        &(struct bridge){&t->copy,
-                         task_copied,
-                         task,
-                         {task->key, task->whole ? SLICE_LIT("") : task->version_id}});
-  const struct copy_candidate version = {task->key, task->version_id, row->mtime_ms,
-                                         .etag = row->etag};
-  return fiber_start(t->site->o->env, &t->copies, "copy", bridge_run,
-                     &(struct bridge){&t->copy, task_copied, task, version, &row->size});
-}
-
-static void task_start(struct target *t, struct target_task *task) {
-  task->whole = !task->kind || s3_progress_find(&t->record.is, task->key);
-  task->refused = task->may_pass = task->denied = task->held = task->own_held = false;
-  task->why[0] = 0;
-  list_push_back(&t->running, &task->link);
-  if (task_copy(t, task) == 0) return;
-  list_remove(&task->link);
-  task->done(task, false);
-}
-
-static void tasks_start(struct target *t) {
-  struct list all;
-  list_init(&all);
-  list_splice_back(&all, &t->waiting);
-  for (struct target_task *task; (task = task_pop(&all));) {
-    if (task->kind == FEED_GAP || t->probe.health == TARGET_BROKEN)
-      task_hand_over(t, task);
-    else if (t->probe.health == TARGET_AWAY)
-      task->done(task, false);
-    else if (task_is_needless(t, task))
-      task->done(task, true);
-    else
-      task_start(t, task);
-  }
-}
-
-/* The probe has just said whether the fault is the key's. */
-static void tasks_judge(struct target *t) {
-  for (struct target_task *task; (task = task_pop(&t->failed));) {
-    if (t->probe.health == TARGET_BROKEN) {
-      task_hand_over(t, task);
-    } else if (task->may_pass &&
-               (t->probe.health == TARGET_AWAY || task->failures < TRIES_IN_FEED)) {
-      task->done(task, false);
-    } else {
-      record_refuse(t, task->key, task->time_ms, refusal_of(task->may_pass, task->denied),
-                    task->why[0] ? task->why : t->record.is.error);
-      if (task->kind && !record_note_change(t, task->key) && t->record.is.owed_ms)
-        task_owe_delete(t, task);
-      list_push_back(&t->unstored, &task->link);
-    }
+    struct failure failure = {tr->record.scan.due_ms, FAILURE_PERMANENT};
+    if (f->kind == COPY_FAILED) failure.kind = f->denied ? FAILURE_DENIED : FAILURE_TRANSIENT;
+    error_copy(failure.why, f->words);
+    if (task) task_fail(task, failure.kind, f->words);
+    /* The finding may be the scan's, even if a task waits for the same key. */
+    if (!task || tr->scan.running) tracker_add_failure(tr, f->key, failure);
   }
 }
 
 /* ---- the probe ---- */
 
-static void probe_set_health(struct target *t, enum target_health health) {
-  const enum target_health was = t->probe.health;
-  t->site->away_count += (health == TARGET_AWAY) - (was == TARGET_AWAY);
-  t->probe.health = health;
-  if (health != TARGET_GOOD || was == TARGET_GOOD) return;
-  t->walk.due_ms = t->walk.pause_ms = t->retry.due_ms = t->retry.pause_ms = 0;
-  t->probe.pause_ms = t->probe.away_since_ms = 0;
+static void health_set(struct target *t, enum target_health health) {
+  t->site->offline_count += (health == TARGET_OFFLINE) - (t->health == TARGET_OFFLINE);
+  if (health == TARGET_GOOD && t->health != TARGET_GOOD)
+    t->tracker.scan.at_once = t->tracker.retry.at_once = true;
+  t->health = health;
 }
 
-/* While other buckets of the remote answer, a silent one must not fill the feed that they share. */
-static void probe_answered(struct remote_call *call) {
-  struct target *t = container_of(call, struct target, probe.call);
-  const bool ok = remote_call_ok(call), silent = call->err < 0 || remote_call_may_pass(call);
-  t->probe.busy = false;
-  t->probe.last_ms = now_of(t);
-  target_soon(t);
-  if (t->closing) return;
-  if (ok) t->site->answered_ms = now_of(t);
-  if (ok) t->probe.versioned = site_answer_is_versioned(call);
-  if (silent && !t->probe.away_since_ms) t->probe.away_since_ms = now_of(t);
-  const bool alone = t->site->answered_ms > t->probe.away_since_ms + 3 * PROBE_PAUSE_MS_MAX &&
-                     t->site->answered_ms + 2 * PROBE_PAUSE_MS_MAX > now_of(t);
-  const bool was_good = t->probe.health == TARGET_GOOD;
-  probe_set_health(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_AWAY : TARGET_BROKEN);
-  if (!ok) t->probe.due_ms = now_of(t) + pause_double(&t->probe.pause_ms, PROBE_PAUSE_MS_MAX);
-  if (!ok || !was_good) record_set_error(t, ok ? "" : call->words);
-  if (!ok || !t->walk.denied) record_set_refused(t, !ok && !silent);
-  tasks_judge(t);
-}
-
-static bool probe_is_due(const struct target *t) {
-  if (t->probe.health != TARGET_GOOD) return now_of(t) >= t->probe.due_ms;
-  return !list_empty(&t->failed) ||
-         (t->site->away_count > 0 && now_of(t) >= t->probe.last_ms + PROBE_PAUSE_MS_MAX);
-}
-
-static void probe_start(struct target *t) {
-  remote_call_reset(&t->probe.call);
-  t->probe.call.done = probe_answered;
-  t->probe.busy = true;
-  site_ask_versioning(t->site, &t->probe.call, t->to.bucket, &t->bucket);
-}
-
-/* ---- the comparison, and the keys that were refused ---- */
-
-static void walk_ended(void *arg, int err) {
+/* Finds out whether the bucket works. Callers share one request. */
+static _waits_ void target_probe(void *arg) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
   struct target *t = arg;
-  struct s3_progress *p = &t->record.is;
-  t->walk.busy = false;
-  target_soon(t);
-  if (t->closing) return;
-  t->record.dirty = true;
-  p->compared = 0;
-  t->retry.due_ms = 0;
-  if (t->probe.health == TARGET_GOOD) record_set_refused(t, t->walk.denied);
-  if (!t->walk.broke) {
-    s3_unnamed_free(&p->unnamed);
-    p->unnamed = t->walk.unnamed;
-    t->walk.unnamed = (struct s3_unnamed){0};
-    if (t->probe.health == TARGET_GOOD) record_set_error(t, "");
-  } else if (t->probe.health == TARGET_GOOD) {
-    t->probe.recheck = true;
-  }
-  if (t->walk.broke || t->walk.again) {
-    /* A walk that is refused at once costs no more than a probe. */
-    const bool cheap = t->walk.denied && t->copy.progress.versions_done == t->walk.versions_before;
-    const uint64_t max_ms = cheap ? PROBE_PAUSE_MS_MAX : WALK_PAUSE_MS_MAX;
-    t->walk.due_ms = now_of(t) + pause_double(&t->walk.pause_ms, max_ms);
+  if (t->probe.running) {
+    fiber_cond_wait(&t->probed, FIBER_FOREVER);
     return;
   }
-  log_info("replicate", "bucket %s: compared with %s", t->bucket.name, t->to.name);
-  record_settle_deletes(t);
-  p->owed_ms = p->owed_from_ms = p->owed_until_ms = t->walk.pause_ms = 0;
-}
-
-static void walk_start(struct target *t) {
-  const struct slice prefix = t->settings->replication->targets[t->index].prefix;
-  if (prefix.len) memcpy(t->walk.prefix, prefix.data, prefix.len);
-  t->copy.prefix = slice_of(t->walk.prefix, prefix.len);
-  t->walk.broke = t->walk.denied = t->walk.again = false;
-  /* A copier that does not delete does not ask about the keys that only the target has. */
-  s3_old_keys_begin(&t->walk.old_keys, t->copy.prefix, !t->copy.deletes);
-  s3_unnamed_free(&t->walk.unnamed);
-  t->walk.versions_before = t->copy.progress.versions_done;
-  t->walk.busy = fiber_start(t->site->o->env, &t->copies, "copy", bridge_run,
-                             &(struct bridge){&t->copy, walk_ended, t}) == 0;
-}
-
-static void retry_done(struct target_task *task, bool settled) {
-  struct target *t = task->target;
-  t->retry.busy = false;
-  if (s3_progress_find(&t->record.is, task->key)) t->retry.next++;
-}
-
-static void retry_start(struct target *t) {
-  if (t->retry.next >= t->record.is.named_count) {
-    t->retry.next = 0;
-    t->retry.due_ms = now_of(t) + pause_double(&t->retry.pause_ms, RETRY_PAUSE_MS_MAX);
-    return;
+  schedule_begin(&t->probe);
+  const bool ok = site_probe(t->site, &call, t->to.bucket, &t->bucket, &t->versioned);
+  const bool silent = call.err < 0 || remote_call_may_pass(&call);
+  schedule_end(&t->probe);
+  fiber_cond_broadcast(&t->probed);
+  if (fiber_cancelled() || t->tracker.closed) return;
+  if (ok) {
+    t->site->answered_ms = now_of(t);
+    t->silent_since_ms = t->probe.attempts = 0;
+    /* A DELETE without versions is passed on only where it leaves the object below a marker. */
+    t->copy.deletes = t->versioned;
   }
-  const struct s3_refused_key *named = &t->record.is.named[t->retry.next];
-  const struct slice key =
-      slice_of(memcpy(t->retry.key, named->key, named->key_len), named->key_len);
-  if (task_running(t, key)) return;
-  t->retry.task = (struct target_task){
-      .key = key, .time_ms = named->time_ms, .failures = TRIES_IN_FEED, .done = retry_done};
-  t->retry.busy = true;
-  target_submit(t, &t->retry.task);
+  if (silent && !t->silent_since_ms) t->silent_since_ms = now_of(t);
+  /* While other buckets of the remote answer, a silent one must not fill their common feed. */
+  const bool alone = t->site->answered_ms > t->silent_since_ms + 3 * PROBE_PAUSE_MS_MAX &&
+                     t->site->answered_ms + 2 * PROBE_PAUSE_MS_MAX > now_of(t);
+  if (!ok || t->health != TARGET_GOOD) tracker_set_error(&t->tracker, ok ? "" : call.words);
+  if (!ok || !t->scan.denied) tracker_set_refused(&t->tracker, !ok && !silent);
+  health_set(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_OFFLINE : TARGET_BROKEN);
 }
 
-/* ---- the one place where things start ---- */
+/* ---- one key ---- */
 
-static void target_count(struct target *t) {
+/* Unless the key has failed or a scan is pending, its older versions are copied already. Those of a
+ * gap that the feed has yet to deliver will be put beneath. */
+static _waits_ int task_copy(struct target *t, const struct task *task, bool has_failed) {
+  const struct feed_change *c = task->change;
+  const struct slice id = slice_str(task->version_id);
+  if (!c || has_failed) return copy_key(&t->copy, task->key, SLICE_LIT(""));
+  if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures ||
+      t->tracker.record.scan.due_ms)
+    return copy_key(&t->copy, c->key, id);
+  const struct copy_candidate version = {c->key, id, c->row->mtime_ms, .etag = c->row->etag};
+  return copy_newest(&t->copy, &version, c->row->size);
+}
+
+static bool change_leave_to_scan(struct target *t, const struct feed_change *c) {
+  tracker_add_scan(&t->tracker, c->time_ms, c->kind == FEED_DELETED || c->kind == FEED_GAP);
+  return true;
+}
+
+/* Returns whether the key is copied, or the tracker has taken it over. */
+static _waits_ bool task_run(struct target *t, struct task *task) {
+  const struct feed_change *c = task->change;
+  struct tracker *tr = &t->tracker;
+  while (task_find(t, task->key))
+    if (fiber_cond_wait(&t->key_released, FIBER_FOREVER) < 0) return false;
+  list_push_back(&t->copying, &task->link);
+  const struct failure_row row = tracker_find(tr, task->key);
+  const int err = task_copy(t, task, row.found);
+  list_remove(&task->link);
+  fiber_cond_broadcast(&t->key_released);
+  if (fiber_cancelled()) return false;
+  if (err < 0 && !(task->failed && task->failure.kind == FAILURE_DENIED))
+    task_fail(task, FAILURE_TRANSIENT, tr->record.error);
+
+  if (!task->failed) {
+    if (task->skipped_own) return false;
+    if (row.found) tracker_clear_failure(tr, task->key, &row);
+    if (t->health == TARGET_GOOD) tracker_set_error(tr, "");
+    return true;
+  }
+  if (t->health == TARGET_GOOD) target_probe(t);
+  if (fiber_cancelled() || t->health == TARGET_OFFLINE) return false;
+  if (t->health == TARGET_BROKEN) return c && change_leave_to_scan(t, c);
+  if (c && task->failure.kind != FAILURE_PERMANENT && c->failures < TRIES_IN_FEED) return false;
+  task->failure.time_ms = c ? c->time_ms : date_of(t);
+  task->failure.hides = c ? HIDES_ANYTHING : HIDES_NOTHING;
+  tracker_add_failure(tr, task->key, task->failure);
+  return true;
+}
+
+static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
+  struct task task = {c->key, c};
+  if (t->health == TARGET_UNKNOWN) fiber_cond_wait(&t->probed, PROBE_PAUSE_MS_MAX);
+  if (t->health == TARGET_UNKNOWN) return false;
+  if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
+  if (t->health == TARGET_OFFLINE) return false;
+  if (c->version.id[0] || c->version.is_null)
+    snprintf(task.version_id, sizeof task.version_id, "%s",
+             c->version.id[0] ? c->version.id : "null");
+  else
+    id128_hex(&c->version.op_id, task.version_id);
+  const uint64_t hash = version_hash(c->key, slice_str(task.version_id));
+  return (adds_version(c) && t->ahead[hash % TARGET_AHEAD_SLOTS] == hash) || task_run(t, &task);
+}
+
+struct apply {
+  struct target *target;
+  const struct feed_change *change;
+  struct fiber_wait wait;
+};
+
+static _waits_ void apply_run(void *arg) {
+  struct apply *a = arg;
+  const bool settled = change_apply(a->target, a->change) && tracker_sync(&a->target->tracker);
+  fiber_done(&a->wait, settled ? 0 : ERR_UNAVAILABLE);
+}
+
+/* The work runs in a fiber of the target, so that target_stop cancels it and nothing else. */
+_waits_ bool target_apply(struct target *t, const struct feed_change *change) {
+  struct apply a = {t, change, FIBER_WAIT(NULL)};
+  INVARIANT(bucket_is_same(&t->bucket.uuid, &change->bucket));
+  return fiber_await(&a.wait,
+                     fiber_start(fiber_env(), &t->fibers, "replicate key", apply_run, &a)) == 0;
+}
+
+/* ---- background work ---- */
+
+struct retries {
+  struct target *target;
+  struct slice next_key;
+  bool aborted;
+};
+
+static _waits_ void key_retry(void *arg) {
+  struct retries *r = arg;
+  _cleanup_free_ void *key = xmemdup(r->next_key.data, r->next_key.len);
+  if (!task_run(r->target, &(struct task){slice_of(key, r->next_key.len)})) r->aborted = true;
+}
+
+/* Tries every failed key once. */
+static _waits_ void target_retry(void *arg) {
+  struct target *t = arg;
+  struct tracker *tr = &t->tracker;
+  _cleanup_(rows_iter_free) struct rows_iter it = {tr->o, tr->record.failed.rows};
+  struct fiber_group keys = {0};
+  struct retries r = {t};
+  schedule_begin(&tr->retry);
+  tr->retried = (struct failure_totals){0};
+  t->site->bulk_jobs++;
+  while (!r.aborted && rows_next(&it, &r.next_key))
+    fiber_spawn(&keys, t->copy.keys_max, key_retry, &r);
+  fiber_join(&keys);
+  t->site->bulk_jobs--;
+  tracker_recount(tr);
+  if (!r.aborted && it.list.err == 0 && !tr->retry.at_once) tr->record.failed.totals = tr->retried;
+  tr->dirty = true;
+  schedule_end(&tr->retry);
+}
+
+/* Lists the bucket on both sides, and copies what is missing. */
+static _waits_ void target_scan(void *arg) {
+  struct target *t = arg;
+  struct tracker *tr = &t->tracker;
+  const struct slice rules_prefix = t->settings->replication->targets[t->index].prefix;
+  _cleanup_free_ void *prefix = xmemdup(rules_prefix.data, rules_prefix.len);
+  t->copy.prefix = slice_of(prefix, rules_prefix.len);
+  t->scan.aborted = t->scan.denied = false;
+  t->scan.versions_before = t->copy.progress.versions_done;
+  t->scan.reported_ms = now_of(t);
+  schedule_begin(&tr->scan);
+  tracker_begin_scan(tr, t->copy.prefix, t->copy.deletes);
+  t->site->bulk_jobs++;
+  if (tracker_sync(tr)) copy_walk(&t->copy); /* finding_record has seen every failure. */
+  t->site->bulk_jobs--;
+  t->copy.prefix = (struct slice){0};
+  schedule_end(&tr->scan);
+  if (fiber_cancelled() || tr->closed) return;
+
+  tr->record.compared = 0;
+  tr->dirty = true;
+  if (t->health == TARGET_GOOD) {
+    tracker_set_refused(tr, t->scan.denied);
+    if (!t->scan.aborted) tracker_set_error(tr, "");
+  }
+  /* A scan that is refused at once costs no more than a probe. */
+  const bool cheap = t->scan.denied && t->copy.progress.versions_done == t->scan.versions_before;
+  t->scan.pause_ms_max = cheap ? PROBE_PAUSE_MS_MAX : SCAN_PAUSE_MS_MAX;
+  if (!t->scan.aborted && !tr->scan_outdated) {
+    tracker_end_scan(tr, target_has_gap(t));
+    tr->scan.attempts = 0;
+  }
+  if (tracker_sync(tr) && t->scan.aborted && t->health == TARGET_GOOD) target_probe(t);
+}
+
+static _waits_ void target_sync(void *arg) {
+  struct target *t = arg;
+  t->syncing = true;
+  tracker_sync(&t->tracker);
+  t->syncing = false;
+}
+
+static void rules_follow(struct target *t) {
+  t->site->has_new_rules |= tracker_follow(&t->tracker, t->settings->replication, t->index);
+}
+
+static _waits_ void target_open(void *arg) {
+  struct target *t = arg;
+  t->opening = true;
+  tracker_open(&t->tracker);
+  if (!t->tracker.closed) rules_follow(t);
+  if (tracker_sync(&t->tracker)) target_probe(t);
+}
+
+/* Leaves half of all fibers to requests. If there is none, the next tick tries again. */
+static void background_start(struct target *t, const char *name, fiber_fn *fn) {
+  struct env *env = t->site->o->env;
+  if (env->fibers.count < FIBERS_MAX / 2) (void)!fiber_start(env, &t->fibers, name, fn, t);
+}
+
+static void progress_report(struct target *t) {
   const struct copy_progress *now = &t->copy.progress;
   t->site->stats.versions += now->versions_copied - t->counted_versions;
   t->site->stats.bytes += now->bytes_copied - t->counted_bytes;
   t->counted_versions = now->versions_copied;
   t->counted_bytes = now->bytes_copied;
-  if (!t->walk.busy || now_of(t) < t->record.stored_ms + PROGRESS_STORE_MS) return;
-  t->record.is.compared = now->versions_done - t->walk.versions_before;
-  t->record.dirty = true;
+  if (!t->tracker.scan.running || now_of(t) < t->scan.reported_ms + SCAN_REPORT_MS) return;
+  t->scan.reported_ms = now_of(t);
+  t->tracker.record.compared = now->versions_done - t->scan.versions_before;
+  t->tracker.dirty = true;
 }
 
-static void target_work(struct target *t) {
+void target_tick(struct target *t) {
+  struct tracker *tr = &t->tracker;
   const uint64_t now_ms = now_of(t);
-  record_follow_rules(t);
-  record_follow_clock(t);
-  if (!t->probe.busy && (probe_is_due(t) || t->probe.recheck)) {
-    t->probe.recheck = false;
-    probe_start(t);
-  }
-  if (t->probe.health == TARGET_AWAY) tasks_end(&t->failed, false);
-  /* A DELETE without versions is passed on only where it leaves the object below a marker. */
-  t->copy.deletes = t->probe.versioned;
-  if (t->probe.health != TARGET_UNKNOWN) tasks_start(t);
-  if (t->probe.health != TARGET_GOOD) return;
-  if (t->record.is.owed_ms && !t->walk.busy && now_ms >= t->walk.due_ms &&
-      now_ms >= t->adopted_ms + RULES_SPREAD_MS)
-    walk_start(t);
-  if (t->record.is.named_count && !t->retry.busy && now_ms >= t->retry.due_ms) retry_start(t);
-}
-
-static void target_advance(struct env_timer *turn) {
-  struct target *t = container_of(turn, struct target, turn);
-  env_timer_start(t->site->o->env, turn, TURN_MS);
-  target_count(t);
-  if (t->closing) {
-    tasks_end(&t->waiting, false);
-    tasks_end(&t->failed, false);
-    tasks_end(&t->unstored, false);
-    return;
-  }
-  if (t->record.known) target_work(t);
-  if (t->record.busy) return;
-  if (!t->record.known)
-    record_read(t);
-  else if (t->record.dirty)
-    record_store(t);
-  else
-    tasks_end(&t->unstored, true);
+  const bool good = t->health == TARGET_GOOD;
+  progress_report(t);
+  if (!tr->closed && !t->opening) background_start(t, "replicate open", target_open);
+  if (tr->closed || t->health == TARGET_UNKNOWN) return;
+  rules_follow(t);
+  if (tr->dirty && !t->syncing) background_start(t, "replicate record", target_sync);
+  /* A good bucket shows that the remote works while another of its buckets is silent. */
+  if ((!good || t->site->offline_count) &&
+      schedule_is_due(&t->probe, now_ms, good ? PROBE_PAUSE_MS_MAX : 0, PROBE_PAUSE_MS_MAX))
+    background_start(t, "replicate probe", target_probe);
+  if (!good || t->site->bulk_jobs * t->copy.keys_max >= BULK_KEYS_MAX) return;
+  if (tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&
+      schedule_is_due(&tr->scan, now_ms, 0, t->scan.pause_ms_max))
+    background_start(t, "replicate scan", target_scan);
+  const uint64_t pause_ms = PAUSE_MS + tr->record.failed.count * RETRY_PAUSE_MS_PER_KEY;
+  if (tr->record.failed.count && schedule_is_due(&tr->retry, now_ms, pause_ms, RETRY_PAUSE_MS_MAX))
+    background_start(t, "replicate retry", target_retry);
 }
 
 /* ---- for the owner ---- */
 
 void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_settings *settings,
                   unsigned index) {
+  INVARIANT(strcmp(settings->replication->targets[index].name, t->to.name) == 0);
   if (!t->settings || t->settings->replication->written_ms != settings->replication->written_ms)
     t->adopted_ms = now_of(t);
   settings->refs++;
@@ -404,64 +432,39 @@ void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_
   t->settings = settings;
   t->index = index;
   t->bucket = *bucket;
-  target_soon(t);
+  target_tick(t);
 }
 
 struct target *target_new(struct site *site, const struct bucket_info *bucket,
                           struct s3_settings *settings, unsigned index) {
-  struct target *t = calloc(1, sizeof *t);
-  if (!t) return NULL;
+  struct target *t = xcalloc(1, sizeof *t);
   t->site = site;
   t->to = settings->replication->targets[index];
-  t->to.prefix = (struct slice){NULL, 0};
+  t->to.prefix = (struct slice){0};
   t->key = s3_target_key_of(bucket, t->to.name);
   t->bucket = *bucket;
-  t->turn.fire = target_advance;
-  struct list *const lists[] = {&t->waiting, &t->running, &t->failed, &t->unstored, &t->storing};
-  for (size_t i = 0; i < ARRAY_LEN(lists); i++) list_init(lists[i]);
-  t->copy = (struct copy){.source = copy_source_local(site->s3),
-                          .target = site->remote,
-                          .source_bucket = slice_str(t->bucket.name),
-                          .target_bucket = slice_str(t->to.bucket),
-                          .mode = COPY_WRITE,
-                          .keys_max = DIV_UP(site->config->connections, 2),
-                          .replica = true,
-                          .wanted = copy_wanted,
-                          .found = copy_found,
-                          .arrived = copy_arrived};
+  t->tracker = (struct tracker){site->o, &t->bucket, t->to.name};
+  list_init(&t->copying);
+  t->copy = site_copier(site, t->bucket.name, t->to.bucket, COPY_WRITE);
+  t->copy.wanted = version_wanted;
+  t->copy.found = finding_record;
+  t->copy.arrived = version_arrived;
   copy_open(&t->copy);
   target_adopt(t, bucket, settings, index);
   return t;
 }
 
-void target_submit(struct target *t, struct target_task *task) {
-  task->target = t;
-  list_push_back(&t->waiting, &task->link);
-  target_soon(t);
-}
-
 void target_stop(struct target *t) {
-  if (t->closing) return;
-  t->closing = true;
-  probe_set_health(t, TARGET_UNKNOWN);
-  fiber_group_cancel(&t->copies);
-  remote_cancel(&t->probe.call);
-  target_soon(t);
+  t->tracker.closed = true;
+  health_set(t, TARGET_UNKNOWN);
+  fiber_group_cancel(&t->fibers);
 }
 
-bool target_free(struct target *t) {
-  if (!t->closing || t->record.busy || t->probe.busy || t->walk.busy || !list_empty(&t->waiting) ||
-      !list_empty(&t->running) || !list_empty(&t->failed) || !list_empty(&t->unstored))
-    return false;
-  target_count(t);
+void target_free(struct target *t) {
+  INVARIANT(t->fibers.count == 0);
+  progress_report(t);
   list_remove(&t->link);
-  env_timer_stop(t->site->o->env, &t->turn);
   copy_close(&t->copy);
-  remote_call_reset(&t->probe.call);
-  byte_writer_free(&t->record.sent);
-  s3_progress_free(&t->record.is);
-  s3_unnamed_free(&t->walk.unnamed);
   s3_settings_unref(t->settings);
   free(t);
-  return true;
 }

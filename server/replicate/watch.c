@@ -1,329 +1,320 @@
-/* watch.c: see watch.h. One thing is under way at a time, and each step names the next. */
+/* watch.c: see watch.h. */
 #include "server/replicate/watch.h"
 
-#include <errno.h>
 #include <jansson.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/config.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
-#include "storage/object/doc/doc.h"
 #include "storage/object/feed/feed.h"
 
 #define ROUND_MS 2000
-#define CHANGE_REST_MS 3 /* for each change that a round has read, since every host reads them */
-#define SCAN_MS 4000
-#define SCAN_REST 20 /* times as long as the round took */
+#define CHANGE_PAUSE_MS 3 /* for each change that a round has read, since every host reads them */
+#define RULES_EVERY_MS 4000
+#define RULES_PAUSE_FACTOR 20 /* times as long as the round took */
+#define RULES_PAUSE_MS_MAX 60000
 #define STALE_MS 10000
+#define PUBLISH_WAIT_MS 3000
+#define HASH_BATCH 10000 /* failed keys that a host lists between two pauses */
+#define HASH_PAUSE_MS 500
 #define PAGE 500
 
-static struct env *env_of(const struct watch *w) {
-  return w->s3->objects->env;
+/* ---- the feeds ---- */
+
+static void backlog_counted(void *wait, int err, const struct feed_backlog *backlog) {
+  if (err == 0) *(struct feed_backlog *)((struct fiber_wait *)wait)->result = *backlog;
+  fiber_done(wait, err);
 }
 
-static void round_next(struct watch *w, void (*step)(struct watch *w)) {
-  w->round.step = step;
-  env_timer_start(env_of(w), &w->turn, 0);
-}
-
-static void records_free(struct s3_board_record *records, size_t count) {
-  for (size_t i = 0; i < count; i++) s3_progress_free(&records[i].progress);
-  free(records);
-}
-
-static void buckets_free(struct watched_list *list) {
-  for (size_t i = 0; i < list->count; i++) s3_settings_unref(list->items[i].settings);
-  free(list->items);
-  *list = (struct watched_list){NULL, 0};
-}
-
-/* ---- the end of a round ---- */
-
-/* A record that has not changed has no ETag of its own yet, and moves over from the board. */
-static void round_publish(struct watch *w) {
-  struct s3_board *b = w->board;
-  pthread_mutex_lock(&b->lock);
-  for (size_t i = 0; i < w->round.record_count; i++) {
-    struct s3_board_record *now = &w->round.records[i], *old = s3_board_find(b, &now->key);
-    if (!old || now->etag[0]) continue;
-    *now = *old;
-    old->progress = (struct s3_progress){0};
-  }
-  records_free(b->records, b->record_count);
-  b->records = TAKE(w->round.records);
-  b->record_count = w->round.record_count;
-  memcpy(b->remotes, w->round.remotes, sizeof b->remotes);
-  pthread_mutex_unlock(&b->lock);
-  w->round.record_count = 0;
-  if (!w->round.scans) return;
-  buckets_free(&w->buckets);
-  json_decref(w->plain);
-  w->buckets = w->round.buckets;
-  w->round.buckets = (struct watched_list){NULL, 0};
-  w->plain = TAKE(w->round.plain);
-  w->scan_due_ms = w->began_ms + MAX(SCAN_MS, SCAN_REST * (env_now_ms(env_of(w)) - w->began_ms));
-  w->scan_due_ms = MIN(w->scan_due_ms, env_now_ms(env_of(w)) + 15 * SCAN_MS);
-  w->scanned(w);
-}
-
-static void round_end(struct watch *w, int err) {
-  uint64_t rest_ms = ROUND_MS;
-  for (unsigned i = 0; i < w->round.remote; i++)
-    rest_ms = MAX(rest_ms, CHANGE_REST_MS * MIN(w->round.remotes[i].waiting, FEED_WINDOW));
-  if (err == 0) round_publish(w);
-  records_free(w->round.records, w->round.record_count);
-  buckets_free(&w->round.buckets);
-  free(w->round.page);
-  json_decref(w->round.plain);
-  memset(&w->round, 0, sizeof w->round);
-  w->busy = false;
-  w->failed = err < 0;
-  if (err == 0) w->good_ms = env_now_ms(env_of(w));
-  for (struct list *link; (link = list_pop_front(&w->served));) {
-    struct watch_wait *wait = container_of(link, struct watch_wait, link);
-    wait->cb(wait, err);
-  }
-  env_timer_start(env_of(w), &w->turn, list_empty(&w->waiting) ? rest_ms : 0);
-}
-
-/* ---- the buckets ---- */
-
-static void scan_step(struct watch *w);
-
-static int scan_keep(struct watch *w, struct s3_settings *settings) {
-  const struct bucket_info *bucket = &w->round.page[w->round.next++];
-  struct watched_list *list = &w->round.buckets;
-  char id[ID128_HEX_LEN + 1];
-  id128_hex(&bucket->settings, id);
-  if (!settings || !settings->replication)
-    return json_object_set_new(w->round.plain, id, json_true()) < 0 ? -ENOMEM : 0;
-  struct watched *items = reallocarray(list->items, list->count + 1, sizeof *items);
-  if (!items) return -ENOMEM;
-  list->items = items;
-  items[list->count++] = (struct watched){*bucket, settings};
-  settings->refs++;
+static _waits_ int backlog_read(struct object_layer *o, const char *remote,
+                                struct s3_board_remote *ret) {
+  const uint64_t asked_ms = env_date_ms(o->env);
+  struct feed_backlog backlog;
+  struct fiber_wait wait = FIBER_WAIT(&backlog);
+  const int err = fiber_await(
+      &wait, feed_backlog_start(o, s3_remote_consumer(remote).text, NULL, backlog_counted, &wait));
+  if (err < 0) return err;
+  /* A change whose date is ahead may have been made at any time. */
+  const bool ahead = s3_date_is_ahead(backlog.newest_ms, asked_ms);
+  *ret = (struct s3_board_remote){
+      .waiting = backlog.count,
+      .oldest_ms = backlog.oldest_ms,
+      .newest_ms = backlog.newest_ms,
+      .through_ms = ahead ? 0 : time_earlier(backlog.oldest_ms, asked_ms),
+      .none_ahead = !ahead && !backlog.gaps && backlog.count < FEED_WINDOW};
   return 0;
-}
-
-static int watched_cmp(const void *name, const void *item) {
-  return strcmp(name, ((const struct watched *)item)->bucket.name);
-}
-
-static const struct watched *watched_find(const struct watch *w, const struct bucket_info *bucket) {
-  if (w->buckets.count == 0) return NULL;
-  return bsearch(bucket->name, w->buckets.items, w->buckets.count, sizeof(struct watched),
-                 watched_cmp);
-}
-
-/* A bucket with damaged settings takes no writes, and must not hide the others. */
-static void scan_configured(void *arg, int err, struct s3_settings *settings) {
-  struct watch *w = arg;
-  const struct watched *old = watched_find(w, &w->round.page[w->round.next]);
-  if (err == 0)
-    err = scan_keep(w, settings);
-  else if (old)
-    err = scan_keep(w, old->settings);
-  else if (err == ERR_CORRUPT || err == ERR_NO_SUCH_BUCKET)
-    err = scan_keep(w, NULL);
-  s3_settings_unref(settings);
-  if (err < 0)
-    round_end(w, err);
-  else
-    round_next(w, scan_step);
-}
-
-static void scan_listed(void *arg, int err, const struct bucket_info *buckets, unsigned count,
-                        bool truncated) {
-  struct watch *w = arg;
-  if (err < 0) {
-    round_end(w, err);
-    return;
-  }
-  if (count) memcpy(w->round.page, buckets, count * sizeof *buckets);
-  w->round.page_count = count;
-  w->round.next = 0;
-  w->round.more = truncated && count > 0;
-  round_next(w, scan_step);
-}
-
-static void scan_step(struct watch *w) {
-  int err = 0;
-  while (err == 0 && w->round.next < w->round.page_count) {
-    const struct bucket_info *bucket = &w->round.page[w->round.next];
-    const struct watched *old = watched_find(w, bucket);
-    char id[ID128_HEX_LEN + 1];
-    id128_hex(&bucket->settings, id);
-    if (old && id128_eq(&old->settings->id, &bucket->settings)) {
-      err = scan_keep(w, old->settings);
-    } else if (id128_is_zero(&bucket->settings) || json_object_get(w->plain, id)) {
-      err = scan_keep(w, NULL);
-    } else {
-      s3_settings_get(w->s3, bucket, scan_configured, w);
-      return;
-    }
-  }
-  if (err < 0 || !w->round.more) {
-    round_end(w, err);
-    return;
-  }
-  const char *last = w->round.page_count ? w->round.page[w->round.page_count - 1].name : "";
-  bucket_list(w->s3->objects, slice_str(last), SLICE_LIT(""), PAGE, scan_listed, w);
-}
-
-static void scan_begin(struct watch *w) {
-  if (w->round.scans) {
-    w->round.page = calloc(PAGE, sizeof *w->round.page);
-    w->round.plain = json_object();
-  }
-  w->round.next = 0;
-  w->round.more = true;
-  if (w->round.page && w->round.plain)
-    scan_step(w);
-  else
-    round_end(w, w->round.scans ? -ENOMEM : 0);
 }
 
 /* ---- the records ---- */
 
-static void records_step(struct watch *w);
-
-static void record_was_read(void *arg, int err, struct slice text, const char *etag) {
-  struct watch *w = arg;
-  struct s3_board_record *record = &w->round.records[w->round.next++];
-  if (err == 0) snprintf(record->etag, sizeof record->etag, "%s", etag);
-  if (err == 0) err = s3_progress_decode(text, &record->progress);
-  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT)
-    round_end(w, err);
-  else
-    round_next(w, records_step);
+static void records_add(struct watched_records *list, struct watched_record *r) {
+  list->items = alloc_checked(reallocarray(list->items, list->count + 1, sizeof(void *)));
+  list->items[list->count++] = r;
+  r->refs++;
 }
 
-static void records_listed(void *arg, const struct object_list_result *r) {
-  struct watch *w = arg;
-  struct s3_board_record *all =
-      r->err < 0
-          ? NULL
-          : reallocarray(w->round.records, w->round.record_count + r->count + 1, sizeof *all);
-  if (!all) {
-    round_end(w, r->err < 0 ? r->err : -ENOMEM);
-    return;
+static void records_free(struct watched_records *list) {
+  while (list->count) {
+    struct watched_record *r = list->items[--list->count];
+    if (--r->refs) continue;
+    if (--r->failures->refs == 0) {
+      failure_page_free(&r->failures->first);
+      byte_writer_free(&r->failures->hashes);
+      free(r->failures);
+    }
+    free(r);
   }
-  w->round.records = all;
-  for (const struct object_list_item *item = r->items; item < r->items + r->count; item++) {
-    struct s3_board_record *record = &all[w->round.record_count++];
-    *record = (struct s3_board_record){.etag = ""};
-    memcpy(record->key.text, item->key.data, MIN(item->key.len, sizeof record->key.text - 1));
-    const struct s3_board_record *old = s3_board_find(w->board, &record->key);
-    record->etag[0] = old && slice_eq(item->etag, slice_str(old->etag)) ? 0 : '?';
+  free(TAKE(list->items));
+}
+
+static int record_cmp(const void *key, const void *item) {
+  return slice_cmp(*(const struct slice *)key,
+                   slice_str((*(struct watched_record *const *)item)->key.text));
+}
+
+static struct watched_record *record_find(const struct watch *w, struct slice key) {
+  struct watched_record **found = NULL;
+  if (w->records.count)
+    found = bsearch(&key, w->records.items, w->records.count, sizeof(void *), record_cmp);
+  return found ? *found : NULL;
+}
+
+const struct watched_record *watch_record(const struct watch *w, struct s3_target_key key) {
+  static struct watched_failures no_failures;
+  static const struct watched_record none = {.failures = &no_failures};
+  const struct watched_record *found = record_find(w, slice_str(key.text));
+  return found ? found : &none;
+}
+
+/* A record that is gone or damaged stays zero. `old` is its earlier state, or NULL. */
+static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
+                               const struct watched_record *old) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  struct legacy_failures legacy = {0};
+  const struct slice key = slice_str(r->key.text);
+  const int err = await_doc_read(o, &record_docs, key, &doc);
+  memcpy(r->etag, doc.etag, sizeof r->etag);
+  if (err == 0 && slice_starts_with(key, SLICE_LIT(CATALOG_RECORD_PREFIX)))
+    r->catalog = catalog_record_decode(doc.text);
+  else if (err == 0)
+    record_from_doc(&doc, &r->record, &legacy);
+  if (err == 0 && !legacy.present && old &&
+      id128_eq(&old->record.failed.rows, &r->record.failed.rows) &&
+      old->record.failed.generation == r->record.failed.generation) {
+    r->failures = old->failures;
+    r->failures->refs++;
+    return 0;
   }
-  w->round.more = r->truncated && r->count > 0;
-  round_next(w, records_step);
+  struct watched_failures *f = r->failures = xcalloc(1, sizeof *f);
+  *f = (struct watched_failures){
+      1, legacy.present, legacy.named, {.max = SIZE_MAX / 2}, .unknown_ms = legacy.unknown_ms};
+  if (legacy.hashes.len) put_bytes(&f->hashes, legacy.hashes);
+  if (r->record.failed.count && !f->legacy)
+    return rows_read_page(o, &r->record.failed.rows, SLICE_LIT(""), RECORD_NAMES_MAX, &f->first);
+  return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
 }
 
-static void records_step(struct watch *w) {
-  const struct s3_board_record *all = w->round.records;
-  const size_t count = w->round.record_count;
-  struct object_list *list;
-  int err = 0;
-  while (w->round.next < count && !all[w->round.next].etag[0]) w->round.next++;
-  if (w->round.next < count)
-    err = doc_read_start(w->s3->objects, &replicate_set, slice_str(all[w->round.next].key.text),
-                         record_was_read, w);
-  else if (w->round.more)
-    err = doc_list_start(w->s3->objects, &replicate_set, SLICE_LIT(""),
-                         slice_str(count ? all[count - 1].key.text : ""), PAGE, records_listed, w,
-                         &list);
-  else
-    scan_begin(w);
-  if (err < 0) round_end(w, err);
+static _waits_ int records_read(struct watch *w, struct watched_records *list) {
+  _cleanup_(iter_free) struct iter it = {w->s3->objects, .set = &record_docs, .page_items = PAGE};
+  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
+    struct watched_record *old = record_find(w, item->key);
+    if (old && slice_eq(item->etag, slice_str(old->etag))) {
+      records_add(list, old);
+      continue;
+    }
+    struct watched_record *r = xcalloc(1, sizeof *r);
+    memcpy(r->key.text, item->key.data, MIN(item->key.len, sizeof r->key.text - 1));
+    records_add(list, r);
+    const int err = record_read(it.o, r, old);
+    if (err < 0) return err;
+  }
+  return it.err;
 }
 
-/* ---- the feeds ---- */
+/* ---- the rules ---- */
 
-static void feeds_step(struct watch *w);
+static void buckets_free(struct watched_buckets *list) {
+  while (list->count) s3_settings_unref(list->items[--list->count].settings);
+  free(TAKE(list->items));
+  json_decref(TAKE(list->plain));
+}
 
-static void feed_counted(void *arg, int err, const struct feed_backlog *backlog) {
+static int bucket_cmp(const void *name, const void *item) {
+  return strcmp(name, ((const struct watched *)item)->bucket.name);
+}
+
+/* Reads the settings only if they are new. A bucket with damaged settings takes no writes, and must
+ * not hide the others. */
+static _waits_ int bucket_add(struct watch *w, const struct bucket_info *bucket,
+                              struct watched_buckets *list) {
+  const struct watched_buckets *known = &w->buckets;
+  const struct watched *old =
+      known->count ? bsearch(bucket->name, known->items, known->count, sizeof *old, bucket_cmp)
+                   : NULL;
+  const bool same = old && id128_eq(&old->settings->id, &bucket->settings);
+  struct s3_settings *read = NULL;
+  char id[ID128_HEX_LEN + 1];
+  id128_hex(&bucket->settings, id);
+  if (id128_is_zero(&bucket->settings)) return 0;
+  const int err =
+      same || json_object_get(known->plain, id) ? 0 : await_settings(w->s3, bucket, &read);
+  if (err < 0 && !old && err != ERR_CORRUPT && err != ERR_NO_SUCH_BUCKET) return err;
+  struct s3_settings *settings = old && (same || err < 0) ? old->settings : read;
+  if (settings && settings->replication) {
+    list->items = alloc_checked(reallocarray(list->items, list->count + 1, sizeof *list->items));
+    list->items[list->count++] = (struct watched){*bucket, settings};
+    settings->refs++;
+  } else {
+    json_object_set_new(list->plain, id, json_true());
+  }
+  s3_settings_unref(read);
+  return 0;
+}
+
+static _waits_ int buckets_read(struct watch *w) {
+  _cleanup_(iter_free) struct iter it = {w->s3->objects, .page_items = PAGE};
+  struct watched_buckets list = {.plain = json_object()};
+  for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));)
+    it.err = bucket_add(w, bucket, &list);
+  buckets_free(it.err < 0 ? &list : &w->buckets);
+  if (it.err == 0) w->buckets = list;
+  return it.err;
+}
+
+/* ---- the board ---- */
+
+/* A GET must not wait for a row, so every host keeps the hash of each failed key. */
+static _waits_ void hashes_load(struct object_layer *o, const struct watched_record *r) {
+  _cleanup_(rows_iter_free) struct rows_iter it = {o, r->record.failed.rows};
+  struct watched_failures *f = r->failures;
+  if (f->legacy || !f->first.more) {
+    for (unsigned i = 0; i < f->first.count; i++)
+      put_u64(&f->hashes, s3_key_hash(f->first.items[i].key));
+  } else {
+    f->hashes.len = 0;
+    for (struct slice key; !f->hashes.failed && rows_next(&it, &key);) {
+      put_u64(&f->hashes, s3_key_hash(key));
+      if (f->hashes.len / S3_KEY_HASH_BYTES % HASH_BATCH == 0) fiber_sleep(HASH_PAUSE_MS);
+    }
+  }
+  f->complete = it.list.err == 0 && !f->hashes.failed;
+}
+
+static int hashes_sort(void *arg) {
+  struct byte_writer *hashes = arg;
+  qsort(hashes->data, hashes->len / S3_KEY_HASH_BYTES, S3_KEY_HASH_BYTES, s3_key_hash_cmp);
+  return 0;
+}
+
+/* Takes `records` over. */
+static void board_replace(struct watch *w, const struct s3_board_remote *feeds,
+                          struct watched_records records) {
+  struct s3_board *b = w->s3->board;
+  struct s3_board_record *all = records.count ? xcalloc(records.count, sizeof *all) : NULL;
+  for (size_t i = 0; i < records.count; i++) {
+    const struct record *r = &records.items[i]->record;
+    const struct watched_failures *f = records.items[i]->failures;
+    all[i] = (struct s3_board_record){records.items[i]->key, r->rules_ms, r->since_ms, r->scan};
+    if (f->complete) all[i].failed = slice_of(f->hashes.data, f->hashes.len);
+    all[i].unknown_ms = f->complete ? f->unknown_ms : UINT64_MAX;
+  }
+  pthread_mutex_lock(&b->lock);
+  free(b->records);
+  b->records = all;
+  b->record_count = records.count;
+  memcpy(b->remotes, feeds, sizeof b->remotes);
+  pthread_mutex_unlock(&b->lock);
+  records_free(&w->published);
+  w->published = records;
+}
+
+/* Publishes the last round. With many failed keys, further rounds pass meanwhile. */
+static _waits_ void board_publish(void *arg) {
   struct watch *w = arg;
-  if (err < 0) {
-    round_end(w, err);
-    return;
+  struct s3_board_remote feeds[CONFIG_REMOTES_MAX];
+  struct watched_records records = {0};
+  memcpy(feeds, w->feeds, sizeof feeds);
+  for (size_t i = 0; i < w->records.count; i++) records_add(&records, w->records.items[i]);
+  for (size_t i = 0; i < records.count; i++) {
+    struct watched_failures *f = records.items[i]->failures;
+    if (f->complete) continue;
+    hashes_load(w->s3->objects, records.items[i]);
+    if (f->complete && f->hashes.len) await_work(hashes_sort, &f->hashes, f->hashes.len);
   }
-  const uint64_t oldest_ms = backlog->oldest_ms, asked_ms = w->round.asked_ms;
-  const uint64_t through_ms = oldest_ms ? MIN(oldest_ms, asked_ms) : asked_ms;
-  /* A change whose date is ahead may have been made at any time. */
-  const bool ahead = s3_date_is_ahead(backlog->newest_ms, asked_ms);
-  w->round.remotes[w->round.remote++] = (struct s3_board_remote){
-      .waiting = backlog->count,
-      .oldest_ms = oldest_ms,
-      .through_ms = ahead ? 0 : through_ms,
-      .none_ahead = !ahead && !backlog->gaps && backlog->count < FEED_WINDOW};
-  round_next(w, feeds_step);
+  board_replace(w, feeds, records);
 }
 
-static void feeds_step(struct watch *w) {
+/* ---- rounds ---- */
+
+static _waits_ int round_run(struct watch *w, bool with_rules) {
   const struct config *config = w->s3->config;
-  if (w->round.remote == config->remote_count) {
-    w->round.more = true;
-    records_step(w);
-    return;
+  struct s3_board_remote feeds[CONFIG_REMOTES_MAX] = {0};
+  struct watched_records records = {0};
+  int err = 0;
+  if (object_layer_level(w->s3->objects) < LEVEL_HOLDERS) return 0;
+  for (unsigned i = 0; err == 0 && i < config->remote_count; i++)
+    err = backlog_read(w->s3->objects, config->remotes[i].name, &feeds[i]);
+  if (err == 0) err = records_read(w, &records);
+  if (err == 0 && with_rules) err = buckets_read(w);
+  records_free(err < 0 ? &records : &w->records);
+  if (err < 0) return err;
+  w->records = records;
+  memcpy(w->feeds, feeds, sizeof feeds);
+  if (with_rules) w->rules_read(w);
+  if (w->publisher.count) return 0;
+  fiber_spawn(&w->publisher, 1, board_publish, w);
+  if (w->publisher.count) fiber_cond_wait(&w->publisher.member_ended, PUBLISH_WAIT_MS);
+  return 0;
+}
+
+static _waits_ void watch_run(void *arg) {
+  struct watch *w = arg;
+  uint64_t pause_ms = ROUND_MS / 4, rules_due_ms = 0;
+  while (fiber_cond_wait(&w->wake, w->refresh_wanted ? 0 : pause_ms) != ERR_CANCELLED) {
+    w->began_ms = env_now_ms(fiber_env());
+    const bool with_rules = w->refresh_wanted || w->began_ms >= rules_due_ms;
+    w->refresh_wanted = false;
+    w->rounds_begun++;
+    w->err = round_run(w, with_rules);
+    w->rounds_ended++;
+    fiber_cond_broadcast(&w->round_ended);
+    if (w->err == 0) w->good_ms = env_now_ms(fiber_env());
+    if (w->err == 0 && with_rules) {
+      rules_due_ms =
+          w->began_ms + MAX(RULES_EVERY_MS, RULES_PAUSE_FACTOR * (w->good_ms - w->began_ms));
+      rules_due_ms = MIN(rules_due_ms, w->good_ms + RULES_PAUSE_MS_MAX);
+    }
+    pause_ms = ROUND_MS;
+    for (unsigned i = 0; i < w->s3->config->remote_count; i++)
+      pause_ms = MAX(pause_ms, CHANGE_PAUSE_MS * MIN(w->feeds[i].waiting, FEED_WINDOW));
   }
-  w->round.asked_ms = env_date_ms(env_of(w));
-  const int err = feed_backlog_start(w->s3->objects,
-                                     s3_remote_consumer(config->remotes[w->round.remote].name).text,
-                                     NULL, feed_counted, w);
-  if (err < 0) round_end(w, err);
 }
 
-static void watch_advance(struct env_timer *turn) {
-  struct watch *w = container_of(turn, struct watch, turn);
-  if (!w->busy) {
-    w->busy = true;
-    w->began_ms = env_now_ms(env_of(w));
-    w->round.scans = !list_empty(&w->waiting) || w->began_ms >= w->scan_due_ms;
-    w->round.step = feeds_step;
-    list_splice_back(&w->served, &w->waiting);
-  }
-  if (w->stopping)
-    round_end(w, ERR_SHUTDOWN);
-  else if (object_layer_level(w->s3->objects) < LEVEL_HOLDERS)
-    round_end(w, 0);
-  else
-    w->round.step(w);
+int watch_start(struct watch *w) {
+  w->good_ms = env_now_ms(w->s3->objects->env);
+  return fiber_start(w->s3->objects->env, NULL, "replicate watch", watch_run, w);
 }
 
-void watch_start(struct watch *w) {
-  list_init(&w->waiting);
-  list_init(&w->served);
-  w->turn.fire = watch_advance;
-  w->good_ms = env_now_ms(env_of(w));
-  env_timer_start(env_of(w), &w->turn, ROUND_MS / 4);
+void watch_free(struct watch *w) {
+  board_replace(w, w->feeds, (struct watched_records){0});
+  records_free(&w->records);
+  buckets_free(&w->buckets);
 }
 
-void watch_renew(struct watch *w, struct watch_wait *wait) {
-  list_push_back(&w->waiting, &wait->link);
-  if (!w->busy) env_timer_start(env_of(w), &w->turn, 0);
+_waits_ int watch_refresh(struct watch *w) {
+  const uint64_t needed = w->rounds_begun + 1;
+  w->refresh_wanted = true;
+  fiber_cond_broadcast(&w->wake);
+  while (w->rounds_ended < needed)
+    if (fiber_cond_wait(&w->round_ended, FIBER_FOREVER) < 0) return ERR_SHUTDOWN;
+  return w->err;
 }
 
 bool watch_is_stale(const struct watch *w) {
-  return w->failed || (w->busy && env_now_ms(env_of(w)) > w->began_ms + STALE_MS);
+  return w->err < 0 || (w->rounds_ended < w->rounds_begun &&
+                        env_now_ms(w->s3->objects->env) > w->began_ms + STALE_MS);
 }
 
 uint64_t watch_stale_ms(const struct watch *w) {
-  return watch_is_stale(w) ? env_now_ms(env_of(w)) - w->good_ms : 0;
-}
-
-bool watch_stop(struct watch *w) {
-  w->stopping = true;
-  if (w->busy || !list_empty(&w->waiting)) return false;
-  env_timer_stop(env_of(w), &w->turn);
-  buckets_free(&w->buckets);
-  json_decref(TAKE(w->plain));
-  pthread_mutex_lock(&w->board->lock);
-  records_free(TAKE(w->board->records), w->board->record_count);
-  w->board->record_count = 0;
-  pthread_mutex_unlock(&w->board->lock);
-  return true;
+  return watch_is_stale(w) ? env_now_ms(w->s3->objects->env) - w->good_ms : 0;
 }

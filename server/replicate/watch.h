@@ -2,68 +2,81 @@
  *
  *   the feed of each remote -> the records -> (now and then: the buckets' rules) -> the board
  *
- * A change moves from the feed to a record and never back, so this order misses none. */
+ * A change moves from the feed to a record and never back, so this order misses none. Each round
+ * replaces the lists, so no pointer into them outlives a wait. */
 #ifndef KOFN_SERVER_REPLICATE_WATCH_H
 #define KOFN_SERVER_REPLICATE_WATCH_H
 
-#include "server/replicate/site.h"
+#include "server/replicate/rows.h"
+#include "server/s3/request/front.h"
 
-/* A bucket that has rules. */
-struct watched {
-  struct bucket_info bucket;
-  struct s3_settings *settings;
+#define CATALOG_RECORD_PREFIX "catalog:" /* The name of the remote follows. */
+
+/* The buckets that have rules, in the order of their names. */
+struct watched_buckets {
+  struct watched {
+    struct bucket_info bucket;
+    struct s3_settings *settings;
+  } * items;
+  size_t count;
+  struct json_t *plain; /* the ids of the settings that have no rules */
 };
 
-struct watched_list {
-  struct watched *items;
+/* A target's failed keys at one generation. */
+struct watched_failures {
+  unsigned refs;
+  bool legacy; /* There are no rows, because a host of 0.3.0 has written the record. */
+  struct failure_page first;
+  struct byte_writer hashes; /* for the board, which reads them only once they are complete */
+  bool complete;
+  uint64_t unknown_ms;
+};
+
+struct watched_record {
+  unsigned refs;
+  struct s3_target_key key;
+  char etag[ETAG_BYTES_MAX + 1];
+  struct catalog_record catalog; /* A catalog's record has only this. */
+  struct record record;
+  struct watched_failures *failures;
+};
+
+/* In the order of their keys. */
+struct watched_records {
+  struct watched_record **items;
   size_t count;
 };
 
-/* The caller embeds it. `cb` runs once, later, after a whole round that began after the call. */
-struct watch_wait {
-  struct list link;
-  void (*cb)(struct watch_wait *wait, int err);
-};
-
+/* The caller fills in the first two members, and zeroes the others. */
 struct watch {
   struct s3 *s3;
-  struct s3_board *board;
-  /* Runs after each round that has read the rules. That round began at `began_ms`. */
-  void (*scanned)(struct watch *w);
-  struct watched_list buckets; /* in the order of their names */
+  /* Runs after each round that has read the rules, and may wait. The round began at `began_ms`. */
+  void (*rules_read)(struct watch *w);
   uint64_t began_ms;
+  struct s3_board_remote feeds[CONFIG_REMOTES_MAX];
+  struct watched_records records;
+  struct watched_buckets buckets;
 
   /* The rest is private. */
-  struct env_timer turn;
-  bool stopping, busy, failed;
-  uint64_t scan_due_ms;
-  uint64_t good_ms; /* when the last round ended well, or else when the watch began */
-  struct list waiting, served;
-  struct json_t *plain; /* the ids of the settings that have no rules */
-  struct {
-    bool scans;
-    unsigned remote;
-    uint64_t asked_ms;
-    struct s3_board_remote remotes[CONFIG_REMOTES_MAX];
-    struct s3_board_record *records;
-    size_t record_count, next;
-    struct bucket_info *page;
-    unsigned page_count;
-    bool more;
-    struct watched_list buckets;
-    struct json_t *plain;
-    void (*step)(struct watch *w);
-  } round;
+  uint64_t rounds_begun, rounds_ended;
+  int err; /* of the last round */
+  bool refresh_wanted;
+  struct fiber_cond wake, round_ended;
+  uint64_t good_ms; /* when the last round succeeded, or else when the watch began */
+  struct fiber_group publisher;
+  struct watched_records published; /* The board borrows their hashes. */
 };
 
-/* The caller has filled in the first three members, and zeroed the others. */
-void watch_start(struct watch *w);
-void watch_renew(struct watch *w, struct watch_wait *wait);
+/* It runs until the loop's fibers are stopped. */
+_must_check_ int watch_start(struct watch *w);
+void watch_free(struct watch *w);
+/* Waits for a whole round, with the rules, that begins after this call. Returns its error. */
+_waits_ int watch_refresh(struct watch *w);
+/* Returns an empty record if there is none. */
+const struct watched_record *watch_record(const struct watch *w, struct s3_target_key key);
 /* Returns whether the last round has failed, or this one takes too long. */
 bool watch_is_stale(const struct watch *w);
-/* Returns for how long the board has not been renewed, or 0 unless it is stale. */
+/* Returns the time since the last successful round, or 0 unless the watch is stale. */
 uint64_t watch_stale_ms(const struct watch *w);
-/* Returns false while a round still runs. Otherwise it has freed all, and emptied the board. */
-bool watch_stop(struct watch *w);
 
 #endif

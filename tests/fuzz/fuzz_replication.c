@@ -1,6 +1,6 @@
 /* fuzz_replication.c: accepted rules of replication mean the same once they are stored, and can be
  * edited. The same bytes also go to the parser of a target's record. */
-#include "server/s3/replication/progress.h"
+#include "server/replicate/record.h"
 #include "server/s3/replication/rules.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -34,9 +34,12 @@ static void check_rules(struct slice xml) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-  struct s3_progress record;
+  struct record record;
+  struct legacy_failures legacy;
   if (size == 0) return 0;
   check_rules(slice_of(data, size));
-  if (s3_progress_decode(slice_of(data, size), &record) == 0) s3_progress_free(&record);
+  if (record_decode(slice_of(data, size), &record, &legacy) == 0) failure_page_free(&legacy.named);
+  failure_decode(slice_of(data, size));
+  catalog_record_decode(slice_of(data, size));
   return 0;
 }

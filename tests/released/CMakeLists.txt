@@ -26,4 +26,5 @@ kofn_released_tests(661c1bf _second load:test_upgrade_load)
 kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided cost:test_cost
   quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights events:test_events)
 kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrade level:test_level
-  dialects:test_upgrade_dialects import:test_import_again leap:test_upgrade_leap clone:test_mixed_clone)
+  dialects:test_upgrade_dialects import:test_import_again leap:test_upgrade_leap clone:test_mixed_clone
+  failed_keys:test_failed_keys)

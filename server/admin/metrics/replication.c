@@ -20,11 +20,12 @@ void admin_replication_metrics(struct worker *w, struct byte_writer *out) {
   uint64_t values[CONFIG_REMOTES_MAX][ROWS] = {{0}};
   struct report_cursor at = {0};
   for (unsigned i = 0; r && i < r->remote_count; i++) {
-    const struct site *site = &r->remotes[i].shipper.site;
-    if (site->config->catalog_bucket) values[i][LAG] = report_age(r, report_catalog(r, i)->owed_ms);
+    const struct site *site = &r->remotes[i].site;
+    if (site->config->catalog_bucket)
+      values[i][LAG] = report_age(r, report_catalog(r, i)->failing_since_ms);
     /* A change may have waited for as long as this host has been unable to look. */
     values[i][LAG] = MAX(values[i][LAG], watch_stale_ms(&r->watch) / 1000);
-    values[i][WAITING] = r->watch.board->remotes[i].waiting;
+    values[i][WAITING] = r->watch.feeds[i].waiting;
     values[i][VERSIONS] = site->stats.versions;
     values[i][BYTES] = site->stats.bytes;
     values[i][FAILURES] = site->stats.failures;

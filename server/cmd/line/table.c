@@ -533,6 +533,8 @@ const struct cmd cmd_table[] = {
           "another bucket may copy the same keys."},
          {"status", cmd_replicate_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
           "says what is copied and how far behind each copy is, and names what cannot be copied."},
+         {"failed", cmd_replicate_failed, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
+          "names every key that is not copied, and says why."},
          {"wait", cmd_replicate_wait, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(timeout)},
           "returns when all that was written before it is copied, and without BUCKET the catalog "
           "too. It exits 1 if something cannot be."},

@@ -1,4 +1,4 @@
-/* replicate.c: `kofn replicate add`, `rm`, `resync`, `status`, `wait` and `verify`. */
+/* replicate.c: `kofn replicate add`, `rm`, `resync`, `status`, `failed`, `wait` and `verify`. */
 #include <stdio.h>
 #include <unistd.h>
 #include <uv.h>
@@ -16,10 +16,6 @@ struct path {
   char text[ADMIN_PATH_BYTES_MAX];
 };
 
-static void json_freep(json_t **doc) {
-  json_decref(*doc);
-}
-
 /* A text that does not fit is cut, and the host then refuses it. */
 static void path_add(struct path *p, const char *name, const char *value) {
   const size_t len = strlen(p->text);
@@ -36,7 +32,7 @@ static int ask(const struct cmd_args *a, const char *method, const struct path *
   const char *error = text_of(*ret_doc, "error");
   const bool refused = status == 400 || status == 404 || status == 409;
   if (status == 200 && *ret_doc) return CMD_OK;
-  if (route_is_unknown(*ret_doc)) error = "that host runs a release without replication";
+  if (route_is_unknown(*ret_doc)) error = "that host runs a release without this command";
   fflush(stdout);
   if (status >= 0)
     advice_print(refused || status == 502         ? "see `kofn help replicate`"
@@ -81,7 +77,7 @@ static struct path target_path(const char *route, const char *bucket, const char
 }
 
 int cmd_replicate_add(const struct cmd_args *a) {
-  _cleanup_(json_freep) json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   struct path p = target_path("", a->words[0], a->words[1]);
   path_add(&p, "delete_markers", a->no_deletes ? "false" : NULL);
   path_add(&p, "existing_objects", a->new_only ? "false" : NULL);
@@ -112,7 +108,7 @@ int cmd_replicate_add(const struct cmd_args *a) {
 }
 
 int cmd_replicate_remove(const struct cmd_args *a) {
-  _cleanup_(json_freep) json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const struct path p = target_path("", a->words[0], a->words[1]);
   const int result = ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK && a->json) print_json(doc);
@@ -125,7 +121,7 @@ int cmd_replicate_remove(const struct cmd_args *a) {
 }
 
 int cmd_replicate_resync(const struct cmd_args *a) {
-  _cleanup_(json_freep) json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   struct path p = {ROUTE "/resync"};
   path_add(&p, "bucket", a->words[0]);
   const int result = ask(a, "POST", &p, &doc);
@@ -164,6 +160,14 @@ static int targets_ask(const struct cmd_args *a, long long since_ms, json_t **re
   return CMD_REFUSED;
 }
 
+static void key_print(const json_t *key) {
+  printf("  ");
+  print_text(text_of(key, "key"));
+  printf(": ");
+  print_text(text_of(key, "why"));
+  putchar('\n');
+}
+
 static void target_print(const json_t *t) {
   const long long lag = number_of(t, "lag_seconds"), refused = number_of(t, "refused");
   const json_t *keys = json_object_get(t, "refused_keys"), *key;
@@ -179,15 +183,9 @@ static void target_print(const json_t *t) {
   if (text_of(t, "error")[0]) sentence_add(&s, ": %s", text_of(t, "error"));
   puts(s.text);
   rules_print("copies", json_object_get(t, "rules"));
-  json_array_foreach(keys, i, key) {
-    printf("  ");
-    print_text(text_of(key, "key"));
-    printf(": ");
-    print_text(text_of(key, "why"));
-    putchar('\n');
-  }
+  json_array_foreach(keys, i, key) key_print(key);
   if (refused > (long long)json_array_size(keys))
-    printf("  and %lld more; `kofn replicate verify %s` names all\n",
+    printf("  and %lld more; `kofn replicate failed %s` names all\n",
            refused - (long long)json_array_size(keys), text_of(t, "bucket"));
 }
 
@@ -224,7 +222,7 @@ static void remote_print(const json_t *remote, const json_t *targets) {
 }
 
 int cmd_replicate_status(const struct cmd_args *a) {
-  _cleanup_(json_freep) json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const int result = a->word_count ? targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
   const json_t *targets = json_object_get(doc, "targets"), *item;
   size_t i;
@@ -283,7 +281,7 @@ static int standing_tell(const struct state *s) {
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
-  _cleanup_(json_freep) json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const uint64_t began_ns = uv_hrtime();
   uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
@@ -362,7 +360,7 @@ static void causes_advise(const struct causes *c, const json_t *target) {
 static int target_verify(const struct cmd_args *a, const json_t *target) {
   const char *bucket = text_of(target, "bucket"), *to = text_of(target, "to");
   struct causes causes = {false};
-  _cleanup_(json_freep) json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   struct path p = target_path("/verify", bucket, to);
   long long shown = 0;
   path_add(&p, "bytes", a->deep ? "true" : NULL);
@@ -406,15 +404,47 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
   return CMD_FAILED;
 }
 
-int cmd_replicate_verify(const struct cmd_args *a) {
-  _cleanup_(json_freep) json_t *doc = NULL;
+/* ---- failed ---- */
+
+static int target_print_failed(const struct cmd_args *a, const json_t *target) {
+  const char *bucket = text_of(target, "bucket"), *to = text_of(target, "to");
+  json_auto_t *page = NULL;
+  json_t *key;
+  size_t i;
+  if (!a->json) printf("%s -> %s: %lld not copied\n", bucket, to, number_of(target, "refused"));
+  do {
+    struct path p = target_path("/failed", bucket, to);
+    path_add(&p, "after", page ? text_of(page, "next") : NULL);
+    if (ask(a, "GET", &p, &page) != CMD_OK) return CMD_FAILED;
+    json_array_foreach(json_object_get(page, "keys"), i, key) {
+      json_object_update_new(key, json_pack("{s:s, s:s}", "bucket", bucket, "to", to));
+      if (!a->json)
+        key_print(key);
+      else if (json_dumpf(key, stdout, JSON_COMPACT | JSON_SORT_KEYS) == 0)
+        putchar('\n');
+    }
+  } while (text_of(page, "next")[0]);
+  return CMD_OK;
+}
+
+static int targets_each(const struct cmd_args *a,
+                        int (*fn)(const struct cmd_args *a, const json_t *target)) {
+  json_auto_t *doc = NULL;
   const json_t *t;
   size_t i;
   int result = targets_ask(a, 0, &doc);
   if (result != CMD_OK) return result;
   json_array_foreach(json_object_get(doc, "targets"), i, t) {
     if (strcmp(text_of(t, "state"), "disabled") == 0) continue;
-    if (target_verify(a, t) != CMD_OK) result = CMD_FAILED;
+    if (fn(a, t) != CMD_OK) result = CMD_FAILED;
   }
   return result;
+}
+
+int cmd_replicate_verify(const struct cmd_args *a) {
+  return targets_each(a, target_verify);
+}
+
+int cmd_replicate_failed(const struct cmd_args *a) {
+  return targets_each(a, target_print_failed);
 }

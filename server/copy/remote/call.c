@@ -248,6 +248,7 @@ static void call_cancel_waiting(void *call) {
 static _waits_ bool call_await(struct remote *remote, enum remote_method method,
                                struct remote_call *call) {
   struct fiber_wait wait = FIBER_WAIT(NULL, .cancel = call_cancel_waiting, .op = call);
+  wait.timeout_ms = call->timeout_ms;
   call->wait = &wait;
   call->done = call_done_waiting;
   call_begin(remote, method, call);

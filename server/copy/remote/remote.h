@@ -51,6 +51,7 @@ struct remote_call {
   bool head_only;                     /* remote_read sends HEAD */
   bool once;               /* It is repeated only if the store has surely not carried it out. */
   size_t answer_bytes_max; /* of `answer`; 0: the default */
+  uint64_t timeout_ms;     /* The call is cancelled after so long, retries included; 0: never. */
   /* Runs exactly once, later, never inside a call of this header. It may reuse or free the call. */
   void (*done)(struct remote_call *call);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "codec/sum/digest.h"
 #include "config/config.h"
 #include "storage/protocol/instance.h"
 
@@ -18,11 +19,29 @@ struct s3_target_key s3_target_key_of(const struct bucket_info *bucket, const ch
   return key;
 }
 
+uint64_t s3_key_hash(struct slice key) {
+  uint8_t sum[SHA256_LEN];
+  sha256(key.data, key.len, sum);
+  return load_be64(sum);
+}
+
+int s3_key_hash_cmp(const void *a, const void *b) {
+  return memcmp(a, b, S3_KEY_HASH_BYTES);
+}
+
+static bool key_has_failed(struct slice failed, struct slice key) {
+  uint8_t hash[S3_KEY_HASH_BYTES];
+  if (failed.len == 0) return false;
+  store_be64(hash, s3_key_hash(key));
+  return bsearch(hash, failed.data, failed.len / sizeof hash, sizeof hash, s3_key_hash_cmp) != NULL;
+}
+
 static int record_cmp(const void *key, const void *record) {
   return strcmp(key, ((const struct s3_board_record *)record)->key.text);
 }
 
-struct s3_board_record *s3_board_find(const struct s3_board *b, const struct s3_target_key *key) {
+static const struct s3_board_record *record_find(const struct s3_board *b,
+                                                 const struct s3_target_key *key) {
   if (b->record_count == 0) return NULL;
   return bsearch(key->text, b->records, b->record_count, sizeof *b->records, record_cmp);
 }
@@ -31,20 +50,18 @@ static enum s3_copy_status target_status(const struct s3_board *b,
                                          const struct s3_board_question *q, unsigned index) {
   const struct s3_replication_target *target = &q->rules->targets[index];
   const struct s3_target_key key = s3_target_key_of(q->bucket, target->name);
-  const struct s3_board_record *record = s3_board_find(b, &key);
-  const struct s3_progress *p = record ? &record->progress : NULL;
+  const struct s3_board_record *p = record_find(b, &key);
   const struct config_remote *remote = s3_remote_find(q->config, target->remote);
   struct s3_replication_object object = q->object;
   object.existing = q->written_ms < (p ? p->since_ms : q->rules->written_ms);
   if (!s3_replication_selects(q->rules, index, &object)) return S3_COPY_NONE;
-  if (q->uncopyable || (p && s3_progress_find(p, object.key))) return S3_COPY_FAILED;
-  if (p && s3_unnamed_has(&p->unnamed, object.key)) return S3_COPY_FAILED;
-  if (p && q->written_ms < p->unnamed.unknown_ms) return S3_COPY_PENDING;
+  if (q->uncopyable || (p && key_has_failed(p->failed, object.key))) return S3_COPY_FAILED;
+  if (p && q->written_ms < p->unknown_ms) return S3_COPY_PENDING;
   if (!remote || !p || p->rules_ms != q->rules->written_ms) return S3_COPY_PENDING;
-  if (p->owed_ms && q->changed_ms >= p->owed_from_ms && q->written_ms <= p->owed_until_ms)
+  if (p->scan.due_ms && q->changed_ms >= p->scan.from_ms && q->written_ms <= p->scan.until_ms)
     return S3_COPY_PENDING;
   const struct s3_board_remote *feed = &b->remotes[remote - q->config->remotes];
-  if (q->dated_ahead && (!feed->none_ahead || p->owed_ms || p->unnamed.unknown_ms))
+  if (q->dated_ahead && (!feed->none_ahead || p->scan.due_ms || p->unknown_ms))
     return S3_COPY_PENDING;
   if (s3_date_is_ahead(feed->through_ms, q->now_ms)) return S3_COPY_PENDING;
   return q->changed_ms + ACCEPT_MS < feed->through_ms ? S3_COPY_COMPLETED : S3_COPY_PENDING;

@@ -96,21 +96,24 @@ Test(replication_board, a_version_is_complete_only_if_nothing_may_hold_it) {
   r->written_ms = 10000;
   struct s3_board_question q = {&config, &bucket, r, {SLICE_LIT("k")}, 20000, 20000};
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_PENDING, "the record is about other rules");
-  record.progress.rules_ms = record.progress.since_ms = 10000;
+  record.rules_ms = record.since_ms = 10000;
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_COMPLETED);
   q.changed_ms = 49500;
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_PENDING,
                "it may not have been in the feed yet");
   q.changed_ms = 20000;
-  s3_progress_owe(&record.progress, 30000, 30000, 40000);
+  record.scan = (struct s3_pending_scan){30000, 30000, 40000};
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_COMPLETED);
-  s3_progress_owe(&record.progress, 15000, 15000, 15000);
+  record.scan.from_ms = 15000;
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_PENDING);
-  cr_assert_not_null(s3_progress_name(&record.progress, SLICE_LIT("k"), 12000));
+  record.scan.due_ms = 0;
+  record.unknown_ms = UINT64_MAX;
+  cr_assert_eq(s3_board_status(&board, &q), S3_COPY_PENDING, "not all failed keys are known");
+  uint8_t hashes[2 * S3_KEY_HASH_BYTES] = {0};
+  store_be64(hashes + S3_KEY_HASH_BYTES, s3_key_hash(SLICE_LIT("k")));
+  record.failed = slice_of(hashes, sizeof hashes);
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_FAILED);
-  cr_assert_eq(s3_progress_oldest_ms(&record.progress), 12000u);
   q.written_ms = 9999;
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_NONE, "it is older than the rule");
-  s3_progress_free(&record.progress);
   s3_replication_free(r);
 }

@@ -1,0 +1,320 @@
+/* handlers.c: see handlers.h. The routes read parameters and shape answers for server/replicate. */
+#include "server/admin/replicate/handlers.h"
+
+#include "config/base/hex.h"
+#include "config/config.h"
+#include "server/replicate/rules.h"
+#include "server/replicate/verify.h"
+#include "server/s3/meta/replication.h"
+#include "server/s3/request/params.h"
+
+#define LAG_WARNING_S 900
+#define WARNINGS_MAX 5
+#define PAGE_KEYS 1000
+#define NAME_BYTES (CONFIG_NAME_BYTES_MAX + 1)
+
+/* ---- parameters ---- */
+
+static struct admin_reply no_such_bucket(const char *name) {
+  return admin_message(404, "no such bucket in this cluster: %s; `kofn bucket list` names them",
+                       name);
+}
+
+static _waits_ struct admin_reply bucket_find(struct worker *w, const char *name,
+                                              struct bucket_info *ret) {
+  const int err = await_bucket_lookup(&w->objects, slice_str(name), true, ret);
+  return err == ERR_NO_SUCH_BUCKET ? no_such_bucket(name)
+         : err < 0                 ? admin_error(503, err)
+                                   : ADMIN_CONTINUE;
+}
+
+/* Reads the parameters `bucket` and, unless `ret_to` is NULL, `to`. */
+static struct admin_reply names_read(const struct http_request *req, char bucket[NAME_BYTES],
+                                     struct s3_replication_target *ret_to) {
+  const struct slice arn = SLICE_LIT(S3_REPLICATION_ARN);
+  uint8_t to[sizeof S3_REPLICATION_ARN + S3_REPLICATION_TARGET_BYTES];
+  size_t len = 0;
+  if (admin_param(req, "bucket", (uint8_t *)bucket, NAME_BYTES, &len) < 0)
+    return admin_message(404, "no such bucket; `kofn bucket list` names them");
+  if (!s3_bucket_name_valid(slice_of(bucket, len))) return no_such_bucket(bucket);
+  if (!ret_to) return ADMIN_CONTINUE;
+  if (admin_param(req, "to", to, sizeof to, &len) < 0) len = 0;
+  const size_t skip = slice_starts_with(slice_of(to, len), arn) ? arn.len : 0;
+  if (len > skip && to[len - 1] == '/') len--;
+  if (s3_replication_target_parse(slice_of(to + skip, len - skip), ret_to) == 0)
+    return ADMIN_CONTINUE;
+  return admin_message(400,
+                       "a target is REMOTE/BUCKET without a folder, with a name from `remotes` in "
+                       "the configuration; `kofn replicate status` lists them");
+}
+
+/* Returns whether the parameter is true, false or absent. In the last case *ret stays. */
+static bool flag_read(const struct http_request *req, const char *name, bool *ret) {
+  char text[sizeof "false"];
+  size_t len;
+  const int err = admin_param(req, name, (uint8_t *)text, sizeof text, &len);
+  if (err < 0) return err == ERR_NOT_FOUND;
+  *ret = strcmp(text, "true") == 0;
+  return *ret || strcmp(text, "false") == 0;
+}
+
+/* ---- add, remove and resync ---- */
+
+static struct admin_reply change_reply(const struct rule_change *c, int err) {
+  if (err == 0)
+    return admin_json(200, json_pack("{s:s, s:s*}", "bucket", c->bucket.name, "to",
+                                     c->to.name[0] ? c->to.name : NULL));
+  const int status = err == ERR_INVALID     ? 400
+                     : err == ERR_NOT_FOUND ? 404
+                     : err == ERR_REFUSED   ? 409
+                     : err == ERR_PEER_DOWN ? 502
+                                            : 503;
+  return c->refusal ? admin_message(status, "%s", c->refusal) : admin_error(503, err);
+}
+
+static bool rule_read(const struct http_request *req, uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1],
+                      struct s3_replication_plain *rule) {
+  size_t len = 0;
+  const int err = admin_param(req, "prefix", prefix, OBJECT_KEY_BYTES_MAX + 1, &len);
+  *rule = (struct s3_replication_plain){slice_of(prefix, len), true, true};
+  for (size_t i = 0; i < len; i++)
+    if (prefix[i] < ' ') return false;
+  return (err == 0 || err == ERR_NOT_FOUND) && utf8_valid(rule->prefix) &&
+         flag_read(req, "delete_markers", &rule->markers) &&
+         flag_read(req, "existing_objects", &rule->existing);
+}
+
+/* Only an operator is told which remotes there are. */
+static struct admin_reply target_check(const struct s3 *s3,
+                                       const struct s3_replication_target *to) {
+  char words[S3_REPLICATION_WORDS_BYTES], names[CONFIG_REMOTES_MAX * (NAME_BYTES + 1) + 1] = "none";
+  if (!s3_replication_refusal(s3, to, words)) return ADMIN_CONTINUE;
+  if (s3_remote_find(s3->config, to->remote)) return admin_message(409, "%s", words);
+  for (size_t i = 0, len = 0; i < s3->config->remote_count; i++)
+    len += (size_t)snprintf(names + len, sizeof names - len, "%s%.*s", i ? ", " : "",
+                            CONFIG_NAME_BYTES_MAX, s3->config->remotes[i].name);
+  return admin_message(409, "%s; its `remotes` has %s", words, names);
+}
+
+_waits_ struct admin_reply admin_replication_add(struct worker *w, struct http_request *req) {
+  _cleanup_(rule_change_free) struct rule_change c = {0};
+  uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
+  char name[NAME_BYTES];
+  struct admin_reply reply = names_read(req, name, &c.to);
+  if (!reply.status) reply = target_check(&w->s3, &c.to);
+  if (!reply.status && !rule_read(req, prefix, &c.rule))
+    return admin_message(400,
+                         "a prefix is up to 1024 bytes of UTF-8 without control characters, and "
+                         "delete_markers and existing_objects are true or false");
+  if (!reply.status) reply = bucket_find(w, name, &c.bucket);
+  if (reply.status) return reply;
+  const int err = w->replicator ? replicate_add(w->replicator, &c) : ERR_SHUTDOWN;
+  if (err < 0) return change_reply(&c, err);
+  return admin_json(
+      200, json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:O, s:O}", "bucket", name, "to", c.to.name,
+                     "made", c.made, "versioned", c.versioned, "loses_locks", c.loses_locks,
+                     "unmatched", c.unmatched, "rules", c.rules, "replaced", c.replaced));
+}
+
+_waits_ struct admin_reply admin_replication_remove(struct worker *w, struct http_request *req) {
+  _cleanup_(rule_change_free) struct rule_change c = {0};
+  char name[NAME_BYTES];
+  struct admin_reply reply = names_read(req, name, &c.to);
+  if (!reply.status) reply = bucket_find(w, name, &c.bucket);
+  return reply.status ? reply : change_reply(&c, replicate_remove(&w->s3, &c));
+}
+
+_waits_ struct admin_reply admin_replication_resync(struct worker *w, struct http_request *req) {
+  _cleanup_(rule_change_free) struct rule_change c = {0};
+  char name[NAME_BYTES];
+  struct admin_reply reply = names_read(req, name, NULL);
+  if (!reply.status) reply = bucket_find(w, name, &c.bucket);
+  return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
+}
+
+/* ---- verify ---- */
+
+static struct admin_reply target_error(int err, const char *bucket, const char *to) {
+  if (err != ERR_NOT_FOUND) return admin_error(503, err);
+  return admin_message(404, "bucket %s is not copied to %s; see `kofn replicate status`", bucket,
+                       to);
+}
+
+_waits_ struct admin_reply admin_replication_verify(struct worker *w, struct http_request *req) {
+  char bucket[NAME_BYTES], id[ID128_HEX_LEN + 1];
+  struct s3_replication_target to;
+  bool bytes = false;
+  const struct admin_reply reply = names_read(req, bucket, &to);
+  if (reply.status) return reply;
+  if (!flag_read(req, "bytes", &bytes))
+    return admin_message(400, "the parameter bytes is true or false");
+  if (!w->replicator) return admin_message(404, "the configuration has no remotes");
+  const int err = verify_start(w->replicator, bucket, to.name, bytes, id);
+  if (err == ERR_BUSY) return admin_message(503, "this host runs too many comparisons; try again");
+  return err < 0 ? target_error(err, bucket, to.name)
+                 : admin_json(200, verify_poll(w->replicator, id));
+}
+
+struct admin_reply admin_replication_job(struct worker *w, struct http_request *req) {
+  char id[ID128_HEX_LEN + 1];
+  size_t len;
+  const bool named = admin_param(req, "job", (uint8_t *)id, sizeof id, &len) == 0;
+  json_t *doc = named && w->replicator ? verify_poll(w->replicator, id) : NULL;
+  return doc ? admin_json(200, doc)
+             : admin_message(404, "this host has no such job; it may have been restarted");
+}
+
+/* ---- failed keys ---- */
+
+static json_t *page_json(const struct failure_page *page) {
+  json_t *keys = json_array();
+  for (unsigned i = 0; i < page->count; i++)
+    json_array_append_new(keys, json_pack("{s:o, s:o}", "key", report_text(page->items[i].key),
+                                          "why", admin_text(page->items[i].failure.why)));
+  return keys;
+}
+
+/* The marker is the last key in hex, because JSON cannot hold every key. */
+_waits_ struct admin_reply admin_replication_failed(struct worker *w, struct http_request *req) {
+  _cleanup_(failure_page_free) struct failure_page page = {0};
+  char bucket[NAME_BYTES], marker[2 * OBJECT_KEY_BYTES_MAX + 1];
+  uint8_t after[OBJECT_KEY_BYTES_MAX];
+  struct s3_replication_target to;
+  struct target_report t;
+  size_t len = 0;
+  const struct admin_reply reply = names_read(req, bucket, &to);
+  if (reply.status) return reply;
+  int err = admin_param(req, "after", (uint8_t *)marker, sizeof marker, &len);
+  if (err == 0) err = hex_decode(slice_of(marker, len), after, len / 2);
+  if (err < 0 && err != ERR_NOT_FOUND)
+    return admin_message(400, "the parameter after is the `next` of an earlier answer");
+  err = w->replicator ? report_find(w->replicator, bucket, to.name, &t) : ERR_NOT_FOUND;
+  if (err == 0 && t.failures->legacy && t.failures->first.more)
+    return admin_message(409,
+                         "a host of an earlier release copies this bucket, and keeps only 20 "
+                         "names; `kofn replicate verify` finds the others");
+  if (err == 0 && t.failures->legacy)
+    return admin_json(200, json_pack("{s:o}", "keys", page_json(&t.failures->first)));
+  if (err == 0)
+    err = rows_read_page(&w->objects, &t.record->failed.rows, slice_of(after, len / 2), PAGE_KEYS,
+                         &page);
+  if (err < 0) return target_error(err, bucket, to.name);
+  if (page.more)
+    hex_encode(page.items[page.count - 1].key.data, page.items[page.count - 1].key.len, marker);
+  return admin_json(
+      200, json_pack("{s:o, s:s*}", "keys", page_json(&page), "next", page.more ? marker : NULL));
+}
+
+/* ---- status ---- */
+
+static json_t *target_json(const struct target_report *t) {
+  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:o}", "bucket",
+                   t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix),
+                   "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
+                   (json_int_t)t->through_ms, "refused_ms", (json_int_t)t->record->refused_ms,
+                   "compared", (json_int_t)t->record->compared, "refused", (json_int_t)t->refused,
+                   "refused_keys", page_json(&t->failures->first), "rules",
+                   report_rules(t->of->settings->replication, t->to->name), "stuck", t->stuck,
+                   "error", admin_text(t->error));
+}
+
+static json_t *remote_json(const struct replicator *r, unsigned i) {
+  const struct config_remote *remote = &r->s3->config->remotes[i];
+  const struct catalog_record *p = report_catalog(r, i);
+  const struct catalog_copy *own = &r->remotes[i].catalog;
+  char copy[CATALOG_COPY_NAME_BYTES] = "";
+  if (p->copied_ms) catalog_copy_name(r->s3->objects, p->copied_ms, copy);
+  json_t *catalog =
+      remote->catalog_bucket
+          ? json_pack("{s:s, s:s, s:I, s:I, s:o}", "bucket", remote->catalog_bucket, "copy", copy,
+                      "through_ms", (json_int_t)own->through_ms, "refused_ms",
+                      (json_int_t)own->refused_ms, "error", admin_text(p->error))
+          : json_null();
+  return json_pack("{s:s, s:s, s:I, s:o}", "name", remote->name, "url", remote->url, "waiting",
+                   (json_int_t)r->watch.feeds[i].waiting, "catalog", catalog);
+}
+
+/* Heeds the parameter catalog_since, and returns false if it is no number. */
+static bool catalogs_hurry(struct replicator *r, const struct http_request *req) {
+  uint8_t text[24];
+  size_t len;
+  uint64_t since_ms;
+  const int err = admin_param(req, "catalog_since", text, sizeof text, &len);
+  if (err < 0 || xml_number(slice_of(text, len), INT64_MAX, &since_ms) < 0)
+    return err == ERR_NOT_FOUND;
+  for (unsigned i = 0; r && i < r->remote_count; i++)
+    catalog_copy_hurry(&r->remotes[i].catalog, since_ms);
+  return true;
+}
+
+_waits_ struct admin_reply admin_replication_status(struct worker *w, struct http_request *req) {
+  struct replicator *r = w->replicator;
+  struct bucket_info bucket;
+  char name[NAME_BYTES] = ""; /* "": all buckets */
+  size_t len = 0;
+  if (!catalogs_hurry(r, req))
+    return admin_message(400, "the parameter catalog_since is a time like asked_ms");
+  uint64_t asked_ms = env_date_ms(w->objects.env);
+  int err = admin_param(req, "bucket", (uint8_t *)name, sizeof name, &len);
+  if (err < 0 && err != ERR_NOT_FOUND) return admin_message(404, "no such bucket");
+  if (name[0] && !s3_bucket_name_valid(slice_of(name, len))) return no_such_bucket(name);
+  const struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
+  if (reply.status) return reply;
+  err = r ? watch_refresh(&r->watch) : 0;
+  if (err < 0) return admin_error(503, err);
+
+  json_t *targets = json_array(), *remotes = json_array();
+  struct report_cursor at = {0};
+  for (struct target_report t; r && report_next(r, &at, &t);) {
+    if (name[0] && strcmp(name, t.of->bucket.name) != 0) continue;
+    json_array_append_new(targets, target_json(&t));
+    asked_ms = MAX(asked_ms, t.horizon_ms);
+  }
+  for (unsigned i = 0; r && i < r->remote_count; i++)
+    json_array_append_new(remotes, remote_json(r, i));
+  return admin_json(200, json_pack("{s:I, s:o, s:o}", "asked_ms", (json_int_t)asked_ms, "remotes",
+                                   remotes, "targets", targets));
+}
+
+static json_t *target_warning(const struct target_report *t) {
+  const char *bucket = t->of->bucket.name, *to = t->to->name;
+  if (!t->to->enabled) return NULL;
+  if (t->error[0]) return admin_words("bucket %s is not copied to %s: %s", bucket, to, t->error);
+  if (t->refused)
+    return admin_words(
+        "bucket %s has objects that are not copied to %s; `kofn replicate status` "
+        "names them",
+        bucket, to);
+  if (t->lag_seconds < LAG_WARNING_S) return NULL;
+  return admin_words("the copy of bucket %s at %s is %llu min behind; see `kofn replicate status`",
+                     bucket, to, (unsigned long long)t->lag_seconds / 60);
+}
+
+json_t *admin_replication_summary(const struct worker *w) {
+  const struct replicator *r = w->replicator;
+  struct report_cursor at = {0};
+  json_int_t count = 0, lag_seconds = 0;
+  unsigned troubled = 0;
+  if (!r) return json_null();
+  json_t *warnings = json_array();
+  for (struct target_report t; report_next(r, &at, &t);) {
+    count += t.to->enabled;
+    lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
+    json_t *warning = target_warning(&t);
+    if (warning && ++troubled <= WARNINGS_MAX) json_array_append(warnings, warning);
+    json_decref(warning);
+  }
+  if (troubled > WARNINGS_MAX)
+    json_array_append_new(
+        warnings,
+        admin_words("%u targets need attention; `kofn replicate status` names all", troubled));
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    const struct config_remote *remote = &r->s3->config->remotes[i];
+    const char *error = report_catalog(r, i)->error;
+    if (error[0] && remote->catalog_bucket)
+      json_array_append_new(
+          warnings, admin_words("the catalog is not copied to %s: %s", remote->name, error));
+  }
+  return json_pack("{s:I, s:b, s:I, s:o}", "targets", count, "stale", watch_is_stale(&r->watch),
+                   "lag_seconds", lag_seconds, "warnings", warnings);
+}

@@ -1,0 +1,67 @@
+/* record_test.c: a target's record in today's form, and as release 0.3.0 reads and writes it. */
+#include "server/replicate/record.h"
+
+#include <criterion/criterion.h>
+
+#include "config/base/err.h"
+#include "storage/object/doc/doc.h"
+
+#define NEW_PART_BYTES (8 + 1 + 3 * 16 + 2 * 8 + 1 + 2 * 8 + 2) /* without a denial */
+
+Test(record, the_old_part_vouches_for_no_failed_key) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  _cleanup_(failure_page_free) struct failure_page named = {.more = true};
+  const struct record r = {.repeat_ms = 99, .failed = {{{7}}, 5000, 3, true, {11, 4}}};
+  const uint8_t key[OBJECT_KEY_BYTES_MAX] = {0};
+  struct legacy_failures legacy;
+  struct record read;
+  while (named.count < RECORD_NAMES_MAX)
+    memset(failure_page_add(&named, slice_of(key, sizeof key))->why, 'w', RECORD_ERROR_BYTES - 1);
+  named.items[1].failure.hides = HIDES_OLD_COPY;
+  record_encode(&r, &named, &w);
+  cr_assert(!w.failed && record_decode(slice_of(w.data, w.len), &read, &legacy) == 0);
+  cr_assert(!legacy.present && read.repeat_ms == 99 && !read.scan_deletes);
+  cr_assert(read.failed.count == 5000 && read.failed.rows.bytes[0] == 7 &&
+            read.failed.totals.denied == 4);
+  cr_assert_eq(record_decode(slice_of(w.data, w.len - 1), &read, &legacy), ERR_CORRUPT);
+
+  cr_assert_eq(record_decode(slice_of(w.data, w.len - NEW_PART_BYTES), &read, &legacy), 0);
+  cr_assert(legacy.present && legacy.unknown_ms == UINT64_MAX && read.failed.count == 5000);
+  cr_assert(read.repeat_ms == 1 && read.scan_deletes, "an old host scans at once, with DELETEs");
+  cr_assert(legacy.named.more && legacy.named.items[1].failure.hides == HIDES_OLD_COPY);
+  failure_page_free(&legacy.named);
+}
+
+Test(record, an_old_record_may_end_before_the_hashes) {
+  const uint8_t bytes[1 + 9 * 8 + 1 + 2 + 1] = {1, [1 + 7 * 8 - 1] = 25};
+  struct legacy_failures legacy;
+  struct record r;
+  cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes), &r, &legacy), 0);
+  cr_assert(r.failed.count == 25 && legacy.named.more && !legacy.hashes.len && !r.spared.known);
+  cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes - 1), &r, &legacy), ERR_CORRUPT);
+}
+
+Test(record, a_catalogs_record_has_the_old_layout) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  struct legacy_failures legacy;
+  struct record r;
+  catalog_record_encode(&(struct catalog_record){1, 2, 3, "no"}, &w);
+  const struct catalog_record c = catalog_record_decode(slice_of(w.data, w.len));
+  cr_assert(c.content_hash == 1 && c.copied_ms == 2 && c.failing_since_ms == 3 &&
+            c.error[1] == 'o');
+  cr_assert_eq(record_decode(slice_of(w.data, w.len), &r, &legacy), 0);
+  cr_assert(r.rules_ms == 1 && r.since_ms == 2 && r.scan.due_ms == 3 && r.error[1] == 'o');
+}
+
+Test(record, dates_that_are_ahead_come_back) {
+  const uint64_t now_ms = 1700000000000, near_ms = now_ms + S3_DATES_APART_MS, far_ms = 2 * now_ms;
+  struct record r = {far_ms, far_ms, .refused_ms = far_ms, .failed.totals.transient_ms = far_ms};
+  cr_assert(record_add_scan(&r, (struct s3_pending_scan){far_ms, far_ms, far_ms}));
+  cr_assert(!record_add_scan(&r, r.scan) && !record_rewind(&r, far_ms));
+  cr_assert(record_rewind(&r, now_ms));
+  cr_assert(r.since_ms < now_ms && r.refused_ms < now_ms && r.failed.totals.transient_ms < now_ms);
+  cr_assert(r.scan.due_ms && r.scan.due_ms < now_ms && r.scan.from_ms < now_ms);
+  cr_assert(r.rules_ms == far_ms && r.scan.until_ms == far_ms);
+  r.refused_ms = near_ms;
+  cr_assert(!record_rewind(&r, now_ms));
+}
