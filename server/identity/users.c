@@ -248,35 +248,6 @@ _waits_ int await_users_external(struct users *u, const struct users_external *w
   return principal_complete(u, p, &policies, &groups, ret);
 }
 
-struct principal_call {
-  struct users *u;
-  const char *name;
-  const struct users_external *who;
-  users_principal_cb cb;
-  void *arg;
-};
-
-static _waits_ void principal_call_run(void *arg) {
-  const struct principal_call c = *(struct principal_call *)arg;
-  struct principal *p = NULL;
-  const int err =
-      c.who ? await_users_external(c.u, c.who, &p) : await_users_principal(c.u, c.name, &p);
-  c.cb(c.arg, err, p);
-}
-
-void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg) {
-  struct principal_call c = {u, name, NULL, cb, arg};
-  if (fiber_start(u->o->env, NULL, "user", principal_call_run, &c) < 0)
-    cb(arg, ERR_SLOW_DOWN, NULL);
-}
-
-void users_principal_external(struct users *u, const struct users_external *who,
-                              users_principal_cb cb, void *arg) {
-  struct principal_call c = {u, NULL, who, cb, arg};
-  if (fiber_start(u->o->env, NULL, "user", principal_call_run, &c) < 0)
-    cb(arg, ERR_SLOW_DOWN, NULL);
-}
-
 /* ---- stored keys ---- */
 
 static void wait_answer(struct users *u, struct users_wait *w, int err,

@@ -5,7 +5,7 @@
  *
  * Each loop has its own. Requests for the same key share one read.
  *
- * The look-up comes before the signature is checked, so anybody can cause one. A cached access key
+ * Any client can cause a look-up, which comes before the signature is checked. A cached access key
  * and an unknown one take no fiber. The others queue for USERS_LOADERS_MAX fibers. */
 #ifndef KOFN_SERVER_IDENTITY_USERS_H
 #define KOFN_SERVER_IDENTITY_USERS_H
@@ -64,11 +64,6 @@ struct users_external {
 /* Makes its principal. More than USERS_LINKS_MAX policies or groups are ERR_TOO_LARGE. */
 _waits_ int await_users_external(struct users *u, const struct users_external *who,
                                  struct principal **ret);
-
-typedef void (*users_principal_cb)(void *arg, int err, struct principal *principal);
-void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg);
-void users_principal_external(struct users *u, const struct users_external *who,
-                              users_principal_cb cb, void *arg);
 
 /* Finds out whether a user exists. Returns 0 if so, or an error, such as ERR_NO_SUCH_KEY. If it
  * returns 1, `cb` gets that answer later. Stored users cannot be found by their canonical id, so

@@ -2,8 +2,8 @@
  * those that do not, with their age; and a limit on reads for keys in neither table. Pure; the
  * clock is the caller's.
  *
- * A flood of made-up keys fills the second table and uses up the second's reads; keys that are in
- * use stay in the first and are read again without asking the limit. */
+ * A flood of made-up access keys fills the negative cache, and uses up the look-ups of each second.
+ * Keys that are in use stay in the positive cache, and are refreshed outside that budget. */
 #ifndef KOFN_SERVER_IDENTITY_USERS_CACHE_H
 #define KOFN_SERVER_IDENTITY_USERS_CACHE_H
 

@@ -65,7 +65,7 @@ _waits_ _must_check_ bool txn_wait_for_scan(struct txn *t);
 /* Takes over `entry`, and refuses if that is NULL. */
 void txn_append(struct txn *t, json_t *list, json_t *entry);
 bool txn_answer_list(struct txn *t, const char *field, json_t *entries);
-/* The last two may be NULL. */
+/* `operation` is static. The last two may be NULL. */
 void txn_audit(struct txn *t, const char *operation, const char *subject, const char *of_user,
                const char *document);
 /* Stores t->text if the document is still as it was read. It takes over `answer`. `done` is a word

@@ -62,7 +62,7 @@ const char *madmin_param(const struct madmin_call *call, const char *name);
 /* Returns the string that a member of `object` holds, or "". */
 const char *madmin_text(const json_t *object, const char *name);
 
-/* These parse the body into call->body, as plain or as encrypted JSON. It is decrypted only once. */
+/* These parse the body into call->body, as plain or encrypted JSON. It is decrypted only once. */
 _must_check_ bool madmin_read(struct madmin_call *call);
 _waits_ _must_check_ bool madmin_read_encrypted(struct madmin_call *call);
 

@@ -1,4 +1,4 @@
-/* directory_test.c: what the directory refuses, and what it does when reads fail or writers race. */
+/* directory_test.c: the directory's refusals, and what it does when reads fail or writers race. */
 #include "server/identity/directory/directory.h"
 
 #include <criterion/criterion.h>
@@ -112,8 +112,8 @@ Test(directory, each_refusal_has_its_code) {
   cr_assert(!last.doc && !last.message);
 }
 
-Test(directory, nobody_gets_more_rights_than_it_has) {
-  EXPECT(DENIED, USERS, CHANGE, "nobody", "{'enabled':true}", "ANNA");
+Test(directory, no_caller_gets_more_rights_than_it_has) {
+  EXPECT(DENIED, USERS, CHANGE, "bert", "{'enabled':true}", "ANNA");
   EXPECT(DENIED, KEYS, CREATE, NULL, "{'user':'desk'}", "ANNA");
   EXPECT(NO_SUCH_KEY, KEYS, REMOVE, "DESK", NULL, "ANNA");
   EXPECT(OK, USERS, CHANGE, "anna", "{'enabled':true}", "DESK");
