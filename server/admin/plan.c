@@ -213,24 +213,6 @@ static _waits_ int64_t host_layout(const struct worker *w, const struct removal 
   return err == 0 && reply.len >= sizeof(uint32_t) ? load_be32(reply.data) : 0;
 }
 
-struct removal_wait {
-  struct removal removal;
-  struct fiber_wait wait;
-};
-
-static void removal_done(struct removal *r, enum removal_verdict verdict) {
-  fiber_done(&container_of(r, struct removal_wait, removal)->wait, (int)verdict);
-}
-
-static _waits_ enum removal_verdict removal_check(struct removal *r) {
-  struct removal_wait w = {*r, FIBER_WAIT(NULL)};
-  w.removal.done = removal_done;
-  removal_start(&w.removal);
-  const int verdict = fiber_await(&w.wait, 0);
-  *r = w.removal;
-  return (enum removal_verdict)verdict;
-}
-
 /* This and plan_attempt return ADMIN_CONTINUE to ask for another attempt. */
 static _waits_ struct admin_reply plan_store(struct plan *p) {
   struct object_layer *o = &p->worker->objects;

@@ -15,6 +15,7 @@
 #include "server/s3/dispatch.h"
 #include "storage/cluster/founding.h"
 #include "storage/fiber/fiber.h"
+#include "storage/maintain/heal/heal.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quota/quota.h"
 
@@ -133,7 +134,7 @@ static int worker_open_servers(struct worker *w) {
 #ifdef KOFN_TEST_SWITCHES
   sweeps = !getenv("KOFN_TEST_NO_SWEEP");
 #endif
-  if (sweeps) err = object_sweep_start(&w->objects, &w->sweep);
+  if (sweeps) err = sweep_start(&w->objects, NULL);
   struct runner_options options = {
       s->repair.bandwidth_bytes,
       s->repair.scrub_every_ms,
@@ -247,9 +248,7 @@ static _waits_ void worker_stop_work(struct worker_run *run) {
   quota_stop(&w->objects);
   memset(w->senders, 0, sizeof w->senders);
   if (w->s3.report) s3_bucket_logs_stop(&w->report.bucket_logs);
-  if (w->maintenance) runner_stop(TAKE(w->maintenance), part_closed, part_closing(run));
-  if (w->sweep) object_sweep_stop(TAKE(w->sweep), part_closed, part_closing(run));
-  parts_wait_closed(run, FIBER_FOREVER);
+  w->maintenance = NULL; /* Its fiber frees it. */
   while (w->objects.running > 0 || w->s3.running > 0 || fiber_env()->fibers.count > 1)
     fiber_sleep(WORKER_POLL_MS);
   replicator_free(TAKE(w->replicator));

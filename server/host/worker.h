@@ -42,7 +42,6 @@ struct worker {
   struct users *users;
   struct http_server *s3_server, *admin_server, *console_server;
   struct chunk_server *chunk_server;
-  struct object_sweep *sweep;
   struct runner *maintenance;
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
   struct fiber_group catalogue_reader;

@@ -7,7 +7,7 @@
 
 #include "storage/maintain/task/task.h"
 
-/* Starts a runner with all tasks. runner_stop ends it. */
+/* Calls runner_start with all tasks. */
 _must_check_ int maintenance_start(struct object_layer *o, const struct runner_options *options,
                                    struct runner **ret_runner);
 

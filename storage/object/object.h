@@ -405,12 +405,4 @@ void bucket_list_any(struct object_layer *o, struct slice from, unsigned limit, 
 /* The uuid of the system "bucket" whose keys are bucket names. */
 extern const struct id128 bucket_system_uuid;
 
-/* ---- background ---- */
-/* The sweep asks every local drive for undecided rows older than 5 s (for all of them in its first
- * round) and resolves them, a few at a time. One loop of each host runs it. object_sweep_stop calls
- * cb when nothing is pending. */
-struct object_sweep;
-_must_check_ int object_sweep_start(struct object_layer *o, struct object_sweep **ret_sweep);
-void object_sweep_stop(struct object_sweep *sweep, void (*cb)(void *arg), void *arg);
-
 #endif

@@ -120,15 +120,16 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
              (unsigned long long)e->ver.hlc);
 }
 
-static void counted(void *arg, struct state_poll *c) {
-  *(int *)arg = state_poll_whole(c) ? 1 : -1;
+static _waits_ void poll_whole(void *answer) {
+  struct state_poll *c = state_poll_take(&sim_current->hosts[0].gateway->o, POLL_PATIENT);
+  *(int *)answer = state_poll_whole(c) ? 1 : -1;
   state_poll_close(c);
 }
 
 bool repair_says_whole(struct sim *s) {
   static int answer;
   answer = 0;
-  SIM_CHECK(state_poll_start(&s->hosts[0].gateway->o, POLL_PATIENT, counted, &answer) == 0);
+  SIM_CHECK(fiber_start(s->hosts[0].gateway->o.env, NULL, "poll", poll_whole, &answer) == 0);
   while (!answer && sim_next(s)) continue;
   return answer > 0;
 }

@@ -8,47 +8,31 @@
 
 #define BUCKETS_AFTER_MS 30000
 
-struct buckets {
-  struct walk walk;
-  struct bucket_info last;
-};
-
-static void buckets_listed(void *arg, int err, const struct bucket_info *found, unsigned count,
-                           bool truncated);
-
-static void buckets_next(void *arg, int err, const struct bucket_info *info) {
-  struct buckets *b = arg;
-  bucket_list_any(b->walk.local->runner->o, slice_str(b->last.name), 1, buckets_listed, b);
-}
-
-static void buckets_listed(void *arg, int err, const struct bucket_info *found, unsigned count,
-                           bool truncated) {
-  struct buckets *b = arg;
-  struct runner *r = b->walk.local->runner;
-  if (count == 0 || r->stopping) {
-    walk_end(&b->walk, BUCKETS_AFTER_MS);
-    return;
-  }
-  b->last = found[0];
-  if (b->last.state == BUCKET_DELETING)
-    bucket_delete_resume(r->o, slice_str(b->last.name), buckets_next, b);
-  else /* The look-up tells the drives of a revival that they have missed. */
-    bucket_lookup_anew(r->o, slice_str(b->last.name), buckets_next, b);
-}
-
-static void buckets_consider(struct task *task, const struct peer_state *state) {
-  struct heal_task *heal = heal_task_of(task->local);
+static bool buckets_is_due(struct task *task, const struct peer_state *state) {
+  const struct heal_task *heal = heal_task_of(task->local);
   const struct state_poll *c = task->runner->poll;
   bool heal_waits = heal->retry_pause_ms > BUCKETS_AFTER_MS && heal->met_undecided;
-  if (state->undecided_ms > state->wall_ms - BUCKETS_AFTER_MS && !heal_waits) return;
+  if (state->undecided_ms > state->wall_ms - BUCKETS_AFTER_MS && !heal_waits) return false;
   for (unsigned d = 0; d < c->o->map->drive_count; d++)
-    if (c->o->used[d] && !state_poll_votes(c, d)) return;
-  struct buckets *b = walk_new(task, sizeof *b);
-  heal->met_undecided = false;
-  if (b) buckets_next(b, 0, NULL);
+    if (c->o->used[d] && !state_poll_votes(c, d)) return false;
+  return true;
+}
+
+static _waits_ struct task_result buckets_run(struct task *task, const struct peer_state *state) {
+  struct object_layer *o = task->runner->o;
+  _cleanup_(iter_free) struct iter it = {o, .page_items = 1, .with_deleting = true};
+  heal_task_of(task->local)->met_undecided = false;
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
+    if (b->state == BUCKET_DELETING)
+      bucket_delete_resume(o, b);
+    else /* The look-up tells the drives of a revival that they have missed. */
+      await_bucket_lookup_anew(o, slice_str(b->name), NULL);
+  }
+  return (struct task_result){.rest_ms = BUCKETS_AFTER_MS};
 }
 
 const struct task_type task_buckets = {.name = "buckets",
                                        .backs_off = true,
                                        .size = sizeof(struct task),
-                                       .consider = buckets_consider};
+                                       .is_due = buckets_is_due,
+                                       .run = buckets_run};

@@ -8,7 +8,7 @@
  * it is time to retry, for which the pause doubles each time. */
 #include "storage/maintain/heal/heal.h"
 
-#include "config/base/sim_mutant.h"
+#include "config/util/backoff.h"
 
 #define RETRY_MS_FIRST 2000u
 #define RETRY_MS_MAX 600000u
@@ -17,8 +17,7 @@ struct heal {
   struct walk walk;
   bool retries, chunks;
   unsigned worst, missing; /* the most slots that an entry misses, and those of this step */
-  unsigned step;           /* counts through the drives and pools */
-  uint8_t slots[];         /* by partition */
+  uint8_t *slots;          /* by partition */
 };
 
 /* Returns the local drive's slot if a holder's tally names it, or WORK_NO_SLOT. A dropped slot has
@@ -56,51 +55,33 @@ static bool heal_aim(struct heal *h, unsigned drive, unsigned pool) {
     any = true;
   }
   /* The rows of this pass have brought entries that the poll has not seen. */
-  if (!h->chunks || !h->walk.changed) return any;
+  if (!h->chunks || !h->walk.result.changed) return any;
   for (unsigned p = 0; p < partition_count; p++) h->slots[p] = (uint8_t)local_slot(local, pool, p);
   return true;
 }
 
-static void heal_end(struct heal *h) {
-  struct heal_task *kept = heal_task_of(h->walk.local);
-  if (h->retries) {
-    kept->retry_pause_ms = MIN(MAX(2 * kept->retry_pause_ms, RETRY_MS_FIRST), RETRY_MS_MAX);
-    kept->retry_ms = env_now_ms(kept->task.runner->o->env) + kept->retry_pause_ms;
-  }
-  walk_end(&h->walk, 0);
+static _waits_ void heal_queue(struct heal *h, unsigned drive, unsigned pool) {
+  struct walk *w = &h->walk;
+  w->source = w->runner->o->peers[drive];
+  w->req.pool = (uint8_t)pool;
+  w->req.work.missing_min = h->missing;
+  w->req.work.slots = slice_of(h->slots, partition_count);
+  do {
+    for (struct peer_work e; walk_next(w, &e);)
+      if (heal_is_turn(h, e.missing) && (!h->chunks || !e.aside || h->retries))
+        row_heal_spawn(w, &e, h->chunks ? ROLE_CHUNK : ROLE_ROW, 0);
+  } while (w->cursor_len);
 }
 
-static void heal_next(struct walk *w) {
-  struct heal *h = container_of(w, struct heal, walk);
-  const struct object_layer *o = w->local->runner->o;
-  while (!w->cursor_len) {
-    if (h->step == o->map->drive_count * o->map->pool_count) {
-      h->step = 0;
-      if (--h->missing == 0 && h->chunks) {
-        heal_end(h);
-        return;
-      }
-      h->chunks = h->chunks || h->missing == 0;
-      if (h->missing == 0) h->missing = h->worst;
-    }
-    unsigned drive = h->step % o->map->drive_count, pool = h->step / o->map->drive_count;
-    h->step++;
-    if (!heal_aim(h, drive, pool)) continue;
-    w->source = o->peers[drive];
-    w->req.pool = (uint8_t)pool;
-    w->req.work.missing_min = h->missing;
-    break;
-  }
-  walk_page(w);
+static _waits_ void heal_queues(struct heal *h) {
+  const struct object_layer *o = h->walk.runner->o;
+  for (h->missing = h->worst; h->missing > 0; h->missing--)
+    for (unsigned pool = 0; pool < o->map->pool_count; pool++)
+      for (unsigned drive = 0; drive < o->map->drive_count; drive++)
+        if (heal_aim(h, drive, pool)) heal_queue(h, drive, pool);
 }
 
-static bool heal_entry(struct walk *w, struct peer_work *e) {
-  struct heal *h = container_of(w, struct heal, walk);
-  if (!heal_is_turn(h, e->missing) || (h->chunks && e->aside && !h->retries)) return false;
-  return row_heal_start(w, e, h->chunks ? ROLE_CHUNK : ROLE_ROW, 0);
-}
-
-static void heal_consider(struct task *task, const struct peer_state *state) {
+static bool heal_is_due(struct task *task, const struct peer_state *state) {
   const struct local_drive *local = task->local;
   struct heal_task *kept = heal_task_of(local);
   const struct state_poll *c = local->runner->poll;
@@ -118,25 +99,34 @@ static void heal_consider(struct task *task, const struct peer_state *state) {
       added += (uint64_t)t.count * t.missing; /* This changes when another drive has healed. */
     }
   }
-  if (!worst || heard != kept->heard) kept->retry_ms = kept->retry_pause_ms = 0;
+  if (!worst || heard != kept->heard) kept->retry_ms = kept->retry_pause_ms = kept->retries = 0;
   bool retries = env_now_ms(c->o->env) >= kept->retry_ms;
-  if (!worst || !local->runner->pace.bandwidth || (!retries && added == kept->added)) return;
-
-  struct heal *h = walk_new(task, sizeof *h + partition_count);
-  if (!h) return;
+  if (!worst || !local->runner->pace.bandwidth || (!retries && added == kept->added)) return false;
   kept->added = added;
   kept->heard = heard;
-  h->retries = retries;
-  h->worst = h->missing = worst;
-  h->walk.req.work.list = WORK_HEAL;
-  h->walk.req.work.slots = slice_of(h->slots, partition_count);
-  h->walk.entry = heal_entry;
-  h->walk.page_done = heal_next;
-  heal_next(&h->walk);
+  kept->worst = worst;
+  return true;
+}
+
+static _waits_ struct task_result heal_run(struct task *task, const struct peer_state *state) {
+  struct heal_task *kept = heal_task_of(task->local);
+  _cleanup_free_ uint8_t *slots = xcalloc(partition_count, 1);
+  struct heal h = {.walk = walk_of(task->local, WORK_HEAL, WALK_PACED),
+                   .retries = task->began_ms >= kept->retry_ms,
+                   .worst = kept->worst,
+                   .slots = slots};
+  heal_queues(&h);
+  h.chunks = true;
+  heal_queues(&h);
+  if (h.retries) {
+    kept->retry_pause_ms = backoff_ms(RETRY_MS_FIRST, RETRY_MS_MAX, kept->retries++);
+    kept->retry_ms = env_now_ms(fiber_env()) + kept->retry_pause_ms;
+  }
+  return h.walk.result;
 }
 
 const struct task_type task_heal = {.name = "heal",
                                     .backs_off = true,
                                     .size = sizeof(struct heal_task),
-                                    .cancel = row_heals_cancel,
-                                    .consider = heal_consider};
+                                    .is_due = heal_is_due,
+                                    .run = heal_run};

@@ -7,11 +7,17 @@
 
 extern const struct task_type task_sync, task_heal, task_scrub, task_buckets;
 
+/* Starts the fiber that resolves the undecided rows of the local drives. One loop of each host has
+ * it. It is not a task, because it must run at every level. `group` may be NULL. */
+_must_check_ int sweep_start(struct object_layer *o, struct fiber_group *group);
+
 /* The rest is for the files of this folder. */
 
 struct heal_task {
   struct task task;
-  uint64_t added, heard;             /* what the poll said when the last run began */
+  uint64_t added, heard; /* what the poll said when the last run began */
+  unsigned worst;        /* the most slots that an entry missed then */
+  unsigned retries;
   uint64_t retry_ms, retry_pause_ms; /* for the entries that were set aside */
   bool met_undecided;                /* an entry has had to wait for a write to be decided */
 };
@@ -27,9 +33,8 @@ enum heal_role {
   ROLE_CHUNK, /* its own queue does */
   ROLE_SCRUB, /* the scrub has come to this row, with these SCRUB_ flags */
 };
-/* Works as walk.entry does. */
-bool row_heal_start(struct walk *w, const struct peer_work *e, enum heal_role role,
-                    unsigned scrub_flags);
-void row_heals_cancel(struct runner *r);
+/* Heals the current entry of a walk, in a fiber of that walk. */
+_waits_ void row_heal_spawn(struct walk *w, const struct peer_work *e, enum heal_role role,
+                            unsigned scrub_flags);
 
 #endif

@@ -19,12 +19,6 @@ struct scrub_task {
   uint64_t number; /* of the scrub that they were loaded for */
 };
 
-struct scrub {
-  struct walk walk;
-  struct scrub_state state; /* without its cursor */
-  uint64_t drive_rows, noted_findings;
-};
-
 static struct scrub_task *scrub_task_of(struct task *task) {
   return container_of(task, struct scrub_task, task);
 }
@@ -39,95 +33,71 @@ static bool scrub_is_ahead(const struct runner *r, const struct scrub_state *s,
 
 /* The period outlasts restarts, so it goes by dates. A date in the future came from a wrong clock
  * and does not say how long ago the last scrub was. */
-static bool scrub_is_due(const struct runner *r, const struct scrub_state *last) {
+static bool scrub_period_is_over(const struct runner *r, const struct scrub_state *last) {
   const uint64_t now = env_wall_ms(r->o->env), period = r->options.scrub_every_ms / 5 * 4;
   if (!period) return false;
   return now >= last->started_ms + period ||
          MAX(last->started_ms, last->finished_ms) > now + MIN(period / 8, SCRUB_AHEAD_MS_MAX);
 }
 
-static void scrub_noted(void *arg) {
-  struct scrub *s = arg;
-  struct walk *w = &s->walk;
-  bool noted = round_reply(&w->round, 0)->err == 0;
-  if (noted && w->cursor_len && !scrub_is_ahead(w->local->runner, &s->state, s->drive_rows)) {
-    walk_page(w);
-    return;
-  }
-  if (noted && !w->cursor_len)
-    log_info("scrub", "%s: the %s has finished: %llu rows, of which %llu had to be mended",
-             w->local->name, s->state.flags & SCRUB_CHUNKS ? "scrub" : "compare",
-             (unsigned long long)s->state.rows, (unsigned long long)s->state.findings);
-  walk_end(w, 0);
+static bool scrub_is_due(struct task *task, const struct peer_state *state) {
+  const struct runner *r = task->runner;
+  if (!r->pace.bandwidth) return false;
+  return state->scrub.flags & SCRUB_RUNS ? !scrub_is_ahead(r, &state->scrub, state->rows)
+                                         : scrub_period_is_over(r, &state->scrub);
 }
 
-static void scrub_page_done(struct walk *w) {
-  struct scrub *s = container_of(w, struct scrub, walk);
-  if (w->err < 0 || w->failed) { /* The next run reads this page again. */
-    walk_end(w, SCRUB_RETRY_MS);
-    return;
+/* Scrubs one page, and returns whether the drive has stored that progress. */
+static _waits_ bool scrub_page(struct walk *w, const struct bucket_pools *pools,
+                               struct scrub_state *s) {
+  struct maintain_request progress = {.op = MAINTAIN_SCRUB_NOTE, .note.scrub_number = s->number};
+  const uint64_t changed_before = w->result.changed;
+  for (struct peer_work e; walk_next(w, &e); progress.note.rows++) {
+    if (pools->count != w->runner->o->map->pool_count)
+      w->result.failed++;
+    else if (!(e.type & (RECORD_BUCKET | RECORD_UPLOAD)) && bucket_pools_fill(pools, &e))
+      row_heal_spawn(w, &e, ROLE_SCRUB, s->flags);
   }
-  struct maintain_request maintain = {
-      .op = MAINTAIN_SCRUB_NOTE,
-      .note = {.scrub_number = s->state.number,
-               .cursor = slice_of(w->cursor, w->cursor_len),
-               .rows = w->entries,
-               .findings = (uint32_t)(w->changed - s->noted_findings)}};
-  s->noted_findings = w->changed;
-  s->state.rows += maintain.note.rows;
-  s->state.findings += maintain.note.findings;
-  walk_maintain(w, maintain, scrub_noted);
-}
-
-static bool scrub_entry(struct walk *w, struct peer_work *e) {
-  const struct scrub *s = container_of(w, struct scrub, walk);
-  const struct bucket_pools *pools = &scrub_task_of(w->task)->pools;
-  bool outdated = pools->count != w->local->runner->o->map->pool_count;
-  w->failed += outdated;
-  if (outdated || (e->type & (RECORD_BUCKET | RECORD_UPLOAD)) || !bucket_pools_fill(pools, e))
+  if (w->err < 0 || w->result.failed) { /* The next run reads this page again. */
+    w->result.rest_ms = SCRUB_RETRY_MS;
     return false;
-  return row_heal_start(w, e, ROLE_SCRUB, s->state.flags);
-}
-
-static void scrub_loaded(void *arg, int err) {
-  struct scrub *s = arg;
-  scrub_task_of(s->walk.task)->number = err < 0 ? 0 : s->state.number;
-  if (err < 0)
-    walk_end(&s->walk, SCRUB_RETRY_MS);
-  else
-    walk_page(&s->walk);
-}
-
-static void scrub_begun(void *arg) {
-  walk_end(arg, 0);
-}
-
-static void scrub_consider(struct task *task, const struct peer_state *state) {
-  struct scrub_task *kept = scrub_task_of(task);
-  struct runner *r = task->runner;
-  const struct scrub_state *now = &state->scrub;
-  const bool runs = now->flags & SCRUB_RUNS;
-  bool due = runs ? !scrub_is_ahead(r, now, state->rows) : scrub_is_due(r, now);
-  struct scrub *s = due && r->pace.bandwidth ? walk_new(task, sizeof *s) : NULL;
-  if (!s) return;
-  struct walk *w = &s->walk;
-  if (!runs) {
-    walk_maintain(
-        w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
-        scrub_begun);
-    return;
   }
-  s->state = *now;
-  s->drive_rows = state->rows;
-  w->cursor_len = now->cursor.len;
-  if (w->cursor_len) memcpy(w->cursor, now->cursor.data, w->cursor_len);
-  w->req.work.list = WORK_ALL;
-  w->req.work.limit = SCRUB_PAGE_ROWS;
-  w->entry = scrub_entry;
-  w->page_done = scrub_page_done;
-  if ((kept->number == now->number && kept->pools.count == r->o->map->pool_count) ||
-      !bucket_pools_load(&kept->pools, r->o, scrub_loaded, s))
-    scrub_loaded(s, 0);
+  progress.note.cursor = slice_of(w->cursor, w->cursor_len);
+  progress.note.findings = (uint32_t)(w->result.changed - changed_before);
+  s->rows += progress.note.rows;
+  s->findings += progress.note.findings;
+  return local_maintain(w->local, 0, progress).err == 0;
+}
+
+static _waits_ struct task_result scrub_run(struct task *task, const struct peer_state *state) {
+  struct scrub_task *kept = scrub_task_of(task);
+  const struct runner *r = task->runner;
+  struct scrub_state s = state->scrub;
+  const uint64_t drive_rows = state->rows;
+  if (!(s.flags & SCRUB_RUNS)) {
+    const struct maintain_request start = {.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS};
+    local_maintain(task->local, 0, start);
+    return task_result_of(0);
+  }
+  struct walk w = walk_of(task->local, WORK_ALL, WALK_PACED);
+  w.req.work.limit = SCRUB_PAGE_ROWS;
+  w.cursor_len = s.cursor.len;
+  if (w.cursor_len) memcpy(w.cursor, s.cursor.data, w.cursor_len);
+
+  if (kept->number != s.number || kept->pools.count != r->o->map->pool_count) {
+    kept->number = 0;
+    if (bucket_pools_load(&kept->pools, r->o) < 0)
+      return (struct task_result){.rest_ms = SCRUB_RETRY_MS};
+    kept->number = s.number;
+  }
+  do {
+    if (!scrub_page(&w, &kept->pools, &s)) return w.result;
+  } while (w.cursor_len && !scrub_is_ahead(r, &s, drive_rows));
+  if (!w.cursor_len)
+    log_info("scrub", "%s: the %s has finished: %llu rows, of which %llu had to be mended",
+             task->local->name, s.flags & SCRUB_CHUNKS ? "scrub" : "compare",
+             (unsigned long long)s.rows, (unsigned long long)s.findings);
+  return w.result;
 }
 
 void scrub_forget_pools(const struct local_drive *local) {
@@ -135,10 +105,11 @@ void scrub_forget_pools(const struct local_drive *local) {
 }
 
 static void scrub_close(struct task *task) {
-  byte_writer_free(&scrub_task_of(task)->pools.sorted);
+  bucket_pools_free(&scrub_task_of(task)->pools);
 }
 
 const struct task_type task_scrub = {.name = "scrub",
                                      .size = sizeof(struct scrub_task),
                                      .close = scrub_close,
-                                     .consider = scrub_consider};
+                                     .is_due = scrub_is_due,
+                                     .run = scrub_run};

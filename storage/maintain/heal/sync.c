@@ -13,11 +13,8 @@
  * A sleeping gateway may still count a vote of the slot's earlier holder, so the sources must
  * refuse that round before they are read (docs/repair.md, docs/moves.md). A run that loses its
  * sources begins again. */
-#include <errno.h>
-
-#include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/log_limit.h"
-#include "config/base/sim_mutant.h"
 #include "storage/maintain/heal/heal.h"
 #include "storage/object/doc/layout.h"
 #include "storage/protocol/feed/entry.h"
@@ -34,13 +31,13 @@ struct sync_task {
 };
 
 struct sync {
+  struct object_layer *o;
   struct walk walk;
+  struct round installs; /* by drive */
   struct sync_task *kept;
   const struct cluster_map *map;
   const struct placement *placement;
   struct bucket_pools pools;
-  struct bucket_names names;
-  bool named; /* the buckets were looked for without a quorum */
   unsigned self;
   bool rejoins;
   int former;     /* the drive whose slots this tranche gives it, or -1 */
@@ -52,7 +49,6 @@ struct sync {
   bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
   bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this tranche */
   bool written_off[MAP_DRIVES_MAX];
-  unsigned source, page_retries;
   struct version highest;
   uint8_t partitions[];
 };
@@ -119,7 +115,7 @@ static bool sync_has_survivors(const struct sync *s, unsigned pool, unsigned par
 static bool sync_has_all_survivors(const struct sync *s) {
   bool used[MAP_DRIVES_MAX], any = false;
   layout_drives_used(s->placement, used);
-  for (unsigned d = 0; d < s->walk.round.count; d++) {
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
     if (used[d] && !s->written_off[d] && !s->sources[d]) return false;
     any = any || (used[d] && s->written_off[d]);
   }
@@ -129,7 +125,6 @@ static bool sync_has_all_survivors(const struct sync *s) {
 /* R - 1 others and a former drive that has not heard of the tranche could answer old reads. */
 static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   const struct placement *p = s->placement;
-  const struct object_layer *o = s->walk.local->runner->o;
   const struct map_pool *mp = &s->map->pools[pool];
   unsigned count = sync_holders(s, pool, part);
   if (sync_has_survivors(s, pool, part)) return true;
@@ -141,7 +136,7 @@ static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   unsigned status = p->drives[s->former].status;
   if (s->sources[s->former] || status == PLACED_DESTROYED || MUTANT(FENCE_ON_R)) return true;
   /* Where Q chunks leave no spare, only the former drive can tell whether a write was chosen. */
-  const unsigned quorum = object_layer_quorum(o, pool);
+  const unsigned quorum = object_layer_quorum(s->o, pool);
   return count + MUTANT(FENCE_WITH_NEWCOMER) >= quorum &&
          (quorum > mp->d || status == PLACED_OUT || s->rejoins);
 }
@@ -168,252 +163,62 @@ static bool sync_aim(struct sync *s, unsigned drive) {
   return any;
 }
 
-static void sync_confirmed(void *arg, int err);
-static void sync_opened(void *arg);
-static void sync_retire(void *arg);
-static void sync_retired(void *arg);
-static void sync_loaded(void *arg, int err);
-static void sync_named(struct bucket_names *names, int err);
-static void sync_wiped(void *arg);
-static void sync_copy(struct sync *s);
-static void sync_copy_next(struct walk *w);
-static bool sync_entry(struct walk *w, struct peer_work *e);
-static void sync_copied(struct sync *s);
-static void sync_cloned(void *arg);
-static void sync_vote(struct sync *s);
-static void sync_voted(void *arg);
-static void sync_end(struct sync *s, const char *why);
-
-/* ---- the start ---- */
-
-/* These two return true if the run goes on, and end it otherwise. */
-static bool sync_has_sources(struct sync *s) {
-  if (sync_is_covered(s)) return true;
-  sync_end(s, heal_reason_words(HEAL_FEW_DRIVES));
-  return false;
+/* The steps below return NULL, or the words for the log that say why the run has failed. */
+static const char *sync_check_sources(const struct sync *s) {
+  return sync_is_covered(s) ? NULL : heal_reason_words(HEAL_FEW_DRIVES);
 }
 
-static bool sync_step_passed(struct sync *s) {
-  int err = round_reply(&s->walk.round, 0)->err;
-  if (err < 0) sync_end(s, err_words(err));
-  return err >= 0;
-}
-
-static void sync_levelled(void *arg) {
-  if (sync_step_passed(arg)) sync_end(arg, NULL);
-}
-
-static void sync_read_poll(struct sync *s, const struct state_poll *c) {
-  const struct placement *p = s->placement;
-  for (unsigned d = 0; d < s->walk.round.count; d++) {
-    s->sources[d] = state_poll_votes(c, d);
-    s->written_off[d] = state_poll_written_off(c, d);
-    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->tranche;
-  }
-  for (unsigned pool = 0; pool < p->pool_count && !p->resize; pool++)
-    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
-      if (sync_gains(p, pool, part, s->self)) s->former = p->moves[pool][part].former;
-  s->owes = s->former >= 0 && (c->drives[s->former].state.scrub.flags & SCRUB_OWED);
-}
-
-static void sync_consider(struct task *task, const struct peer_state *state) {
-  const struct local_drive *local = task->local;
-  struct runner *r = local->runner;
-  const struct placement *p = r->o->placement;
-  const struct placed_drive *placed = &p->drives[local->peer->drive];
-  bool rejoins = state->vote_state != VOTE_STATE_VOTING || state->level < LEVEL_REPAIR;
-  if (!rejoins && (!placed->arriving || state->arrived >= p->tranche)) return;
-  struct sync *s = walk_new(task, sizeof *s + partition_count);
-  if (!s) return;
-  s->kept = container_of(task, struct sync_task, task);
-  s->map = r->o->map;
-  s->placement = placement_hold(p);
-  s->self = local->peer->drive;
-  s->rejoins = rejoins;
-  s->former = -1;
-  s->may_scrub = !rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
-                 env_now_ms(r->o->env) >= s->kept->scrub_again_ms;
-  s->walk.req.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, p->tranche);
-  sync_read_poll(s, r->poll);
-  if (state->level < LEVEL_REPAIR) {
-    walk_maintain(&s->walk, (struct maintain_request){.op = MAINTAIN_LEVEL}, sync_levelled);
-  } else if (!rejoins && s->former < 0 && !p->resize) {
-    sync_vote(s);
-  } else if (!rejoins) {
-    round_sleep(&s->walk.round,
-                s->kept->tranche_awaited == p->tranche ? 0 : r->options.tranche_grace_ms,
-                sync_retire);
-    s->kept->tranche_awaited = p->tranche;
-  } else if (sync_has_sources(s) && layout_confirm_start(r->o, sync_confirmed, s) < 0) {
-    sync_confirmed(s, -ENOMEM);
-  }
+static _waits_ const char *sync_maintain(struct sync *s, uint64_t epoch,
+                                         struct maintain_request maintain) {
+  const int err = local_maintain(s->walk.local, epoch, maintain).err;
+  return err < 0 ? err_words(err) : NULL;
 }
 
 /* ---- the fence: the sources refuse older rounds ---- */
 
 /* Sends each source the epoch that it has answered with, which is 0 at first. */
-static void sync_install(struct sync *s, uint32_t tranche, void (*done)(void *)) {
-  struct round *rd = &s->walk.round;
+static _waits_ const char *sync_install(struct sync *s, uint32_t tranche) {
+  struct round *rd = &s->installs;
   for (unsigned d = 0; d < rd->count; d++) {
-    struct peer_request req = {
-        .verb = PEER_INSTALL,
-        .epoch = epoch_in_tranche((uint32_t)round_reply(rd, d)->install.opened, tranche)};
-    if (s->sources[d]) round_ask(rd, d, rd->runner->o->peers[d], &req);
+    const uint32_t opened = (uint32_t)rd->calls[d].reply.install.opened;
+    struct peer_request req = {.verb = PEER_INSTALL, .epoch = epoch_in_tranche(opened, tranche)};
+    if (s->sources[d]) round_add(rd, d, s->o->peers[d], &req);
   }
-  round_wait(rd, done);
-}
-
-static bool sync_installed(struct sync *s) {
-  for (unsigned d = 0; d < s->walk.round.count; d++) {
-    s->sources[d] = s->sources[d] && round_reply(&s->walk.round, d)->err == 0;
-    s->misses_one |= !s->sources[d] && s->walk.local->runner->o->used[d] &&
-                     s->placement->drives[d].status == PLACED_IN;
+  round_ask(rd);
+  for (unsigned d = 0; d < rd->count; d++) {
+    s->sources[d] = s->sources[d] && rd->calls[d].reply.err == 0;
+    s->misses_one |= !s->sources[d] && s->o->used[d] && s->placement->drives[d].status == PLACED_IN;
   }
   s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
   s->clones = s->former_answered && s->kept->tranche_spoiled != s->placement->tranche &&
-              round_reply(&s->walk.round, (unsigned)s->former)->install.intact;
-  return sync_has_sources(s);
+              rd->calls[s->former].reply.install.intact;
+  return sync_check_sources(s);
 }
 
-/* A drive that has lost its index has forgotten which tranches it has retired. If the register is
- * among what is lost, the layout that the remaining hosts have told each other stands for it. */
-static void sync_confirmed(void *arg, int err) {
-  struct sync *s = arg;
-  bool any = false;
-  for (unsigned d = 0; !any && d < s->walk.round.count; d++) any = sync_aim(s, d);
-  const bool survivors = s->written_off[s->self] && sync_has_all_survivors(s);
-  if (err < 0 && (err == ERR_CONFLICT || !survivors))
-    sync_end(s, "the newest layout is not known");
-  else if (!any && !survivors) /* It has no slot. */
-    sync_loaded(s, 0);
-  else
-    sync_install(s, 0, sync_opened);
-}
-
-static void sync_opened(void *arg) {
-  struct sync *s = arg;
-  struct round *rd = &s->walk.round;
-  if (!sync_installed(s)) return;
+static _waits_ const char *sync_open_epochs(struct sync *s) {
+  const char *why = sync_install(s, 0);
+  if (why) return why;
   /* This run lists the buckets in the new epochs, whether or not a PONG has told of them. */
-  for (unsigned d = 0; d < rd->count; d++) {
-    struct peer *peer = rd->runner->o->peers[d];
-    if (s->sources[d]) peer->epoch = (uint32_t)round_reply(rd, d)->install.opened;
-  }
-  round_sleep(rd, rd->runner->options.epoch_grace_ms, sync_retire);
+  for (unsigned d = 0; d < s->map->drive_count; d++)
+    if (s->sources[d]) s->o->peers[d]->epoch = (uint32_t)s->installs.calls[d].reply.install.opened;
+  fiber_sleep(s->walk.runner->options.epoch_grace_ms);
+  return NULL;
 }
 
-static void sync_retire(void *arg) {
-  struct sync *s = arg;
-  sync_install(s, s->placement->tranche, sync_retired);
-}
-
-static void sync_retired(void *arg) {
-  struct sync *s = arg;
-  struct round *rd = &s->walk.round;
-  if (!sync_installed(s)) return;
-  for (unsigned d = 0; d < rd->count; d++)
+static _waits_ const char *sync_retire(struct sync *s) {
+  const char *why = sync_install(s, s->placement->tranche);
+  for (unsigned d = 0; d < s->map->drive_count; d++)
     if (s->clones ? (int)d == s->former : s->sources[d])
-      version_raise(&s->highest, &round_reply(rd, d)->install.highest);
-  /* The list of buckets may need the very slots that a tranche of the system pool moves. */
-  bool system = !s->rejoins && s->placement->moves[MAP_POOL_SYSTEM];
-  if (system || !bucket_pools_load(&s->pools, rd->runner->o, sync_loaded, s)) sync_loaded(s, 0);
-}
-
-/* ---- the list of buckets, and the wipe ---- */
-
-static void sync_loaded(void *arg, int err) {
-  struct sync *s = arg;
-  if (err < 0 && !s->named && sync_has_all_survivors(s)) {
-    s->named = true;
-    bucket_names_load(&s->names, s->walk.local->runner->o, s->sources, sync_named);
-    return;
-  }
-  if (err < 0)
-    sync_end(s, "the buckets cannot be listed");
-  else if (s->rejoins)
-    walk_maintain(&s->walk, (struct maintain_request){.op = MAINTAIN_WIPE}, sync_wiped);
-  else
-    sync_copy(s);
-}
-
-static void sync_named(struct bucket_names *names, int err) {
-  bucket_pools_take(&container_of(names, struct sync, names)->pools, names, err);
-}
-
-static void sync_wiped(void *arg) {
-  struct sync *s = arg;
-  if (!sync_step_passed(s)) return;
-  scrub_forget_pools(s->walk.local); /* The new index may give a scrub the same number again. */
-  log_info("heal", "%s is copying its rows from its peers", s->walk.local->name);
-  sync_copy(s);
+      version_raise(&s->highest, &s->installs.calls[d].reply.install.highest);
+  return why;
 }
 
 /* ---- the copy ---- */
 
-static void sync_copy(struct sync *s) {
-  struct walk *w = &s->walk;
-  w->req.work.slots = slice_of(s->partitions, partition_count);
-  w->width = SYNC_WIDTH;
-  w->entry = sync_entry;
-  w->page_done = sync_copy_next;
-  sync_copy_next(w);
-}
-
-static void sync_page_again(void *arg) {
-  struct walk *w = arg;
-  w->cursor_len = w->req.work.cursor.len;
-  walk_page(w);
-}
-
-/* A copy can take hours, so one silent moment of a source that it needs must not undo it. Returns
- * true if the run goes on without that source. */
-static bool sync_page_failed(struct sync *s) {
-  struct walk *w = &s->walk;
-  bool *is_source = &s->sources[w->source->drive];
-  bool may_pass = *is_source && (w->err == ERR_TIMEOUT || w->err == ERR_PEER_DOWN);
-  *is_source = false;
-  if (!may_pass || s->page_retries == SYNC_PAGE_RETRIES || sync_is_covered(s))
-    return sync_has_sources(s);
-  *is_source = true;
-  s->page_retries++;
-  round_sleep(&w->round, SYNC_RETRY_MS, sync_page_again);
-  return false;
-}
-
-static void sync_unstored(void *arg) {
-  sync_end(arg, "it could not store a row");
-}
-
-static void sync_copy_next(struct walk *w) {
-  struct sync *s = container_of(w, struct sync, walk);
-  if (w->failed) {
-    /* A drive that stays in a drop has rows of its own. An unreadable one may be in the way. */
-    if (s->may_scrub) {
-      const struct object_layer *o = w->local->runner->o;
-      s->kept->scrub_again_ms = env_now_ms(o->env) + o->purge_after_ms;
-      walk_maintain(
-          w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
-          sync_unstored);
-    } else {
-      sync_unstored(s);
-    }
-    return;
-  }
-  if (w->err == ERR_INVALID && w->req.work.list == WORK_FEED) w->err = 0; /* an earlier release */
-  if (w->err < 0 && !sync_page_failed(s)) return;
-  s->page_retries = 0;
-  if (!w->cursor_len && w->err == 0 && w->req.work.list == WORK_ALL && !MUTANT(FEED_UNCOPIED)) {
-    w->req.work.list = WORK_FEED;
-  } else if (!w->cursor_len) {
-    w->req.work.list = WORK_ALL;
-    while (s->source < w->round.count && !sync_aim(s, s->source)) s->source++;
-    if (s->source == w->round.count) {
-      sync_copied(s);
-      return;
-    }
-    w->source = w->local->runner->o->peers[s->source++];
-  }
-  walk_page(w);
+static _waits_ const char *sync_list_buckets(struct sync *s) {
+  int err = bucket_pools_load(&s->pools, s->o);
+  if (err < 0 && sync_has_all_survivors(s)) err = bucket_pools_salvage(&s->pools, s->sources);
+  return err < 0 ? "the buckets cannot be listed" : NULL;
 }
 
 /* A copy of an unreadable row counts as a second row that may have been acknowledged, and may never
@@ -426,104 +231,228 @@ static bool sync_awaits_former(const struct sync *s) {
 }
 
 /* An entry names its pool, because its bucket may have moved or gone. A gap has no partition. */
-static bool sync_feed(struct sync *s, const struct peer_work *e) {
+static void sync_feed(struct sync *s, const struct peer_work *e) {
   struct peer_request req = {.row = e->row, .repair = {.op = REPAIR_FEED, .missing = e->missing}};
   if (e->missing != FEED_COPY_OF_GAP) {
     req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
     if (!sync_wants(s, e->pool, req.partition) ||
         !sync_gives(s, e->pool, req.partition, s->walk.source->drive))
-      return false;
+      return;
   }
-  return walk_repair(&s->walk, e, req);
+  walk_repair(&s->walk, e, req);
 }
 
-static bool sync_entry(struct walk *w, struct peer_work *e) {
-  struct sync *s = container_of(w, struct sync, walk);
-  if (e->type == RECORD_FEED) return sync_feed(s, e);
+/* A drive that cannot read a row is a source only if it must be. */
+static void sync_unreadable(struct sync *s, const struct peer_work *e) {
+  struct peer_request req = {.repair = {.op = REPAIR_BLANK, .may_be_mark = e->doubted}};
+  s->sources[s->walk.source->drive] = false;
+  if (s->clones) s->kept->tranche_spoiled = s->placement->tranche;
+  if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return;
+  s->sources[s->walk.source->drive] = true;
+  walk_repair(&s->walk, e, req);
+}
+
+static void sync_record(struct sync *s, struct peer_work *e) {
+  struct walk *w = &s->walk;
   struct peer_request req = {
       .row = e->row,
       .repair = {.op = REPAIR_BUCKET, .missing = e->missing, .bucket_state = e->bucket_state}};
   if (e->type == RECORD_BUCKET) {
-    w->failed += !bucket_pools_learn(&s->pools, e);
-    return walk_repair(w, e, req);
+    w->result.failed += !bucket_pools_learn(&s->pools, e);
+    walk_repair(w, e, req);
+    return;
   }
   req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
   if (!bucket_pools_fill(&s->pools, e) || !sync_wants(s, e->pool, req.partition) ||
       !sync_gives(s, e->pool, req.partition, w->source->drive))
-    return false;
+    return;
   req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
   req.repair.op = REPAIR_UPLOAD;
   req.repair.upload_is_over = e->chosen;
-  if (e->type == RECORD_UPLOAD) return walk_repair(w, e, req);
-  if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
-    s->sources[w->source->drive] = false;
-    if (s->clones) s->kept->tranche_spoiled = s->placement->tranche;
-    if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return false;
-    s->sources[w->source->drive] = true;
-    return walk_repair(
-        w, e, (struct peer_request){.repair = {.op = REPAIR_BLANK, .may_be_mark = e->doubted}});
+  if (e->type == RECORD_UPLOAD) {
+    walk_repair(w, e, req);
+  } else if (!e->row.len) {
+    sync_unreadable(s, e);
+  } else if (s->rejoins || !s->placement->resize || !MUTANT(RESIZE_UNCOPIED)) {
+    req.repair.op = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
+    if (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) walk_repair(w, e, req);
   }
-  if (!s->rejoins && s->placement->resize && MUTANT(RESIZE_UNCOPIED)) return false;
-  req.repair.op = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
-  return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
 }
 
-/* ---- the vote ---- */
+/* A drive that stays in a drop has rows of its own. An unreadable one may be in the way. */
+static _waits_ const char *sync_store_failed(struct sync *s) {
+  const struct maintain_request scrub = {.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_HURRIES};
+  if (s->may_scrub) {
+    s->kept->scrub_again_ms = env_now_ms(s->o->env) + s->o->purge_after_ms;
+    sync_maintain(s, 0, scrub);
+  }
+  return "it could not store a row";
+}
 
-/* The former drive may have lost its rows, and have come back, between two pages. */
-static void sync_copied(struct sync *s) {
+/* A source that fails is dropped if the others suffice. A copy can take hours, so one silent moment
+ * of a source that it needs must not undo it. */
+static _waits_ const char *sync_copy_page(struct sync *s) {
   struct walk *w = &s->walk;
-  if (!s->clones) {
-    sync_vote(s);
-    return;
+  bool *is_source = &s->sources[w->source->drive];
+  const size_t cursor_len = w->cursor_len;
+  for (unsigned retries = 0;; retries++) {
+    for (struct peer_work e; walk_next(w, &e);) {
+      if (e.type == RECORD_FEED)
+        sync_feed(s, &e);
+      else
+        sync_record(s, &e);
+    }
+    if (w->result.failed) return sync_store_failed(s);
+    /* An earlier release has no feed. */
+    if (w->err == 0 || (w->err == ERR_INVALID && w->req.work.list == WORK_FEED)) return NULL;
+    const bool transient = *is_source && (w->err == ERR_TIMEOUT || w->err == ERR_PEER_DOWN);
+    *is_source = false;
+    const char *why = sync_check_sources(s);
+    if (!why || !transient || retries == SYNC_PAGE_RETRIES) return why;
+    *is_source = true;
+    w->cursor_len = cursor_len;
+    fiber_sleep(SYNC_RETRY_MS);
   }
-  round_ask(&w->round, 0, w->source,
-            &(struct peer_request){.verb = PEER_INSTALL, .epoch = w->req.epoch});
-  round_wait(&w->round, sync_cloned);
 }
 
-static void sync_cloned(void *arg) {
-  struct sync *s = arg;
-  const struct peer_reply *reply = round_reply(&s->walk.round, 0);
-  if (reply->err < 0 || !reply->install.intact) s->sources[s->former] = false;
-  sync_vote(s);
+static _waits_ const char *sync_copy_list(struct sync *s, unsigned list) {
+  s->walk.req.work.list = list;
+  const char *why = sync_copy_page(s);
+  while (!why && s->walk.cursor_len) why = sync_copy_page(s);
+  return why;
 }
 
-static void sync_vote(struct sync *s) {
+static _waits_ const char *sync_copy(struct sync *s) {
+  struct walk *w = &s->walk;
+  w->req.work.slots = slice_of(s->partitions, partition_count);
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    if (!sync_aim(s, d)) continue;
+    w->source = s->o->peers[d];
+    const char *why = sync_copy_list(s, WORK_ALL);
+    if (!why && w->err == 0 && !MUTANT(FEED_UNCOPIED)) why = sync_copy_list(s, WORK_FEED);
+    if (why) return why;
+  }
+  if (s->clones) { /* The former drive may have lost its rows, and come back, between two pages. */
+    const struct peer_request req = {.verb = PEER_INSTALL, .epoch = w->req.epoch};
+    const struct peer_reply reply = drive_ask(s->o, w->source, &req);
+    if (reply.err < 0 || !reply.install.intact) s->sources[s->former] = false;
+  }
+  return NULL;
+}
+
+/* ---- the run ---- */
+
+static _waits_ const char *sync_vote(struct sync *s) {
+  INVARIANT(!s->walk.result.failed && !s->walk.cursor_len); /* The drive has stored every row. */
   struct maintain_request maintain = {
       .op = s->rejoins ? MAINTAIN_JOIN : MAINTAIN_ARRIVE,
       .vote = {.floor = s->highest, .owes_compare = s->owes || (!s->clones && s->former >= 0)}};
   /* A drive that stays in a drop has all its promises. */
   if (!s->rejoins && s->placement->resize == RESIZE_DROP) maintain.vote.floor = (struct version){0};
-  if (sync_has_sources(s)) walk_maintain_tranche(&s->walk, s->walk.req.epoch, maintain, sync_voted);
-}
-
-static void sync_voted(void *arg) {
-  struct sync *s = arg;
-  if (!sync_step_passed(s)) return;
+  const char *why = sync_check_sources(s);
+  if (why || (why = sync_maintain(s, s->walk.req.epoch, maintain))) return why;
   if (s->rejoins)
     log_info("heal", "%s has all rows and votes again; its chunks follow", s->walk.local->name);
   else
     log_info("move", "%s votes in its slots of wave %u; their chunks follow", s->walk.local->name,
              s->placement->tranche);
-  sync_end(s, NULL);
+  return NULL;
 }
 
-static void sync_end(struct sync *s, const char *why) {
-  const struct local_drive *local = s->walk.local;
-  if (why && !local->runner->stopping)
+static _waits_ const char *sync_rejoin(struct sync *s) {
+  const char *why = sync_check_sources(s);
+  if (why) return why;
+  /* A drive that has lost its index has forgotten which tranches it has retired. If the register is
+   * among what is lost, the layout that the remaining hosts have told each other stands for it. */
+  const int err = await_layout_confirm(s->o);
+  const bool survivors = s->written_off[s->self] && sync_has_all_survivors(s);
+  if (err < 0 && (err == ERR_CONFLICT || !survivors)) return "the newest layout is not known";
+
+  bool fences = survivors; /* A drive without a slot needs no fence. */
+  for (unsigned d = 0; !fences && d < s->map->drive_count; d++) fences = sync_aim(s, d);
+  if (fences) {
+    why = sync_open_epochs(s);
+    if (!why) why = sync_retire(s);
+    if (!why) why = sync_list_buckets(s);
+  }
+  if (!why) why = sync_maintain(s, 0, (struct maintain_request){.op = MAINTAIN_WIPE});
+  if (why) return why;
+  scrub_forget_pools(s->walk.local); /* The new index may give a scrub the same number again. */
+  log_info("heal", "%s is copying its rows from its peers", s->walk.local->name);
+  why = sync_copy(s);
+  return why ? why : sync_vote(s);
+}
+
+static _waits_ const char *sync_arrive(struct sync *s) {
+  const struct placement *p = s->placement;
+  if (s->former < 0 && !p->resize) return sync_vote(s);
+  if (s->kept->tranche_awaited != p->tranche) fiber_sleep(s->walk.runner->options.tranche_grace_ms);
+  s->kept->tranche_awaited = p->tranche;
+  const char *why = sync_retire(s);
+  /* The list of buckets may need the very slots that a tranche of the system pool moves. */
+  if (!why && !p->moves[MAP_POOL_SYSTEM]) why = sync_list_buckets(s);
+  if (!why) why = sync_copy(s);
+  return why ? why : sync_vote(s);
+}
+
+static void sync_read_poll(struct sync *s, const struct state_poll *c) {
+  const struct placement *p = s->placement;
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    s->sources[d] = state_poll_votes(c, d);
+    s->written_off[d] = state_poll_written_off(c, d);
+    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->tranche;
+  }
+  for (unsigned pool = 0; pool < p->pool_count && !p->resize; pool++)
+    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
+      if (sync_gains(p, pool, part, s->self)) s->former = p->moves[pool][part].former;
+  s->owes = s->former >= 0 && (c->drives[s->former].state.scrub.flags & SCRUB_OWED);
+}
+
+static bool sync_must_rejoin(const struct peer_state *state) {
+  return state->vote_state != VOTE_STATE_VOTING || state->level < LEVEL_REPAIR;
+}
+
+static bool sync_is_due(struct task *task, const struct peer_state *state) {
+  const struct placement *p = task->runner->o->placement;
+  return sync_must_rejoin(state) ||
+         (p->drives[task->local->peer->drive].arriving && state->arrived < p->tranche);
+}
+
+static _waits_ struct task_result sync_run(struct task *task, const struct peer_state *state) {
+  struct object_layer *o = task->runner->o;
+  const struct placement *p = placement_hold(o->placement);
+  _cleanup_free_ struct sync *s = xcalloc(1, sizeof *s + partition_count);
+  s->o = o;
+  s->walk = walk_of(task->local, WORK_ALL, SYNC_WIDTH);
+  s->walk.req.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, p->tranche);
+  s->installs = round_of(o, o->map->drive_count);
+  s->kept = container_of(task, struct sync_task, task);
+  s->map = o->map;
+  s->placement = p;
+  s->self = task->local->peer->drive;
+  s->rejoins = sync_must_rejoin(state);
+  s->former = -1;
+  s->may_scrub = !s->rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
+                 env_now_ms(o->env) >= s->kept->scrub_again_ms;
+  sync_read_poll(s, task->runner->poll);
+
+  const char *why;
+  if (state->level < LEVEL_REPAIR)
+    why = sync_maintain(s, 0, (struct maintain_request){.op = MAINTAIN_LEVEL});
+  else
+    why = s->rejoins ? sync_rejoin(s) : sync_arrive(s);
+  if (why && !fiber_cancelled())
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
-                local->name, s->rejoins ? "what it has lost" : "its new slots", why);
-  byte_writer_free(&s->pools.sorted);
-  bucket_names_close(&s->names);
-  placement_free(s->placement);
-  s->walk.changed = !why;
-  s->walk.error = why;
-  walk_end(&s->walk, why ? SYNC_RETRY_MS : 0);
+                task->local->name, s->rejoins ? "what it has lost" : "its new slots", why);
+  round_free(&s->installs);
+  bucket_pools_free(&s->pools);
+  placement_free(p);
+  return (struct task_result){!why, s->walk.result.failed, why, why ? SYNC_RETRY_MS : 0};
 }
 
 const struct task_type task_sync = {.name = "sync",
                                     .scope = TASK_OF_DRIVE,
                                     .exclusive = true,
                                     .size = sizeof(struct sync_task),
-                                    .consider = sync_consider};
+                                    .is_due = sync_is_due,
+                                    .run = sync_run};

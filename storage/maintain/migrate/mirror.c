@@ -7,11 +7,7 @@
  * run, and the next run reads its page again. */
 #include "storage/maintain/migrate/mirror.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
-#include "config/base/sim_mutant.h"
+#include "config/base/invariant.h"
 
 #define MIRROR_PAGE 256
 #define MIRROR_WIDTH 64
@@ -40,15 +36,14 @@ struct mirror_drive {
   uint8_t cursor[WATCH_CURSOR_BYTES_MAX]; /* of its journal, and then of the scan */
 };
 
-static void mirror_next(struct mirror *m);
-
-static void mirror_end(struct mirror *m, bool caught_up, const char *waits) {
-  if (waits) snprintf(m->waits, sizeof m->waits, "%s", waits);
-  if (m->stopped) m->waits[0] = 0;
-  m->caught_up = caught_up && !m->stopped;
-  m->runs = false;
-  m->ended(m->arg);
-}
+/* One pass over the drives. */
+struct lap {
+  unsigned drive;
+  bool scans;     /* It has rows to read beside the journals. */
+  bool scanned;   /* It has read some, so another lap must follow. */
+  bool undecided; /* A drive may yet flag another row. */
+  bool failed;    /* A row was not copied, or the run is cancelled. */
+};
 
 /* ---- the readers ---- */
 
@@ -73,7 +68,7 @@ static bool mirror_plan_part(struct mirror *m, const struct state_poll *c, unsig
 }
 
 static bool mirror_plan(struct mirror *m) {
-  const struct state_poll *c = m->walk.local->runner->poll;
+  const struct state_poll *c = m->walk.runner->poll;
   bool covered = true;
   for (unsigned part = 0; part < partition_count; part++)
     covered = mirror_plan_part(m, c, part) && covered;
@@ -84,7 +79,7 @@ static bool mirror_plan(struct mirror *m) {
 
 /* Returns whether R readers of each partition have come so far. */
 static bool mirror_covers(const struct mirror *m, enum reader_state state) {
-  const struct runner *r = m->walk.local->runner;
+  const struct runner *r = m->walk.runner;
   const unsigned need = MUTANT(ONE_READER) ? 1 : r->o->map->pools[m->from.pool].r;
   for (unsigned part = 0; part < partition_count; part++) {
     const uint16_t *drives = placement_slots(m->placement, m->from.pool, part);
@@ -98,14 +93,14 @@ static bool mirror_covers(const struct mirror *m, enum reader_state state) {
 
 /* Notes the partitions that the current drive reads. Returns false if this lap can do without it.
  * Kept progress speaks for all slots of a drive, so one with a spoiled slot keeps none. */
-static bool mirror_aim(struct mirror *m) {
-  const struct runner *r = m->walk.local->runner;
-  struct mirror_drive *d = &m->drives[m->drive];
+static bool mirror_aim(struct mirror *m, const struct lap *lap) {
+  const struct runner *r = m->walk.runner;
+  struct mirror_drive *d = &m->drives[lap->drive];
   bool any = false, keeps = object_layer_level(r->o) >= LEVEL_HOLDERS;
-  if (!state_poll_votes(r->poll, m->drive) || (!m->scans && d->state < READER_SCANNED))
+  if (!state_poll_votes(r->poll, lap->drive) || (!lap->scans && d->state < READER_SCANNED))
     return false;
   for (unsigned part = 0; part < partition_count; part++) {
-    int slot = placement_slot_of(m->placement, m->from.pool, part, m->drive);
+    int slot = placement_slot_of(m->placement, m->from.pool, part, lap->drive);
     bool spoiled = slot >= 0 && m->parts[part].spoiled >> slot & 1;
     m->filter[part] = slot >= 0 && !spoiled ? (uint8_t)slot : WORK_NO_SLOT;
     any = any || m->filter[part] != WORK_NO_SLOT;
@@ -117,27 +112,27 @@ static bool mirror_aim(struct mirror *m) {
 
 /* ---- pages ---- */
 
-static bool mirror_entry(struct walk *w, struct peer_work *e) {
-  struct mirror *m = container_of(w, struct mirror, walk);
-  unsigned part = placement_partition(&e->bucket, e->key);
-  if (m->stopped || w->failed || m->filter[part] == WORK_NO_SLOT) return false;
+static _waits_ void mirror_entry(struct mirror *m, const struct peer_work *e) {
+  const unsigned part = placement_partition(&e->bucket, e->key);
+  if (m->walk.result.failed || m->filter[part] == WORK_NO_SLOT) return;
   if (e->type != RECORD_UPLOAD && !e->row.len) {
     m->parts[part].spoiled |= 1u << m->filter[part];
     snprintf(m->waits, sizeof m->waits, "a drive cannot read a row; run `kofn scrub start`");
-    w->failed++;
-    return false;
+    m->walk.result.failed++;
+  } else if (e->chosen || e->type == RECORD_UPLOAD || MUTANT(IMPORT_UNCHOSEN)) {
+    import_spawn(m, e);
   }
-  return (e->chosen || e->type == RECORD_UPLOAD || MUTANT(IMPORT_UNCHOSEN)) && import_start(m, e);
 }
 
-static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice cursor,
-                        void (*done)(struct walk *)) {
+/* Copies a page of the current drive's journal or rows. Returns true if the whole page is done. */
+static _waits_ bool mirror_page(struct mirror *m, struct lap *lap, enum peer_verb verb,
+                                struct slice cursor) {
   struct walk *w = &m->walk;
-  const struct runner *r = w->local->runner;
+  const struct runner *r = w->runner;
   /* The journal grows as fast as clients write, so a budget would keep it from ever ending. */
   m->paced = verb == PEER_WORK;
   w->width = m->paced && r->pace.clients ? MIRROR_WIDTH_BUSY : MIRROR_WIDTH;
-  w->source = r->o->peers[m->drive];
+  w->source = r->o->peers[lap->drive];
   const struct work_request page = {.list = WORK_INSTANCE,
                                     .slots = slice_of(m->filter, partition_count),
                                     .limit = m->paced ? MIRROR_PAGE : PEER_LIST_ENTRIES_MAX};
@@ -151,34 +146,18 @@ static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice curs
   else
     w->req.watch = (struct watch_request){
         .page = page,
-        .filled_instance = m->drives[m->drive].keeps ? m->to.uuid : (struct id128){{0}},
+        .filled_instance = m->drives[lap->drive].keeps ? m->to.uuid : (struct id128){{0}},
         .frozen = m->frozen,
         .undecided_ms = version_is_zero(&m->frozen) ? MIRROR_UNDECIDED_MS : 0};
   memcpy(w->cursor, cursor.data, cursor.len);
   w->cursor_len = cursor.len;
-  w->failed = 0;
-  w->page_done = done;
-  walk_page(w);
-}
+  w->result = (struct task_result){0};
+  for (struct peer_work e; walk_next(w, &e);) mirror_entry(m, &e);
 
-/* Returns true after a whole page. Otherwise it ends the run, or goes on with the next drive. */
-static bool mirror_page_passed(struct mirror *m) {
-  struct walk *w = &m->walk;
-  if (w->err == ERR_TICKET) m->drives[m->drive].state = READER_UNKNOWN;
-  if (w->failed || w->changed) m->narrow = w->failed;
-  w->changed = 0;
-  if (w->failed || m->stopped) {
-    mirror_end(m, false, NULL);
-    return false;
-  }
-  if (w->err == 0) return true;
-  m->drive++;
-  mirror_next(m);
-  return false;
-}
-
-static struct slice reader_scan(const struct mirror_drive *d) {
-  return slice_of(d->cursor + WATCH_CURSOR_BYTES, d->scan_len);
+  if (w->err == ERR_TICKET) m->drives[lap->drive].state = READER_UNKNOWN;
+  if (w->result.failed || w->result.changed) m->narrow = w->result.failed;
+  lap->failed = w->result.failed || fiber_cancelled();
+  return !lap->failed && w->err == 0;
 }
 
 static void reader_scan_set(struct mirror_drive *d, struct slice scan) {
@@ -187,115 +166,90 @@ static void reader_scan_set(struct mirror_drive *d, struct slice scan) {
   d->state = slice_eq(scan, SCAN_OVER) ? READER_SCANNED : READER_SCANS;
 }
 
-static void mirror_scanned(struct walk *w) {
-  struct mirror *m = container_of(w, struct mirror, walk);
-  struct mirror_drive *d = &m->drives[m->drive];
-  if (w->cursor_len > WORK_CURSOR_BYTES_MAX) w->err = ERR_PROTOCOL;
-  if (!mirror_page_passed(m)) return;
-  reader_scan_set(d, w->cursor_len ? slice_of(w->cursor, w->cursor_len) : SCAN_OVER);
-  m->lap_scanned = true;
-  m->drive++;
-  mirror_next(m);
-}
+/* Empties the current drive's journal, and then reads the next page of its rows. */
+static _waits_ void mirror_read_drive(struct mirror *m, struct lap *lap) {
+  const struct walk *w = &m->walk;
+  const struct watch_reply *said = &w->call.reply.watch;
+  struct mirror_drive *d = &m->drives[lap->drive];
+  do {
+    if (!mirror_aim(m, lap)) return;
+    const size_t len = WATCH_CURSOR_BYTES + (d->keeps ? d->scan_len : 0);
+    const struct slice cursor = slice_of(d->cursor, d->state == READER_UNKNOWN ? 0 : len);
+    if (!mirror_page(m, lap, PEER_WATCH, cursor) || w->cursor_len < WATCH_CURSOR_BYTES) return;
+    memcpy(d->cursor, w->cursor, WATCH_CURSOR_BYTES);
+    if (d->state == READER_UNKNOWN)
+      reader_scan_set(d,
+                      slice_of(w->cursor + WATCH_CURSOR_BYTES, w->cursor_len - WATCH_CURSOR_BYTES));
+  } while (said->more);
 
-static void mirror_watched(struct walk *w) {
-  struct mirror *m = container_of(w, struct mirror, walk);
-  struct mirror_drive *d = &m->drives[m->drive];
-  const struct watch_reply said = round_reply(&w->round, 0)->watch;
-  if (w->err == 0 && w->cursor_len < WATCH_CURSOR_BYTES) w->err = ERR_PROTOCOL;
-  if (!mirror_page_passed(m)) return;
-  memcpy(d->cursor, w->cursor, WATCH_CURSOR_BYTES);
-  if (d->state == READER_UNKNOWN)
-    reader_scan_set(d,
-                    slice_of(w->cursor + WATCH_CURSOR_BYTES, w->cursor_len - WATCH_CURSOR_BYTES));
-  if (said.more) {
-    mirror_next(m);
-    return;
-  }
   if (d->state == READER_SCANS) {
-    mirror_page(m, PEER_WORK, reader_scan(d), mirror_scanned);
-    return;
-  }
-  if ((said.undecided && !MUTANT(SWITCH_UNDECIDED)) ||
-      (!version_is_zero(&m->frozen) && !said.frozen))
-    m->undecided = true;
-  else
+    const struct slice cursor = slice_of(d->cursor + WATCH_CURSOR_BYTES, d->scan_len);
+    if (!mirror_page(m, lap, PEER_WORK, cursor) || w->cursor_len > WORK_CURSOR_BYTES_MAX) return;
+    reader_scan_set(d, w->cursor_len ? slice_of(w->cursor, w->cursor_len) : SCAN_OVER);
+    lap->scanned = true;
+  } else if ((said->undecided && !MUTANT(SWITCH_UNDECIDED)) ||
+             (!version_is_zero(&m->frozen) && !said->frozen)) {
+    lap->undecided = true;
+  } else {
     d->state = READER_QUIET;
-  m->drive++;
-  mirror_next(m);
+  }
 }
 
 /* ---- laps ---- */
 
-static void mirror_lap(void *arg) {
+static bool mirror_fail(struct mirror *m, const char *why) {
+  snprintf(m->waits, sizeof m->waits, "%s", why);
+  return false;
+}
+
+static _waits_ bool mirror_catch_up(struct mirror *m) {
+  const struct object_layer *o = m->walk.runner->o;
+  while (fiber_sleep(0) == 0) {
+    const uint64_t began_ms = env_now_ms(o->env);
+    for (unsigned d = 0; d < o->map->drive_count && !MUTANT(SILENT_READER); d++)
+      m->drives[d].state = MIN(m->drives[d].state, READER_SCANNED);
+    if (!mirror_plan(m)) return mirror_fail(m, "too few drives of its pool can be read");
+    struct lap lap = {.scans = !mirror_covers(m, READER_SCANNED)};
+    for (; lap.drive < o->map->drive_count && !lap.failed; lap.drive++) mirror_read_drive(m, &lap);
+    if (lap.failed) return false;
+    m->waits[0] = 0;
+    if (lap.scanned) continue;
+
+    if (!mirror_covers(m, READER_QUIET))
+      return mirror_fail(m, lap.undecided ? "a write is still undecided"
+                                          : "a drive of its pool has started again or is silent");
+    const bool slow = env_now_ms(o->env) - began_ms > MIRROR_LAP_MS + 2 * o->map->drive_count;
+    if (slow && version_is_zero(&m->frozen))
+      return mirror_fail(m, "it is catching up with the clients' writes");
+    return true;
+  }
+  return false;
+}
+
+static _waits_ void mirror_run(void *arg) {
   struct mirror *m = arg;
-  const struct object_layer *o = m->walk.local->runner->o;
-  m->drive = 0;
-  m->lap_ms = env_now_ms(o->env);
-  m->lap_scanned = m->undecided = false;
-  for (unsigned d = 0; d < o->map->drive_count && !MUTANT(SILENT_READER); d++)
-    m->drives[d].state = MIN(m->drives[d].state, READER_SCANNED);
-  if (!mirror_plan(m)) {
-    mirror_end(m, false, "too few drives of its pool can be read");
-    return;
-  }
-  m->scans = !mirror_covers(m, READER_SCANNED);
-  mirror_next(m);
+  m->caught_up = mirror_catch_up(m);
+  if (fiber_cancelled()) m->waits[0] = 0;
 }
 
-static void mirror_next(struct mirror *m) {
-  const struct object_layer *o = m->walk.local->runner->o;
-  while (m->drive < o->map->drive_count && !mirror_aim(m)) m->drive++;
-  if (m->drive < o->map->drive_count) {
-    const struct mirror_drive *d = &m->drives[m->drive];
-    const size_t len = WATCH_CURSOR_BYTES + (d->keeps ? d->scan_len : 0);
-    mirror_page(m, PEER_WATCH, slice_of(d->cursor, d->state == READER_UNKNOWN ? 0 : len),
-                mirror_watched);
-    return;
-  }
-  bool slow = env_now_ms(o->env) - m->lap_ms > MIRROR_LAP_MS + 2 * o->map->drive_count;
-  m->waits[0] = 0;
-  if (m->lap_scanned)
-    round_wait(&m->walk.round, mirror_lap);
-  else if (!mirror_covers(m, READER_QUIET))
-    mirror_end(m, false,
-               m->undecided ? "a write is still undecided"
-                            : "a drive of its pool has started again or is silent");
-  else if (slow && version_is_zero(&m->frozen))
-    mirror_end(m, false, "it is catching up with the clients' writes");
-  else
-    mirror_end(m, true, NULL);
-}
-
-void mirror_run(struct mirror *m, const struct version *frozen) {
+void mirror_start(struct mirror *m, const struct version *frozen) {
+  INVARIANT(m->run.count == 0); /* An earlier run must not pass for one of a frozen instance. */
   m->frozen = frozen ? *frozen : (struct version){0};
-  m->runs = true;
-  m->caught_up = m->stopped = false;
-  round_wait(&m->walk.round, mirror_lap);
+  m->caught_up = false;
+  const int err = fiber_start(m->walk.runner->o->env, &m->run, "mirror", mirror_run, m);
+  if (err < 0) mirror_fail(m, err_words(err));
 }
 
-void mirror_stop(struct mirror *m) {
-  m->stopped = true;
-  round_cancel(&m->walk.round);
-  imports_cancel(m);
-}
-
-struct mirror *mirror_new(struct task *task, const struct bucket_info *bucket,
-                          void (*ended)(void *arg), void *arg) {
-  struct mirror *m = walk_new(task, sizeof *m);
-  if (!m) return NULL;
-  m->walk.entry = mirror_entry;
-  m->from = *bucket;
-  m->to = bucket_other_instance(bucket);
-  m->ended = ended;
-  m->arg = arg;
-  list_init(&m->imports);
-  m->placement = placement_hold(task->runner->poll->placement);
+struct mirror *mirror_new(struct runner *r, const struct bucket_info *bucket) {
+  struct mirror *m = xcalloc(1, sizeof *m);
+  *m = (struct mirror){.walk.runner = r, .from = *bucket, .to = bucket_other_instance(bucket)};
+  list_init(&m->copies);
+  m->placement = placement_hold(r->poll->placement);
   m->parts = calloc(partition_count, sizeof *m->parts);
   m->drives = calloc(MAP_DRIVES_MAX, sizeof *m->drives);
   m->filter = malloc(partition_count);
   m->copied_count =
-      MIN(task->runner->o->map->drive_count * MIRROR_COPIED_PAGES * MIRROR_PAGE, MIRROR_COPIED_MAX);
+      MIN(r->o->map->drive_count * MIRROR_COPIED_PAGES * MIRROR_PAGE, MIRROR_COPIED_MAX);
   m->copied = calloc(m->copied_count, sizeof *m->copied);
   if (m->parts && m->drives && m->filter && m->copied) return m;
   mirror_free(m);
@@ -309,5 +263,5 @@ void mirror_free(struct mirror *m) {
   free(m->drives);
   free(m->filter);
   free(m->copied);
-  walk_end(&m->walk, 0);
+  free(m);
 }

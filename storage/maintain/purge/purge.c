@@ -8,155 +8,120 @@
  * entry is overdue and they have nothing else to do. Two purgers do no harm. */
 #include "storage/maintain/purge/purge.h"
 
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/base/invariant.h"
-#include "config/base/sim_mutant.h"
-#include "storage/object/object.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/protocol/upload_key.h"
 
 #define PURGE_WIDTH 128 /* shared by the drives of a host */
 #define PURGE_REST_MS_MAX 30000u
 
-struct purge_one {
-  struct walk *walk;
+struct purge_job {
+  const struct local_drive *local;
   struct peer_work entry;
   struct key_place place;
-  struct round round;
-  struct version floor;
-  unsigned quiet; /* counts the quiet drives */
-  uint32_t found; /* the SURVEY_ flags of any drive */
-  int result;
 };
 
-static void one_end(void *arg) {
-  struct purge_one *p = arg;
-  struct walk *w = p->walk;
-  int result = p->result;
-  round_close(&p->round);
-  free(p);
-  walk_entry_done(w, result);
-}
+/* What the holders have answered to SURVEY. */
+struct survey {
+  struct version floor; /* the highest */
+  unsigned quiet;       /* counts the quiet drives */
+  uint32_t found;       /* the SURVEY_ flags of any drive */
+  uint32_t lacking;     /* slots */
+};
 
-static void one_ask(struct purge_one *p, struct peer_request req, void (*done)(void *)) {
-  req.ver = p->entry.ver;
-  round_ask_slots(&p->round, &p->place, p->entry.key, UINT32_MAX, req);
-  round_wait(&p->round, done);
-}
-
-static void one_purge(struct purge_one *p) {
-  bool named = p->found & SURVEY_NAMED;
-  INVARIANT(p->quiet >= p->place.n);
-  struct peer_request req = {.verb = PEER_PURGE,
-                             .purge = {.target = work_target(&p->entry),
-                                       .floor = p->floor,
-                                       .upload_is_named = named,
-                                       .ends_upload = !named && (p->found & SURVEY_HAS_PARTS)}};
-  p->result = 1;
-  one_ask(p, req, one_end);
-}
-
-/* ---- the register of a killed version, of which its mark is the only reminder ---- */
-
-static void register_deleted(void *arg, const struct object_put_result *result) {
-  if (result->err == 0)
-    one_purge(arg);
-  else
-    one_end(arg);
-}
-
-static void register_read(void *arg, int err, const struct row *row) {
-  struct purge_one *p = arg;
-  uint8_t key[KEY_BYTES_MAX];
-  struct object_put *put;
-  struct bucket_info set = {.uuid = version_registers_of(&p->entry.bucket),
-                            .pool = MAP_POOL_SYSTEM,
-                            .state = BUCKET_ACTIVE};
-  struct object_put_args args = {
-      .bucket = &set,
-      .key = slice_of(key, upload_key(p->entry.key, &p->entry.op_id, key)),
-      .kind = ROW_TOMB};
-  if (err == ERR_NO_SUCH_KEY)
-    one_purge(p);
-  else if (err < 0 || object_put_start(p->round.runner->o, &args, register_deleted, p, &put) < 0)
-    one_end(p);
-}
-
-static void register_look(struct purge_one *p) {
-  uint8_t key[KEY_BYTES_MAX];
-  struct key_read *read;
-  struct id128 set = version_registers_of(&p->entry.bucket);
-  size_t len = upload_key(p->entry.key, &p->entry.op_id, key);
-  if (key_read_start(p->round.runner->o, MAP_POOL_SYSTEM, &set, slice_of(key, len), register_read,
-                     p, &read) < 0)
-    one_end(p);
-}
-
-/* ---- the survey ---- */
-
-static void one_surveyed(void *arg) {
-  struct purge_one *p = arg;
-  unsigned quiet = MUTANT(PURGE_WITHOUT_ONE);
-  uint32_t lacking = 0;
-  bool mark = p->entry.type & RECORD_MARK;
-  for (unsigned i = 0; i < p->place.n; i++) {
-    const struct peer_reply *reply = round_reply(&p->round, i);
+static struct survey survey_of(const struct round *rd) {
+  struct survey s = {.quiet = MUTANT(PURGE_WITHOUT_ONE)};
+  for (unsigned i = 0; i < rd->count; i++) {
+    const struct peer_reply *reply = &rd->calls[i].reply;
     if (reply->err < 0) continue;
-    version_raise(&p->floor, &reply->survey.floor);
-    p->found |= reply->survey.found;
-    quiet += (reply->survey.found & SURVEY_QUIET) != 0;
-    if (reply->survey.found & SURVEY_LACKS) lacking |= 1u << i;
+    version_raise(&s.floor, &reply->survey.floor);
+    s.found |= reply->survey.found;
+    s.quiet += (reply->survey.found & SURVEY_QUIET) != 0;
+    if (reply->survey.found & SURVEY_LACKS) s.lacking |= 1u << i;
   }
-  if (MUTANT(PURGE_ON_ONE_WORD) && quiet) quiet = p->place.n;
-  p->quiet = quiet;
-  bool disputed = (p->found & SURVEY_NAMED) && (p->found & SURVEY_OVER);
-  if (quiet < p->place.n && lacking)
-    one_ask(
-        p,
-        (struct peer_request){.verb = PEER_COMMIT, .commit = {.missing = lacking, .of_mark = mark}},
-        one_end);
-  else if (quiet < p->place.n || disputed)
-    one_end(p);
-  else if (mark && space_of(&p->entry.bucket) == SPACE_OBJECTS &&
-           p->entry.key.len <= OBJECT_KEY_BYTES_MAX)
-    register_look(p);
-  else
-    one_purge(p);
+  if (MUTANT(PURGE_ON_ONE_WORD) && s.quiet) s.quiet = rd->count;
+  return s;
 }
 
-/* ---- a deleted bucket ---- */
+static void register_read(void *wait, int err, const struct row *row) {
+  fiber_done(wait, err);
+}
 
-static void bucket_ask_all(struct purge_one *p, struct peer_request req, void (*done)(void *)) {
-  const struct object_layer *o = p->round.runner->o;
-  req.bucket = p->entry.bucket;
-  for (unsigned d = 0; d < p->round.count; d++) {
-    if (!o->used[d] && o->peers[d] != p->walk->local->peer) continue;
+/* Deletes the register of a killed version, of which its mark is the only reminder. */
+static _waits_ int register_delete(struct object_layer *o, const struct peer_work *mark) {
+  if (space_of(&mark->bucket) != SPACE_OBJECTS || mark->key.len > OBJECT_KEY_BYTES_MAX) return 0;
+  uint8_t bytes[KEY_BYTES_MAX];
+  const struct slice key = slice_of(bytes, upload_key(mark->key, &mark->op_id, bytes));
+  const struct bucket_info set = {
+      .uuid = version_registers_of(&mark->bucket), .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct key_read *read;
+  int err =
+      fiber_await(&wait, key_read_start(o, set.pool, &set.uuid, key, register_read, &wait, &read));
+  if (err < 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
+  const struct object_put_args tombstone = {.bucket = &set, .key = key, .kind = ROW_TOMB};
+  return await_put(o, &tombstone, NULL);
+}
+
+/* Returns 1 if it has purged the tombstone, mark or upload, and 0 if that has to wait. */
+static _waits_ int purge_record(void *arg) {
+  const struct purge_job *job = arg;
+  const struct peer_work *e = &job->entry;
+  _cleanup_(round_free) struct round rd = round_of(job->local->runner->o, job->place.n);
+  struct peer_request req = {.verb = PEER_SURVEY, .survey.target = work_target(e)};
+  round_ask_slots(&rd, &job->place, e, UINT32_MAX, req);
+  const struct survey s = survey_of(&rd);
+  const bool mark = e->type & RECORD_MARK, named = s.found & SURVEY_NAMED;
+  if (s.quiet < job->place.n) {
+    req = (struct peer_request){.verb = PEER_COMMIT,
+                                .commit = {.missing = s.lacking, .of_mark = mark}};
+    if (s.lacking) round_ask_slots(&rd, &job->place, e, UINT32_MAX, req);
+    return 0;
+  }
+  const bool disputed = named && (s.found & SURVEY_OVER);
+  if (disputed || (mark && register_delete(rd.o, e) < 0)) return 0;
+  INVARIANT(s.quiet >= job->place.n);
+  req = (struct peer_request){.verb = PEER_PURGE,
+                              .purge = {.target = work_target(e),
+                                        .floor = s.floor,
+                                        .upload_is_named = named,
+                                        .ends_upload = !named && (s.found & SURVEY_HAS_PARTS)}};
+  round_ask_slots(&rd, &job->place, e, UINT32_MAX, req);
+  return 1;
+}
+
+/* Returns whether every drive in use, and the local one, has acknowledged the request. */
+static _waits_ bool bucket_ask_all(const struct purge_job *job, struct round *rd,
+                                   struct peer_request req) {
+  const struct object_layer *o = rd->o;
+  req.bucket = job->entry.bucket;
+  for (unsigned d = 0; d < rd->count; d++) {
     req.epoch = object_layer_epoch(o, o->peers[d]);
-    round_ask(&p->round, d, o->peers[d], &req);
+    if (o->used[d] || o->peers[d] == job->local->peer) round_add(rd, d, o->peers[d], &req);
   }
-  round_wait(&p->round, done);
+  round_ask(rd);
+  for (unsigned d = 0; d < rd->count; d++)
+    if (rd->calls[d].reply.err < 0) return false;
+  return true;
 }
 
-static void bucket_told(void *arg) {
-  struct purge_one *p = arg;
-  for (unsigned d = 0; d < p->round.count; d++) {
-    if (round_reply(&p->round, d)->err == 0) continue;
-    one_end(p);
-    return;
-  }
-  p->result = 1;
-  bucket_ask_all(p, (struct peer_request){.verb = PEER_PURGE, .purge.target.type = RECORD_BUCKET},
-                 one_end);
+static _waits_ int purge_bucket(void *arg) {
+  const struct purge_job *job = arg;
+  struct object_layer *o = job->local->runner->o;
+  _cleanup_(round_free) struct round rd = round_of(o, o->map->drive_count);
+  /* With the highest version, no later message can overwrite DELETED. */
+  struct peer_request deleted = {
+      .verb = PEER_BUCKET, .set_bucket.state = BUCKET_DELETED, .ver = {UINT64_MAX, UINT64_MAX}};
+  struct peer_request purge = {.verb = PEER_PURGE, .purge.target.type = RECORD_BUCKET};
+  if (!bucket_ask_all(job, &rd, deleted)) return 0;
+  bucket_ask_all(job, &rd, purge);
+  return 1;
 }
 
-/* ---- the pass ---- */
-
-static bool purge_is_ours(const struct walk *w, const struct peer_work *e,
+static bool purge_is_ours(const struct task *task, const struct walk *w, const struct peer_work *e,
                           struct key_place *ret_place) {
   int slot = walk_key_place(w, e, ret_place);
-  const bool idle = w->task->runs_ended && w->task->last.changed < PURGE_WIDTH;
+  const bool idle = task->runs_ended && task->last.changed < PURGE_WIDTH;
   if (slot < 0 || (slot > 0 && !(e->overdue && idle))) return false;
   if (MUTANT(PURGE_WITHOUT_ONE)) return true;
   for (unsigned i = 0; i < ret_place->n; i++)
@@ -164,63 +129,37 @@ static bool purge_is_ours(const struct walk *w, const struct peer_work *e,
   return e->type == RECORD_UPLOAD || (e->chosen && (!e->missing || MUTANT(PURGE_OVER_NULL)));
 }
 
-static bool purge_entry(struct walk *w, struct peer_work *e) {
-  struct runner *r = w->local->runner;
-  struct key_place place = {.n = r->o->map->drive_count};
-  if (e->type != RECORD_BUCKET && !purge_is_ours(w, e, &place)) return false;
-  struct purge_one *p = calloc(1, sizeof *p);
-  if (!p || round_open(&p->round, r, place.n, p) < 0) {
-    free(p);
-    return false;
-  }
-  p->walk = w;
-  p->entry = *e;
-  p->place = place;
-  /* With the highest version, no later message can overwrite DELETED. */
-  struct peer_request deleted = {
-      .verb = PEER_BUCKET, .set_bucket.state = BUCKET_DELETED, .ver = {UINT64_MAX, UINT64_MAX}};
-  if (e->type == RECORD_BUCKET)
-    bucket_ask_all(p, deleted, bucket_told);
-  else
-    one_ask(p, (struct peer_request){.verb = PEER_SURVEY, .survey.target = work_target(e)},
-            one_surveyed);
-  return true;
-}
-
-static void purge_page_done(struct walk *w) {
-  if (w->cursor_len) {
-    walk_page(w);
-    return;
-  }
-  walk_end(w, MIN(w->local->runner->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX));
-}
-
-/* A former drive that has lost its index has no rows for the chunks that the tranche needs. */
-static struct maintain_request purge_gc_request(const struct local_drive *local) {
-  const struct placement *p = local->runner->o->placement;
+static _waits_ void collect_garbage(const struct local_drive *local) {
   struct maintain_request gc = {.op = MAINTAIN_GC};
-  for (unsigned i = 0; i < p->pool_count; i++) gc.keeps_chunks |= p->moves[i] != NULL;
-  return gc;
+  struct peer_reply reply;
+  do {
+    /* A former drive that has lost its index has no rows for the chunks that the tranche needs. */
+    gc.keeps_chunks = tranche_is_running(local->runner->o->placement);
+    reply = local_maintain(local, 0, gc);
+  } while (reply.err == 0 && reply.maintain.more);
 }
 
-static void purge_collected(void *arg) {
-  struct walk *w = arg;
-  const struct peer_reply *reply = round_reply(&w->round, 0);
-  if (reply->err == 0 && reply->maintain.more)
-    walk_maintain(w, purge_gc_request(w->local), purge_collected);
-  else
-    walk_page(w);
+static bool purge_is_due(struct task *task, const struct peer_state *state) {
+  return state->has_garbage || state->purge_entries;
 }
 
-static void purge_consider(struct task *task, const struct peer_state *state) {
-  struct walk *w = state->has_garbage || state->purge_entries ? walk_new(task, sizeof *w) : NULL;
-  if (!w) return;
-  w->req.work.list = WORK_PURGE;
-  w->width = DIV_UP(PURGE_WIDTH, task->runner->local_count);
-  w->entry = purge_entry;
-  w->page_done = purge_page_done;
-  walk_maintain(w, purge_gc_request(w->local), purge_collected);
+static _waits_ struct task_result purge_run(struct task *task, const struct peer_state *state) {
+  struct walk w = walk_of(task->local, WORK_PURGE, DIV_UP(PURGE_WIDTH, task->runner->local_count));
+  collect_garbage(task->local);
+  do {
+    for (struct purge_job job = {task->local}; walk_next(&w, &job.entry);) {
+      if (job.entry.type == RECORD_BUCKET)
+        walk_spawn(&w, purge_bucket, xmemdup(&job, sizeof job));
+      else if (purge_is_ours(task, &w, &job.entry, &job.place))
+        walk_spawn(&w, purge_record, xmemdup(&job, sizeof job));
+    }
+  } while (w.cursor_len);
+  w.result.rest_ms = MIN(task->runner->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX);
+  return w.result;
 }
 
-const struct task_type task_purge = {
-    .name = "purge", .backs_off = true, .size = sizeof(struct task), .consider = purge_consider};
+const struct task_type task_purge = {.name = "purge",
+                                     .backs_off = true,
+                                     .size = sizeof(struct task),
+                                     .is_due = purge_is_due,
+                                     .run = purge_run};

@@ -15,34 +15,7 @@ struct evict {
   struct walk walk;
   const struct placement *placement;
   struct bucket_pools pools;
-  uint64_t left; /* the tranche, as an epoch */
 };
-
-static void evict_end(struct evict *ev, bool done) {
-  byte_writer_free(&ev->pools.sorted);
-  placement_free(ev->placement);
-  ev->walk.changed = done;
-  walk_end(&ev->walk, done ? 0 : EVICT_RETRY_MS);
-}
-
-static void evict_noted(void *arg) {
-  struct evict *ev = arg;
-  evict_end(ev, round_reply(&ev->walk.round, 0)->err == 0);
-}
-
-static void evict_page_done(struct walk *w) {
-  struct evict *ev = container_of(w, struct evict, walk);
-  /* A drive that was only told of an upload's end has no row and no reminder that names it. */
-  bool rows_done = !w->cursor_len && w->req.work.list == WORK_ALL && !MUTANT(EVICT_KEEPS_ENDS);
-  if (rows_done) w->req.work.list = WORK_ENDS;
-  if (w->err < 0 || w->failed)
-    evict_end(ev, false);
-  else if (w->cursor_len || rows_done)
-    walk_page(w);
-  else
-    walk_maintain_tranche(w, ev->left, (struct maintain_request){.op = MAINTAIN_EVICTED},
-                          evict_noted);
-}
 
 static bool evict_keeps(const struct evict *ev, unsigned pool, unsigned part) {
   unsigned self = ev->walk.local->peer->drive;
@@ -51,64 +24,64 @@ static bool evict_keeps(const struct evict *ev, unsigned pool, unsigned part) {
   return placement_slot_of(ev->placement, pool, part, self) >= 0 || (move && move->former == self);
 }
 
-static bool evict_entry(struct walk *w, struct peer_work *e) {
-  struct evict *ev = container_of(w, struct evict, walk);
-  if (e->type == RECORD_BUCKET) return false;
+static void evict_entry(struct evict *ev, struct peer_work *e) {
+  if (e->type == RECORD_BUCKET) return;
   unsigned part = placement_partition(&e->bucket, e->key);
   if (!bucket_pools_fill(&ev->pools, e)) { /* The row stays if any pool could need it. */
     for (unsigned pool = 0; pool < ev->placement->pool_count; pool++)
-      if (evict_keeps(ev, pool, part)) return false;
+      if (evict_keeps(ev, pool, part)) return;
     e->pool = MAP_POOL_SYSTEM;
   }
-  return !evict_keeps(ev, e->pool, part) &&
-         walk_repair(w, e,
-                     (struct peer_request){.repair.op = REPAIR_EVICT, .partition = (uint16_t)part});
+  const struct peer_request req = {.repair.op = REPAIR_EVICT, .partition = (uint16_t)part};
+  if (!evict_keeps(ev, e->pool, part)) walk_repair(&ev->walk, e, req);
 }
 
-static void evict_loaded(void *arg, int err) {
-  struct evict *ev = arg;
-  if (err < 0)
-    evict_end(ev, false);
-  else
-    walk_page(&ev->walk);
-}
-
-static void evict_installed(void *arg) {
-  struct evict *ev = arg;
-  int err = round_reply(&ev->walk.round, 0)->err;
-  if (err < 0 || !bucket_pools_load(&ev->pools, ev->walk.local->runner->o, evict_loaded, ev))
-    evict_loaded(ev, err);
-}
-
-static void evict_install(void *arg) {
-  struct evict *ev = arg;
-  round_ask(&ev->walk.round, 0, ev->walk.local->peer,
-            &(struct peer_request){.verb = PEER_INSTALL, .epoch = ev->left});
-  round_wait(&ev->walk.round, evict_installed);
-}
-
-static void evict_consider(struct task *task, const struct peer_state *state) {
-  const struct runner *r = task->runner;
-  const struct placement *p = r->o->placement;
-  const struct placed_drive *placed = &p->drives[task->local->peer->drive];
-  if ((placed->arriving && state->arrived < p->tranche) || state->evicted >= placed->left) return;
-  struct evict *ev = walk_new(task, sizeof *ev);
-  if (!ev) return;
+static _waits_ bool evict_list(struct evict *ev, unsigned list) {
   struct walk *w = &ev->walk;
-  ev->placement = placement_hold(p);
-  ev->left = epoch_in_tranche(0, placed->left);
-  w->req.work.list = WORK_ALL;
+  w->req.work.list = list;
   w->req.epoch = epoch_in_tranche(0, ev->placement->tranche);
-  w->width = EVICT_WIDTH;
-  w->entry = evict_entry;
-  w->page_done = evict_page_done;
+  do {
+    for (struct peer_work e; walk_next(w, &e);) evict_entry(ev, &e);
+    if (w->err < 0 || w->result.failed) return false;
+  } while (w->cursor_len);
+  return true;
+}
+
+static _waits_ bool evict(struct evict *ev) {
+  const struct local_drive *local = ev->walk.local;
+  const struct runner *r = local->runner;
   /* The end of a drop has a new number, and the gateways need their time to hear of it. */
   const uint64_t known_ms = env_now_ms(r->o->env) - r->tranche_seen_ms;
-  if (known_ms < r->options.tranche_grace_ms)
-    round_sleep(&w->round, r->options.tranche_grace_ms - known_ms, evict_install);
-  else
-    evict_install(ev);
+  if (known_ms < r->options.tranche_grace_ms) fiber_sleep(r->options.tranche_grace_ms - known_ms);
+
+  const uint64_t left = epoch_in_tranche(0, ev->placement->drives[local->peer->drive].left);
+  const struct peer_request install = {.verb = PEER_INSTALL, .epoch = left};
+  if (drive_ask(r->o, local->peer, &install).err < 0) return false;
+  if (bucket_pools_load(&ev->pools, r->o) < 0 || !evict_list(ev, WORK_ALL)) return false;
+  /* A drive that was only told of an upload's end has no row and no reminder that names it. */
+  if (!MUTANT(EVICT_KEEPS_ENDS) && !evict_list(ev, WORK_ENDS)) return false;
+  return local_maintain(local, left, (struct maintain_request){.op = MAINTAIN_EVICTED}).err == 0;
 }
 
-const struct task_type task_evict = {
-    .name = "evict", .exclusive = true, .size = sizeof(struct task), .consider = evict_consider};
+static bool evict_is_due(struct task *task, const struct peer_state *state) {
+  const struct placement *p = task->runner->o->placement;
+  const struct placed_drive *placed = &p->drives[task->local->peer->drive];
+  return state->evicted < placed->left && (!placed->arriving || state->arrived >= p->tranche);
+}
+
+static _waits_ struct task_result evict_run(struct task *task, const struct peer_state *state) {
+  struct evict ev = {walk_of(task->local, WORK_ALL, EVICT_WIDTH),
+                     placement_hold(task->runner->o->placement)};
+  const bool done = evict(&ev);
+  bucket_pools_free(&ev.pools);
+  placement_free(ev.placement);
+  ev.walk.result.changed = done;
+  ev.walk.result.rest_ms = done ? 0 : EVICT_RETRY_MS;
+  return ev.walk.result;
+}
+
+const struct task_type task_evict = {.name = "evict",
+                                     .exclusive = true,
+                                     .size = sizeof(struct task),
+                                     .is_due = evict_is_due,
+                                     .run = evict_run};

@@ -5,7 +5,6 @@
  * The first table cannot depend on sizes, because a host without drives must be able to compute it
  * again. So the mover does once what an apply of the unchanged file would, and ordinary tranches
  * follow. With drives of one size there is nothing to do. */
-#include "config/base/err.h"
 #include "config/base/log.h"
 #include "storage/maintain/rebalance/rebalance.h"
 #include "storage/object/doc/layout.h"
@@ -14,34 +13,14 @@
 struct first_plan {
   struct task task;
   bool done;
-  struct env_work work;
   const struct cluster_map *map;
   struct placement *next;
   bool told; /* The file gives a size, which the layout must keep. */
-  int err;
 };
 
-static void first_plan_end(void *arg, int err) {
+static int first_plan_assign(void *arg) {
   struct first_plan *f = arg;
-  f->done = err == 0;
-  if (f->done && layout_slots_left(f->next))
-    log_info("move", "first start: the drives differ in size, and get their shares accordingly");
-  placement_free(TAKE(f->next));
-  task_end(&f->task, (struct task_result){0, err < 0, err < 0 ? err_words(err) : NULL}, 0);
-}
-
-static void first_plan_assign(struct env_work *work) {
-  struct first_plan *f = container_of(work, struct first_plan, work);
-  f->err = assign_all(f->map, f->next);
-}
-
-static void first_plan_assigned(struct env_work *work) {
-  struct first_plan *f = container_of(work, struct first_plan, work);
-  struct runner *r = f->task.runner;
-  const bool stores = f->err == 0 && (f->told || layout_slots_left(f->next));
-  if (stores)
-    f->err = r->stopping ? ERR_SHUTDOWN : layout_change_start(r->o, f->next, first_plan_end, f);
-  if (!stores || f->err < 0) first_plan_end(f, f->err);
+  return assign_all(f->map, f->next);
 }
 
 /* Notes the sizes in the next layout, and returns whether they can make a difference. */
@@ -59,24 +38,34 @@ static bool first_plan_weigh(struct first_plan *f) {
   return differ || f->told;
 }
 
-static void first_plan_consider(struct task *task, const struct peer_state *unused) {
-  struct first_plan *f = container_of(task, struct first_plan, task);
+static bool first_plan_is_due(struct task *task, const struct peer_state *unused) {
+  const struct first_plan *f = container_of(task, struct first_plan, task);
   const struct runner *r = task->runner;
-  if (!r->options.first_sizes || f->done || task->running || r->o->placement->number) return;
-  f->map = r->o->map;
-  for (unsigned d = 0; d < f->map->drive_count; d++)
-    if (!state_poll_votes(r->poll, d)) return;
-  if (!mover_drive(r)->local || !(f->next = layout_next(r->o->placement))) return;
-  task_begin(task);
-  f->work =
-      (struct env_work){first_plan_assign, first_plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
-  if (first_plan_weigh(f))
-    env_work(r->o->env, &f->work);
-  else
-    first_plan_end(f, 0);
+  if (!r->options.first_sizes || f->done || r->o->placement->number) return false;
+  for (unsigned d = 0; d < r->o->map->drive_count; d++)
+    if (!state_poll_votes(r->poll, d)) return false;
+  return mover_drive(r)->local;
+}
+
+static _waits_ struct task_result first_plan_run(struct task *task,
+                                                 const struct peer_state *unused) {
+  struct first_plan *f = container_of(task, struct first_plan, task);
+  struct object_layer *o = task->runner->o;
+  f->map = o->map;
+  f->next = layout_next(o->placement);
+  if (!f->next) return task_result_of(-ENOMEM);
+  int err = first_plan_weigh(f) ? await_work(first_plan_assign, f, PLACEMENT_BYTES_MAX) : 0;
+  if (err == 0 && (f->told || layout_slots_left(f->next)))
+    err = fiber_cancelled() ? ERR_SHUTDOWN : await_layout_change(o, f->next);
+  f->done = err == 0;
+  if (f->done && layout_slots_left(f->next))
+    log_info("move", "first start: the drives differ in size, and get their shares accordingly");
+  placement_free(TAKE(f->next));
+  return task_result_of(err);
 }
 
 const struct task_type task_first_plan = {.name = "first plan",
                                           .scope = TASK_OF_HOST,
                                           .size = sizeof(struct first_plan),
-                                          .consider = first_plan_consider};
+                                          .is_due = first_plan_is_due,
+                                          .run = first_plan_run};

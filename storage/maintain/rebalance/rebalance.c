@@ -7,9 +7,6 @@
  * movers do no harm, and a new one needs nothing but the layout. */
 #include "storage/maintain/rebalance/rebalance.h"
 
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/doc/layout.h"
@@ -23,7 +20,8 @@ _Static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
 
 struct rebalance {
   struct task task;
-  bool confirmed; /* this host knows that its layout is the one in the register */
+  bool confirmed;         /* this host knows that its layout is the one in the register */
+  struct placement *next; /* the step that follows from the last poll, or NULL */
   uint32_t tranche;
   uint64_t absent_ms[MAP_DRIVES_MAX]; /* since when, or 0 */
   uint64_t last_absent_ms;            /* when a drive was last seen without its vote, or 0 */
@@ -296,17 +294,10 @@ static bool second_copy_must_wait(const struct rebalance *b, const struct placem
 static bool rebalance_step(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
   if (rebalance_statuses(b, next)) return true;
-  for (unsigned pool = 0; pool < next->pool_count; pool++)
-    if (next->moves[pool]) return tranche_advance(b, next);
+  if (tranche_is_running(next)) return tranche_advance(b, next);
   return tranche_may_begin(r, next) &&
          (pool_open_next(r, next) ||
           (r->pace.bandwidth && !second_copy_must_wait(b, next) && tranche_begin(b, next)));
-}
-
-static void rebalance_done(void *arg, int err) {
-  struct rebalance *b = arg;
-  b->confirmed = err == 0;
-  task_end(&b->task, (struct task_result){0, err < 0, err < 0 ? err_words(err) : NULL}, 0);
 }
 
 const struct peer *mover_drive(const struct runner *r) {
@@ -316,7 +307,7 @@ const struct peer *mover_drive(const struct runner *r) {
 }
 
 /* Notes which drives are absent, and returns whether this host may have a step to take. */
-static bool rebalance_is_due(struct rebalance *b) {
+static bool rebalance_observe(struct rebalance *b) {
   const struct runner *r = b->task.runner;
   const struct placement *p = r->o->placement;
   const struct peer *first = mover_drive(r);
@@ -341,25 +332,37 @@ static bool rebalance_is_due(struct rebalance *b) {
   return due && first && first->local;
 }
 
-static void rebalance_consider(struct task *task, const struct peer_state *unused) {
+static void rebalance_drop_step(struct task *task) {
+  struct rebalance *b = container_of(task, struct rebalance, task);
+  placement_free(TAKE(b->next));
+}
+
+static bool rebalance_is_due(struct task *task, const struct peer_state *unused) {
   struct rebalance *b = container_of(task, struct rebalance, task);
   struct object_layer *o = task->runner->o;
-  const bool due = rebalance_is_due(b);
-  if (task->running || !o->layout_chosen) return;
+  const bool has_work = rebalance_observe(b);
+  if (task->running || !o->layout_chosen) return false;
+  rebalance_drop_step(task);
   /* This host, or its earlier run, may have changed the register and not have learned so. */
-  if (!b->confirmed || o->layout_unsure) {
-    o->layout_unsure = b->confirmed = false;
-    if (layout_confirm_start(o, rebalance_done, b) == 0) task_begin(task);
-  } else if (due) {
-    struct placement *next = layout_next(o->placement);
-    if (next && rebalance_step(b, next) && layout_change_start(o, next, rebalance_done, b) == 0)
-      task_begin(task);
-    placement_free(next);
-  }
+  if (o->layout_unsure) o->layout_unsure = b->confirmed = false;
+  if (!b->confirmed) return true;
+  if (has_work) b->next = layout_next(o->placement);
+  return b->next && rebalance_step(b, b->next);
+}
+
+static _waits_ struct task_result rebalance_run(struct task *task,
+                                                const struct peer_state *unused) {
+  struct rebalance *b = container_of(task, struct rebalance, task);
+  struct object_layer *o = task->runner->o;
+  const int err = b->confirmed ? await_layout_change(o, b->next) : await_layout_confirm(o);
+  b->confirmed = err == 0;
+  return task_result_of(err);
 }
 
 const struct task_type task_rebalance = {.name = "rebalance",
                                          .scope = TASK_OF_HOST,
                                          .size = sizeof(struct rebalance),
                                          .size_per_partition = sizeof(struct rebalance_partition),
-                                         .consider = rebalance_consider};
+                                         .is_due = rebalance_is_due,
+                                         .run = rebalance_run,
+                                         .close = rebalance_drop_step};

@@ -1,14 +1,9 @@
 /* removal.c: see removal.h. */
 #include "storage/maintain/rebalance/removal.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/cluster_members.h"
+#include "storage/await/iter.h"
 #include "storage/object/doc/layout.h"
-#include "storage/object/object.h"
 #include "storage/protocol/feed/entry.h"
 
 #define REMOVAL_PAGE 1000
@@ -27,15 +22,8 @@ static unsigned removal_count(const struct removal *r, enum pool_state state) {
   return count;
 }
 
-/* ---- closing and opening ---- */
-
-static void removal_marked(void *arg, int err) {
-  struct removal *r = arg;
-  r->done(r, err == 0 ? r->verdict : REMOVAL_LATER);
-}
-
-/* Stores the present members with another state of the pools, and then gives the verdict. */
-static void removal_mark(struct removal *r, enum pool_state state, enum removal_verdict verdict) {
+/* Stores the present members with another state of the pools. */
+static _waits_ int removal_mark(const struct removal *r, enum pool_state state) {
   const struct state_poll *c = r->poll;
   struct cluster_map *map = cluster_map_new();
   struct placement *next = layout_next(c->placement);
@@ -47,71 +35,47 @@ static void removal_mark(struct removal *r, enum pool_state state, enum removal_
     free(TAKE(next->members));
     err = cluster_map_encode(map, &next->members, &next->members_len);
   }
-  r->verdict = verdict;
-  if (err == 0) err = layout_change_start(c->o, next, removal_marked, r);
+  if (err == 0) err = await_layout_change(c->o, next);
   placement_free(next);
   cluster_map_free(map);
-  if (err < 0) r->done(r, REMOVAL_LATER);
-}
-
-/* Gives a verdict that ends the apply, and leaves no pool closed. */
-static void removal_give_up(struct removal *r, enum removal_verdict verdict) {
-  if (r->stores && removal_count(r, POOL_CLOSED))
-    removal_mark(r, POOL_IN_USE, verdict);
-  else
-    r->done(r, verdict);
+  return err;
 }
 
 /* ---- the feed: its entries outlast their buckets ---- */
 
-static void removal_conclude(struct removal *r) {
-  if (r->stores && removal_count(r, POOL_IN_USE))
-    removal_mark(r, POOL_CLOSED, REMOVAL_LATER);
-  else
-    r->done(r, REMOVAL_SAFE);
+/* Returns a pool to remove of which the drive's feed has an entry, or -1. A drive that does not
+ * answer is passed over, since others have its entries too. */
+static _waits_ int removal_find_in_feed(const struct removal *r, unsigned drive) {
+  struct object_layer *o = r->poll->o;
+  uint8_t cursor[WORK_CURSOR_BYTES_MAX];
+  struct peer_request req = {.verb = PEER_WORK,
+                             .timeout_ms = o->peer_timeout_ms,
+                             .work = {.list = WORK_FEED, .limit = REMOVAL_PAGE}};
+  for (;;) {
+    _cleanup_(peer_call_release) struct peer_call call = {req};
+    if (await_peer(o->peers[drive], &call) < 0) return -1;
+    struct byte_reader page = byte_reader_of(reply_body(&call));
+    int more;
+    for (struct peer_work e; (more = peer_work_next(&page, &e)) > 0;)
+      if (e.missing != FEED_COPY_OF_GAP && removal_takes(r, e.pool)) return e.pool;
+    const struct slice next = peer_keys_cursor(&page);
+    if (more < 0 || next.len == 0 || next.len > sizeof cursor) return -1;
+    req.work.cursor = slice_of(memcpy(cursor, next.data, next.len), next.len);
+  }
 }
 
-static void removal_ask_feed(struct removal *r);
-
-static void removal_feed_paged(struct peer_call *call) {
-  struct removal *r = container_of(call, struct removal, call);
-  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
-  struct peer_work e;
-  int more = call->reply.err < 0 ? call->reply.err : 1;
-  while (more > 0 && (more = peer_work_next(&page, &e)) > 0)
-    if (e.missing != FEED_COPY_OF_GAP && removal_takes(r, e.pool)) break;
-  const struct slice cursor = more == 0 ? peer_keys_cursor(&page) : (struct slice){0};
-  r->cursor_len = cursor.len <= sizeof r->cursor ? cursor.len : 0;
-  if (r->cursor_len) memcpy(r->cursor, cursor.data, cursor.len);
-  peer_call_release(call);
-  if (more > 0) {
+static _waits_ enum removal_verdict removal_judge_feed(struct removal *r) {
+  if (r->force || object_layer_level(r->poll->o) < LEVEL_HOLDERS) return REMOVAL_SAFE;
+  for (unsigned d = 0; d < r->poll->map->drive_count; d++) {
+    const int pool = state_poll_votes(r->poll, d) ? removal_find_in_feed(r, d) : -1;
+    if (pool < 0) continue;
     snprintf(r->why, sizeof r->why,
              "pool %s cannot be removed, because changes of its former buckets still wait for a "
              "webhook or a remote; let them arrive, or drop them with `kofn cluster apply --force`",
-             r->poll->map->pools[e.pool].name);
-    removal_give_up(r, REMOVAL_REFUSED);
-    return;
+             r->poll->map->pools[pool].name);
+    return REMOVAL_REFUSED;
   }
-  if (!r->cursor_len) r->drive++;
-  removal_ask_feed(r);
-}
-
-/* A drive that does not answer is passed over, since others have its entries too. */
-static void removal_ask_feed(struct removal *r) {
-  struct object_layer *o = r->poll->o;
-  const unsigned count = r->poll->map->drive_count;
-  while (r->drive < count && !state_poll_votes(r->poll, r->drive)) r->drive++;
-  if (r->drive == count || r->force || object_layer_level(o) < LEVEL_HOLDERS) {
-    removal_conclude(r);
-    return;
-  }
-  r->call = (struct peer_call){.done = removal_feed_paged};
-  r->call.req = (struct peer_request){
-      .verb = PEER_WORK,
-      .timeout_ms = o->peer_timeout_ms,
-      .work = {
-          .list = WORK_FEED, .limit = REMOVAL_PAGE, .cursor = slice_of(r->cursor, r->cursor_len)}};
-  peer_send(o->peers[r->drive], &r->call);
+  return fiber_cancelled() ? REMOVAL_UNSURE : REMOVAL_SAFE;
 }
 
 /* ---- the buckets ---- */
@@ -135,25 +99,15 @@ static bool bucket_is_in_the_way(struct removal *r, const struct bucket_info *b)
   return true;
 }
 
-static void removal_listed(void *arg, int err, const struct bucket_info *buckets, unsigned count,
-                           bool truncated) {
-  struct removal *r = arg;
-  bool used = false;
-  for (unsigned i = 0; !used && i < count; i++) used = bucket_is_in_the_way(r, &buckets[i]);
-  if (err < 0) {
-    snprintf(r->why, sizeof r->why, "no pool can be removed while the buckets cannot be listed: %s",
-             err_words(err));
-    removal_give_up(r, REMOVAL_UNSURE);
-  } else if (used) {
-    removal_give_up(r, REMOVAL_REFUSED);
-  } else if (truncated && count > 0) {
-    bucket_list_any(r->poll->o, slice_str(buckets[count - 1].name), REMOVAL_PAGE, removal_listed,
-                    r);
-  } else {
-    r->drive = 0;
-    r->cursor_len = 0;
-    removal_ask_feed(r);
-  }
+static _waits_ enum removal_verdict removal_judge_buckets(struct removal *r) {
+  _cleanup_(iter_free) struct iter it = {r->poll->o, .page_items = REMOVAL_PAGE,
+                                         .with_deleting = true};
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));)
+    if (bucket_is_in_the_way(r, b)) return REMOVAL_REFUSED;
+  if (it.err == 0) return REMOVAL_SAFE;
+  snprintf(r->why, sizeof r->why, "no pool can be removed while the buckets cannot be listed: %s",
+           err_words(it.err));
+  return REMOVAL_UNSURE;
 }
 
 /* ---- the hosts and the slots ---- */
@@ -196,20 +150,21 @@ static enum removal_verdict removal_judge_tranches(struct removal *r) {
   return REMOVAL_SAFE;
 }
 
-void removal_start(struct removal *r) {
-  if (!removal_count(r, POOL_IN_USE) && !removal_count(r, POOL_CLOSED)) {
-    r->done(r, REMOVAL_SAFE);
-    return;
-  }
+_waits_ enum removal_verdict removal_check(struct removal *r) {
+  if (!removal_count(r, POOL_IN_USE) && !removal_count(r, POOL_CLOSED)) return REMOVAL_SAFE;
   snprintf(r->why, sizeof r->why,
            "the removal of a pool is not confirmed; `kofn status` says whether it has to be "
            "applied again");
   enum removal_verdict verdict = removal_judge_tranches(r);
   if (verdict == REMOVAL_SAFE) verdict = removal_judge_hosts(r);
-  if (verdict == REMOVAL_SAFE)
-    bucket_list_any(r->poll->o, (struct slice){0}, REMOVAL_PAGE, removal_listed, r);
-  else if (verdict == REMOVAL_REFUSED)
-    removal_give_up(r, verdict);
-  else
-    r->done(r, verdict);
+  if (verdict == REMOVAL_SAFE) verdict = removal_judge_buckets(r);
+  if (verdict == REMOVAL_SAFE) verdict = removal_judge_feed(r);
+  if (!r->stores || verdict == REMOVAL_LATER) return verdict;
+  if (verdict == REMOVAL_SAFE && removal_count(r, POOL_IN_USE)) {
+    removal_mark(r, POOL_CLOSED);
+    return REMOVAL_LATER;
+  }
+  /* An apply that fails leaves no pool closed. */
+  const bool reopens = verdict != REMOVAL_SAFE && removal_count(r, POOL_CLOSED);
+  return reopens && removal_mark(r, POOL_IN_USE) < 0 ? REMOVAL_LATER : verdict;
 }

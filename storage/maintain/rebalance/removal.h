@@ -26,21 +26,12 @@ struct removal {
   bool force;  /* A person has said that silent hosts are stopped, and gives up open changes. */
   /* The layout that all loops of each host have adopted, or REMOVAL_SILENT. */
   int64_t layout_of[MAP_HOSTS_MAX];
-  /* It runs once, and may do so inside removal_start. */
-  void (*done)(struct removal *r, enum removal_verdict verdict);
   char why[512]; /* for any verdict but REMOVAL_SAFE */
-
-  /* The rest is private. */
-  enum removal_verdict verdict;
-  struct peer_call call;
-  unsigned drive;
-  size_t cursor_len;
-  uint8_t cursor[WORK_CURSOR_BYTES_MAX];
 };
 
 /* Returns false if `layout_of` only has to say which hosts are silent. */
 bool removal_needs_layouts(const struct removal *r);
-/* The caller has set the members up to `done`. A map that removes no pool is safe. */
-void removal_start(struct removal *r);
+/* The caller has set the members up to `layout_of`. A map that removes no pool is safe. */
+_waits_ enum removal_verdict removal_check(struct removal *r);
 
 #endif

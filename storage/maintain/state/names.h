@@ -7,23 +7,11 @@
 
 #include "storage/await/iter.h"
 
-/* The members are private to names.c. */
 struct bucket_names {
-  struct object_layer *o;
-  const bool *drives;
-  void (*done)(struct bucket_names *n, int err);
-  struct byte_writer sorted;
-  unsigned drive;
-  char name[CONFIG_NAME_BYTES_MAX + 1];
-  struct peer_call call;
-  struct fiber_wait wait;
+  struct byte_writer sorted; /* private to names.c */
 };
 
-/* `done` runs once, later. `drives` marks those to read without a quorum, and lives until then. */
-void bucket_names_load(struct bucket_names *n, struct object_layer *o,
-                       const bool drives[MAP_DRIVES_MAX],
-                       void (*done)(struct bucket_names *n, int err));
-/* Does the same in a fiber. The caller closes `n`, also after an error. */
+/* `drives` marks those to read without a quorum. The caller closes `n`, also after an error. */
 _waits_ int bucket_names_read(struct bucket_names *n, struct object_layer *o,
                               const bool drives[MAP_DRIVES_MAX]);
 /* Returns NULL for a uuid that no bucket has. */

@@ -2,9 +2,6 @@
  * drive that hangs keeps its call past any deadline. */
 #include "storage/maintain/state/poll.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
@@ -26,24 +23,12 @@ void state_poll_close(struct state_poll *c) {
   if (!c->pending) poll_free(c);
 }
 
-static bool poll_asks_again(const struct state_poll *c, const struct polled_drive *d) {
-  return c->patient && d->heard && d->undecided &&
-         d->state.undecided_ms + POLL_MS > d->first_wall_ms;
-}
-
-static void poll_report(struct state_poll *c) {
-  env_timer_stop(c->o->env, &c->timer);
-  for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (c->drives[d].pending) peer_cancel(&c->drives[d].call);
-  TAKE(c->cb)(c->arg, c);
-}
-
 static void poll_heard(struct peer_call *call) {
   struct polled_drive *d = container_of(call, struct polled_drive, call);
   struct state_poll *c = d->poll;
   d->pending = false;
   c->pending--;
-  if (!c->cb) {
+  if (c->over) {
     if (c->closed) state_poll_close(c);
     return;
   }
@@ -54,15 +39,7 @@ static void poll_heard(struct peer_call *call) {
   if (!d->first_wall_ms) d->first_wall_ms = d->state.wall_ms;
   d->undecided =
       d->heard && d->state.undecided_ms <= d->first_wall_ms && !MUTANT(UNDECIDED_IS_WHOLE);
-  if (c->pending) return;
-
-  bool again = false;
-  for (unsigned i = 0; i < c->map->drive_count; i++)
-    again = again || poll_asks_again(c, &c->drives[i]);
-  if (again && env_now_ms(c->o->env) < c->deadline_ms)
-    env_timer_start(c->o->env, &c->timer, POLL_AGAIN_MS);
-  else
-    poll_report(c);
+  if (!c->pending) fiber_cond_broadcast(&c->answered);
 }
 
 static void poll_ask(struct state_poll *c, unsigned drive) {
@@ -77,26 +54,26 @@ static void poll_ask(struct state_poll *c, unsigned drive) {
   peer_send(c->o->peers[drive], &d->call);
 }
 
-static void poll_timer(struct env_timer *t) {
-  struct state_poll *c = container_of(t, struct state_poll, timer);
-  bool late = c->pending;
-  for (unsigned d = 0; !late && d < c->map->drive_count; d++)
-    if (poll_asks_again(c, &c->drives[d])) poll_ask(c, d);
-  if (late || !c->pending)
-    poll_report(c);
-  else
-    env_timer_start(c->o->env, &c->timer, POLL_MS);
+static bool drive_may_decide_soon(const struct polled_drive *d) {
+  return d->heard && d->undecided && d->state.undecided_ms + POLL_MS > d->first_wall_ms;
 }
 
-int state_poll_start(struct object_layer *o, enum state_poll_kind kind, state_poll_cb cb,
-                     void *arg) {
-  struct state_poll *c = calloc(1, sizeof *c + o->map->drive_count * sizeof *c->drives);
-  if (!c) return -ENOMEM;
-  *c = (struct state_poll){
-      .o = o, .cb = cb, .arg = arg, .patient = kind == POLL_PATIENT, .timer.fire = poll_timer};
-  c->map = o->map;
-  c->placement = placement_hold(o->placement);
-  c->deadline_ms = env_now_ms(o->env) + POLL_MS;
+static _waits_ void poll_await_decisions(struct state_poll *c, uint64_t deadline_ms) {
+  while (!c->pending && env_now_ms(c->o->env) < deadline_ms) {
+    unsigned d = 0;
+    while (d < c->map->drive_count && !drive_may_decide_soon(&c->drives[d])) d++;
+    if (d == c->map->drive_count) return;
+    fiber_sleep(POLL_AGAIN_MS);
+    for (; d < c->map->drive_count; d++)
+      if (drive_may_decide_soon(&c->drives[d])) poll_ask(c, d);
+    fiber_cond_wait(&c->answered, POLL_MS);
+  }
+}
+
+_waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_poll_kind kind) {
+  struct state_poll *c = xcalloc(1, sizeof *c + o->map->drive_count * sizeof *c->drives);
+  const uint64_t deadline_ms = env_now_ms(o->env) + POLL_MS;
+  *c = (struct state_poll){o, o->map, placement_hold(o->placement)};
   o->running++;
   for (unsigned d = 0; d < o->map->drive_count; d++) {
     const struct peer *peer = o->peers[d];
@@ -104,19 +81,14 @@ int state_poll_start(struct object_layer *o, enum state_poll_kind kind, state_po
     if (peer->local || ((peer->up || o->used[d]) && object_layer_level(o) >= LEVEL_REPAIR))
       poll_ask(c, d);
   }
-  env_timer_start(o->env, &c->timer, c->pending ? POLL_MS : 0);
-  return 0;
-}
-
-static void poll_taken(void *wait, struct state_poll *c) {
-  ((struct fiber_wait *)wait)->result = c;
-  fiber_done(wait, 0);
-}
-
-_waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_poll_kind kind) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  fiber_await(&wait, state_poll_start(o, kind, poll_taken, &wait));
-  return alloc_checked(wait.result);
+  const bool shielded = fiber_shield(true);
+  fiber_cond_wait(&c->answered, c->pending ? POLL_MS : 0);
+  if (kind == POLL_PATIENT) poll_await_decisions(c, deadline_ms);
+  fiber_shield(shielded);
+  c->over = true;
+  for (unsigned d = 0; d < c->map->drive_count; d++)
+    if (c->drives[d].pending) peer_cancel(&c->drives[d].call);
+  return c;
 }
 
 /* ---- what the answers say ---- */

@@ -24,20 +24,15 @@ struct polled_drive {
   bool pending;
 };
 
-typedef void (*state_poll_cb)(void *arg, struct state_poll *c);
-
 struct state_poll {
   struct object_layer *o;
   /* These are of the moment when it began. */
   const struct cluster_map *map;
   const struct placement *placement;
   /* These are private to poll.c. */
-  state_poll_cb cb;
-  void *arg;
-  struct env_timer timer;
-  uint64_t deadline_ms;
+  struct fiber_cond answered;
   unsigned pending;
-  bool patient, closed;
+  bool over, closed;
 
   struct polled_drive drives[];
 };
@@ -48,11 +43,8 @@ enum state_poll_kind {
   POLL_PROBING, /* asks suspect drives too, which stay suspect until they answer something */
 };
 
-/* cb runs once, later, within two seconds, and its receiver calls state_poll_close. Below
- * LEVEL_REPAIR a poll hears only the drives of this host. */
-_must_check_ int state_poll_start(struct object_layer *o, enum state_poll_kind kind,
-                                  state_poll_cb cb, void *arg);
-/* Does the same in a fiber, also in a cancelled one, and never returns NULL. */
+/* Returns within two seconds, and ignores a cancellation. The caller closes the poll. Below
+ * LEVEL_REPAIR it hears only the drives of this host. */
 _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_poll_kind kind);
 void state_poll_close(struct state_poll *c);
 static inline void state_poll_closep(struct state_poll **c) {

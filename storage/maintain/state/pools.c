@@ -1,10 +1,6 @@
 /* pools.c: see pools.h. */
 #include "storage/maintain/state/pools.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "storage/object/object.h"
 #include "storage/protocol/upload_key.h"
 
 #define POOLS_PAGE 1000
@@ -27,32 +23,31 @@ static void pools_add(struct bucket_pools *p, const struct bucket_info *b) {
   put_bytes(&p->sorted, slice_of(&one, sizeof one));
 }
 
-static void pools_page(void *arg, int err, const struct bucket_info *buckets, unsigned count,
-                       bool truncated) {
-  struct bucket_pools *p = arg;
-  for (unsigned i = 0; i < count; i++) pools_add(p, &buckets[i]);
-  if (err == 0 && truncated && count > 0) {
-    bucket_list_any(p->o, slice_str(buckets[count - 1].name), POOLS_PAGE, pools_page, p);
-    return;
-  }
+/* Returns false if an entry could not be added. */
+static bool pools_sort(struct bucket_pools *p) {
   const size_t size = sizeof(struct bucket_pool);
   if (p->sorted.len) qsort(p->sorted.data, p->sorted.len / size, size, by_uuid);
-  p->done(p->arg, p->sorted.failed ? -ENOMEM : err);
+  return !p->sorted.failed;
 }
 
-bool bucket_pools_load(struct bucket_pools *p, struct object_layer *o,
-                       void (*done)(void *arg, int err), void *arg) {
+void bucket_pools_free(struct bucket_pools *p) {
   byte_writer_free(&p->sorted);
-  *p = (struct bucket_pools){
-      .o = o, .count = o->map->pool_count, .sorted.max = POOLS_BYTES_MAX, .done = done, .arg = arg};
-  if (o->map->pool_count <= 2) return false;
-  bucket_list_any(o, (struct slice){0}, POOLS_PAGE, pools_page, p);
-  return true;
 }
 
-void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names, int err) {
-  for (size_t i = 0; bucket_names_at(names, i); i++) pools_add(p, bucket_names_at(names, i));
-  pools_page(p, err, NULL, 0, false);
+_waits_ int bucket_pools_load(struct bucket_pools *p, struct object_layer *o) {
+  _cleanup_(iter_free) struct iter it = {o, .page_items = POOLS_PAGE, .with_deleting = true};
+  bucket_pools_free(p);
+  *p = (struct bucket_pools){o, o->map->pool_count, {.max = POOLS_BYTES_MAX}};
+  if (p->count <= 2) return 0;
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) pools_add(p, b);
+  return pools_sort(p) ? it.err : -ENOMEM;
+}
+
+_waits_ int bucket_pools_salvage(struct bucket_pools *p, const bool drives[MAP_DRIVES_MAX]) {
+  _cleanup_(bucket_names_close) struct bucket_names names = {0};
+  const int err = bucket_names_read(&names, p->o, drives);
+  for (size_t i = 0; bucket_names_at(&names, i); i++) pools_add(p, bucket_names_at(&names, i));
+  return pools_sort(p) ? err : -ENOMEM;
 }
 
 static const struct bucket_pool *pools_find(const struct bucket_pools *p,
@@ -68,9 +63,7 @@ bool bucket_pools_learn(struct bucket_pools *p, const struct peer_work *state) {
   if (gone || one.pool == MAP_POOL_SYSTEM || one.pool >= p->count || pools_find(p, &one.uuid))
     return true;
   put_bytes(&p->sorted, slice_of(&one, sizeof one));
-  if (p->sorted.failed) return false;
-  qsort(p->sorted.data, p->sorted.len / sizeof one, sizeof one, by_uuid);
-  return true;
+  return pools_sort(p);
 }
 
 /* The rows of a bucket that an earlier release deleted have only their code to go by. */

@@ -8,16 +8,13 @@ struct bucket_pools {
   struct object_layer *o;
   unsigned count; /* of the pools when it was loaded */
   struct byte_writer sorted;
-  void (*done)(void *arg, int err);
-  void *arg;
 };
-/* Returns false if the pool of a row follows without a list of the buckets. Otherwise `done` runs
- * later, when `p` knows every bucket that exists now. */
-bool bucket_pools_load(struct bucket_pools *p, struct object_layer *o,
-                       void (*done)(void *arg, int err), void *arg);
-/* Goes on after a load has failed, with the buckets that were found without a quorum. It calls
- * `done` at once. */
-void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names, int err);
+/* Learns the pool of every bucket that exists now. `p` is zeroed or was loaded before. A cluster
+ * with one pool for objects needs no list of its buckets. */
+_waits_ int bucket_pools_load(struct bucket_pools *p, struct object_layer *o);
+/* After a load has failed, this adds the buckets that `drives` know without a quorum. */
+_waits_ int bucket_pools_salvage(struct bucket_pools *p, const bool drives[MAP_DRIVES_MAX]);
+void bucket_pools_free(struct bucket_pools *p);
 /* Adds the instance of a drive's bucket state, which a register may have lost. Returns false
  * without memory. */
 bool bucket_pools_learn(struct bucket_pools *p, const struct peer_work *state);

@@ -7,19 +7,24 @@
 #define PACE_WORK_MS_MAX 200u
 #define PACE_CREDIT_US 50000u /* A fixed bandwidth may catch up with this much lost time. */
 
+struct permit_wait {
+  struct list link;
+  struct fiber_cond granted;
+  unsigned count, most;
+};
+
 static const unsigned permits_idle[PERMITS] = {128, 8}, permits_busy[PERMITS] = {4, 1};
 
 static uint64_t pace_pause_ms(const struct runner *r) {
   uint64_t now = env_now_ms(r->o->env), resume = r->pace.resume_us / 1000;
-  return r->stopping || resume <= now ? 0 : resume - now;
+  return resume <= now ? 0 : resume - now;
 }
 
 static bool pace_has_permit(const struct runner *r, enum permit kind) {
   const struct pace *p = &r->pace;
   bool narrow = p->bandwidth == BANDWIDTH_AUTO && p->clients;
   if (list_empty(&p->waiting[kind])) return false;
-  return r->stopping ||
-         (p->bandwidth && p->held[kind] < (narrow ? permits_busy : permits_idle)[kind]);
+  return p->bandwidth && p->held[kind] < (narrow ? permits_busy : permits_idle)[kind];
 }
 
 static void pace_arm(struct runner *r) {
@@ -34,7 +39,8 @@ static void pace_grant(struct env_timer *t) {
       struct list *first = list_pop_front(&r->pace.waiting[kind]);
       struct permit_wait *w = container_of(first, struct permit_wait, link);
       r->pace.held[kind]++;
-      w->granted(w);
+      if (++w->count < w->most) list_push_back(&r->pace.waiting[kind], &w->link);
+      fiber_cond_broadcast(&w->granted);
     }
   }
   pace_arm(r);
@@ -47,14 +53,18 @@ void pace_open(struct runner *r) {
   for (enum permit kind = 0; kind < PERMITS; kind++) list_init(&r->pace.waiting[kind]);
 }
 
-void pace_take(struct runner *r, enum permit kind, struct permit_wait *w) {
-  list_push_back(&r->pace.waiting[kind], &w->link);
+_waits_ unsigned pace_take(struct runner *r, enum permit kind, unsigned most) {
+  struct permit_wait w = {.most = most};
+  list_push_back(&r->pace.waiting[kind], &w.link);
   pace_arm(r);
+  fiber_cond_wait(&w.granted, FIBER_FOREVER);
+  list_remove(&w.link);
+  return w.count;
 }
 
-void pace_give(struct runner *r, enum permit kind) {
-  r->pace.held[kind]--;
-  pace_arm(r);
+void pace_give(struct runner *r, enum permit kind, unsigned count) {
+  r->pace.held[kind] -= count;
+  if (count) pace_arm(r);
 }
 
 uint64_t pace_spend(struct runner *r, uint64_t bytes) {
@@ -85,7 +95,7 @@ void pace_heard(struct runner *r, unsigned drive, uint64_t client_ops) {
 
 void pace_set(struct runner *r, uint64_t bandwidth) {
   struct pace *p = &r->pace;
-  bool idle = p->bandwidth == BANDWIDTH_AUTO && r->running == 0;
+  bool idle = p->bandwidth == BANDWIDTH_AUTO && r->runs.count == 0;
   if ((bandwidth && bandwidth != p->bandwidth) || idle) p->resume_us = env_now_ms(r->o->env) * 1000;
   if (bandwidth) p->rate = bandwidth;
   p->bandwidth = bandwidth;

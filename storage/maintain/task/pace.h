@@ -6,17 +6,13 @@
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_PACE_H
 #define KOFN_STORAGE_MAINTAIN_TASK_PACE_H
 
+#include "storage/fiber/fiber.h"
 #include "storage/object/layer.h"
 
 struct runner;
 
 /* Heal and scrub take a permit for each row that they work on, and another for a chunk file. */
 enum permit { PERMIT_ROW, PERMIT_FILE, PERMITS };
-
-struct permit_wait {
-  struct list link;
-  void (*granted)(struct permit_wait *w);
-};
 
 struct pace {
   uint64_t bandwidth; /* 0: nothing begins */
@@ -30,9 +26,10 @@ struct pace {
 };
 
 void pace_open(struct runner *r);
-/* `granted` runs later. Its receiver calls pace_give. */
-void pace_take(struct runner *r, enum permit kind, struct permit_wait *w);
-void pace_give(struct runner *r, enum permit kind);
+/* Waits for a permit, and returns how many it got, up to `most`. Waiting fibers share the free
+ * permits evenly. Only a cancelled fiber gets none. */
+_waits_ unsigned pace_take(struct runner *r, enum permit kind, unsigned most);
+void pace_give(struct runner *r, enum permit kind, unsigned count);
 /* Counts bytes that were read, and returns how long to pause before reading more. */
 uint64_t pace_spend(struct runner *r, uint64_t bytes);
 /* Notes how many requests of clients a drive has served so far. */

@@ -1,82 +1,60 @@
 /* round.c: see round.h. */
 #include "storage/maintain/task/round.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
-#include "config/base/invariant.h"
-#include "config/base/sim_mutant.h"
 #include "storage/protocol/slots.h"
 
-static void round_over(struct env_timer *t) {
-  struct round *rd = container_of(t, struct round, timer);
-  list_remove(&rd->link);
-  rd->done(rd->arg);
+struct round round_of(struct object_layer *o, unsigned count) {
+  return (struct round){o, xcalloc(count, sizeof(struct peer_call)), count};
 }
 
-int round_open(struct round *rd, struct runner *r, unsigned count, void *arg) {
-  *rd = (struct round){.runner = r, .arg = arg, .timer.fire = round_over};
-  rd->calls = calloc(count, sizeof *rd->calls);
-  if (!rd->calls) return -ENOMEM;
-  rd->count = count;
-  return 0;
-}
-
-void round_close(struct round *rd) {
-  INVARIANT(rd->pending == 0);
-  for (unsigned i = 0; i < rd->count; i++) peer_call_release(&rd->calls[i].call);
+void round_free(struct round *rd) {
+  for (unsigned i = 0; i < rd->count; i++) peer_call_release(&rd->calls[i]);
   free(rd->calls);
 }
 
-static void round_answered(struct peer_call *call) {
-  struct round_call *c = container_of(call, struct round_call, call);
-  c->pending = false;
-  if (--c->round->pending == 0) round_over(&c->round->timer);
+void round_add(struct round *rd, unsigned i, struct peer *peer, const struct peer_request *req) {
+  struct peer_call *call = &rd->calls[i];
+  peer_call_release(call);
+  *call = (struct peer_call){*req, {.err = fiber_cancelled() ? ERR_SHUTDOWN : ERR_PEER_DOWN}};
+  call->req.timeout_ms = rd->o->peer_timeout_ms;
+  if (!fiber_cancelled() && !peer->suspect && (peer->up || peer->local)) call->peer = peer;
 }
 
-void round_ask(struct round *rd, unsigned i, struct peer *peer, const struct peer_request *req) {
-  struct round_call *c = &rd->calls[i];
-  peer_call_release(&c->call);
-  *c = (struct round_call){.call = {.req = *req, .done = round_answered}, .round = rd};
-  c->call.req.timeout_ms = rd->runner->o->peer_timeout_ms;
-  if (rd->runner->stopping || peer->suspect || (!peer->up && !peer->local)) {
-    c->call.reply.err = rd->runner->stopping ? ERR_SHUTDOWN : ERR_PEER_DOWN;
-    return;
-  }
-  c->pending = true;
-  rd->pending++;
-  peer_send(peer, &c->call);
+_waits_ void round_ask(struct round *rd) {
+  await_peers(rd->calls, rd->count);
+  for (unsigned i = 0; i < rd->count; i++) rd->calls[i].peer = NULL;
 }
 
-void round_ask_slots(struct round *rd, const struct key_place *place, struct slice key,
-                     uint32_t slots, struct peer_request req) {
+_waits_ void round_ask_slots(struct round *rd, const struct key_place *place,
+                             const struct peer_work *e, uint32_t slots, struct peer_request req) {
   req.pool = (uint8_t)place->pool;
   req.partition = (uint16_t)place->partition;
   req.bucket = place->bucket;
-  req.key = key;
+  req.key = e->key;
+  req.ver = e->ver;
   slots_foreach(i, slots & slots_all(place->n)) {
     req.slot = (uint8_t)i;
     req.epoch = place->epochs[i];
     /* Make a witness refuse, since it may lack chosen rows and may still have purged ones. */
     if (key_place_is_witness(place, i) && req.verb != PEER_HEALED && !MUTANT(WITNESS_HEALS))
       req.epoch |= place->resizing;
-    round_ask(rd, i, place->peers[i], &req);
+    round_add(rd, i, place->peers[i], &req);
   }
+  round_ask(rd);
 }
 
-void round_sleep(struct round *rd, uint64_t ms, void (*done)(void *arg)) {
-  rd->done = done;
-  list_push_back(&rd->runner->rounds, &rd->link);
-  if (!rd->pending) env_timer_start(rd->runner->o->env, &rd->timer, rd->runner->stopping ? 0 : ms);
+_waits_ struct peer_reply drive_ask(struct object_layer *o, struct peer *peer,
+                                    const struct peer_request *req) {
+  struct peer_call call = {0};
+  struct round one = {o, &call, 1};
+  round_add(&one, 0, peer, req);
+  round_ask(&one);
+  peer_call_release(&call);
+  return call.reply;
 }
 
-void round_wait(struct round *rd, void (*done)(void *arg)) {
-  round_sleep(rd, 0, done);
-}
-
-void round_cancel(struct round *rd) {
-  if (rd->timer.armed) env_timer_start(rd->runner->o->env, &rd->timer, 0);
-  for (unsigned i = 0; i < rd->count; i++)
-    if (rd->calls[i].pending) peer_cancel(&rd->calls[i].call);
+_waits_ struct peer_reply local_maintain(const struct local_drive *local, uint64_t epoch,
+                                         struct maintain_request maintain) {
+  const struct peer_request req = {.verb = PEER_MAINTAIN, .epoch = epoch, .maintain = maintain};
+  return drive_ask(local->runner->o, local->peer, &req);
 }

@@ -1,9 +1,7 @@
 /* task.c: see task.h. */
-#include <errno.h>
-#include <stdlib.h>
+#include "storage/maintain/task/task.h"
 
 #include "config/base/log.h"
-#include "storage/maintain/task/round.h"
 
 /* The pause doubles from the first to the last, so that a host that has just started
  * looks again soon. */
@@ -20,6 +18,12 @@ unsigned local_slot(const struct local_drive *local, unsigned pool, unsigned par
   return slot < 0 || placement_leaving(p, pool) >> slot & 1 ? WORK_NO_SLOT : (unsigned)slot;
 }
 
+bool tranche_is_running(const struct placement *p) {
+  for (unsigned pool = 0; pool < p->pool_count; pool++)
+    if (p->moves[pool]) return true;
+  return false;
+}
+
 /* ---- tasks ---- */
 
 static void tasks_free(struct list *tasks) {
@@ -30,21 +34,16 @@ static void tasks_free(struct list *tasks) {
   }
 }
 
-/* Makes the tasks of a drive, or without one those of the host. Returns false without memory. */
-static bool tasks_make(struct list *tasks, struct runner *r, struct local_drive *local) {
+/* Makes the tasks of a drive, or without one those of the host. */
+static void tasks_make(struct list *tasks, struct runner *r, struct local_drive *local) {
   list_init(tasks);
   for (const struct task_type *const *type = r->types; *type; type++) {
     if (((*type)->scope == TASK_OF_HOST) != !local) continue;
-    struct task *t = calloc(1, (*type)->size + partition_count * (*type)->size_per_partition);
-    if (!t) {
-      tasks_free(tasks);
-      return false;
-    }
+    struct task *t = xcalloc(1, (*type)->size + partition_count * (*type)->size_per_partition);
     *t = (struct task){.type = *type, .runner = r, .local = local};
     list_push_back(tasks, &t->link);
     if (t->type->open) t->type->open(t);
   }
-  return true;
 }
 
 struct task *task_of(const struct local_drive *local, const struct task_type *type) {
@@ -64,67 +63,58 @@ static bool task_may_run(const struct task *t, const struct peer_state *state) {
   return votes || t->type->scope == TASK_OF_DRIVE;
 }
 
-/* `state` is that of the tasks' drive, or NULL for the host's tasks. */
-static void tasks_consider(const struct list *tasks, const struct peer_state *state) {
-  list_foreach(it, tasks) {
-    struct task *t = container_of(it, struct task, link);
-    if (!state || task_may_run(t, state)) t->type->consider(t, state);
-  }
+static const struct peer_state *task_drive_state(const struct task *t) {
+  return t->local ? &t->runner->poll->drives[t->local->peer->drive].state : NULL;
 }
 
-void task_begin(struct task *t) {
-  t->running = true;
-  t->began_ms = env_now_ms(t->runner->o->env);
-  t->runner->running++;
-}
-
-void task_end(struct task *t, struct task_result result, uint64_t rest_ms) {
+static _waits_ void task_run(void *arg) {
+  struct task *t = arg;
   struct runner *r = t->runner;
+  t->running = true;
+  t->began_ms = env_now_ms(r->o->env);
+  struct task_result result = t->type->run(t, task_drive_state(t));
   const uint64_t now = env_now_ms(r->o->env);
-  if (result.error && !r->stopping)
+  if (result.error && !fiber_cancelled())
     log_debug("maintain", "%s of %s has changed %llu and failed %llu times, last with: %s",
               t->type->name, t->local ? t->local->name : "this host",
               (unsigned long long)result.changed, (unsigned long long)result.failed, result.error);
   if (!result.changed && t->type->backs_off)
-    rest_ms = MAX(rest_ms, MIN((now - t->began_ms) * BACKOFF_TIMES, BACKOFF_MS_MAX));
-  t->rests_until_ms = now + rest_ms;
+    result.rest_ms = MAX(result.rest_ms, MIN((now - t->began_ms) * BACKOFF_TIMES, BACKOFF_MS_MAX));
+  t->rests_until_ms = now + result.rest_ms;
   t->last = result;
   t->runs_ended++;
   t->running = false;
-  r->running--;
-  if ((result.changed && !rest_ms) || r->stopping) runner_wake(r);
+  if (result.changed && !result.rest_ms) runner_wake(r);
+}
+
+/* A run that gets no stack is left to a later poll. */
+static void tasks_start_due(const struct list *tasks) {
+  list_foreach(it, tasks) {
+    struct task *t = container_of(it, struct task, link);
+    const struct peer_state *state = task_drive_state(t);
+    if ((!state || task_may_run(t, state)) && t->type->is_due(t, state) && !t->running)
+      (void)!fiber_start(t->runner->o->env, &t->runner->runs, t->type->name, task_run, t);
+  }
 }
 
 /* ---- the runner ---- */
 
-static uint64_t runner_pause_ms(const struct runner *r) {
-  const unsigned drives = r->o->map->drive_count;
-  if (drives <= TICK_DRIVES || r->stopping) return r->woken ? 0 : r->tick_ms;
-  return (r->woken ? TICK_MS_FIRST / 4 : r->tick_ms) * drives / TICK_DRIVES;
-}
-
-/* Adds the local drives that the map has gained. Without memory it goes on at the next tick. */
+/* Adds the local drives that the map has gained. */
 static void runner_find_drives(struct runner *r) {
   for (; r->drives_seen < r->o->map->drive_count; r->drives_seen++) {
     if (!r->o->peers[r->drives_seen]->local) continue;
-    struct local_drive *local = malloc(sizeof *local);
-    if (!local || !tasks_make(&local->tasks, r, local)) {
-      free(local);
-      return;
-    }
-    local->runner = r;
-    local->peer = r->o->peers[r->drives_seen];
-    r->local[r->local_count++] = local;
+    struct local_drive *local = r->local[r->local_count++] = xcalloc(1, sizeof *local);
+    *local = (struct local_drive){r, r->o->peers[r->drives_seen]};
+    tasks_make(&local->tasks, r, local);
   }
 }
 
-static void runner_polled(void *arg, struct state_poll *c) {
-  struct runner *r = arg;
+static _waits_ void runner_poll(struct runner *r) {
+  struct state_poll *c = state_poll_take(r->o, POLL_PROBING);
   /* Keep the operator's bandwidth limit while no local drive answers. */
   uint64_t bandwidth = r->pace.bandwidth;
   state_poll_close(r->poll);
   r->poll = c;
-  r->polling = false;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     if (!c->drives[d].heard) continue;
     const struct peer_state *state = &c->drives[d].state;
@@ -135,26 +125,41 @@ static void runner_polled(void *arg, struct state_poll *c) {
   if (r->tranche_seen != c->placement->tranche) r->tranche_seen_ms = env_now_ms(r->o->env);
   r->tranche_seen = c->placement->tranche;
   r->woken = r->woken || c->placement != r->o->placement;
-  /* After a wake, this poll may be older than the change that has caused it. */
-  bool acts = !r->woken && !r->stopping && object_layer_level(r->o) >= LEVEL_REPAIR;
-  for (unsigned i = 0; acts && i < r->local_count; i++) {
-    struct local_drive *local = r->local[i];
-    const struct polled_drive *d = &c->drives[local->peer->drive];
-    local->name = r->o->map->drives[local->peer->drive].name;
-    if (d->heard) tasks_consider(&local->tasks, &d->state);
-  }
-  if (acts) tasks_consider(&r->tasks, NULL);
   if (r->layout_seen != c->placement->number) r->tick_ms = TICK_MS_FIRST;
   r->layout_seen = c->placement->number;
-  bool moving = false;
-  for (unsigned i = 0; i < c->map->pool_count; i++) moving = moving || c->placement->moves[i];
-  env_timer_start(r->o->env, &r->tick, runner_pause_ms(r));
-  r->tick_ms = MIN(r->tick_ms + r->tick_ms / (moving ? 8 : 1), TICK_MS_MAX);
 }
 
-static void runner_free(struct runner *r) {
-  void (*cb)(void *arg) = r->stopped;
-  void *arg = r->stopped_arg;
+static void runner_start_tasks(struct runner *r) {
+  for (unsigned i = 0; i < r->local_count; i++) {
+    struct local_drive *local = r->local[i];
+    local->name = r->o->map->drives[local->peer->drive].name;
+    if (r->poll->drives[local->peer->drive].heard) tasks_start_due(&local->tasks);
+  }
+  tasks_start_due(&r->tasks);
+}
+
+/* Waits until the next poll is due. Returns false when the loop stops. */
+static _waits_ bool runner_pause(struct runner *r) {
+  const unsigned drives = MAX(r->o->map->drive_count, TICK_DRIVES);
+  if (!r->woken) fiber_cond_wait(&r->wakeup, r->tick_ms * drives / TICK_DRIVES);
+  if (r->woken) fiber_sleep(drives > TICK_DRIVES ? TICK_MS_FIRST / 4 * drives / TICK_DRIVES : 0);
+  r->woken = false;
+  if (r->poll) r->tick_ms += r->tick_ms / (tranche_is_running(r->poll->placement) ? 8 : 1);
+  r->tick_ms = MIN(r->tick_ms, TICK_MS_MAX);
+  return !fiber_cancelled();
+}
+
+static _waits_ void runner_main(void *arg) {
+  _cleanup_free_ struct runner *r = arg;
+  tasks_make(&r->tasks, r, NULL);
+  while (runner_pause(r)) {
+    runner_find_drives(r);
+    runner_poll(r);
+    /* After a wake, this poll may be older than the change that has caused it. */
+    if (!r->woken && !fiber_cancelled() && object_layer_level(r->o) >= LEVEL_REPAIR)
+      runner_start_tasks(r);
+  }
+  fiber_join(&r->runs);
   env_timer_stop(r->o->env, &r->pace.timer);
   for (unsigned i = 0; i < r->local_count; i++) {
     tasks_free(&r->local[i]->tasks);
@@ -162,61 +167,24 @@ static void runner_free(struct runner *r) {
   }
   tasks_free(&r->tasks);
   state_poll_close(r->poll);
-  r->o->running--;
-  free(r);
-  cb(arg);
-}
-
-static void runner_tick(struct env_timer *t) {
-  struct runner *r = container_of(t, struct runner, tick);
-  r->woken = false;
-  if (r->stopping) {
-    if (r->running == 0) runner_free(r);
-    return;
-  }
-  runner_find_drives(r);
-  r->polling = state_poll_start(r->o, POLL_PROBING, runner_polled, r) == 0;
-  if (!r->polling) env_timer_start(r->o->env, &r->tick, TICK_MS_MAX);
 }
 
 void runner_wake(struct runner *r) {
-  bool due = r->woken && runner_pause_ms(r) > 0; /* Do not delay a poll that is already set. */
   r->woken = true;
-  if (!r->polling && !due) env_timer_start(r->o->env, &r->tick, runner_pause_ms(r));
+  fiber_cond_broadcast(&r->wakeup);
 }
 
 int runner_start(struct object_layer *o, const struct runner_options *options,
                  const struct task_type *const *types, struct runner **ret_runner) {
-  struct runner *r = calloc(1, sizeof *r);
-  if (r) r->types = types;
-  if (!r || !tasks_make(&r->tasks, r, NULL)) {
-    free(r);
-    return -ENOMEM;
-  }
-  r->o = o;
-  r->options = *options;
-  r->tick.fire = runner_tick;
-  r->tick_ms = TICK_MS_FIRST;
-  list_init(&r->rounds);
+  _cleanup_free_ struct runner *r = xcalloc(1, sizeof *r);
+  *r = (struct runner){o, *options, .types = types, .woken = true, .tick_ms = TICK_MS_FIRST};
   list_init(&r->row_heals);
   pace_open(r);
-  o->running++;
-  runner_wake(r);
-  *ret_runner = r;
-  return 0;
+  const int err = fiber_start(o->env, NULL, "maintenance", runner_main, r);
+  if (err == 0) *ret_runner = TAKE(r);
+  return err;
 }
 
 uint64_t runner_bandwidth(const struct runner *r) {
   return r->pace.bandwidth;
-}
-
-void runner_stop(struct runner *r, void (*cb)(void *arg), void *arg) {
-  r->stopping = true;
-  r->stopped = cb;
-  r->stopped_arg = arg;
-  list_foreach(it, &r->rounds) round_cancel(container_of(it, struct round, link));
-  for (const struct task_type *const *type = r->types; *type; type++)
-    if ((*type)->cancel) (*type)->cancel(r);
-  pace_set(r, r->pace.bandwidth);
-  runner_wake(r);
 }

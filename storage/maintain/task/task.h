@@ -1,12 +1,12 @@
 /* task.h: the one way to run maintenance: what is due, how fast it goes, and how it went.
  *
- *   tick -> poll all drives -> each task considers -> task_begin ... task_end -> rest
+ *   poll all drives -> start a run of each task that is due -> pause
  *
- * One loop of each host has a runner. A task has one run at a time, which is a chain of callbacks.
- * Once the runner stops, every request fails at once, and the chains run to their ends. */
+ * One loop of each host has a runner. A task has one run at a time, in a fiber of its own. */
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_TASK_H
 #define KOFN_STORAGE_MAINTAIN_TASK_TASK_H
 
+#include "storage/await/iter.h"
 #include "storage/maintain/state/poll.h"
 #include "storage/maintain/task/pace.h"
 
@@ -19,13 +19,20 @@ struct local_drive {
 
 /* Returns the drive's slot in a partition, or WORK_NO_SLOT if it has none or that is leaving. */
 unsigned local_slot(const struct local_drive *local, unsigned pool, unsigned partition);
+bool tranche_is_running(const struct placement *p);
 
 /* ---- tasks ---- */
 
 struct task_result {
   uint64_t changed, failed; /* rows, or whatever else the task works on */
   const char *error;        /* the last one, or NULL */
+  /* The next run starts after this pause, and at once if it is 0 and something has changed. */
+  uint64_t rest_ms;
 };
+
+static inline struct task_result task_result_of(int err) {
+  return (struct task_result){.failed = err < 0, .error = err < 0 ? err_words(err) : NULL};
+}
 
 struct task {
   const struct task_type *type;
@@ -42,24 +49,21 @@ struct task_type {
   enum task_scope {
     TASK_OF_VOTER, /* Each local drive has one, which runs only while the drive votes. */
     TASK_OF_DRIVE, /* It also runs while the drive has no vote. */
-    TASK_OF_HOST,  /* The host has one, which sees every poll, even while it runs. */
+    TASK_OF_HOST,  /* The host has one, whose is_due sees every poll, even while it runs. */
   } scope;
   bool exclusive; /* Such tasks of one drive wait for each other's runs and rests. */
   bool backs_off; /* After a run that has changed nothing, it rests longer than it ran. */
   /* What lasts from run to run stands in a zeroed struct of this size that begins with the task. */
   size_t size, size_per_partition;
-  /* Begins a run if one is due. `state` is the local drive's, or NULL for a task of the host. */
-  void (*consider)(struct task *t, const struct peer_state *state);
-  /* These may be NULL. `cancel` ends what does not wait in a round when the runner stops. */
-  void (*open)(struct task *t), (*close)(struct task *t), (*cancel)(struct runner *r);
+  /* `state` is the local drive's, or NULL for a task of the host. Nothing happens between these two
+   * calls. Both `state` and the runner's poll are stale once the run has waited. */
+  bool (*is_due)(struct task *t, const struct peer_state *state);
+  _waits_ struct task_result (*run)(struct task *t, const struct peer_state *state);
+  void (*open)(struct task *t), (*close)(struct task *t); /* These may be NULL. */
 };
 
 /* Returns the drive's task of this type. */
 struct task *task_of(const struct local_drive *local, const struct task_type *type);
-/* The runner is not freed between these two. The next run is considered after `rest_ms`, and at
- * once if that is 0 and the run has changed something. */
-void task_begin(struct task *t);
-void task_end(struct task *t, struct task_result result, uint64_t rest_ms);
 
 /* ---- the runner ---- */
 
@@ -82,9 +86,8 @@ struct runner {
   struct runner_options options;
   struct state_poll *poll; /* the latest */
   struct pace pace;
-  struct list rounds, row_heals; /* those under way, of all tasks */
-  unsigned running;              /* counts the runs */
-  bool stopping;
+  struct fiber_group runs; /* The runner outlives these. */
+  struct list row_heals;   /* those under way, of all tasks */
   unsigned local_count;
   struct local_drive *local[MAP_DRIVES_MAX];
   uint64_t tranche_seen_ms; /* when a poll first showed the present tranche */
@@ -92,23 +95,20 @@ struct runner {
   /* The rest is private to task.c. */
   const struct task_type *const *types;
   struct list tasks; /* of the host */
-  struct env_timer tick;
+  struct fiber_cond wakeup;
+  bool woken;
   uint64_t tick_ms;
-  bool polling, woken;
-  void (*stopped)(void *arg);
-  void *stopped_arg;
   unsigned drives_seen; /* of the map */
   uint32_t layout_seen, tranche_seen;
 };
 
-/* `types` ends with NULL and outlives the runner. The tasks are considered in its order. */
+/* `types` ends with NULL and outlives the runner. The tasks are considered in its order. The runner
+ * frees itself after fibers_stop, so its owner must forget it then. */
 _must_check_ int runner_start(struct object_layer *o, const struct runner_options *options,
                               const struct task_type *const *types, struct runner **ret_runner);
 /* Polls the drives now, because something has changed. */
 void runner_wake(struct runner *r);
 /* Returns the bandwidth that holds now. */
 uint64_t runner_bandwidth(const struct runner *r);
-/* Ends the work, frees `r` and calls cb, later. */
-void runner_stop(struct runner *r, void (*cb)(void *arg), void *arg);
 
 #endif

@@ -1,89 +1,84 @@
 /* walk.c: see walk.h. */
 #include "storage/maintain/task/walk.h"
 
-#include <stdlib.h>
-
-#include "config/base/err.h"
-
-void *walk_new(struct task *task, size_t size) {
-  struct walk *w = calloc(1, size);
-  if (!w || round_open(&w->round, task->runner, task->runner->o->map->drive_count, w) < 0) {
-    free(w);
-    return NULL;
-  }
-  w->local = task->local;
-  w->task = task;
-  w->source = task->local->peer;
-  w->req = (struct peer_request){.verb = PEER_WORK, .work.limit = PEER_LIST_ENTRIES_MAX};
-  task_begin(task);
-  return w;
+struct walk walk_of(struct local_drive *local, unsigned list, unsigned width) {
+  struct peer_request req = {.verb = PEER_WORK,
+                             .work = {.list = list, .limit = PEER_LIST_ENTRIES_MAX}};
+  return (struct walk){local->runner, local, local->peer, req, width};
 }
 
-void walk_end(struct walk *w, uint64_t rest_ms) {
-  task_end(w->task, (struct task_result){w->changed, w->failed, w->error}, rest_ms);
-  round_close(&w->round);
-  free(w);
-}
-
-/* Starts the next entry that needs work. Returns false at the end of the page. */
-static bool walk_next(struct walk *w) {
-  struct peer_work e;
-  int more = ERR_SHUTDOWN;
-  while (!w->local->runner->stopping && (more = peer_work_next(&w->page, &e)) > 0) {
-    w->entries++;
-    if (!w->entry(w, &e)) continue;
-    w->running++;
-    return true;
-  }
-  struct slice cursor = peer_keys_cursor(&w->page);
-  w->read_out = true;
-  w->err = more == 0 && (w->page.failed || cursor.len > sizeof w->cursor) ? ERR_PROTOCOL : more;
-  w->cursor_len = w->err < 0 ? 0 : cursor.len;
-  if (w->cursor_len) memcpy(w->cursor, cursor.data, cursor.len);
-  return false;
-}
-
-static void walk_advance(struct walk *w) {
-  while (!w->read_out && w->running < w->width) (void)walk_next(w);
-  if (!w->read_out && !w->width && !w->waits) {
-    w->waits = true;
-    pace_take(w->local->runner, PERMIT_ROW, &w->permit);
-  }
-  if (w->err < 0) w->error = err_words(w->err);
-  if (w->read_out && !w->running) w->page_done(w);
-}
-
-static void walk_granted(struct permit_wait *permit) {
-  struct walk *w = container_of(permit, struct walk, permit);
-  w->waits = false;
-  if (!walk_next(w)) pace_give(w->local->runner, PERMIT_ROW);
-  walk_advance(w);
-}
-
-void walk_entry_done(struct walk *w, int result) {
-  w->running--;
-  w->changed += result > 0;
-  w->failed += result < 0;
-  if (result < 0) w->error = err_words(result);
-  if (!w->width) pace_give(w->local->runner, PERMIT_ROW);
-  walk_advance(w);
-}
-
-static void walk_paged(void *arg) {
-  struct walk *w = arg;
-  w->err = round_reply(&w->round, 0)->err;
-  w->read_out = w->err < 0;
-  w->cursor_len = w->entries = 0;
-  w->page = byte_reader_of(reply_body(&w->round.calls[0].call));
-  w->permit.granted = walk_granted;
-  walk_advance(w);
-}
-
-void walk_page(struct walk *w) {
+static _waits_ void page_read(struct walk *w) {
+  struct round one = {w->runner->o, &w->call, 1};
   struct work_request *page = w->req.verb == PEER_WATCH ? &w->req.watch.page : &w->req.work;
   page->cursor = slice_of(w->cursor, w->cursor_len);
-  round_ask(&w->round, 0, w->source, &w->req);
-  round_wait(&w->round, walk_paged);
+  round_add(&one, 0, w->source, &w->req);
+  round_ask(&one);
+  w->page = byte_reader_of(reply_body(&w->call));
+}
+
+static _waits_ void page_finish(struct walk *w, int err) {
+  const struct slice cursor = peer_keys_cursor(&w->page);
+  w->err = err == 0 && (w->page.failed || cursor.len > sizeof w->cursor) ? ERR_PROTOCOL : err;
+  w->cursor_len = w->err < 0 ? 0 : cursor.len;
+  if (w->cursor_len) memcpy(w->cursor, cursor.data, cursor.len);
+  pace_give(w->runner, PERMIT_ROW, w->permits);
+  w->permits = 0;
+
+  fiber_join(&w->workers);
+  const bool shielded = fiber_shield(true); /* A REPAIR cannot be cancelled. */
+  while (w->running) fiber_cond_wait(&w->entry_ended, FIBER_FOREVER);
+  fiber_shield(shielded);
+  peer_call_release(&w->call);
+  if (w->err < 0) w->result.error = err_words(w->err);
+}
+
+static _waits_ int walk_wait_for_room(struct walk *w) {
+  if (w->width != WALK_PACED) {
+    while (w->running >= w->width && !fiber_cancelled())
+      fiber_cond_wait(&w->entry_ended, FIBER_FOREVER);
+  } else if (!w->permits) {
+    w->permits = pace_take(w->runner, PERMIT_ROW, w->req.work.limit);
+  }
+  return fiber_cancelled() ? ERR_SHUTDOWN : 0;
+}
+
+_waits_ bool walk_next(struct walk *w, struct peer_work *ret_entry) {
+  if (!w->in_page) page_read(w);
+  int got = w->call.reply.err;
+  if (got == 0) got = walk_wait_for_room(w);
+  if (got == 0) got = peer_work_next(&w->page, ret_entry);
+  w->in_page = got > 0;
+  if (!w->in_page) page_finish(w, got);
+  return w->in_page;
+}
+
+static void entry_end(struct walk *w, int result) {
+  w->running--;
+  w->result.changed += result > 0;
+  w->result.failed += result < 0;
+  if (result < 0) w->result.error = err_words(result);
+  fiber_cond_broadcast(&w->entry_ended);
+}
+
+struct walk_worker {
+  struct walk *walk;
+  int (*work)(void *job);
+  void *job;
+};
+
+static _waits_ void walk_work(void *arg) {
+  const struct walk_worker worker = *(struct walk_worker *)arg;
+  struct walk *w = worker.walk;
+  const unsigned permits = w->width == WALK_PACED;
+  w->permits -= permits;
+  w->running++;
+  entry_end(w, worker.work(worker.job));
+  pace_give(w->runner, PERMIT_ROW, permits);
+  free(worker.job);
+}
+
+_waits_ void walk_spawn(struct walk *w, int (*work)(void *job), void *job) {
+  fiber_spawn(&w->workers, FIBERS_MAX, walk_work, &(struct walk_worker){w, work, job});
 }
 
 struct walk_call {
@@ -93,18 +88,14 @@ struct walk_call {
 
 static void walk_repaired(struct peer_call *call) {
   struct walk_call *c = container_of(call, struct walk_call, call);
-  struct walk *w = c->walk;
   /* A drive that has a version's mark needs no row of it. */
-  int err = call->reply.err == ERR_CONFLICT ? 0 : call->reply.err;
+  entry_end(c->walk, call->reply.err == ERR_CONFLICT ? 0 : call->reply.err);
   peer_call_release(call);
   free(c);
-  walk_entry_done(w, err);
 }
 
-bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req) {
-  struct walk_call *c = malloc(sizeof *c);
-  w->failed += !c;
-  if (!c) return false;
+void walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req) {
+  struct walk_call *c = xcalloc(1, sizeof *c);
   req.verb = PEER_REPAIR;
   req.epoch = w->req.epoch;
   req.pool = e->pool;
@@ -112,19 +103,12 @@ bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request 
   req.key = e->key;
   req.ver = e->ver;
   *c = (struct walk_call){.call = {.req = req, .done = walk_repaired}, .walk = w};
+  w->running++;
   peer_send(w->local->peer, &c->call);
-  return true;
-}
-
-void walk_maintain_tranche(struct walk *w, uint64_t epoch, struct maintain_request maintain,
-                           void (*done)(void *walk)) {
-  struct peer_request req = {.verb = PEER_MAINTAIN, .epoch = epoch, .maintain = maintain};
-  round_ask(&w->round, 0, w->local->peer, &req);
-  round_wait(&w->round, done);
 }
 
 int walk_key_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place) {
-  struct object_layer *o = w->local->runner->o;
+  struct object_layer *o = w->runner->o;
   if (e->pool >= o->map->pool_count) return ERR_NOT_FOUND;
   *ret_place = object_layer_place(o, e->pool, &e->bucket, e->key);
   ret_place->background = true;

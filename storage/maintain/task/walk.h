@@ -1,59 +1,53 @@
-/* walk.h: a run of a task that works through a list of a drive, such as its heal queue.
+/* walk.h: an iterator over a list of a drive, such as its heal queue.
  *
- * It reads a page at a time, so memory does not grow with the list, and it works on the entries of
- * a page side by side. */
+ *   do {
+ *     for (struct peer_work e; walk_next(&w, &e);) walk_spawn(&w, ...);
+ *   } while (w.cursor_len);
+ *
+ * It reads a page at a time, so memory does not grow with the list, and the entries of a page are
+ * processed concurrently. The caller must iterate to the end of each page that it has begun. */
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_WALK_H
 #define KOFN_STORAGE_MAINTAIN_TASK_WALK_H
 
 #include "storage/maintain/task/round.h"
 #include "storage/protocol/slots.h"
 
-/* The struct of a run begins with this. */
-struct walk {
-  struct local_drive *local;
-  struct task *task;
-  struct round round; /* has a call for each drive; free for the task between pages */
+#define WALK_PACED 0 /* as a width: each entry needs a PERMIT_ROW */
 
-  /* The task sets these before walk_page. */
+struct walk {
+  struct runner *runner;
+  struct local_drive *local; /* NULL for a task of the host */
+
+  /* The caller may change these between pages. */
   struct peer *source;
   struct peer_request req;
-  unsigned width; /* entries at a time; 0: as the pace permits */
-  /* Returns true if it has started work, which ends with walk_entry_done. The entry's slices live
-   * until then. */
-  bool (*entry)(struct walk *w, struct peer_work *e);
-  void (*page_done)(struct walk *w);
-
+  unsigned width; /* entries at a time */
   uint8_t cursor[WATCH_CURSOR_BYTES_MAX];
-  size_t cursor_len;        /* 0 before the first page and after the last */
-  int err;                  /* of the last page itself */
-  unsigned entries;         /* in the last page */
-  uint64_t changed, failed; /* entries, since the run began */
-  const char *error;        /* the last one of the run, or NULL */
+  size_t cursor_len; /* 0 before the first page, after the last, and after an error */
+
+  struct task_result result; /* of all entries so far */
+  int err;                   /* of reading the last page */
+  struct peer_call call;     /* that has read it */
 
   /* The rest is private to walk.c. */
   struct byte_reader page;
-  struct permit_wait permit;
-  unsigned running;
-  bool read_out, waits;
+  bool in_page;
+  unsigned running, permits;
+  struct fiber_group workers;
+  struct fiber_cond entry_ended;
 };
 
-/* Begins a run. Returns `size` zeroed bytes that begin with the walk, or NULL. */
-void *walk_new(struct task *task, size_t size);
-/* Ends the run as task_end does, and frees it. */
-void walk_end(struct walk *w, uint64_t rest_ms);
-/* Works through the page at the cursor. */
-void walk_page(struct walk *w);
-/* `result` is an error, 1 if the work has changed something, or 0. */
-void walk_entry_done(struct walk *w, int result);
-/* Sends REPAIR for an entry to the local drive. It works as walk.entry does. */
-bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req);
-/* Sends MAINTAIN to the local drive, as call 0, and waits. `epoch` names the tranche. */
-void walk_maintain_tranche(struct walk *w, uint64_t epoch, struct maintain_request maintain,
-                           void (*done)(void *walk));
-static inline void walk_maintain(struct walk *w, struct maintain_request maintain,
-                                 void (*done)(void *walk)) {
-  walk_maintain_tranche(w, 0, maintain, done);
-}
+/* Returns a walk over a list of the local drive. */
+struct walk walk_of(struct local_drive *local, unsigned list, unsigned width);
+/* Waits until another entry may start, and returns it. Its slices are valid until the page ends.
+ * At the end of a page it waits for all work, and returns false. The next call reads a new page. */
+_waits_ bool walk_next(struct walk *w, struct peer_work *ret_entry);
+/* Runs `work` for the current entry in a new fiber, and then frees `job`. It returns an error, 1 if
+ * it has changed something, or 0. */
+_waits_ void walk_spawn(struct walk *w, int (*work)(void *job), void *job);
+/* Sends REPAIR for the current entry to the local drive. Hundreds of these are in flight, so they
+ * get no fibers. The walk must have a fixed width. */
+void walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req);
 /* Finds the entry's drives. Returns the slot of the local drive, or ERR_NOT_FOUND. */
 int walk_key_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place);
 

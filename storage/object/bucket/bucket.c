@@ -12,6 +12,7 @@
 
 #include "config/base/err.h"
 #include "storage/object/allowance.h"
+#include "storage/object/bucket/change.h"
 #include "storage/object/bucket/delete.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket_cache.h"
@@ -19,7 +20,6 @@
 #include "storage/protocol/upload_key.h"
 
 #define BUCKET_CREATE_TRIES 4
-#define BUCKET_BACKOFF_MS 40
 #define BUCKET_HOLD_MS 100 /* between two looks of a write that waits for a move */
 #define BUCKET_HOLDS_MAX 100
 
@@ -152,144 +152,65 @@ void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb,
 /* ---- create ---- */
 
 struct bucket_create {
-  struct object_layer *o;
-  bucket_cb cb;
-  void *arg;
-  unsigned tries, holds;
-  bool unknown;   /* a write of ours may still take effect */
-  bool successor; /* of a deleted bucket of that name */
-  struct env_timer soon;
-  int err;
-  struct key_read *read;
+  struct bucket_change change; /* Its row is that of the bucket that has the name. */
   struct bucket_write write;
-  struct bucket_info other; /* the bucket that has the name; in the end the new one */
+  bool successor; /* of a deleted bucket of that name */
 };
 
-static void create_report(struct bucket_create *c, int err, const struct bucket_info *info) {
-  if (err == 0) bucket_cache_store(c->o->buckets, info, env_now_ms(c->o->env));
-  if (err == ERR_UNAVAILABLE && c->unknown) err = ERR_UNKNOWN_OUTCOME;
-  c->o->running--;
-  c->cb(c->arg, err, info);
-  free(c);
+static _waits_ int create_write(struct bucket_create *create) {
+  struct bucket_change *c = &create->change;
+  struct object_put_result result = {0};
+  struct fiber_wait wait = FIBER_WAIT(&result);
+  const int err = fiber_await(
+      &wait, bucket_write_start(c->o, &create->write, ROW_PUT, NULL, bucket_put_done, &wait));
+  c->row = create->write.row;
+  c->unknown |= err == ERR_UNKNOWN_OUTCOME;
+  create->successor |= result.over_marker;
+  const bool unsure = err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME;
+  return unsure ? BUCKET_AGAIN : err;
 }
 
-static void create_undone(void *arg, int err, const struct bucket_info *info) {
-  create_report(arg, ERR_UNAVAILABLE, NULL);
+static _waits_ int create_attempt(struct bucket_change *c) {
+  struct bucket_create *create = container_of(c, struct bucket_create, change);
+  const struct bucket_info *ours = &create->write.row.info, *found = &c->row.info;
+  int err = bucket_row_read(c->o, ours->name, &c->row);
+  if (err < 0) return err == ERR_NO_SUCH_BUCKET ? create_write(create) : err;
+  if (bucket_is_same(&found->uuid, &ours->uuid)) return 0; /* Only the answer was lost. */
+  const uint8_t state = c->o->map->pools[found->pool].state;
+  if (state == POOL_CLOSED) return ERR_UNAVAILABLE; /* That creation may yet be undone. */
+  if (state != POOL_REMOVED && found->state != BUCKET_DELETING) return ERR_BUCKET_EXISTS;
+
+  /* Finish the deletion that another gateway has abandoned. */
+  err = state == POOL_REMOVED ? bucket_undo_create(c->o, found) : bucket_delete_resume(c->o, found);
+  if (err == ERR_BUCKET_NOT_EMPTY) return ERR_BUCKET_EXISTS;
+  return err == 0 || err == ERR_NO_SUCH_BUCKET || err == ERR_CONFLICT ? BUCKET_AGAIN : err;
 }
 
-/* Acknowledges the bucket once it is sure that its pool stays. */
-static void create_confirm(struct env_timer *timer) {
-  struct bucket_create *c = container_of(timer, struct bucket_create, soon);
-  struct object_layer *o = c->o;
-  const uint8_t state = o->map->pools[c->other.pool].state;
-  if (state == POOL_REMOVED)
-    bucket_delete_same(o, &c->other, create_undone, c);
-  else if (state == POOL_IN_USE)
-    create_report(c, 0, &c->other);
-  else if (++c->holds < BUCKET_HOLDS_MAX)
-    env_timer_start(o->env, &c->soon, BUCKET_HOLD_MS);
-  else
-    create_report(c, ERR_UNKNOWN_OUTCOME, NULL);
-}
-
-static void create_made(struct bucket_create *c, const struct bucket_info *info) {
-  c->other = *info;
-  c->soon.fire = create_confirm;
-  if (c->successor)
-    env_timer_start(c->o->env, &c->soon, BUCKET_CACHE_FRESH_MS);
-  else
-    create_confirm(&c->soon);
-}
-
-static void create_look(struct bucket_create *c);
-
-static void create_written(void *arg, const struct object_put_result *result) {
-  struct bucket_create *c = arg;
-  int err = result->err;
-  c->unknown = c->unknown || err == ERR_UNKNOWN_OUTCOME;
-  c->successor = c->successor || result->over_marker;
-  if (err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME) {
-    create_look(c); /* The register tells which bucket has the name. */
-    return;
+/* The bucket is acknowledged only once it is sure that its pool stays. */
+static _waits_ int create_confirm(struct object_layer *o, const struct bucket_info *bucket) {
+  for (unsigned holds = 1; o->map->pools[bucket->pool].state == POOL_CLOSED; holds++) {
+    if (holds == BUCKET_HOLDS_MAX) return ERR_UNKNOWN_OUTCOME;
+    fiber_sleep(BUCKET_HOLD_MS);
   }
-  if (err == 0)
-    create_made(c, &c->write.row.info);
-  else
-    create_report(c, err, NULL);
+  if (o->map->pools[bucket->pool].state == POOL_IN_USE) return 0;
+  bucket_undo_create(o, bucket);
+  return ERR_UNAVAILABLE;
 }
 
-/* Continues after finishing a deletion that another gateway abandoned. */
-static void create_cleared(void *arg, int err, const struct bucket_info *info) {
-  struct bucket_create *c = arg;
-  if (err == ERR_BUCKET_NOT_EMPTY)
-    create_report(c, ERR_BUCKET_EXISTS, &c->other);
-  else if (err == 0 || err == ERR_NO_SUCH_BUCKET || err == ERR_CONFLICT)
-    create_look(c);
-  else
-    create_report(c, err, NULL);
-}
-
-static void create_read(void *arg, int err, const struct row *row) {
-  struct bucket_create *c = arg;
-  struct slice name = slice_str(c->write.row.info.name);
-  struct bucket_row bucket;
-  if (err == ERR_NO_SUCH_KEY) {
-    err = bucket_write_start(c->o, &c->write, ROW_PUT, NULL, create_written, c);
-    if (err < 0) create_report(c, err, NULL);
-    return;
-  }
-  if (err == 0) err = bucket_row_parse(c->o, name, row, &bucket);
-  if (err != 0) {
-    create_report(c, err, NULL);
-    return;
-  }
-  if (bucket_is_same(&bucket.info.uuid, &c->write.row.info.uuid)) {
-    create_made(c, &bucket.info); /* our own write, whose answer was lost */
-    return;
-  }
-  c->other = bucket.info;
-  const uint8_t state = c->o->map->pools[bucket.info.pool].state;
-  if (state == POOL_REMOVED)
-    bucket_delete_same(c->o, &c->other, create_cleared, c);
-  else if (state == POOL_CLOSED)
-    create_report(c, ERR_UNAVAILABLE, NULL); /* That creation may yet be undone. */
-  else if (bucket.info.state == BUCKET_DELETING)
-    bucket_delete_resume(c->o, name, create_cleared, c);
-  else
-    create_report(c, ERR_BUCKET_EXISTS, &c->other);
-}
-
-static void create_soon(struct env_timer *timer) {
-  struct bucket_create *c = container_of(timer, struct bucket_create, soon);
-  int err = c->err;
-  if (err == 0)
-    err = key_read_start(c->o, MAP_POOL_SYSTEM, &bucket_system_uuid,
-                         slice_str(c->write.row.info.name), create_read, c, &c->read);
-  if (err < 0) create_report(c, err, NULL);
-}
-
-/* Reads the register after a random delay, which separates racing gateways and keeps the callback
- * out of the starting call. */
-static void create_look(struct bucket_create *c) {
-  uint64_t delay_ms = 0;
-  if (c->tries > 0) env_random(c->o->env, &delay_ms, sizeof delay_ms);
-  if (c->err == 0 && c->tries++ == BUCKET_CREATE_TRIES) c->err = ERR_CONFLICT;
-  env_timer_start(c->o->env, &c->soon, delay_ms % BUCKET_BACKOFF_MS);
+static _waits_ int create_run(struct bucket_change *c) {
+  const struct bucket_create *create = container_of(c, struct bucket_create, change);
+  int err = bucket_change_retry(c, BUCKET_CREATE_TRIES, create_attempt);
+  if (err == 0 && create->successor) fiber_sleep(BUCKET_CACHE_FRESH_MS);
+  if (err == 0) err = create_confirm(c->o, &c->row.info);
+  if (err == 0) bucket_cache_store(c->o->buckets, &c->row.info, env_now_ms(c->o->env));
+  return err == ERR_UNAVAILABLE && c->unknown ? ERR_UNKNOWN_OUTCOME : err;
 }
 
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, enum dialect dialect, bucket_cb cb, void *arg) {
-  struct bucket_create *c = calloc(1, sizeof *c);
-  if (!c) {
-    cb(arg, -ENOMEM, NULL);
-    return;
-  }
-  c->o = o;
-  c->cb = cb;
-  c->arg = arg;
-  c->soon.fire = create_soon;
-  o->running++;
-  struct bucket_info *info = &c->write.row.info;
+  struct bucket_create create = {{o, cb, arg}};
+  struct bucket_change *c = &create.change;
+  struct bucket_info *info = &create.write.row.info;
   bool fits = bucket_name_fits(name) && owner.len < sizeof info->owner &&
               location.len < sizeof info->location && pool < o->map->pool_count &&
               pool != MAP_POOL_SYSTEM;
@@ -306,5 +227,5 @@ void bucket_create(struct object_layer *o, struct slice name, unsigned pool, str
     env_random(o->env, info->uuid.bytes, sizeof info->uuid.bytes);
     info->uuid = bucket_identity(&info->uuid);
   }
-  create_look(c);
+  bucket_change_start(c, sizeof create, create_run);
 }

@@ -18,268 +18,135 @@
  * DELETING until the next request deletes or creates it. */
 #include "storage/object/bucket/delete.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/bucket/change.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket/settings.h"
 #include "storage/object/bucket/uploads.h"
 #include "storage/object/bucket_cache.h"
-#include "storage/object/quorum/key_read.h"
 #include "storage/protocol/instance.h"
 
-#define BUCKET_DELETE_TRIES 6
-#define BUCKET_BACKOFF_MS 40
-
 struct bucket_delete {
-  struct object_layer *o;
-  char name[BUCKET_NAME_BYTES_MAX + 1];
-  bucket_cb cb;
-  void *arg;
+  struct bucket_change change;
   bool resume_only;
   bool same_only; /* It means the bucket with the uuid in `row`. */
-  bool marked;    /* `row` is DELETING */
   bool was_ours;  /* We saw this uuid in DELETING, so its absence is our success. */
-  unsigned tries;
-  int verdict; /* the error to report once the bucket is ACTIVE again */
-  int err;
-  struct bucket_row row;
-  struct bucket_write write;
-  struct key_read *read;
-  struct object_list *list;
-  struct object_versions *versions;
-  struct env_timer soon;
 };
 
-static void delete_report(struct bucket_delete *d, int err) {
-  bucket_cache_changed(d->o->buckets, slice_str(d->name));
-  d->o->running--;
-  d->cb(d->arg, err, NULL);
-  free(d);
+static void pushed(void *wait, int err, const bool *have) {
+  if (err == 0) memcpy(((struct fiber_wait *)wait)->result, have, MAP_DRIVES_MAX * sizeof *have);
+  fiber_done(wait, err);
 }
 
-static void delete_look(struct bucket_delete *d);
-
-/* Reads the register again, because another gateway was quicker or our write has an unknown
- * outcome. */
-static void delete_lost(struct bucket_delete *d, int err) {
-  if (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT ||
-      err == ERR_UNKNOWN_OUTCOME)
-    delete_look(d);
-  else
-    delete_report(d, err == ERR_BUCKET_DELETING ? ERR_CONFLICT : ERR_UNAVAILABLE);
+static _waits_ int delete_push(struct bucket_change *c, unsigned need,
+                               bool ret_have[MAP_DRIVES_MAX]) {
+  struct fiber_wait wait = FIBER_WAIT(ret_have);
+  return fiber_await(&wait, bucket_push_start(c->o, &c->row, need, pushed, &wait));
 }
 
-static void delete_revive_pushed(void *arg, int err, const bool *have) {
-  struct bucket_delete *d = arg;
-  (void)err;
-  (void)have;
-  delete_report(d, d->verdict);
+static void objects_listed(void *wait, const struct object_list_result *r) {
+  fiber_done(wait, r->err < 0 ? r->err : r->count > 0);
 }
 
-static void delete_revived(void *arg, const struct object_put_result *result) {
-  struct bucket_delete *d = arg;
-  if (result->err < 0) {
-    delete_lost(d, result->err);
-    return;
-  }
-  d->row = d->write.row;
-  d->row.ver = result->ver;
-  unsigned need = d->o->map->pools[d->row.info.pool].w;
-  if (bucket_push_start(d->o, &d->row, need, delete_revive_pushed, d) < 0)
-    delete_report(d, d->verdict);
+static void versions_listed(void *wait, const struct object_versions_result *r) {
+  fiber_done(wait, r->err < 0 ? r->err : r->count > 0);
 }
 
-static void delete_revive(struct bucket_delete *d, int verdict) {
-  d->verdict = verdict;
-  d->write.row = d->row;
-  d->write.row.info.state = BUCKET_ACTIVE;
-  d->write.row.revived = true;
-  if (bucket_write_start(d->o, &d->write, ROW_PUT, d->row.etag, delete_revived, d) < 0)
-    delete_report(d, ERR_UNAVAILABLE);
-}
-
-static void delete_removed(void *arg, const struct object_put_result *result) {
-  struct bucket_delete *d = arg;
-  if (result->err < 0) {
-    delete_lost(d, result->err);
-    return;
-  }
-  bucket_settings_forget(d->o, &d->row.info.settings);
-  delete_report(d, 0);
-}
-
-static void delete_remove(struct bucket_delete *d) {
-  d->write.row = d->row;
-  if (bucket_write_start(d->o, &d->write, ROW_TOMB, d->row.etag, delete_removed, d) < 0)
-    delete_report(d, ERR_UNAVAILABLE);
-}
-
-static void delete_look_inside(struct bucket_delete *d, const bool *refuse);
-
-static void delete_pushed(void *arg, int err, const bool *have) {
-  struct bucket_delete *d = arg;
-  if (err == 0)
-    delete_look_inside(d, have);
-  else if (err == ERR_CONFLICT)
-    delete_look(d);
-  else
-    delete_revive(d, ERR_UNAVAILABLE);
-}
-
-static void delete_push(struct bucket_delete *d) {
-  d->marked = d->was_ours = true;
-  unsigned need = d->o->map->pools[d->row.info.pool].w;
-  if (MUTANT(DELETING_ON_R)) need = d->o->map->pools[d->row.info.pool].r;
-  if (bucket_push_start(d->o, &d->row, need, delete_pushed, d) < 0)
-    delete_report(d, ERR_UNAVAILABLE);
-}
-
-static void delete_marked(void *arg, const struct object_put_result *result) {
-  struct bucket_delete *d = arg;
-  if (result->err < 0) {
-    delete_lost(d, result->err);
-    return;
-  }
-  d->row = d->write.row;
-  d->row.ver = result->ver;
-  delete_push(d);
-}
-
-static void delete_mark(struct bucket_delete *d) {
-  d->write.row = d->row;
-  d->write.row.info.state = BUCKET_DELETING;
-  d->write.row.revived = false;
-  if (bucket_write_start(d->o, &d->write, ROW_PUT, d->row.etag, delete_marked, d) < 0)
-    delete_report(d, ERR_UNAVAILABLE);
-}
-
-static void delete_uploads_ended(void *arg, int err) {
-  struct bucket_delete *d = arg;
-  if (err < 0)
-    delete_report(d, err);
-  else
-    delete_remove(d);
-}
-
-static void delete_looked(struct bucket_delete *d, int err) {
-  if (err == 0 && d->marked) {
-    if (bucket_uploads_end(d->o, &d->row.info, delete_uploads_ended, d) < 0)
-      delete_report(d, ERR_UNAVAILABLE);
-  } else if (err == 0) {
-    delete_mark(d);
-  } else if (d->marked) {
-    delete_revive(d, err);
+/* Versions and delete markers count as contents. `refuse` limits the drives to ask, or is NULL. */
+static _waits_ int delete_check_empty(struct bucket_change *c, const bool *refuse) {
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  int found;
+  if (c->row.info.versioning == VERSIONING_OFF) {
+    struct object_list_args args = {.bucket = &c->row.info, .limit = 1, .frozen = refuse};
+    struct object_list *list;
+    found = fiber_await(&wait, object_list_start(c->o, &args, objects_listed, &wait, &list));
   } else {
-    delete_report(d, err);
+    struct object_versions_args args = {.bucket = &c->row.info, .limit = 1, .frozen = refuse};
+    struct object_versions *list;
+    found = fiber_await(&wait, object_versions_start(c->o, &args, versions_listed, &wait, &list));
   }
+  return found < 0 ? ERR_UNAVAILABLE : found ? ERR_BUCKET_NOT_EMPTY : 0;
 }
 
-static void delete_listed(void *arg, const struct object_list_result *r) {
-  struct bucket_delete *d = arg;
-  d->list = NULL;
-  delete_looked(d, r->err < 0 ? ERR_UNAVAILABLE : r->count > 0 ? ERR_BUCKET_NOT_EMPTY : 0);
+static _waits_ int delete_swap(struct bucket_change *c, uint8_t kind) {
+  const int result = bucket_change_swap(c, kind);
+  if (result == 0 && kind == ROW_TOMB) bucket_settings_forget(c->o, &c->row.info.settings);
+  return result >= 0 ? result : result == ERR_BUCKET_DELETING ? ERR_CONFLICT : ERR_UNAVAILABLE;
 }
 
-static void delete_versions_listed(void *arg, const struct object_versions_result *r) {
-  struct bucket_delete *d = arg;
-  d->versions = NULL;
-  delete_looked(d, r->err < 0 ? ERR_UNAVAILABLE : r->count > 0 ? ERR_BUCKET_NOT_EMPTY : 0);
+static _waits_ int delete_set_state(struct bucket_change *c, enum bucket_state state) {
+  c->row.info.state = state;
+  c->row.revived = state == BUCKET_ACTIVE;
+  return delete_swap(c, ROW_PUT);
 }
 
-/* Checks whether the bucket is empty. Versions and delete markers count as contents. */
-static void delete_look_inside(struct bucket_delete *d, const bool *refuse) {
-  if (d->row.info.versioning != VERSIONING_OFF) {
-    struct object_versions_args versions = {.bucket = &d->row.info, .limit = 1, .frozen = refuse};
-    if (object_versions_start(d->o, &versions, delete_versions_listed, d, &d->versions) < 0)
-      delete_report(d, ERR_UNAVAILABLE);
-    return;
+/* Removes a DELETING bucket if it is empty, and revives it otherwise. */
+static _waits_ int delete_decide(struct bucket_change *c) {
+  INVARIANT(c->row.info.state != BUCKET_ACTIVE);
+  const struct map_pool *pool = &c->o->map->pools[c->row.info.pool];
+  bool have[MAP_DRIVES_MAX];
+  int err = delete_push(c, MUTANT(DELETING_ON_R) ? pool->r : pool->w, have);
+  if (err == ERR_CONFLICT) return BUCKET_AGAIN;
+  err = err < 0 ? ERR_UNAVAILABLE : delete_check_empty(c, have);
+  if (err < 0) {
+    const int result = delete_set_state(c, BUCKET_ACTIVE);
+    if (result != 0) return result;
+    delete_push(c, c->o->map->pools[c->row.info.pool].w, have);
+    return err;
   }
-  struct object_list_args args = {.bucket = &d->row.info, .limit = 1, .frozen = refuse};
-  if (object_list_start(d->o, &args, delete_listed, d, &d->list) < 0)
-    delete_report(d, ERR_UNAVAILABLE);
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  err = fiber_await(&wait, bucket_uploads_end(c->o, &c->row.info, fiber_done, &wait));
+  return err < 0 ? ERR_UNAVAILABLE : delete_swap(c, ROW_TOMB);
 }
 
-static void delete_read(void *arg, int err, const struct row *row) {
-  struct bucket_delete *d = arg;
-  struct bucket_row found;
-  if (err == 0) err = bucket_row_parse(d->o, slice_str(d->name), row, &found);
-  if (err == ERR_NO_SUCH_KEY) {
-    delete_report(d, d->was_ours ? 0 : ERR_NO_SUCH_BUCKET);
-    return;
+static _waits_ int delete_attempt(struct bucket_change *c) {
+  struct bucket_delete *d = container_of(c, struct bucket_delete, change);
+  const struct bucket_info *bucket = &c->row.info;
+  const struct id128 meant = bucket->uuid;
+  int result = bucket_row_read(c->o, bucket->name, &c->row);
+  if (result == ERR_NO_SUCH_BUCKET) return d->was_ours ? 0 : result;
+  if (result < 0) return ERR_UNAVAILABLE;
+  if ((d->was_ours || d->same_only) && !bucket_is_same(&bucket->uuid, &meant))
+    return 0; /* It is gone, and the name is taken again. */
+  const bool active = bucket->state == BUCKET_ACTIVE;
+  if (active && (d->resume_only || d->was_ours || bucket->move.phase != MOVE_NONE))
+    return ERR_CONFLICT;
+  /* Such a bucket was made during the removal of its pool, and has never taken a write. */
+  if (pool_is_removed(c->o->map, bucket->pool)) return delete_swap(c, ROW_TOMB);
+  if (active) {
+    result = delete_check_empty(c, NULL);
+    if (result == 0) result = delete_set_state(c, BUCKET_DELETING);
+    if (result != 0) return result;
   }
-  if (err != 0) {
-    delete_report(d, ERR_UNAVAILABLE);
-    return;
-  }
-  if ((d->was_ours || d->same_only) && !bucket_is_same(&found.info.uuid, &d->row.info.uuid)) {
-    delete_report(d, 0); /* gone, and the name is taken again */
-    return;
-  }
-  bool active = found.info.state == BUCKET_ACTIVE;
-  if (active && (d->resume_only || d->was_ours || found.info.move.phase != MOVE_NONE)) {
-    delete_report(d, ERR_CONFLICT);
-    return;
-  }
-  d->row = found;
-  d->marked = false;
-  if (pool_is_removed(d->o->map, found.info.pool))
-    delete_remove(d); /* It was made during the removal, and has never taken a write. */
-  else if (active)
-    delete_look_inside(d, NULL);
-  else
-    delete_push(d);
+  d->was_ours = true;
+  return delete_decide(c);
 }
 
-static void delete_soon(struct env_timer *timer) {
-  struct bucket_delete *d = container_of(timer, struct bucket_delete, soon);
-  int err = d->err;
-  if (err == 0)
-    err = key_read_start(d->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(d->name),
-                         delete_read, d, &d->read);
-  if (err < 0) delete_report(d, err);
-}
-
-/* Reads the register after a random delay, which separates racing gateways and keeps the callback
- * out of the starting call. */
-static void delete_look(struct bucket_delete *d) {
-  uint64_t delay_ms = 0;
-  if (d->tries > 0) env_random(d->o->env, &delay_ms, sizeof delay_ms);
-  if (d->err == 0 && d->tries++ == BUCKET_DELETE_TRIES) d->err = ERR_CONFLICT;
-  env_timer_start(d->o->env, &d->soon, delay_ms % BUCKET_BACKOFF_MS);
-}
-
-static void delete_start(struct object_layer *o, struct slice name, bool resume_only,
-                         const struct id128 *same, bucket_cb cb, void *arg) {
-  struct bucket_delete *d = calloc(1, sizeof *d);
-  if (!d) {
-    cb(arg, -ENOMEM, NULL); /* the one answer that cannot wait */
-    return;
-  }
-  d->o = o;
-  d->cb = cb;
-  d->arg = arg;
-  d->resume_only = resume_only;
-  d->same_only = same != NULL;
-  if (same) d->row.info.uuid = *same;
-  d->soon.fire = delete_soon;
-  d->err = bucket_name_fits(name) ? 0 : ERR_NO_SUCH_BUCKET;
-  if (d->err == 0) bucket_name_copy(d->name, name);
-  o->running++;
-  delete_look(d);
+static _waits_ int delete_run(struct bucket_change *c) {
+  const int err = bucket_change_retry(c, BUCKET_CHANGE_TRIES, delete_attempt);
+  bucket_cache_changed(c->o->buckets, slice_str(c->row.info.name));
+  return err;
 }
 
 void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
-  delete_start(o, name, false, NULL, cb, arg);
-}
-
-void bucket_delete_resume(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
-  delete_start(o, name, true, NULL, cb, arg);
+  struct bucket_delete d = {{o, cb, arg, .err = bucket_name_fits(name) ? 0 : ERR_NO_SUCH_BUCKET}};
+  if (d.change.err == 0) bucket_name_copy(d.change.row.info.name, name);
+  bucket_change_start(&d.change, sizeof d, delete_run);
 }
 
 void bucket_delete_same(struct object_layer *o, const struct bucket_info *bucket, bucket_cb cb,
                         void *arg) {
-  delete_start(o, slice_str(bucket->name), false, &bucket->uuid, cb, arg);
+  const struct bucket_delete d = {{o, cb, arg, {*bucket}}, .same_only = true};
+  bucket_change_start(&d.change, sizeof d, delete_run);
+}
+
+_waits_ int bucket_undo_create(struct object_layer *o, const struct bucket_info *bucket) {
+  struct bucket_delete d = {{o, .row.info = *bucket}, .same_only = true};
+  return delete_run(&d.change);
+}
+
+_waits_ int bucket_delete_resume(struct object_layer *o, const struct bucket_info *bucket) {
+  struct bucket_delete d = {{o, .row.info = *bucket}, .resume_only = true};
+  return delete_run(&d.change);
 }

@@ -2,12 +2,15 @@
 #ifndef KOFN_STORAGE_OBJECT_BUCKET_DELETE_H
 #define KOFN_STORAGE_OBJECT_BUCKET_DELETE_H
 
+#include "storage/fiber/fiber.h"
 #include "storage/object/object.h"
 
 /* Works like bucket_delete, but reports ERR_CONFLICT for an ACTIVE bucket and leaves it alone. */
-void bucket_delete_resume(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
+_waits_ int bucket_delete_resume(struct object_layer *o, const struct bucket_info *bucket);
 /* Works like bucket_delete, but reports 0 if another bucket has the name, and leaves it alone. */
 void bucket_delete_same(struct object_layer *o, const struct bucket_info *bucket, bucket_cb cb,
                         void *arg);
+/* Does the same in a fiber. */
+_waits_ int bucket_undo_create(struct object_layer *o, const struct bucket_info *bucket);
 
 #endif

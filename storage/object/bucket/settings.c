@@ -6,18 +6,10 @@
  * A change that lost the race removes what it wrote and begins again. */
 #include "storage/object/bucket/settings.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
-#include "storage/object/bucket/row.h"
+#include "storage/object/bucket/change.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/memory_io.h"
-#include "storage/object/quorum/key_read.h"
 #include "storage/protocol/instance.h"
-
-#define SETTINGS_CHANGE_TRIES 6
-#define SETTINGS_BACKOFF_MS 40
 
 const struct id128 bucket_settings_set = {
     {'k', 'o', 'f', 'n', ' ', 'b', 'u', 'c', 'k', 'e', 't', ' ', 'c', 'o', 'n', 'f'}};
@@ -111,201 +103,106 @@ void bucket_settings_forget(struct object_layer *o, const struct id128 *settings
 /* ---- changing ---- */
 
 struct settings_change {
-  struct object_layer *o;
+  struct bucket_change change;
   bucket_settings_edit edit;
-  bucket_cb cb;
-  void *arg;
-  struct bucket_info bucket; /* as it was asked for */
-  enum dialect dialect;      /* that the bucket is to have */
-  struct bucket_row old;     /* the register as it is */
-  struct id128 settings;     /* what we have written; zero: nothing */
-  struct bucket_write write;
-  struct key_read *read;
-  struct byte_writer bytes; /* the new document */
-  struct memory_body body;  /* of it, for the put */
-  struct env_timer soon;
-  unsigned tries;
-  bool unknown; /* the swap may still take effect */
-  int err;      /* what `soon` reports */
+  struct bucket_info asked; /* the bucket as the caller has seen it */
+  enum dialect dialect;     /* that the bucket is to have */
+  struct id128 written;     /* our document; zero: none */
 };
 
-static void change_free(struct settings_change *c) {
-  byte_writer_free(&c->bytes);
-  free(c);
-}
-
 /* Removes our document, unless a swap with an unknown outcome may still make it the bucket's. */
-static void change_drop(struct settings_change *c) {
-  if (!c->unknown) bucket_settings_forget(c->o, &c->settings);
-  c->settings = (struct id128){{0}};
+static void settings_drop(struct settings_change *s) {
+  if (!s->change.unknown) bucket_settings_forget(s->change.o, &s->written);
+  s->written = (struct id128){{0}};
 }
 
-static void change_report(struct settings_change *c, int err) {
-  bucket_cache_changed(c->o->buckets, slice_str(c->bucket.name));
-  if (err < 0 && c->unknown) err = ERR_UNKNOWN_OUTCOME;
-  if (err < 0) change_drop(c);
-  c->o->running--;
-  c->cb(c->arg, err, err == 0 ? &c->write.row.info : NULL);
-  change_free(c);
+static void settings_copied(void *wait, int err, struct slice document) {
+  struct byte_writer *copy = ((struct fiber_wait *)wait)->result;
+  if (err == 0) put_bytes(copy, document);
+  fiber_done(wait, copy->failed ? -ENOMEM : err);
 }
 
-static void change_look(struct settings_change *c);
-
-static void change_rested(struct env_timer *timer) {
-  struct settings_change *c = container_of(timer, struct settings_change, soon);
-  bucket_settings_forget(c->o, &c->old.info.settings);
-  change_report(c, 0);
-}
-
-static void change_made(struct settings_change *c) {
-  bucket_cache_changed(c->o->buckets, slice_str(c->bucket.name));
-  c->soon.fire = change_rested;
-  env_timer_start(c->o->env, &c->soon, BUCKET_CACHE_FRESH_MS);
-}
-
-static void change_swapped(void *arg, const struct object_put_result *result) {
-  struct settings_change *c = arg;
-  c->unknown = c->unknown || result->err == ERR_UNKNOWN_OUTCOME;
-  if (result->err == 0)
-    change_made(c);
-  else if (result->err == ERR_PRECONDITION || result->err == ERR_CONFLICT ||
-           result->err == ERR_NO_SUCH_KEY || result->err == ERR_UNKNOWN_OUTCOME)
-    change_look(c);
-  else
-    change_report(c, result->err);
-}
-
-static void change_swap(struct settings_change *c) {
-  c->write.row = c->old;
-  c->write.row.info.settings = c->settings;
-  c->write.row.info.dialect = c->dialect;
-  int err = bucket_write_start(c->o, &c->write, ROW_PUT, c->old.etag, change_swapped, c);
-  if (err < 0) change_report(c, ERR_SLOW_DOWN);
-}
-
-static void change_stored(void *arg, const struct object_put_result *result) {
-  struct settings_change *c = arg;
-  if (result->err < 0)
-    change_report(c, result->err == ERR_UNKNOWN_OUTCOME ? ERR_UNAVAILABLE : result->err);
-  else
-    change_swap(c);
-}
-
-static void change_store(struct settings_change *c) {
+static _waits_ int settings_store(struct settings_change *s, struct slice document) {
+  struct object_layer *o = s->change.o;
   struct bucket_info bucket = settings_bucket();
+  struct memory_body body;
   struct object_put *put;
+  struct fiber_wait wait = FIBER_WAIT(&(struct object_put_result){0});
   char key[ID128_HEX_LEN + 1];
-  env_random(c->o->env, c->settings.bytes, sizeof c->settings.bytes);
-  id128_hex(&c->settings, key);
-  memory_body_init(&c->body, c->o->env, slice_of(c->bytes.data, c->bytes.len));
+  env_random(o->env, s->written.bytes, sizeof s->written.bytes);
+  id128_hex(&s->written, key);
+  memory_body_init(&body, o->env, document);
   struct object_put_args args = {
-      .bucket = &bucket, .key = slice_str(key), .kind = ROW_PUT, .body = &c->body.body};
-  if (object_put_start(c->o, &args, change_stored, c, &put) < 0) change_report(c, ERR_SLOW_DOWN);
+      .bucket = &bucket, .key = slice_str(key), .kind = ROW_PUT, .body = &body.body};
+  if (object_put_start(o, &args, bucket_put_done, &wait, &put) < 0) return ERR_SLOW_DOWN;
+  const int err = fiber_await(&wait, 0);
+  return err == ERR_UNKNOWN_OUTCOME ? ERR_UNAVAILABLE : err;
 }
 
-/* Ends a change from no document to no document. */
-static void change_unchanged(struct settings_change *c) {
-  c->write.row = c->old;
-  change_report(c, 0);
-}
-
-/* Ends a change whose result is already stored. Another request may have stored it a moment ago, so
- * this answer waits for the caches too. */
-static void change_is_made(struct settings_change *c) {
-  c->write.row = c->old;
-  c->old.info.settings = (struct id128){{0}}; /* it stays */
-  change_made(c);
-}
-
-static void change_edit(struct settings_change *c, struct slice document) {
-  byte_writer_free(&c->bytes);
-  c->bytes = (struct byte_writer){.max = BUCKET_SETTINGS_BYTES_MAX};
-  int err = c->edit(c->arg, document, &c->bytes);
-  if (err == 0 && c->bytes.failed) err = ERR_TOO_LARGE;
+static _waits_ int settings_replace(struct settings_change *s, struct slice old) {
+  struct bucket_change *c = &s->change;
+  struct bucket_info *bucket = &c->row.info;
+  const struct id128 old_id = bucket->settings;
+  _cleanup_(byte_writer_free) struct byte_writer bytes = {.max = BUCKET_SETTINGS_BYTES_MAX};
+  int result = s->edit(c->arg, old, &bytes);
+  if (result < 0) return result;
+  if (bytes.failed) return ERR_TOO_LARGE;
+  const struct slice document = slice_of(bytes.data, bytes.len);
+  if (!document.len && id128_is_zero(&old_id) && s->asked.dialect == s->dialect) return 0;
   /* Gateways cache a parsed document by its id, so another dialect needs another id. */
-  const bool same_dialect = c->old.info.dialect == c->dialect;
-  if (err < 0)
-    change_report(c, err);
-  else if (same_dialect && c->bytes.len > 0 &&
-           slice_eq(document, slice_of(c->bytes.data, c->bytes.len)))
-    change_is_made(c);
-  else if (c->bytes.len > 0)
-    change_store(c);
-  else if (c->bucket.dialect == c->dialect && id128_is_zero(&c->old.info.settings))
-    change_unchanged(c);
-  else
-    change_swap(c);
+  if (document.len && slice_eq(document, old) && bucket->dialect == s->dialect) {
+    bucket_change_await_caches(c); /* Another request may have stored it a moment ago. */
+    return 0;
+  }
+  result = document.len ? settings_store(s, document) : 0;
+  bucket->settings = s->written;
+  bucket->dialect = s->dialect;
+  if (result == 0) result = bucket_change_swap(c, ROW_PUT);
+  if (result != 0) return result == -ENOMEM ? ERR_SLOW_DOWN : result;
+  bucket_change_await_caches(c);
+  bucket_settings_forget(c->o, &old_id);
+  return 0;
 }
 
-static void change_document(void *arg, int err, struct slice document) {
-  struct settings_change *c = arg;
-  if (err == ERR_NO_SUCH_KEY)
-    change_look(c); /* replaced between the two reads */
-  else if (err < 0)
-    change_report(c, err);
-  else
-    change_edit(c, document);
-}
-
-static void change_read(void *arg, int err, const struct row *row) {
-  struct settings_change *c = arg;
-  c->read = NULL;
-  if (err == 0) err = bucket_row_parse(c->o, slice_str(c->bucket.name), row, &c->old);
-  if (err == 0 && !bucket_is_same(&c->old.info.uuid, &c->bucket.uuid)) err = ERR_NO_SUCH_KEY;
-  if (err == 0 && c->old.info.state != BUCKET_ACTIVE) err = ERR_BUCKET_DELETING;
+static _waits_ int settings_attempt(struct bucket_change *c) {
+  struct settings_change *s = container_of(c, struct settings_change, change);
+  const struct bucket_info *bucket = &c->row.info;
+  int err = bucket_row_read(c->o, s->asked.name, &c->row);
+  if (err < 0) return err;
+  if (!bucket_is_same(&bucket->uuid, &s->asked.uuid)) return ERR_NO_SUCH_BUCKET;
+  if (bucket->state != BUCKET_ACTIVE) return ERR_BUCKET_DELETING;
   /* The caller has checked its change against a dialect that the bucket no longer has. */
-  if (err == 0 && c->old.info.dialect != c->bucket.dialect && c->old.info.dialect != c->dialect)
-    err = ERR_CONFLICT;
-  if (err < 0) {
-    change_report(c, err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err);
-    return;
+  if (bucket->dialect != s->asked.dialect && bucket->dialect != s->dialect) return ERR_CONFLICT;
+  if (c->unknown && id128_eq(&bucket->settings, &s->written) && !id128_is_zero(&s->written)) {
+    bucket_change_await_caches(c); /* The swap whose answer was lost has taken effect. */
+    return 0;
   }
-  if (c->unknown && id128_eq(&c->old.info.settings, &c->settings) && !id128_is_zero(&c->settings)) {
-    change_is_made(c); /* the swap whose answer was lost has taken effect */
-    return;
-  }
-  change_drop(c);
-  if (id128_is_zero(&c->old.info.settings))
-    change_edit(c, (struct slice){NULL, 0});
-  else
-    bucket_settings_read(c->o, &c->old.info.settings, change_document, c);
+  settings_drop(s);
+  if (id128_is_zero(&bucket->settings)) return settings_replace(s, (struct slice){0});
+
+  _cleanup_(byte_writer_free) struct byte_writer old = {.max = BUCKET_SETTINGS_BYTES_MAX};
+  struct fiber_wait wait = FIBER_WAIT(&old);
+  bucket_settings_read(c->o, &bucket->settings, settings_copied, &wait);
+  err = fiber_await(&wait, 0);
+  if (err == ERR_NO_SUCH_KEY) return BUCKET_AGAIN; /* It was replaced between the two reads. */
+  return err < 0 ? err : settings_replace(s, slice_of(old.data, old.len));
 }
 
-static void change_soon(struct env_timer *timer) {
-  struct settings_change *c = container_of(timer, struct settings_change, soon);
-  int err = c->err;
-  if (err == 0)
-    err = key_read_start(c->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(c->bucket.name),
-                         change_read, c, &c->read);
-  if (err < 0) change_report(c, err);
-}
-
-/* Reads the register after a random delay, which separates racing gateways. */
-static void change_look(struct settings_change *c) {
-  uint64_t delay_ms = 0;
-  if (c->tries > 0) env_random(c->o->env, &delay_ms, sizeof delay_ms);
-  if (c->tries++ == SETTINGS_CHANGE_TRIES) c->err = ERR_CONFLICT;
-  c->soon.fire = change_soon;
-  env_timer_start(c->o->env, &c->soon, delay_ms % SETTINGS_BACKOFF_MS);
+static _waits_ int settings_run(struct bucket_change *c) {
+  struct settings_change *s = container_of(c, struct settings_change, change);
+  const int err = bucket_change_retry(c, BUCKET_CHANGE_TRIES, settings_attempt);
+  bucket_cache_changed(c->o->buckets, slice_str(s->asked.name));
+  if (err < 0) settings_drop(s);
+  return err < 0 && c->unknown ? ERR_UNKNOWN_OUTCOME : err;
 }
 
 void bucket_settings_change_dialect(struct object_layer *o, const struct bucket_info *bucket,
                                     enum dialect dialect, bucket_settings_edit edit, bucket_cb cb,
                                     void *arg) {
-  struct settings_change *c = calloc(1, sizeof *c);
-  if (!c) {
-    cb(arg, -ENOMEM, NULL);
-    return;
-  }
-  c->o = o;
-  c->bucket = *bucket;
-  c->dialect = dialect;
-  if (dialect != bucket->dialect && object_layer_level(o) < LEVEL_DIALECTS) c->err = ERR_REFUSED;
-  c->edit = edit;
-  c->cb = cb;
-  c->arg = arg;
-  o->running++;
-  change_look(c);
+  struct settings_change s = {{o, cb, arg}, edit, *bucket, dialect};
+  if (dialect != bucket->dialect && object_layer_level(o) < LEVEL_DIALECTS)
+    s.change.err = ERR_REFUSED;
+  bucket_change_start(&s.change, sizeof s, settings_run);
 }
 
 void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
