@@ -30,7 +30,7 @@ static bool only_reads(const struct admin_route *route) {
 }
 
 static bool judges_itself(const struct admin_route *route) {
-  return (route->run_keyed || route->run_keyed_void) && !route->action;
+  return route->run_keyed && !route->action;
 }
 
 bool admin_route_is_open(const struct admin_route *route, const struct config *config,
@@ -179,9 +179,6 @@ static _waits_ struct admin_reply serve_admitted(struct admin_call *call) {
     admin_audit(w, req, "asked",
                 &(struct admin_change){.operation = method, .subject = req->target});
   }
-  if (route->run_keyed_void) route->run_keyed_void(w, req, call->key);
-  if (route->run_void) route->run_void(w, req);
-  if (route->run_void || route->run_keyed_void) return ADMIN_ANSWERED;
   return route->run_keyed ? route->run_keyed(w, req, call->key) : route->run(w, req);
 }
 

@@ -17,13 +17,6 @@
 /* The strictest is zero, so that a row which says nothing opens nothing. */
 enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };
 
-/* Answers the request. It runs in a fiber of its own, and may wait. */
-typedef void admin_route_fn(struct worker *w, struct http_request *req);
-
-/* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */
-typedef void admin_keyed_fn(struct worker *w, struct http_request *req,
-                            const struct s3_identity *key);
-
 /* A route's handler runs in a fiber of its own, and may wait. */
 typedef _waits_ struct admin_reply admin_handler_fn(struct worker *w, struct http_request *req);
 /* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */
@@ -34,7 +27,6 @@ typedef _waits_ struct admin_reply admin_keyed_handler_fn(struct worker *w,
 struct admin_route {
   enum http_method method; /* A GET also serves HEAD. */
   const char *path;
-  admin_route_fn *run_void;
   admin_handler_fn *run;
   enum admin_permission permission;
   size_t body_bytes_max; /* that the gate reads first; 0 is ADMIN_BODY_BYTES_MAX */
@@ -42,7 +34,6 @@ struct admin_route {
   const char *action;    /* such as "admin:ServerInfo"; NULL: only root */
   /* In place of `run`. Without an `action`, every key passes, and it audits itself. */
   admin_keyed_handler_fn *run_keyed;
-  admin_keyed_fn *run_keyed_void;
   bool is_health_check; /* Without parameters it never waits, and so needs no fiber. */
 };
 

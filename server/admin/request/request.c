@@ -9,22 +9,6 @@
 #include "server/http/query.h"
 #include "server/xml/write.h"
 
-void admin_answer_json(struct http_request *req, int status, json_t *doc) {
-  char *text = doc ? json_dumps(doc, JSON_INDENT(1) | JSON_SORT_KEYS) : NULL;
-  json_decref(doc);
-  if (!text) {
-    http_respond(req, 503, (struct slice){NULL, 0});
-    return;
-  }
-  http_header_add(req, "Content-Type", "application/json");
-  http_respond(req, status, slice_str(text));
-  free(text);
-}
-
-void admin_answer_words(struct http_request *req, int status, const char *words) {
-  admin_answer_json(req, status, json_pack("{s:s}", status < 400 ? "status" : "error", words));
-}
-
 struct admin_reply admin_json(int status, json_t *doc) {
   return (struct admin_reply){status, doc};
 }
@@ -52,7 +36,11 @@ struct admin_reply admin_error(int status, int err) {
 
 void admin_send(struct http_request *req, struct admin_reply reply) {
   INVARIANT(reply.status != ADMIN_CONTINUE.status);
-  if (reply.status != ADMIN_ANSWERED.status) admin_answer_json(req, reply.status, reply.doc);
+  if (reply.status == ADMIN_ANSWERED.status) return;
+  _cleanup_free_ char *text = json_dumps(reply.doc, JSON_INDENT(1) | JSON_SORT_KEYS);
+  json_decref(reply.doc);
+  if (text) http_header_add(req, "Content-Type", "application/json");
+  http_respond(req, text ? reply.status : 503, slice_str(text));
 }
 
 static void body_read_done(void *arg, int err, size_t len) {

@@ -39,9 +39,6 @@ _waits_ int admin_body_read(struct http_request *req, size_t bytes_max, struct s
 /* Wipes the body first, since it may hold a secret. */
 void admin_body_free(struct slice *body);
 
-/* Answers with `doc` and frees it, or answers 503 without memory. */
-void admin_answer_json(struct http_request *req, int status, json_t *doc);
-void admin_answer_words(struct http_request *req, int status, const char *words);
 /* These make a JSON string of a text such as a path. They escape bytes that are not UTF-8, which
  * jansson would refuse. */
 json_t *admin_text(const char *text);

@@ -3,7 +3,7 @@
  *
  *   quota.c    which quotas apply to a write     limits.c     the stored quotas
  *   account.c  the loop's share of one quota     claims.c     the shares of the other loops
- *   measure.c  what buckets hold                 catalogue.c  all buckets and quotas */
+ *   measure.c  what buckets hold */
 #ifndef KOFN_STORAGE_OBJECT_QUOTA_QUOTA_H
 #define KOFN_STORAGE_OBJECT_QUOTA_QUOTA_H
 

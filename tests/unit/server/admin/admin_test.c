@@ -33,7 +33,7 @@ static void expect(const struct admin_route *r, bool monitors, bool inspects) {
                             reader_key = {.principal = &boss, .policy.kind = KEY_POLICY_READONLY};
   const struct operator_asks user = {&user_key}, reader = {&reader_key}, root = {&root_key};
   /* The directory judges for itself. */
-  const bool any_key = monitors || ((r->run_keyed || r->run_keyed_void) && !r->action);
+  const bool any_key = monitors || (r->run_keyed && !r->action);
   /* Behind a proxy, the user of a local connection is not known. */
   static struct http_request far, near = {.origin = {.local = true, .proxied = true}};
   const bool opened = monitors || inspects;
