@@ -201,6 +201,46 @@ static void version_below_a_kill(void) {
   expect(get_without(A)->err == 0, "the version below a killed one is not found");
 }
 
+/* Writes so many versions of a key whose replies will have room for one mark. */
+static void versions_with_thin_replies(unsigned count) {
+  struct sim *s = play.s;
+  s->versioned = s->kills = true;
+  s->bucket.versioning = VERSIONING_ENABLED;
+  for (unsigned i = 0; i < s->drive_count; i++) s->drives[i].drive->marks_max = 1;
+  while (count--) ask(OP_PUT, A);
+}
+
+static void kill_version(unsigned index) {
+  struct sim_op *kill = prepare(OP_KILL, 0, "");
+  kill->marker = play.s->versions[index].id;
+  expect(run(kill, A)->err == 0, "a version cannot be killed");
+}
+
+/* C has missed a kill, and B's reply leaves that mark out. */
+static void mark_is_left_out(void) {
+  versions_with_thin_replies(3);
+  fail(PEER_REPAIR, ALL);
+  fail(PEER_ACCEPT, C);
+  kill_version(1);
+  ungate(1);
+  kill_version(2);
+  (void)get_without(A);
+}
+
+/* Only C has the newest row. RESOLVE must not bury it under a proposal above the marks. */
+static void dead_row_above_marks(void) {
+  versions_with_thin_replies(2);
+  fail(PEER_ACCEPT, A | B);
+  ask(OP_PUT, A);
+  ungate(1);
+  kill_version(1);
+  const struct bucket_info *bucket = &play.s->bucket;
+  const struct slice key = slice_str(play.s->keys[0]);
+  outcome(object_resolve_start(layer(A), bucket->pool, &bucket->uuid, key, told, NULL));
+  pass(500);
+  expect(!drive(C)->disk->tables[STORE_UNDECIDED].count, "a dead row has outlived RESOLVE");
+}
+
 /* Only C has the first attempt, on top. A second one beneath the older version would not tell a
  * list without B that the first is dead. */
 static void twin_on_a_silent_drive(void) {
@@ -472,6 +512,8 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(accepts_after_tidy, "1+2", 60000),
     SCRIPT(clock_runs_ahead, "1+2", 8000),
     SCRIPT(version_below_a_kill, "1+2", 60000),
+    SCRIPT(mark_is_left_out, "1+2", 60000),
+    SCRIPT(dead_row_above_marks, "1+2", 60000),
     SCRIPT(twin_on_a_silent_drive, "1+2", 60000),
     SCRIPT(accept_of_revived_row, "1+2", 60000),
     SCRIPT(accept_without_promise, "1+2", 60000),
