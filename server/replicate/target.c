@@ -16,6 +16,7 @@
 #define SCAN_PAUSE_MS_MAX 3600000
 #define SCAN_REPORT_MS 5000
 #define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
+#define FEW_KEYS 20        /* So many are retried even then. */
 #define YOUNG_MS (TARGET_RACE_MS - 100)
 
 /* One attempt to copy one key. */
@@ -411,10 +412,12 @@ void target_tick(struct target *t) {
   if ((!good || t->site->offline_count) &&
       schedule_is_due(&t->probe, now_ms, good ? PROBE_PAUSE_MS_MAX : 0, PROBE_PAUSE_MS_MAX))
     background_start(t, "replicate probe", target_probe);
-  if (!good || t->site->bulk_jobs * t->copy.keys_max >= BULK_KEYS_MAX) return;
-  if (tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&
+  if (!good) return;
+  const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;
+  if (has_room && tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&
       schedule_is_due(&tr->scan, now_ms, 0, t->scan.pause_ms_max))
     background_start(t, "replicate scan", target_scan);
+  if (!has_room && tr->record.failed.count > FEW_KEYS) return;
   const uint64_t pause_ms = PAUSE_MS + tr->record.failed.count * RETRY_PAUSE_MS_PER_KEY;
   if (tr->record.failed.count && schedule_is_due(&tr->retry, now_ms, pause_ms, RETRY_PAUSE_MS_MAX))
     background_start(t, "replicate retry", target_retry);
