@@ -243,13 +243,14 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
 
 static _waits_ bool txn_attempt(struct txn *t) {
   json_auto_t *docs = t->docs = alloc_checked(json_object());
-  json_auto_t *wanted = t->wanted = alloc_checked(json_object());
+  t->wanted = alloc_checked(json_object());
   t->text = (struct byte_writer){.max = DOC_BYTES_MAX};
   t->authorized = t->retryable = false;
   t->result->error = DIRECTORY_OK;
   const bool done = handlers[t->r.kind][t->r.verb](t);
   INVARIANT(done ? t->authorized && !t->result->error : t->result->error);
   if (!done) json_decref(TAKE(t->result->doc));
+  json_decref(t->wanted);
   record_text_free(&t->text);
   for (void *it = json_object_iter(docs); it; it = json_object_iter_next(docs, it)) {
     const struct slice text = doc_text(json_object_iter_value(it));
