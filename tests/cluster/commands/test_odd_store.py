@@ -156,6 +156,30 @@ def test_buckets_do_not_wait_for_a_broken_export(c, odd, monkeypatch):
     assert_imported(c, "rest", versions)
 
 
+def test_only_an_etag_or_a_stamp_proves_a_copy(c, odd, monkeypatch):
+    """All versions have one size, and the target dates its copies ahead."""
+    odd.moody, add = False, Bucket.add
+    far = {"md5": Bucket(), "opaque": Bucket(), "opaque-flat": Bucket(versioned=False)}
+    odd.buckets |= far
+
+    def add_oddly(bucket, version):
+        version.time += 3600
+        if bucket is not far["md5"]:
+            version.etag = os.urandom(16).hex() + "-2"
+        return add(bucket, version)
+    monkeypatch.setattr(Bucket, "add", add_oddly)
+    kofn(c, "bucket", "create", "alike", "--versioning")
+    expect(sites.set_rules(c, "alike", *(sites.rule(f"odd/{name}") for name in far)), 200)
+    for body in (bodies := [b"old", b"new", b"old"]):
+        version = expect(c.put("alike", "k", body), 200).headers["x-amz-version-id"]
+        kofn(c, "replicate", "wait", "alike", "--timeout", "200s")
+        assert [bucket.of("k")[-1].body for bucket in far.values()] == [body] * 3
+        kofn(c, "replicate", "verify", "alike")
+        expect(c.request("DELETE", f"/alike/k?versionId={version}"), 204)
+    assert [v.body for v in far["md5"].of("k")] == [v.body for v in far["opaque"].of("k")] == bodies
+    assert run(c, odd, "md5") == [] and "x-amz-meta-kofn-source" not in c.head("md5", "k").headers
+
+
 def test_replication_writes_each_version_once(c, odd):
     """The target takes writes and then drops the connection. It keeps no ids, and the versions are alike."""
     far, flat = (odd.buckets.setdefault(name, Bucket(**options))
@@ -179,27 +203,3 @@ def test_replication_writes_each_version_once(c, odd):
     assert far.of("secret")[0].headers[SSE] == "AES256"
     eventually("the refusal", lambda: "in clear" in json.dumps(sites.targets(c.hosts[0], "near")))
     assert not flat.of("secret")
-
-
-def test_only_an_etag_or_a_stamp_proves_a_copy(c, odd, monkeypatch):
-    """All versions have one size, and the target dates its copies ahead."""
-    odd.moody, add = False, Bucket.add
-    far = {"md5": Bucket(), "opaque": Bucket(), "opaque-flat": Bucket(versioned=False)}
-    odd.buckets |= far
-
-    def add_oddly(bucket, version):
-        version.time += 3600
-        if bucket is not far["md5"]:
-            version.etag = os.urandom(16).hex() + "-2"
-        return add(bucket, version)
-    monkeypatch.setattr(Bucket, "add", add_oddly)
-    kofn(c, "bucket", "create", "alike", "--versioning")
-    expect(sites.set_rules(c, "alike", *(sites.rule(f"odd/{name}") for name in far)), 200)
-    for body in (bodies := [b"old", b"new", b"old"]):
-        version = expect(c.put("alike", "k", body), 200).headers["x-amz-version-id"]
-        kofn(c, "replicate", "wait", "alike", "--timeout", "200s")
-        assert [bucket.of("k")[-1].body for bucket in far.values()] == [body] * 3
-        kofn(c, "replicate", "verify", "alike")
-        expect(c.request("DELETE", f"/alike/k?versionId={version}"), 204)
-    assert [v.body for v in far["md5"].of("k")] == [v.body for v in far["opaque"].of("k")] == bodies
-    assert run(c, odd, "md5") == [] and "x-amz-meta-kofn-source" not in c.head("md5", "k").headers
