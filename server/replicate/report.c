@@ -4,7 +4,6 @@
 #include "config/config.h"
 #include "server/xml/write.h"
 
-#define CLOCKS_MS 1000     /* that the host which took a change may be ahead */
 #define DENIED_KEYS_MAX 20 /* More point to a quota or a right, and not to the keys. */
 #define TEXT_BYTES_MAX 16384
 

@@ -6,6 +6,8 @@
 
 #include "server/replicate/replicate.h"
 
+#define CLOCKS_MS 1000 /* through_ms stays this far before the oldest pending change. */
+
 /* It is valid until the next wait. */
 struct target_report {
   const struct watched *of;

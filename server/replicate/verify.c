@@ -10,7 +10,7 @@ struct verify {
   struct watched of;
   unsigned index; /* of the target in the rules */
   bool bytes;
-  uint64_t since_ms, began_ms;
+  uint64_t since_ms, until_ms;
   char id[ID128_HEX_LEN + 1];
   struct list link;
   struct copy copy;
@@ -21,10 +21,11 @@ struct verify {
   int err;
 };
 
-/* What has been written since the job began may be on its way. */
+/* What has been written since the job began may be on its way. A date in the future does not prove
+ * that a version is so new. */
 static bool verify_wants(struct copy *copy, const struct copy_candidate *version) {
   const struct verify *v = container_of(copy, struct verify, copy);
-  return version->time_ms < v->began_ms &&
+  return (version->time_ms < v->until_ms || version->time_ms > env_date_ms(fiber_env())) &&
          site_wants(v->of.settings->replication, v->index, v->since_ms, version);
 }
 
@@ -78,7 +79,7 @@ static _waits_ void verify_keep(void *arg) {
 
 _waits_ int verify_start(struct replicator *r, const char *bucket, const char *to, bool bytes,
                          char ret_id[ID128_HEX_LEN + 1]) {
-  struct verify v = {r, .bytes = bytes, .began_ms = env_date_ms(fiber_env())};
+  struct verify v = {r, .bytes = bytes, .until_ms = env_date_ms(fiber_env())};
   struct target_report t;
   struct id128 id;
   unsigned jobs = 0;
@@ -87,6 +88,8 @@ _waits_ int verify_start(struct replicator *r, const char *bucket, const char *t
   list_foreach(it, &r->verifications) jobs++;
   if (jobs >= JOBS_MAX) return ERR_BUSY;
   const struct s3_replication *rules = t.of->settings->replication;
+  /* A host whose clock is ahead may have dated a pending change. */
+  v.until_ms = MAX(v.until_ms, t.horizon_ms + CLOCKS_MS);
   v.of = *t.of;
   v.index = (unsigned)(t.to - rules->targets);
   v.since_ms = t.record->rules_ms ? t.record->since_ms : rules->written_ms;
