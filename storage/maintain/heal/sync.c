@@ -180,18 +180,18 @@ static _waits_ const char *sync_maintain(struct sync *s, uint64_t epoch,
 static _waits_ const char *sync_install(struct sync *s, uint32_t tranche) {
   struct round *rd = &s->installs;
   for (unsigned d = 0; d < rd->count; d++) {
-    const uint32_t opened = (uint32_t)rd->calls[d].reply.install.opened;
+    const uint32_t opened = (uint32_t)rd->calls[d].call.reply.install.opened;
     struct peer_request req = {.verb = PEER_INSTALL, .epoch = epoch_in_tranche(opened, tranche)};
-    if (s->sources[d]) round_add(rd, d, s->o->peers[d], &req);
+    if (s->sources[d]) round_send(rd, d, s->o->peers[d], &req);
   }
-  round_ask(rd);
+  round_wait(rd);
   for (unsigned d = 0; d < rd->count; d++) {
-    s->sources[d] = s->sources[d] && rd->calls[d].reply.err == 0;
+    s->sources[d] = s->sources[d] && rd->calls[d].call.reply.err == 0;
     s->misses_one |= !s->sources[d] && s->o->used[d] && s->placement->drives[d].status == PLACED_IN;
   }
   s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
   s->clones = s->former_answered && s->kept->tranche_spoiled != s->placement->tranche &&
-              rd->calls[s->former].reply.install.intact;
+              rd->calls[s->former].call.reply.install.intact;
   return sync_check_sources(s);
 }
 
@@ -200,7 +200,8 @@ static _waits_ const char *sync_open_epochs(struct sync *s) {
   if (why) return why;
   /* This run lists the buckets in the new epochs, whether or not a PONG has told of them. */
   for (unsigned d = 0; d < s->map->drive_count; d++)
-    if (s->sources[d]) s->o->peers[d]->epoch = (uint32_t)s->installs.calls[d].reply.install.opened;
+    if (s->sources[d])
+      s->o->peers[d]->epoch = (uint32_t)s->installs.calls[d].call.reply.install.opened;
   fiber_sleep(s->walk.runner->options.epoch_grace_ms);
   return NULL;
 }
@@ -209,7 +210,7 @@ static _waits_ const char *sync_retire(struct sync *s) {
   const char *why = sync_install(s, s->placement->tranche);
   for (unsigned d = 0; d < s->map->drive_count; d++)
     if (s->clones ? (int)d == s->former : s->sources[d])
-      version_raise(&s->highest, &s->installs.calls[d].reply.install.highest);
+      version_raise(&s->highest, &s->installs.calls[d].call.reply.install.highest);
   return why;
 }
 

@@ -140,7 +140,7 @@ static _waits_ bool import_is_needed(struct import *i, const struct key_place *p
   round_ask_slots(&i->round, place, &i->entry, UINT32_MAX, req);
   *ret_whole = 0;
   for (unsigned s = 0; s < place->n; s++) {
-    const struct peer_call *call = &i->round.calls[s];
+    const struct peer_call *call = &i->round.calls[s].call;
     struct peer_look look;
     struct row_peek peek;
     if (call->reply.err < 0 || peer_look_get(reply_body(call), &look) < 0) continue;
@@ -157,7 +157,7 @@ static _waits_ bool import_is_needed(struct import *i, const struct key_place *p
 static _waits_ int import_tell(struct import *i, uint32_t slots, struct peer_request req) {
   unsigned acks = 0;
   round_ask_slots(&i->round, &i->to, &i->entry, slots, req);
-  slots_foreach(s, slots_all(i->to.n) & slots) acks += i->round.calls[s].reply.err == 0;
+  slots_foreach(s, slots_all(i->to.n) & slots) acks += i->round.calls[s].call.reply.err == 0;
   return acks >= i->to.w ? 0 : ERR_UNAVAILABLE;
 }
 

@@ -139,14 +139,14 @@ static _waits_ struct push_result migration_push(struct migration *mig,
   layout_drives_used(placement, have);
   for (unsigned d = 0; d < rd.count; d++) {
     req.epoch = object_layer_epoch(o, o->peers[d]);
-    if (have[d]) round_add(&rd, d, o->peers[d], &req);
+    if (have[d]) round_send(&rd, d, o->peers[d], &req);
   }
-  round_ask(&rd);
+  round_wait(&rd);
 
   struct push_result result = {.all = true};
   for (unsigned d = 0; d < rd.count; d++) {
-    if (rd.calls[d].reply.err < 0) result.all = have[d] = false;
-    result.outdated |= o->used[d] && rd.calls[d].reply.err == ERR_BUCKET_MOVING;
+    if (rd.calls[d].call.reply.err < 0) result.all = have[d] = false;
+    result.outdated |= o->used[d] && rd.calls[d].call.reply.err == ERR_BUCKET_MOVING;
   }
   result.quorum = placement_covered(placement, req.pool, have, object_layer_quorum(o, req.pool));
   placement_free(placement);

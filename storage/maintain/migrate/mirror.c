@@ -169,7 +169,7 @@ static void reader_scan_set(struct mirror_drive *d, struct slice scan) {
 /* Empties the current drive's journal, and then reads the next page of its rows. */
 static _waits_ void mirror_read_drive(struct mirror *m, struct lap *lap) {
   const struct walk *w = &m->walk;
-  const struct watch_reply *said = &w->call.reply.watch;
+  const struct watch_reply *said = &w->read.call.reply.watch;
   struct mirror_drive *d = &m->drives[lap->drive];
   do {
     if (!mirror_aim(m, lap)) return;

@@ -32,7 +32,7 @@ struct survey {
 static struct survey survey_of(const struct round *rd) {
   struct survey s = {.quiet = MUTANT(PURGE_WITHOUT_ONE)};
   for (unsigned i = 0; i < rd->count; i++) {
-    const struct peer_reply *reply = &rd->calls[i].reply;
+    const struct peer_reply *reply = &rd->calls[i].call.reply;
     if (reply->err < 0) continue;
     version_raise(&s.floor, &reply->survey.floor);
     s.found |= reply->survey.found;
@@ -97,11 +97,11 @@ static _waits_ bool bucket_ask_all(const struct purge_job *job, struct round *rd
   req.bucket = job->entry.bucket;
   for (unsigned d = 0; d < rd->count; d++) {
     req.epoch = object_layer_epoch(o, o->peers[d]);
-    if (o->used[d] || o->peers[d] == job->local->peer) round_add(rd, d, o->peers[d], &req);
+    if (o->used[d] || o->peers[d] == job->local->peer) round_send(rd, d, o->peers[d], &req);
   }
-  round_ask(rd);
+  round_wait(rd);
   for (unsigned d = 0; d < rd->count; d++)
-    if (rd->calls[d].reply.err < 0) return false;
+    if (rd->calls[d].call.reply.err < 0) return false;
   return true;
 }
 

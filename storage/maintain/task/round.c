@@ -4,25 +4,43 @@
 #include "storage/protocol/slots.h"
 
 struct round round_of(struct object_layer *o, unsigned count) {
-  return (struct round){o, xcalloc(count, sizeof(struct peer_call)), count};
+  return (struct round){o, xcalloc(count, sizeof(struct round_call)), count};
 }
 
 void round_free(struct round *rd) {
-  for (unsigned i = 0; i < rd->count; i++) peer_call_release(&rd->calls[i]);
+  for (unsigned i = 0; i < rd->count; i++) peer_call_release(&rd->calls[i].call);
   free(rd->calls);
 }
 
-void round_add(struct round *rd, unsigned i, struct peer *peer, const struct peer_request *req) {
-  struct peer_call *call = &rd->calls[i];
-  peer_call_release(call);
-  *call = (struct peer_call){*req, {.err = fiber_cancelled() ? ERR_SHUTDOWN : ERR_PEER_DOWN}};
-  call->req.timeout_ms = rd->o->peer_timeout_ms;
-  if (!fiber_cancelled() && !peer->suspect && (peer->up || peer->local)) call->peer = peer;
+static void round_answered(struct peer_call *call) {
+  struct round_call *c = container_of(call, struct round_call, call);
+  struct round *rd = TAKE(c->round);
+  if (--rd->pending == 0) fiber_done(&rd->wait, 0);
 }
 
-_waits_ void round_ask(struct round *rd) {
-  await_peers(rd->calls, rd->count);
-  for (unsigned i = 0; i < rd->count; i++) rd->calls[i].peer = NULL;
+static void round_cancel(void *arg) {
+  struct round *rd = arg;
+  for (unsigned i = 0; i < rd->count; i++)
+    if (rd->calls[i].round) peer_cancel(&rd->calls[i].call);
+}
+
+void round_send(struct round *rd, unsigned i, struct peer *peer, const struct peer_request *req) {
+  struct peer_call *call = &rd->calls[i].call;
+  peer_call_release(call);
+  *call = (struct peer_call){*req, .done = round_answered};
+  call->req.timeout_ms = rd->o->peer_timeout_ms;
+  if (fiber_cancelled() || peer->suspect || (!peer->up && !peer->local)) {
+    call->reply.err = fiber_cancelled() ? ERR_SHUTDOWN : ERR_PEER_DOWN;
+    return;
+  }
+  rd->calls[i].round = rd;
+  rd->pending++;
+  peer_send(peer, call);
+}
+
+_waits_ void round_wait(struct round *rd) {
+  rd->wait = FIBER_WAIT(NULL, round_cancel, rd);
+  if (rd->pending) fiber_await(&rd->wait, 0);
 }
 
 _waits_ void round_ask_slots(struct round *rd, const struct key_place *place,
@@ -38,19 +56,19 @@ _waits_ void round_ask_slots(struct round *rd, const struct key_place *place,
     /* Make a witness refuse, since it may lack chosen rows and may still have purged ones. */
     if (key_place_is_witness(place, i) && req.verb != PEER_HEALED && !MUTANT(WITNESS_HEALS))
       req.epoch |= place->resizing;
-    round_add(rd, i, place->peers[i], &req);
+    round_send(rd, i, place->peers[i], &req);
   }
-  round_ask(rd);
+  round_wait(rd);
 }
 
 _waits_ struct peer_reply drive_ask(struct object_layer *o, struct peer *peer,
                                     const struct peer_request *req) {
-  struct peer_call call = {0};
-  struct round one = {o, &call, 1};
-  round_add(&one, 0, peer, req);
-  round_ask(&one);
-  peer_call_release(&call);
-  return call.reply;
+  struct round_call c = {0};
+  struct round one = {o, &c, 1};
+  round_send(&one, 0, peer, req);
+  round_wait(&one);
+  peer_call_release(&c.call);
+  return c.call.reply;
 }
 
 _waits_ struct peer_reply local_maintain(const struct local_drive *local, uint64_t epoch,

@@ -8,12 +8,12 @@ struct walk walk_of(struct local_drive *local, unsigned list, unsigned width) {
 }
 
 static _waits_ void page_read(struct walk *w) {
-  struct round one = {w->runner->o, &w->call, 1};
+  struct round one = {w->runner->o, &w->read, 1};
   struct work_request *page = w->req.verb == PEER_WATCH ? &w->req.watch.page : &w->req.work;
   page->cursor = slice_of(w->cursor, w->cursor_len);
-  round_add(&one, 0, w->source, &w->req);
-  round_ask(&one);
-  w->page = byte_reader_of(reply_body(&w->call));
+  round_send(&one, 0, w->source, &w->req);
+  round_wait(&one);
+  w->page = byte_reader_of(reply_body(&w->read.call));
 }
 
 static _waits_ void page_finish(struct walk *w, int err) {
@@ -28,7 +28,7 @@ static _waits_ void page_finish(struct walk *w, int err) {
   const bool shielded = fiber_shield(true); /* A REPAIR cannot be cancelled. */
   while (w->running) fiber_cond_wait(&w->entry_ended, FIBER_FOREVER);
   fiber_shield(shielded);
-  peer_call_release(&w->call);
+  peer_call_release(&w->read.call);
   if (w->err < 0) w->result.error = err_words(w->err);
 }
 
@@ -44,7 +44,7 @@ static _waits_ int walk_wait_for_room(struct walk *w) {
 
 _waits_ bool walk_next(struct walk *w, struct peer_work *ret_entry) {
   if (!w->in_page) page_read(w);
-  int got = w->call.reply.err;
+  int got = w->read.call.reply.err;
   if (got == 0) got = walk_wait_for_room(w);
   if (got == 0) got = peer_work_next(&w->page, ret_entry);
   w->in_page = got > 0;

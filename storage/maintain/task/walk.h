@@ -27,7 +27,7 @@ struct walk {
 
   struct task_result result; /* of all entries so far */
   int err;                   /* of reading the last page */
-  struct peer_call call;     /* that has read it */
+  struct round_call read;    /* the call that has read it */
 
   /* The rest is private to walk.c. */
   struct byte_reader page;
