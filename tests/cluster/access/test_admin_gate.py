@@ -94,6 +94,8 @@ def test_commands(c):
     says(kofn("user", f"--host={at}", "list", env={"AWS_CA_BUNDLE": c.ca_file}, ends=None), 0, "ann")
     says(kofn("ready", "write", f"https://127.0.0.1:{port}/", *trust, ends=None), 0, "ready")
     says(kofn("status", "--host", at, ends=None), 1, "not trusted")
+    system = {"SSL_CERT_FILE": c.ca_file}
+    says(kofn("ready", "read", "--host", at, env=system, ends=None), 0, "ready")
     says(kofn("status", "--host", at, "--cacert", c.key_file, ends=None), 1, "holds no certificate")
     says(kofn("status", "--host", at, "--cacert", c.dir / "none", ends=None), 1, "No such file")
     says(kofn("status", "--host", at, *trust, env={"KOFN_ROOT_ACCESS_KEY": "k"}, ends=None), 1, "KOFN_ROOT_SECRET_KEY")
@@ -102,6 +104,7 @@ def test_commands(c):
     says(kofn("status", at, "--host", ends=None), 2, "needs a value")
     says(kofn("help", "where", ends=None), 0, "--host")
     other = Pair(c.dir / "other", "other.test")
+    says(kofn("status", "--host", at, "--cacert", other.cert, env=system, ends=None), 1, "not trusted")
     with running("1 host", server=f"tls: [{other.yaml}]") as misnamed:
         for name in ("localhost", "127.0.0.1"):
             port = misnamed.hosts[0].admin_port

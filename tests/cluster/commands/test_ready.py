@@ -41,6 +41,9 @@ def test_levels():
         n1, n2, n3 = cluster.hosts
         for what in ("read", "write", "stop"):
             assert becomes(cluster, n1, what, 0) == "ready"
+        # A supervisor may close the standard streams, and its environment may name a proxy.
+        subprocess.run(["/bin/sh", "-c", 'exec "$0" ready read "$1" <&- >&- 2>&-', cluster.binary, n1.admin],
+                       env={"http_proxy": "unusable://127.0.0.1"}, check=True)
         print("2+1, all there: ready for all")
         n3.kill(signal.SIGKILL)
         for what in ("read", "write"):
