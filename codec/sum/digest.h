@@ -1,9 +1,10 @@
-/* digest.h: MD5, SHA-1, SHA-2, HMACs (OpenSSL 3 EVP), base64, and the digest of a chunk. */
+/* digest.h: MD5, SHA-1, SHA-2, HMACs (OpenSSL 3 EVP), and the digest of a chunk. */
 #ifndef KOFN_CODEC_SUM_DIGEST_H
 #define KOFN_CODEC_SUM_DIGEST_H
 
 #include "config/base/base.h"
 #include "config/base/hex.h"
+#include "config/util/base64.h"
 
 #define MD5_LEN 16
 #define SHA1_LEN 20
@@ -29,10 +30,6 @@ void hmac_sha1(struct slice key, struct slice data, uint8_t out[SHA1_LEN]);
 void hmac_sha256(struct slice key, struct slice data, uint8_t out[SHA256_LEN]);
 /* Compares in constant time. */
 bool digest_equal(const void *a, const void *b, size_t len);
-
-void base64_encode(const void *data, size_t len, char *out); /* 4*ceil(len/3) + NUL */
-/* Strict RFC 4648 with padding. Writes at most cap bytes; returns the length or ERR_INVALID. */
-_must_check_ int base64_decode(struct slice text, uint8_t *out, size_t cap);
 
 /* The 128-bit digest of a chunk: SHA-256 of (blob id, chunk index, [CRC32C of each unit as
  * u32be]..., chunk length), cut to 16 bytes. Running, so that it needs no table: begin, one call

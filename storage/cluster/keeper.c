@@ -16,6 +16,7 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/config.h"
+#include "config/util/backoff.h"
 #include "storage/cluster/impl.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
@@ -199,8 +200,8 @@ static bool job_run(struct own_drive *o) {
         &o->trouble, err,
         "it is out of service, and its check has failed: %s. `kofn drive check %s` tries again",
         e.text, own_name(o));
-    keeper_postpone(
-        o, MAX(MIN(2 * o->job.pause_ms, CHECK_PAUSE_MS_MAX), c->config->repair.check_after_ms));
+    keeper_postpone(o, MAX(backoff_ms(o->job.pause_ms, CHECK_PAUSE_MS_MAX, 1),
+                           c->config->repair.check_after_ms));
   }
   o->job.err = err;
   o->job.outcome = err < 0 ? e : outcome;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "config/base/err.h"
+#include "config/util/backoff.h"
 
 struct entry {
   struct entry *next;
@@ -120,7 +121,7 @@ int resolver_ask(struct resolver_question *q, const char *hostname, uint16_t por
   } else if (q->lookup == 0) {
     err = question_begin(q, e, ret_why);
   } else if (e->finished < q->lookup) {
-    q->poll_ms = MIN(q->poll_ms * 2, (uint32_t)RESOLVER_POLL_MS_MAX);
+    q->poll_ms = (uint32_t)backoff_ms(q->poll_ms, RESOLVER_POLL_MS_MAX, 1);
     err = -EAGAIN;
   } else {
     err = question_end(q, e, port, ret_address, ret_why);

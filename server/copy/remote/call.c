@@ -1,13 +1,9 @@
 /* call.c: the attempts of a call; see remote.h and transport.h.
  *
- *   call_attempt -> the transport -> remote_got_* -> call_decide -> `done`, or a pause and again
- *
- * The call's one timer carries every step from one side to the other, so neither the caller nor the
- * transport is ever called back inside its own call. */
-#include <errno.h>
-#include <stdio.h>
-
-#include "config/base/err.h"
+ * The transport only records what arrives and wakes the caller's fiber, which makes every call into
+ * the transport. So the transport is never called from inside its own callbacks. */
+#include "config/base/invariant.h"
+#include "config/util/backoff.h"
 #include "server/copy/remote/transport.h"
 #include "server/http/token.h"
 #include "server/xml/read.h"
@@ -17,13 +13,6 @@
 #define RETRY_AFTER_S_MAX 30
 #define ERROR_BYTES_MAX (64u << 10)
 #define ERROR_ELEMENTS_MAX 64
-
-static void call_attempt(struct env_timer *t);
-
-static void call_later(struct remote_call *call, void (*step)(struct env_timer *), uint64_t ms) {
-  call->timer.fire = step;
-  env_timer_start(call->remote->env, &call->timer, ms);
-}
 
 static bool status_is_good(const struct remote_call *call) {
   return call->status >= 200 && call->status < 300;
@@ -74,11 +63,11 @@ static bool call_was_not_done(const struct remote_call *call) {
 }
 
 static uint64_t call_pause_ms(const struct remote_call *call) {
-  const uint64_t most = MIN((uint64_t)PAUSE_FIRST_MS << MIN(call->attempts, 16), PAUSE_MAX_MS);
+  const uint64_t most = backoff_ms(PAUSE_FIRST_MS, PAUSE_MAX_MS, call->attempts);
   uint64_t chance = 0, asked_s = 0;
   env_random(call->remote->env, &chance, sizeof chance);
   if (xml_number(remote_call_answer(call, "retry-after"), UINT32_MAX, &asked_s) < 0) asked_s = 0;
-  return MIN(asked_s, RETRY_AFTER_S_MAX) * 1000 + most / 2 + chance % (most / 2);
+  return MIN(asked_s, RETRY_AFTER_S_MAX) * 1000 + backoff_jitter(most, chance);
 }
 
 /* A store that has gone away uses up the patience once, not once for each call. */
@@ -92,57 +81,66 @@ static bool call_has_patience(struct remote_call *call) {
   return now - since < remote->patience_ms;
 }
 
-static void call_decide(struct env_timer *t) {
-  struct remote_call *call = container_of(t, struct remote_call, timer);
-  if (call->cancelled) call->err = ERR_CANCELLED;
-  if (call->status) call->remote->silent_since_ms = 0;
-  const bool sign_anew = call->err == 0 && call_read_error(call);
-  if (call->err < 0 && (!call->words[0] || call->err == ERR_TOO_LARGE))
-    snprintf(call->words, sizeof call->words, "%s",
-             call->err == ERR_TOO_LARGE ? "the request or its answer is too long"
-                                        : err_words(call->err));
-  const bool again = remote_call_may_pass(call) && (!call->once || call_was_not_done(call)) &&
-                     call_has_patience(call);
-  if ((again || sign_anew) && !call->streamed) {
-    call_later(call, call_attempt, sign_anew ? 0 : call_pause_ms(call));
-    return;
-  }
-  call->running = false;
-  call->done(call);
+/* Returns how long the call may still take. */
+static uint64_t time_left_ms(uint64_t deadline_ms) {
+  return fiber_cancelled() ? 0 : deadline_ms - MIN(deadline_ms, env_now_ms(fiber_env()));
 }
 
-static void call_attempt(struct env_timer *t) {
-  struct remote_call *call = container_of(t, struct remote_call, timer);
+static _waits_ void call_attempt(struct remote_call *call, uint64_t deadline_ms) {
+  struct remote *remote = call->remote;
   remote_got_status(call, 0);
-  call->err = 0;
   call->code[0] = call->words[0] = 0;
   call->attempts++;
+  call->err = call->query.failed || call->headers.failed ? ERR_TOO_LARGE : 0;
+  if (call->err < 0) return;
   call->in_transport = true;
-  if (call->query.failed || call->headers.failed)
-    remote_got_end(call, ERR_TOO_LARGE, NULL);
-  else
-    call->remote->ops->start(call->remote, call);
+  call->resumed = false;
+  remote->ops->start(remote, call);
+  while (call->in_transport && call->err == 0 && time_left_ms(deadline_ms) > 0) {
+    if (call->resumed) {
+      call->resumed = false;
+      remote->ops->resume(remote, call);
+    } else {
+      fiber_cond_wait(&call->changed, time_left_ms(deadline_ms));
+    }
+  }
+  if (!call->in_transport) return;
+  call->cancelled = call->err == 0;
+  remote->ops->cancel(remote, call);
+  const bool shielded = fiber_shield(true);
+  while (call->in_transport) fiber_cond_wait(&call->changed, FIBER_FOREVER);
+  fiber_shield(shielded);
 }
 
-static void call_begin(struct remote *remote, enum remote_method method, struct remote_call *call) {
-  assert(!call->running);
+static _waits_ bool call_run(struct remote *remote, enum remote_method method,
+                             struct remote_call *call) {
+  INVARIANT(!call->in_transport);
+  const uint64_t deadline_ms =
+      call->timeout_ms ? env_now_ms(remote->env) + call->timeout_ms : FIBER_FOREVER;
   call->remote = remote;
+  call->changed = (struct fiber_cond){0}; /* The caller may have moved the struct. */
   call->method = method;
-  call->running = true;
   call->cancelled = call->streamed = false;
   call->attempts = 0;
   call->failing_since_ms = 0;
-  call_attempt(&call->timer);
-}
-
-static void call_pass_resume(struct env_timer *t) {
-  struct remote_call *call = container_of(t, struct remote_call, timer);
-  call->remote->ops->resume(call->remote, call);
-}
-
-static void call_pass_cancel(struct env_timer *t) {
-  struct remote_call *call = container_of(t, struct remote_call, timer);
-  call->remote->ops->cancel(call->remote, call);
+  while (!call->cancelled) {
+    call_attempt(call, deadline_ms);
+    if (call->status) remote->silent_since_ms = 0;
+    if (call->cancelled) break;
+    const bool sign_anew = call->err == 0 && call_read_error(call);
+    const bool retry = remote_call_may_pass(call) && (!call->once || call_was_not_done(call)) &&
+                       call_has_patience(call);
+    if (call->streamed || !(retry || sign_anew)) break;
+    const uint64_t pause_ms = sign_anew ? 0 : call_pause_ms(call),
+                   left_ms = time_left_ms(deadline_ms);
+    call->cancelled = fiber_sleep(MIN(pause_ms, left_ms)) < 0 || pause_ms >= left_ms;
+  }
+  if (call->cancelled) call->err = ERR_CANCELLED;
+  if (call->err == ERR_TOO_LARGE)
+    snprintf(call->words, sizeof call->words, "the request or its answer is too long");
+  else if (call->err < 0 && !call->words[0])
+    snprintf(call->words, sizeof call->words, "%s", err_words(call->err));
+  return remote_call_ok(call);
 }
 
 /* ---- for the transport ---- */
@@ -176,7 +174,7 @@ size_t remote_got_bytes(struct remote_call *call, struct slice bytes) {
   put_bytes(&call->answer, bytes);
   if (!call->answer.failed) return bytes.len;
   call->err = ERR_TOO_LARGE;
-  call_later(call, call_pass_cancel, 0);
+  fiber_cond_broadcast(&call->changed);
   return 0;
 }
 
@@ -187,7 +185,7 @@ void remote_got_end(struct remote_call *call, int err, const char *words) {
   if (words) snprintf(call->words, sizeof call->words, "%s", words);
   call->in_transport = false;
   call->transport = NULL;
-  call_later(call, call_decide, 0);
+  fiber_cond_broadcast(&call->changed);
 }
 
 /* ---- for the caller ---- */
@@ -209,7 +207,7 @@ bool remote_call_may_pass(const struct remote_call *call) {
 }
 
 void remote_call_reset(struct remote_call *call) {
-  assert(!call->running);
+  INVARIANT(!call->in_transport);
   byte_writer_free(&call->query);
   byte_writer_free(&call->headers);
   byte_writer_free(&call->answer_headers);
@@ -217,53 +215,19 @@ void remote_call_reset(struct remote_call *call) {
   *call = (struct remote_call){.err = 0};
 }
 
-void remote_read(struct remote *remote, struct remote_call *call) {
-  call_begin(remote, call->head_only ? REMOTE_HEAD : REMOTE_GET, call);
-}
-
-void remote_write(struct remote_writable *remote, enum remote_method method,
-                  struct remote_call *call) {
-  call_begin(&remote->remote, method, call);
-}
-
 void remote_resume(struct remote_call *call) {
-  if (call->in_transport && !call->cancelled && call->err == 0 && !call->timer.armed)
-    call_later(call, call_pass_resume, 0);
-}
-
-void remote_cancel(struct remote_call *call) {
-  if (!call->running || call->cancelled) return;
-  call->cancelled = true;
-  call_later(call, call->in_transport ? call_pass_cancel : call_decide, 0);
-}
-
-static void call_done_waiting(struct remote_call *call) {
-  fiber_done(call->wait, 0);
-}
-
-static void call_cancel_waiting(void *call) {
-  remote_cancel(call);
-}
-
-static _waits_ bool call_await(struct remote *remote, enum remote_method method,
-                               struct remote_call *call) {
-  struct fiber_wait wait = FIBER_WAIT(NULL, .cancel = call_cancel_waiting, .op = call);
-  wait.timeout_ms = call->timeout_ms;
-  call->wait = &wait;
-  call->done = call_done_waiting;
-  call_begin(remote, method, call);
-  fiber_await(&wait, 0);
-  call->wait = NULL;
-  return remote_call_ok(call);
+  if (!call->in_transport) return;
+  call->resumed = true;
+  fiber_cond_broadcast(&call->changed);
 }
 
 _waits_ bool await_remote_read(struct remote *remote, struct remote_call *call) {
-  return call_await(remote, call->head_only ? REMOTE_HEAD : REMOTE_GET, call);
+  return call_run(remote, call->head_only ? REMOTE_HEAD : REMOTE_GET, call);
 }
 
 _waits_ bool await_remote_write(struct remote_writable *remote, enum remote_method method,
                                 struct remote_call *call) {
-  return call_await(&remote->remote, method, call);
+  return call_run(&remote->remote, method, call);
 }
 
 int remote_open(struct env *env, const struct remote_config *config, char words[REMOTE_WORDS_BYTES],

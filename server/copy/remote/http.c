@@ -86,7 +86,6 @@ static void attempt_moved(struct attempt *a, size_t len) {
 /* libcurl repeats a request by itself if a connection that was kept turns out to be closed. */
 static int on_request(void *arg, char *peer, char *local, int peer_port, int local_port) {
   struct attempt *a = arg;
-  if (a->call->cancelled) return CURL_PREREQFUNC_ABORT;
   if (a->sent) {
     snprintf(a->transfer.error, sizeof a->transfer.error,
              "it closes the connection without an answer");
@@ -138,7 +137,7 @@ static size_t on_body_wanted(char *bytes, size_t one, size_t len, void *arg) {
   struct remote_call *call = a->call;
   len = MIN(len, body_length(call) - a->body_sent);
   if (len == 0) return 0;
-  len = call->cancelled ? 0 : attempt_allowance(a, len);
+  len = attempt_allowance(a, len);
   if (len > 0 && call->give) {
     len = call->give(call, (uint8_t *)bytes, len);
     call->streamed = call->streamed || len > 0;
@@ -358,27 +357,4 @@ int remote_open_writable(struct env *env, const struct remote_config *config,
   words[0] = 0;
   *ret_remote = &r->base;
   return 0;
-}
-
-static void call_done_now(struct remote_call *call) {
-  uv_stop(env_uv_loop(
-      env_uv_of(call->remote->env))); /* The loop must not go on to wait for other events. */
-}
-
-static bool call_wait(struct remote_call *call) {
-  while (call->running) uv_run(env_uv_loop(env_uv_of(call->remote->env)), UV_RUN_ONCE);
-  return remote_call_ok(call);
-}
-
-bool remote_read_now(struct remote *remote, struct remote_call *call) {
-  call->done = call_done_now;
-  remote_read(remote, call);
-  return call_wait(call);
-}
-
-bool remote_write_now(struct remote_writable *remote, enum remote_method method,
-                      struct remote_call *call) {
-  call->done = call_done_now;
-  remote_write(remote, method, call);
-  return call_wait(call);
 }

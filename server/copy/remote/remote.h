@@ -1,6 +1,6 @@
 /* remote.h: an S3 client on one of our event loops: many requests at once, each with its retries.
  *
- *   remote_read, remote_write -> call.c (attempts) -> a transport (transport.h) -> the store
+ *   await_remote_read or _write -> call.c (attempts) -> a transport (transport.h) -> the store
  *
  * A `struct remote` can only be read. Writing takes a `struct remote_writable`, which only
  * remote_open_writable makes, so the source of a copy cannot be changed by mistake. */
@@ -42,21 +42,19 @@ struct remote_caller {
 
 /* One request. The caller embeds and zeroes it, and frees it with remote_call_reset. */
 struct remote_call {
-  /* The request. The slices are not encoded, stay the caller's and must live until `done`. */
+  /* The request. The slices are not encoded, and stay the caller's. */
   struct slice bucket, key;   /* MinIO's /minio/admin/v3/X is the key admin/v3/X of bucket minio. */
   struct byte_writer query;   /* see remote_call_param */
   struct byte_writer headers; /* see remote_call_header */
   struct slice body;
   const struct remote_caller *caller; /* NULL: the remote's own. Only for remote_open's stores. */
-  bool head_only;                     /* remote_read sends HEAD */
+  bool head_only;                     /* await_remote_read sends HEAD */
   bool once;               /* It is repeated only if the store has surely not carried it out. */
   size_t answer_bytes_max; /* of `answer`; 0: the default */
   uint64_t timeout_ms;     /* The call is cancelled after so long, retries included; 0: never. */
-  /* Runs exactly once, later, never inside a call of this header. It may reuse or free the call. */
-  void (*done)(struct remote_call *call);
 
   /* A streamed body. Each function returns how many bytes it has moved. After fewer than `len`
-   * (take) or 0 (give), the stream rests until remote_resume. They must not start or free a call.
+   * (take) or 0 (give), the stream rests until remote_resume. They must not wait or free a call.
    * A request is not repeated once one of them has moved a byte. */
   size_t (*take)(struct remote_call *call, const uint8_t *bytes, size_t len); /* of a 2xx answer */
   size_t (*give)(struct remote_call *call, uint8_t *bytes, size_t len); /* in place of `body` */
@@ -73,11 +71,10 @@ struct remote_call {
   /* The rest belongs to this room and the transport. */
   struct remote *remote;
   enum remote_method method;
-  bool running, cancelled, streamed, in_transport;
+  bool cancelled, streamed, in_transport, resumed;
   unsigned attempts;
   uint64_t failing_since_ms;
-  struct env_timer timer;
-  struct fiber_wait *wait;
+  struct fiber_cond changed;
   void *transport;
 };
 
@@ -112,19 +109,7 @@ void remote_call_reset(struct remote_call *call);
 _waits_ bool await_remote_read(struct remote *remote, struct remote_call *call);
 _waits_ bool await_remote_write(struct remote_writable *remote, enum remote_method method,
                                 struct remote_call *call);
-
-/* These start a call. Every failure arrives through `done`. */
-void remote_read(struct remote *remote, struct remote_call *call);
-void remote_write(struct remote_writable *remote, enum remote_method method,
-                  struct remote_call *call);
-/* Lets a resting stream go on, later. Both are safe on a call that is not running. */
+/* Lets a resting stream go on, later. It is safe on a call that is not running. */
 void remote_resume(struct remote_call *call);
-void remote_cancel(struct remote_call *call);
-
-/* For commands: these run the loop until the call is done, and return remote_call_ok. They set
- * `done`. Never call them from a callback of the loop. */
-bool remote_read_now(struct remote *remote, struct remote_call *call);
-bool remote_write_now(struct remote_writable *remote, enum remote_method method,
-                      struct remote_call *call);
 
 #endif

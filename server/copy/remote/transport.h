@@ -1,7 +1,6 @@
 /* transport.h: what carries one attempt of a call to a store.
  *
- * http.c is the transport to another machine. A server that reads its own S3 service embeds a
- * `struct remote` and fills in these functions; it then gets only GET and HEAD, without a body. */
+ * http.c is the transport to another machine. Tests embed a `struct remote` of their own. */
 #ifndef KOFN_SERVER_COPY_REMOTE_TRANSPORT_H
 #define KOFN_SERVER_COPY_REMOTE_TRANSPORT_H
 
@@ -12,9 +11,9 @@ struct remote_ops {
    * remote_got_status, remote_got_header and remote_got_bytes as the answer comes, and always
    * remote_got_end. It may do all that inside this call. */
   void (*start)(struct remote *remote, struct remote_call *call);
-  /* Offers the bytes again that were not taken. It is called from a timer of the loop. */
+  /* Offers the bytes again that were not taken. */
   void (*resume)(struct remote *remote, struct remote_call *call);
-  /* Ends the attempt soon, with remote_got_end. It is called from a timer of the loop. */
+  /* Ends the attempt soon, with remote_got_end. */
   void (*cancel)(struct remote *remote, struct remote_call *call);
   void (*close)(struct remote *remote);
 };

@@ -122,3 +122,13 @@ FIBER_TEST(remote, a_cancellation_ends_an_attempt_and_a_pause) {
     cr_expect(call.err == ERR_CANCELLED && attempts == 1);
   }
 }
+
+FIBER_TEST(remote, a_timeout_covers_attempts_and_pauses) {
+  call.timeout_ms = 20000;
+  for (first.status = 0; first.status <= 500; first.status += 500) {
+    const uint64_t begun_ms = bed.now_ms;
+    later = first;
+    cr_expect(!await_remote_read(&store.remote, &call) && call.err == ERR_CANCELLED);
+    cr_expect_eq(bed.now_ms - begun_ms, call.timeout_ms);
+  }
+}
