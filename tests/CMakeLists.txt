@@ -195,7 +195,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
   cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
   cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
-  cluster.import_access cluster.full_drives cluster.remedies cluster.clones_admitted
+  cluster.import_access cluster.import_drives cluster.full_drives cluster.remedies cluster.clones_admitted
   cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
   cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
   cluster.minio_verdicts cluster.replicate_failed APPEND PROPERTY LABELS slow)

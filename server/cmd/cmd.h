@@ -31,7 +31,7 @@ struct cmd_args {
   const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
   const char *context, *dialect, *expires, *group, *key_name;
   const char *bandwidth, *from, *from_cacert, *profile;
-  const char *deletes, *objects_only, *plan, *verify, *verify_bytes; /* flags */
+  const char *deletes, *from_drives, *objects_only, *plan, *verify, *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

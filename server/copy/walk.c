@@ -107,7 +107,8 @@ _waits_ int copy_walk(struct copy *copy) {
     w.key = slice_of(xmemdup(next->key.data, next->key.len), next->key.len);
     side_gather(&w, &w.source);
     side_gather(&w, &w.target);
-    fiber_spawn(&keys, copy->keys_max ? copy->keys_max : COPY_KEYS_DEFAULT, walk_key, &w);
+    const unsigned width = copy->keys_max ? copy->keys_max : COPY_KEYS_DEFAULT;
+    fiber_spawn(&keys, s->source.keys_max ? MIN(s->source.keys_max, width) : width, walk_key, &w);
   }
   fiber_join(&keys);
   side_close(&w.source);

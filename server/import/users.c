@@ -171,19 +171,29 @@ static void export_read(struct export *e, const char *secret_key) {
   }
 }
 
-int import_users_read(struct import_found *f, struct slice archive, const char *access_key,
+int import_users_take(struct import_found *f, const json_t *files, const char *access_key,
                       const char *secret_key) {
-  struct export e = {f, .groups_of = json_object()};
-  struct zip zip;
-  int err = e.groups_of ? zip_open(archive, &zip) : -ENOMEM;
-  for (unsigned i = 0; err == 0 && i < FILES; i++)
-    err = file_load(&zip, file_names[i], &e.files[i]);
-  if (err == 0 && !e.files[POLICIES]) err = ERR_CORRUPT;
+  json_auto_t *groups_of = json_object();
+  struct export e = {f, .groups_of = groups_of};
+  for (unsigned i = 0; i < FILES; i++) e.files[i] = json_object_get(files, file_names[i]);
+  if (!groups_of) return -ENOMEM;
+  if (!e.files[POLICIES]) return ERR_CORRUPT;
   if (access_key && !json_object_get(e.files[USERS], access_key) &&
       !json_object_get(e.files[ACCOUNTS], access_key))
     e.root = access_key;
-  if (err == 0) export_read(&e, secret_key);
-  for (unsigned i = 0; i < FILES; i++) json_decref(e.files[i]);
-  json_decref(e.groups_of);
-  return err < 0 ? err : f->err;
+  export_read(&e, secret_key);
+  return f->err;
+}
+
+int import_users_read(struct import_found *f, struct slice archive, const char *access_key,
+                      const char *secret_key) {
+  json_auto_t *files = json_object();
+  struct zip zip;
+  int err = zip_open(archive, &zip);
+  for (unsigned i = 0; err == 0 && i < FILES; i++) {
+    json_t *file = NULL;
+    err = file_load(&zip, file_names[i], &file);
+    if (file && json_object_set_new(files, file_names[i], file) < 0) err = -ENOMEM;
+  }
+  return err < 0 ? err : import_users_take(f, files, access_key, secret_key);
 }

@@ -23,13 +23,15 @@ import subjects
 from page import Table
 
 # isort: split
-from cluster import free_ports  # subjects has put its folder on the path.
+import minio_files
+from cluster import free_ports  # subjects has put their folder on the path.
 
 if TYPE_CHECKING:
     from bench import Bench
 
 KIB, MIB = 1 << 10, 1 << 20
-TOOLS = ("kofn import", "rclone sync", "mc mirror")
+DRIVES = "kofn import --from-drives"
+TOOLS = ("kofn import", DRIVES, "rclone sync", "mc mirror")
 
 
 class Source(stores.Minio):
@@ -55,8 +57,9 @@ def timed(command: list[str], env: dict[str, str]) -> tuple[float, int, str]:
     return seconds, peak.rss, said
 
 
-def import_command(target: subjects.Kofn, url: str, *more: str) -> list[str]:
-    return [str(target.cluster.binary), "import", "--from", url, *more, target.cluster.hosts[0].admin]
+def import_command(target: subjects.Kofn, source: str, *more: str) -> list[str]:
+    option = "--from" if "://" in source else "--from-drives"
+    return [str(target.cluster.binary), "import", option, source, *more, target.cluster.hosts[0].admin]
 
 
 def import_environment(home: pathlib.Path) -> dict[str, str]:
@@ -85,6 +88,7 @@ def copy(minio: stores.Minio, target: subjects.Kofn, tool: str, program: str, bu
         env |= {f"RCLONE_CONFIG_{name.upper()}_{field}": value for field, value in remote.items()}
     target.cluster.make_bucket(bucket)
     return timed({"kofn import": import_command(target, urls["old"], "--bucket", bucket),
+                  DRIVES: import_command(target, str(minio.dir / f"{bucket}-snapshot"), "--bucket", bucket),
                   "rclone sync": [program, "sync", f"old:{bucket}", f"new:{bucket}"],
                   "mc mirror": [program, "--quiet", "mirror", f"old/{bucket}", f"new/{bucket}"]}[tool], env)
 
@@ -110,6 +114,9 @@ def rows_of(plan: dict[str, str], minio: stores.Minio, bucket: str, size: int, c
     url = f"http://{minio.address}:{minio.ports[0]}/{bucket}"
     stores.request(minio.user, "PUT", url)
     load(plan, f"{url}/k", "PUT", size, count)
+    # The import refuses the drive of a running MinIO, so it gets hard links to the same files.
+    shutil.copytree(minio.drives_of_all()[0], minio.dir / f"{bucket}-snapshot", copy_function=os.link,
+                    ignore=shutil.ignore_patterns("tmp", ".usage*", ".bloom*", ".metacache"))
     runs: dict[str, list[tuple[float, int, str]]] = {tool: [] for tool in TOOLS if tool in plan}
     cpu: dict[str, list[list[float]]] = {tool: [] for tool in runs}
     for n in range(int(plan["rounds"])):
@@ -144,7 +151,7 @@ def beside_others(bench: "Bench") -> Table:
     title = "Import from MinIO on one drive to one host with six drives at 4+2"
     directory = bench.dir.resolve() / "import"
     plan = {"directory": str(directory), "load": str(bench.tool), "kofn import": str(bench.binary),
-            "rounds": str(bench.args.rounds or (1 if bench.args.quick else 3)),
+            DRIVES: str(bench.binary), "rounds": str(bench.args.rounds or (1 if bench.args.quick else 3)),
             "large": "8" if bench.args.quick else "32", "small": "4000" if bench.args.quick else "20000"}
     try:
         if why := compare.why_not_isolated():
@@ -179,16 +186,39 @@ def made_up_store(versions: int) -> Iterator[str]:
             process.kill()
 
 
+@contextlib.contextmanager
+def made_up_drive(drive: pathlib.Path, versions: int) -> Iterator[str]:
+    """Each version has a key of its own, and all are in one directory, which the import has to sort."""
+    meta = minio_files.xl_meta([minio_files.record()], inline={"null": minio_files.ABC_SHARD})
+    minio_files.write(drive, {".minio.sys/format.json": minio_files.FORMAT} | {
+        f"meta{n}": meta for n in range(100)})  # A file takes only so many links.
+    try:
+        for n in range(versions):
+            os.makedirs(f"{drive}/{made_up.BUCKET}/{n:032}")
+            os.link(f"{drive}/meta{n % 100}", f"{drive}/{made_up.BUCKET}/{n:032}/xl.meta")
+        yield str(drive)
+    finally:
+        shutil.rmtree(drive)
+
+
+def memory_peak(c: subjects.Kofn, versions: int, source: str, *more: str) -> str:
+    with made_up_store(0) as target:
+        _, peak, said = timed(import_command(c, source, "--endpoint", target, *more), import_environment(c.cluster.dir))
+    if f"copied {versions} " not in said:
+        raise RuntimeError(said)
+    return f"{peak / 1e6:.0f}"
+
+
 def memory(bench: "Bench") -> Table:
     rows = []
     for versions in (10_000, 100_000) if bench.args.quick else (100_000, 1_000_000):
-        with new_kofn(bench.dir, bench.binary) as c, made_up_store(versions) as source, made_up_store(0) as target:
-            _, peak, said = timed(import_command(c, source, "--endpoint", target), import_environment(bench.dir))
-        if f"copied {versions} " not in said:
-            raise RuntimeError(said)
-        rows.append([f"{versions:,}", f"{peak / 1e6:.0f}"])
+        with new_kofn(bench.dir, bench.binary) as c, made_up_store(versions) as source, \
+                made_up_drive(bench.dir / "drive", versions) as drive:
+            c.cluster.make_bucket(made_up.BUCKET)
+            rows.append([f"{versions:,}", memory_peak(c, versions, source),
+                         memory_peak(c, versions, drive, "--objects-only")])
     return ("Memory of kofn import, from a source that makes its versions up to a target that drops them",
-            ["versions", "peak MB"], rows)
+            ["versions", "peak MB", "with --from-drives"], rows)
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import os
 import struct
 import sys
 
+import seeds_minio
 import seeds_repair
 import seeds_rescue
 import seeds_storage as storage
@@ -522,6 +523,7 @@ SEEDS = {
     "policy": policy_seeds,
     "users": users_seeds,
     "minio_export": minio_export_seeds,
+    "minio_object": seeds_minio.object_seeds, "minio_system": seeds_minio.system_seeds,
     "openid": seeds_sts.openid_seeds,
     "sts": seeds_sts.sts_seeds,
     "sigv4": sigv4_seeds,

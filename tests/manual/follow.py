@@ -21,7 +21,8 @@ import netns
 PARTS = ("start", "deploy", "recover")
 ELSEWHERE = {"deploy/docker.md": "./run docker-test", "deploy/kubernetes.md": "./run helm-test",
              "deploy/from-minio.md": "./run docker-test", "deploy/proxies.md": "./run proof --only proxies",
-             "deploy/import.md": "./run test -R import_minio"}
+             "deploy/import.md": "./run test -R import_minio",
+             "deploy/import-drives.md": "./run test -R import_drives"}
 CLIENTS = {"aws cli": "aws --version", "rclone": "rclone version", "boto3": "python3 -c 'import boto3'",
            "restic": "restic version", "mc": "mc --version | grep -i minio"}  # Midnight Commander is `mc` too.
 WAIT_S = 120

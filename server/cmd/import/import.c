@@ -50,6 +50,7 @@ static int refuse(struct import_run *r, const struct sentence *sum, json_t *tota
 /* Ends the text with what differs, and returns the exit status. */
 static int verdict(struct import_run *r, struct sentence *s, const char *none, const char *some,
                    json_t *totals) {
+  import_drives_report(r);
   import_report_found(r, totals);
   if (r->found.err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   if (r->report.findings)
@@ -143,10 +144,13 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_
   int status = import_target_open(r);
   if (status == CMD_OK && has_bar) status = import_walk(r, COPY_COUNT, true, NULL, &whole);
   if (status == CMD_OK) status = import_walk(r, mode, false, has_bar ? &whole : NULL, &sum);
-  if (status == CMD_OK && !r->a->objects_only) status = import_access_compare(r, totals);
+  if (status == CMD_OK && !r->a->objects_only && !r->volume)
+    status = import_access_compare(r, totals);
   if (status != CMD_OK) return status;
   if (r->a->objects_only && !r->a->json)
     puts("access: not compared, nor are users and settings, because of --objects-only.");
+  else if (r->volume && !r->a->json)
+    puts("access: not compared, because that needs a running MinIO.");
   sum_words(&s, mode, &sum, totals);
   return verdict(r, &s, "Nothing differs", "Differences", totals);
 }
@@ -245,7 +249,7 @@ int cmd_import(const struct cmd_args *a) {
   if (!random_is_available()) return CMD_REFUSED;
   struct import_run r = {.a = a, .ended = json_object(), .report = {json_object(), json_array()}};
   int status = options_check(&r);
-  if (status == CMD_OK) status = import_profile_read(&r);
+  if (status == CMD_OK) status = a->from_drives ? import_drives_open(&r) : import_profile_read(&r);
   if (status == CMD_OK && import_found_open(&r.found) < 0)
     status = import_report_error(&r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(&r);
@@ -254,5 +258,6 @@ int cmd_import(const struct cmd_args *a) {
       r.report.buckets, r.report.changes, r.offered, r.needs.variables};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   import_found_close(&r.found);
+  import_drives_close(&r);
   return status;
 }

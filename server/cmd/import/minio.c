@@ -23,6 +23,7 @@ _waits_ int import_minio_ask(struct import_run *r, const char *key, struct remot
 
 _waits_ bool import_minio_lacks_kms(struct import_run *r) {
   CALL call = {0};
+  if (r->volume) return !r->has_master_key;
   return r->of_minio && import_minio_ask(r, "admin/v3/kms/key/status", &call) == 501 &&
          call.answer.len && memmem(call.answer.data, call.answer.len, "KMS", strlen("KMS"));
 }
@@ -77,7 +78,7 @@ static bool service_is_used(const struct service *s, json_t *variables) {
   return false;
 }
 
-static void unimported_settings_name(struct import_run *r) {
+void import_minio_settings_name(struct import_run *r) {
   const char *expiry = text_of(r->needs.variables, "MINIO_API_STALE_UPLOADS_EXPIRY");
   if (expiry[0] && !minio_duration_fits_a_day(expiry))
     import_note(&r->found, CATALOG_BUCKETS, "*",
@@ -108,7 +109,7 @@ _waits_ void import_minio_config_read(struct import_run *r) {
   if (encrypted_read(r, "admin/v3/config", &text))
     import_variables_parse(&r->found, slice_of(text.data, text.len), variables);
   if (text.data) explicit_bzero(text.data, text.len);
-  unimported_settings_name(r);
+  import_minio_settings_name(r);
 }
 
 /* ---- keys that the lists hide ---- */

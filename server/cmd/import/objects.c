@@ -5,6 +5,7 @@
 
 #include "config/base/err.h"
 #include "server/cmd/import/run.h"
+#include "server/minio/drives/source.h"
 
 #define TICK_MS 250
 #define RATE_SPAN_MS 10000  /* The rates forget what is older. */
@@ -172,15 +173,16 @@ static _waits_ int walk_watch(struct walk *w) {
 static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   struct import_run *r = w->r;
   const uint64_t findings = r->report.findings;
-  w->copy = (struct copy){.source = copy_source_s3(r->source),
-                          .target = r->target,
-                          .source_bucket = slice_str(w->bucket),
-                          .target_bucket = slice_str(w->bucket),
-                          .mode = mode,
-                          .deletes = r->a->deletes,
-                          .fits_target = r->a->objects_only,
-                          .found = walk_found,
-                          .key_used = walk_key_used};
+  w->copy =
+      (struct copy){.source = r->drives ? copy_source_minio(r->drives) : copy_source_s3(r->source),
+                    .target = r->target,
+                    .source_bucket = slice_str(w->bucket),
+                    .target_bucket = slice_str(w->bucket),
+                    .mode = mode,
+                    .deletes = r->a->deletes,
+                    .fits_target = r->a->objects_only,
+                    .found = walk_found,
+                    .key_used = walk_key_used};
   if (mode == COPY_WRITE) walk_ledger_open(w);
   const int err = walk_watch(w);
   if (mode == COPY_WRITE) walk_ledger_close(w);
@@ -189,6 +191,7 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   if (import_stopped)
     return import_report_error(r, CMD_FAILED,
                                "interrupted; the same `kofn import` goes on from here");
+  if (import_drives_check(r) != CMD_OK) return CMD_FAILED;
   if (err < 0 && r->report.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
   if (mode == COPY_WRITE && (err == 0 || r->a->force))

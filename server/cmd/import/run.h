@@ -24,6 +24,9 @@ struct import_run {
   json_t *profile;   /* of the source; see import_profile_read */
   struct remote *source;
   struct remote_writable *target;
+  struct minio_volume *volume; /* With --from-drives, these two take the place of `source`. */
+  struct minio_source *drives;
+  bool has_master_key;
 
   json_t *status, *s3; /* what kofn's admin port says of the cluster, and of its S3 service */
   json_t *own_key;     /* the key that this run has made for itself, or NULL */
@@ -61,12 +64,30 @@ _must_check_ _waits_ int import_source_read(struct import_run *r);
 bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_writer *token,
                               bool *of_minio);
 
+/* drives.c: opens r->volume and r->drives, and sets r->profile. */
+_must_check_ int import_drives_open(struct import_run *r);
+void import_drives_close(struct import_run *r);
+_must_check_ int import_drives_buckets_list(struct import_run *r, json_t *names);
+/* `file` is the setting's name in MinIO's export. */
+_must_check_ int import_drives_setting_read(struct import_run *r, const char *bucket,
+                                            const char *file, struct byte_writer *text,
+                                            bool *ret_known);
+void import_drives_users_read(struct import_run *r);
+/* Fills r->needs.variables. */
+_must_check_ int import_drives_config_read(struct import_run *r);
+/* These do nothing for another source. The first fails if MinIO has written meanwhile, and the
+ * second names the damage that the reader has met. */
+_must_check_ int import_drives_check(struct import_run *r);
+void import_drives_report(struct import_run *r);
+
 /* minio.c: sends a GET, and returns its status, or 0 if no answer has come that lasts. */
 _waits_ int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call);
 /* Returns true only if the source is known to have no keys for SSE-S3 and SSE-KMS. */
 _waits_ bool import_minio_lacks_kms(struct import_run *r);
 /* Fills r->needs.variables, and notes what the key may not read. */
 _waits_ void import_minio_config_read(struct import_run *r);
+/* Names in r->found what those variables set up, and kofn does not take over. */
+void import_minio_settings_name(struct import_run *r);
 /* Sets r->usage. */
 _waits_ void import_minio_usage_read(struct import_run *r);
 /* Notes in r->found if MinIO has counted more keys than the bucket's whole list has shown. */

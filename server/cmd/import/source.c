@@ -83,6 +83,7 @@ static _waits_ int buckets_list(struct import_run *r, json_t *names) {
 
 /* A key may be able to read a bucket that its list does not show. */
 static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
+  json_auto_t *listed = json_copy(names);
   json_object_clear(names);
   for (unsigned i = 0; i < r->a->given_count; i++) {
     const char *name = r->a->given[i].value;
@@ -94,7 +95,8 @@ static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
       return import_report_error(
           r, CMD_REFUSED, "`%s` is no name that a bucket can have: a name has " S3_BUCKET_NAME_RULE,
           name);
-    if (!await_remote_read(r->source, &call) && call.status == 404)
+    if (r->volume ? !json_object_getn(listed, name, len)
+                  : !await_remote_read(r->source, &call) && call.status == 404)
       return import_report_error(r, CMD_REFUSED, "the source has no bucket `%s`", name);
     if (json_object_setn_new(names, name, len, json_true()) < 0) return CMD_FAILED;
   }
@@ -126,6 +128,16 @@ static int document_unzip(struct import_run *r, struct import_bucket *b,
 static void setting_spare(const struct import_run *r, struct import_bucket *b, const char *field) {
   json_t *is = json_object_get(catalog_entry(r->cluster, CATALOG_BUCKETS, b->name), field);
   if (is) import_put(b->found, b->entry, field, json_incref(is));
+}
+
+static int document_load(struct import_run *r, struct import_bucket *b,
+                         const struct import_document *d) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {0};
+  bool known;
+  if (import_drives_setting_read(r, b->name, d->file, &text, &known) != CMD_OK) return CMD_FAILED;
+  if (!known) setting_spare(r, b, d->field);
+  if (!known && strcmp(d->field, "object_lock") == 0) setting_spare(r, b, "retention");
+  return document_take(r, b, d, slice_of(text.data, text.len));
 }
 
 static _waits_ int document_ask(struct import_run *r, struct import_bucket *b,
@@ -198,17 +210,19 @@ static _waits_ int bucket_read(struct import_run *r, const char *name, const str
   int status = dialect_read(r, &b);
   for (const struct import_document *d = import_documents; status == CMD_OK && d->field; d++) {
     if (r->of_minio && !d->file) continue;
-    if (export)
+    if (r->volume)
+      status = document_load(r, &b, d);
+    else if (export)
       status = document_unzip(r, &b, d, export);
     else if (d->param)
       status = document_ask(r, &b, d);
   }
-  if (r->of_minio && !export) {
+  if (r->of_minio && r->source && !export) {
     setting_spare(r, &b, "quota");
     import_leave(&r->found, CATALOG_BUCKETS, name,
                  "its quota is unknown, because MinIO does not export its buckets to this key");
   }
-  if (status == CMD_OK) status = cors_probe(r, &b);
+  if (status == CMD_OK && r->source) status = cors_probe(r, &b);
   if (status == CMD_OK) import_add(&r->found, CATALOG_BUCKETS, name, TAKE(entry));
   return status;
 }
@@ -272,7 +286,8 @@ static _waits_ int buckets_read(struct import_run *r, const json_t *names) {
   _cleanup_(catalog_unrefp) json_t *users = names_by_id(r->cluster);
   CALL call = {0};
   struct zip export;
-  int status = r->of_minio ? export_ask(r, "admin/v3/export-bucket-metadata", &call) : CMD_OK;
+  int status =
+      r->of_minio && r->source ? export_ask(r, "admin/v3/export-bucket-metadata", &call) : CMD_OK;
   if (status == CMD_OK && call.answer.len && zip_open(answer_of(&call), &export) < 0)
     return import_report_error(r, CMD_FAILED, "MinIO's export of its buckets is cut short");
   const char **sorted = catalog_sorted_keys(names);
@@ -298,8 +313,18 @@ static int buckets_name(struct import_run *r, json_t *names) {
   return CMD_OK;
 }
 
-_waits_ int import_source_read(struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *names = json_object();
+/* These two read all but the buckets' settings. */
+static _waits_ int drives_read(struct import_run *r, json_t *names) {
+  int status = import_drives_buckets_list(r, names);
+  if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
+  if (status == CMD_OK) status = import_drives_config_read(r);
+  if (status != CMD_OK || r->a->objects_only) return status;
+  import_drives_users_read(r);
+  root_keys_spare(r);
+  return CMD_OK;
+}
+
+static _waits_ int server_read(struct import_run *r, json_t *names) {
   int status = source_open(r, PATIENCE_FIRST_MS);
   if (status == CMD_OK) {
     CALL call = {.head_only = true};
@@ -311,8 +336,15 @@ _waits_ int import_source_read(struct import_run *r) {
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) import_minio_config_read(r);
   if (status == CMD_OK && r->of_minio) import_minio_usage_read(r);
+  return status;
+}
+
+_waits_ int import_source_read(struct import_run *r) {
+  _cleanup_(catalog_unrefp) json_t *names = json_object();
+  int status = r->volume ? drives_read(r, names) : server_read(r, names);
   if (status == CMD_OK)
     status = r->a->objects_only ? buckets_name(r, names) : buckets_read(r, names);
+  if (status == CMD_OK) status = import_drives_check(r);
   import_policies_warn(&r->found);
   r->offered = json_deep_copy(r->found.catalog);
   if (!r->offered) r->found.err = -ENOMEM;

@@ -488,8 +488,14 @@ const struct cmd cmd_table[] = {
   {"import", "move in from MinIO or another S3 store",
    FORMS({"", cmd_import, .options = {AT(bucket), AT(profile), AT(plan), AT(verify),
           AT(verify_bytes), AT(deletes), AT(force), AT(objects_only), AT(bandwidth),
-          AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))}),
+          AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))},
+         {"", cmd_import, {{"DIR", WORD_MANY | WORD_NO_COLON}},
+          {AT(bucket), AT(plan), AT(verify), AT(verify_bytes), AT(deletes), AT(force),
+           AT(objects_only), AT(bandwidth), AT(endpoint), AT(json)}, NEEDS(AT(from_drives))}),
    OPTIONS({AT(from), "--from", "URL", "the source, such as http://minio:9000, or an alias of mc"},
+           {AT(from_drives), "--from-drives", NULL,
+            "reads the drives DIR... of a stopped MinIO. Set MinIO's own variables, such as "
+            "MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY."},
            {AT(bucket), "--bucket", "NAME", "only this bucket; it may be given again", true},
            {AT(profile), "--profile", "NAME",
             "takes the source's key pair from this profile of the aws cli, or this alias of mc."},
@@ -522,7 +528,8 @@ const struct cmd cmd_table[] = {
    .example =
      "  kofn import --from http://minio:9000 --plan\n"
      "  kofn import --from http://minio:9000\n"
-     "  kofn import --from http://minio:9000 --verify\n",
+     "  kofn import --from http://minio:9000 --verify\n"
+     "  kofn import --from-drives /mnt/drive1 /mnt/drive2\n",
    .admin = OWN_HOST},
 
   {"replicate", "copy buckets to a second site",

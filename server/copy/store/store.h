@@ -58,6 +58,7 @@ struct copy_store {
   bool marks_imports;           /* Its lists are to set `imported` and `replica`. */
   bool needs_acls, needs_locks; /* The survey is to ask for these traits. */
   struct store_traits traits;
+  unsigned keys_max; /* A source may set it, to have a walk work on fewer keys at once. */
 };
 
 /* One version in one store, and what has been read of it. */

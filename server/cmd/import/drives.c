@@ -1,0 +1,126 @@
+/* drives.c: the steps of an import that differ with --from-drives. */
+#include <unistd.h>
+
+#include "config/base/fd_limit.h"
+#include "server/cmd/import/run.h"
+#include "server/identity/builtin.h"
+#include "server/import/users.h"
+#include "server/minio/drives/source.h"
+#include "server/minio/drives/system.h"
+#include "server/start/minio_value.h"
+#include "server/start/volumes.h"
+
+static int volume_open(struct import_run *r, struct minio_secrets *secrets,
+                       struct config_error *e) {
+  _cleanup_(dirs_free) struct dirs dirs = {0};
+  int err = minio_secrets_from_env(secrets, e);
+  for (unsigned i = 0; err == 0 && i < r->a->word_count; i++)
+    err = dirs_add(&dirs, r->a->words[i], e);
+  return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, secrets, &r->volume, e);
+}
+
+int import_drives_open(struct import_run *r) {
+  struct minio_secrets secrets;
+  struct config_error e;
+  _unused_ const int raised = fd_limit_raise(); /* The usual limit is enough for few drives. */
+  const int err = volume_open(r, &secrets, &e);
+  if (err == 0) {
+    r->of_minio = true;
+    r->has_master_key = secrets.has_master_key;
+    r->drives = minio_source_new(r->volume, r->bytes_per_second);
+    /* The state files follow the deployment, wherever its drives are mounted. */
+    r->profile =
+        json_pack("{s:s+, s:o*, s:o*}", "url", "drives:", minio_volume_id(r->volume), "access_key",
+                  json_string(secrets.root_user), "secret_key", json_string(secrets.root_password));
+  }
+  explicit_bzero(&secrets, sizeof secrets);
+  return err < 0 ? import_report_error(r, CMD_REFUSED, "%s", e.text) : CMD_OK;
+}
+
+void import_drives_close(struct import_run *r) {
+  minio_source_free(TAKE(r->drives));
+  minio_volume_close(TAKE(r->volume));
+}
+
+int import_drives_buckets_list(struct import_run *r, json_t *names) {
+  struct config_error e;
+  return minio_buckets_list(r->volume, names, &e) < 0
+             ? import_report_error(r, CMD_FAILED, "%s", e.text)
+             : CMD_OK;
+}
+
+int import_drives_setting_read(struct import_run *r, const char *bucket, const char *file,
+                               struct byte_writer *text, bool *ret_known) {
+  struct config_error e;
+  const int err = minio_bucket_read(r->volume, slice_str(bucket), file, text, &e);
+  *ret_known = err == 0;
+  if (err == -ENOENT)
+    import_leave(&r->found, CATALOG_BUCKETS, bucket,
+                 "its settings are unknown, and older versions are copied only if it has "
+                 "versioning in kofn: %s",
+                 e.text);
+  if (err == 0 || err == -ENOENT) return CMD_OK;
+  return import_report_error(r, CMD_FAILED,
+                             "cannot read the settings of the bucket %s (--bucket chooses others, "
+                             "and --objects-only needs none): %s",
+                             bucket, e.text);
+}
+
+void import_drives_users_read(struct import_run *r) {
+  json_auto_t *files = json_object();
+  const char *root = text_or_null(r->profile, "access_key");
+  struct config_error e;
+  if (minio_iam_read(r->volume, files, &e) < 0) {
+    import_leave(&r->found, CATALOG_USERS, "*", "no users are imported: %s", e.text);
+    return;
+  }
+  json_t *policies = json_object_get(files, "policies");
+  for (const struct builtin_policy *p = builtin_policies; p < builtin_policies + BUILTIN_POLICIES;
+       p++)
+    if (!json_object_get(policies, p->name))
+      json_object_set_new(policies, p->name, json_loads(p->document, 0, NULL));
+  r->knows_users =
+      import_users_take(&r->found, files, root, text_of(r->profile, "secret_key")) == 0;
+  if (!root)
+    import_note(&r->found, CATALOG_USERS, "root",
+                "its key pair is not on the drives; run the command with MINIO_ROOT_USER, "
+                "MINIO_ROOT_PASSWORD and MinIO's other variables");
+}
+
+/* A forgotten key must stop the run, because the versions that it skips could not be put beneath
+ * newer ones later. */
+int import_drives_config_read(struct import_run *r) {
+  json_auto_t *config = NULL;
+  char name[MINIO_NAME_BYTES];
+  struct config_error e;
+  const int err = minio_system_read_json(r->volume, "config/config.json", &config, &e);
+  if (err == -ENOKEY && !r->a->force && !r->a->verify && !r->a->verify_bytes)
+    return import_report_error(r, CMD_REFUSED,
+                               "%s. With an external KMS, import from a running MinIO. --force "
+                               "takes what is not encrypted",
+                               e.text);
+  if (r->a->objects_only) return CMD_OK;
+  if (err < 0 && err != -ENOENT) import_leave(&r->found, CATALOG_BUCKETS, "*", "%s", e.text);
+  r->needs.variables = json_object();
+  minio_config_variables(config, r->needs.variables);
+  for (char *const *at = environ; minio_name_next(&at, name);)
+    json_object_set_new(r->needs.variables, name, json_string(minio_env_text(name)));
+  import_minio_settings_name(r);
+  return CMD_OK;
+}
+
+int import_drives_check(struct import_run *r) {
+  struct config_error e;
+  if (!r->volume || minio_volume_check_unchanged(r->volume, &e) == 0) return CMD_OK;
+  return import_report_error(r, CMD_FAILED, "%s", e.text);
+}
+
+static void notice_report(void *r, bool skipped, const char *text) {
+  import_report_finding(r, skipped ? "failed" : "note",
+                        json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
+                                  catalog_words("%s", text)));
+}
+
+void import_drives_report(struct import_run *r) {
+  if (r->volume) minio_volume_notices(r->volume, notice_report, r);
+}

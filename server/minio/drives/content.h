@@ -1,0 +1,46 @@
+/* content.h: reads the bytes of a version.
+ *
+ *   k shards with good hashes -> a block -> [decrypt a package] -> [decompress a frame] -> bytes
+ *
+ * Each stage keeps its last result, and gives its bytes by their offset in the part. Parity is read
+ * only for a block of which a data shard is missing or damaged. */
+#ifndef KOFN_SERVER_MINIO_DRIVES_CONTENT_H
+#define KOFN_SERVER_MINIO_DRIVES_CONTENT_H
+
+#include "server/minio/drives/key.h"
+
+/* The caller sets the first paragraph, of which `seek` is optional, and zeroes the rest. */
+struct minio_content {
+  struct minio_volume *volume;
+  const struct minio_key *key;
+  const struct minio_version *version;
+  struct config_error *error;
+  struct minio_seek_point seek; /* It follows the reads, and may be kept for a later reader. */
+
+  const struct minio_part *part; /* that is open */
+  uint64_t part_offset, part_stored_offset;
+  uint8_t part_key[MINIO_KEY_LEN];
+  struct minio_shard_file {
+    bool tried, is_inline;
+    int fd; /* or the error */
+  } files[MINIO_SHARDS_MAX];
+  struct minio_stage {
+    uint64_t offset;
+    struct byte_writer bytes;
+    struct byte_writer
+        input; /* for parity, or for input that spans two results of the stage before */
+  } block, package, frame;
+  uint64_t next_frame_offset;
+};
+
+/* Gives at least one byte from `offset` on, valid until the next call. After a failure the reader
+ * can only be closed. */
+_must_check_ int minio_content_at(struct minio_content *c, uint64_t offset,
+                                  struct slice *ret_bytes);
+/* Appends the whole version to an empty writer. */
+_must_check_ int minio_content_read_all(struct minio_content *c, struct byte_writer *out);
+void minio_content_close(struct minio_content *c);
+/* Estimates the memory that a reader of the version takes. */
+size_t minio_content_memory(const struct minio_version *v);
+
+#endif

@@ -1,0 +1,141 @@
+/* drive.c: see drive.h. */
+#include "server/minio/drives/drive.h"
+
+#include <stdarg.h>
+
+#include "codec/sum/key_hash.h"
+
+int minio_fail(struct config_error *e, int err, const char *format, ...) {
+  va_list args;
+  va_start(args, format);
+  vsnprintf(e->text, sizeof e->text, format, args);
+  va_end(args);
+  return err;
+}
+
+void minio_notice(struct minio_volume *v, bool skipped, const char *format, ...) {
+  char text[PATH_MAX];
+  va_list args;
+  va_start(args, format);
+  vsnprintf(text, sizeof text, format, args);
+  va_end(args);
+  pthread_mutex_lock(&v->lock);
+  const bool fits = json_object_size(v->notices[skipped]) < MINIO_NOTICES_MAX;
+  json_object_set_new_nocheck(v->notices[skipped],
+                              fits ? text : "further problems of the drives are not listed",
+                              json_true());
+  pthread_mutex_unlock(&v->lock);
+}
+
+const char *minio_path(char out[PATH_MAX], const char *format, ...) {
+  va_list args;
+  va_start(args, format);
+  if (vsnprintf(out, PATH_MAX, format, args) >= PATH_MAX) out[0] = 0;
+  va_end(args);
+  return out;
+}
+
+const char *minio_drive_error(int err) {
+  if (err == ERR_BODY_SHORT) return "it is truncated";
+  if (err == ERR_CORRUPT) return "it fails its hash";
+  return err == ERR_INVALID ? "it is not in MinIO's format" : err_words(err);
+}
+
+/* ---- files ---- */
+
+/* Only a file's owner may use O_NOATIME. O_NONBLOCK keeps a FIFO from blocking the call. */
+int minio_drive_open(const struct minio_drive *d, const char *path, int flags) {
+  flags |= O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
+  int fd = openat(d->fd, path, flags | O_NOATIME);
+  if (fd < 0 && errno == EPERM) fd = openat(d->fd, path, flags);
+  if (fd >= 0) return fd;
+  return errno == ENOTDIR || errno == ENAMETOOLONG ? -ENOENT : -errno;
+}
+
+int minio_drive_open_file(const struct minio_drive *d, const char *path, struct stat *ret_stat) {
+  *ret_stat = (struct stat){0};
+  const int fd = minio_drive_open(d, path, 0);
+  if (fd < 0 || (fstat(fd, ret_stat) == 0 && S_ISREG(ret_stat->st_mode))) return fd;
+  close(fd);
+  return S_ISDIR(ret_stat->st_mode) ? -ENOENT : ERR_INVALID;
+}
+
+int minio_drive_read(int fd, void *out, size_t len, uint64_t offset) {
+  for (size_t done = 0; done < len;) {
+    const ssize_t got = pread(fd, (uint8_t *)out + done, len - done, (off_t)(offset + done));
+    if (got == 0) return ERR_BODY_SHORT;
+    if (got < 0 && errno != EINTR) return -errno;
+    done += (size_t)MAX(got, 0);
+  }
+  return 0;
+}
+
+int minio_drive_read_json(const struct minio_drive *d, const char *path, json_t **ret_doc) {
+  struct stat st;
+  _cleanup_(minio_drive_closep) int fd = minio_drive_open_file(d, path, &st);
+  if (fd < 0) return fd;
+  if (st.st_size > MINIO_DOCUMENT_BYTES_MAX) return ERR_TOO_LARGE;
+  _cleanup_free_ char *text = xcalloc((size_t)st.st_size, 1);
+  const int err = st.st_size ? minio_drive_read(fd, text, (size_t)st.st_size, 0) : ERR_BODY_SHORT;
+  if (err < 0) return err;
+  json_auto_t *doc = json_loadb(text, (size_t)st.st_size, 0, NULL);
+  if (!json_is_object(doc)) return ERR_INVALID;
+  *ret_doc = json_incref(doc);
+  return 0;
+}
+
+/* MinIO stages each write in tmp, and moves what it deletes to the trash there. */
+uint64_t minio_drive_stamp(const struct minio_drive *d) {
+  static const char *const watched[] = {MINIO_SYSTEM "/tmp", MINIO_SYSTEM "/tmp/.trash",
+                                        MINIO_SYSTEM "/multipart", MINIO_SYSTEM "/buckets",
+                                        MINIO_SYSTEM "/format.json"};
+  uint64_t stamp = 0;
+  for (size_t i = 0; i < ARRAY_LEN(watched); i++) {
+    struct stat st;
+    if (fstatat(d->fd, watched[i], &st, 0) == 0)
+      stamp = key_hash(slice_of(&st.st_mtim, sizeof st.st_mtim), stamp);
+  }
+  return stamp;
+}
+
+/* ---- directories ---- */
+
+/* An entry that cannot be examined counts as a directory, so that listing it reports the error. */
+static int entry_type(int dir, const struct dirent64 *entry) {
+  struct stat st;
+  if (entry->d_type == DT_DIR || entry->d_type == DT_REG) return entry->d_type;
+  if (fstatat(dir, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0 || S_ISDIR(st.st_mode))
+    return DT_DIR;
+  return fstatat(dir, entry->d_name, &st, 0) < 0 || S_ISDIR(st.st_mode) ? DT_LNK : DT_REG;
+}
+
+int minio_drive_list(const struct minio_drive *d, const char *path,
+                     int (*each)(void *arg, const char *name, int type), void *arg) {
+  _Alignas(struct dirent64) char buffer[16384];
+  _cleanup_(minio_drive_closep) int fd = minio_drive_open(d, path, O_DIRECTORY);
+  if (fd < 0) return fd;
+  for (;;) {
+    const ssize_t len = getdents64(fd, buffer, sizeof buffer);
+    if (len <= 0) return len < 0 ? -errno : 0;
+    for (ssize_t at = 0; at < len;) {
+      const struct dirent64 *entry = (const void *)(buffer + at);
+      at += entry->d_reclen;
+      if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
+      const int result = each(arg, entry->d_name, entry_type(fd, entry));
+      if (result) return result;
+    }
+  }
+}
+
+/* This is wider than kofn's rule for names, so that the import reports a bucket it cannot take. */
+static int bucket_add(void *names, const char *name, int type) {
+  const size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+  if (type == DT_REG || name[len] || len < 3 || len > 63 || strchr(".-", name[0]) ||
+      strcmp(name, "minio") == 0)
+    return 0;
+  return json_array_append_new(names, json_string(name)) < 0 ? -ENOMEM : 0;
+}
+
+int minio_drive_buckets(const struct minio_drive *d, json_t *names) {
+  return minio_drive_list(d, ".", bucket_add, names);
+}

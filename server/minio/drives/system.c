@@ -1,0 +1,134 @@
+/* system.c: see system.h. */
+#include "server/minio/drives/system.h"
+
+#include "codec/sum/digest.h"
+#include "server/minio/drives/content.h"
+#include "server/minio/drives/walk.h"
+
+static bool etag_fits(const struct minio_version *v, struct slice bytes) {
+  const struct slice etag = remote_headers_find(written(&v->facts), "etag");
+  uint8_t stated[MD5_LEN], actual[MD5_LEN];
+  struct digest md5;
+  if (etag_parts(etag) || !etag_digest(etag, stated)) return true;
+  if (digest_begin(&md5, DIGEST_MD5) < 0) return false;
+  digest_update(&md5, bytes.data, bytes.len);
+  digest_end(&md5, actual);
+  return memcmp(stated, actual, MD5_LEN) == 0;
+}
+
+static int newest_read(struct minio_volume *v, const struct minio_key *key, struct byte_writer *out,
+                       struct config_error *e) {
+  const struct minio_version *newest = key->versions;
+  if (key->count == 0 || newest->marker) return minio_fail(e, -ENOENT, "%s is missing", key->path);
+  if (newest->problem) return minio_fail(e, ERR_CORRUPT, "%s: %s", key->path, newest->problem);
+  if (newest->size > MINIO_DOCUMENT_BYTES_MAX)
+    return minio_fail(e, ERR_TOO_LARGE, "%s is too large", key->path);
+  _cleanup_(minio_content_close) struct minio_content content = {v, key, newest, e};
+  const int err = minio_content_read_all(&content, out);
+  if (err < 0 || etag_fits(newest, written(out))) return err;
+  return minio_fail(e, ERR_CORRUPT, "%s does not match its ETag", key->path);
+}
+
+int minio_system_read(struct minio_volume *v, const char *key, struct byte_writer *out,
+                      struct config_error *e) {
+  char path[PATH_MAX];
+  _cleanup_(minio_key_unrefp) struct minio_key *loaded =
+      minio_key_load(v, minio_path(path, MINIO_SYSTEM "/%s", key), NULL);
+  return newest_read(v, loaded, out, e);
+}
+
+int minio_system_read_json(struct minio_volume *v, const char *key, json_t **ret_doc,
+                           struct config_error *e) {
+  _cleanup_(byte_writer_free) struct byte_writer file = {0};
+  char path[PATH_MAX];
+  int err = minio_system_read(v, key, &file, e);
+  if (err < 0) return err;
+  err = minio_config_parse(&v->secrets, minio_path(path, MINIO_SYSTEM "/%s", key), written(&file),
+                           ret_doc);
+  if (err == -ENOKEY)
+    return minio_fail(e, err,
+                      "%s cannot be decrypted without MinIO's own MINIO_KMS_SECRET_KEY, or in old "
+                      "releases its MINIO_ROOT_USER and MINIO_ROOT_PASSWORD",
+                      path);
+  return err < 0 ? minio_fail(e, err, "%s is malformed", path) : 0;
+}
+
+/* ---- buckets ---- */
+
+static int set_buckets_list(struct minio_volume *v, const struct minio_set *set, json_t *names,
+                            struct config_error *e) {
+  json_auto_t *seen = json_array(), *counts = json_object();
+  unsigned unknown = set->missing;
+  const char *name;
+  json_t *count;
+  for (const struct minio_drive *d = set->drives; d < set->drives + set->width; d++) {
+    const int err = d->path ? minio_drive_buckets(d, seen) : 0;
+    if (err < 0 && ++unknown > set->width / 2)
+      return minio_fail(e, err, "%s: %s", d->path, minio_drive_error(err));
+  }
+  for (size_t i = 0; i < json_array_size(seen); i++) {
+    name = json_string_value(json_array_get(seen, i));
+    json_object_set_new(counts, name,
+                        json_integer(json_integer_value(json_object_get(counts, name)) + 1));
+  }
+  json_object_foreach(counts, name, count) {
+    if (2 * (json_integer_value(count) + unknown) >= set->width)
+      json_object_set_new(names, name, json_true());
+    else
+      minio_notice(v, false,
+                   "only %lld of %u drives have the directory %s, which is too few for a bucket",
+                   json_integer_value(count), set->width, name);
+  }
+  return 0;
+}
+
+int minio_buckets_list(struct minio_volume *v, json_t *names, struct config_error *e) {
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < v->set_count; i++)
+    err = set_buckets_list(v, &v->sets[i], names, e);
+  return err;
+}
+
+int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *file,
+                      struct byte_writer *out, struct config_error *e) {
+  _cleanup_(byte_writer_free) struct byte_writer metadata = {0};
+  char key[PATH_MAX];
+  struct slice text;
+  minio_path(key, "buckets/%.*s/.metadata.bin", (int)bucket.len, bucket.data);
+  const int err = minio_system_read(v, key, &metadata, e);
+  if (err < 0) return err == -ENOENT && v->fs_mode ? 0 : err;
+  if (!minio_bucket_setting(written(&metadata), file, &text))
+    return minio_fail(e, ERR_CORRUPT, MINIO_SYSTEM "/%s is malformed", key);
+  *out = (struct byte_writer){xmemdup(text.data, text.len), text.len, text.len, text.len};
+  return 0;
+}
+
+/* ---- users ---- */
+
+static int iam_entry_read(struct minio_volume *v, const struct minio_iam_kind *kind,
+                          const char *key, json_t *section, struct config_error *e) {
+  const char *name = key + strlen(kind->folder);
+  const size_t len = strlen(name) - MIN(strlen(name), strlen(kind->suffix));
+  json_auto_t *doc = NULL;
+  if (len == 0 || strcmp(name + len, kind->suffix) != 0) return 0;
+  const int err = minio_system_read_json(v, key, &doc, e);
+  if (err < 0 || json_object_setn_new(section, name, len, kind->convert(doc)) == 0) return err;
+  return minio_fail(e, ERR_CORRUPT, MINIO_SYSTEM "/%s is malformed", key);
+}
+
+int minio_iam_read(struct minio_volume *v, json_t *files, struct config_error *e) {
+  int err = 0;
+  for (const struct minio_iam_kind *kind = minio_iam_kinds; err == 0 && kind->folder; kind++) {
+    _cleanup_(minio_walk_freep) struct minio_walk *walk =
+        minio_walk_new(v, SLICE_LIT(MINIO_SYSTEM), kind->folder);
+    json_auto_t *section = json_object();
+    json_object_set(files, kind->section, section);
+    for (struct minio_key *key; err == 0 && (err = minio_walk_next(walk, &key, e)) > 0;) {
+      err = iam_entry_read(v, kind, (const char *)key->name.data, section, e);
+      minio_key_unref(key);
+    }
+    if (err == 0 && !minio_walk_is_complete(walk))
+      err = minio_fail(e, ERR_CORRUPT, "cannot list all of " MINIO_SYSTEM "/%s", kind->folder);
+  }
+  return err;
+}

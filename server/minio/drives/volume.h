@@ -1,0 +1,46 @@
+/* volume.h: reads the drives of a stopped MinIO.
+ *
+ *   volume.c: sets and pools -> walk.c: keys in order -> key.c: versions -> content.c: bytes
+ *   system.c: buckets and users          source.c: all that as the source of a copy
+ *
+ * MinIO's files are all opened by minio_drive_open, and only for reading. Except in source.c, the
+ * functions block on the disks, and several threads may call them at once. */
+#ifndef KOFN_SERVER_MINIO_DRIVES_VOLUME_H
+#define KOFN_SERVER_MINIO_DRIVES_VOLUME_H
+
+#include "config/base/config_types.h"
+#include "server/minio/drives/format/decrypt.h"
+
+#define MINIO_SYSTEM ".minio.sys"
+/* The "format" in format.json once kofn has begun to remove MinIO's files. */
+#define MINIO_FORMAT_REMOVED "removed-by-kofn"
+#define MINIO_NOTICES_MAX 100 /* of each kind */
+
+/* Reads MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY in all their spellings. */
+_must_check_ int minio_secrets_from_env(struct minio_secrets *secrets, struct config_error *e);
+
+struct minio_volume;
+/* The directories may come in any order. It fails unless they hold half of every erasure set of
+ * one deployment, and also if MinIO runs on them or one has MINIO_FORMAT_REMOVED. */
+_must_check_ int minio_volume_open(char *const dirs[], unsigned count,
+                                   const struct minio_secrets *secrets,
+                                   struct minio_volume **ret_volume, struct config_error *e);
+void minio_volume_close(struct minio_volume *v);
+/* Returns the deployment's id. */
+const char *minio_volume_id(const struct minio_volume *v);
+/* Fails if a MinIO has written to a drive since the volume was opened. */
+_must_check_ int minio_volume_check_unchanged(const struct minio_volume *v, struct config_error *e);
+/* Reports what the reader has met so far, such as damaged files that parity has made up for.
+ * `skipped` means that keys may be missing from the walk because of it. */
+void minio_volume_notices(struct minio_volume *v,
+                          void (*each)(void *arg, bool skipped, const char *text), void *arg);
+
+struct minio_size {
+  uint64_t versions, bytes; /* as clients see them: without parity, and not compressed */
+  uint64_t unreadable;      /* how many of the versions cannot be imported */
+};
+/* Reads the metadata of every key. */
+_must_check_ int minio_volume_measure(struct minio_volume *v, struct minio_size *ret_size,
+                                      struct config_error *e);
+
+#endif

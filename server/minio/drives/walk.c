@@ -1,0 +1,140 @@
+/* walk.c: see walk.h.
+ *
+ * Directories do not sort like keys: "a-b" lies between "a" and "a/b". So a directory gives
+ * separate entries: "a" and "a/" for those keys, and "a//" for all keys below it. */
+#include "server/minio/drives/walk.h"
+
+#include "server/minio/drives/sorter.h"
+
+#define BELOW "//"
+
+struct level {
+  struct level *parent;
+  struct sorter entries; /* Their tags are the numbers of the sets that have them. */
+  size_t path_len;
+};
+
+struct minio_walk {
+  struct minio_volume *volume;
+  char path[PATH_MAX]; /* BUCKET/KEY */
+  struct level *level;
+  bool begun, has_listed, has_skipped;
+  unsigned set; /* that is being listed */
+  int sort_err;
+};
+
+static bool has_suffix(const char *text, const char *suffix) {
+  const size_t len = strlen(text);
+  return len > strlen(suffix) && strcmp(text + len - strlen(suffix), suffix) == 0;
+}
+
+static void walk_skip(struct minio_walk *w, const char *name, const char *reason) {
+  w->has_skipped = true;
+  minio_notice(w->volume, true, "%s, so it is skipped: %s%s", reason, w->path, name);
+}
+
+static int entry_add(void *arg, const char *name, int type) {
+  struct minio_walk *w = arg;
+  struct sorter *entries = &w->level->entries;
+  struct slice stem = slice_str(name);
+  bool is_folder = w->volume->fs_mode && type == DT_DIR;
+  if (type == DT_LNK) walk_skip(w, name, "this symbolic link does not lead to a file");
+  if (type == DT_LNK || (type == DT_REG && !w->volume->fs_mode)) return 0;
+  if (type == DT_DIR) w->sort_err = sorter_add(entries, stem, BELOW, (uint8_t)w->set);
+  if (!w->volume->fs_mode && has_suffix(name, MINIO_DIR_SUFFIX)) {
+    stem.len -= strlen(MINIO_DIR_SUFFIX);
+    is_folder = true;
+  }
+  if (w->sort_err == 0)
+    w->sort_err = sorter_add(entries, stem, is_folder ? "/" : "", (uint8_t)w->set);
+  return w->sort_err;
+}
+
+static void set_list(struct minio_walk *w) {
+  const struct minio_set *set = &w->volume->sets[w->set];
+  unsigned unknown = set->missing;
+  for (const struct minio_drive *d = set->drives; d < set->drives + set->width; d++) {
+    const int err = d->path ? minio_drive_list(d, w->path, entry_add, w) : 0;
+    if (w->sort_err < 0) return;
+    w->has_listed |= d->path && err == 0;
+    if (err == 0 || err == -ENOENT) continue;
+    minio_notice(w->volume, false, "%s/%s: %s", d->path, w->path, minio_drive_error(err));
+    unknown++;
+  }
+  if (unknown > set->width / 2) walk_skip(w, "", "too few drives can list this directory");
+}
+
+/* Lists the directory `path` in some sets, or in all if `sets` is NULL. */
+static void level_push(struct minio_walk *w, const bool *sets) {
+  struct level *level = xcalloc(1, sizeof *level);
+  *level = (struct level){w->level, .path_len = strlen(w->path)};
+  w->level = level;
+  if (level->path_len + SORTER_NAME_BYTES > MINIO_PATH_BYTES_MAX) {
+    walk_skip(w, "", "this path is too long for a key");
+    return;
+  }
+  for (w->set = 0; w->sort_err == 0 && w->set < w->volume->set_count; w->set++)
+    if (!sets || sets[w->set]) set_list(w);
+  sorter_finish(&level->entries);
+}
+
+static void level_pop(struct minio_walk *w) {
+  struct level *level = w->level;
+  w->level = level->parent;
+  sorter_free(&level->entries);
+  free(level);
+}
+
+/* Appends the level's next name to the path, and marks the sets that have it. */
+static bool level_next(struct minio_walk *w, bool sets[MINIO_SETS_MAX]) {
+  struct sorter *entries = &w->level->entries;
+  const struct sorter_entry *entry = sorter_peek(entries);
+  if (!entry) return false;
+  const char *name = memcpy(w->path + w->level->path_len, entry->name, strlen(entry->name) + 1);
+  for (; w->sort_err == 0 && entry && strcmp(entry->name, name) == 0;
+       entry = sorter_peek(entries)) {
+    sets[entry->tag] = true;
+    w->sort_err = sorter_pop(entries);
+  }
+  return w->sort_err == 0;
+}
+
+int minio_walk_next(struct minio_walk *w, struct minio_key **ret_key, struct config_error *e) {
+  if (!w->begun) level_push(w, NULL);
+  /* A folder may be missing, but a bucket that has vanished must not look empty. */
+  if (!w->has_listed && !strchr(w->path, '/')[1]) walk_skip(w, "", "no drive can list this bucket");
+  w->begun = true;
+  while (w->level && w->sort_err == 0) {
+    bool sets[MINIO_SETS_MAX] = {false};
+    if (!level_next(w, sets)) {
+      level_pop(w);
+    } else if (has_suffix(w->path, BELOW)) {
+      w->path[strlen(w->path) - 1] = 0;
+      level_push(w, sets);
+    } else {
+      _cleanup_(minio_key_unrefp) struct minio_key *key = minio_key_load(w->volume, w->path, sets);
+      if (key->count == 0) continue;
+      *ret_key = TAKE(key);
+      return 1;
+    }
+  }
+  if (w->sort_err == 0) return 0;
+  return minio_fail(e, w->sort_err, "cannot sort the directory %s in TMPDIR: %s", w->path,
+                    err_words(w->sort_err));
+}
+
+struct minio_walk *minio_walk_new(struct minio_volume *v, struct slice bucket, const char *folder) {
+  struct minio_walk *w = xcalloc(1, sizeof *w);
+  w->volume = v;
+  minio_path(w->path, "%.*s/%s", (int)bucket.len, bucket.data, folder);
+  return w;
+}
+
+bool minio_walk_is_complete(const struct minio_walk *w) {
+  return !w->has_skipped;
+}
+
+void minio_walk_freep(struct minio_walk **w) {
+  while (*w && (*w)->level) level_pop(*w);
+  free(TAKE(*w));
+}

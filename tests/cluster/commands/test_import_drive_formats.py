@@ -1,0 +1,134 @@
+"""test_import_drive_formats.py: `kofn import --from-drives` on made-up drives, with old formats and bad files."""
+import concurrent.futures
+import hashlib
+import json
+import os
+import uuid
+
+import pytest
+
+import madmin
+import minio_files as files
+from minio_files import ABC_SHARD, DATA_DIR, INTERNAL, fs_json, marker, record, xl_meta
+from minio_volume import import_drives, noise
+from program import kofn
+from real_minio import ROOT, SECRET, request
+from wire import expect, running, xml_of
+
+FORMAT_FILE = ".minio.sys/format.json"
+FS = {FORMAT_FILE: {"format": "fs", "id": "fs"}}
+
+
+@pytest.fixture(scope="module")
+def c():
+    with running("1 host", cipher_keys=["main"]) as cluster:
+        yield cluster
+
+
+def drive_with(work, bucket, metas):
+    return files.write(work / "data", {FORMAT_FILE: files.FORMAT} | {
+        f"{bucket}/{key}/{name}": data for key, meta in metas.items()
+        for name, data in (("xl.meta", meta), (f"{DATA_DIR}/part.1", ABC_SHARD * 2))})
+
+
+def test_every_xl_meta(c, work):
+    kofn(c, "bucket", "create", "old", "--versioning")
+    history = [record(2, blocks=2), marker(3), record(), marker(4, {INTERNAL + "free-version": b""}),
+               record(5, {INTERNAL + "purgestatus": b"PENDING"})]
+    drive = drive_with(work, "old", {f"v{minor}": xl_meta(history, minor) for minor in range(4)} | {
+        "inline": xl_meta([record(blocks=3)], 1, {"null": ABC_SHARD * 3}),
+        "long": xl_meta([record(n) for n in range(230)])})
+    assert "copied 243 " in import_drives(c, work, drive, "--objects-only")
+    assert "Nothing differs" in import_drives(c, work, drive, "--objects-only", "--verify=bytes")
+    assert c.get("old", "inline").body == b"abc" * 3
+    listed = [e.text for e in xml_of(c.request("GET", "/old?versions&prefix=v")).iterfind(".//{*}VersionId")]
+    assert listed == [str(uuid.UUID(int=3)), str(uuid.UUID(int=2)), "null"] * 4
+
+
+def test_names_what_it_cannot_read(c, work):
+    good = xl_meta([record()])
+    cases = {
+        "cut": (good[:99], "bad/cut/xl.meta: it is truncated"),
+        "flipped": (good.replace(b"etag", b"etah"), "bad/flipped/xl.meta: it fails its checksum"),
+        "foreign": (b"not a file of MinIO", "bad/foreign/xl.meta: it is not in the format"),
+        "future": (xl_meta([record()], 4), "newer than this release"),
+        "huge": (xl_meta([record(EcBSize=1 << 30)]), "exceeds a limit"),
+        "rotten": (xl_meta([record()], 3, {"null": ABC_SHARD[:-1] + b"x"}), "bad/rotten/xl.meta: it fails its hash"),
+        "short": (xl_meta([record(blocks=3)]), "part.1: it is truncated"),
+        "misplaced": (xl_meta([record(MetaUsr={"etag": "1" * 32})]), "do not match the source's ETag"),
+        "client": (xl_meta([record(0, {files.SSE + "Sealed-Key": b"x"})]), "SSE-C"),
+        "kes": (xl_meta([record(0, {files.SSE + "Kms-Sealed-Key": b"x"})]), "external KMS"),
+        "tier": (xl_meta([record(0, {INTERNAL + "transition-status": b"complete"})]), "remote tier"),
+        "converted": (xl_meta([{"Type": 3, "V1Obj": {}}]), "xl.json")}
+    c.make_bucket("bad")
+    drive = drive_with(work, "bad", {key: case[0] for key, case in cases.items()} | {"good": good, "gone": good})
+    files.write(drive, {"bad/first/xl.json": {}})
+    report = json.loads(import_drives(c, work, drive, "--objects-only", "--json", ends=1).stdout)
+    why = {finding.get("key"): finding["why"] for finding in report["findings"]}
+    for key, (_, words) in (cases | {"first": (None, "xl.json")}).items():
+        assert words in why[key]
+    assert c.list_keys("bad") == ["gone", "good"]
+
+    files.write(drive, {"bad/good/xl.meta": b""})
+    (drive / "bad/gone/xl.meta").unlink()
+    import_drives(c, work, drive, "--objects-only", "--delete", ends=1)
+    assert c.list_keys("bad") == ["good"], "a damaged key is not a deleted one"
+
+
+def test_fs_mode(c, work):
+    text, stream, compression = files.compressed()
+    sealed, encryption = files.encrypted("files/sealed", b"secret")
+    parts = [noise(5 << 20), b"rest"]
+    etag = hashlib.md5(b"".join(hashlib.md5(part).digest() for part in parts)).hexdigest() + "-2"
+    meta, iam = ".minio.sys/buckets/files/", ".minio.sys/config/iam/"
+    tagging = b"<Tagging><TagSet><Tag><Key>team</Key><Value>one</Value></Tag></TagSet></Tagging>"
+    mapping = iam + "policydb/users/anna.json"
+    drive = files.write(work / "data", FS | {
+        "files/by/hand.html": b"<p>", "files/by-hand": b"", "files/text": stream, "files/sealed": sealed,
+        "files/parts": b"".join(parts), meta + "sealed/fs.json": fs_json(encryption),
+        meta + "text/fs.json": fs_json(compression | {"etag": hashlib.md5(text).hexdigest()}),
+        meta + "parts/fs.json": fs_json({"etag": etag, "X-Amz-Meta-A": "b"}, map(len, parts)),
+        meta + ".metadata.bin": b"\1\0\1\0" + files.pack({"TaggingConfigXML": tagging}),
+        iam + "users/anna/identity.json": madmin.encrypt(":".join(ROOT), {"credentials": {"secretKey": SECRET}}),
+        mapping: files.encrypted_config(mapping, {"policy": "readonly"})})
+    (drive / "files/empty").mkdir()
+    os.utime(drive / "files/by/hand.html", (0, 86400))
+    assert "no users are imported" in import_drives(c, work, drive, "--plan", ends=1, MINIO_ROOT_PASSWORD="another one")
+    import_drives(c, work, drive)
+    import_drives(c, work, drive, "--verify=bytes")
+    assert {key: c.get("files", key).body for key in c.list_keys("files")} == {
+        "by/hand.html": b"<p>", "by-hand": b"", "empty/": b"", "text": text, "sealed": b"secret",
+        "parts": b"".join(parts)}
+    page, upload = c.head("files", "by/hand.html").headers, c.head("files", "parts").headers
+    assert (page["content-type"], page["last-modified"]) == ("text/html", "Fri, 02 Jan 1970 00:00:00 GMT")
+    assert (upload["etag"], upload["x-amz-meta-a"]) == (f'"{etag}"', "b")
+    assert b"team" in c.request("GET", "/files?tagging").body
+    assert request(c.hosts[0].s3_port, ("anna", SECRET), "GET", "/files/text") == (200, text)
+
+    (drive / "files/loop").symlink_to(".")
+    assert "skipped: files/loop" in import_drives(c, work, drive, "--plan", ends=1)
+    (drive / "files/text").unlink()
+    assert "it is kept" in import_drives(c, work, drive, "--delete", ends=1)
+    (drive / "files").rename(work / "unmounted")
+    (drive / "files").symlink_to("nowhere")
+    assert "it is kept" in import_drives(c, work, drive, "--delete", ends=1)
+    files.write(drive, {FORMAT_FILE: {"format": "removed-by-kofn"}})
+    assert "no longer a source" in import_drives(c, work, drive, "--delete", ends=2)
+    expect(c.get("files", "text"), 200)
+
+
+def test_refuses_wrong_directories(c, work):
+    one, other = drive_with(work, "none", {}), files.write(work / "fs", FS)
+    assert f"{work}/{FORMAT_FILE}" in import_drives(c, work, work, ends=2)
+    assert "the same drive" in import_drives(c, work, one, one, ends=2)
+    assert "another MinIO" in import_drives(c, work, one, other, ends=2)
+    assert "no bucket `absent`" in import_drives(c, work, one, "--bucket", "absent", ends=2)
+
+
+def test_notices_a_writer(c, work):
+    drive = files.write(work / "data", FS | {"busy/key": noise(100_000), ".minio.sys/tmp/old": b""})
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        run = pool.submit(import_drives, c, work, drive, "--bandwidth", "2KiB", ends=1)
+        while concurrent.futures.wait([run], 0.002).not_done:
+            os.utime(drive / ".minio.sys/tmp")
+    assert "MinIO may still be running" in run.result()
