@@ -16,6 +16,7 @@
 
 #define IDLE_MS 1000 /* A server may serve only one connection at a time. */
 #define STOP_POLL_MS 100
+#define STALL_TICKS 30 /* A stall is counted in ticks, so a suspended process does not see one. */
 #define HEADS_BYTES_MAX (64u << 10)  /* of one answer, with those of 1xx */
 #define DROPPED_BYTES_MAX (1u << 20) /* Beyond it, a new connection is cheaper. */
 #define TOKEN_BYTES_MAX (16u << 10)
@@ -51,6 +52,8 @@ struct run {
   bool needs_socket;
   int status; /* It is set once the final head is whole. */
   size_t head_bytes, dropped_bytes;
+  curl_off_t moved_bytes;
+  unsigned silent_ticks;
 };
 
 static bool run_fail(struct run *r, int err, const char *lead, const char *words) {
@@ -65,16 +68,19 @@ static void step_end(struct run *r) {
   fiber_cond_broadcast(&r->step_ended);
 }
 
-/* Waits for step_end. Returns false if the time runs out first. */
-static _waits_ bool step_wait(struct run *r) {
+/* Waits for step_end. Returns false if the time runs out first, or if no byte moves for
+ * STALL_TICKS times `tick_ms`. */
+static _waits_ bool step_wait(struct run *r, uint64_t tick_ms) {
   r->step_done = false;
+  r->silent_ticks = 0;
   for (uint64_t now; !r->step_done && (now = env_now_ms(fiber_env())) < r->deadline_ms;) {
+    if (r->silent_ticks++ == STALL_TICKS) break;
     const bool cancelled = fiber_cancelled();
     if (cancelled) {
       r->deadline_ms = MIN(r->deadline_ms, now + r->request->grace_ms);
       fiber_shield(true);
     }
-    fiber_cond_wait(&r->step_ended, r->deadline_ms - now);
+    fiber_cond_wait(&r->step_ended, MIN(r->deadline_ms - now, tick_ms));
     if (cancelled) fiber_shield(false);
   }
   return r->step_done;
@@ -132,7 +138,7 @@ static _waits_ bool run_open(struct run *r) {
   r->opened.deliver = on_opened;
   const int err = -pthread_create(&thread, NULL, open_thread, r);
   if (err < 0) return run_fail(r, err, "", err_words(err));
-  if (!step_wait(r)) {
+  if (!step_wait(r, FIBER_FOREVER)) {
     __atomic_store_n(&r->abandoned, 1, __ATOMIC_RELAXED);
     const bool shielded = fiber_shield(true); /* The thread still uses `r`. */
     fiber_cond_wait(&r->step_ended, FIBER_FOREVER);
@@ -180,6 +186,15 @@ static size_t on_body(char *bytes, size_t one, size_t len, void *arg) {
   return 0;
 }
 
+/* libcurl's own limit demands at least a byte a second, and the blanks of a restore are slower. */
+static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
+                       curl_off_t sent) {
+  struct run *r = arg;
+  if (received + sent != r->moved_bytes) r->silent_ticks = 0;
+  r->moved_bytes = received + sent;
+  return 0;
+}
+
 static void on_ended(struct transfer *t, CURLcode code) {
   struct run *r = container_of(t, struct run, transfer);
   r->code = code;
@@ -213,11 +228,9 @@ static void run_prepare(struct run *r) {
     TRANSFER_SET(t, POSTFIELDSIZE, (long)q->body.len);
     TRANSFER_SET(t, POSTFIELDS, q->body.len ? (const char *)q->body.data : "");
   }
-  if (!q->timeout_ms) {
-    TRANSFER_SET(t, CONNECTTIMEOUT, (long)HTTP_CLIENT_TIMEOUT_S);
-    TRANSFER_SET(t, LOW_SPEED_TIME, (long)HTTP_CLIENT_TIMEOUT_S);
-    TRANSFER_SET(t, LOW_SPEED_LIMIT, 1L);
-  }
+  TRANSFER_SET(t, NOPROGRESS, 0L);
+  TRANSFER_SET(t, XFERINFOFUNCTION, on_progress);
+  TRANSFER_SET(t, XFERINFODATA, r);
   TRANSFER_SET(t, CONNECT_TO, &connect_to);
   TRANSFER_SET(t, OPENSOCKETFUNCTION, on_open_socket);
   TRANSFER_SET(t, OPENSOCKETDATA, r);
@@ -251,9 +264,12 @@ static int error_of(const struct transfer *t, CURLcode code) {
 
 static _waits_ void run_transfer(struct run *r) {
   struct transfer *t = &r->transfer;
+  const struct fetch_request *q = r->request;
+  const uint64_t stall_ms = q->stall_ms ? q->stall_ms : HTTP_CLIENT_TIMEOUT_S * UINT64_C(1000);
+  const uint64_t tick_ms = q->timeout_ms ? FIBER_FOREVER : DIV_UP(stall_ms, STALL_TICKS);
   run_prepare(r);
   r->code = CURLE_FAILED_INIT;
-  if (transfer_start(t, &r->session->client, fiber_env(), on_ended) && !step_wait(r))
+  if (transfer_start(t, &r->session->client, fiber_env(), on_ended) && !step_wait(r, tick_ms))
     run_fail(r, -ETIMEDOUT, "", TIMED_OUT);
   else if (r->code != CURLE_OK || !r->status)
     run_fail(r, error_of(t, r->code), "", transfer_words(t, r->code));

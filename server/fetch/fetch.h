@@ -19,7 +19,8 @@ struct fetch_request {
   const char *ca_file;                      /* NULL: the system's certificates */
   struct slice body;
   size_t answer_bytes_max; /* 0: the answer's body is dropped, and need not be whole */
-  uint64_t timeout_ms;     /* 0: the request fails after about 30 s without progress */
+  uint64_t timeout_ms;     /* for the whole request; 0: only `stall_ms` limits it */
+  uint64_t stall_ms;       /* how long such a request may go without a byte; 0: 30 s */
   uint64_t grace_ms;       /* how long the request may continue after its fiber is cancelled */
 };
 

@@ -1,4 +1,6 @@
 /* fetch_main_test.c: the HTTP client against the toy server. */
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -82,6 +84,33 @@ static _waits_ void test_file_that_blocks(void *unused) {
   }
 }
 
+/* The server is this fiber, so a busy machine delays it as much as the client. */
+static _waits_ void test_each_byte_ends_a_stall(void *unused) {
+  static const char head[] = "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n";
+  struct sockaddr_in at = {AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+  const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  CHECK(bind(listener, (struct sockaddr *)&at, sizeof at) == 0 && listen(listener, 1) == 0);
+  CHECK(getsockname(listener, (struct sockaddr *)&at, &(socklen_t){sizeof at}) == 0);
+  char slow[64], request[1000];
+  snprintf(slow, sizeof slow, "http://127.0.0.1:%d", ntohs(at.sin_port));
+  struct child c = {{slow, .answer_bytes_max = 100, .stall_ms = 300}};
+  fiber_spawn(&c.group, 1, child_main, &c);
+
+  int fd;
+  while ((fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK)) < 0) fiber_sleep(1);
+  CHECK(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) == 0);
+  while (read(fd, request, sizeof request) < 0) fiber_sleep(1);
+  CHECK(write(fd, head, strlen(head)) > 0);
+  for (int i = 0; i < 20; i++) {
+    fiber_sleep(30);
+    CHECK(c.group.count == 1 && write(fd, " ", 1) == 1);
+  }
+  for (int i = 0; i < 100 && c.group.count; i++) fiber_sleep(30);
+  CHECK(c.status == -ETIMEDOUT);
+  close(fd);
+  close(listener);
+}
+
 static void test_blocking(void) {
   static uint8_t bytes[600000];
   for (size_t i = 0; i < sizeof bytes; i++) bytes[i] = bed_byte(i);
@@ -109,6 +138,7 @@ int main(void) {
   env_uv_run_fiber(env, test_session, NULL);
   env_uv_run_fiber(env, test_cancel, NULL);
   env_uv_run_fiber(env, test_file_that_blocks, NULL);
+  env_uv_run_fiber(env, test_each_byte_ends_a_stall, NULL);
   test_blocking();
   env_uv_close(env);
   uv_run(&loop, UV_RUN_DEFAULT);
