@@ -4,33 +4,21 @@
 #include "config/base/invariant.h"
 #include "storage/await/await.h"
 #include "storage/maintain/state/poll.h"
-#include "storage/object/bucket/move.h"
+#include "storage/object/bucket/change.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket_cache.h"
-
-static void register_found(void *wait, int err, const struct bucket_row *row) {
-  if (err == 0) memcpy(((struct fiber_wait *)wait)->result, row, sizeof *row);
-  fiber_done(wait, err);
-}
 
 /* Returns false unless the register can be read, and has an active bucket. */
 static _waits_ bool register_read(struct object_layer *o, const char *name,
                                   struct bucket_row *ret_row) {
-  struct fiber_wait wait = FIBER_WAIT(ret_row);
-  return fiber_await(&wait, bucket_move_read(o, slice_str(name), register_found, &wait)) == 0 &&
-         ret_row->info.state == BUCKET_ACTIVE;
+  return bucket_row_read(o, name, ret_row) == 0 && ret_row->info.state == BUCKET_ACTIVE;
 }
 
 /* Writes the row if the register still has row->etag, and updates row->ver. */
 static _waits_ int register_replace(struct object_layer *o, struct bucket_row *row) {
-  struct bucket_write write = {*row};
-  struct object_put_result result = {0};
-  struct fiber_wait wait = FIBER_WAIT(&result);
   INVARIANT(row->info.state == BUCKET_ACTIVE);
-  const int err =
-      fiber_await(&wait, bucket_write_start(o, &write, ROW_PUT, row->etag, await_put_done, &wait));
+  const int err = bucket_row_swap(o, row, ROW_PUT);
   bucket_cache_changed(o->buckets, slice_str(row->info.name));
-  row->ver = result.ver;
   return err;
 }
 
