@@ -37,7 +37,7 @@ struct key {
 
   /* The current attempt. */
   struct plan plan;
-  bool sends_blind, filled_gaps;
+  bool sends_blind, filled_gaps, has_sent;
   struct amount done, compared;
 };
 
@@ -289,8 +289,10 @@ static _waits_ enum step actions_run(struct key *k) {
   for (size_t i = 0; step == STEP_NEXT && i < k->plan.count; i++) {
     struct action a = k->plan.actions[i];
     if (a.kind == ACTION_RELIST) return STEP_RESTART;
+    if (a.if_sent_before && !k->has_sent) a.kind = ACTION_NONE;
     TRANSFER t = transfer_of(k, a.source, a.target);
     enum outcome outcome = action_run(&t, &a);
+    k->has_sent |= t.result == SENT;
     if (a.kind == ACTION_CHECK && outcome == OUTCOME_MISSING) {
       a = plan_missing(&k->plan, a.source);
       outcome = action_run(&t, &a);
@@ -350,7 +352,7 @@ static _waits_ enum step key_attempt(struct key *k) {
   plan_free(&k->plan);
   k->plan = (struct plan){.source = &k->source.versions, .target = &k->target.versions};
   k->done = k->compared = (struct amount){0};
-  k->filled_gaps = false;
+  k->filled_gaps = k->has_sent = false;
   const enum outcome outcome = key_list(k, why);
   if (outcome) return list_outcome_handle(k, outcome, why);
   if (!k->of_walk && !k->total.versions) total_set(k, k->plan.source);

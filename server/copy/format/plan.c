@@ -217,7 +217,24 @@ static struct action version_action(struct plan *p, const struct copy_version *v
                            .words =
                                "the target cannot hold all its versions; of a key that ends in a "
                                "slash, MinIO keeps one object and no delete marker"};
-  return p->planned <= p->align.reached ? old_version_action(p, v, copy) : new_version_action(p, v);
+  if (p->planned > p->align.reached) return new_version_action(p, v);
+  if (p->planned + p->unproven <= p->align.reached) return old_version_action(p, v, copy);
+  return (struct action){ACTION_SEND, v, .if_sent_before = v->marker};
+}
+
+/* A delete marker at another store may be the copy of any marker, so it does not prove that the
+ * objects before it have had their turn. Those after the last copied object are sent, and their
+ * markers again. Returns the number of versions from the first such object to the last marker. */
+static uint64_t unproven_count(const struct plan *p, const struct copy_version *const *copies) {
+  uint64_t place = p->align.seen, count = 0;
+  if (p->rules.goal != PLAN_WRITE || p->rules.target.exact) return 0;
+  list_foreach(it, &p->source->newest) {
+    const struct copy_version *copy = *copies++;
+    if (place-- > p->align.reached || version_of(it)->marker) continue;
+    if (copy) return count;
+    count = p->align.reached - place;
+  }
+  return p->align.target_count > p->align.count ? 0 : count; /* The copies may lie deeper. */
 }
 
 void plan_versions(struct plan *p, const struct list *source_window) {
@@ -227,6 +244,7 @@ void plan_versions(struct plan *p, const struct list *source_window) {
   if (source_window == &p->source->newest && p->align.reached) {
     p->planned = p->align.seen - left; /* Older windows may have shrunk since the alignment. */
     align_pair(&p->align, source_window, copies);
+    p->unproven = unproven_count(p, copies);
   }
   for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev)
     action_add(p, version_action(p, version_of(it), copies[--left]));

@@ -64,6 +64,7 @@ struct action {
   const char *words;
   bool may_be_unlisted; /* The target may have the key although its list is empty. */
   bool if_no_finding;   /* Skip the action if the key has a finding already. */
+  bool if_sent_before;  /* Skip the action unless an earlier one has sent a version. */
 };
 
 struct plan {
@@ -78,6 +79,7 @@ struct plan {
   struct align align;
   struct copy_version *null; /* the source's "null" version, if its copy has to be searched */
   uint64_t planned;          /* how many versions of the source have their action */
+  uint64_t unproven;         /* how many of the versions that `align` has reached are sent anyway */
   bool has_conflict;
 };
 

@@ -180,6 +180,28 @@ def test_only_an_etag_or_a_stamp_proves_a_copy(c, odd, monkeypatch):
     assert run(c, odd, "md5") == [] and "x-amz-meta-kofn-source" not in c.head("md5", "k").headers
 
 
+def settle(c, bucket, *steps):
+    for step in steps:
+        kofn(c, "replicate", step, bucket, *(("--timeout", "200s") if step == "wait" else ()))
+
+
+def test_a_delete_marker_vouches_for_no_object(c, odd):
+    """The target has the copy of a marker that the source has removed. The rules do not select `unwanted`."""
+    far, odd.moody = odd.buckets.setdefault("marked", Bucket()), False
+    kofn(c, "bucket", "create", "marked", "--versioning")
+    for key in "wanted", "unwanted":
+        expect(c.put("marked", key, b"x"), 200)
+    expect(c.delete("marked", "wanted"), 204)
+    far.add(Version("wanted", None))
+    kofn(c, "replicate", "add", "marked", "odd", "--prefix", "wanted")
+    settle(c, "marked", "wait", "verify")
+    kofn(c, "replicate", "add", "marked", "odd", "--new-only")
+    expect(c.delete("marked", "unwanted"), 204)
+    settle(c, "marked", "wait", "resync", "wait")
+    assert [v.parts for v in far.of("wanted")] == [None, [b"x"], None]
+    assert [v.parts for v in far.of("unwanted")] == [None]
+
+
 def test_replication_writes_each_version_once(c, odd):
     """The target takes writes and then drops the connection. It keeps no ids, and the versions are alike."""
     far, flat = (odd.buckets.setdefault(name, Bucket(**options))

@@ -137,6 +137,10 @@ Test(copy_plan, table) {
       {OPAQUE | FLAT_TARGET | COMPARE, "b", "a", "missing note "},
       {OPAQUE | UNSTAMPED, "a", "a", "send "},
       {OPAQUE, "c3d4", "a1b2c", "check send send send "},
+      {0, "ab2", "a1", "none send send ", 'b'},
+      {0, "a1b3c", "a12", "check check send send send "},
+      {0, "ab2", "a1b2", "check check check "},
+      {OPAQUE | UNSTAMPED, "a1b", "a1b", "send send send "},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     const unsigned flags = cases[i].flags;
@@ -194,8 +198,7 @@ static unsigned replicate(unsigned flags, struct side *source, struct side *targ
   return writes;
 }
 
-/* Clients write few different bytes and delete markers, old versions expire, and runs are killed.
- * A marker has no stamp, so it expires only when nothing is pending (docs/use/replication.md). */
+/* Clients write few different bytes and markers, old versions expire, and runs are killed. */
 static void history_play(unsigned flags, uint64_t seed) {
   static struct side source, target;
   const struct plan_rules rules = rules_of(flags);
@@ -205,9 +208,8 @@ static void history_play(unsigned flags, uint64_t seed) {
     target.now_ms = serial * TICK_MS;
     source.at[source.count++] =
         original_of(flags, serial, below(&state, 3) + !!(flags & FLAT_SOURCE));
-    const unsigned writes_max = below(&state, 4);
-    const bool finished = replicate(flags, &source, &target, writes_max) < writes_max;
-    if (source.count > 1 && (finished || !source.at[0].marker) && below(&state, 2))
+    replicate(flags, &source, &target, below(&state, 4));
+    if (source.count > 1 && below(&state, 2))
       memmove(source.at, source.at + 1, --source.count * sizeof *source.at);
   }
   replicate(flags, &source, &target, VERSIONS_MAX);
