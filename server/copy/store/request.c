@@ -57,10 +57,7 @@ static const char *permanent_reason(const struct copy_store *s, const struct rem
                                        "InvalidObjectName"};
   for (size_t i = 0; s->is_target && i < ARRAY_LEN(limits); i++)
     if (code_is(call, limits[i])) return "the target cannot hold it";
-  if (s->is_target) return NULL;
-  if (code_is(call, "InvalidObjectState")) return WHY_ARCHIVED;
-  /* S3 has no code for a missing key of SSE-C, but nothing else makes a plain read invalid. */
-  return call->key.len && !subresource_of(call).len && request_is_invalid(call) ? WHY_SSE_C : NULL;
+  return !s->is_target && code_is(call, "InvalidObjectState") ? WHY_ARCHIVED : NULL;
 }
 
 enum outcome request_failure(const struct copy_store *s, const struct remote_call *call,

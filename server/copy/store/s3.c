@@ -144,12 +144,19 @@ static _waits_ enum outcome acl_read(struct copy_object *o, char *why) {
   return OUTCOME_OK;
 }
 
-/* The answer to a HEAD has no body, so only a GET tells why it was refused. */
-static _waits_ enum outcome head_refusal(const struct copy_object *o, char *why) {
-  REQUEST call = request_for(o);
-  remote_call_header(&call, "range", SLICE_LIT("bytes=0-0"));
-  request_send(o->store, REMOTE_GET, &call);
-  return request_outcome(o->store, &call, why);
+/* Finds out why a read was refused, with a plain GET, because the answer to a HEAD has no body.
+ * S3 has no code for a missing key of SSE-C. Its sign is that this GET is invalid, while a request
+ * for the tags of the same version, which needs no key, is not. */
+static _waits_ enum outcome refusal_explain(const struct copy_object *o,
+                                            const struct remote_call *refused, char *why) {
+  REQUEST get = request_for(o);
+  REQUEST tags = request_for(o);
+  if (o->size > 0) remote_call_header(&get, "range", SLICE_LIT("bytes=0-0"));
+  if (request_send(o->store, REMOTE_GET, &get)) return request_outcome(o->store, refused, why);
+  if (o->store->is_target || !request_is_invalid(&get)) return request_outcome(o->store, &get, why);
+  subresource_get(o->store, &tags, "tagging");
+  if (tags.err < 0 || request_is_invalid(&tags)) return request_outcome(o->store, &get, why);
+  return explain(OUTCOME_UNSUPPORTED, why, WHY_SSE_C "; the source: %s", get.words);
 }
 
 /* An id other than "null" always names the same bytes. */
@@ -175,7 +182,7 @@ static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, c
   call.answer_bytes_max = SMALL_BYTES_MAX;
   remote_call_header(&call, "x-amz-checksum-mode", SLICE_LIT("ENABLED"));
   const bool ok = request_send(o->store, small ? REMOTE_GET : REMOTE_HEAD, &call);
-  if (!small && (call.status == 400 || call.status == 403)) return head_refusal(o, why);
+  if (call.status == 400 || (!small && call.status == 403)) return refusal_explain(o, &call, why);
   if (!ok && call.err != ERR_TOO_LARGE) return request_outcome(o->store, &call, why);
   struct slice lines = written(&call.answer_headers);
   for (struct slice name, value; remote_headers_next(&lines, &name, &value);)

@@ -92,6 +92,16 @@ def test_what_cannot_be_copied_is_named(c, odd):
     assert [e.text for e in ET.fromstring(c.request("GET", "/bad?uploads").body).findall(".//{*}Key")] == ["client"]
 
 
+def test_not_every_invalid_read_is_due_to_sse_c(c, odd, monkeypatch):
+    bucket = odd.buckets.setdefault("invalid", Bucket())
+    refused, read = {"all": "host", "header": "x-amz-checksum-mode", "range": "range"}, bucket.read
+    for key in refused:
+        bucket.add(Version(key, [bytes(300_000 if key == "range" else 1)]))
+    monkeypatch.setattr(bucket, "read", lambda key, query, headers: (
+        error(400, "InvalidArgument") if refused[key] in headers else read(key, query, headers)))
+    assert run(c, odd, "invalid", ends=1) == [("failed", key) for key in refused]
+
+
 def test_a_wrong_checksum_is_left_out_if_the_etag_is_right(c, odd):
     bucket = odd.buckets.setdefault("sums", Bucket())
     for algorithm in checksums.ALGORITHMS:
