@@ -108,6 +108,8 @@ struct copy {
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
   void (*key_used)(struct copy *copy, struct slice name);
+  /* While it returns false, copies at another store get no stamp (format/align.h). */
+  bool (*may_stamp)(const struct copy *copy);
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */

@@ -140,33 +140,6 @@ static void rules_set(struct key *k) {
   k->sends_blind = may_send_blind(k);
 }
 
-static _waits_ enum outcome stamp_read(struct key *k, struct copy_version *v, char *why) {
-  TRANSFER t = transfer_of(k, NULL, v);
-  REQUEST call = request_for(&t.target);
-  /* A 400 is due to a client's object with SSE-C. */
-  if (!request_send(t.target.store, REMOTE_HEAD, &call) && call.status != 400)
-    return request_outcome(t.target.store, &call, why);
-  const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
-  if (stamp.len) v->stamp = xmemdup(stamp.data, MIN(stamp.len, sizeof(struct stamp)));
-  return OUTCOME_OK;
-}
-
-/* Lists do not show stamps, so each costs a HEAD. That is rare where ETags are MD5s. */
-static _waits_ enum outcome stamps_read(struct key *k, char *why) {
-  uint64_t count = 0;
-  list_foreach(it, &k->target.versions.newest) {
-    struct copy_version *v = version_of(it);
-    if (++count > 1 && newest_only(&k->plan.rules)) break;
-    if (v->marker || !(k->needs_all_stamps || plan_needs_stamp(&k->plan, v))) continue;
-    const enum outcome outcome = stamp_read(k, v, why);
-    if (outcome) return outcome;
-    if (!plan_can_start_at(&k->plan, v)) continue;
-    history_cut(&k->target, count);
-    break;
-  }
-  return OUTCOME_OK;
-}
-
 /* Lists as much of both sides as the plan needs. */
 static _waits_ enum outcome key_list(struct key *k, char *why) {
   const struct plan_rules *r = &k->plan.rules;
@@ -183,7 +156,8 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
     history_clear(&k->target);
   else if (k->lists == LISTS_OWN)
     outcome = history_read_newest(&k->target, why);
-  if (!outcome) outcome = stamps_read(k, why);
+  const struct transfer whole_key = transfer_of(k, NULL, NULL);
+  if (!outcome) outcome = proofs_read(&whole_key, &k->target, k->needs_all_stamps, why);
   if (plan_needs_only_newest(&k->plan))
     k->source.versions.has_older = k->target.versions.has_older = false;
   if (!outcome) outcome = history_count_older(&k->source, why);

@@ -6,8 +6,6 @@
 #include "config/util/format.h"
 #include "server/copy/transfer.h"
 
-#define USER_METADATA_BYTES_MAX 2048 /* S3's limit */
-
 /* ---- the headers of a write ---- */
 
 static bool is_kms(const struct transfer *t) {
@@ -51,22 +49,13 @@ void send_mark_import(const struct transfer *t, struct remote_call *call) {
   if (t->copy->replica) remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
 }
 
-/* The stamp is left out where it would make the target refuse the object. */
-static void stamp_add(const struct transfer *t, struct remote_call *call) {
-  const struct stamp stamp = align_stamp(t->source.listed);
-  struct slice lines = written(&call->headers);
-  size_t bytes = strlen(FACT_STAMP) + strlen(stamp.text);
-  for (struct slice name, value; remote_headers_next(&lines, &name, &value);)
-    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) bytes += name.len + value.len;
-  if (bytes <= USER_METADATA_BYTES_MAX) remote_call_header(call, FACT_STAMP, slice_str(stamp.text));
-}
-
 void send_add_metadata(const struct transfer *t, struct remote_call *call) {
   const struct copy_state *s = t->copy->state;
   const bool exact = t->rules->target.exact;
   const struct slice key = transfer_kms_key(t), redirect = fact(&t->source, FACT_REDIRECT);
   facts_put(written(&t->source.facts), send_groups(t), &call->headers);
-  if (!exact) stamp_add(t, call);
+  if (!exact && proof_can_stamp(t->copy, t->source.listed, written(&call->headers)))
+    remote_call_header(call, FACT_STAMP, slice_str(align_stamp(t->source.listed).text));
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
   if (!fact(&t->source, FACT_SSE).data) return;
   INVARIANT(exact || s->target_encrypts);

@@ -70,6 +70,16 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags);
 _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,
                             struct key_versions *target);
 
+/* ---- proof.c ---- */
+
+/* Returns whether a copy with these headers may get a stamp, and has room for it. */
+bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,
+                     struct slice headers);
+/* Adds to the target's list what the plan needs to recognise copies, or `all` stamps. It drops the
+ * versions that are too old to matter. The list may then borrow from the source's. */
+_waits_ enum outcome proofs_read(const struct transfer *key, struct key_history *target, bool all,
+                                 char *why);
+
 /* ---- send.c ---- */
 
 _waits_ enum outcome send_version(struct transfer *t);

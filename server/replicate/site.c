@@ -10,6 +10,7 @@
 #include "storage/protocol/instance.h"
 
 #define ANSWER_ELEMENTS_MAX 256
+#define LEVEL_STAMPS LEVEL_DIALECTS
 
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
                 const struct copy_candidate *version) {
@@ -22,6 +23,12 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
   return s3_replication_selects(rules, target, &object);
 }
 
+/* A host of 0.3.0 would take the stamp for metadata in which the copy differs. */
+static bool hosts_know_stamps(const struct copy *copy) {
+  const struct s3 *s3 = copy->source.arg;
+  return object_layer_level(s3->objects) >= LEVEL_STAMPS;
+}
+
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode) {
   return (struct copy){.source = copy_source_local(site->s3),
@@ -30,7 +37,8 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .target_bucket = slice_str(to),
                        .mode = mode,
                        .keys_max = DIV_UP(site->config->connections, 2),
-                       .replica = true};
+                       .replica = true,
+                       .may_stamp = hosts_know_stamps};
 }
 
 static void call_reuse(struct remote_call *call) {

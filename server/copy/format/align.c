@@ -13,9 +13,13 @@ struct stamp align_stamp(const struct copy_version *original) {
   return stamp;
 }
 
+uint64_t align_stamp_time_ms(const char *stamp) {
+  return strtoull(stamp, NULL, 10);
+}
+
 /* The time is compared first only because that is faster. */
 static bool stamp_names(const char *stamp, const struct copy_version *original) {
-  return strtoull(stamp, NULL, 10) == original->time_ms &&
+  return align_stamp_time_ms(stamp) == original->time_ms &&
          strcmp(stamp, align_stamp(original).text) == 0;
 }
 

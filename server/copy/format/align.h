@@ -45,6 +45,7 @@ struct stamp {
   char text[512];
 };
 struct stamp align_stamp(const struct copy_version *original);
+uint64_t align_stamp_time_ms(const char *stamp);
 
 /* Returns true if `copy` counts as a copy of `original`. */
 bool align_fits(const struct align_rules *rules, const struct copy_version *original,

@@ -20,20 +20,21 @@ static struct align_rules align_rules_of(const struct plan_rules *r) {
                               r->target.clock_slack_ms, r->target.clock_ahead_ms};
 }
 
-static bool fits(const struct plan *p, const struct copy_version *original,
-                 const struct copy_version *copy) {
+bool plan_is_copy(const struct plan *p, const struct copy_version *original,
+                  const struct copy_version *copy) {
   const struct align_rules rules = align_rules_of(&p->rules);
   return align_fits(&rules, original, copy);
 }
 
 const struct copy_version *plan_find_copy(const struct plan *p, const struct copy_version *v) {
-  list_foreach(it, &p->target->newest) if (fits(p, v, version_of(it))) return version_of(it);
+  list_foreach(it,
+               &p->target->newest) if (plan_is_copy(p, v, version_of(it))) return version_of(it);
   return NULL;
 }
 
 static unsigned originals_count(const struct plan *p, const struct copy_version *copy) {
   unsigned count = 0;
-  list_foreach(it, &p->source->newest) count += fits(p, version_of(it), copy);
+  list_foreach(it, &p->source->newest) count += plan_is_copy(p, version_of(it), copy);
   return count;
 }
 
@@ -62,15 +63,25 @@ bool plan_needs_stamp(const struct plan *p, const struct copy_version *object) {
   return p->source->has_older;
 }
 
+/* Returns true for the copy of a version that was older than all that the source still has. */
+static bool original_has_expired(const struct plan *p, const struct copy_version *object) {
+  if (!object->stamp || p->source->has_older) return false;
+  const uint64_t time_ms = align_stamp_time_ms(object->stamp);
+  list_foreach(it, &p->source->newest) if (version_of(it)->time_ms <= time_ms) return false;
+  return true;
+}
+
 bool plan_can_start_at(const struct plan *p, const struct copy_version *object) {
   const struct copy_version *changed = versions_find(p->source, p->rules.changed_id);
   const struct list *older = object->link.next;
-  if (!changed || !object->stamp || older == &p->target->newest) return false;
+  if (!changed || older == &p->target->newest) return false;
   /* Within one tick of the target's clock, a list may put markers and objects in any order. */
   if (object != versions_newest(p->target) && version_of(older)->time_ms >= object->time_ms)
     return false;
+  if (originals_count(p, object) == 0) return original_has_expired(p, object);
+  if (originals_count(p, object) > 1 || (!object->stamp && p->source->has_older)) return false;
   for (const struct list *it = &changed->link; it != &p->source->newest; it = it->next)
-    if (fits(p, version_of(it), object)) return true;
+    if (plan_is_copy(p, version_of(it), object)) return true;
   return false;
 }
 
@@ -107,7 +118,7 @@ void plan_align(struct plan *p, const struct list *source_window) {
 void plan_find_null_copy(struct plan *p, const struct list *target_window) {
   list_foreach(it, target_window) {
     const struct slice id = version_of(it)->id;
-    if (fits(p, p->null, version_of(it)))
+    if (plan_is_copy(p, p->null, version_of(it)))
       snprintf(p->null_copy, sizeof p->null_copy, "%.*s", (int)id.len, (const char *)id.data);
   }
 }
@@ -168,7 +179,8 @@ static struct action old_version_action(const struct plan *p, const struct copy_
     return (struct action){ACTION_NONE, v};
   if (!copy && keeps_ids(r)) copy = versions_find(p->target, v->id);
   /* The target has an earlier "null" version. */
-  if (copy && copy->imported && can_fill_gaps(r) && !fits(p, v, copy)) return plan_missing(p, v);
+  if (copy && copy->imported && can_fill_gaps(r) && !plan_is_copy(p, v, copy))
+    return plan_missing(p, v);
   if (copy && keeps_ids(r) && listed_difference(v, copy))
     return (struct action){ACTION_DIFFERS, v, copy, listed_difference(v, copy)};
   if (copy || (keeps_ids(r) && target_is_long)) return (struct action){ACTION_CHECK, v, copy};
@@ -280,7 +292,7 @@ static bool target_is_ahead(const struct plan *p) {
   if (!p->rules.replica || !theirs) return false;
   if (p->align.reached && p->align.last + 1 == p->align.count) return false;
   if (!ours) return !theirs->marker && (theirs->imported || !p->rules.target.exact);
-  return !(ours->marker && theirs->marker) && !fits(p, ours, theirs);
+  return !(ours->marker && theirs->marker) && !plan_is_copy(p, ours, theirs);
 }
 
 void plan_summary(struct plan *p) {

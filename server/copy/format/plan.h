@@ -99,11 +99,13 @@ void plan_summary(struct plan *p);
 
 /* ---- for the lists, before the plan is made ---- */
 
+bool plan_is_copy(const struct plan *p, const struct copy_version *original,
+                  const struct copy_version *copy);
 /* Returns whether the windows beyond the newest make no difference. */
 bool plan_needs_only_newest(const struct plan *p);
 /* Returns whether only its stamp can tell if an object of the target is a copy. */
 bool plan_needs_stamp(const struct plan *p, const struct copy_version *object);
-/* Returns whether the stamp of an object makes the target's older versions irrelevant. */
+/* Returns whether the target's versions beneath an object are irrelevant to the changed one. */
 bool plan_can_start_at(const struct plan *p, const struct copy_version *object);
 
 /* ---- for the actions ---- */

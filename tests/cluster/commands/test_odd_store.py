@@ -1,4 +1,5 @@
 """test_odd_store.py: a store that throttles, cuts answers short and pages oddly, as a source and as a target."""
+import dataclasses
 import hashlib
 import json
 import os
@@ -210,6 +211,40 @@ def test_a_delete_marker_vouches_for_no_object(c, odd):
     settle(c, "marked", "wait", "resync", "wait")
     assert [v.parts for v in far.of("wanted")] == [None, [b"x"], None]
     assert [v.parts for v in far.of("unwanted")] == [None]
+
+
+def test_the_bytes_prove_a_copy_that_can_get_no_stamp(c, odd, monkeypatch):
+    """`full` has no room for a stamp. The other keys have unstamped copies already, as 0.3.0 leaves them."""
+    far, odd.moody = odd.buckets.setdefault("unstamped", Bucket()), False
+    full, add = {"x-amz-meta-full": "x" * 2000}, far.add
+    monkeypatch.setattr(far, "add", lambda v: add(dataclasses.replace(v, etag=os.urandom(16).hex())))
+    kofn(c, "bucket", "create", "unstamped", "--versioning")
+    for body in b"a", b"b":
+        for key in "beneath", "full", "old":
+            expect(c.put("unstamped", key, body, headers=full if key == "full" else {}), 200)
+        far.add(Version("old", [body]))
+    far.add(Version("full", [b"x"], full))
+    far.add(Version("beneath", [b"a"]))
+    add(Version("beneath", [b"b"]))
+    kofn(c, "replicate", "add", "unstamped", "odd")
+    settle(c, "unstamped", "wait")
+    expect(c.put("unstamped", "full", b"c", headers=full), 200)
+    settle(c, "unstamped", "wait", "resync", "wait", "verify")
+    assert [b"".join(v.body for v in far.of(key)) for key in ("beneath", "full", "old")] == [b"ab", b"xabc", b"abab"]
+
+
+def test_a_change_does_not_ask_for_the_stamp_of_every_expired_version(c, odd):
+    far, odd.moody = odd.buckets.setdefault("expired", Bucket()), False
+    for n in range(50):
+        far.add(Version("k", [b"%02d" % n], {"x-amz-meta-kofn-source": f"{n}/id/etag"}, time=1e9 + n))
+    kofn(c, "bucket", "create", "expired", "--versioning")
+    kofn(c, "replicate", "add", "expired", "odd")
+    settle(c, "expired", "wait")
+    for body in b"aa", b"bb":
+        expect(c.put("expired", "k", body), 200)
+        settle(c, "expired", "wait")
+    assert [v.body for v in far.versions[50:]] == [b"aa", b"bb"]
+    assert sum(method == "HEAD" and path.startswith("/expired/") for method, path in odd.requests) < 10
 
 
 def test_replication_writes_each_version_once(c, odd):

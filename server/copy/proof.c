@@ -1,0 +1,110 @@
+/* proof.c: finds out which objects of another store are copies, where their ETags do not tell.
+ *
+ *   the listed ETag -> the stamp (format/align.h), by a HEAD -> the bytes, by a GET
+ *
+ * An object without a proof is normally sent again, and then has a stamp. The bytes are compared
+ * only where that would not help: the new copy could have no stamp either, or it would have to go
+ * beneath a newer one. */
+#include "server/copy/transfer.h"
+
+#define USER_METADATA_BYTES_MAX 2048 /* S3's limit */
+
+/* Both sides of a key are walked from the newest version down. */
+struct search {
+  const struct transfer *key;
+  const struct list *originals;
+  const struct list *next; /* in `originals`, the first that is older than all proven copies */
+  char *why;
+};
+
+bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,
+                     struct slice headers) {
+  size_t bytes = strlen(FACT_STAMP) + strlen(align_stamp(original).text);
+  for (struct slice name, value; remote_headers_next(&headers, &name, &value);)
+    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) bytes += name.len + value.len;
+  return bytes <= USER_METADATA_BYTES_MAX && (!copy->may_stamp || copy->may_stamp(copy));
+}
+
+static struct copy_object object_of(const struct copy_object *key, const struct copy_version *v) {
+  return (struct copy_object){key->store, key->key, v->id, v->size, v};
+}
+
+static _waits_ enum outcome bytes_hash(const struct search *s, const struct copy_object *side,
+                                       const struct copy_version *v,
+                                       uint8_t hash[CHECKSUM_LEN_MAX]) {
+  struct transfer t = *s->key;
+  _cleanup_(copy_object_clear) struct copy_object o = object_of(side, v);
+  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_SHA256), NULL};
+  enum outcome outcome = o.store->ops->describe(&o, DESCRIBE_HEAD, s->why);
+  if (!outcome) outcome = stream_sum(&t, &o, NULL, sums, s->why);
+  checksum_end(&sum, hash);
+  return outcome;
+}
+
+static bool needs_bytes(const struct search *s, const struct copy_version *original,
+                        struct copy_version object, struct slice headers) {
+  const struct slice changed_id = s->key->rules->changed_id;
+  const bool beneath_a_copy = s->next != s->originals->next;
+  object.etag = original->etag;
+  if (!plan_is_copy(s->key->plan, original, &object)) return false;
+  return !proof_can_stamp(s->key->copy, original, headers) ||
+         (beneath_a_copy && (!changed_id.len || slice_eq(changed_id, original->id)));
+}
+
+/* If the object has the bytes of an original, it borrows that one's ETag for the plan. Bytes that
+ * cannot be read, as in an archive or with SSE-C, prove nothing. */
+static _waits_ enum outcome bytes_match(const struct search *s, struct copy_version *object,
+                                        struct slice headers) {
+  uint8_t ours[CHECKSUM_LEN_MAX] = {0}, theirs[CHECKSUM_LEN_MAX] = {0};
+  bool has_theirs = false;
+  for (const struct list *it = s->next; it != s->originals; it = it->next) {
+    if (!needs_bytes(s, version_of(it), *object, headers)) continue;
+    enum outcome outcome = bytes_hash(s, &s->key->source, version_of(it), ours);
+    if (outcome == OUTCOME_UNSUPPORTED) continue;
+    if (!outcome && !has_theirs) outcome = bytes_hash(s, &s->key->target, object, theirs);
+    if (outcome) return outcome == OUTCOME_DENIED ? OUTCOME_OK : outcome;
+    has_theirs = true;
+    if (memcmp(ours, theirs, sizeof ours) != 0) continue;
+    object->etag = version_of(it)->etag;
+    break;
+  }
+  return OUTCOME_OK;
+}
+
+static _waits_ enum outcome proof_read(const struct search *s, struct copy_version *object) {
+  const struct copy_object o = object_of(&s->key->target, object);
+  REQUEST call = request_for(&o);
+  /* A 400 is due to a client's object with SSE-C. */
+  if (!request_send(o.store, REMOTE_HEAD, &call))
+    return call.status == 400 ? OUTCOME_OK : request_outcome(o.store, &call, s->why);
+  const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
+  if (stamp.len) object->stamp = xmemdup(stamp.data, MIN(stamp.len, sizeof(struct stamp)));
+  if (stamp.len || !plan_needs_stamp(s->key->plan, object)) return OUTCOME_OK;
+  return bytes_match(s, object, written(&call.answer_headers));
+}
+
+static void search_advance(struct search *s, const struct copy_version *object) {
+  const struct list *it = s->next;
+  while (it != s->originals && !plan_is_copy(s->key->plan, version_of(it), object)) it = it->next;
+  if (it != s->originals) s->next = it->next;
+}
+
+_waits_ enum outcome proofs_read(const struct transfer *key, struct key_history *target, bool all,
+                                 char *why) {
+  const struct plan *p = key->plan;
+  struct search s = {key, &p->source->newest, p->source->newest.next, why};
+  uint64_t count = 0;
+  if (p->rules.target.exact) return OUTCOME_OK;
+  list_foreach(it, &target->versions.newest) {
+    struct copy_version *v = version_of(it);
+    if (++count > 1 && newest_only(&p->rules)) break;
+    if (v->marker) continue;
+    const enum outcome outcome = all || plan_needs_stamp(p, v) ? proof_read(&s, v) : OUTCOME_OK;
+    if (outcome) return outcome;
+    search_advance(&s, v);
+    if (!plan_can_start_at(p, v)) continue;
+    history_cut(target, count);
+    break;
+  }
+  return OUTCOME_OK;
+}
