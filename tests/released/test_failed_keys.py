@@ -11,7 +11,7 @@ import sites
 from cluster import Cluster
 from program import kofn
 from scratch import scratch
-from upgrading import level, wait_for_todays_level
+from upgrading import level, restart_keeping_config, wait_for_todays_level
 from wire import eventually, expect, running
 
 OLD = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
@@ -20,16 +20,6 @@ COUNTS = {"few": 3, "many": 30}  # Of each kind of failure. The release names 20
 
 def keys(bucket, kind):
     return [f"bad-{kind}{n:02}" for n in range(COUNTS[bucket])]
-
-
-def restart(c, host, binary):
-    if host.alive():
-        assert host.kill(signal.SIGTERM) == 0
-    config = host.config.read_text()
-    c.binary = binary
-    c.write_config(host)
-    host.config.write_text(config)
-    c.wait_ready([host.start()])
 
 
 def check_failing(c, host):
@@ -49,12 +39,12 @@ def check_failing(c, host):
 def hand_over(c, far, copier, reporter, round_name):
     n1, n2, _ = c.hosts
     n2.kill(signal.SIGTERM)
-    restart(c, n1, copier)
+    restart_keeping_config(c, n1, copier)
     for bucket in COUNTS:
         expect(c.put(bucket, "good", round_name, host=n1), 200)
         eventually("n1 copies", lambda bucket=bucket: far.get(bucket, "good").body == round_name.encode())
     check_failing(c, n1)
-    restart(c, n2, reporter)
+    restart_keeping_config(c, n2, reporter)
     check_failing(c, n2)
     assert level(n1) == release.LEVEL
     print(f"ok: {round_name}")
@@ -81,7 +71,7 @@ def fail_under_the_release(c, far, link):
 def finish_upgrade(c, far, link):
     n1 = c.hosts[0]
     for host in c.hosts[1:]:
-        restart(c, host, release.TODAY)
+        restart_keeping_config(c, host, release.TODAY)
     wait_for_todays_level(c)
     for bucket in COUNTS:
         def named(bucket=bucket):

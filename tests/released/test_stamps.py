@@ -10,8 +10,7 @@ from cluster import Cluster
 from odd_store import SSE, Bucket, odd_store
 from program import kofn
 from scratch import scratch
-from test_failed_keys import restart
-from upgrading import wait_for_todays_level
+from upgrading import restart_keeping_config, wait_for_todays_level
 from wire import expect
 
 
@@ -41,12 +40,12 @@ def main():
         for name in odd.buckets:
             kofn(n1, "replicate", "add", "near", f"odd/{name}")
         assert write(c, odd, b"a") == [b"a", b"a"]
-        restart(c, n1, release.TODAY)
+        restart_keeping_config(c, n1, release.TODAY)
         assert write(c, odd, b"b") == [b"ab", b"ab"]
-        restart(c, n1, release.BINARY)
+        restart_keeping_config(c, n1, release.BINARY)
         kofn(n1, "replicate", "verify", "near")
         for host in c.hosts:
-            restart(c, host, release.TODAY)
+            restart_keeping_config(c, host, release.TODAY)
         wait_for_todays_level(c)
         assert write(c, odd, b"c") == [b"abc", b"ababc"]
         assert write(c, odd, b"d") == [b"abcd", b"ababcd"]

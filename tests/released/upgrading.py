@@ -55,3 +55,13 @@ def install(c, host, binary):
     stop(c, host, signal.SIGTERM)
     c.binary, c.repair = binary, f"purge_after: {PURGE_AFTER_S}s" if binary == release.TODAY else ""
     c.write_config(host)
+
+
+def restart_keeping_config(c, host, binary):
+    if host.alive():
+        assert host.kill(signal.SIGTERM) == 0
+    config = host.config.read_text()
+    c.binary = binary
+    c.write_config(host)
+    host.config.write_text(config)
+    c.wait_ready([host.start()])
