@@ -2,6 +2,7 @@
  *
  *   describe both sides -> amend tags, ACL and lock, one by one
  *                       -> or compare the metadata -> the parts -> a hash of each side's bytes */
+#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
@@ -286,6 +287,7 @@ static _waits_ enum outcome bytes_compare(struct transfer *t) {
   fiber_join(&child);
   if (target.outcome) return explain(target.outcome, t->why, "%s", target.why);
   if (source.outcome) return explain(source.outcome, t->why, "%s", source.why);
+  if (SITE_MUTANT(bytes_uncompared)) return OUTCOME_OK;
   return memcmp(source.hash, target.hash, sizeof source.hash) == 0 ? OUTCOME_OK
                                                                    : differs_in(t, "their bytes");
 }

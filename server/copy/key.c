@@ -124,9 +124,12 @@ static bool may_send_blind(const struct key *k) {
 static void rules_set(struct key *k) {
   const struct copy *copy = k->copy;
   struct copy_state *s = copy->state;
-  /* The bucket may have got its versioning since the survey. */
-  list_foreach(it, &k->source.versions.newest) s->source.traits.versioned |=
-      !version_is_null(version_of(it));
+  uint64_t latest_ms = 0;
+  list_foreach(it, &k->source.versions.newest) {
+    /* The bucket may have got its versioning since the survey. */
+    s->source.traits.versioned |= !version_is_null(version_of(it));
+    latest_ms = MAX(latest_ms, version_of(it)->time_ms);
+  }
   k->plan.rules = (struct plan_rules){.goal = copy->mode == COPY_COUNT   ? PLAN_COUNT
                                               : copy->mode == COPY_WRITE ? PLAN_WRITE
                                                                          : PLAN_COMPARE,
@@ -136,7 +139,8 @@ static void rules_set(struct key *k) {
                                       .target = s->target.traits,
                                       .key = k->name,
                                       .changed_id = k->changed_id,
-                                      .stale = k->lists == LISTS_FROM_WALK};
+                                      .stale = k->lists == LISTS_FROM_WALK,
+                                      .source_latest_ms = latest_ms};
   k->sends_blind = may_send_blind(k);
 }
 

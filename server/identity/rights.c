@@ -4,7 +4,7 @@
 
 #include "config/base/cache.h"
 #include "config/base/invariant.h"
-#include "config/base/site_mutant.h"
+#include "config/util/site_mutant.h"
 #include "server/identity/builtin.h"
 #include "storage/object/doc/doc.h"
 

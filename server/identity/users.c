@@ -5,8 +5,8 @@
 
 #include "config/base/invariant.h"
 #include "config/base/log.h"
-#include "config/base/site_mutant.h"
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/rights.h"
 #include "server/identity/users_cache.h"

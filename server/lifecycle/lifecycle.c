@@ -5,8 +5,8 @@
 #include "server/lifecycle/lifecycle.h"
 
 #include "config/base/invariant.h"
-#include "config/base/site_mutant.h"
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"

@@ -2,6 +2,7 @@
 #include "server/replicate/report.h"
 
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/xml/write.h"
 
 #define DENIED_KEYS_MAX 20 /* More point to a quota or a right, and not to the keys. */
@@ -29,7 +30,8 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   const bool begun = remote && p->rules_ms == rules_ms;
   const uint64_t recorded_ms =
       time_earlier(time_earlier(p->scan.due_ms, failed->transient_ms), begun ? 0 : rules_ms);
-  const uint64_t oldest_ms = time_earlier(feed->oldest_ms, recorded_ms);
+  const uint64_t oldest_ms =
+      time_earlier(feed->oldest_ms, SITE_MUTANT(wait_ignores_record) ? 0 : recorded_ms);
   t->record = p;
   t->failures = watched->failures;
   t->error = remote ? p->error : "this host's configuration has no remote of that name";
@@ -48,7 +50,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   const uint64_t newest_ms =
       MAX(MAX(feed->newest_ms, p->scan.due_ms), begun ? recorded_ms : rules_ms);
   if (s3_date_is_ahead(recorded_ms, now_ms)) t->through_ms = 0;
-  if (!s3_date_is_ahead(newest_ms, now_ms))
+  if (!s3_date_is_ahead(newest_ms, now_ms) && !SITE_MUTANT(wait_trusts_own_clock))
     t->horizon_ms = newest_ms - MIN(newest_ms, CLOCKS_MS - 1);
   t->lag_seconds = report_age(r, oldest_ms);
   t->refused = p->failed.count;

@@ -6,6 +6,7 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
+#include "config/util/site_mutant.h"
 #include "storage/protocol/instance.h"
 
 #define TRIES_IN_FEED 2 /* before a key gets a row */
@@ -86,6 +87,7 @@ static bool task_skips(struct target *t, struct task *task, const struct copy_ca
 
 static enum hides marker_hides(const struct target *t, const struct copy_candidate *marker) {
   const uint64_t since_ms = marker->hides.exact ? t->bucket.created_ms : t->tracker.record.since_ms;
+  if (SITE_MUTANT(scan_hides_anything)) return HIDES_NEW_COPY;
   if (marker->hides.exact && !marker->hides.imported) return HIDES_ANYTHING;
   return marker->hides.time_ms < since_ms ? HIDES_OLD_COPY : HIDES_NEW_COPY;
 }
@@ -223,6 +225,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task, bool has
 }
 
 static bool change_leave_to_scan(struct target *t, const struct feed_change *c) {
+  if (SITE_MUTANT(gap_forgotten)) return true;
   tracker_add_scan(&t->tracker, c->time_ms, c->kind == FEED_DELETED || c->kind == FEED_GAP);
   return true;
 }
@@ -254,7 +257,7 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
   if (c && task->failure.kind != FAILURE_PERMANENT && c->failures < TRIES_IN_FEED) return false;
   task->failure.time_ms = c ? c->time_ms : date_of(t);
   task->failure.hides = c ? HIDES_ANYTHING : HIDES_NOTHING;
-  tracker_add_failure(tr, task->key, task->failure);
+  if (!SITE_MUTANT(failure_forgotten)) tracker_add_failure(tr, task->key, task->failure);
   return true;
 }
 

@@ -1,6 +1,8 @@
 /* verify.c: see verify.h. */
 #include "server/replicate/verify.h"
 
+#include "config/util/site_mutant.h"
+
 #define JOBS_MAX 4
 #define FORGET_MS 30000
 #define FINDINGS_HELD_MAX 1000 /* between two polls; more are only counted */
@@ -25,6 +27,8 @@ struct verify {
  * that a version is so new. */
 static bool verify_wants(struct copy *copy, const struct copy_candidate *version) {
   const struct verify *v = container_of(copy, struct verify, copy);
+  if (SITE_MUTANT(verify_trusts_own_clock) && version->time_ms > env_date_ms(fiber_env()))
+    return false;
   return (version->time_ms < v->until_ms || version->time_ms > env_date_ms(fiber_env())) &&
          site_wants(v->of.settings->replication, v->index, v->since_ms, version);
 }

@@ -1,10 +1,17 @@
 # kofn-sites links the product's libraries as they are. Only the files that have a SITE_MUTANT are compiled again, and
 # the linker takes them in the place of the libraries' own.
 set(mutated
+  copy/check.c
+  copy/format/align.c
+  copy/format/page.c
+  copy/format/plan.c
   identity/directory/txn.c
   identity/rights.c
   identity/users.c
-  lifecycle/lifecycle.c)
+  lifecycle/lifecycle.c
+  replicate/report.c
+  replicate/target.c
+  replicate/verify.c)
 list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 add_executable(kofn-sites EXCLUDE_FROM_ALL ${sources} ${mutated} $<TARGET_OBJECTS:sim_parts>)
@@ -22,8 +29,8 @@ foreach(source curl.c faults.c process.c wire.c)
   target_link_options(kofn-sites PRIVATE ${replaced})
 endforeach()
 
-add_test(NAME sim.sites COMMAND kofn-sites --seeds 8)
-add_test(NAME sim.sites_twice COMMAND kofn-sites --seeds 2 --from 4711 --twice)
+add_test(NAME sim.sites COMMAND kofn-sites --seeds 20)
+add_test(NAME sim.sites_twice COMMAND kofn-sites --seed 4711 --twice)
 add_test(NAME sim.sites_mutant COMMAND kofn-sites --mutants --mutant rules_not_refreshed)
 set_tests_properties(sim.sites sim.sites_twice sim.sites_mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")

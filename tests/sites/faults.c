@@ -189,11 +189,13 @@ static _waits_ void fault_run(void *kind) {
 _waits_ void faults_run(uint64_t length_ms) {
   const unsigned allowed = biased("calm") ? 0 : below(1u << ARRAY_LEN(kinds));
   struct fiber_group faults = {0};
+  if (biased("skew")) clock_set(SITE_MAIN, 1, (int64_t)world.skew_max_ms / 2);
   for (const uint64_t end_ms = now_ms() + length_ms; now_ms() < end_ms;) {
     unsigned kind = below(ARRAY_LEN(kinds));
     if (allowed >> kind & 1) fiber_spawn(&faults, FAULTS_AT_ONCE, fault_run, &kind);
     fiber_sleep(below(4 * SECOND_MS));
   }
   fiber_join(&faults);
+  if (biased("skew")) clock_set(SITE_MAIN, 1, 0);
   fiber_sleep(6 * SECOND_MS); /* The hosts connect again, and their last calls time out. */
 }

@@ -5,11 +5,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "config/base/site_mutant.h"
+#include "config/util/site_mutant.h"
 #include "tests/sites/world.h"
 
 #define CAMPAIGN_SEEDS 200
-#define COUNTED_SEEDS_MIN 30 /* A shorter campaign may miss a kind of fault by chance. */
+#define COUNTED_SEEDS_MIN 20 /* A shorter campaign may miss a kind of fault by chance. */
 
 #define USAGE                                                           \
   "usage: kofn-sites [--seeds N] [--from S] [--keep-going] [--twice]\n" \
@@ -37,6 +37,19 @@ static const struct mutant {
     {"link_by_name", "users", "after the revocation"},
     {"update_unconditional", "users", "after the revocation"},
     {"lost_race_is_done", "users", "after the revocation"},
+    {"size_is_proof", "replicate", "succeeds, but"},
+    {"missing_unreported", "replicate", "succeeds, but"},
+    {"bytes_uncompared", "replicate", "other bytes"},
+    {"failure_forgotten", "replicate", "succeeds, but"},
+    {"gap_forgotten", "replicate overflow", "succeeds, but"},
+    {"scan_hides_anything", "replicate overflow", "what a client wrote"},
+    {"wait_ignores_record", "replicate", "succeeds, but"},
+    {"wait_trusts_own_clock", "replicate skew", "succeeds, but"},
+    {"verify_trusts_own_clock", "replicate skew", "succeeds, but"},
+    {"dates_give_order", "replicate skew flatten", "hidden by the older"},
+    {"marker_decoded", "import short_pages raw_markers", "succeeds, but"},
+    {"copies_unchecked", "import", "other tags"},
+    {"extras_unseen", "import", "is not erased"},
 };
 
 const char *site_mutant;

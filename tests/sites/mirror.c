@@ -2,11 +2,12 @@
  * arrives". */
 #include "tests/sites/mirror.h"
 
+#include "tests/sites/foreign.h"
 #include "tests/sites/wire.h"
 
 #define WRITERS 2
 
-static const char *const keys[] = {"a", "a b+c", "x/y", "x/y/z", "x/ü", "a%7A", "x//y"};
+static const char *const keys[] = {"a", "a b+c", "x/y", "x/y/z", "x/ü", "%7A", "x//y"};
 
 static bool keeps_ids(const struct mirror *m) {
   return m->target.site != SITE_OUTSIDE;
@@ -63,7 +64,9 @@ _waits_ void mirror_writers_start(struct mirror *m, struct fiber_group *writers)
 _waits_ void mirror_make(struct mirror *m) {
   bucket_make(&m->source);
   bucket_make(&m->target);
-  if (chance(0.5)) write_send(&m->target, write_new(&m->target, TARGET_OWN_KEY, 20));
+  /* At another store, only its date tells a client's object from a copy. */
+  if (chance(0.6) && (keeps_ids(m) || !foreign_habits[HABIT_OWN_CLOCK]))
+    write_send(&m->target, write_new(&m->target, TARGET_OWN_KEY, 20));
   for (unsigned i = below(10); i > 0; i--) mirror_change(m);
   fiber_sleep(2 * SECOND_MS);
 }

@@ -264,12 +264,14 @@ static _waits_ void long_pass_play(void) {
   const uint64_t delay_us = site->delay_us, began_ms = now_ms();
   site->delay_us = 40 * SIM_MS;
   rules[BULK].enabled = true;
+  rules[BY_TAG].enabled = false; /* The read of the tags would notice an overwrite too. */
   rules_send();
   unsigned left;
   while ((left = bulk_count()) == BULK_OBJECTS)
     if (now_ms() > began_ms + PROGRESS_MS) run_fail("no progress without faults: bulk/ stays");
-  for (unsigned ahead = 6; ahead <= 12; ahead += 3)
+  for (unsigned ahead = 4; ahead <= 8; ahead += 2)
     write_send(&bucket, write_new(&bucket, text("bulk/%02u", BULK_OBJECTS - left + ahead).s, 8));
+  fiber_sleep(2 * SECOND_MS);
   rules[BULK].enabled = false;
   rules_send();
   left = bulk_count();

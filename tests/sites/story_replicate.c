@@ -13,8 +13,9 @@ static _waits_ int pair_prepare(void *arg, size_t i) {
   const bool no_deletes = chance(0.15);
   m->source.name = m->target.name = i ? "to-foreign" : "to-backup";
   m->target.site = i ? SITE_OUTSIDE : SITE_BACKUP;
-  m->source.versioned = chance(0.6);
-  m->target.versioned = i ? !foreign_habits[HABIT_NO_VERSIONING] : chance(0.8);
+  m->source.versioned = chance(0.6) || biased("flatten");
+  m->target.versioned =
+      i ? !foreign_habits[HABIT_NO_VERSIONING] : chance(0.8) && !biased("flatten");
   m->prefix = chance(0.2) ? "x/" : "";
   m->passes_deletes = !no_deletes && (m->source.versioned || m->target.versioned);
   mirror_make(m);
@@ -29,13 +30,16 @@ static _waits_ void replicate_prepare(void) {
   fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_prepare, NULL);
 }
 
-/* mirror_command fails the run if a `verify` overlooks the damage. */
+/* A copy is denied, then damaged, and then lost. mirror_command fails the run if `wait` or
+ * `verify` overlooks that. */
 static _waits_ void damage_play(struct mirror *m, const char *wait, const char *verify) {
   _cleanup_free_ struct listing *target = xcalloc(1, sizeof *target);
   const char *key = "x/damaged";
+  foreign_denials++;
   write_send(&m->source, write_new(&m->source, key, 100));
+  if (chance(0.4)) mirror_command(m, PROGRESS_MS, wait);
+  foreign_denials--;
   mirror_command_must(m, wait);
-  if (m->target.site != SITE_OUTSIDE) return;
   if (foreign_flip(m->target.name, key) &&
       !mirror_command(m, PROGRESS_MS, text("%s --deep", verify).s))
     COUNT(damages);
@@ -59,14 +63,14 @@ static _waits_ int pair_play(void *arg, size_t i) {
   while (world.faulty) {
     mirror_change(m);
     if (chance(0.1)) command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
-    mirror_command(m, PROGRESS_MS, chance(0.7) ? wait.s : verify.s);
+    mirror_command(m, PROGRESS_MS, chance(0.6) ? wait.s : verify.s);
     fiber_sleep(below(12 * SECOND_MS));
   }
   fiber_group_cancel(&writers);
   fiber_join(&writers);
   mirror_command_must(m, wait.s);
   mirror_command_must(m, text("%s --deep", verify.s).s);
-  damage_play(m, wait.s, verify.s);
+  if (m->target.site == SITE_OUTSIDE) damage_play(m, wait.s, verify.s);
   return 0;
 }
 

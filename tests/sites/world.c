@@ -113,7 +113,7 @@ void world_run(uint64_t seed, const char *bias, bool trace, struct outcome *outc
     world.lines[i] = line_sound;
   }
   output_capture();
-  world.skew_max_ms = biased("calm") ? 0 : PICK(skews_ms);
+  world.skew_max_ms = biased("calm") ? 0 : biased("skew") ? 20000 : PICK(skews_ms);
   world.story = process_open_outside();
   SIM_CHECK(fiber_start(&world.story->gw->env.env, &main_fiber, "story", world_main, NULL) == 0);
   while (main_fiber.count) world_step();

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/util/site_mutant.h"
+
 struct stamp align_stamp(const struct copy_version *original) {
   struct stamp stamp;
   snprintf(stamp.text, sizeof stamp.text, "%" PRIu64 "/%.*s/%.*s", original->time_ms,
@@ -32,6 +34,7 @@ bool align_fits(const struct align_rules *rules, const struct copy_version *orig
   if (rules->by_id && !version_is_null(original)) return true;
   if (original->marker != copy->marker || original->size != copy->size) return false;
   const bool same_etag = slice_eq(original->etag, copy->etag);
+  if (SITE_MUTANT(size_is_proof)) return true;
   if (rules->exact) return same_etag && original->time_ms == copy->time_ms;
   if (copy->stamp && stamp_names(copy->stamp, original)) return true;
   /* With another stamp it copies another write, unless the original was imported from this copy. */

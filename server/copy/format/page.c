@@ -6,6 +6,7 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/util/site_mutant.h"
 #include "server/copy/format/facts.h"
 #include "server/http/query.h"
 #include "server/xml/read.h"
@@ -157,7 +158,7 @@ static bool page_ends_with(const struct page *page, struct slice key) {
 static int next_read(const struct reader *r, const struct xml_node *root, struct page *page) {
   uint8_t key[PAGE_TEXT_BYTES_MAX];
   const struct xml_node *node = xml_child(root, "NextKeyMarker");
-  const bool raw = node && page_ends_with(page, node->text);
+  const bool raw = node && page_ends_with(page, node->text) && !SITE_MUTANT(marker_decoded);
   const int len = key_decode(raw ? &(struct reader){0} : r, node, key);
   if (len < 0) return ERR_INVALID;
   struct slice marker = slice_of(key, (size_t)len);

@@ -5,6 +5,9 @@
 
 #include "config/base/alloc.h"
 #include "config/base/invariant.h"
+#include "config/util/site_mutant.h"
+
+#define HOST_CLOCKS_APART_MS 60000
 
 const struct copy_version *versions_newest(const struct key_versions *side) {
   return list_empty(&side->newest) ? NULL : version_of(side->newest.next);
@@ -50,9 +53,22 @@ bool plan_needs_only_newest(const struct plan *p) {
   return originals_count(p, newest) == 1;
 }
 
+/* Returns whether a version has the bytes of this copy, and seems only a little too young for it.
+ * The clock of the host that dated it may have been ahead. */
+static bool has_younger_twin(const struct plan *p, const struct copy_version *copy) {
+  list_foreach(it, &p->source->newest) {
+    const struct copy_version *v = version_of(it);
+    if (slice_eq(v->etag, copy->etag) && !fits(p, v, copy) &&
+        v->time_ms <= copy->time_ms + p->rules.target.clock_slack_ms + HOST_CLOCKS_APART_MS)
+      return true;
+  }
+  return false;
+}
+
 bool plan_needs_stamp(const struct plan *p, const struct copy_version *object) {
   const struct plan_rules *r = &p->rules;
-  if (r->target.exact || originals_count(p, object) > 0) return false;
+  if (r->target.exact) return false;
+  if (originals_count(p, object) > 0) return has_younger_twin(p, object);
   list_foreach(it, &p->source->newest) {
     const struct copy_version *v = version_of(it);
     /* An ordinary overwrite is sent without a look at the copy that it replaces. */
@@ -161,6 +177,7 @@ static bool can_fill_gaps(const struct plan_rules *r) {
 struct action plan_missing(const struct plan *p, const struct copy_version *v) {
   const struct plan_rules *r = &p->rules;
   if (can_fill_gaps(r)) return (struct action){ACTION_FILL_GAPS, v};
+  if (SITE_MUTANT(missing_unreported)) return (struct action){ACTION_NONE, v};
   if (r->goal != PLAN_WRITE)
     return (struct action){ACTION_MISSING, v, .words = "the target lacks it"};
   /* Another store may have let its old versions expire. */
@@ -183,6 +200,7 @@ static struct action old_version_action(const struct plan *p, const struct copy_
     return plan_missing(p, v);
   if (copy && keeps_ids(r) && listed_difference(v, copy))
     return (struct action){ACTION_DIFFERS, v, copy, listed_difference(v, copy)};
+  if (copy && SITE_MUTANT(copies_unchecked)) return (struct action){ACTION_NONE, v};
   if (copy || (keeps_ids(r) && target_is_long)) return (struct action){ACTION_CHECK, v, copy};
   if (!keeps_ids(r) && (target_is_long || p->source->has_older))
     return (struct action){ACTION_LEAVE_OUT, v};
@@ -208,11 +226,12 @@ static struct action new_version_action(struct plan *p, const struct copy_versio
     return (struct action){ACTION_NONE, v};
   /* The source's newer version has been deleted permanently, which a replica does not follow. */
   if (newest_only(r) && r->replica && r->source.versioned && newest && newest->imported &&
-      newest->time_ms > v->time_ms)
+      newest->time_ms > MAX(v->time_ms, SITE_MUTANT(dates_give_order) ? 0 : r->source_latest_ms))
     return (struct action){ACTION_NONE, v};
   if (written_by_client(p, newest)) return conflict_action(p);
+  /* A marker that a replica lacks counts as missing, because its rules may leave markers out. */
   if (r->goal == PLAN_COMPARE && newest && r->target.exact && newest_only(r) &&
-      !(newest->marker && r->replica))
+      !((newest->marker || v->marker) && r->replica))
     return (struct action){ACTION_DIFFERS, v, newest, listed_difference(v, newest)};
   struct action action =
       r->goal == PLAN_WRITE ? (struct action){ACTION_SEND, v} : plan_missing(p, v);
@@ -268,7 +287,7 @@ bool plan_has_extras(const struct plan *p) {
   const struct plan_rules *r = &p->rules;
   if (r->replica)
     return r->deletes && !r->source.versioned && p->source->count == 0 && !key_is_folder(r);
-  if (newest_only(r)) return p->source->count == 0;
+  if (newest_only(r) || SITE_MUTANT(extras_unseen)) return p->source->count == 0;
   return p->source->count != p->target->count || p->source->hash != p->target->hash;
 }
 

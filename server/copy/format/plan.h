@@ -30,6 +30,9 @@ struct plan_rules {
   struct store_traits source, target;
   struct slice key, changed_id; /* as for copy_key */
   bool stale;                   /* The lists come from a walk, and may be minutes old. */
+  /* The latest date among the source's versions. If the clocks of its hosts differ, that need not
+   * be the date of the newest version. */
+  uint64_t source_latest_ms;
 };
 
 /* The versions of the key on one side. */

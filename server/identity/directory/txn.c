@@ -4,8 +4,8 @@
 #include <stdarg.h>
 
 #include "config/base/log.h"
-#include "config/base/site_mutant.h"
 #include "config/util/backoff.h"
+#include "config/util/site_mutant.h"
 #include "server/identity/rights.h"
 #include "storage/await/iter.h"
 

@@ -117,6 +117,7 @@ Test(copy_plan, table) {
       {KOFN | FLAT_TARGET, "a", "b", "none "},
       {KOFN | FLAT_TARGET, "a1", "", "none "},
       {KOFN | FLAT_TARGET | COMPARE, "ab", "a", "differs note "},
+      {KOFN | FLAT_TARGET | COMPARE, "A1", "A", "missing note "},
       {IMPORT, "ac", "ab", "check send delete "},
       {IMPORT, "abc", "aX", "check conflict "},
       {IMPORT, "ab", "b", "missing check "},
@@ -167,6 +168,15 @@ Test(copy_plan, a_version_that_was_imported_from_its_copy_is_not_sent_back) {
   source.at[0] = target.at[0];
   _cleanup_(plan_free) struct plan p = planned(rules_of(OPAQUE), &source, &target);
   cr_assert(p.count == 1 && p.actions[0].kind == ACTION_CHECK);
+}
+
+Test(copy_plan, equal_bytes_that_a_fast_clock_has_dated_need_the_stamp) {
+  struct side source = {{original_of(0, 1, 7), original_of(0, 3, 7)}, .count = 2};
+  struct side target = {{original_of(0, 2, 7)}, .count = 1};
+  _cleanup_(plan_free) struct plan p = planned(rules_of(0), &source, &target);
+  cr_assert(plan_needs_stamp(&p, &target.at[0]));
+  source.at[1].time_ms += AHEAD_MS;
+  cr_assert(!plan_needs_stamp(&p, &target.at[0]));
 }
 
 /* ---- properties ---- */

@@ -1,8 +1,8 @@
 /* site_mutant.h: deliberate faults that the simulator of sites must catch (docs/sites.md).
  *
  * In the product a mutant is the constant false. tests/sites/main.c lists their names. */
-#ifndef KOFN_CONFIG_BASE_SITE_MUTANT_H
-#define KOFN_CONFIG_BASE_SITE_MUTANT_H
+#ifndef KOFN_CONFIG_UTIL_SITE_MUTANT_H
+#define KOFN_CONFIG_UTIL_SITE_MUTANT_H
 
 #include "config/base/base.h"
 
