@@ -17,7 +17,7 @@ SERIES_S = 4 * 3600  # Without an upstream to compare with, commits that are thi
 
 # All estimates are seconds on two cores of an AMD EPYC, in a fresh clone.
 TESTS_S = 300
-ALWAYS_CPU_S = 540  # the steps after `./run test` that every change gets
+ALWAYS_CPU_S = 555  # the steps after `./run test` that every change gets
 LINT_CPU_S = 0.5  # for each changed C file
 
 
@@ -49,6 +49,8 @@ MAIN = (
 )
 EXTRA = (
     Suite("simulator", 200, 250, "tests/sim/ storage/object/ storage/drive/ storage/protocol/ storage/maintain/"),
+    Suite("sites", 150, 200, "tests/sites/ server/copy/ server/replicate/ server/lifecycle/ server/identity/ "
+          "server/cmd/import/ server/cmd/replicate/ storage/fiber/ storage/await/"),
     Suite("asan-units", 260, 300, "tests/unit/ server/ storage/ codec/ config/"),
     Suite("threads", 350, 450, "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ "
           "tests/unit/ tests/cluster/faults/test_chaos.py"),

@@ -23,7 +23,7 @@ class Clone:
         self.dir, self.calls, self.hour = top / "clone", top / "calls", 0
         self.env = {"PATH": f"{top}/bin:/usr/bin:/bin", "HOME": top, "TMPDIR": top, "CALLS": self.calls,
                     "OMP_NUM_THREADS": "2"}  # nproc prints this.
-        for name in ("run", "tests/arm64/check.sh", "build-clang-asan/tests/kofn-sim",
+        for name in ("run", "tests/arm64/check.sh", "build-clang-asan/tests/kofn-sim", "build-clang-asan/tests/kofn-sites",
                      *(f"../bin/{tool}" for tool in ("cmake", "ninja", "ctest", "micromamba"))):
             self.write(name, MOCK)
         for name in (".ci/run", "tests/ci/plan.py"):
@@ -132,7 +132,7 @@ def test_all_runs_every_suite(clone):
     assert [s.name for s in plan.SUITES if not re.search(rf"^==== {s.name}(:.*)?: ok", out, re.M)] == []
 
 
-@pytest.mark.parametrize("words", ["helm-test", "--mutants", "-C build -j", "-L released"])
+@pytest.mark.parametrize("words", ["helm-test", "sim --mutants", "-C build -j", "-L released"])
 def test_a_failure_fails_the_run_and_keeps_its_log(clone, words):
     out = clone.ci("--all", status=1, FAILING=words)
     assert clone.calls.read_text().count(words) == 1
