@@ -81,7 +81,7 @@ static _waits_ void side_gather(struct walk *w, struct walk_side *s) {
 static _waits_ void walk_key(void *arg) {
   struct walk *w = arg;
   const struct slice key = w->key;
-  _cleanup_free_ const void *owned = key.data;
+  _unused_ _cleanup_free_ const void *owned = key.data;
   if (w->stopped) return; /* The versions may be incomplete. */
   const int err = key_copy_listed(w->copy, key, &w->source.gathered, &w->target.gathered);
   w->failed |= err < 0;
