@@ -198,14 +198,15 @@ static json_t *page_json(const struct cluster_map *map, const struct page *page)
     const struct bucket_info *b = &row->info;
     const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
     const struct settings_read *read = &page->settings[i];
+    const char *waits = row->move_queued ? "its turn has not come" : row->move_waits;
     json_t *one = json_pack(
         "{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:s}", "name",
         admin_text(b->name), "owner", admin_text(b->owner), "created", (json_int_t)b->created_ms,
         "versioning", versioning[b->versioning], "lock",
         read->known ? json_boolean(read->locked) : json_null(), "pool", pools[b->pool].name,
         "target", pools[copy ? b->move.pool : b->pool].name, "phase", phases[b->move.phase],
-        "holds", use_json(own), "copied", use_json(copy), "waits", admin_text(row->move_waits),
-        "queued", bucket_move_is_queued(row), "dialect", dialect_name(b->dialect));
+        "holds", use_json(own), "copied", use_json(copy), "waits", admin_text(waits), "queued",
+        row->move_queued, "dialect", dialect_name(b->dialect));
     if (read->user && read->known)
       json_object_set_new(one, "names_user", json_boolean(read->names_user));
     json_array_append_new(list, one);

@@ -62,7 +62,7 @@ static void migrate_look(struct sim *s) {
         continue;
       SIM_CHECK(bucket_row_parse(&parser, name, &row, &found) == 0);
       SIM_TRACE(s, "the bucket is in instance %u, phase %u: %s", instance_of(&found.info.uuid),
-                found.info.move.phase, found.move_waits);
+                found.info.move.phase, found.move_queued ? "queued" : found.move_waits);
       if (found.info.pool != s->bucket.pool) s->last_instance = s->bucket;
       s->bucket = found.info;
       s->bucket_ver = row.ver;

@@ -110,7 +110,7 @@ _waits_ struct register_fault register_check_move(struct object_layer *o,
                         bucket_is_same(&row.info.uuid, &bucket->uuid) &&
                         instances_correct(known, &row.info);
   if (!outdated || !repairs) return (struct register_fault){outdated};
-  row.revived = false;
+  row.revived = row.move_queued = false;
   row.move_waits[0] = 0;
   const int err = all_heard ? register_replace(o, &row) : ERR_PEER_DOWN;
   if (err < 0) return (struct register_fault){true, err};

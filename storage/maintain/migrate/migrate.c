@@ -83,7 +83,7 @@ static bool migration_let_go(struct migration *mig) {
 
 /* ---- changes of the register ---- */
 
-/* Stores the phase and what it waits for, and then rests unless the phase has changed. */
+/* Stores the phase and what it waits for, and then rests unless the phase has changed. If `waits` is NULL, the move is queued. */
 static _waits_ void migration_write(struct migration *mig, enum move_phase phase,
                                     const char *waits) {
   const struct runner *r = mig->runner;
@@ -94,8 +94,10 @@ static _waits_ void migration_write(struct migration *mig, enum move_phase phase
     next.info = bucket_other_instance(&mig->row.info);
   }
   next.info.move.phase = (uint8_t)phase;
-  snprintf(next.move_waits, sizeof next.move_waits, "%s", waits);
-  const bool unchanged = stays && strcmp(waits, mig->row.move_waits) == 0;
+  snprintf(next.move_waits, sizeof next.move_waits, "%s", waits ? waits : "");
+  next.move_queued = !waits;
+  const bool unchanged = stays && next.move_queued == mig->row.move_queued &&
+                         strcmp(next.move_waits, mig->row.move_waits) == 0;
   if (unchanged || bucket_row_swap(r->o, &next, ROW_PUT) < 0 || stays) {
     migration_rest(mig);
   } else if (phase == MOVE_PAUSED) {
@@ -193,7 +195,7 @@ static _waits_ void migration_tell_and_mirror(struct migration *mig) {
     migration_rest(mig);
   } else {
     migration_write(mig, phase,
-                    mig->all_know ? MOVE_WAITS_TURN : MOVE_WAITS_TURN ", and a drive is away");
+                    mig->all_know ? NULL : "its turn has not come, and a drive is away");
   }
 }
 
@@ -214,8 +216,8 @@ static _waits_ void migration_clear(struct migration *mig) {
 static bool migration_has_turn(const struct migration *mig) {
   list_foreach(it, &mig->all->list) {
     const struct migration *other = container_of(it, struct migration, link);
-    bool begun = other->row.info.move.phase <= MOVE_PAUSED && !bucket_move_is_queued(&other->row);
-    if (other->mirror || (begun && bucket_move_is_queued(&mig->row))) return false;
+    bool begun = other->row.info.move.phase <= MOVE_PAUSED && !other->row.move_queued;
+    if (other->mirror || (begun && mig->row.move_queued)) return false;
   }
   return true;
 }
@@ -226,7 +228,7 @@ static _waits_ bool migration_copy(struct migration *mig) {
   const uint64_t now = migration_now(mig);
   if (!mig->mirror && migration_has_turn(mig)) mig->mirror = mirror_new(r, &mig->row.info);
   struct mirror *m = mig->mirror;
-  if (!m && bucket_move_is_queued(&mig->row)) return false;
+  if (!m && mig->row.move_queued) return false;
   if (mig->paused_ms) { /* The pause has failed, and the drives must hear of its end at once. */
     const uint64_t period_ms =
         backoff_ms(MIGRATE_RETRY_MS_FIRST, MIGRATE_RETRY_MS_MAX, mig->failed_pauses++);
@@ -321,7 +323,7 @@ static _waits_ void migration_run(void *arg) {
 /* ---- which buckets move ---- */
 
 /* A bucket that has yet to be copied waits while another one is. A new mover still reads each, and
- * tells the drives of one without MOVE_WAITS_TURN, which the last mover may have left FROZEN. */
+ * tells the drives of one that is not queued, which the last mover may have left FROZEN. */
 static int migration_start(struct migrations *all, const struct bucket_info *bucket) {
   struct runner *r = all->task.runner;
   list_foreach(it, &all->list) {

@@ -69,7 +69,8 @@ static int order_apply(struct bucket_row *row, unsigned pool) {
     if (last == INSTANCES_MAX) return ERR_TOO_LARGE;
     *move = (struct bucket_move){MOVE_COPYING, (uint8_t)(last + 1), (uint8_t)pool};
   }
-  snprintf(row->move_waits, sizeof row->move_waits, "%s", copies ? "" : MOVE_WAITS_TURN);
+  row->move_queued = !copies;
+  row->move_waits[0] = 0;
   return 1;
 }
 

@@ -7,14 +7,7 @@
 
 #include "storage/object/bucket/row.h"
 
-/* A new order has this reason until the mover takes it up. Released hosts store these bytes in the
- * register and compare them, so they are a code of the format and must never be reworded. */
-#define MOVE_WAITS_TURN "its turn has not come"
 #define MOVE_WAITS_MEND "the bucket's record went back when drives were lost; run `kofn lost mend`"
-
-static inline bool bucket_move_is_queued(const struct bucket_row *row) {
-  return strcmp(row->move_waits, MOVE_WAITS_TURN) == 0;
-}
 
 /* It runs once, later. On success `row` is valid until it returns. */
 typedef void (*bucket_move_cb)(void *arg, int err, const struct bucket_row *row);

@@ -71,10 +71,15 @@ static bool parse_decimal(struct slice text, uint64_t *ret_value) {
   return true;
 }
 
+/* These bytes in "move-waits" mark a queued move. They are part of the format, and not a message. */
+#define MOVE_QUEUED_CODE "its turn has not come"
+
 static bool parse_move(const struct cluster_map *map, const struct row *row, struct bucket_row *b) {
   struct slice text = row_attr_find(row, "move"), waits = row_attr_find(row, "move-waits");
   struct bucket_move *move = &b->info.move;
-  if (waits.len) memcpy(b->move_waits, waits.data, MIN(waits.len, BUCKET_WAITS_BYTES_MAX));
+  b->move_queued = slice_eq(waits, SLICE_LIT(MOVE_QUEUED_CODE));
+  if (waits.len && !b->move_queued)
+    memcpy(b->move_waits, waits.data, MIN(waits.len, BUCKET_WAITS_BYTES_MAX));
   if (text.data && hex_decode(text, (uint8_t *)move, sizeof *move) < 0) return false;
   return move->phase <= MOVE_CLEARING && move->instance <= INSTANCES_MAX &&
          (!map || move->pool < map->pool_count);
@@ -160,8 +165,8 @@ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t k
   }
   hex_encode((const uint8_t *)&info->move, sizeof info->move, w->move);
   if (info->move.pool) w->attrs[count++] = (struct attr){SLICE_LIT("move"), slice_str(w->move)};
-  if (w->row.move_waits[0])
-    w->attrs[count++] = (struct attr){SLICE_LIT("move-waits"), slice_str(w->row.move_waits)};
+  const char *waits = w->row.move_queued ? MOVE_QUEUED_CODE : w->row.move_waits;
+  if (waits[0]) w->attrs[count++] = (struct attr){SLICE_LIT("move-waits"), slice_str(waits)};
   if (w->row.revived) w->attrs[count++] = (struct attr){SLICE_LIT("revived"), SLICE_LIT("1")};
   struct object_put_args args = {.bucket = &system,
                                  .key = slice_str(info->name),

@@ -18,6 +18,7 @@
 struct bucket_row {
   struct bucket_info info;
   bool revived;
+  bool move_queued; /* The move waits only for its turn. Then `move_waits` is empty. */
   char move_waits[BUCKET_WAITS_BYTES_MAX + 1]; /* a sentence, which may quote a key; or empty */
   char etag[ETAG_BYTES_MAX + 1];
   struct version ver;

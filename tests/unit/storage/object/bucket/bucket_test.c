@@ -595,3 +595,20 @@ Test(bucket, a_row_with_a_field_missing_or_senseless_is_corrupt, .init = setup, 
     }
   }
 }
+
+Test(bucket, a_queued_move_is_stored_as_in_release_0_3, .init = setup, .fini = teardown) {
+  cr_assert_eq(create(&cluster->objects, "b").err, 0);
+  const struct bucket_row before = stored("b");
+  struct bucket_write w = {before};
+  struct answer a = {0};
+  w.row.move_queued = true;
+  cr_assert_eq(bucket_write_start(&cluster->objects, &w, ROW_PUT, before.etag, put_answered, &a),
+               0);
+  cr_assert_eq(wait_for(&a).err, 0);
+  struct slice code = {0};
+  for (size_t i = 0; i < ARRAY_LEN(w.attrs); i++)
+    if (slice_eq(w.attrs[i].name, SLICE_LIT("move-waits"))) code = w.attrs[i].value;
+  cr_assert(slice_eq(code, SLICE_LIT("its turn has not come")));
+  const struct bucket_row after = stored("b");
+  cr_assert(!before.move_queued && after.move_queued && !after.move_waits[0]);
+}
