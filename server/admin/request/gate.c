@@ -235,5 +235,7 @@ void admin_gate(struct worker *w, struct http_request *req, struct s3_identity *
     return;
   }
   if (key) call.key = s3_identity_ref(key);
+  /* An operator's large body is left to its route, outside the limit for unknown senders. */
+  if (key && route->body_bytes_max && !judges_itself(route)) call.body_bytes_max = 0;
   admin_enqueue(&call);
 }

@@ -20,7 +20,7 @@ from cluster import SOURCE
 from program import kofn
 from tls_bed import says
 from visitor import Visitor
-from wire import running
+from wire import Wire, head, running
 
 WEB = SOURCE / "server/console/web"
 
@@ -57,6 +57,21 @@ def test_files(c):
         assert "unsafe" not in a.headers["Content-Security-Policy"]
     for path in ("/../files.c", "/api/", "/api/" + "0" * 32, "/metrics"):
         assert Visitor(c).send("GET", path).status == 404, path
+
+
+def test_large_bodies(c, root):
+    """A cluster file and a catalog have their routes' own limits, however many others are being sent"""
+    def padded(route, size):
+        return root.send("POST", f"host/admin/v1/{route}/plan", "{}".ljust(size))
+
+    assert b"larger than 128 KiB" not in padded("cluster", 128 << 10).body
+    assert b"larger than 128 KiB" in padded("cluster", (128 << 10) + 1).body
+    with Wire(c.hosts[0].console_port) as first, Wire(c.hosts[0].console_port) as second:
+        for slow in (first, second):
+            slow.send(head("POST", f"{root.api}host/admin/v1/catalog/plan", f"Cookie: {root.cookie}",
+                           f"Content-Length: {32 << 20}", "Expect: 100-continue"))
+            assert b" 100 " in slow.receive()
+        assert padded("catalog", 1 << 20).status == padded("catalog", 2).status < 500
 
 
 def test_sessions(c, root):
