@@ -1,0 +1,105 @@
+/* lifecycle_test.c: which objects a round deletes, also if they or the rules change meanwhile.
+ *
+ * The task judges by the real clock, and the bed writes its objects in 2023. */
+#include "server/lifecycle/lifecycle.h"
+
+#include <criterion/criterion.h>
+
+#include "server/s3/dispatch.h"
+#include "server/s3/meta/settings_document.h"
+#include "storage/await/await.h"
+#include "tests/unit/storage/object/bucket/bucket_bed.h"
+#include "tests/unit/storage/object/fiber_test_case.h"
+
+#define ALL_SLOTS 0x3f
+#define ROUND_MS 600000 /* The first round has ended by then, and the second has not begun. */
+#define RULE(filter, days)                                                            \
+  "<Rule><Status>Enabled</Status><Filter>" filter "</Filter><Expiration><Days>" #days \
+  "</Days></Expiration></Rule>"
+#define RULES(rules) "<LifecycleConfiguration>" rules "</LifecycleConfiguration>"
+
+static struct s3 s3;
+
+static void store(const char *key, const char *text) {
+  fake_object_store(cluster, slice_str(key), (const uint8_t *)text, strlen(text), ALL_SLOTS,
+                    ALL_SLOTS);
+}
+
+static void fill(void) {
+  setup();
+  cluster->config.server.lifecycle_day_ms = 86400000;
+  cluster->bucket = create(&cluster->objects, "box").info;
+  s3 = (struct s3){&cluster->objects, &cluster->config};
+  for (unsigned d = 0; d < cluster->drive_count; d++) cluster->drives[d].peer.local = true;
+  for (char key[] = "a"; key[0] <= 'z'; key[0]++) store(key, "old");
+}
+
+static void finish(void) {
+  s3_close(&s3);
+  teardown();
+}
+
+TestSuite(lifecycle, .init = fill, .fini = finish);
+
+static int rules_edit(void *xml, struct slice document, struct byte_writer *ret) {
+  return s3_settings_edit(document, S3_SECTION_LIFECYCLE, slice_str(xml), ret);
+}
+
+static _waits_ void rules_set(const char *xml) {
+  cr_assert_eq(await_bucket_settings_change(s3.objects, &cluster->bucket, rules_edit, (void *)xml),
+               0);
+}
+
+static _waits_ bool exists(const char *key) {
+  _cleanup_(object_head_free) struct object_head head = {0};
+  const int err = await_head(s3.objects, &cluster->bucket, slice_str(key), NULL, &head);
+  cr_assert(err == 0 || err == ERR_NO_SUCH_KEY);
+  return err == 0;
+}
+
+static _waits_ void round_begin(const char *xml) {
+  rules_set(xml);
+  cr_assert_eq(lifecycle_start(&s3), 0);
+}
+
+/* Returns when a slow round has listed all objects, and deleted the first. */
+static _waits_ void round_begin_slowly(void) {
+  for (unsigned d = 0; d < cluster->drive_count; d++) cluster->drives[d].delay_ms = 200;
+  round_begin(RULES(RULE("", 1)));
+  while (exists("a")) cr_assert_lt(bed.now_ms, ROUND_MS);
+}
+
+static _waits_ void round_end(void) {
+  fiber_sleep(ROUND_MS);
+  fiber_shield(true);
+  fibers_stop(&bed.env);
+}
+
+FIBER_TEST(lifecycle, only_what_a_rule_selects_and_is_due_expires) {
+  round_begin(RULES(RULE("<Prefix>a</Prefix>", 1) RULE("<Prefix>b</Prefix>", 36500)
+                        RULE("<Tag><Key>k</Key><Value>v</Value></Tag>", 1)));
+  round_end();
+  cr_assert(!exists("a"));
+  cr_assert(exists("b") && exists("c"));
+}
+
+FIBER_TEST(lifecycle, the_bucket_of_another_host_is_left_alone) {
+  for (unsigned d = 0; d < cluster->drive_count; d++) cluster->drives[d].peer.local = false;
+  round_begin(RULES(RULE("", 1)));
+  round_end();
+  cr_assert(exists("a"));
+}
+
+FIBER_TEST(lifecycle, an_object_that_is_overwritten_after_the_list_stays) {
+  round_begin_slowly();
+  store("y", "newer");
+  round_end();
+  cr_assert(exists("y") && !exists("z"));
+}
+
+FIBER_TEST(lifecycle, a_running_round_obeys_new_rules) {
+  round_begin_slowly();
+  rules_set(RULES(RULE("<Prefix>z</Prefix>", 1)));
+  round_end();
+  cr_assert(exists("y") && !exists("z"));
+}
