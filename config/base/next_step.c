@@ -144,7 +144,7 @@ struct next_text next_directory_error(int err, const char *path) {
   if (err == -ENOTDIR) return with_words("not a directory", NEXT_KIND_OF_FILE, path);
   if (err == -EROFS) return with_words("the file system is read-only", NEXT_MOUNT, path);
   if (err != -EACCES && err != -EPERM) return next_file_error(err, path);
-  next_text_add(&t, DENIED_WORDS " %u: run `%s` as root%s", (unsigned)geteuid(),
+  next_text_add(&t, "permission denied for uid %u: run `%s` as root%s", (unsigned)geteuid(),
                 next_chown(path).text, next_chown_in_container().text);
   return t;
 }

@@ -9,8 +9,6 @@
 
 /* Every step begins with this. */
 #define NEXT_STEP_MARK "; `"
-/* Every message that advises a chown has this. A failure is stored as its message alone. */
-#define DENIED_WORDS "permission denied for uid"
 
 enum next_step {
   NEXT_NONE,

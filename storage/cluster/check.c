@@ -281,7 +281,10 @@ int cluster_check_again(struct own_drive *o, struct drive_error *e) {
   struct own_drive now = {.cluster = c, .drive = o->drive};
   int err = probe_drive(&now, e);
   if (err < 0) return err;
-  if (now.trouble.text[0]) return error_words(e, ERR_CONFIG, "%s", now.trouble.text);
+  if (now.trouble.text[0]) {
+    *e = now.trouble;
+    return ERR_CONFIG;
+  }
   if (now.state == DRIVE_EMPTY) return own_say_empty(o, e);
   err = check_id(&now, state_lock(c->dir), &c->id, e);
   state_unlock(c->dir);

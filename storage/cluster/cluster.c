@@ -166,7 +166,7 @@ static bool opening_failed(struct own_drive *o, int err, struct drive_error why)
     return false;
   size_t path_len = strlen(own_path(o)); /* the log line already names the path */
   bool prefixed = strncmp(why.text, own_path(o), path_len) == 0 && why.text[path_len] == ':';
-  own_record_failed(o, prefixed ? why.text + path_len + 2 : why.text);
+  own_record_failed(o, prefixed ? why.text + path_len + 2 : why.text, why.denied);
   keeper_postpone(o, 0);
   return true;
 }
@@ -283,6 +283,7 @@ static void start_without(struct own_drive *o) {
                 "%s. Run `kofn drive check %s` when that is mended, or `kofn drive replace %s` for "
                 "a new disk",
                 why.text, own_name(o), own_name(o));
+  o->trouble.denied = why.denied;
   log_error("cluster", "starting without %s: %s", own_name(o), o->trouble.text);
 }
 

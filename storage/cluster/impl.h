@@ -292,7 +292,7 @@ _must_check_ int own_remember(struct own_drive *o, struct state *s);
 _must_check_ int own_serve(struct own_drive *o, struct drive_error *e);
 void own_close(struct own_drive *o);
 /* Records a drive's failure in the state directory, so that it survives a restart. */
-void own_record_failed(struct own_drive *o, const char *why);
+void own_record_failed(struct own_drive *o, const char *why, bool denied);
 /* Sets the trouble of a drive that has failed. The caller holds the state's lock. */
 void own_say_failed(struct own_drive *o, const struct state_drive *known);
 /* Returns true if the start must not touch the drive, because its disk does not answer. */

@@ -200,6 +200,7 @@ static bool job_run(struct own_drive *o) {
         &o->trouble, err,
         "it is out of service, and its check has failed: %s. `kofn drive check %s` tries again",
         e.text, own_name(o));
+    o->trouble.denied = e.denied;
     keeper_postpone(o, MAX(backoff_ms(o->job.pause_ms, CHECK_PAUSE_MS_MAX, 1),
                            c->config->repair.check_after_ms));
   }
@@ -264,6 +265,7 @@ static void *job_replace_main(void *arg) {
     error_words(&o->trouble, err,
                 "its new disk cannot be used: %s. Mount another, and run `kofn drive replace %s`",
                 e.text, own_name(o));
+    o->trouble.denied = e.denied;
     log_error("drive", "%s stays out of service: %s", own_name(o), o->trouble.text);
     o->job.replace_due_ms = keeper_now_ms() + FORMAT_PAUSE_MS;
   }

@@ -67,15 +67,14 @@ static uint16_t sharers_of(const struct own_drive *o) {
   return count;
 }
 
-/* The caller holds the state's lock. The state file keeps a failure only as text, in which
- * DENIED_WORDS serves as the code. */
+/* The caller holds the state's lock. */
 static enum drive_defect defect_of(const struct own_drive *o, struct next_text *fix) {
   const int index_err = o->diagnosis.index_err;
   if (index_err < 0 && index_err != -EACCES) {
     if (own_index_path(o)) *fix = next_make_directory(own_index_path(o));
     return DEFECT_INDEX_OFFLINE;
   }
-  if (index_err < 0 || strstr(o->trouble.text, DENIED_WORDS)) {
+  if (index_err < 0 || o->trouble.denied) {
     *fix = o->diagnosis.chown;
     return DEFECT_DENIED;
   }

@@ -45,6 +45,7 @@ int error_words(struct drive_error *e, int err, const char *fmt, ...) {
   va_start(args, fmt);
   vsnprintf(e->text, sizeof e->text, fmt, args);
   va_end(args);
+  e->denied = false;
   return err;
 }
 
@@ -124,6 +125,7 @@ static json_t *drive_to_json(const struct state_drive *d) {
                         json_pack("[I, I, I]", (json_int_t)d->failures, (json_int_t)d->failed_ms[0],
                                   (json_int_t)d->failed_ms[1]));
   if (d->failed[0]) json_object_set_new(j, "failed", json_text(d->failed));
+  if (d->denied) json_object_set_new(j, "denied", json_true());
   return j;
 }
 
@@ -242,6 +244,7 @@ static bool drive_from_json(const json_t *j, struct state *s) {
       return false;
     }
     snprintf(d->failed, sizeof d->failed, "%s", text);
+    d->denied = json_is_true(json_object_get(j, "denied"));
     free(text);
   }
   return json_id_get(json_object_get(j, "id"), &d->id);

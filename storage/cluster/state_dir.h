@@ -21,6 +21,7 @@ struct state_drive {
   uint64_t boot_counter;              /* highest seen */
   uint64_t boot_nonce;                /* of that boot; 0: not known */
   char failed[STATE_WORDS_BYTES_MAX]; /* own drives: why it is out of service; "" otherwise */
+  bool denied;                        /* That failure was a lack of permissions. */
   uint64_t failed_ms[2];              /* when it failed last, and before that */
   uint64_t failures;                  /* within a day up to the last */
 };

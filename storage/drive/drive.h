@@ -35,6 +35,7 @@ enum drive_state {
 
 struct drive_error {
   char text[1536]; /* a sentence that names the directory, what is wrong and what to do */
+  bool denied;     /* The process lacks a permission on the drive's files, so a chown helps. */
 };
 
 /* Inspects a directory without changing it. An interrupted format, which has no drive.id, counts as
@@ -154,6 +155,8 @@ _must_check_ int drive_batch_commit(struct drive *d);
 _must_check_ int drive_check_batch(struct drive *d);
 int drive_check_all(struct drive *d);
 int drive_check_access(struct drive *d);
+/* Returns whether the process has lacked a permission on a file of the open drive. */
+bool drive_was_denied(const struct drive *d);
 /* Collects garbage between batches: superseded rows and expired trash, at most `budget` items.
  * Returns the milliseconds until the next call is due, or UINT64_MAX if no work is left. */
 uint64_t drive_gc(struct drive *d, unsigned budget);

@@ -139,8 +139,8 @@ static int id_read(int dir_fd, struct drive_identity *ret_id) {
 /* ---- directories ---- */
 
 static int dir_explain(const char *path, int err, struct drive_error *e) {
-  const bool is_operators =
-      err == -EACCES || err == -EPERM || err == -ENOENT || err == -ENOTDIR || err == -EROFS;
+  e->denied = err == -EACCES || err == -EPERM;
+  const bool is_operators = e->denied || err == -ENOENT || err == -ENOTDIR || err == -EROFS;
   return say(e, is_operators ? ERR_CONFIG : err, "%s: %s", path,
              next_directory_error(err, path).text);
 }
@@ -404,8 +404,9 @@ static bool id_file_holds(const struct drive *d) {
 
 static int dismiss_denied(struct drive *d) {
   char why[sizeof(struct next_text) + DRIVE_FAILURE_BYTES_MAX];
-  snprintf(why, sizeof why, DENIED_WORDS " %u on its files: run `%s` as root", (unsigned)geteuid(),
-           next_chown(d->presence->path).text);
+  snprintf(why, sizeof why, "permission denied for uid %u on its files: run `%s` as root",
+           (unsigned)geteuid(), next_chown(d->presence->path).text);
+  d->store->denied = true;
   drive_dismiss(d, why);
   return ERR_DRIVE_FAILED;
 }
@@ -455,6 +456,10 @@ int drive_check_batch(struct drive *d) {
   const struct chunk_name segment = segment_name(d->segment.id);
   uint64_t dirs = d->batch.dirs | (d->segment.id ? 1u << chunk_name_dir(&segment) : 0);
   return files_check(d, FILES_OF_EVERY_BATCH | dirs << FILE_DIRS);
+}
+
+bool drive_was_denied(const struct drive *d) {
+  return d->store->denied;
 }
 
 int drive_check_access(struct drive *d) {

@@ -150,6 +150,7 @@ static int refuse_move(const struct move *m, int err, struct drive_error *e) {
   const char *to = m->opt->index_path ? m->opt->index_path : m->opt->path;
   snprintf(e->text, sizeof e->text, "%.400s: moving the index to %.400s: %.600s", m->opt->path, to,
            next_directory_error(err, to).text);
+  e->denied = err == -EACCES || err == -EPERM;
   return ERR_CONFIG;
 }
 
@@ -177,7 +178,7 @@ int index_location_settle(int dir_fd, const struct drive_options *opt, const str
   if (err < 0 && !away) {
     (void)refuse_move(&m, err, ret_error);
     log_error("drive", "%s. The index stays where it is", ret_error->text);
-    ret_error->text[0] = 0;
+    *ret_error = (struct drive_error){""};
     return 0;
   }
   if (err == 0) err = switch_over(&m);

@@ -160,7 +160,7 @@ struct store {
   bool rotates;            /* the chunks lie on a disk that seeks (rotation.h) */
   bool log_replayed;       /* it was opened with a log, as after a crash */
   bool log_torn;           /* that log ended with a record that is not sound */
-  _Atomic bool denied;     /* the process has lacked the permission to open a chunk file */
+  _Atomic bool denied;     /* the process has lacked the permission to open a file */
 };
 
 struct store_txn {

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from cluster import Cluster
-from heal_bed import FILE, FILES_ONLY, B, Store, command, drives, logs, metric, stored, whole
+from heal_bed import FILE, FILES_ONLY, B, Store, command, drives, logs, metric, status, stored, whole
 from program import kofn
 from scratch import scratch
 from wire import eventually, expect, running
@@ -104,7 +104,8 @@ def test_denied():
         return
     for settings, pattern in ((FILES_ONLY, "data/*/*"), ("", "data/*/*"), ("", "index/data.mdb")):
         with scratch() as directory, \
-                Cluster(directory, hosts=1, drives_per_host=3, prefixes=[front], settings=settings) as c:
+                Cluster(directory, hosts=1, drives_per_host=3, prefixes=[front], settings=settings,
+                        repair="check_after: 0s") as c:
             host, store = c.start().hosts[0], Store(c)
             c.make_bucket(B)
             store.fill("k", 3, (FILE,))
@@ -120,7 +121,12 @@ def test_denied():
             store.check()
             subprocess.run(command(c, "scrub", "start"), capture_output=True)  # The reads may not have needed it.
             eventually("the status says why", lambda h=host: "chown -R" in drives(h)["n1/d1"].get("trouble", ""))
+            eventually("it advises the chown", lambda h=host: status(h)["summary"]["code"] == "access_denied")
             assert "damaged" not in host.log_text() and metric(host, "kofn_damaged_chunks_total") == 0
+            if pattern == "data/*/*" and settings:  # No start opens these files, so the host must remember the reason.
+                host.kill(signal.SIGTERM)
+                c.wait_ready([host.start()])
+                eventually("the advice stays", lambda h=host: status(h)["summary"]["code"] == "access_denied")
             for path in files:
                 path.chmod(0o600)
             eventually("it returns", lambda: not subprocess.run(command(c, "drive", "check", "n1/d1")).returncode)
