@@ -32,7 +32,9 @@ static void secret_free(struct byte_writer *w) {
 
 /* Returns NULL once the provider's endpoints are known, or why they are not. */
 static _waits_ const char *endpoints_discover(struct provider *p) {
-  if (!provider_keys(p)) provider_refresh(p);
+  static _Atomic unsigned waiting;
+  if (++waiting <= CODE_FLOW_WAITS_MAX && !provider_keys(p)) provider_refresh(p);
+  waiting--;
   if (!provider_keys(p) || fiber_cancelled()) return UNREACHABLE;
   const bool offered = p->endpoints.authorization_url[0] && p->endpoints.token_url[0];
   return offered ? NULL : "The provider offers no sign-in by browser.";

@@ -7,6 +7,8 @@
 #define PROVIDER_PAUSE_MS 1000 /* from the beginning of one round to that of the next */
 #define PROVIDER_GRACE_MS (UINT64_C(24) * 3600 * 1000)
 
+static _Atomic unsigned all_waiters;
+
 static bool keys_usable(const struct provider *p) {
   const uint64_t grace_ms = p->failing ? PROVIDER_GRACE_MS : 0;
   const uint64_t age_max_ms = 2 * p->config->refresh_ms + grace_ms;
@@ -80,15 +82,17 @@ const struct jwks *provider_keys(struct provider *p) {
 }
 
 _waits_ int provider_refresh(struct provider *p) {
-  if (p->waiters == PROVIDER_WAITS_MAX) return ERR_SLOW_DOWN;
+  if (p->waiters == PROVIDER_WAITS_MAX || all_waiters >= PROVIDERS_WAITS_MAX) return ERR_SLOW_DOWN;
   const uint64_t round = (keys_usable(p) ? p->rounds_begun : p->rounds_ended) + 1;
   p->rounds_wanted = MAX(p->rounds_wanted, round);
   int err = refresher_start(p);
   p->waiters++;
+  all_waiters++;
   while (err == 0 && p->rounds_ended < round) {
     err = fiber_cond_wait(&p->round_ended, FIBER_FOREVER);
     if (p->failing) break;
   }
   p->waiters--;
+  all_waiters--;
   return err;
 }

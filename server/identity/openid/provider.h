@@ -13,6 +13,8 @@
 #include "server/identity/openid/jwt.h"
 
 #define PROVIDER_WAITS_MAX 256
+/* A client needs no credentials to wait, so all loops and providers share a part of the fibers. */
+#define PROVIDERS_WAITS_MAX (FIBERS_MAX / 4)
 #define PROVIDER_ANSWER_BYTES_MAX (512u << 10)
 
 /* The owner sets the first two members, zeroes the rest, and frees `keys` in the end. */

@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 
 #include "config/config.h"
+#include "server/identity/openid/code_flow.h"
 #include "tests/unit/storage/object/fiber_test_case.h"
 
 #define ISSUER "https://issuer.test"
@@ -102,6 +103,38 @@ FIBER_TEST(openid, a_bounded_number_of_callers_shares_a_request) {
   unsigned proven = 0;
   fiber_for_each(PROVIDER_WAITS_MAX + 1, PROVIDER_WAITS_MAX + 1, count_proven, &proven);
   cr_expect(requests == 1 && proven == PROVIDER_WAITS_MAX);
+}
+
+static struct provider of_loops[2 * PROVIDERS_WAITS_MAX / PROVIDER_WAITS_MAX];
+
+static _waits_ int count_refused(void *count, size_t i) {
+  if (provider_refresh(&of_loops[i % ARRAY_LEN(of_loops)]) < 0) ++*(unsigned *)count;
+  return 0;
+}
+
+FIBER_TEST(openid, the_callers_of_all_loops_are_bounded_too) {
+  unsigned refused = 0;
+  published = NULL;
+  for (size_t i = 0; i < ARRAY_LEN(of_loops); i++)
+    of_loops[i] = *openid_provider(openid, SLICE_LIT("idp"));
+  fiber_for_each(PROVIDERS_WAITS_MAX + 1, PROVIDERS_WAITS_MAX + 1, count_refused, &refused);
+  cr_expect_eq(refused, 1);
+  cr_expect_eq(provider_refresh(of_loops), 0);
+}
+
+static _waits_ int count_waiting_sign_ins(void *count, size_t i) {
+  const uint64_t begun_ms = bed.now_ms;
+  json_auto_t *visit = NULL;
+  code_flow_begin(&(struct code_flow){.provider = openid_provider(openid, SLICE_LIT("idp"))},
+                  &visit);
+  *(unsigned *)count += bed.now_ms > begun_ms;
+  return 0;
+}
+
+FIBER_TEST(openid, few_sign_ins_wait_for_a_provider) {
+  unsigned waited = 0;
+  fiber_for_each(PROVIDER_WAITS_MAX, PROVIDER_WAITS_MAX, count_waiting_sign_ins, &waited);
+  cr_expect_eq(waited, CODE_FLOW_WAITS_MAX);
 }
 
 FIBER_TEST(openid, a_key_that_is_rotated_during_a_refresh_is_found) {
