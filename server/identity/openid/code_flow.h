@@ -13,7 +13,8 @@
 #define CODE_FLOW_EXCHANGES_MAX 16 /* with one provider at a time */
 
 /* The provider must have a client_id. */
-/* So many sign-ins of a host may wait for a discovery. They share the console's fibers with sign-ins by access key, which must work while a provider hangs. */
+/* So many sign-ins of a host may wait for a discovery. They share the console's fibers with
+ * sign-ins by access key, which must work while a provider hangs. */
 #define CODE_FLOW_WAITS_MAX 64
 
 struct code_flow {

@@ -83,7 +83,8 @@ static bool migration_let_go(struct migration *mig) {
 
 /* ---- changes of the register ---- */
 
-/* Stores the phase and what it waits for, and then rests unless the phase has changed. If `waits` is NULL, the move is queued. */
+/* Stores the phase and what it waits for, and then rests unless the phase has changed.
+ * If `waits` is NULL, the move is queued. */
 static _waits_ void migration_write(struct migration *mig, enum move_phase phase,
                                     const char *waits) {
   const struct runner *r = mig->runner;

@@ -71,7 +71,7 @@ static bool parse_decimal(struct slice text, uint64_t *ret_value) {
   return true;
 }
 
-/* These bytes in "move-waits" mark a queued move. They are part of the format, and not a message. */
+/* These bytes in "move-waits" mark a queued move. They are part of the format, not a message. */
 #define MOVE_QUEUED_CODE "its turn has not come"
 
 static bool parse_move(const struct cluster_map *map, const struct row *row, struct bucket_row *b) {
