@@ -58,7 +58,7 @@ bool plan_needs_only_newest(const struct plan *p) {
 static bool has_younger_twin(const struct plan *p, const struct copy_version *copy) {
   list_foreach(it, &p->source->newest) {
     const struct copy_version *v = version_of(it);
-    if (slice_eq(v->etag, copy->etag) && !fits(p, v, copy) &&
+    if (slice_eq(v->etag, copy->etag) && !plan_is_copy(p, v, copy) &&
         v->time_ms <= copy->time_ms + p->rules.target.clock_slack_ms + HOST_CLOCKS_APART_MS)
       return true;
   }
