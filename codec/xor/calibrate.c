@@ -13,10 +13,10 @@
  * other work disturbed the rest. */
 #include <pthread.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "codec/sum/crc32c.h"
 #include "codec/xor/kernel.h"
+#include "config/util/clock.h"
 
 #define CALIBRATE_SOURCES 4
 #define CALIBRATE_UNIT_BYTES_MIN ((size_t)4 << 10)
@@ -48,17 +48,9 @@ struct calibration_thread {
   uint32_t crc; /* Storing the sums keeps the compiler from dropping them. */
 };
 
-static uint64_t now_ns(void) {
-  struct timespec t;
-  clock_gettime(CLOCK_MONOTONIC, &t);
-  return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 /* Uses the thread's CPU clock, so that other work on the core does not count. */
 static uint64_t thread_ns(void) {
-  struct timespec t;
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-  return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+  return clock_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
 /* Writes the lines back and drops them from every cache. */
@@ -133,7 +125,7 @@ static void *calibrate_run(void *arg) {
       note_round(t, time_round(t, kernel, false), &c->warm[i]);
       note_round(t, time_round(t, kernel, true), &c->cold[i]);
     }
-    if (t->index == 0) c->go = now_ns() - c->begin_ns < CALIBRATE_NS_MAX;
+    if (t->index == 0) c->go = clock_ns(CLOCK_MONOTONIC) - c->begin_ns < CALIBRATE_NS_MAX;
     pthread_barrier_wait(&c->start);
     go = c->go;
   }
@@ -175,7 +167,7 @@ static bool calibrate_threads(struct calibration *c, unsigned wanted) {
 
 void xor_kernel_calibrate(size_t unit_bytes, unsigned threads, struct xor_rates *ret_rates) {
   struct calibration c = {
-      .begin_ns = now_ns(),
+      .begin_ns = clock_ns(CLOCK_MONOTONIC),
       .unit_bytes = MIN(MAX(unit_bytes, CALIBRATE_UNIT_BYTES_MIN), CALIBRATE_UNIT_BYTES_MAX)};
   while (xor_kernel_get(c.kernels)) c.kernels++;
   /* aligned_alloc wants whole pages, and every unit shall begin on one */
@@ -190,5 +182,5 @@ void xor_kernel_calibrate(size_t unit_bytes, unsigned threads, struct xor_rates 
     ret_rates->warm[i] = c.warm[i];
     ret_rates->cold[i] = c.cold[i];
   }
-  ret_rates->took_us = (unsigned)((now_ns() - c.begin_ns) / 1000);
+  ret_rates->took_us = (unsigned)((clock_ns(CLOCK_MONOTONIC) - c.begin_ns) / 1000);
 }

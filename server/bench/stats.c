@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "config/util/clock.h"
 #include "server/bench/bench.h"
 
 volatile int bench_stop;
@@ -71,12 +72,6 @@ void bench_verdict_words(const struct bench_verdict *v, unsigned n, const char *
 }
 
 /* ---- time and progress ---- */
-
-static uint64_t clock_ns(clockid_t id) {
-  struct timespec t;
-  clock_gettime(id, &t);
-  return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
 
 uint64_t bench_now_ns(void) {
   return clock_ns(CLOCK_MONOTONIC);

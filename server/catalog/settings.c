@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/util/clock.h"
 #include "server/catalog/document.h"
 #include "server/catalog/shape.h"
 #include "server/catalog/xml_fields.h"
@@ -306,9 +307,7 @@ static int replication_check(struct slice xml, struct byte_writer *w, char *why)
   struct s3_replication *rules;
   int err = s3_replication_parse(xml, why, &rules);
   if (err < 0) return err == -ENOMEM ? err : ERR_INVALID;
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  s3_replication_write(rules, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000, w);
+  s3_replication_write(rules, realtime_ms(), w);
   s3_replication_free(rules);
   return 0;
 }

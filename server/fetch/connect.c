@@ -10,6 +10,7 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "config/util/clock.h"
 
 #define HEAD_START_MS 250
 #define STOP_POLL_MS 25
@@ -51,17 +52,13 @@ struct race {
   int err;          /* of the try that failed last */
 };
 
-static uint64_t now_ms(void) {
-  return uv_hrtime() / 1000000;
-}
-
 static void race_begin_try(struct race *r, const struct http_address *to) {
   const unsigned i = (to->first + r->begun) % to->choice_count;
   const struct sockaddr *at = (const struct sockaddr *)&to->choices[i].at;
   int fd = socket(at->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd >= 0 && (connect(fd, at, to->choices[i].len) == 0 || errno == EINPROGRESS)) {
     r->running++;
-    r->next_ms = now_ms() + HEAD_START_MS;
+    r->next_ms = monotonic_ms() + HEAD_START_MS;
   } else {
     r->err = -errno;
     if (fd >= 0) close(fd);
@@ -89,14 +86,14 @@ static int race_collect(struct race *r) {
 
 int http_address_connect(const struct http_address *to, const volatile int *stop) {
   struct race r = {.err = -EHOSTUNREACH};
-  const uint64_t end_ms = now_ms() + HTTP_CLIENT_TIMEOUT_S * UINT64_C(1000);
+  const uint64_t end_ms = monotonic_ms() + HTTP_CLIENT_TIMEOUT_S * UINT64_C(1000);
   int result = -EAGAIN;
   while (result == -EAGAIN) {
     if (stop && __atomic_load_n(stop, __ATOMIC_RELAXED)) {
       result = -EINTR;
-    } else if (r.begun < to->choice_count && now_ms() >= r.next_ms) {
+    } else if (r.begun < to->choice_count && monotonic_ms() >= r.next_ms) {
       race_begin_try(&r, to);
-    } else if (r.running == 0 || now_ms() >= end_ms) {
+    } else if (r.running == 0 || monotonic_ms() >= end_ms) {
       result = r.running ? -ETIMEDOUT : r.err;
       break;
     } else if (poll(r.tries, r.begun, STOP_POLL_MS) >= 0) {

@@ -16,6 +16,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/config.h"
+#include "config/util/clock.h"
 #include "server/host/adopt.h"
 #include "server/host/clock_watch.h"
 #include "server/host/supervisor.h"
@@ -144,9 +145,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   host.buffer_reserve.bytes = capacity->reserve_bytes;
   host.workers = calloc(host.worker_count, sizeof *host.workers);
   struct worker_run *runs = calloc(host.worker_count, sizeof *runs);
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  host.started_wall_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+  host.started_wall_ms = realtime_ms();
   int err = host.workers && runs ? s3_logs_open(&host.logs, s) : -ENOMEM;
   if (err == 0) err = throttle_new(s, &host.throttle);
   if (err < 0) {

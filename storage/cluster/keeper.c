@@ -10,13 +10,13 @@
  * because its disk may hang. */
 #include <errno.h>
 #include <stdlib.h>
-#include <time.h>
 #include <uv.h>
 
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
+#include "config/util/clock.h"
 #include "storage/cluster/impl.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
@@ -29,13 +29,9 @@
 #define COMPACT_PAUSE_MS 600000u
 #define COMPACT_BYTES_MAX (256u << 20) /* A longer copy would keep the drive away for too long. */
 
-static uint64_t keeper_now_ms(void) {
-  return uv_hrtime() / 1000000;
-}
-
 void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
   o->job.pause_ms = pause_ms;
-  o->job.due_ms = keeper_now_ms() + pause_ms;
+  o->job.due_ms = monotonic_ms() + pause_ms;
 }
 
 /* ---- a job, on its own thread ---- */
@@ -239,7 +235,7 @@ static bool job_finds_old_disk(struct own_drive *o) {
       drive_probe(own_path(o), &state, &identity, &why) < 0 || state != DRIVE_FORMATTED)
     return false;
   state_lock(o->cluster->dir);
-  o->job.replace_due_ms = keeper_now_ms() + FORMAT_PAUSE_MS;
+  o->job.replace_due_ms = monotonic_ms() + FORMAT_PAUSE_MS;
   state_unlock(o->cluster->dir);
   return true;
 }
@@ -267,7 +263,7 @@ static void *job_replace_main(void *arg) {
                 e.text, own_name(o));
     o->trouble.denied = e.denied;
     log_error("drive", "%s stays out of service: %s", own_name(o), o->trouble.text);
-    o->job.replace_due_ms = keeper_now_ms() + FORMAT_PAUSE_MS;
+    o->job.replace_due_ms = monotonic_ms() + FORMAT_PAUSE_MS;
   }
   o->job.action = DRIVE_ASK;
   state_unlock(o->cluster->dir);
@@ -327,7 +323,7 @@ void keeper_command(struct own_drive *o, enum drive_action action, struct drive_
 /* ---- the keeper's thread ---- */
 
 static void keeper_release(struct own_drive *o) {
-  const uint64_t now = keeper_now_ms();
+  const uint64_t now = monotonic_ms();
   struct drive_stats s = {0};
   if (o->idle.released) return;
   if (o->lanes) drive_stats_get(lanes_drive(o->lanes), &s);
@@ -365,7 +361,7 @@ static bool compaction_is_due(struct own_drive *o, uint64_t now) {
 
 static void keeper_consider(struct own_drive *o) {
   struct cluster *c = o->cluster;
-  const uint64_t now = keeper_now_ms();
+  const uint64_t now = monotonic_ms();
   const bool compacts = compaction_is_due(o, now);
   struct state *s = state_lock(c->dir);
   const struct state_drive *known = state_drive(s, own_first_name(o), false);

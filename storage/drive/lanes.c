@@ -22,6 +22,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/util/clock.h"
 #include "storage/protocol/wire/wire.h"
 
 #define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
@@ -82,16 +83,6 @@ struct drive_lanes {
   unsigned reader_threads, reader_threads_max;
   struct lane_reader readers[];
 };
-
-static uint64_t lanes_now_us(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
-static uint64_t lanes_now_ms(void) {
-  return lanes_now_us() / 1000;
-}
 
 static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
   return delay_ms > LANES_NEVER - now_ms ? LANES_NEVER : now_ms + delay_ms;
@@ -219,10 +210,10 @@ static void *reader_main(void *arg) {
     const bool briefly = l->rotates && job->req->verb == PEER_FETCH && reads_are_crowded(l);
     job->queued = false;
     pthread_mutex_unlock(&l->mutex);
-    const uint64_t began_us = lanes_now_us();
+    const uint64_t began_us = monotonic_us();
     stall_begin(&l->stall, lane, began_us / 1000);
     reader_run(l, job, briefly);
-    const uint64_t now_us = lanes_now_us();
+    const uint64_t now_us = monotonic_us();
     stall_end(&l->stall, lane, writes, now_us / 1000);
     const bool sought = now_us - began_us >= LANES_SEEK_US && reader_has_read(&blocks_seen);
     if (sought && looks_up) l->cold_until_ms = now_us / 1000 + LANES_COLD_MS;
@@ -260,7 +251,7 @@ static void writer_run(struct drive_lanes *l, struct list *jobs) {
 static void writer_gc(struct drive_lanes *l) {
   uint64_t delay = drive_gc(l->drive, LANES_GC_ITEMS);
   if (delay > 0) delay = MAX(delay, (uint64_t)LANES_GC_PAUSE_MS); /* 0: there is more */
-  l->gc_ms = lanes_later(lanes_now_ms(), delay);
+  l->gc_ms = lanes_later(monotonic_ms(), delay);
   lanes_check_failed(l);
 }
 
@@ -268,7 +259,7 @@ static void writer_inspect(struct drive_lanes *l) {
   bool serves = drive_check_all(l->drive) == 0;
   drive_stats_sample(l->drive);
   if (drive_gc_is_wanted(l->drive)) l->gc_ms = 0;
-  l->inspect_ms = serves ? lanes_now_ms() + LANES_INSPECT_MS : LANES_NEVER;
+  l->inspect_ms = serves ? monotonic_ms() + LANES_INSPECT_MS : LANES_NEVER;
   lanes_check_failed(l);
 }
 
@@ -315,7 +306,7 @@ static unsigned writer_small_writes(struct drive_lanes *l) {
  * The writer waits for as many new writes as it has answered, but no longer than that batch took.
  * A lone client therefore never waits. */
 static void writer_linger(struct drive_lanes *l, unsigned answered, uint64_t began_us) {
-  uint64_t now_us = lanes_now_us();
+  uint64_t now_us = monotonic_us();
   uint64_t until_us = now_us + MIN(now_us - began_us, (uint64_t)LANES_LINGER_US_MAX);
   struct timespec until = {.tv_sec = (time_t)(until_us / 1000000),
                            .tv_nsec = (long)(until_us % 1000000) * 1000};
@@ -331,7 +322,7 @@ static void *writer_main(void *arg) {
   list_init(&jobs);
   pthread_mutex_lock(&l->mutex);
   for (;;) {
-    uint64_t began_us = lanes_now_us(), now = began_us / 1000;
+    uint64_t began_us = monotonic_us(), now = began_us / 1000;
     unsigned small = writer_small_writes(l);
     bool busy = !list_empty(&l->writes);
     if (busy || now >= l->lazy_due_ms || (l->readers_gone && !list_empty(&l->lazy)))
@@ -353,7 +344,7 @@ static void *writer_main(void *arg) {
     }
     if (collects) writer_gc(l);
     if (now >= l->inspect_ms) writer_inspect(l);
-    stall_end(&l->stall, l->reader_threads_max, writes, lanes_now_ms());
+    stall_end(&l->stall, l->reader_threads_max, writes, monotonic_ms());
     pthread_mutex_lock(&l->mutex);
     if (small > 1) writer_linger(l, small, began_us);
   }
@@ -395,7 +386,7 @@ static void submit(struct drive_lanes *l, struct drive_job *job) {
       return;
     case LANE_LAZY:
       if (list_empty(&l->lazy)) {
-        l->lazy_due_ms = lanes_now_ms() + LANES_COMMIT_DELAY_MS;
+        l->lazy_due_ms = monotonic_ms() + LANES_COMMIT_DELAY_MS;
         if (!l->writes_awaited) pthread_cond_signal(&l->writer_wake);
       }
       list_push_back(&l->lazy, &job->link);
@@ -441,7 +432,7 @@ bool lanes_withdraw(struct drive_lanes *l, struct drive_job *job) {
 }
 
 struct stall lanes_stall(struct drive_lanes *l) {
-  return stall_of(&l->stall, lanes_now_ms());
+  return stall_of(&l->stall, monotonic_ms());
 }
 
 struct stall_watch *lanes_stall_watch(struct drive_lanes *l) {
@@ -462,11 +453,11 @@ bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct pee
   assert(req->verb == PEER_READ || req->verb == PEER_LOOK);
   static _Thread_local long faults_seen = -1; /* earlier faults did not come from the index */
   static _Thread_local unsigned reads;
-  const uint64_t began_us = lanes_now_us(), now = began_us / 1000;
+  const uint64_t began_us = monotonic_us(), now = began_us / 1000;
   if (now < atomic_load_explicit(&l->cold_until_ms, memory_order_relaxed)) return false;
   drive_read(l->drive, req, reply);
   lanes_check_failed(l);
-  if (reads++ % LANES_QUICK_READS_MAX && lanes_now_us() - began_us < FAULT_US_MIN) return true;
+  if (reads++ % LANES_QUICK_READS_MAX && monotonic_us() - began_us < FAULT_US_MIN) return true;
   long faults = faults_of_thread();
   if (faults_seen >= 0 && faults != faults_seen)
     atomic_store_explicit(&l->cold_until_ms, now + LANES_COLD_MS, memory_order_relaxed);
@@ -557,7 +548,7 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   list_init(&l->writes);
   list_init(&l->lazy);
   l->lazy_due_ms = LANES_NEVER;
-  l->inspect_ms = lanes_now_ms() + LANES_INSPECT_MS;
+  l->inspect_ms = monotonic_ms() + LANES_INSPECT_MS;
   l->drive = d;
   l->rotates = stats.rotates;
   l->failed = failed;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "config/util/clock.h"
 #include "storage/loop/md5_queue.h"
 
 struct cpu_lanes {
@@ -34,12 +35,6 @@ void thread_signals_restore(const void *old_sigset) {
   pthread_sigmask(SIG_SETMASK, old_sigset, NULL);
 }
 
-static uint64_t now_us(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 /* The next three functions are called with the lock, and release it meanwhile. */
 
 static bool lane_work(struct cpu_lanes *lanes) {
@@ -56,7 +51,7 @@ static bool lane_work(struct cpu_lanes *lanes) {
 }
 
 static bool lane_hash(struct cpu_lanes *lanes) {
-  if (md5_queue_due_us(&lanes->md5) > now_us()) return false;
+  if (md5_queue_due_us(&lanes->md5) > monotonic_us()) return false;
   struct md5_batch batch;
   md5_queue_take(&lanes->md5, &batch);
   bool leaves_md5 = md5_queue_due_us(&lanes->md5) != MD5_QUEUE_NEVER;
@@ -145,7 +140,7 @@ void cpu_lanes_submit(struct cpu_lanes *lanes, struct env_work *w) {
   bool wake = true;
   if (w->md5) {
     uint64_t due_us = md5_queue_due_us(&lanes->md5);
-    md5_queue_add(&lanes->md5, w, now_us());
+    md5_queue_add(&lanes->md5, w, monotonic_us());
     wake = md5_queue_due_us(&lanes->md5) < due_us;
   } else {
     list_push_back(&lanes->queue, &w->link);

@@ -1,7 +1,7 @@
 /* restore.c: `kofn bucket restore` asks for page after page, and prints what each has done. */
 #include <stdio.h>
-#include <time.h>
 
+#include "config/util/clock.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/bucket/commands.h"
 #include "server/cmd/bucket/moment.h"
@@ -112,9 +112,7 @@ static bool time_is_split(const struct cmd_args *a) {
 
 int cmd_bucket_restore(const struct cmd_args *a) {
   struct restore r = {a, a->json ? stderr : stdout};
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  const int64_t now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+  const int64_t now_ms = (int64_t)realtime_ms();
   if (time_is_split(a))
     return cmd_misused("bucket",
                        "too many words; a TIME with spaces needs quotes: --at \"2h ago\"");

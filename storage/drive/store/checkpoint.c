@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "config/base/log.h"
+#include "config/util/clock.h"
 #include "storage/drive/store/logged_state.h"
 
 #define IDLE_MS 1000
@@ -22,12 +23,6 @@
 #define STEP_BYTES_MAX (1u << 20)
 #define SHORT_STEP_SHIFT 5
 #define WHOLE 1000u
-
-static uint64_t now_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* ---- generations ---- */
 
@@ -85,7 +80,7 @@ void checkpoint_note_end(struct logged *l, bool wrote) {
   l->writing = false;
   if (!wrote) return;
   if (l->wrote_ms == 0) pthread_cond_signal(&l->due);
-  l->wrote_ms = now_ms();
+  l->wrote_ms = monotonic_ms();
 }
 
 /* ---- one checkpoint ---- */
@@ -193,7 +188,7 @@ static void thread_wait(struct logged *l, uint64_t until_ms) {
 }
 
 static void thread_idle(struct logged *l) {
-  const uint64_t now = now_ms();
+  const uint64_t now = monotonic_ms();
   if (l->writing || now < l->wrote_ms + IDLE_MS) {
     thread_wait(l, MAX(l->wrote_ms + IDLE_MS, now + IDLE_MS / 10));
   } else if (l->active) {
@@ -214,7 +209,7 @@ static void *thread_main(void *arg) {
   while (!l->stopping && l->failure == 0) {
     if (l->frozen) {
       checkpoint_frozen(l);
-      if (l->refusal < 0 && !l->stopping) thread_wait(l, now_ms() + RETRY_MS);
+      if (l->refusal < 0 && !l->stopping) thread_wait(l, monotonic_ms() + RETRY_MS);
     } else if (l->wrote_ms) {
       thread_idle(l);
     } else {
@@ -237,7 +232,7 @@ int checkpoint_start(struct logged *l) {
   sigset_t set, old;
   if (l->has_thread) return 0;
   pthread_once(&once, trim_first);
-  l->wrote_ms = now_ms();
+  l->wrote_ms = monotonic_ms();
   sigfillset(&set);
   for (size_t i = 0; i < ARRAY_LEN(own); i++) sigdelset(&set, own[i]);
   pthread_sigmask(SIG_BLOCK, &set, &old);

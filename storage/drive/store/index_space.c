@@ -11,8 +11,9 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "config/util/clock.h"
 
 #define AHEAD_BYTES_MAX (64ull << 20)
 #define AHEAD_RETRY_COMMITS 64
@@ -199,15 +200,9 @@ static int reader_note(const char *line, void *arg) {
   return 0;
 }
 
-static uint64_t trim_now_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* Returns true if it has reached the end of the file. */
 static bool pages_punch(struct index_blocks *b, const struct page_set *set) {
-  const uint64_t until_ms = trim_now_ms() + TRIM_MS_MAX;
+  const uint64_t until_ms = monotonic_ms() + TRIM_MS_MAX;
   do {
     const size_t first = page_set_seek(set, b->trim_page, true);
     const off_t data = lseek(b->fd, (off_t)(first * b->page_bytes), SEEK_DATA);
@@ -219,7 +214,7 @@ static bool pages_punch(struct index_blocks *b, const struct page_set *set) {
       b->sparse = true;
     else if (errno == EOPNOTSUPP)
       b->can_trim = false;
-  } while (b->can_trim && trim_now_ms() < until_ms);
+  } while (b->can_trim && monotonic_ms() < until_ms);
   return false;
 }
 

@@ -12,8 +12,9 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "config/util/clock.h"
 
 #define DEVICES_MAX 64 /* that one file system may be stacked on */
 #define TURN_US_MIN 3900
@@ -92,12 +93,6 @@ enum rotation rotation_of_device(const char *sys_dir) {
 }
 
 /* ---- the measurement ---- */
-
-static uint64_t monotonic_us(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
 
 /* Returns how long this thread has waited for a CPU so far, or 0 if the kernel does not say. */
 static uint64_t runnable_us(void) {

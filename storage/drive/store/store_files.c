@@ -18,7 +18,6 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
@@ -26,6 +25,7 @@
 #include "config/base/hex.h"
 #include "config/base/random.h"
 #include "config/config.h"
+#include "config/util/clock.h"
 #include "storage/drive/store/advice.h"
 #include "storage/drive/store/btrfs.h"
 
@@ -358,12 +358,6 @@ int store_files_read_whole(const char *file) {
   free(bytes);
   close(fd);
   return err;
-}
-
-static uint64_t monotonic_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
 int store_files_space(struct store_files *f, struct store_space *space) {
