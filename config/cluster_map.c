@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/cluster_spread.h"
 #include "config/config.h"
@@ -57,8 +58,8 @@ int pool_set_quorums(struct map_pool *p, unsigned write_quorum) {
 }
 
 struct cluster_map *cluster_map_new(void) {
-  struct map_owned *o = calloc(1, sizeof *o);
-  return o ? &o->map : NULL;
+  struct map_owned *o = xcalloc(1, sizeof *o);
+  return &o->map;
 }
 
 const char *cluster_map_text(struct cluster_map *map, const char *fmt, ...) {
@@ -338,10 +339,6 @@ static int add_pools(struct cluster_map *map, const struct config *s, struct con
 int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
                       struct config_error *ret_error) {
   struct cluster_map *map = cluster_map_new();
-  if (!map) {
-    map_refuse(ret_error, s, 0, "out of memory");
-    return -ENOMEM;
-  }
   map->name = s->cluster.name;
   int err = add_hosts(map, s, ret_error);
   if (err >= 0) err = add_pools(map, s, ret_error);

@@ -170,7 +170,7 @@ int cluster_map_merge(const struct cluster_map *current, const struct config *wa
   uint8_t *bytes = NULL;
   size_t len = 0;
   if (wanted->host_count) anywhere.server.host = wanted->hosts[0].id;
-  int err = m.map ? merge_precheck(&m) : -ENOMEM;
+  int err = merge_precheck(&m);
   if (err == 0) err = cluster_map_build(&anywhere, &m.file, ret_error);
   explicit_bzero(&anywhere, sizeof anywhere);
   if (err == 0) err = merge_all(&m);

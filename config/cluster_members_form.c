@@ -141,7 +141,6 @@ int cluster_map_decode(struct slice bytes, struct cluster_map **ret_map) {
   struct byte_reader r = byte_reader_of(bytes);
   if (get_u8(&r) != MEMBERS_FORMAT) return ERR_CORRUPT;
   struct cluster_map *map = cluster_map_new();
-  if (!map) return -ENOMEM;
   map->partitions = get_u16(&r);
   map->name = name_get(&r, map);
   map->host_count = below(&r, get_u16(&r), MAP_HOSTS_MAX + 1);
@@ -227,7 +226,6 @@ static void parse_pool(struct parse *p, struct map_pool *pool) {
 
 int cluster_map_parse(const char *canonical, struct cluster_map **ret_map) {
   struct cluster_map *map = cluster_map_new();
-  if (!map) return -ENOMEM;
   struct parse p = {map, canonical};
   bool ok = true;
   map->name = parse_text(&p, "cluster ", '\n');

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/schema.h"
@@ -21,12 +22,8 @@
 
 /* Applies the environment to `raw` and converts the result into a checked config. */
 static int config_from_raw(struct raw *raw, struct config **ret_config) {
-  struct config *s = calloc(1, sizeof *s);
-  if (!s) return schema_no_memory(raw);
-  if (raw->file && !(s->file = strdup(raw->file))) {
-    config_free(s);
-    return schema_no_memory(raw);
-  }
+  struct config *s = xcalloc(1, sizeof *s);
+  if (raw->file) s->file = alloc_checked(strdup(raw->file));
   int err = raw_read_env(raw, environ);
   if (err == 0) err = raw_fill(raw, s);
   if (err == 0) err = raw_check(raw, s);
@@ -45,14 +42,12 @@ static int refuse_file(struct config_error *e, const char *path, const char *wor
 
 int config_from_text(const char *path, struct slice text, struct config **ret_config,
                      struct config_error *ret_error) {
-  struct raw *raw = calloc(1, sizeof *raw);
-  if (!raw) return refuse_file(ret_error, path, err_words(-ENOMEM));
+  _cleanup_free_ struct raw *raw = xcalloc(1, sizeof *raw);
   raw->file = path;
   raw->error = ret_error;
   int err = raw_read_yaml(raw, (const char *)text.data, text.len);
   if (err == 0) err = config_from_raw(raw, ret_config);
   raw_free(raw);
-  free(raw);
   /* Whatever the error was, the caller prints the message and exits. */
   return err < 0 ? ERR_CONFIG : 0;
 }
@@ -131,11 +126,7 @@ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
              dir_count, CONFIG_DRIVES_MAX);
     return ERR_CONFIG;
   }
-  struct raw *raw = calloc(1, sizeof *raw);
-  if (!raw) {
-    snprintf(ret_error->text, sizeof ret_error->text, "out of memory");
-    return -ENOMEM;
-  }
+  _cleanup_free_ struct raw *raw = xcalloc(1, sizeof *raw);
   raw->error = ret_error;
   int err = local_host(raw, dirs, dir_count);
   if (err == 0) err = local_pool(raw, dir_count);
@@ -147,7 +138,6 @@ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
   if (err == -ENOMEM) schema_no_memory(raw);
   if (err == 0) err = config_from_raw(raw, ret_config);
   raw_free(raw);
-  free(raw);
   return err < 0 ? ERR_CONFIG : 0;
 }
 
@@ -159,20 +149,11 @@ int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_c
 int config_add_user(struct config *s, const char *name, const char *access_key,
                     const char *secret_key) {
   if (s->user_count >= CONFIG_USERS_MAX) return ERR_TOO_LARGE;
-  struct config_user u = {.name = strdup(name),
-                          .access_key = strdup(access_key),
-                          .secret_key = strdup(secret_key),
-                          .policy = strdup("readwrite")};
-  struct config_user *users = reallocarray(s->users, s->user_count + 1, sizeof *users);
-  if (users) s->users = users;
-  if (!users || !u.name || !u.access_key || !u.secret_key || !u.policy) {
-    free(u.name);
-    free(u.access_key);
-    free(u.secret_key);
-    free(u.policy);
-    return -ENOMEM;
-  }
-  users[s->user_count++] = u;
+  s->users = alloc_checked(reallocarray(s->users, s->user_count + 1, sizeof *s->users));
+  s->users[s->user_count++] = (struct config_user){.name = alloc_checked(strdup(name)),
+                                                   .access_key = alloc_checked(strdup(access_key)),
+                                                   .secret_key = alloc_checked(strdup(secret_key)),
+                                                   .policy = alloc_checked(strdup("readwrite"))};
   return 0;
 }
 

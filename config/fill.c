@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/cluster_map.h"
@@ -276,9 +277,7 @@ static int fill_section_secret(struct fill *fl, const struct field *f, struct pl
     memcpy(fl->config->cluster.secret, secret, (size_t)len);
     fl->config->cluster.secret_len = (size_t)len;
   } else if (len > 0) {
-    char *copy = strdup((char *)secret);
-    if (copy) *(char **)(void *)((char *)base + f->offset) = copy;
-    err = copy ? 0 : schema_no_memory(fl->raw);
+    *(char **)(void *)((char *)base + f->offset) = alloc_checked(strdup((char *)secret));
   } else if (f->required) {
     char range[SCHEMA_RANGE_BYTES_MAX];
     schema_range(f, range);
@@ -330,8 +329,7 @@ static int fill_host(struct fill *fl, unsigned index, const struct raw_item *ite
   if (err < 0) return err;
   p.section = SECTION_HOST_DRIVES;
   if (item->sub.count == 0) return list_missing(fl, p, &item->sub);
-  h->drives = calloc(item->sub.count, sizeof *h->drives);
-  if (!h->drives) return schema_no_memory(fl->raw);
+  h->drives = xcalloc(item->sub.count, sizeof *h->drives);
   h->drive_count = item->sub.count;
   for (unsigned i = 0; i < h->drive_count; i++) {
     p.sub_index = (int)i;
@@ -339,9 +337,9 @@ static int fill_host(struct fill *fl, unsigned index, const struct raw_item *ite
     err = fill_item(fl, p, &item->sub.items[i], &h->drives[i]);
     if (err < 0) return err;
     struct config_drive *d = &h->drives[i];
-    if (!d->name && !(d->name = strdup(d->path))) return schema_no_memory(fl->raw);
+    if (!d->name) d->name = alloc_checked(strdup(d->path));
   }
-  if (!h->zone && !(h->zone = strdup(h->id))) return schema_no_memory(fl->raw);
+  if (!h->zone) h->zone = alloc_checked(strdup(h->id));
   return 0;
 }
 
@@ -355,14 +353,12 @@ static int fill_pool(struct fill *fl, unsigned index, const struct raw_item *ite
     unsigned technique = pool->m == 0   ? TECHNIQUE_NONE
                          : pool->m == 1 ? TECHNIQUE_XOR
                                         : TECHNIQUE_REED_SOL_VAN;
-    pool->technique = strdup(technique_name(technique));
-    if (!pool->technique) return schema_no_memory(fl->raw);
+    pool->technique = alloc_checked(strdup(technique_name(technique)));
   }
   p.section = SECTION_POOL_DRIVES;
   if (item->sub.line > 0 && item->sub.count == 0) return list_missing(fl, p, &item->sub);
   if (item->sub.count == 0) return 0;
-  pool->drives = calloc(item->sub.count, sizeof *pool->drives);
-  if (!pool->drives) return schema_no_memory(fl->raw);
+  pool->drives = xcalloc(item->sub.count, sizeof *pool->drives);
   pool->drive_count = item->sub.count;
   for (unsigned i = 0; i < pool->drive_count; i++) {
     p.sub_index = (int)i;
@@ -379,8 +375,7 @@ static int fill_user_keys(struct fill *fl, struct config_user *u, unsigned index
   p.line = keys->line;
   if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
   if (keys->count == 0) return 0;
-  u->keys = calloc(keys->count, sizeof *u->keys);
-  if (!u->keys) return schema_no_memory(fl->raw);
+  u->keys = xcalloc(keys->count, sizeof *u->keys);
   u->key_count = keys->count;
   for (unsigned i = 0; i < u->key_count; i++) {
     p.sub_index = (int)i;
@@ -409,8 +404,8 @@ static int fill_user(struct fill *fl, unsigned index, const struct raw_item *ite
         range);
     return schema_refuse(fl->raw, &p, "is missing, and the access key is no name (%s)", range);
   }
-  u->name = strdup(u->access_key);
-  return u->name ? 0 : schema_no_memory(fl->raw);
+  u->name = alloc_checked(strdup(u->access_key));
+  return 0;
 }
 
 static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigned index,
@@ -437,8 +432,7 @@ static int fill_cipher_keys(struct fill *fl) {
   struct place p = {SECTION_CIPHER_KEYS, -1, -1, NULL, keys->line, NULL};
   struct config *s = fl->config;
   if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
-  s->encryption.keys = calloc(keys->count + 1, sizeof *s->encryption.keys); /* never of size 0 */
-  if (!s->encryption.keys) return schema_no_memory(fl->raw);
+  s->encryption.keys = xcalloc(keys->count, sizeof *s->encryption.keys);
   s->encryption.key_count = keys->count;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < keys->count; i++)
@@ -451,8 +445,7 @@ static int fill_tls(struct fill *fl) {
   struct place p = {SECTION_TLS, -1, -1, NULL, pairs->line, NULL};
   struct config *s = fl->config;
   if (pairs->count == 0) return pairs->line > 0 ? list_missing(fl, p, pairs) : 0;
-  s->server.tls = calloc(pairs->count, sizeof *s->server.tls);
-  if (!s->server.tls) return schema_no_memory(fl->raw);
+  s->server.tls = xcalloc(pairs->count, sizeof *s->server.tls);
   s->server.tls_count = pairs->count;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < pairs->count; i++) {
@@ -466,8 +459,7 @@ static int fill_tls(struct fill *fl) {
 static int fill_webhooks(struct fill *fl) {
   const struct raw_list *hooks = &fl->raw->lists[SECTION_WEBHOOKS];
   struct config *s = fl->config;
-  s->webhooks = calloc(hooks->count + 1, sizeof *s->webhooks); /* never of size 0 */
-  if (!s->webhooks) return schema_no_memory(fl->raw);
+  s->webhooks = xcalloc(hooks->count, sizeof *s->webhooks);
   s->webhook_count = hooks->count;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < hooks->count; i++) {
@@ -480,8 +472,7 @@ static int fill_webhooks(struct fill *fl) {
 static int fill_remotes(struct fill *fl) {
   const struct raw_list *list = &fl->raw->lists[SECTION_REMOTES];
   struct config *s = fl->config;
-  s->remotes = calloc(list->count + 1, sizeof *s->remotes);
-  if (!s->remotes) return schema_no_memory(fl->raw);
+  s->remotes = xcalloc(list->count, sizeof *s->remotes);
   s->remote_count = list->count;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < list->count; i++) {
@@ -494,8 +485,7 @@ static int fill_remotes(struct fill *fl) {
 static int fill_provider(struct fill *fl, unsigned index, const struct raw_item *item) {
   struct config_provider *provider = &fl->config->providers[index];
   struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
-  provider->rules = calloc(item->sub.count + 1, sizeof *provider->rules);
-  if (!provider->rules) return schema_no_memory(fl->raw);
+  provider->rules = xcalloc(item->sub.count, sizeof *provider->rules);
   provider->rule_count = item->sub.count;
   int err = fill_item(fl, p, item, provider);
   for (unsigned i = 0; err == 0 && i < item->sub.count; i++) {
@@ -509,8 +499,7 @@ static int fill_provider(struct fill *fl, unsigned index, const struct raw_item 
 static int fill_buckets(struct fill *fl) {
   const struct raw_list *buckets = &fl->raw->lists[SECTION_BUCKETS];
   struct config *s = fl->config;
-  s->buckets = calloc(buckets->count + 1, sizeof *s->buckets); /* never of size 0 */
-  if (!s->buckets) return schema_no_memory(fl->raw);
+  s->buckets = xcalloc(buckets->count, sizeof *s->buckets);
   s->bucket_count = buckets->count;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < buckets->count; i++) {
@@ -523,8 +512,7 @@ static int fill_buckets(struct fill *fl) {
 static int fill_providers(struct fill *fl) {
   const struct raw_list *list = &fl->raw->lists[SECTION_OPENID];
   struct config *s = fl->config;
-  s->providers = calloc(list->count + 1, sizeof *s->providers);
-  if (!s->providers) return schema_no_memory(fl->raw);
+  s->providers = xcalloc(list->count, sizeof *s->providers);
   s->provider_count = list->count;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < list->count; i++)
@@ -546,10 +534,9 @@ static int fill_lists(struct fill *fl) {
   }
   const struct raw_list *hosts = &raw->lists[SECTION_HOSTS], *pools = &raw->lists[SECTION_POOLS];
   const struct raw_list *users = &raw->lists[SECTION_USERS];
-  s->hosts = calloc(hosts->count, sizeof *s->hosts);
-  s->pools = calloc(pools->count, sizeof *s->pools);
-  s->users = calloc(users->count + 1, sizeof *s->users); /* never of size 0 */
-  if (!s->hosts || !s->pools || !s->users) return schema_no_memory(raw);
+  s->hosts = xcalloc(hosts->count, sizeof *s->hosts);
+  s->pools = xcalloc(pools->count, sizeof *s->pools);
+  s->users = xcalloc(users->count, sizeof *s->users);
   s->host_count = hosts->count;
   s->pool_count = pools->count;
   s->user_count = users->count;

@@ -26,7 +26,6 @@
 #define ACCESS_KEY_BYTES_MIN 3
 #define ACCESS_KEY_BYTES_MAX 128
 _Static_assert(ACCESS_KEY_BYTES_MAX == CONFIG_ACCESS_KEY_BYTES_MAX, "the longest access key");
-#define ADDRESS_BYTES_MAX 262 /* 255, brackets, colon, port */
 #define THREADS_MAX 256
 
 const struct section_row schema_sections[SECTION_COUNT] = {

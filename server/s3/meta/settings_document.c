@@ -14,10 +14,6 @@
 
 /* ---- documents ---- */
 
-static void json_freep(json_t **json) {
-  json_decref(*json);
-}
-
 static int settings_load(struct s3_settings *c, unsigned section, json_t *value) {
   size_t len = json_string_length(value);
   uint8_t *copy = malloc(len + 1);
@@ -34,8 +30,7 @@ int s3_settings_parse(struct slice text, enum dialect dialect, struct s3_setting
   if (!c) return -ENOMEM;
   c->refs = 1;
   c->policy_dialect = dialect;
-  _cleanup_(json_freep) json_t *json =
-      json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  json_auto_t *json = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not see _cleanup_. */
   if (!json_is_object(json)) return ERR_CORRUPT;
   for (unsigned i = 0; i < s3_settings_table_count; i++) {
@@ -51,7 +46,7 @@ int s3_settings_parse(struct slice text, enum dialect dialect, struct s3_setting
 
 int s3_settings_edit(struct slice text, enum s3_section section, struct slice value,
                      struct byte_writer *ret) {
-  _cleanup_(json_freep) json_t *json =
+  json_auto_t *json =
       text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_object();
   if (!json_is_object(json)) return ERR_CORRUPT;
   if (!value.data) {
