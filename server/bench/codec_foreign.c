@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
 
@@ -106,8 +107,7 @@ static int libec_open(const struct bench_shape *shape, void **ret_self, char *wh
                             .w = 8,
                             .hd = (int)shape->m,
                             .checksum = LIBEC_CHECKSUM_NONE};
-  struct libec_self *self = calloc(1, sizeof *self);
-  if (!self) return -ENOMEM;
+  struct libec_self *self = xcalloc(1, sizeof *self);
   self->desc = libec.create(cauchy ? LIBEC_ISA_L_RS_CAUCHY : LIBEC_ISA_L_RS_VAND, &args);
   if (self->desc <= 0) {
     snprintf(why, BENCH_WHY_BYTES, "liberasurecode refuses %s of %u+%u (error %d)",
@@ -288,8 +288,7 @@ static int jerasure_open(const struct bench_shape *shape, void **ret_self, char 
     snprintf(why, BENCH_WHY_BYTES, "jerasure has no %.40s", shape->technique);
     return ERR_INVALID;
   }
-  struct jerasure_self *self = calloc(1, sizeof *self);
-  if (!self) return -ENOMEM;
+  struct jerasure_self *self = xcalloc(1, sizeof *self);
   int k = self->k = (int)shape->k, m = self->m = (int)shape->m;
   self->cauchy = cauchy;
   self->packet = jerasure_packet(shape);

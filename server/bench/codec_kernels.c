@@ -9,6 +9,7 @@
 #include "codec/md5/md5.h"
 #include "codec/sum/crc32c.h"
 #include "codec/xor/blocks.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
 
@@ -61,8 +62,7 @@ static struct bench_spread race_speed(const struct race *r, unsigned v, unsigned
 static struct race *race_new(const struct bench_codec_options *o,
                              void (*run)(void *, unsigned, uint64_t), void *arg,
                              unsigned variants) {
-  struct race *r = calloc(1, sizeof *r);
-  if (!r) return NULL;
+  struct race *r = xcalloc(1, sizeof *r);
   r->run = run;
   r->arg = arg;
   r->variants = MIN(variants, (unsigned)VARIANTS_MAX);
@@ -90,19 +90,12 @@ static void crc_once(void *arg, unsigned v, uint64_t i) {
 }
 
 int bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
-  struct crc_bench *b = calloc(1, sizeof *b);
-  struct race *r = NULL;
+  _cleanup_free_ struct crc_bench *b = xcalloc(1, sizeof *b);
   json_t *rows = json_array();
   json_object_set_new(doc, "crc32c", rows);
-  if (b) {
-    for (size_t i = 0; i < sizeof b->bytes; i++) b->bytes[i] = (uint8_t)(i * 167 + 13);
-    while (crc32c_at(b->implementations)) b->implementations++;
-    r = race_new(o, crc_once, b, b->implementations + 1);
-  }
-  if (!r) {
-    free(b);
-    return BENCH_FAILED;
-  }
+  for (size_t i = 0; i < sizeof b->bytes; i++) b->bytes[i] = (uint8_t)(i * 167 + 13);
+  while (crc32c_at(b->implementations)) b->implementations++;
+  _cleanup_free_ struct race *r = race_new(o, crc_once, b, b->implementations + 1);
   printf("CRC32C, ns a call (warm)\nBytes");
   for (unsigned v = 0; v < r->variants - 1; v++) printf("\t%s", crc32c_at(v));
   printf("\tcrc32c()\n");
@@ -120,8 +113,6 @@ int bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
     json_array_append_new(rows, json_pack("{s:I, s:o, s:s}", "bytes", (json_int_t)b->len, "ns", ns,
                                           "chosen", crc32c_name(b->len)));
   }
-  free(r);
-  free(b);
   return BENCH_OK;
 }
 
@@ -213,10 +204,10 @@ static int pass_row(struct pass_bench *b, struct race *r, size_t s, bool cold, j
 
 int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
   struct pass_bench b = {.sum = 0};
-  struct race *r = race_new(o, pass_once, &b, PASS_COUNT);
+  _cleanup_free_ struct race *r = race_new(o, pass_once, &b, PASS_COUNT);
   json_t *rows = json_array();
   json_object_set_new(doc, "encode_crc", rows);
-  int err = r ? bench_arena_open(&b.arena, bench_cold_bytes()) : -ENOMEM;
+  int err = bench_arena_open(&b.arena, bench_cold_bytes());
   if (err == 0)
     printf(
         "\nEncode and CRC32C of all units, reed_sol_van, ns a stripe: ISA-L's encode alone; ours "
@@ -231,7 +222,6 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
     }
   bench_progress_end();
   bench_arena_close(&b.arena);
-  free(r);
   if (err < 0) fprintf(stderr, "kofn bench codec: %s\n", err_words(err));
   return err < 0 ? BENCH_FAILED : BENCH_OK;
 }
@@ -253,13 +243,9 @@ static void md5_once(void *arg, unsigned v, uint64_t i) {
 }
 
 int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
-  uint8_t *bytes = malloc(MD5_WIDTH_MAX * MD5_STREAM_BYTES);
+  _cleanup_free_ uint8_t *bytes = xcalloc(MD5_WIDTH_MAX, MD5_STREAM_BYTES);
   unsigned variants = 1 + (unsigned)__builtin_ctz(md5_width());
-  struct race *r = bytes ? race_new(o, md5_once, bytes, variants) : NULL;
-  if (!r) {
-    free(bytes);
-    return BENCH_FAILED;
-  }
+  _cleanup_free_ struct race *r = race_new(o, md5_once, bytes, variants);
   memset(bytes, 1, MD5_WIDTH_MAX * MD5_STREAM_BYTES);
   race_run(r);
   json_t *rows = json_array();
@@ -270,8 +256,6 @@ int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
     printf("%u\t%.2f\n", 1u << v, rate);
     json_array_append_new(rows, json_pack("{s:i, s:f}", "streams", 1 << v, "gb_s", rate));
   }
-  free(r);
-  free(bytes);
   return BENCH_OK;
 }
 
@@ -337,14 +321,13 @@ static void xor_row(struct xor_bench *b, struct race *r, bool cold, json_t *rows
 int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
   struct xor_bench b = {.kernels = 0};
   while (xor_kernel_at(b.kernels)) b.kernels++;
-  struct race *r = race_new(o, xor_once, &b, b.kernels + 2);
+  _cleanup_free_ struct race *r = race_new(o, xor_once, &b, b.kernels + 2);
   json_t *rows = json_array();
   json_object_set_new(doc, "xor", rows);
   size_t longest = (XOR_SOURCES_MAX + 1) * xor_lengths[ARRAY_LEN(xor_lengths) - 1];
-  int err = r ? bench_arena_open(&b.arena, MAX(bench_cold_bytes(), longest)) : -ENOMEM;
+  int err = bench_arena_open(&b.arena, MAX(bench_cold_bytes(), longest));
   if (err < 0) {
     fprintf(stderr, "kofn bench codec: %s\n", err_words(err));
-    free(r);
     return BENCH_FAILED;
   }
   printf("\nXOR kernels, GB/s of source bytes (memcpy: of copied bytes)\nsources\tblock\tcache");
@@ -364,6 +347,5 @@ int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
   }
   bench_progress_end();
   bench_arena_close(&b.arena);
-  free(r);
   return BENCH_OK;
 }

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
 
@@ -48,8 +49,7 @@ static int isa_open(const struct bench_shape *shape, void **ret_self, char *why)
   p.technique = (uint8_t)technique;
   int err = codec_check(&p, why, BENCH_WHY_BYTES);
   if (err < 0) return err;
-  struct isa *self = calloc(1, sizeof *self);
-  if (!self) return -ENOMEM;
+  struct isa *self = xcalloc(1, sizeof *self);
   err = codec_new(&p, &self->codec);
   if (err < 0) {
     free(self);
@@ -182,8 +182,7 @@ static int direct_plan_tables(const struct direct *self, struct direct_plan *pla
 static int direct_open(const struct bench_shape *shape, void **ret_self, char *why) {
   int err = isal_load(why);
   if (err < 0) return err;
-  struct direct *self = calloc(1, sizeof *self);
-  if (!self) return -ENOMEM;
+  struct direct *self = xcalloc(1, sizeof *self);
   unsigned k = self->k = shape->k, n = k + shape->m;
   self->m = shape->m;
   self->is_xor = strncmp(shape->technique, "xor", 3) == 0;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "codec/xor/blocks.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
 #include "server/host/machine.h"
@@ -100,10 +101,10 @@ static int plain_verify(struct bench_bed *bed, const struct bench_cell *cell,
 /* One technique, size and number of threads: a row for each plugin. */
 static int plain_cell(const struct bench_codec_options *o, const struct bench_cell *cell,
                       struct bench_bed *bed, json_t *cells) {
-  struct bench_figures *figures = calloc(BENCH_PLUGINS_MAX, sizeof *figures);
+  _cleanup_free_ struct bench_figures *figures = xcalloc(BENCH_PLUGINS_MAX, sizeof *figures);
   const struct bench_plugin *plugins[BENCH_PLUGINS_MAX];
   unsigned count = 0;
-  int result = figures ? BENCH_OK : BENCH_FAILED;
+  int result = BENCH_OK;
   for (unsigned i = 0; i < o->plugins.count && i < BENCH_PLUGINS_MAX; i++)
     plugins[i] = bench_plugin_find(o->plugins.at[i]);
   for (unsigned i = 0; i < o->plugins.count && result == BENCH_OK; i++) {
@@ -132,7 +133,6 @@ static int plain_cell(const struct bench_codec_options *o, const struct bench_ce
     bench_row(cell, &figures[i], isa, false);
     json_array_append_new(cells, bench_row_json(cell, &figures[i], isa));
   }
-  free(figures);
   return result;
 }
 

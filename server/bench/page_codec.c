@@ -2,6 +2,7 @@
  * the object's size, and the tables of the kernels. */
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "server/bench/bench.h"
 
 #define LABEL_BYTES 64
@@ -87,18 +88,14 @@ static void chart_fill(struct bench_chart *c, const json_t *cells, const char *t
 }
 
 static void page_chart(FILE *out, const json_t *cells, const json_t *other, const char *title) {
-  struct names *names = calloc(1, sizeof *names);
-  struct bench_chart *c = calloc(1, sizeof *c);
-  if (names && c) {
-    c->title = title;
-    c->unit = "GB/s";
-    chart_points(c, cells, title, names);
-    chart_fill(c, cells, title, false, names);
-    chart_fill(c, other, title, true, names);
-    bench_svg_lines(out, c);
-  }
-  free(c);
-  free(names);
+  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
+  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
+  c->title = title;
+  c->unit = "GB/s";
+  chart_points(c, cells, title, names);
+  chart_fill(c, cells, title, false, names);
+  chart_fill(c, other, title, true, names);
+  bench_svg_lines(out, c);
 }
 
 /* Those of one group: every chart looks through its cells several times. */
@@ -115,7 +112,7 @@ static json_t *group_cells(const json_t *cells, const char *group) {
 
 /* Encoding, then decoding with more and more lost, as the cells come. */
 static void page_group(FILE *out, const json_t *all, const json_t *all_others, const char *group) {
-  struct names *titles = calloc(1, sizeof *titles);
+  _cleanup_free_ struct names *titles = xcalloc(1, sizeof *titles);
   json_t *cells = group_cells(all, group), *other = group_cells(all_others, group), *cell;
   size_t i;
   fputs("<h3 id=\"", out);
@@ -125,23 +122,21 @@ static void page_group(FILE *out, const json_t *all, const json_t *all_others, c
   fputs("</h3><section>\n", out);
   json_array_foreach(cells, i, cell) {
     char title[LABEL_BYTES];
-    unsigned before = titles ? titles->count : 0;
+    unsigned before = titles->count;
     chart_title(cell, title);
-    const char *name = titles ? names_add(titles, title) : "";
-    if (titles && titles->count > before) page_chart(out, cells, other, name);
+    const char *name = names_add(titles, title);
+    if (titles->count > before) page_chart(out, cells, other, name);
   }
   fputs("</section>\n", out);
   json_decref(cells);
   json_decref(other);
-  free(titles);
 }
 
 static void page_charts(FILE *out, const json_t *doc, const json_t *against) {
   const json_t *cells = json_object_get(doc, "cells");
-  struct names *groups = calloc(1, sizeof *groups);
+  _cleanup_free_ struct names *groups = xcalloc(1, sizeof *groups);
   size_t i;
   json_t *cell;
-  if (!groups) return;
   fputs("<h2>Encode and decode, GB/s of object bytes by the CPU clock</h2>\n<p>", out);
   json_array_foreach(cells, i, cell) {
     char title[LABEL_BYTES];
@@ -158,7 +153,6 @@ static void page_charts(FILE *out, const json_t *doc, const json_t *against) {
   fputs("</p>\n", out);
   for (unsigned g = 0; g < groups->count; g++)
     page_group(out, cells, json_object_get(against, "cells"), groups->text[g]);
-  free(groups);
 }
 
 /* Four digits, never as a power of ten. */
@@ -210,30 +204,27 @@ static void page_table(FILE *out, const json_t *rows, const char *const *columns
 }
 
 static void page_crc_chart(FILE *out, const json_t *rows) {
-  struct bench_chart *c = calloc(1, sizeof *c);
-  struct names *names = calloc(1, sizeof *names);
+  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
+  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
   size_t i;
   json_t *row, *figure;
   const char *name;
-  if (c && names && json_array_size(rows) > 0) {
-    c->title = "CRC32C: time of one call";
-    c->unit = "ns";
-    json_array_foreach(rows, i, row) {
-      char words[32];
-      int point = bench_chart_point(
-          c, names_add(names, bench_size_words((uint64_t)number(row, "bytes"), words)));
-      json_object_foreach(json_object_get(row, "ns"), name, figure) {
-        if (strcmp(name, "table") == 0) continue; /* ten times slower: it would hide the others */
-        bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                        json_number_value(json_object_get(figure, "median")), 0, 0);
-      }
+  if (json_array_size(rows) == 0) return;
+  c->title = "CRC32C: time of one call";
+  c->unit = "ns";
+  json_array_foreach(rows, i, row) {
+    char words[32];
+    int point = bench_chart_point(
+        c, names_add(names, bench_size_words((uint64_t)number(row, "bytes"), words)));
+    json_object_foreach(json_object_get(row, "ns"), name, figure) {
+      if (strcmp(name, "table") == 0) continue; /* ten times slower: it would hide the others */
+      bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
+                      json_number_value(json_object_get(figure, "median")), 0, 0);
     }
-    fputs("<section>", out);
-    bench_svg_lines(out, c);
-    fputs("</section>\n", out);
   }
-  free(names);
-  free(c);
+  fputs("<section>", out);
+  bench_svg_lines(out, c);
+  fputs("</section>\n", out);
 }
 
 static double median_of(const json_t *spread) {
@@ -242,30 +233,26 @@ static double median_of(const json_t *spread) {
 
 /* Kernels over the block's length, for one count of sources and one state of the caches. */
 static void page_xor_chart(FILE *out, const json_t *rows, long long sources, const char *cache) {
-  struct bench_chart *c = calloc(1, sizeof *c);
-  struct names *names = calloc(1, sizeof *names);
+  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
+  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
   char title[LABEL_BYTES];
   size_t i;
   json_t *row, *figure;
   const char *name;
-  if (c && names) {
-    snprintf(title, sizeof title, "XOR of %lld sources, %.8s", sources, cache);
-    c->title = title;
-    c->unit = "GB/s";
-    json_array_foreach(rows, i, row) {
-      char words[32];
-      if (number(row, "sources") != sources || strcmp(text(row, "cache"), cache) != 0) continue;
-      int point = bench_chart_point(
-          c, names_add(names, bench_size_words((uint64_t)number(row, "bytes"), words)));
-      json_object_foreach(json_object_get(row, "gb_s"), name, figure)
-          bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                          median_of(figure), part(json_object_get(row, "gb_s"), name, "min"),
-                          part(json_object_get(row, "gb_s"), name, "max"));
-    }
-    if (c->point_count > 0) bench_svg_lines(out, c);
+  snprintf(title, sizeof title, "XOR of %lld sources, %.8s", sources, cache);
+  c->title = title;
+  c->unit = "GB/s";
+  json_array_foreach(rows, i, row) {
+    char words[32];
+    if (number(row, "sources") != sources || strcmp(text(row, "cache"), cache) != 0) continue;
+    int point = bench_chart_point(
+        c, names_add(names, bench_size_words((uint64_t)number(row, "bytes"), words)));
+    json_object_foreach(json_object_get(row, "gb_s"), name, figure)
+        bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
+                        median_of(figure), part(json_object_get(row, "gb_s"), name, "min"),
+                        part(json_object_get(row, "gb_s"), name, "max"));
   }
-  free(names);
-  free(c);
+  if (c->point_count > 0) bench_svg_lines(out, c);
 }
 
 static void page_xor_charts(FILE *out, const json_t *rows) {
@@ -278,31 +265,27 @@ static void page_xor_charts(FILE *out, const json_t *rows) {
 
 /* A group of bars for each shape: encoding alone, and with the sums in each order. */
 static void page_passes_chart(FILE *out, const json_t *rows, const char *cache) {
-  struct bench_chart *c = calloc(1, sizeof *c);
-  struct names *names = calloc(1, sizeof *names);
+  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
+  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
   char title[LABEL_BYTES];
   size_t i;
   json_t *row, *figure;
   const char *name;
-  if (c && names) {
-    snprintf(title, sizeof title, "Encode and CRC32C of a stripe, %.8s", cache);
-    c->title = title;
-    c->unit = "GB/s";
-    json_array_foreach(rows, i, row) {
-      char label[LABEL_BYTES], words[32];
-      if (strcmp(text(row, "cache"), cache) != 0) continue;
-      double bytes = (double)number(row, "k") * (double)number(row, "unit");
-      snprintf(label, sizeof label, "%lld+%lld %s", number(row, "k"), number(row, "m"),
-               bench_size_words((uint64_t)number(row, "unit"), words));
-      int point = bench_chart_point(c, names_add(names, label));
-      json_object_foreach(json_object_get(row, "ns"), name, figure) if (median_of(figure) > 0)
-          bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                          bytes / median_of(figure), 0, 0);
-    }
-    if (c->point_count > 0) bench_svg_bars(out, c);
+  snprintf(title, sizeof title, "Encode and CRC32C of a stripe, %.8s", cache);
+  c->title = title;
+  c->unit = "GB/s";
+  json_array_foreach(rows, i, row) {
+    char label[LABEL_BYTES], words[32];
+    if (strcmp(text(row, "cache"), cache) != 0) continue;
+    double bytes = (double)number(row, "k") * (double)number(row, "unit");
+    snprintf(label, sizeof label, "%lld+%lld %s", number(row, "k"), number(row, "m"),
+             bench_size_words((uint64_t)number(row, "unit"), words));
+    int point = bench_chart_point(c, names_add(names, label));
+    json_object_foreach(json_object_get(row, "ns"), name, figure) if (median_of(figure) > 0)
+        bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
+                        bytes / median_of(figure), 0, 0);
   }
-  free(names);
-  free(c);
+  if (c->point_count > 0) bench_svg_bars(out, c);
 }
 
 void bench_page_codec(FILE *out, const json_t *doc, const json_t *against) {

@@ -2,6 +2,7 @@
  * kernel and pool with the range of the rounds, and the verdicts in words. */
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "server/bench/bench.h"
 
 static const char *const workloads[] = {"put", "get", "degraded"};
@@ -33,26 +34,23 @@ static void chart_add(struct bench_chart *c, const json_t *rows, const char *wor
 static void page_charts(FILE *out, const json_t *rows, const json_t *others, const char *workload,
                         const char *kind) {
   char title[96];
-  struct bench_chart *throughput = calloc(1, sizeof *throughput), *times = calloc(1, sizeof *times);
-  if (throughput && times) {
-    snprintf(title, sizeof title, "%s by %s", workload, kind);
-    throughput->title = times->title = title;
-    throughput->unit = "MB/s";
-    times->unit = "s";
-    for (int other = 0; other <= 1; other++) {
-      const json_t *from = other ? others : rows;
-      chart_add(throughput, from, workload, kind, "mb_s", "throughput", other);
-      chart_add(times, from, workload, kind, "real", "real", other);
-      chart_add(times, from, workload, kind, "user", "user, all hosts", other);
-      chart_add(times, from, workload, kind, "system", "system, all hosts", other);
-    }
-    if (throughput->point_count > 0) {
-      bench_svg_bars(out, throughput);
-      bench_svg_bars(out, times);
-    }
+  _cleanup_free_ struct bench_chart *throughput = xcalloc(1, sizeof *throughput);
+  _cleanup_free_ struct bench_chart *times = xcalloc(1, sizeof *times);
+  snprintf(title, sizeof title, "%s by %s", workload, kind);
+  throughput->title = times->title = title;
+  throughput->unit = "MB/s";
+  times->unit = "s";
+  for (int other = 0; other <= 1; other++) {
+    const json_t *from = other ? others : rows;
+    chart_add(throughput, from, workload, kind, "mb_s", "throughput", other);
+    chart_add(times, from, workload, kind, "real", "real", other);
+    chart_add(times, from, workload, kind, "user", "user, all hosts", other);
+    chart_add(times, from, workload, kind, "system", "system, all hosts", other);
   }
-  free(throughput);
-  free(times);
+  if (throughput->point_count > 0) {
+    bench_svg_bars(out, throughput);
+    bench_svg_bars(out, times);
+  }
 }
 
 void bench_page_system(FILE *out, const json_t *doc, const json_t *against) {

@@ -13,6 +13,7 @@
 #include "codec/codec.h"
 #include "codec/sum/digest.h"
 #include "codec/xor/blocks.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 
 #define KERNELS_MAX 16
@@ -517,8 +518,7 @@ int bench_system_run(const struct bench_system_options *o) {
     fprintf(stderr, "kofn bench system: %s\n", why);
     return BENCH_REFUSED;
   }
-  struct bench *b = calloc(1, sizeof *b);
-  if (!b) return BENCH_FAILED;
+  struct bench *b = xcalloc(1, sizeof *b);
   b->o = o;
   bench_catch_signals();
   json_t *doc =
