@@ -51,23 +51,13 @@ static bool is_copied(const struct bucket_info *b) {
 
 /* ---- the registers ---- */
 
-static void row_done(void *wait, int err, const struct bucket_row *row) {
-  if (err == 0) *(struct bucket_row *)((struct fiber_wait *)wait)->result = *row;
-  fiber_done(wait, err);
-}
-
-static _waits_ int row_read(struct object_layer *o, const char *name, struct bucket_row *ret_row) {
-  struct fiber_wait wait = FIBER_WAIT(ret_row);
-  return fiber_await(&wait, bucket_move_read(o, slice_str(name), row_done, &wait));
-}
-
 /* A list does not say what a move waits for. If that read fails, the list's entry stays. */
 static _waits_ int page_list(struct object_layer *o, const char *after, struct page *page) {
   _cleanup_(iter_free) struct iter it = {o, .after = slice_str(after), .page_items = PAGE + 1};
   const struct bucket_info *b;
   for (page->count = 0; (b = iter_next_bucket(&it)) && page->count < PAGE; page->count++) {
     page->rows[page->count].info = *b;
-    if (b->move.phase != MOVE_NONE) row_read(o, b->name, &page->rows[page->count]);
+    if (b->move.phase != MOVE_NONE) await_bucket_move_read(o, b->name, &page->rows[page->count]);
   }
   page->truncated = b != NULL;
   return it.err;
@@ -139,9 +129,7 @@ static _waits_ struct admin_reply move_order(struct worker *w, struct bucket_row
     const struct admin_reply refusal = move_check_space(w, &b, pool);
     if (refusal.status) return refusal;
   }
-  struct fiber_wait wait = FIBER_WAIT(row);
-  const int err =
-      fiber_await(&wait, bucket_move_order(&w->objects, slice_str(b.name), pool, row_done, &wait));
+  const int err = bucket_move_order(&w->objects, b.name, pool, row);
   return err < 0 ? bucket_refusal(err, b.name) : ADMIN_CONTINUE;
 }
 
@@ -267,7 +255,7 @@ _waits_ struct admin_reply admin_buckets(struct worker *w, struct http_request *
 
   _cleanup_free_ struct page *page = xcalloc(1, sizeof *page);
   page->count = 1;
-  int err = has_bucket ? row_read(o, bucket, page->rows) : page_list(o, from, page);
+  int err = has_bucket ? await_bucket_move_read(o, bucket, page->rows) : page_list(o, from, page);
   if (err < 0) return bucket_refusal(err, bucket);
   if (moves) refusal = move_order(w, page->rows, pool, admin_param_is_true(req, "force"));
   if (refusal.status) return refusal;

@@ -76,8 +76,16 @@ const struct bucket_info *client_bucket(struct sim *s) {
   return !s->calm && sim_chance(s, 0.2) ? &s->last_instance : &s->bucket;
 }
 
-static void ordered(void *arg, int err, const struct bucket_row *row) {
-  struct sim *s = arg;
+struct move_order {
+  struct sim_host *host;
+  unsigned pool;
+};
+
+static _waits_ void order_main(void *arg) {
+  const struct move_order *order = arg;
+  struct sim *s = order->host->sim;
+  struct bucket_row row;
+  const int err = bucket_move_order(&order->host->gateway->o, s->bucket.name, order->pool, &row);
   SIM_TRACE(s, "an order to move the bucket ends with %s", err_name(err));
   if (s->hosts[0].gateway && !s->hosts[0].gateway->dead)
     runner_wake(s->hosts[0].gateway->maintenance);
@@ -87,8 +95,8 @@ void migrate_order(struct sim_host *h) {
   struct sim *s = h->sim;
   migrate_look(s);
   unsigned pool = !s->script && sim_chance(s, 0.15) ? s->bucket.pool : 3 - s->bucket.pool;
-  if (h->gateway)
-    SIM_CHECK(bucket_move_order(&h->gateway->o, slice_str(s->bucket.name), pool, ordered, s) == 0);
+  struct move_order order = {h, pool};
+  if (h->gateway) SIM_CHECK(fiber_start(h->gateway->o.env, NULL, "order", order_main, &order) == 0);
 }
 
 /* Only a drive that is out for good can keep the move from ending, and then not the writes. */

@@ -14,7 +14,7 @@ static _waits_ bool register_read(struct object_layer *o, const char *name,
   return bucket_row_read(o, name, ret_row) == 0 && ret_row->info.state == BUCKET_ACTIVE;
 }
 
-/* Writes the row if the register still has row->etag, and updates row->ver. */
+/* Writes the row if the register still has row->etag, and updates its ETag and version. */
 static _waits_ int register_replace(struct object_layer *o, struct bucket_row *row) {
   INVARIANT(row->info.state == BUCKET_ACTIVE);
   const int err = bucket_row_swap(o, row, ROW_PUT);
@@ -95,10 +95,6 @@ static _waits_ bool instances_ask(struct object_layer *o, const struct id128 *uu
   return unheard == 0;
 }
 
-static void state_pushed(void *wait, int err, const bool *have) {
-  fiber_done(wait, err);
-}
-
 /* Drives hear only of what the register has said before. It is read after them, so it can be behind
  * them only if it has lost a write. */
 _waits_ struct register_fault register_check_move(struct object_layer *o,
@@ -116,9 +112,8 @@ _waits_ struct register_fault register_check_move(struct object_layer *o,
   if (err < 0) return (struct register_fault){true, err};
   /* A drive that hears of an instance's end says so in its STATE, and the mover does the rest. */
   struct bucket_row other = {.info = bucket_other_instance(&row.info), .ver = row.ver};
-  struct fiber_wait wait = FIBER_WAIT(NULL);
   other.info.state = BUCKET_MOVED;
-  fiber_await(&wait, bucket_push_start(o, &other, 1, state_pushed, &wait));
+  bucket_push(o, &other, 1, NULL);
   return (struct register_fault){true};
 }
 

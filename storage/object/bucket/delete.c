@@ -34,17 +34,6 @@ struct bucket_delete {
   bool was_ours;  /* We saw this uuid in DELETING, so its absence is our success. */
 };
 
-static void pushed(void *wait, int err, const bool *have) {
-  if (err == 0) memcpy(((struct fiber_wait *)wait)->result, have, MAP_DRIVES_MAX * sizeof *have);
-  fiber_done(wait, err);
-}
-
-static _waits_ int delete_push(struct bucket_change *c, unsigned need,
-                               bool ret_have[MAP_DRIVES_MAX]) {
-  struct fiber_wait wait = FIBER_WAIT(ret_have);
-  return fiber_await(&wait, bucket_push_start(c->o, &c->row, need, pushed, &wait));
-}
-
 static void objects_listed(void *wait, const struct object_list_result *r) {
   fiber_done(wait, r->err < 0 ? r->err : r->count > 0);
 }
@@ -86,17 +75,16 @@ static _waits_ int delete_decide(struct bucket_change *c) {
   INVARIANT(c->row.info.state != BUCKET_ACTIVE);
   const struct map_pool *pool = &c->o->map->pools[c->row.info.pool];
   bool have[MAP_DRIVES_MAX];
-  int err = delete_push(c, MUTANT(DELETING_ON_R) ? pool->r : pool->w, have);
+  int err = bucket_push(c->o, &c->row, MUTANT(DELETING_ON_R) ? pool->r : pool->w, have);
   if (err == ERR_CONFLICT) return BUCKET_AGAIN;
   err = err < 0 ? ERR_UNAVAILABLE : delete_check_empty(c, have);
   if (err < 0) {
     const int result = delete_set_state(c, BUCKET_ACTIVE);
     if (result != 0) return result;
-    delete_push(c, c->o->map->pools[c->row.info.pool].w, have);
+    bucket_push(c->o, &c->row, c->o->map->pools[c->row.info.pool].w, NULL);
     return err;
   }
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  err = fiber_await(&wait, bucket_uploads_end(c->o, &c->row.info, fiber_done, &wait));
+  err = bucket_uploads_end(c->o, &c->row.info);
   return err < 0 ? ERR_UNAVAILABLE : delete_swap(c, ROW_TOMB);
 }
 

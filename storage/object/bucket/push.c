@@ -1,10 +1,7 @@
 /* push.c: see push.h. */
 #include "storage/object/bucket/push.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
+#include "storage/object/bucket/change.h"
 #include "storage/object/bucket_cache.h"
 
 struct push_call {
@@ -16,22 +13,20 @@ struct push_call {
 struct bucket_push {
   struct object_layer *o;
   const struct placement *placement;
-  struct bucket_row row;
-  unsigned need;
-  bucket_push_cb cb;
-  void *arg;
-  struct push_call *calls;
+  unsigned pool, need;
+  struct fiber_wait *wait; /* NULL once the caller has its result */
   unsigned pending;
   bool have[MAP_DRIVES_MAX];
-  bool newer, reported;
+  bool newer;
   struct env_timer patience;
+  struct push_call calls[];
 };
 
 static void push_report(struct bucket_push *p, int err) {
-  if (p->reported) return;
-  p->reported = true;
+  if (!p->wait) return;
   env_timer_stop(p->o->env, &p->patience);
-  p->cb(p->arg, err, p->have);
+  if (err == 0 && p->wait->result) memcpy(p->wait->result, p->have, sizeof p->have);
+  fiber_done(TAKE(p->wait), err);
 }
 
 static void push_impatient(struct env_timer *t) {
@@ -46,36 +41,25 @@ static void push_done(struct peer_call *call) {
   p->pending--;
   p->have[pc->drive] = err == 0;
   if (err == ERR_PROMISED) p->newer = true;
-  bool covered = placement_covered(p->placement, p->row.info.pool, p->have, p->need);
+  bool covered = placement_covered(p->placement, p->pool, p->have, p->need);
   if (p->newer)
     push_report(p, ERR_CONFLICT);
   else if (p->pending == 0)
     push_report(p, covered ? 0 : ERR_UNAVAILABLE);
-  else if (covered && !p->reported && !p->patience.armed)
+  else if (covered && p->wait && !p->patience.armed)
     env_timer_start(p->o->env, &p->patience, OBJECT_SUSPECT_MS);
   if (p->pending > 0) return;
   p->o->running--;
   placement_free(p->placement);
-  free(p->calls);
   free(p);
 }
 
-int bucket_push_start(struct object_layer *o, const struct bucket_row *row, unsigned need,
-                      bucket_push_cb cb, void *arg) {
+_waits_ int bucket_push(struct object_layer *o, const struct bucket_row *row, unsigned need,
+                        bool *ret_have) {
   const struct pool_holders *pool = &o->holders[row->info.pool];
-  struct bucket_push *p = calloc(1, sizeof *p);
-  if (!p) return -ENOMEM;
-  p->calls = calloc(pool->count, sizeof *p->calls);
-  if (!p->calls) {
-    free(p);
-    return -ENOMEM;
-  }
-  p->o = o;
-  p->placement = placement_hold(o->placement);
-  p->row = *row;
-  p->need = need;
-  p->cb = cb;
-  p->arg = arg;
+  struct fiber_wait wait = FIBER_WAIT(ret_have);
+  struct bucket_push *p = xcalloc(1, sizeof *p + pool->count * sizeof *p->calls);
+  *p = (struct bucket_push){o, placement_hold(o->placement), row->info.pool, need, &wait};
   p->patience.fire = push_impatient;
   p->pending = pool->count;
   o->running++;
@@ -93,44 +77,26 @@ int bucket_push_start(struct object_layer *o, const struct bucket_row *row, unsi
                                         .ver = row->ver};
     peer_send(o->peers[pool->drives[i]], &c->call);
   }
-  return 0;
+  return fiber_await(&wait, 0);
 }
 
 struct revive {
   struct object_layer *o;
-  struct bucket_write write;
   struct bucket_row row;
 };
 
-static void revive_free(struct revive *r) {
-  bucket_cache_revive_end(r->o->buckets);
-  r->o->running--;
-  free(r);
-}
-
-static void revive_written(void *arg, const struct object_put_result *result) {
-  revive_free(arg); /* After a failure the next look-up tries again. */
-}
-
-static void revive_pushed(void *arg, int err, const bool *have) {
-  struct revive *r = arg;
-  (void)have;
-  r->write.row = r->row;
-  r->write.row.revived = false;
-  if (err == 0) err = bucket_write_start(r->o, &r->write, ROW_PUT, r->row.etag, revive_written, r);
-  if (err < 0) revive_free(r);
+static _waits_ void revive_main(void *arg) {
+  struct revive r = *(struct revive *)arg;
+  r.o->running++;
+  r.row.revived = false;
+  if (bucket_push(r.o, &r.row, r.o->map->pools[r.row.info.pool].n, NULL) == 0)
+    bucket_row_swap(r.o, &r.row, ROW_PUT); /* After a failure the next look-up tries again. */
+  bucket_cache_revive_end(r.o->buckets);
+  r.o->running--;
 }
 
 void bucket_revive(struct object_layer *o, const struct bucket_row *row) {
   if (!bucket_cache_revive_begin(o->buckets)) return;
-  struct revive *r = calloc(1, sizeof *r);
-  if (!r) {
+  if (fiber_start(o->env, NULL, "revive bucket", revive_main, &(struct revive){o, *row}) < 0)
     bucket_cache_revive_end(o->buckets);
-    return;
-  }
-  r->o = o;
-  r->row = *row;
-  o->running++;
-  if (bucket_push_start(o, row, o->map->pools[row->info.pool].n, revive_pushed, r) < 0)
-    revive_free(r);
 }

@@ -6,16 +6,17 @@
 #ifndef KOFN_STORAGE_OBJECT_BUCKET_PUSH_H
 #define KOFN_STORAGE_OBJECT_BUCKET_PUSH_H
 
+#include "storage/fiber/fiber.h"
 #include "storage/object/bucket/row.h"
 
-/* Success means that at least `need` drives of every partition hold the state. ERR_CONFLICT means
- * that a drive knows a newer state; the other error is ERR_UNAVAILABLE. `have` is borrowed and says
- * for each drive whether it is known to hold the state. */
-typedef void (*bucket_push_cb)(void *arg, int err, const bool *have);
-/* Starts a push. `need` is at most the pool's N. cb runs once, when all drives have answered or
- * OBJECT_SUSPECT_MS after `need` of them did. Silent drives still get the message. */
-_must_check_ int bucket_push_start(struct object_layer *o, const struct bucket_row *row,
-                                   unsigned need, bucket_push_cb cb, void *arg);
+/* Returns when all drives have answered, or OBJECT_SUSPECT_MS after `need` of them did. Silent
+ * drives still get the message. `need` is at most the pool's N.
+ *
+ * Success means that at least `need` drives of every partition hold the state. `ret_have`, unless
+ * NULL, then says for each of MAP_DRIVES_MAX drives whether it is known to hold it. ERR_CONFLICT
+ * means that a drive knows a newer state; the other error is ERR_UNAVAILABLE. */
+_waits_ int bucket_push(struct object_layer *o, const struct bucket_row *row, unsigned need,
+                        bool *ret_have);
 
 /* Tells all drives that a revived bucket is ACTIVE, and then clears `revived` in its register. The
  * caller does not wait. Only a few run at a time, and the next look-up of the bucket tries

@@ -6,10 +6,6 @@
  * can only be aborted, the drives still take tombstones, and a second tombstone does no harm. */
 #include "storage/object/bucket/uploads.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "storage/object/list/merge.h"
 #include "storage/protocol/upload_key.h"
 
@@ -20,11 +16,8 @@ struct bucket_uploads {
   struct object_layer *o;
   struct bucket_info uploads; /* the space of the registers as a bucket */
   unsigned running;           /* tombstones on their way */
-  struct env_timer soon;
-  bool listed, finished;
+  struct fiber_cond progress;
   int err;
-  bucket_uploads_cb cb;
-  void *arg;
 };
 
 static void uploads_idle(struct list_merge *m) {
@@ -34,21 +27,11 @@ static void uploads_idle(struct list_merge *m) {
   free(u);
 }
 
-static void uploads_finish(struct bucket_uploads *u) {
-  u->finished = true;
-  env_timer_stop(u->o->env, &u->soon);
-  list_merge_stop(&u->merge);
-  u->cb(u->arg, u->err);
-  list_merge_drop(&u->merge);
-}
-
-static void uploads_advance(struct bucket_uploads *u);
-
 static void uploads_deleted(void *arg, const struct object_put_result *result) {
   struct bucket_uploads *u = arg;
   if (result->err < 0) u->err = ERR_UNAVAILABLE;
   u->running--;
-  uploads_advance(u);
+  fiber_cond_broadcast(&u->progress);
 }
 
 /* Only a drive that knows of a chosen tombstone has let go of the parts. */
@@ -76,39 +59,30 @@ static void uploads_delete(struct bucket_uploads *u) {
     if (list_is_at_key(&u->merge.streams[i], key)) list_stream_next(&u->merge.streams[i]);
 }
 
-static void uploads_advance(struct bucket_uploads *u) {
-  while (!u->finished && !u->listed && u->err == 0 && u->running < UPLOADS_AT_ONCE) {
+static _waits_ void uploads_walk(struct bucket_uploads *u) {
+  while (u->err == 0) {
     if (!list_merge_covered(&u->merge))
       u->err = ERR_UNAVAILABLE;
-    else if (list_merge_waits(&u->merge))
-      return;
+    else if (u->running == UPLOADS_AT_ONCE || list_merge_waits(&u->merge))
+      fiber_cond_wait(&u->progress, FIBER_FOREVER);
     else if (list_merge_smallest(&u->merge))
       uploads_delete(u);
     else
-      u->listed = true;
+      break;
   }
-  if (!u->finished && u->running == 0 && (u->listed || u->err < 0)) uploads_finish(u);
-}
-
-static void uploads_soon(struct env_timer *timer) {
-  uploads_advance(container_of(timer, struct bucket_uploads, soon));
+  while (u->running > 0) fiber_cond_wait(&u->progress, FIBER_FOREVER);
 }
 
 static void uploads_changed(struct list_merge *m) {
-  uploads_advance(container_of(m, struct bucket_uploads, merge));
+  fiber_cond_broadcast(&container_of(m, struct bucket_uploads, merge)->progress);
 }
 
-int bucket_uploads_end(struct object_layer *o, const struct bucket_info *bucket,
-                       bucket_uploads_cb cb, void *arg) {
-  struct bucket_uploads *u = calloc(1, sizeof *u);
-  if (!u) return -ENOMEM;
+_waits_ int bucket_uploads_end(struct object_layer *o, const struct bucket_info *bucket) {
+  struct bucket_uploads *u = xcalloc(1, sizeof *u); /* Calls to silent drives outlive the walk. */
   u->o = o;
   u->uploads = *bucket;
   u->uploads.uuid = space_uuid(&bucket->uuid, SPACE_UPLOADS);
   u->uploads.versioning = VERSIONING_OFF;
-  u->cb = cb;
-  u->arg = arg;
-  u->soon.fire = uploads_soon;
   u->merge.changed = uploads_changed;
   u->merge.idle = uploads_idle;
   o->running++;
@@ -118,6 +92,11 @@ int bucket_uploads_end(struct object_layer *o, const struct bucket_info *bucket,
     uploads_idle(&u->merge);
     return err;
   }
-  env_timer_start(o->env, &u->soon, 0);
-  return 0;
+  const bool shielded = fiber_shield(true);
+  uploads_walk(u);
+  fiber_shield(shielded);
+  err = u->err;
+  list_merge_stop(&u->merge);
+  list_merge_drop(&u->merge);
+  return err;
 }
