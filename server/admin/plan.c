@@ -11,9 +11,9 @@
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
+#include "storage/await/layout.h"
 #include "storage/cluster/survey.h"
 #include "storage/maintain/rebalance/removal.h"
-#include "storage/object/doc/layout.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 
@@ -217,12 +217,11 @@ static _waits_ int64_t host_layout(const struct worker *w, const struct removal 
 static _waits_ struct admin_reply plan_store(struct plan *p) {
   struct object_layer *o = &p->worker->objects;
   const struct placement *next = p->draft.next;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
   /* The compare-and-swap must replace the very layout that the checks have seen. */
   INVARIANT(next->number == p->poll->placement->number + 1);
-  int err = layout_change_start(o, next, fiber_done, &wait);
+  int err = layout_change_check(o, next);
   if (err < 0) return admin_error(503, err);
-  err = fiber_await(&wait, 0);
+  err = await_layout_change(o, next);
   if (err < 0 && plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_QUORUM_MS : PLAN_MS))
     return ADMIN_CONTINUE;
   if (err < 0)

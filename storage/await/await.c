@@ -1,8 +1,6 @@
 /* await.c: see await.h. */
 #include "storage/await/await.h"
 
-#include "storage/object/doc/layout.h"
-
 static void done_with(struct fiber_wait *wait, int err, const void *result, size_t size) {
   if (wait->result && result) memmove(wait->result, result, size);
   fiber_done(wait, err);
@@ -151,16 +149,6 @@ _waits_ int await_doc_write(struct object_layer *o, const struct id128 *set, str
   struct fiber_wait wait = FIBER_WAIT(NULL);
   if (if_match && !if_match[0]) if_match = NULL;
   return fiber_await(&wait, doc_write_start(o, set, key, text, if_match, fiber_done, &wait));
-}
-
-_waits_ int await_layout_confirm(struct object_layer *o) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  return fiber_await(&wait, layout_confirm_start(o, fiber_done, &wait));
-}
-
-_waits_ int await_layout_change(struct object_layer *o, const struct placement *next) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  return fiber_await(&wait, layout_change_start(o, next, fiber_done, &wait));
 }
 
 /* ---- drives ---- */

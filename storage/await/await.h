@@ -54,9 +54,6 @@ _waits_ int await_bucket_settings_read(struct object_layer *o, const struct id12
 _waits_ int await_doc_write(struct object_layer *o, const struct id128 *set, struct slice key,
                             struct slice text, const char *if_match);
 
-_waits_ int await_layout_confirm(struct object_layer *o);
-_waits_ int await_layout_change(struct object_layer *o, const struct placement *next);
-
 /* Sends call->req, and returns call->reply.err. The caller releases the call. */
 _waits_ int await_peer(struct peer *peer, struct peer_call *call);
 /* Sends each call to its `peer`, unless that is NULL, and waits for all replies. */

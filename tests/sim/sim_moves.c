@@ -1,6 +1,6 @@
 /* sim_moves.c: plans that move slots while everything else goes on, and how hosts hear of layouts.
  * See sim.h. A plan changes only the partitions that the seed uses. */
-#include "storage/object/doc/layout.h"
+#include "storage/await/layout.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 #include "tests/sim/sim.h"
@@ -72,12 +72,21 @@ void moves_aim(struct placement *next, unsigned pool, unsigned partition, unsign
   target[slot] = (uint16_t)drive;
 }
 
-static void proposed(void *arg, int err) {
-  SIM_TRACE((struct sim *)arg, "a plan ends with %s", err_name(err));
+struct proposal {
+  struct sim_host *host;
+  const struct placement *next;
+};
+
+static _waits_ void propose_main(void *arg) {
+  const struct proposal p = *(struct proposal *)arg;
+  const int err = await_layout_change(&p.host->gateway->o, p.next);
+  SIM_TRACE(p.host->sim, "a plan ends with %s", err_name(err));
 }
 
 void moves_propose(struct sim_host *h, struct placement *next) {
-  SIM_CHECK(layout_change_start(&h->gateway->o, next, proposed, h->sim) == 0);
+  struct proposal proposal = {h, next};
+  SIM_CHECK(layout_change_check(&h->gateway->o, next) == 0);
+  SIM_CHECK(fiber_start(h->gateway->o.env, NULL, "plan", propose_main, &proposal) == 0);
   placement_free(next);
 }
 

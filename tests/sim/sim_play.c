@@ -1,7 +1,7 @@
 /* sim_play.c: the gates and steps of which scripts are made. See sim_play.h. */
 #include "tests/sim/sim_play.h"
 
-#include "storage/object/doc/layout.h"
+#include "storage/await/layout.h"
 #include "storage/object/upload/trace.h"
 #include "storage/protocol/slots.h"
 

@@ -5,7 +5,7 @@
 #include "server/admin/health/moves.h"
 
 #include "server/admin/health/usage.h"
-#include "storage/object/doc/layout.h"
+#include "storage/await/layout.h"
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
 

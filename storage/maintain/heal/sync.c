@@ -15,8 +15,8 @@
  * sources begins again. */
 #include "config/base/invariant.h"
 #include "config/base/log_limit.h"
+#include "storage/await/layout.h"
 #include "storage/maintain/heal/heal.h"
-#include "storage/object/doc/layout.h"
 #include "storage/protocol/feed/entry.h"
 
 #define SYNC_RETRY_MS 1000

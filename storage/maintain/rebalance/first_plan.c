@@ -6,8 +6,8 @@
  * again. So the mover does once what an apply of the unchanged file would, and ordinary tranches
  * follow. With drives of one size there is nothing to do. */
 #include "config/base/log.h"
+#include "storage/await/layout.h"
 #include "storage/maintain/rebalance/rebalance.h"
-#include "storage/object/doc/layout.h"
 #include "storage/protocol/assign.h"
 
 struct first_plan {

@@ -9,7 +9,7 @@
 
 #include "config/base/log.h"
 #include "config/base/sim_mutant.h"
-#include "storage/object/doc/layout.h"
+#include "storage/await/layout.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 #include "storage/protocol/slots.h"

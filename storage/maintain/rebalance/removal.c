@@ -3,7 +3,7 @@
 
 #include "config/cluster_members.h"
 #include "storage/await/iter.h"
-#include "storage/object/doc/layout.h"
+#include "storage/await/layout.h"
 #include "storage/protocol/feed/entry.h"
 
 #define REMOVAL_PAGE 1000
