@@ -200,10 +200,10 @@ int bench_codec_run(const struct bench_codec_options *o) {
   bench_catch_signals();
   struct xor_rates rates = {.count = 0};
   xor_kernel_calibrate(65536, machine_cpus_now(), &rates);
-  json_t *doc = json_pack("{s:s, s:s, s:o, s:i, s:s, s:s, s:I}", "kofn_bench", "codec", "version",
-                          KOFN_VERSION, "machine", bench_machine(), "rounds", (int)o->rounds,
-                          "xor_kernel", xor_kernel_name(), "xor_kernel_large",
-                          xor_kernel_large_name(), "xor_large_bytes", (json_int_t)XOR_LARGE_BYTES);
+  json_auto_t *doc = json_pack(
+      "{s:s, s:s, s:o, s:i, s:s, s:s, s:I}", "kofn_bench", "codec", "version", KOFN_VERSION,
+      "machine", bench_machine(), "rounds", (int)o->rounds, "xor_kernel", xor_kernel_name(),
+      "xor_kernel_large", xor_kernel_large_name(), "xor_large_bytes", (json_int_t)XOR_LARGE_BYTES);
   int result = o->grid ? grid_run(o, doc) : plain_run(o, doc);
   bench_progress_end();
   if (bench_stop) result = BENCH_FAILED;
@@ -211,7 +211,6 @@ int bench_codec_run(const struct bench_codec_options *o) {
   if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
   if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
     result = BENCH_FAILED;
-  json_decref(doc);
   json_decref(against);
   return result;
 }

@@ -99,12 +99,11 @@ static int remember_kernels(struct bench *b) {
   for (unsigned i = 0; i < b->admin_count; i++) {
     int status =
         bench_http(&b->admin[i], "GET", "/admin/v1/status", "", NULL, 0, b->answer, ANSWER_BYTES);
-    json_t *doc = status == 200 ? json_loads(b->answer, 0, NULL) : NULL;
+    json_auto_t *doc = status == 200 ? json_loads(b->answer, 0, NULL) : NULL;
     const char *small = json_string_value(json_object_get(doc, "xor_kernel"));
     const char *large = json_string_value(json_object_get(doc, "xor_kernel_large"));
     bool one = small && large && strcmp(small, large) == 0;
     snprintf(b->kernel_restore[i], sizeof b->kernel_restore[i], "%s", one ? small : "auto");
-    json_decref(doc);
     if (!small) return fail(b->admin[i].text, status < 0 ? err_words(status) : "gives no status");
   }
   return BENCH_OK;
@@ -521,7 +520,7 @@ int bench_system_run(const struct bench_system_options *o) {
   struct bench *b = xcalloc(1, sizeof *b);
   b->o = o;
   bench_catch_signals();
-  json_t *doc =
+  json_auto_t *doc =
       json_pack("{s:s, s:s, s:o, s:i, s:I, s:I, s:I, s:I}", "kofn_bench", "system", "version",
                 KOFN_VERSION, "machine", bench_machine(), "rounds", (int)o->rounds, "size",
                 (json_int_t)o->size, "objects", (json_int_t)o->objects, "passes",
@@ -540,7 +539,6 @@ int bench_system_run(const struct bench_system_options *o) {
   if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
   if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
     result = BENCH_FAILED;
-  json_decref(doc);
   json_decref(against);
   free(b);
   return result;

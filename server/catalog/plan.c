@@ -152,13 +152,12 @@ static void entry_plan(struct planner *p, const char *name, const json_t *wanted
   if (c->section == CATALOG_KEYS) keep(p, to, "secret_key");
   if (c->section == CATALOG_BUCKETS) bucket_fill(p, to);
   catalog_case_check(c);
-  json_t *fields = fields_changed(p);
+  json_auto_t *fields = fields_changed(p);
   if (!c->from || !fields || json_array_size(fields) > 0) {
     change_add(p, c->from ? "change" : "create", TAKE(fields));
     put(p, catalog_entries(c->plan->target, c->section), name, json_incref(to));
     p->random_secrets += c->section == CATALOG_KEYS && !json_object_get(to, "secret_key");
   }
-  json_decref(fields);
   c->from = c->to = NULL;
 }
 

@@ -95,10 +95,9 @@ void catalog_xml_write_fields(struct byte_writer *w, const struct catalog_shape 
   struct path open = {.count = 0};
   for (const struct catalog_shape *f = record->of; f->name; f++) {
     char wants[CATALOG_WORDS_BYTES];
-    json_t *given = json_incref(json_object_get(value, f->name));
+    json_auto_t *given = json_incref(json_object_get(value, f->name));
     if (!given && f->usual && f->required) given = catalog_value_of(f, f->usual, wants);
     field_write(w, &open, f, given);
-    json_decref(given);
   }
   path_move(w, &open, &open, 0);
 }
@@ -135,11 +134,10 @@ static json_t *row_read(const struct catalog_shape *field, const struct xml_node
                         const char *name) {
   json_t *all = field->list ? json_array() : json_object();
   for (; all && node; node = xml_next(node, name)) {
-    json_t *key = field->list ? NULL : string_of(xml_child(node, "Key"));
+    json_auto_t *key = field->list ? NULL : string_of(xml_child(node, "Key"));
     int err = field->list ? json_array_append_new(all, item_read(field, node))
                           : json_object_set_new(all, json_string_value(key),
                                                 string_of(xml_child(node, "Value")));
-    json_decref(key);
     if (err < 0) json_decref(TAKE(all));
   }
   return all;

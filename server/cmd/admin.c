@@ -192,12 +192,11 @@ void print_status_detail(const json_t *doc) {
 
 int cmd_ready(const struct cmd_args *a) {
   char path[64];
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   snprintf(path, sizeof path, "/health/ready?for=%s", a->verb);
   int status = cmd_ask(a->address, "GET", path, NULL, &doc);
   if (status < 0) return CMD_FAILED;
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
-  json_decref(doc);
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 
@@ -245,12 +244,11 @@ int cmd_where(const struct cmd_args *a) {
   if (fits) memcpy(path + strlen(path), "&key=", sizeof "&key=");
   if (!fits || !cmd_path_append(path, sizeof path, a->words[1]))
     return cmd_misused("where", "the key is too long");
-  json_t *doc = cmd_ask_ok(a->address, "GET", path);
+  json_auto_t *doc = cmd_ask_ok(a->address, "GET", path);
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
   else
     where_print(doc);
-  json_decref(doc);
   return CMD_OK;
 }

@@ -189,15 +189,12 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
 }
 
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   int status = cmd_ask(address, method, path, NULL, &doc);
   if (status < 0) return NULL;
-  if (!doc || status != 200) {
-    const char *words = json_string_value(json_object_get(doc, "error"));
-    advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
-                 "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
-    json_decref(doc);
-    doc = NULL;
-  }
-  return doc;
+  if (doc && status == 200) return TAKE(doc);
+  const char *words = json_string_value(json_object_get(doc, "error"));
+  advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
+               "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
+  return NULL;
 }

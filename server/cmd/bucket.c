@@ -72,13 +72,12 @@ static int ask(const struct order *o, const char *method, const char *path, unsi
   return status;
 }
 
-/* Prints why an answer is of no use, and frees it. Returns the exit status. */
-static int ask_failed(int status, json_t *doc) {
+/* Prints why an answer is of no use. Returns the exit status. */
+static int ask_failed(int status, const json_t *doc) {
   const bool refused = status == 404 || status == 409;
   if (status >= 0)
     advice_print(refused || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN, "kofn: %s",
                  text_of(doc, "error")[0] ? text_of(doc, "error") : "the answer is not understood");
-  json_decref(doc);
   return refused ? CMD_REFUSED : CMD_FAILED;
 }
 
@@ -101,12 +100,12 @@ static void print_warning(const struct order *o, const char *words) {
 /* Reads one bucket, after ordering it into `pool` unless that is NULL. Returns the exit status. */
 static int bucket_ask(const struct order *o, const char *pool, unsigned tries, json_t **ret_doc) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   if (!bucket_path(path, o->bucket, pool, o->force))
     return cmd_misused("bucket", "a name is too long");
   const int status = ask(o, pool ? "POST" : "GET", path, tries, &doc);
   if (status != 200 || !first_of(doc)) return ask_failed(status, doc);
-  *ret_doc = doc;
+  *ret_doc = TAKE(doc);
   return CMD_OK;
 }
 
@@ -127,7 +126,7 @@ static long long pace_seconds_left(struct pace *p, const json_t *b) {
 
 /* Replaces *doc until its move has ended. After a failure it is NULL. */
 static void bucket_wait(const struct order *o, json_t **doc) {
-  json_t *shown = NULL;
+  json_auto_t *shown = NULL;
   struct pace pace = {0};
   for (unsigned polls = 0; *doc && !has_phase(first_of(*doc), "none"); polls++) {
     if (!o->json && polls % WAIT_LINE_POLLS == 0 && !json_equal(*doc, shown)) {
@@ -141,12 +140,11 @@ static void bucket_wait(const struct order *o, json_t **doc) {
       fprintf(stderr, "kofn: the move goes on; `kofn bucket status %s --wait` waits again\n",
               o->bucket);
   }
-  json_decref(shown);
 }
 
 static int bucket_one(const struct order *o) {
   char target[CONFIG_NAME_BYTES_MAX + 1];
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   int result = bucket_ask(o, o->pool, 1, &doc);
   if (result != CMD_OK) return result;
   snprintf(target, sizeof target, "%s", text_of(first_of(doc), "target"));
@@ -169,7 +167,6 @@ static int bucket_one(const struct order *o) {
             o->bucket, target);
     result = CMD_FAILED;
   }
-  json_decref(doc);
   return result;
 }
 
@@ -177,23 +174,21 @@ static int bucket_one(const struct order *o) {
 
 /* Replaces *all by one answer that has the buckets of every page. Returns the exit status. */
 static int buckets_read(const struct order *o, unsigned tries, json_t **all) {
-  json_t *list = json_array(), *page = NULL;
+  json_auto_t *list = json_array(), *page = NULL;
   do {
     char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets";
     bool fits = path_add(path, "from", text_of(page, "next")) &&
                 (!o->pool || path_add(path, "pool", o->pool));
     json_decref(TAKE(page));
     const int status = fits ? ask(o, "GET", path, tries, &page) : -1;
-    if (status != 200 || !page) {
-      json_decref(list);
+    if (status != 200 || !page)
       return fits ? ask_failed(status, page) : cmd_misused("bucket", "a name is too long");
-    }
     json_array_extend(list, json_object_get(page, "buckets"));
   } while (text_of(page, "next")[0]);
   json_object_del(page, "next");
-  json_object_set_new(page, "buckets", list);
+  json_object_set(page, "buckets", list);
   json_decref(*all);
-  *all = page;
+  *all = TAKE(page);
   return CMD_OK;
 }
 
@@ -218,7 +213,8 @@ static bool is_bound_for(const json_t *bucket, const char *pool) {
 static int buckets_order(const struct order *o, const char *name, json_t *refusals,
                          json_t *warned) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_t *doc = NULL, *warning;
+  json_auto_t *doc = NULL;
+  const json_t *warning;
   size_t i;
   if (!bucket_path(path, name, o->pool, o->force))
     return cmd_misused("bucket", "a name is too long");
@@ -230,7 +226,6 @@ static int buckets_order(const struct order *o, const char *name, json_t *refusa
     if (words && !json_object_get(warned, words)) print_warning(o, words);
     json_object_set_new(warned, words, json_true());
   }
-  json_decref(doc);
   return CMD_OK;
 }
 
@@ -263,7 +258,7 @@ static void buckets_print(const json_t *all, const char *pool) {
 
 /* Replaces *all until no bucket is on its way. Returns the exit status. */
 static int buckets_wait(const struct order *o, json_t **all) {
-  json_t *shown = NULL;
+  json_auto_t *shown = NULL;
   int result = CMD_OK;
   for (struct tally t; result == CMD_OK && (t = buckets_tally(*all, o->pool)).moving;) {
     if (!o->json && !json_equal(*all, shown)) buckets_print(*all, o->pool);
@@ -272,7 +267,6 @@ static int buckets_wait(const struct order *o, json_t **all) {
     sleep((WAIT_LINE_POLLS * ANSWER_POLL_US + t.count * WAIT_US_PER_BUCKET) / 1000000);
     result = buckets_read(o, WAIT_TRIES, all);
   }
-  json_decref(shown);
   return result;
 }
 
@@ -303,25 +297,19 @@ static int buckets_report(const struct order *o, json_t *all, json_t *refusals) 
 }
 
 static int buckets_move(const struct order *o) {
-  json_t *all = NULL, *b;
+  json_auto_t *all = NULL, *refusals = json_object(), *warned = json_object();
+  const json_t *b;
   size_t i;
   int result = buckets_read(o, 1, &all);
   if (result != CMD_OK) return result;
-  json_t *refusals = json_object(), *warned = json_object();
   json_array_foreach(json_object_get(all, "buckets"), i, b) {
     if (result == CMD_OK && !is_bound_for(b, o->pool))
       result = buckets_order(o, text_of(b, "name"), refusals, warned);
   }
   if (result == CMD_OK) result = buckets_read(o, WAIT_TRIES, &all);
   if (result == CMD_OK && o->wait) result = buckets_wait(o, &all);
-  if (result == CMD_OK)
-    result = buckets_report(o, all, refusals);
-  else
-    fprintf(stderr,
-            "kofn: the moves that are ordered go on; run this command again for the rest\n");
-  json_decref(refusals);
-  json_decref(warned);
-  json_decref(all);
+  if (result == CMD_OK) return buckets_report(o, all, refusals);
+  fprintf(stderr, "kofn: the moves that are ordered go on; run this command again for the rest\n");
   return result;
 }
 

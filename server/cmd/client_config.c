@@ -52,7 +52,7 @@ int client_config_check(const struct cmd_args *a) {
 
 void client_config_print(const struct cmd_args *a, const char *access_key, const char *secret_key) {
   const struct client *c = client_find(a->client);
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const json_t *s3 = cmd_ask(a->address, "GET", "/admin/v1/cluster", NULL, &doc) == 200
                          ? json_object_get(doc, "s3")
                          : NULL;
@@ -79,5 +79,4 @@ void client_config_print(const struct cmd_args *a, const char *access_key, const
   if (!s3 && !a->endpoint)
     fprintf(stderr, "kofn: the host does not tell its S3 address, so the endpoint is a guess.\n");
   fprintf(stderr, "The secret is shown this once.\n%s\n", c->note);
-  json_decref(doc);
 }

@@ -153,17 +153,16 @@ static void print_plan(const json_t *plan) {
 /* Returns an exit status. With CMD_OK the caller owns *ret_plan. */
 static int ask_plan(const char *address, const char *method, const char *path, const char *body,
                     json_t **ret_plan) {
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   int status = cmd_ask(address, method, path, body, &doc);
   if (status < 0) return CMD_FAILED;
   if (status == 200 && doc) {
-    *ret_plan = doc;
+    *ret_plan = TAKE(doc);
     return CMD_OK;
   }
   const bool refused = status == 400 || status == 409;
   advice_print(refused ? "`kofn help cluster` says what can change" : ADVICE_STATUS, "kofn: %s",
                text_of(doc, "error")[0] ? text_of(doc, "error") : "the answer is not understood");
-  json_decref(doc);
   return refused ? CMD_REFUSED : CMD_FAILED;
 }
 
@@ -195,27 +194,22 @@ void print_moves(const json_t *moves) {
 }
 
 static int wait_for_moves(const char *address, long long layout, bool quiet) {
-  json_t *doc, *shown = NULL;
+  json_auto_t *shown = NULL;
   for (unsigned polls = 1;; polls++) {
     const bool shows = !quiet && polls % WAIT_LINE_POLLS == 0;
-    if (!(doc = cmd_ask_ok(address, "GET", shows ? ESTIMATE_PATH : MOVES_PATH))) break;
-    if (!number_of(doc, "slots_left") && number_of(doc, "layout") >= layout) break;
+    json_auto_t *doc = cmd_ask_ok(address, "GET", shows ? ESTIMATE_PATH : MOVES_PATH);
+    if (!doc) break;
+    if (!number_of(doc, "slots_left") && number_of(doc, "layout") >= layout) return CMD_OK;
     if (shows && !json_equal(doc, shown)) {
       print_moves(doc);
       json_decref(shown);
       shown = json_incref(doc);
     }
-    json_decref(doc);
     fflush(stdout);
     usleep(ANSWER_POLL_US);
   }
-  json_decref(shown);
-  if (!doc) {
-    fprintf(stderr, "kofn: the moves go on; `kofn cluster status --wait` waits for them again\n");
-    return CMD_FAILED;
-  }
-  json_decref(doc);
-  return CMD_OK;
+  fprintf(stderr, "kofn: the moves go on; `kofn cluster status --wait` waits for them again\n");
+  return CMD_FAILED;
 }
 
 static int cluster_status(const char *address, bool json) {
@@ -244,10 +238,7 @@ static int cluster_status(const char *address, bool json) {
 
 /* ---- the commands ---- */
 
-/* Frees the plan that was stored. */
-static int follow(const struct cmd_args *a, json_t *plan) {
-  long long layout = number_of(plan, "layout");
-  json_decref(plan);
+static int follow(const struct cmd_args *a, long long layout) {
   if (!a->json) printf("The change is stored; `kofn cluster status` says how far it is.\n");
   int result = a->wait ? wait_for_moves(a->address, layout, a->json) : CMD_OK;
   return result == CMD_OK && a->wait && !a->json ? cluster_status(a->address, false) : result;
@@ -257,7 +248,7 @@ int cmd_cluster_change(const struct cmd_args *a) {
   const char *file = a->words[0]; /* NULL with --own */
   char path[ADMIN_PATH_BYTES_MAX], *body = NULL;
   struct config_error error;
-  json_t *plan = NULL;
+  json_auto_t *plan = NULL;
   snprintf(path, sizeof path, "/admin/v1/cluster/%s?%s%s", a->verb, a->force ? "force=true&" : "",
            file ? "file=" : "own=true");
   if (file && !cmd_path_append(path, sizeof path, file))
@@ -273,13 +264,12 @@ int cmd_cluster_change(const struct cmd_args *a) {
     print_json(plan);
   else
     print_plan(plan);
-  if (number_of(plan, "layout")) return follow(a, plan);
+  if (number_of(plan, "layout")) return follow(a, number_of(plan, "layout"));
   if (text_of(plan, "refusal")[0]) {
     fflush(stdout);
     fprintf(stderr, "kofn: `kofn cluster apply` would refuse this: %s\n", text_of(plan, "refusal"));
     result = CMD_REFUSED;
   }
-  json_decref(plan);
   return result;
 }
 
@@ -290,14 +280,13 @@ int cmd_cluster_status(const struct cmd_args *a) {
 
 int cmd_drive_destroyed(const struct cmd_args *a) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/destroyed?drive=";
-  json_t *plan = NULL;
+  json_auto_t *plan = NULL, *stored = NULL;
   if (!cmd_path_append(path, sizeof path, a->words[0]))
     return cmd_misused("drive", "the drive's name is too long");
   int result = ask_plan(a->address, "GET", path, NULL, &plan);
   if (result != CMD_OK) return result;
   print_plan(plan);
   if (text_of(plan, "refusal")[0]) printf("WARNING: %s\n", text_of(plan, "refusal"));
-  json_decref(plan);
   printf(
       "\nDeclare %s destroyed only if it will never answer again. The risks:\n"
       "  - Objects that need its chunks are lost for good; `kofn lost list` will name them.\n"
@@ -308,6 +297,6 @@ int cmd_drive_destroyed(const struct cmd_args *a) {
       "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",
       a->words[0]);
   if (!a->yes && !cmd_confirmed("drive")) return CMD_REFUSED;
-  result = ask_plan(a->address, "POST", path, NULL, &plan);
-  return result == CMD_OK ? follow(a, plan) : result;
+  result = ask_plan(a->address, "POST", path, NULL, &stored);
+  return result == CMD_OK ? follow(a, number_of(stored, "layout")) : result;
 }

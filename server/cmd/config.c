@@ -158,7 +158,7 @@ static void print_all(const struct config *s, const struct cluster_map *map) {
 /* config/package/pages.py makes the page kofn.yaml(5) of the JSON. */
 int cmd_config_fields(const struct cmd_args *a) {
   const char *word = a->words[0] ? a->words[0] : "";
-  json_t *found = json_array();
+  json_auto_t *found = json_array();
   for (unsigned i = 0; i < schema_field_count; i++) {
     const struct field *f = &schema_fields[i];
     char path[SCHEMA_PATH_BYTES_MAX], range[SCHEMA_RANGE_BYTES_MAX];
@@ -175,7 +175,6 @@ int cmd_config_fields(const struct cmd_args *a) {
   }
   const bool any = json_array_size(found) > 0;
   if (any && a->json) print_json(found);
-  json_decref(found);
   if (any) return CMD_OK;
   fprintf(stderr, "kofn config: no field is named `%s`; `kofn config fields` lists all\n", word);
   return CMD_REFUSED;

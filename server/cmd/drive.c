@@ -59,22 +59,18 @@ static json_t *status_drive(const json_t *status, const char *name) {
 
 /* The event loops learn a moment after the job that the drive is back. */
 static void drive_await(const char *address, const char *name) {
-  json_t *status = NULL;
   for (uint64_t us = 0; us < RETURN_US; us += ANSWER_POLL_US) {
+    json_auto_t *status = NULL;
     if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
-    const bool down = json_is_false(json_object_get(status_drive(status, name), "up"));
-    json_decref(TAKE(status));
-    if (!down) return;
+    if (!json_is_false(json_object_get(status_drive(status, name), "up"))) return;
     usleep(ANSWER_POLL_US);
   }
 }
 
 static bool too_few_are_left(const char *address) {
-  json_t *status = NULL;
+  json_auto_t *status = NULL;
   if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return false;
-  const bool stranded = text_of(json_object_get(status, "moves"), "stranded")[0];
-  json_decref(status);
-  return stranded;
+  return text_of(json_object_get(status, "moves"), "stranded")[0];
 }
 
 /* --trust begins with a plain check, which shows what is lost before anything changes. */
@@ -83,11 +79,11 @@ int cmd_drive_job(const struct cmd_args *a) {
   char encoded[ADMIN_PATH_BYTES_MAX - 64] = "";
   if (!cmd_path_append(encoded, sizeof encoded, drive))
     return cmd_misused("drive", "the drive's name is too long");
-  json_t *job = job_run(a->address, a->rebuild ? "rebuild" : a->verb, encoded);
+  json_auto_t *job = job_run(a->address, a->rebuild ? "rebuild" : a->verb, encoded);
   const bool damaged = losses_print(job);
   if (job && a->trust && (damaged || !text_of(job, "failure")[0])) {
     const bool asks = damaged && !a->yes && losses_need_consent(job);
-    json_decref(job);
+    json_decref(TAKE(job));
     job = asks && !cmd_confirmed("drive") ? NULL : job_run(a->address, "trust", encoded);
   }
   if (!job) return CMD_FAILED;
@@ -105,7 +101,6 @@ int cmd_drive_job(const struct cmd_args *a) {
     printf(
         "%s %s; `kofn heal watch` waits until it is whole\n", drive,
         flag_of(job, "votes") ? "is in service" : "is copying its metadata from the other drives");
-  json_decref(job);
   return failed ? CMD_FAILED : CMD_OK;
 }
 
@@ -140,7 +135,7 @@ static bool replace_is_checking(const json_t *progress) {
 /* Prints why the first drive that waits cannot go on, unless that is what was `said` last. */
 static void replace_explain(const char *address, const json_t *progress, struct sentence *said) {
   const json_t *order;
-  json_t *status = NULL;
+  json_auto_t *status = NULL;
   struct sentence why = {""};
   for (size_t i = 0; (order = json_array_get(json_object_get(progress, "drives"), i)); i++)
     if (text_of(order, "waits_for")[0] && json_is_false(json_object_get(order, "checking"))) break;
@@ -156,25 +151,22 @@ static void replace_explain(const char *address, const json_t *progress, struct 
     fflush(stdout);
     *said = why;
   }
-  json_decref(status);
 }
 
 static int replace_run(const char *command, const char *address, const char *path, bool waits) {
-  json_t *doc = cmd_ask_ok(address, "POST", path);
+  json_auto_t *doc = cmd_ask_ok(address, "POST", path);
   struct sentence said = {""};
   int waiting = replace_print(doc, NULL);
   const bool ordered = waiting > 0;
   for (uint64_t us = 0; waiting > 0; us += ANSWER_POLL_US) {
-    json_t *before = doc;
     replace_explain(address, doc, &said);
     if (!waits && (us >= REPLACE_CHECK_US || !replace_is_checking(doc))) break;
     usleep(ANSWER_POLL_US);
+    json_auto_t *before = doc;
     doc = cmd_ask_ok(address, "GET", path);
     waiting = replace_print(doc, before);
-    json_decref(before);
   }
   if (!doc) return CMD_FAILED;
-  json_decref(doc);
   if (!waits && ordered) printf("`kofn heal watch` waits until the cluster is whole\n");
   if (!waits) return CMD_OK;
   if (waiting == 0) return heal_watch(address, UINT64_MAX);

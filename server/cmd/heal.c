@@ -131,8 +131,8 @@ static void list_print(const json_t *doc) {
 }
 
 int cmd_heal_list(const struct cmd_args *a) {
-  json_t *doc = list_all(a->address),
-         *status = doc ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
+  json_auto_t *doc = list_all(a->address),
+              *status = doc ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
   if (!doc) return CMD_FAILED;
   json_t *heal = json_object_get(status, "heal");
   if (heal) json_object_set(doc, "progress", heal);
@@ -142,8 +142,6 @@ int cmd_heal_list(const struct cmd_args *a) {
     print_heal(status);
     putchar('\n');
   }
-  json_decref(status);
-  json_decref(doc);
   return CMD_OK;
 }
 
@@ -200,12 +198,11 @@ int cmd_heal_bandwidth(const struct cmd_args *a) {
   size_t i;
   json_t *drive;
   if (!cmd_path_append(path, sizeof path, size)) return cmd_misused("heal", "that is no size");
-  json_t *doc = cmd_ask_ok(a->address, "PUT", path);
+  json_auto_t *doc = cmd_ask_ok(a->address, "PUT", path);
   if (!doc) return CMD_FAILED;
   printf("the bandwidth of heal and scrub is now %s\n", size);
   json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
     printf("not heard: %s\n", json_string_value(drive));
   }
-  json_decref(doc);
   return CMD_OK;
 }

@@ -128,12 +128,11 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
 
 static bool accept_for(const char *address, const char *drive) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/lost/accept?drive=";
-  json_t *doc =
+  json_auto_t *doc =
       drive && cmd_path_append(path, sizeof path, drive) ? cmd_ask_ok(address, "POST", path) : NULL;
   const bool taken = json_array_size(json_object_get(doc, "drives"));
   if (doc && !taken)
     fprintf(stderr, "kofn lost: %s has not answered; run `kofn lost accept` again\n", drive);
-  json_decref(doc);
   return taken;
 }
 
@@ -175,10 +174,8 @@ static int accept_all(const char *address, const json_t *doc, bool yes) {
 }
 
 int cmd_lost_accept(const struct cmd_args *a) {
-  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/lost/accept");
-  int result = doc ? accept_all(a->address, doc, a->yes) : CMD_FAILED;
-  json_decref(doc);
-  return result;
+  json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/lost/accept");
+  return doc ? accept_all(a->address, doc, a->yes) : CMD_FAILED;
 }
 
 int cmd_lost_mend(const struct cmd_args *a) {

@@ -41,7 +41,7 @@ static void print_table(const json_t *entries, const char *title) {
 }
 
 static int quota_ask(const char *address, const char *method, const char *path, bool json) {
-  json_t *doc = cmd_ask_ok(address, method, path);
+  json_auto_t *doc = cmd_ask_ok(address, method, path);
   if (!doc) return CMD_FAILED;
   if (json)
     print_json(doc);
@@ -51,7 +51,6 @@ static int quota_ask(const char *address, const char *method, const char *path, 
     printf("\n");
     print_table(json_object_get(doc, "users"), "USER");
   }
-  json_decref(doc);
   return CMD_OK;
 }
 

@@ -68,7 +68,7 @@ int cmd_scrub_start(const struct cmd_args *a) {
   json_t *drive;
   if (a->drive && !cmd_path_append(path, sizeof path, a->drive))
     return cmd_misused("scrub", "the drive's name is too long");
-  json_t *doc = cmd_ask_ok(a->address, "POST", a->drive ? path : "/admin/v1/scrub");
+  json_auto_t *doc = cmd_ask_ok(a->address, "POST", a->drive ? path : "/admin/v1/scrub");
   const json_t *silent = json_object_get(doc, "drives_not_heard"),
                *told = json_object_get(doc, "drives");
   bool good = doc && json_array_size(silent) == 0;
@@ -78,6 +78,5 @@ int cmd_scrub_start(const struct cmd_args *a) {
   }
   if (!a->wait && json_array_size(told))
     printf("the scrub has begun; `kofn scrub status` says how far it is\n");
-  json_decref(doc);
   return good ? CMD_OK : CMD_FAILED;
 }

@@ -444,11 +444,11 @@ static void print_check(const json_t *doc, const json_t *summary, const json_t *
 }
 
 int cmd_status(const struct cmd_args *a) {
-  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
+  json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
   if (!doc && a->check && !a->json) printf("CRITICAL: no status from %s\n", a->address);
   if (!doc) return a->check ? CHECK_CRITICAL : CMD_FAILED;
   const json_t *summary = json_object_get(doc, "summary");
-  json_t *warnings = warnings_of(doc);
+  json_auto_t *warnings = warnings_of(doc);
   if (a->json) {
     print_json(doc);
   } else if (a->check && !a->verbose) {
@@ -459,8 +459,5 @@ int cmd_status(const struct cmd_args *a) {
     if (summary) print_verdict(doc, summary);
     print_status_detail(doc);
   }
-  const int result = a->check ? (int)check_of(verdict_of(doc), warnings) : CMD_OK;
-  json_decref(warnings);
-  json_decref(doc);
-  return result;
+  return a->check ? (int)check_of(verdict_of(doc), warnings) : CMD_OK;
 }

@@ -87,10 +87,7 @@ static int support_write(const char *path, const json_t *status, const json_t *t
 }
 
 int cmd_support(const struct cmd_args *a) {
-  json_t *texts = cmd_ask_ok(a->address, "GET", "/admin/v1/support");
-  json_t *status = texts ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
-  int result = status ? support_write(a->output, status, texts) : CMD_FAILED;
-  json_decref(status);
-  json_decref(texts);
-  return result;
+  json_auto_t *texts = cmd_ask_ok(a->address, "GET", "/admin/v1/support");
+  json_auto_t *status = texts ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
+  return status ? support_write(a->output, status, texts) : CMD_FAILED;
 }

@@ -110,7 +110,7 @@ static json_t *load(struct slice text) {
 
 int user_record_parse(struct slice text, struct user_record *ret) {
   struct user_record r = {.email = ""};
-  json_t *doc = load(text);
+  json_auto_t *doc = load(text);
   bool ok = json_is_object(doc) && take_text(doc, "name", r.name, sizeof r.name) &&
             take_text(doc, "canonical_id", r.canonical_id, sizeof r.canonical_id) &&
             take_text(doc, "display_name", r.display_name, sizeof r.display_name) &&
@@ -120,7 +120,6 @@ int user_record_parse(struct slice text, struct user_record *ret) {
   r.needs_policy = creates && !json_is_true(creates);
   ok = ok && take_links(doc, "policies", &r.policies) && take_links(doc, "groups", &r.groups);
   r.times_disabled = take_times_disabled(doc);
-  json_decref(doc);
   if (!ok || !user_name_valid(r.name) || !canonical_id_valid(r.canonical_id)) return ERR_CORRUPT;
   *ret = r;
   return 0;
@@ -129,7 +128,7 @@ int user_record_parse(struct slice text, struct user_record *ret) {
 int key_record_parse(struct slice text, struct key_record *ret) {
   struct key_record r = {.name = ""};
   struct key_policy policy;
-  json_t *doc = load(text);
+  json_auto_t *doc = load(text);
   bool ok = json_is_object(doc) &&
             take_text(doc, "access_key", r.access_key, sizeof r.access_key) &&
             take_text(doc, "secret_key", r.secret_key, sizeof r.secret_key) &&
@@ -143,7 +142,6 @@ int key_record_parse(struct slice text, struct key_record *ret) {
   if (ok && json_object_get(doc, "description"))
     ok = take_text(doc, "description", r.description, sizeof r.description);
   r.times_disabled = take_times_disabled(doc);
-  json_decref(doc);
   ok = ok && access_key_valid(slice_str(r.access_key)) && user_name_valid(r.user) &&
        canonical_id_valid(r.canonical_id) && r.secret_key[0] &&
        key_policy_parse(r.policy, &policy) == 0;
@@ -154,22 +152,20 @@ int key_record_parse(struct slice text, struct key_record *ret) {
 
 int group_record_parse(struct slice text, struct group_record *ret) {
   struct group_record r = {0};
-  json_t *doc = load(text);
+  json_auto_t *doc = load(text);
   bool ok = take_number(json_object_get(doc, "id"), &r.id) &&
             take_common(doc, &r.enabled, &r.created_ms) && take_links(doc, "policies", &r.policies);
-  json_decref(doc);
   if (ok) *ret = r;
   return ok ? 0 : ERR_CORRUPT;
 }
 
 int policy_record_parse(struct slice text, struct policy_record *ret) {
-  json_t *doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  json_auto_t *doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   uint64_t id, created_ms;
   bool ok = take_number(json_object_get(doc, "id"), &id) &&
             take_number(json_object_get(doc, "created"), &created_ms) &&
             take_text(doc, "document", ret->document, sizeof ret->document) &&
             take_dialect(doc, &ret->dialect);
-  json_decref(doc);
   if (!ok) return ERR_CORRUPT;
   ret->id = id;
   ret->created_ms = created_ms;

@@ -129,7 +129,7 @@ static void lifecycle_read(struct import_bucket *b, const char *field,
     snprintf(what, sizeof what, "the lifecycle rule `%.*s`", TEXT(id.data ? id : SLICE_LIT("")));
     if (unknown_name(b, shape, what, xml_child(n, "Filter"))) continue;
     const bool lacks = unknown_name(b, shape, what, n) > 0;
-    json_t *rule = catalog_xml_read_fields(shape, n);
+    json_auto_t *rule = catalog_xml_read_fields(shape, n);
     const char *name;
     json_t *value;
     bool acts = false;
@@ -137,7 +137,6 @@ static void lifecycle_read(struct import_bucket *b, const char *field,
       acts = acts || strstr(name, "expire_") || strstr(name, "current") || strstr(name, "_days");
     }
     if (acts || !lacks) rule_add(b, field, what, TAKE(rule));
-    json_decref(rule);
   }
 }
 

@@ -14,12 +14,10 @@ static bool has_credentials(const struct http_request *req) {
 }
 
 static int cluster_status(struct worker *w, const struct http_request *req, bool for_write) {
-  json_t *obstacle = admin_quorum_obstacle(w, for_write);
+  json_auto_t *obstacle = admin_quorum_obstacle(w, for_write);
   const bool maintenance = admin_param_is_true(req, "maintenance");
   if (!obstacle && maintenance) obstacle = admin_stop_obstacle(w);
-  const int status = !obstacle ? 200 : maintenance ? 412 : 503;
-  json_decref(obstacle);
-  return status;
+  return !obstacle ? 200 : maintenance ? 412 : 503;
 }
 
 bool minio_health_takes(struct worker *w, struct http_request *req) {

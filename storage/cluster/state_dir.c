@@ -433,10 +433,9 @@ static int read_state(struct state_dir *dir, struct drive_error *e) {
   close(fd);
   if (err == 0) {
     json_error_t json_err;
-    json_t *root = json_loadb(text, (size_t)len, JSON_REJECT_DUPLICATES, &json_err);
+    json_auto_t *root = json_loadb(text, (size_t)len, JSON_REJECT_DUPLICATES, &json_err);
     const char *wrong = root ? state_from_json(root, &dir->state) : json_err.text;
     if (wrong) err = damaged(e, dir, wrong);
-    json_decref(root);
   }
   free(text);
   return err;
@@ -495,21 +494,17 @@ static json_t *state_peek(const char *path) {
 }
 
 char *state_dir_canonical(const char *path) {
-  json_t *root = state_peek(path);
+  json_auto_t *root = state_peek(path);
   const json_t *canonical = json_object_get(root, "canonical");
-  char *text = canonical ? json_text_get(canonical) : NULL;
-  json_decref(root);
-  return text;
+  return canonical ? json_text_get(canonical) : NULL;
 }
 
 bool state_dir_is_of(const char *path, const struct id128 *cluster_id) {
   char hex[ID128_HEX_LEN + 1];
   id128_hex(cluster_id, hex);
-  json_t *root = state_peek(path);
+  json_auto_t *root = state_peek(path);
   const char *named = json_string_value(json_object_get(root, "cluster_id"));
-  bool same = named && strcmp(named, hex) == 0;
-  json_decref(root);
-  return same;
+  return named && strcmp(named, hex) == 0;
 }
 
 void state_dir_close(struct state_dir *dir) {

@@ -296,9 +296,8 @@ json_t *advice_json(const struct worker *w, const struct health *health, enum pr
   if (at_risk) set_rescue(variables, w, health);
   for (size_t i = 0; i < STEPS_MAX && remedies[problem].steps[i]; i++) {
     const bool alternative = remedies[problem].steps[i][0] == OR[0];
-    json_t *sentence = expand(remedies[problem].steps[i] + alternative, variables);
+    json_auto_t *sentence = expand(remedies[problem].steps[i] + alternative, variables);
     if (sentence) json_array_append_new(steps, step_json(json_string_value(sentence), alternative));
-    json_decref(sentence);
   }
   json_t *risk =
       at_risk && remedies[problem].risk ? expand(remedies[problem].risk, variables) : NULL;

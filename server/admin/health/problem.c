@@ -178,11 +178,8 @@ static json_t *down_words(const struct scene *s, unsigned first) {
   if (count > 1)
     return admin_words("%s %s and %s %s are down%s%s", a.kind, a.name, b.kind, b.name, colon, why);
   if (named[host]) return admin_words("host %s is down: %s", a.name, host_reason(s->worker, host));
-  json_t *reason = admin_drive_reason(s->worker, s->health, first);
-  json_t *words =
-      admin_words("drive %s is down: %s", a.name, reason ? json_string_value(reason) : "");
-  json_decref(reason);
-  return words;
+  json_auto_t *reason = admin_drive_reason(s->worker, s->health, first);
+  return admin_words("drive %s is down: %s", a.name, reason ? json_string_value(reason) : "");
 }
 
 static json_t *find_down(const struct scene *s) {

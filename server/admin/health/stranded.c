@@ -67,11 +67,9 @@ json_t *admin_stranded(const struct state_poll *c) {
   for (unsigned d = 0; d < c->map->drive_count; d++) any = any || is_in_doubt(c, d);
   unsigned count = any && object_layer_level(c->o) >= LEVEL_REPAIR ? admin_stranded_count(c) : 0;
   if (!count) return json_string("");
-  json_t *obstacle = admin_stranded_obstacle(c);
-  json_t *words = admin_words(
+  json_auto_t *obstacle = admin_stranded_obstacle(c);
+  return admin_words(
       "some data has too few drives left to fill a new one: %s",
       obstacle ? json_string_value(obstacle)
                : "`kofn lost accept` says what to rescue first, and goes on with what is left");
-  json_decref(obstacle);
-  return words;
 }

@@ -115,11 +115,10 @@ void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
   };
   struct moves m;
   admin_moves_count(&m, c);
-  json_t *doc = admin_moves_json(w, &m);
+  json_auto_t *doc = admin_moves_json(w, &m);
   for (size_t i = 0; doc && i < ARRAY_LEN(rows); i++) {
     const json_t *v = json_object_get(doc, rows[i][0]);
     metric_single(out, rows[i][1], "gauge", rows[i][2],
                   json_is_array(v) ? json_array_size(v) : (uint64_t)json_integer_value(v));
   }
-  json_decref(doc);
 }

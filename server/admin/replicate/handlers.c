@@ -300,9 +300,8 @@ json_t *admin_replication_summary(const struct worker *w) {
   for (struct target_report t; report_next(r, &at, &t);) {
     count += t.to->enabled;
     lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
-    json_t *warning = target_warning(&t);
+    json_auto_t *warning = target_warning(&t);
     if (warning && ++troubled <= WARNINGS_MAX) json_array_append(warnings, warning);
-    json_decref(warning);
   }
   if (troubled > WARNINGS_MAX)
     json_array_append_new(

@@ -63,7 +63,7 @@ void access_print_warnings(const json_t *entry, const char *name) {
 json_t *access_ask(const struct cmd_args *a, const char *method, const char *route,
                    const char *name, json_t *body) {
   char path[ADMIN_PATH_BYTES_MAX], *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   json_decref(body);
   int status = -1;
   if (snprintf(path, sizeof path, "/admin/v1/%s", route) < (int)sizeof path &&
@@ -78,13 +78,12 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
   const bool ignored = done && a->dialect && strcasecmp(a->dialect, "minio") == 0 &&
                        !json_object_get(doc, "dialect");
   access_print_warnings(doc, NULL);
-  if (done && !ignored) return doc;
+  if (done && !ignored) return TAKE(doc);
   const char *words = json_string_value(json_object_get(doc, "error"));
   if (ignored) words = "the host has stored it as aws; set the dialect once every host is upgraded";
   if (!words) words = "the answer is not understood";
   advice_print(ignored ? ADVICE_STATUS : next_step(a, status, code_of(doc), route), "kofn: %s",
                words);
-  json_decref(doc);
   return NULL;
 }
 
@@ -149,7 +148,7 @@ void print_names(const char *before, const json_t *names) {
 static void warn_if_missing(const char *address, struct slice bucket, json_t *asked) {
   char name[KEY_POLICY_BUCKET_BYTES_MAX + 1],
       path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets?bucket=";
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   snprintf(name, sizeof name, "%.*s", (int)bucket.len, (const char *)bucket.data);
   if (!name[0] || strpbrk(name, "*?$") || json_object_get(asked, name)) return;
   json_object_set_new(asked, name, json_true());
@@ -159,19 +158,17 @@ static void warn_if_missing(const char *address, struct slice bucket, json_t *as
             "warning: the policy names the bucket `%s`, which does not exist; `kofn bucket status` "
             "lists those that do\n",
             name);
-  json_decref(doc);
 }
 
 /* A key may well come before its bucket, but more often the name is mistyped. */
 void warn_of_missing_buckets(const char *address, const char *text) {
   struct key_policy policy;
   if (key_policy_parse(text, &policy) < 0) return;
-  json_t *asked = json_object();
+  json_auto_t *asked = json_object();
   for (unsigned i = 0; i < policy.count; i++)
     warn_if_missing(address, slice_str(policy.buckets[i].name), asked);
   while ((text = strstr(text, BUCKET_ARN))) {
     text += strlen(BUCKET_ARN);
     warn_if_missing(address, slice_of(text, strcspn(text, "/\"\\")), asked);
   }
-  json_decref(asked);
 }

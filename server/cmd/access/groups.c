@@ -10,28 +10,25 @@ static int change_members(const struct cmd_args *a, bool joins) {
   size_t i;
   json_array_foreach(users, i, user) {
     json_t *body = json_pack("{s:[s]}", joins ? "add_groups" : "remove_groups", group);
-    json_t *doc = access_ask(a, "PUT", "users?name=", json_string_value(user), body);
+    json_auto_t *doc = access_ask(a, "PUT", "users?name=", json_string_value(user), body);
     if (!doc) fprintf(stderr, "kofn: the user %s stays as it was\n", json_string_value(user));
     if (doc) json_array_append(done, user);
     if (doc && !a->json)
       printf("user %s: %s the group %s\n", json_string_value(user), joins ? "in" : "not in", group);
-    json_decref(doc);
   }
   const bool all = json_array_size(done) == json_array_size(users);
-  json_t *doc = json_pack("{s:s, s:o}", "group", group, joins ? "added" : "removed", done);
+  json_auto_t *doc = json_pack("{s:s, s:o}", "group", group, joins ? "added" : "removed", done);
   if (a->json) print_json(doc);
-  json_decref(doc);
   json_decref(users);
   return all ? CMD_OK : CMD_FAILED;
 }
 
 int cmd_group_add(const struct cmd_args *a) {
-  json_t *doc = access_ask(a, "PUT", "groups?name=", a->words[0], json_object());
+  json_auto_t *doc = access_ask(a, "PUT", "groups?name=", a->words[0], json_object());
   if (!doc) return CMD_FAILED;
   if (!a->json && (a->word_count == 1 || strcmp(text_of(doc, "status"), "created") == 0))
     printf("group %s: %s\n", a->words[0],
            strcmp(text_of(doc, "status"), "created") == 0 ? "created" : "exists already");
-  json_decref(doc);
   return change_members(a, true);
 }
 
@@ -41,7 +38,7 @@ int cmd_group_leave(const struct cmd_args *a) {
 
 int cmd_group_list(const struct cmd_args *a) {
   const char *name = a->words[0];
-  json_t *doc = access_ask(a, "GET", name ? "groups?name=" : "groups", name, NULL);
+  json_auto_t *doc = access_ask(a, "GET", name ? "groups?name=" : "groups", name, NULL);
   const json_t *g;
   size_t i;
   if (!doc) return CMD_FAILED;
@@ -60,7 +57,6 @@ int cmd_group_list(const struct cmd_args *a) {
     for (size_t n = 0; name && n < count; n++)
       printf("  %s\n", json_string_value(json_array_get(members, n)));
   }
-  json_decref(doc);
   return CMD_OK;
 }
 

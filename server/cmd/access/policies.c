@@ -60,7 +60,7 @@ static const char *label_of(const json_t *policy) {
 }
 
 int cmd_policy_list(const struct cmd_args *a) {
-  json_t *doc = access_ask(a, "GET", "policies", NULL, NULL);
+  json_auto_t *doc = access_ask(a, "GET", "policies", NULL, NULL);
   const json_t *p;
   size_t i;
   if (!doc) return CMD_FAILED;
@@ -70,12 +70,11 @@ int cmd_policy_list(const struct cmd_args *a) {
     printf("%s%s\n", text_of(p, "name"), label_of(p));
     access_print_warnings(p, text_of(p, "name"));
   }
-  json_decref(doc);
   return CMD_OK;
 }
 
 int cmd_policy_show(const struct cmd_args *a) {
-  json_t *doc = access_ask(a, "GET", "policies?name=", a->words[0], NULL);
+  json_auto_t *doc = access_ask(a, "GET", "policies?name=", a->words[0], NULL);
   json_t *entry = json_array_get(json_object_get(doc, "policies"), 0);
   json_t *document = json_object_get(entry, "document");
   const bool shown = doc && (a->json || json_is_object(document));
@@ -89,7 +88,6 @@ int cmd_policy_show(const struct cmd_args *a) {
       fprintf(stderr, "dialect: minio\n");
     access_print_warnings(entry, NULL);
   }
-  json_decref(doc);
   return shown ? CMD_OK : CMD_FAILED;
 }
 
@@ -100,13 +98,10 @@ int cmd_policy_rm(const struct cmd_args *a) {
 
 int cmd_policy_attach(const struct cmd_args *a) {
   const bool attaches = strcmp(a->verb, "attach") == 0;
-  json_t *names = access_names(a->words, a->word_count);
-  if (json_array_size(names) == 0) {
-    json_decref(names);
-    return cmd_misused("policy", "POLICY is empty");
-  }
+  json_auto_t *names = access_names(a->words, a->word_count);
+  if (json_array_size(names) == 0) return cmd_misused("policy", "POLICY is empty");
   const char *name = a->user ? a->user : a->group;
-  json_t *body = json_pack("{s:o}", attaches ? "add_policies" : "remove_policies", names);
+  json_t *body = json_pack("{s:O}", attaches ? "add_policies" : "remove_policies", names);
   json_t *doc =
       access_ask(a, "PUT", a->user ? "users?name=" : "groups?existing=true&name=", name, body);
   const char *kind = a->user ? "user" : "group";
@@ -143,12 +138,11 @@ int cmd_policy_explain(const struct cmd_args *a) {
     if (a->given[i].option == CMD_AT(context))
       fits = route_add(route, sizeof route, "context", a->given[i].value);
   if (!fits) return cmd_misused("policy", "the question is too long");
-  json_t *doc = access_ask(a, "GET", route, NULL, NULL);
+  json_auto_t *doc = access_ask(a, "GET", route, NULL, NULL);
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
   else
     print_explanation(doc);
-  json_decref(doc);
   return CMD_OK;
 }

@@ -27,14 +27,13 @@ static int remove_keys(const struct cmd_args *a) {
   const json_t *key;
   size_t i;
   int result = CMD_OK;
-  json_t *doc = access_ask(a, "GET", "keys?user=", a->words[0], NULL);
+  json_auto_t *doc = access_ask(a, "GET", "keys?user=", a->words[0], NULL);
   if (!doc) return CMD_FAILED;
   json_array_foreach(json_object_get(doc, "keys"), i, key) {
-    json_t *gone = access_ask(a, "DELETE", "keys?access_key=", text_of(key, "access_key"), NULL);
+    json_auto_t *gone =
+        access_ask(a, "DELETE", "keys?access_key=", text_of(key, "access_key"), NULL);
     if (!gone) result = CMD_FAILED;
-    json_decref(gone);
   }
-  json_decref(doc);
   return result;
 }
 
@@ -53,7 +52,7 @@ static bool page_warn(const json_t *page, const char *user) {
 }
 
 static void warn_of_bucket_policies(const char *address, const char *user) {
-  json_t *page = NULL;
+  json_auto_t *page = NULL;
   bool complete = true;
   do {
     char path[ADMIN_PATH_BYTES_MAX];
@@ -66,7 +65,6 @@ static void warn_of_bucket_policies(const char *address, const char *user) {
   if (!complete)
     fprintf(stderr, "warning: not every bucket policy could be searched for %s%s%s\n", user,
             text_of(page, "error")[0] ? ": " : "", text_of(page, "error"));
-  json_decref(page);
 }
 
 int cmd_user_add(const struct cmd_args *a) {
@@ -77,14 +75,13 @@ int cmd_user_add(const struct cmd_args *a) {
   if (a->display_name) json_object_set_new(body, "display_name", json_string(a->display_name));
   if (a->email) json_object_set_new(body, "email", json_string(a->email));
   if (a->canonical_id) json_object_set_new(body, "canonical_id", json_string(a->canonical_id));
-  json_t *doc = access_ask(a, "POST", "users", NULL, body);
+  json_auto_t *doc = access_ask(a, "POST", "users", NULL, body);
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
   else
     printf("user %s: canonical id %s\n`kofn key create %s` makes a key for it.\n", name,
            text_of(doc, "canonical_id"), name);
-  json_decref(doc);
   return CMD_OK;
 }
 
@@ -95,7 +92,7 @@ int cmd_user_set(const struct cmd_args *a) {
 int cmd_user_list(const struct cmd_args *a) {
   size_t i;
   const json_t *u;
-  json_t *doc = access_ask(a, "GET", "users", NULL, NULL);
+  json_auto_t *doc = access_ask(a, "GET", "users", NULL, NULL);
   if (!doc) return CMD_FAILED;
   if (a->json) print_json(doc);
   json_array_foreach(json_object_get(doc, "users"), i, u) {
@@ -109,7 +106,6 @@ int cmd_user_list(const struct cmd_args *a) {
     print_names("  groups: ", json_object_get(u, "groups"));
     putchar('\n');
   }
-  json_decref(doc);
   return CMD_OK;
 }
 
@@ -183,13 +179,11 @@ int cmd_key_create(const struct cmd_args *a) {
   if (!a->access_key != !a->secret_file)
     return cmd_misused("key", "--access-key and --secret-file go together");
   if (client_config_check(a) != CMD_OK) return CMD_REFUSED;
-  json_t *body = key_fields(a);
+  json_auto_t *body = key_fields(a);
   if (!body || !access_set_text(a, body, "user", user) ||
-      !access_set_text(a, body, "access_key", a->access_key)) {
-    json_decref(body);
+      !access_set_text(a, body, "access_key", a->access_key))
     return CMD_REFUSED;
-  }
-  json_t *doc = access_ask(a, "POST", "keys", NULL, body);
+  json_auto_t *doc = access_ask(a, "POST", "keys", NULL, TAKE(body));
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
@@ -201,14 +195,13 @@ int cmd_key_create(const struct cmd_args *a) {
   if (!a->json && text_of(doc, "expires")[0])
     fprintf(stderr, "The key ends at %s.\n", text_of(doc, "expires"));
   warn_of_missing_buckets(a->address, text_of(doc, "policy"));
-  json_decref(doc);
   return CMD_OK;
 }
 
 int cmd_key_list(const struct cmd_args *a) {
   size_t i;
   const json_t *k;
-  json_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, NULL);
+  json_auto_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, NULL);
   if (!doc) return CMD_FAILED;
   if (a->json) print_json(doc);
   json_array_foreach(json_object_get(doc, "keys"), i, k) {
@@ -227,7 +220,6 @@ int cmd_key_list(const struct cmd_args *a) {
     putchar('\n');
     access_print_warnings(k, text_of(k, "access_key"));
   }
-  json_decref(doc);
   return CMD_OK;
 }
 

@@ -15,7 +15,7 @@
 static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t versions,
                           json_t **page) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   snprintf(path, sizeof path, "/admin/v1/buckets/access?versions=%zu&from=%s&bucket=", versions,
            text_of(*page, "next"));
   const int status = cmd_path_append(path, sizeof path, bucket)
@@ -23,15 +23,13 @@ static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t v
                          : -1;
   if (status == 200 && json_is_array(json_object_get(doc, "by"))) {
     json_decref(*page);
-    *page = doc;
+    *page = TAKE(doc);
     return NULL;
   }
   const char *error = text_of(doc, "error");
-  json_t *why = json_string(route_is_unknown(doc) ? "the host runs an older release"
-                            : error[0]            ? error
-                                                  : "the host did not answer");
-  json_decref(doc);
-  return why;
+  return json_string(route_is_unknown(doc) ? "the host runs an older release"
+                     : error[0]            ? error
+                                           : "the host did not answer");
 }
 
 /* Returns whether the check is complete. The first request scans nothing, so that the result for

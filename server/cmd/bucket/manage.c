@@ -14,11 +14,11 @@
 
 static int ask(const struct cmd_args *a, const char *method, const char *path, const char *body,
                json_t **ret_doc) {
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const int status = cmd_ask(a->address, method, path, body, &doc);
   const char *error = text_of(doc, "error");
   if (status == 200 && doc && !error[0]) {
-    *ret_doc = doc;
+    *ret_doc = TAKE(doc);
     return CMD_OK;
   }
   const bool refused = status == 400 || status == 404 || status == 409;
@@ -28,7 +28,6 @@ static int ask(const struct cmd_args *a, const char *method, const char *path, c
                  : status == 401 || status == 403 ? ADVICE_ADMIN
                                                   : ADVICE_STATUS,
                  "kofn: %s", error[0] ? error : "the answer is not understood");
-  json_decref(doc);
   return refused ? CMD_REFUSED : CMD_FAILED;
 }
 
@@ -46,7 +45,8 @@ int bucket_request(const struct cmd_args *a, const char *method, const char *rou
 /* Gives each bucket its `owner_name`. That is null if the user is gone, or if the caller may not
  * list the users. */
 static void name_owners(const struct cmd_args *a, json_t *buckets) {
-  json_t *users = NULL, *names = json_object(), *item;
+  json_auto_t *users = NULL, *names = json_object();
+  json_t *item;
   size_t i;
   if (cmd_ask(a->address, "GET", "/admin/v1/users", NULL, &users) == 200)
     json_array_foreach(json_object_get(users, "users"), i, item) {
@@ -56,8 +56,6 @@ static void name_owners(const struct cmd_args *a, json_t *buckets) {
     json_t *name = json_object_get(names, text_of(item, "owner"));
     json_object_set(item, "owner_name", name ? name : json_null());
   }
-  json_decref(names);
-  json_decref(users);
 }
 
 static struct words count_words(const json_t *b, const char *what) {
@@ -113,7 +111,7 @@ static void print_table(const json_t *buckets) {
 
 int cmd_bucket_list(const struct cmd_args *a) {
   json_t *all = json_pack("{s:[]}", "buckets"), *buckets = json_object_get(all, "buckets");
-  json_t *page = NULL;
+  json_auto_t *page = NULL;
   int result = CMD_OK;
   do {
     char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "?from=";
@@ -130,7 +128,6 @@ int cmd_bucket_list(const struct cmd_args *a) {
     print_table(buckets);
   else if (result == CMD_OK)
     printf("There are no buckets; `kofn bucket create NAME` makes one.\n");
-  json_decref(page);
   json_decref(all);
   return checked;
 }
@@ -138,14 +135,13 @@ int cmd_bucket_list(const struct cmd_args *a) {
 /* Adds the limits as `kofn quota list` has them, unless the cluster cannot tell. */
 static void add_quota(const struct cmd_args *a, json_t *b) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/quota?bucket=";
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   if (cmd_path_append(path, sizeof path, a->words[0]) &&
       cmd_ask(a->address, "GET", path, NULL, &doc) == 200) {
     const json_t *entry = json_array_get(json_object_get(doc, "buckets"), 0);
     json_object_set(b, "quota_bytes", json_object_get(entry, "quota_bytes"));
     json_object_set(b, "quota_objects", json_object_get(entry, "quota_objects"));
   }
-  json_decref(doc);
 }
 
 static void print_info(const json_t *b) {
@@ -176,7 +172,7 @@ static void print_info(const json_t *b) {
 }
 
 int cmd_bucket_info(const struct cmd_args *a) {
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const int result = bucket_request(a, "GET", "?", &doc);
   if (result != CMD_OK) return result;
   json_t *buckets = json_object_get(doc, "buckets"), *b = json_array_get(buckets, 0);
@@ -187,7 +183,6 @@ int cmd_bucket_info(const struct cmd_args *a) {
     print_json(b);
   else
     print_info(b);
-  json_decref(doc);
   return checked;
 }
 
@@ -197,9 +192,10 @@ int cmd_bucket_create(const struct cmd_args *a) {
   /* An empty variable in a script must not give the bucket to root. */
   if ((a->owner && !a->owner[0]) || (a->pool && !a->pool[0]))
     return cmd_misused("bucket", "%s is empty", a->pool && !a->pool[0] ? "--pool" : "--owner");
-  json_t *doc = json_pack("{s:s, s:s, s:s, s:b, s:b, s:s*}", "name", a->words[0], "owner",
-                          a->owner ? a->owner : "", "pool", a->pool ? a->pool : "", "versioning",
-                          a->versioning != NULL, "lock", a->lock != NULL, "dialect", a->dialect);
+  json_auto_t *doc =
+      json_pack("{s:s, s:s, s:s, s:b, s:b, s:s*}", "name", a->words[0], "owner",
+                a->owner ? a->owner : "", "pool", a->pool ? a->pool : "", "versioning",
+                a->versioning != NULL, "lock", a->lock != NULL, "dialect", a->dialect);
   char *body = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
   json_decref(TAKE(doc));
   if (!body) return cmd_misused("bucket", "a name is not in UTF-8");
@@ -214,7 +210,6 @@ int cmd_bucket_create(const struct cmd_args *a) {
            : a->versioning ? ", with versioning"
                            : "",
            strcmp(dialect_of(doc), "minio") == 0 ? " Its dialect is minio." : "");
-  json_decref(doc);
   return CMD_OK;
 }
 
@@ -241,14 +236,14 @@ static void print_dialect_change(const json_t *b, enum dialect dialect) {
 int cmd_bucket_set(const struct cmd_args *a) {
   enum dialect dialect;
   char route[32];
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   if (dialect_parse(slice_str(a->dialect), &dialect) < 0)
     return cmd_misused("bucket", "--dialect is aws or minio");
   snprintf(route, sizeof route, "?dialect=%s&", dialect_name(dialect));
   const int result = bucket_request(a, "PUT", route, &doc);
   if (result != CMD_OK) return result;
   json_object_set_new(doc, "name", json_string(a->words[0]));
-  json_t *buckets = json_pack("[O]", doc);
+  json_auto_t *buckets = json_pack("[O]", doc);
   const int checked = anonymous_check(a, buckets);
   if (a->json) {
     print_json(doc);
@@ -256,16 +251,13 @@ int cmd_bucket_set(const struct cmd_args *a) {
     print_dialect_change(doc, dialect);
     anonymous_print(doc);
   }
-  json_decref(buckets);
-  json_decref(doc);
   return checked;
 }
 
 int cmd_bucket_remove(const struct cmd_args *a) {
-  json_t *doc = NULL;
+  json_auto_t *doc = NULL;
   const int result = bucket_request(a, "DELETE", "?", &doc);
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json) printf("Removed bucket %s.\n", a->words[0]);
-  json_decref(doc);
   return result;
 }

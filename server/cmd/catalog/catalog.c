@@ -22,7 +22,7 @@
 
 json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
                         const char *body) {
-  json_t *report = NULL;
+  json_auto_t *report = NULL;
   int status = cmd_ask(address, method, path, body, &report);
   while (status == 202) {
     char again[128];
@@ -32,14 +32,13 @@ json_t *cmd_catalog_job(const char *address, const char *method, const char *pat
     json_decref(TAKE(report));
     status = cmd_ask(address, "GET", again, NULL, &report);
   }
-  if (status < 0 || text_of(report, "state")[0]) return report;
+  if (status < 0 || text_of(report, "state")[0]) return TAKE(report);
   const bool old = route_is_unknown(report);
   advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
                "kofn: %s answers %d: %s", address, status,
                old                           ? "that host runs a release without catalogs"
                : text_of(report, "error")[0] ? text_of(report, "error")
                                              : "not understood");
-  json_decref(report);
   return NULL;
 }
 

@@ -108,10 +108,9 @@ static json_t *describe(const struct cmd *c) {
   for (const char *const *note = c->notes; *note; note++)
     add_once(doc, "notes", json_string(*note));
   if (!c->admin) return doc;
-  json_t *whose =
+  json_auto_t *whose =
       json_sprintf("the admin address of %s (%s unless given)", c->admin, CMD_ADMIN_LOCAL);
   add_item(doc, json_string("ADMIN"), json_string_value(whose));
-  json_decref(whose);
   for (const struct cmd_option *o = cmd_admin_options; o->name; o++) add_option(doc, o);
   add_once(doc, "notes", json_string(cmd_admin_note));
   return doc;
@@ -170,10 +169,9 @@ int cmd_help(const struct cmd_args *a) {
     if (!c) return cmd_misused("help", "there is no command `%s`", a->words[0]);
     cmd_help_print(c);
   } else if (a->json) {
-    json_t *all = json_array();
+    json_auto_t *all = json_array();
     for (const struct cmd *c = cmd_table; c->name; c++) json_array_append_new(all, describe(c));
     print_json(all);
-    json_decref(all);
   } else {
     printf("kofn " KOFN_VERSION ": an erasure-coded object store with an S3 front\n\n");
     printf("usage: kofn COMMAND [ARGUMENT...]\n\n");

@@ -5,7 +5,7 @@
 #include "server/cmd/setup/commands.h"
 
 int cmd_cluster_show(const struct cmd_args *a) {
-  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/cluster");
+  json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/cluster");
   if (!doc) return CMD_FAILED;
   const char *topology = text_of(doc, "topology");
   if (topology[0])
@@ -16,6 +16,5 @@ int cmd_cluster_show(const struct cmd_args *a) {
   else
     fprintf(stderr, "kofn: the answer is not understood\n");
   const bool written = topology[0] && fflush(stdout) == 0;
-  json_decref(doc);
   return written ? CMD_OK : CMD_FAILED;
 }

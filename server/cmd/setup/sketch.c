@@ -77,11 +77,10 @@ static bool add_drive(struct sketch *s, json_t *drives, const char *path) {
 }
 
 static bool add_drives(struct sketch *s, json_t *drives, const char *item) {
-  json_t *paths = json_array();
+  json_auto_t *paths = json_array();
   bool ok = expand(s, item, paths);
   for (size_t i = 0; ok && i < json_array_size(paths); i++)
     ok = add_drive(s, drives, json_string_value(json_array_get(paths, i)));
-  json_decref(paths);
   return ok;
 }
 
@@ -158,13 +157,12 @@ static bool add_item(struct sketch *s, char *item, json_t *owners) {
   char *path = item[0] == '/' ? item : strstr(item, ":/");
   bool ok = true;
   if (path != item) {
-    json_t *names = json_array();
+    json_auto_t *names = json_array();
     if (path) *path++ = 0;
     json_array_clear(owners);
     ok = expand(s, item, names);
     for (size_t i = 0; ok && i < json_array_size(names); i++)
       ok = add_host(s, json_string_value(json_array_get(names, i)), path != NULL, owners);
-    json_decref(names);
     if (!path) json_array_clear(owners);
   }
   if (ok && path && !json_array_size(owners)) return add_drives(s, s->drives, path);
@@ -175,7 +173,7 @@ static bool add_item(struct sketch *s, char *item, json_t *owners) {
 
 bool sketch_add_hosts(struct sketch *s, const char *text) {
   char item[ITEM_BYTES];
-  json_t *owners = json_array();
+  json_auto_t *owners = json_array();
   bool ok = true;
   while (ok && *(text += strspn(text, SEPARATORS))) {
     const size_t len = strcspn(text, SEPARATORS);
@@ -183,7 +181,6 @@ bool sketch_add_hosts(struct sketch *s, const char *text) {
     ok = len < sizeof item ? add_item(s, item, owners) : refuse(s, "a host's name is too long");
     text += len;
   }
-  json_decref(owners);
   return ok;
 }
 

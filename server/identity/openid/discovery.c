@@ -36,7 +36,7 @@ const char *discovery_parse(const struct config_provider *provider, struct slice
                             struct discovery *ret_discovery) {
   const char *source = provider->discovery_url ? provider->discovery_url : provider->issuer;
   const bool tls = strncasecmp(source, "https:", 6) == 0;
-  json_t *document = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *document = json_loadb((const char *)text.data, text.len, 0, NULL);
   const char *issuer = json_string_value(json_object_get(document, "issuer"));
   const json_t *methods = json_object_get(document, "token_endpoint_auth_methods_supported");
   struct discovery d;
@@ -53,6 +53,5 @@ const char *discovery_parse(const struct config_provider *provider, struct slice
     fault = tls ? "its document has no jwks_uri with https" : "its document has no jwks_uri";
   else
     *ret_discovery = d;
-  json_decref(document);
   return fault;
 }

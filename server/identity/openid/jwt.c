@@ -141,9 +141,8 @@ static json_t *key_public(const json_t *key) {
 }
 
 static cjose_jwk_t *key_import(const json_t *key) {
-  json_t *members = key_public(key);
+  json_auto_t *members = key_public(key);
   cjose_jwk_t *jwk = members ? cjose_jwk_import_json(members, NULL) : NULL;
-  json_decref(members);
   ERR_clear_error(); /* The TLS of this thread would take the errors for its own. */
   return jwk;
 }

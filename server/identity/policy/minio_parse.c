@@ -107,11 +107,10 @@ static const char *resources_read(const struct policy *p, const json_t *json, st
 
 static const char *aws_condition_read(const char *op, const char *key, json_t *values,
                                       struct statement *s) {
-  json_t *alone = json_pack("{s:{s:O}}", op, key, values);
+  json_auto_t *alone = json_pack("{s:{s:O}}", op, key, values);
   if (!s->minio.aws_conditions) s->minio.aws_conditions = json_object();
   const char *why = alone ? policy_cond_check(alone) : NULL;
   const int err = json_object_update_recursive(s->minio.aws_conditions, alone);
-  json_decref(alone);
   return err < 0 ? no_memory : why ? blame(why, key) : NULL;
 }
 

@@ -416,11 +416,10 @@ enum dialect policy_dialect(const struct policy *p) {
 }
 
 void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w) {
-  json_t *strict = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  json_auto_t *strict = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   char *understood = json_equal(strict, p->json) ? NULL : json_dumps(p->json, JSON_COMPACT);
   w->failed |= !strict && !understood;
   put_bytes(w, understood ? slice_str(understood) : text);
-  json_decref(strict);
   free(understood);
 }
 

@@ -180,10 +180,9 @@ enum s3_error form_policy_check(const struct form_policy_args *args, struct form
   if (args->document.len > FORM_POLICY_BYTES_MAX || args->field_count > ARRAY_LEN(r.covered))
     return policy_invalid(&r, "it is larger than 20 KiB");
   json_error_t error;
-  json_t *doc = json_loadb((const char *)args->document.data, args->document.len,
-                           JSON_REJECT_DUPLICATES, &error);
+  json_auto_t *doc = json_loadb((const char *)args->document.data, args->document.len,
+                                JSON_REJECT_DUPLICATES, &error);
   if (!doc) return policy_invalid(&r, "it is no JSON");
   enum s3_error refused = policy_run(&r, doc);
-  json_decref(doc);
   return refused;
 }
