@@ -456,28 +456,13 @@ static int fill_tls(struct fill *fl) {
   return err;
 }
 
-static int fill_webhooks(struct fill *fl) {
-  const struct raw_list *hooks = &fl->raw->lists[SECTION_WEBHOOKS];
-  struct config *s = fl->config;
-  s->webhooks = xcalloc(hooks->count, sizeof *s->webhooks);
-  s->webhook_count = hooks->count;
-  int err = 0;
-  for (unsigned i = 0; err == 0 && i < hooks->count; i++) {
-    struct place p = {SECTION_WEBHOOKS, (int)i, -1, NULL, hooks->items[i].line, NULL};
-    err = fill_item(fl, p, &hooks->items[i], &s->webhooks[i]);
-  }
-  return err;
-}
-
-static int fill_remotes(struct fill *fl) {
-  const struct raw_list *list = &fl->raw->lists[SECTION_REMOTES];
-  struct config *s = fl->config;
-  s->remotes = xcalloc(list->count, sizeof *s->remotes);
-  s->remote_count = list->count;
+/* Fills the array of a list whose items have only plain fields. */
+static int fill_plain_list(struct fill *fl, enum section section, void *items, size_t item_bytes) {
+  const struct raw_list *list = &fl->raw->lists[section];
   int err = 0;
   for (unsigned i = 0; err == 0 && i < list->count; i++) {
-    struct place p = {SECTION_REMOTES, (int)i, -1, NULL, list->items[i].line, NULL};
-    err = fill_item(fl, p, &list->items[i], &s->remotes[i]);
+    struct place p = {section, (int)i, -1, NULL, list->items[i].line, NULL};
+    err = fill_item(fl, p, &list->items[i], (char *)items + i * item_bytes);
   }
   return err;
 }
@@ -493,30 +478,6 @@ static int fill_provider(struct fill *fl, unsigned index, const struct raw_item 
                        item->sub.items[i].line, NULL};
     err = fill_item(fl, p, &item->sub.items[i], &provider->rules[i]);
   }
-  return err;
-}
-
-static int fill_buckets(struct fill *fl) {
-  const struct raw_list *buckets = &fl->raw->lists[SECTION_BUCKETS];
-  struct config *s = fl->config;
-  s->buckets = xcalloc(buckets->count, sizeof *s->buckets);
-  s->bucket_count = buckets->count;
-  int err = 0;
-  for (unsigned i = 0; err == 0 && i < buckets->count; i++) {
-    struct place p = {SECTION_BUCKETS, (int)i, -1, NULL, buckets->items[i].line, NULL};
-    err = fill_item(fl, p, &buckets->items[i], &s->buckets[i]);
-  }
-  return err;
-}
-
-static int fill_providers(struct fill *fl) {
-  const struct raw_list *list = &fl->raw->lists[SECTION_OPENID];
-  struct config *s = fl->config;
-  s->providers = xcalloc(list->count, sizeof *s->providers);
-  s->provider_count = list->count;
-  int err = 0;
-  for (unsigned i = 0; err == 0 && i < list->count; i++)
-    err = fill_provider(fl, i, &list->items[i]);
   return err;
 }
 
@@ -540,15 +501,24 @@ static int fill_lists(struct fill *fl) {
   s->host_count = hosts->count;
   s->pool_count = pools->count;
   s->user_count = users->count;
+  s->webhook_count = raw->lists[SECTION_WEBHOOKS].count;
+  s->webhooks = xcalloc(s->webhook_count, sizeof *s->webhooks);
+  s->remote_count = raw->lists[SECTION_REMOTES].count;
+  s->remotes = xcalloc(s->remote_count, sizeof *s->remotes);
+  s->provider_count = raw->lists[SECTION_OPENID].count;
+  s->providers = xcalloc(s->provider_count, sizeof *s->providers);
+  s->bucket_count = raw->lists[SECTION_BUCKETS].count;
+  s->buckets = xcalloc(s->bucket_count, sizeof *s->buckets);
   int err = 0;
   for (unsigned i = 0; err == 0 && i < hosts->count; i++) err = fill_host(fl, i, &hosts->items[i]);
   for (unsigned i = 0; err == 0 && i < pools->count; i++) err = fill_pool(fl, i, &pools->items[i]);
   for (unsigned i = 0; err == 0 && i < users->count; i++) err = fill_user(fl, i, &users->items[i]);
   if (err == 0) err = fill_tls(fl);
-  if (err == 0) err = fill_webhooks(fl);
-  if (err == 0) err = fill_remotes(fl);
-  if (err == 0) err = fill_providers(fl);
-  if (err == 0) err = fill_buckets(fl);
+  if (err == 0) err = fill_plain_list(fl, SECTION_WEBHOOKS, s->webhooks, sizeof *s->webhooks);
+  if (err == 0) err = fill_plain_list(fl, SECTION_REMOTES, s->remotes, sizeof *s->remotes);
+  for (unsigned i = 0; err == 0 && i < s->provider_count; i++)
+    err = fill_provider(fl, i, &raw->lists[SECTION_OPENID].items[i]);
+  if (err == 0) err = fill_plain_list(fl, SECTION_BUCKETS, s->buckets, sizeof *s->buckets);
   return err < 0 ? err : fill_cipher_keys(fl);
 }
 
