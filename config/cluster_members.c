@@ -189,7 +189,6 @@ int cluster_map_merge(const struct cluster_map *current, const struct config *wa
 struct cluster_map *cluster_map_as_founded(const struct cluster_map *file, const struct config *s,
                                            const struct cluster_map *first) {
   struct cluster_map *map = cluster_map_new();
-  if (!map) return NULL;
   *map = *file;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
     struct map_pool *p = &map->pools[i];

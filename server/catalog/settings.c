@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/util/clock.h"
 #include "server/catalog/document.h"
 #include "server/catalog/shape.h"
@@ -398,18 +399,16 @@ static int public_access_check(struct slice xml, struct byte_writer *w, char *wh
 
 /* Unlike a request, a file may have the signs in its tags that earlier releases have stored. */
 static int tags_write(const json_t *bucket, struct byte_writer *w, char *why) {
-  struct s3_tags *tags = malloc(sizeof *tags);
+  _cleanup_free_ struct s3_tags *tags = xcalloc(1, sizeof *tags);
   const char *key;
   const json_t *value;
   int err = 0;
-  if (!tags) return -ENOMEM;
   s3_tags_init(tags, S3_BUCKET_TAGS_MAX);
   json_object_foreach(json_object_get(bucket, "tags"), key, value) {
     if (err == 0) err = s3_tags_add(tags, slice_str(key), slice_str(json_string_value(value)));
   }
   if (err == 0) s3_tags_xml(tags, w);
   if (err < 0) err = refuse_s3(why, s3_tags_error(tags), tags->words);
-  free(tags);
   return err;
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
@@ -175,8 +176,7 @@ static bool opening_failed(struct own_drive *o, int err, struct drive_error why)
 static int openings_run(struct cluster *c, unsigned *failed, struct drive_error *e) {
   const char *paths[MAP_DRIVES_MAX];
   enum config_switch rotational[MAP_DRIVES_MAX];
-  struct opening *all = calloc(c->own_count, sizeof *all);
-  if (!all) return error_words(e, -ENOMEM, "cannot open the drives: %s", err_words(-ENOMEM));
+  _cleanup_free_ struct opening *all = xcalloc(c->own_count, sizeof *all);
   for (unsigned i = 0; i < c->own_count; i++)
     paths[i] = c->own[i].trouble.text[0] ? NULL : own_path(&c->own[i]);
   spin_up_drives(paths, c->own_count, c->config->drive.rotational, rotational);
@@ -196,7 +196,6 @@ static int openings_run(struct cluster *c, unsigned *failed, struct drive_error 
     err = p->err;
     *e = p->why;
   }
-  free(all);
   return err;
 }
 
@@ -353,16 +352,14 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
 
 static int cluster_new(const struct config *s, const struct cluster_map *map,
                        struct cluster **ret_cluster, struct drive_error *e) {
-  struct cluster *c = calloc(1, sizeof *c);
-  struct own_drive *own = calloc(MAP_DRIVES_MAX, sizeof *own);
-  if (!c || !own || uv_mutex_init(&c->layouts.mutex) < 0 || uv_cond_init(&c->layouts.wake) < 0) {
+  struct cluster *c = xcalloc(1, sizeof *c);
+  if (uv_mutex_init(&c->layouts.mutex) < 0 || uv_cond_init(&c->layouts.wake) < 0) {
     free(c);
-    free(own);
     return error_words(e, -ENOMEM, "out of memory");
   }
   c->config = s;
   c->file = map;
-  c->own = own;
+  c->own = xcalloc(MAP_DRIVES_MAX, sizeof *c->own);
   c->level = LEVEL_FIRST;
   c->bandwidth = BANDWIDTH_UNSET;
   serials_init(&c->serials, map);

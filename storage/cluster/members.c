@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/cluster_members.h"
@@ -202,7 +203,7 @@ static bool file_only_adds(const struct cluster *c, const struct cluster_map *fi
 static int settle_file(struct cluster *c, const struct cluster_map *first, const char *canonical,
                        const struct placement *p) {
   struct cluster_map *map = cluster_map_as_founded(c->file, c->config, first);
-  char *text = map ? cluster_map_canonical(map) : NULL;
+  char *text = cluster_map_canonical(map);
   int err = !text ? -ENOMEM : strcmp(text, canonical) == 0 ? 0 : ERR_NOT_FOUND;
   free(text);
   if (err < 0) {
@@ -281,7 +282,7 @@ static void recall_layout(struct cluster *c, const char *dir) {
 
 static int older_make(struct cluster *c) {
   struct cluster_map *map = cluster_map_as_founded(c->file, c->config, NULL);
-  c->older.canonical = map ? cluster_map_canonical(map) : NULL;
+  c->older.canonical = cluster_map_canonical(map);
   cluster_map_free(map);
   if (!c->older.canonical) return -ENOMEM;
   map_digest(c->older.canonical, c->older.digest);

@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/base/log.h"
@@ -76,13 +77,10 @@ static json_t *json_text(const char *text) {
   json_t *j = strncmp(text, HEX_PREFIX, sizeof HEX_PREFIX - 1) == 0 ? NULL : json_string(text);
   if (j) return j;
   size_t len = strlen(text);
-  char *hex = malloc(sizeof HEX_PREFIX + 2 * len);
-  if (!hex) return NULL;
+  _cleanup_free_ char *hex = xcalloc(1, sizeof HEX_PREFIX + 2 * len);
   memcpy(hex, HEX_PREFIX, sizeof HEX_PREFIX);
   hex_encode(text, len, hex + sizeof HEX_PREFIX - 1);
-  j = json_string(hex);
-  free(hex);
-  return j;
+  return json_string(hex);
 }
 
 /* Returns a copy that the caller frees, or NULL if `j` is not a valid text. */
@@ -462,13 +460,9 @@ static int open_dir(struct state_dir *dir, struct drive_error *e) {
 }
 
 int state_dir_open(const char *path, struct state_dir **ret_dir, struct drive_error *ret_error) {
-  struct state_dir *dir = calloc(1, sizeof *dir);
-  if (!dir || strlen(path) > CONFIG_PATH_BYTES_MAX) {
-    int err = dir ? -ENAMETOOLONG : -ENOMEM;
-    error_words(ret_error, err, "state directory: %s", err_words(err));
-    free(dir);
-    return err;
-  }
+  if (strlen(path) > CONFIG_PATH_BYTES_MAX)
+    return error_words(ret_error, -ENAMETOOLONG, "state directory: %s", err_words(-ENAMETOOLONG));
+  struct state_dir *dir = xcalloc(1, sizeof *dir);
   memcpy(dir->path, path, strlen(path) + 1);
   dir->dir_fd = dir->lock_fd = -1;
   pthread_mutex_init(&dir->lock, NULL);
