@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/util/decimal.h"
 #include "server/xml/write.h"
 
 struct xml_reader {
@@ -163,14 +164,7 @@ struct slice xml_child_text(const struct xml_node *node, const char *name) {
 
 int xml_number(struct slice text, uint64_t max, uint64_t *ret) {
   uint64_t v = 0;
-  if (text.len == 0 || text.len > 20) return ERR_INVALID;
-  for (size_t i = 0; i < text.len; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return ERR_INVALID;
-    if (__builtin_mul_overflow(v, (uint64_t)10, &v) ||
-        __builtin_add_overflow(v, (uint64_t)(text.data[i] - '0'), &v))
-      return ERR_INVALID;
-  }
-  if (v > max) return ERR_INVALID;
+  if (text.len > 20 || !parse_decimal(text, &v) || v > max) return ERR_INVALID;
   *ret = v;
   return 0;
 }

@@ -61,7 +61,7 @@ USES = {
     "storage/net/runs": ["config"],
     "storage/net": ["storage/net/runs", "storage/loop", "storage/drive"],
     "storage/cluster": ["storage/net", "storage/drive/salvage"],
-    "server/xml": ["config/base"],
+    "server/xml": ["config/util"],
     "server/throttle": ["config"],
     "server/http": ["server/throttle", "storage/loop"],
     "server/tls": ["server/http"],

@@ -1,6 +1,7 @@
 /* list_buckets.c: ListBuckets. */
 #include <stdlib.h>
 
+#include "config/util/decimal.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
@@ -86,12 +87,7 @@ static int parse_limit(struct slice text, unsigned *ret) {
   uint64_t v = 0;
   *ret = SERVICE_BUCKETS_MAX;
   if (!text.data) return 0;
-  if (text.len > 10) return ERR_INVALID;
-  for (size_t i = 0; i < text.len; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return ERR_INVALID;
-    v = v * 10 + (uint64_t)(text.data[i] - '0');
-  }
-  if (v == 0) return ERR_INVALID;
+  if (text.len > 10 || !parse_decimal(text, &v) || v == 0) return ERR_INVALID;
   *ret = (unsigned)MIN(v, (uint64_t)SERVICE_BUCKETS_MAX);
   return 0;
 }

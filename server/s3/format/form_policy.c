@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "config/base/err.h"
+#include "config/util/decimal.h"
 #include "server/http/token.h"
 #include "server/s3/format/error.h"
 #include "server/xml/read.h"
@@ -76,16 +77,7 @@ static bool policy_number(json_t *j, uint64_t *ret) {
     *ret = (uint64_t)json_integer_value(j);
     return json_integer_value(j) >= 0;
   }
-  const char *text = json_string_value(j);
-  uint64_t v = 0;
-  if (!text || !*text) return false;
-  for (; *text; text++) {
-    if (*text < '0' || *text > '9' || __builtin_mul_overflow(v, (uint64_t)10, &v) ||
-        __builtin_add_overflow(v, (uint64_t)(*text - '0'), &v))
-      return false;
-  }
-  *ret = v;
-  return true;
+  return parse_decimal(slice_str(json_string_value(j)), ret);
 }
 
 /* ["eq", "$field", "value"], ["starts-with", ...], ["content-length-range", least, most] */

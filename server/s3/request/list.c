@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "config/base/hex.h"
+#include "config/util/decimal.h"
 #include "server/s3/request/owner.h"
 
 #define MARKER_ESCAPE "[kofn-bytes:"
@@ -12,12 +13,7 @@ int s3_list_max_keys(struct slice text, unsigned *ret_max) {
   uint64_t v = 0;
   *ret_max = S3_LIST_KEYS_MAX;
   if (!text.data || text.len == 0) return 0;
-  if (text.len > 10) return ERR_INVALID;
-  for (size_t i = 0; i < text.len; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return ERR_INVALID;
-    v = v * 10 + (uint64_t)(text.data[i] - '0');
-  }
-  if (v > INT32_MAX) return ERR_INVALID;
+  if (text.len > 10 || !parse_decimal(text, &v) || v > INT32_MAX) return ERR_INVALID;
   *ret_max = (unsigned)MIN(v, (uint64_t)S3_LIST_KEYS_MAX);
   return 0;
 }

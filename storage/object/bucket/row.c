@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/util/decimal.h"
 #include "storage/protocol/instance.h"
 
 const struct id128 bucket_system_uuid = {
@@ -57,18 +58,6 @@ static bool parse_versioning(struct slice text, enum bucket_versioning *ret_vers
     return true;
   }
   return !text.data;
-}
-
-static bool parse_decimal(struct slice text, uint64_t *ret_value) {
-  uint64_t value = 0;
-  if (text.len == 0) return false;
-  for (size_t i = 0; i < text.len; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return false;
-    if (__builtin_mul_overflow(value, 10, &value)) return false;
-    if (__builtin_add_overflow(value, (uint64_t)(text.data[i] - '0'), &value)) return false;
-  }
-  *ret_value = value;
-  return true;
 }
 
 /* These bytes in "move-waits" mark a queued move. They are part of the format, not a message. */
