@@ -5,7 +5,6 @@
 #include "config/cluster_members.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"

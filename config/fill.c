@@ -1,6 +1,5 @@
 /* fill.c: converts raw values into typed fields and checks each against its schema row. */
 #include <ctype.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

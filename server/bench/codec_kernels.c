@@ -2,8 +2,6 @@
  * behind it, MD5 by the number of streams, and every XOR kernel beside ISA-L's and memcpy.
  *
  * Nanoseconds are of the CPU clock, medians of rounds in rotating order. */
-#include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "codec/md5/md5.h"

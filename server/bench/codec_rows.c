@@ -1,7 +1,6 @@
 /* codec_rows.c: rows in Ceph's columns, the JSON of a cell, and the plain `kofn bench codec`.
  */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "codec/xor/blocks.h"
 #include "config/base/alloc.h"
@@ -192,7 +191,7 @@ static int grid_run(const struct bench_codec_options *o, json_t *doc) {
 
 int bench_codec_run(const struct bench_codec_options *o) {
   char why[BENCH_WHY_BYTES];
-  json_t *against = NULL;
+  json_auto_t *against = NULL;
   if (o->against && bench_load_json(o->against, "codec", &against, why) < 0) {
     fprintf(stderr, "kofn bench codec: %s\n", why);
     return BENCH_REFUSED;
@@ -211,6 +210,5 @@ int bench_codec_run(const struct bench_codec_options *o) {
   if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
   if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
     result = BENCH_FAILED;
-  json_decref(against);
   return result;
 }

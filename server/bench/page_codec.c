@@ -1,7 +1,5 @@
 /* page_codec.c: the page of `kofn bench codec`: for each technique and (k,m) the speed over
  * the object's size, and the tables of the kernels. */
-#include <stdlib.h>
-
 #include "config/base/alloc.h"
 #include "server/bench/bench.h"
 

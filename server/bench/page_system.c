@@ -1,7 +1,5 @@
 /* page_system.c: the page of `kofn bench system`: throughput, real and CPU time of each
  * kernel and pool with the range of the rounds, and the verdicts in words. */
-#include <stdlib.h>
-
 #include "config/base/alloc.h"
 #include "server/bench/bench.h"
 

@@ -512,7 +512,7 @@ static int open_all(struct bench *b) {
 
 int bench_system_run(const struct bench_system_options *o) {
   char why[BENCH_WHY_BYTES];
-  json_t *against = NULL;
+  json_auto_t *against = NULL;
   if (o->against && bench_load_json(o->against, "system", &against, why) < 0) {
     fprintf(stderr, "kofn bench system: %s\n", why);
     return BENCH_REFUSED;
@@ -539,7 +539,6 @@ int bench_system_run(const struct bench_system_options *o) {
   if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
   if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
     result = BENCH_FAILED;
-  json_decref(against);
   free(b);
   return result;
 }

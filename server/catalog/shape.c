@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
-#include <time.h>
 
 #include "config/schema.h"
 #include "config/util/format.h"

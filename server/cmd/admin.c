@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/hex.h"

@@ -4,9 +4,7 @@
 #include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/cmd/advice.h"
 
