@@ -115,7 +115,7 @@ def rows_of(plan: dict[str, str], minio: stores.Minio, bucket: str, size: int, c
     stores.request(minio.user, "PUT", url)
     load(plan, f"{url}/k", "PUT", size, count)
     # The import refuses the drive of a running MinIO, so it gets hard links to the same files.
-    shutil.copytree(minio.drives_of_all()[0], minio.dir / f"{bucket}-snapshot", copy_function=os.link,
+    shutil.copytree(minio.dir / "d1", minio.dir / f"{bucket}-snapshot", copy_function=os.link,
                     ignore=shutil.ignore_patterns("tmp", ".usage*", ".bloom*", ".metacache"))
     runs: dict[str, list[tuple[float, int, str]]] = {tool: [] for tool in TOOLS if tool in plan}
     cpu: dict[str, list[list[float]]] = {tool: [] for tool in runs}

@@ -6,8 +6,8 @@ import sys
 import uuid
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster/bed"))
-import minio_files as files  # noqa: E402
-from minio_files import ABC_SHARD, INTERNAL, fs_json, marker, record, xl_meta  # noqa: E402
+import minio_files as files
+from minio_files import ABC_SHARD, INTERNAL, fs_json, marker, record, xl_meta
 
 
 def object_seeds():

@@ -62,7 +62,7 @@ def fs_json(meta, parts=()):
         {"number": number, "size": size, "actualSize": size} for number, size in enumerate(parts, 1)]}).encode()
 
 
-def compressed():
+def compressed(end=b"end"):
     """Returns some bytes, their stream with every kind of frame and of element, and its metadata."""
     def frame(kind, body, plain=None):
         if plain:
@@ -71,9 +71,9 @@ def compressed():
         return struct.pack("<I", len(body) << 8 | kind) + body
 
     block = b"\x22" + b"\x04ab" + b"\x01\2" + b"\x0e\2\0" + b"\x0f\2\0\0\0" + b"\x09\0" + b"\x15\0\6"
-    stream = frame(0xff, b"S2sTwO") + frame(0, block, b"ab" * 17) + frame(0xfe, b"pad") + frame(1, b"end", b"end")
-    return b"ab" * 17 + b"end", stream, {INTERNAL + "compression": "klauspost/compress/s2",
-                                         INTERNAL + "actual-size": "37"}
+    stream = frame(0xff, b"S2sTwO") + frame(0, block, b"ab" * 17) + frame(0xfe, b"pad") + frame(1, end, end)
+    return b"ab" * 17 + end, stream, {INTERNAL + "compression": "klauspost/compress/s2",
+                                      INTERNAL + "actual-size": str(34 + len(end))}
 
 
 def b64(data):

@@ -117,6 +117,15 @@ def test_fs_mode(c, work):
     expect(c.get("files", "text"), 200)
 
 
+def test_ranges_of_a_compressed_part(c, work):
+    """Without its parts, the object is copied in ranges of 16 MiB, which begin inside a frame."""
+    text, stream, meta = files.compressed(noise(50_001))
+    meta |= {INTERNAL + "actual-size": str(len(text) * 350), "etag": "1" * 32 + "-2"}
+    import_drives(c, work, files.write(work / "data", FS | {
+        "ranges/key": stream * 350, ".minio.sys/buckets/ranges/key/fs.json": fs_json(meta)}))
+    assert hashlib.md5(c.get("ranges", "key").body).digest() == hashlib.md5(text * 350).digest()
+
+
 def test_refuses_wrong_directories(c, work):
     one, other = drive_with(work, "none", {}), files.write(work / "fs", FS)
     assert f"{work}/{FORMAT_FILE}" in import_drives(c, work, work, ends=2)

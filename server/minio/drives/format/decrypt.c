@@ -31,8 +31,9 @@ static bool base64_exact(struct slice text, uint8_t *out, size_t len) {
 }
 
 json_t *minio_base64_json(struct slice text) {
+  if (text.len == 0) return NULL;
   _cleanup_free_ uint8_t *plain = xcalloc(text.len, 1);
-  const int len = text.len ? base64_decode(text, plain, text.len) : 0;
+  const int len = base64_decode(text, plain, text.len);
   json_auto_t *doc = len > 0 ? json_loadb((const char *)plain, (size_t)len, 0, NULL) : NULL;
   return json_is_object(doc) ? json_incref(doc) : NULL;
 }

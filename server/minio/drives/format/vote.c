@@ -91,11 +91,12 @@ void minio_vote(const struct minio_records drives[], unsigned width, unsigned un
   _cleanup_free_ struct ballot *all = xcalloc(total, sizeof *all);
   for (unsigned d = 0; d < width; d++)
     for (size_t i = 0; i < drives[d].count; i++) all[filled++] = ballot_of(&drives[d].items[i], d);
-  qsort(all, total, sizeof *all, ballot_cmp);
-  for (size_t at = 0; at < total;) {
-    struct ballot group[MINIO_SHARDS_MAX] = {all[at]};
+  qsort(all, filled, sizeof *all, ballot_cmp);
+  for (size_t at = 0; at < filled;) {
+    struct ballot group[MINIO_SHARDS_MAX];
     unsigned count = 1;
-    for (uint32_t seen = 1u << all[at++].drive; at < total && ballot_cmp(group, &all[at]) == 0;
+    group[0] = all[at];
+    for (uint32_t seen = 1u << all[at++].drive; at < filled && ballot_cmp(group, &all[at]) == 0;
          at++) {
       if (!(seen >> all[at].drive & 1)) group[count++] = all[at];
       seen |= 1u << all[at].drive;
