@@ -82,7 +82,7 @@ bool plan_needs_stamp(const struct plan *p, const struct copy_version *object) {
 /* Returns true for the copy of a version that was older than all that the source still has. */
 static bool original_has_expired(const struct plan *p, const struct copy_version *object) {
   if (!object->stamp || p->source->has_older) return false;
-  const uint64_t time_ms = align_stamp_time_ms(object->stamp);
+  const uint64_t time_ms = align_stamp_time_ms(object->stamp) + HOST_CLOCKS_APART_MS;
   list_foreach(it, &p->source->newest) if (version_of(it)->time_ms <= time_ms) return false;
   return true;
 }
