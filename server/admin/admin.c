@@ -89,6 +89,7 @@ const struct admin_route admin_routes[] = {
      .action = "admin:ReplicationDiff"},
     {HTTP_M_GET, "/admin/v1/replication/verify", admin_replication_job,
      .action = "admin:ReplicationDiff"},
+    {HTTP_M_POST, "/admin/v1/minio-files/removed", admin_minio_removed},
     {HTTP_M_GET, "/admin/v1/catalog", admin_catalog_export},
     {HTTP_M_POST, "/admin/v1/catalog/plan", admin_catalog_plan,
      .body_bytes_max = CATALOG_BYTES_MAX},

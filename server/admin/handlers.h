@@ -9,7 +9,7 @@
 #define NEEDS_UPGRADE "this works once every host has been seen to run this release"
 
 admin_handler_fn admin_live, admin_ready, admin_metrics;                           /* monitor.c */
-admin_handler_fn admin_status;                                                     /* status.c */
+admin_handler_fn admin_status, admin_minio_removed;                                /* status.c */
 admin_handler_fn admin_heal;                                                       /* heal.c */
 admin_handler_fn admin_where;                                                      /* where.c */
 admin_handler_fn admin_scrub, admin_bandwidth, admin_lost_accept, admin_drive_job; /* drives.c */

@@ -296,7 +296,14 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
+  if (w->host->fronts.minio_files)
+    json_object_set_new(doc, "minio_files", json_deep_copy(w->host->fronts.minio_files));
   status_work(w, health, &space, &m, doc);
   json_object_set_new(doc, "undecided", admin_undecided_json(w, health->poll));
   return admin_json(200, doc);
+}
+
+struct admin_reply admin_minio_removed(struct worker *w, struct http_request *req) {
+  w->host->fronts.minio_files = NULL;
+  return admin_message(200, "the status no longer shows MinIO's files");
 }

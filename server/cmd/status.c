@@ -290,10 +290,21 @@ static void print_slow_drives(const json_t *doc) {
   print_labelled("note", &s);
 }
 
+static void print_minio_files(const json_t *files) {
+  struct sentence s = {""};
+  if (!files) return;
+  sentence_add(&s, "MinIO's files still take %s%s", bytes_words(number_of(files, "bytes")).text,
+               flag_of(files, "all_copied")
+                   ? "; `kofn minio remove` frees that, and ends the way back"
+                   : ", and have objects that kofn could not take over");
+  print_labelled("note", &s);
+}
+
 static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = NULL;
   bool shares = false, mixed = false;
   print_slow_drives(doc);
+  print_minio_files(json_object_get(doc, "minio_files"));
   foreach_drive(doc, host, drive) {
     if (flag_of(drive, "to_be_replaced") && flag_of(drive, "up"))
       print_order(text_of(drive, "name"));

@@ -170,6 +170,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
     host_follow(&host, true);
     host_say_ports(&host);
     supervisor_serving(&host);
+    if (fronts->private_ready) *fronts->private_ready = true;
     host_wait_signal(tls, &clocks);
     host_follow(&host, false);
     supervisor_stopping(&host);

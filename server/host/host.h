@@ -22,6 +22,10 @@ struct host_fronts {
   /* Sees each request on the S3 port first. If it returns true, it owes the answer. */
   bool (*before_s3)(struct worker *worker, struct http_request *req);
   struct host_console *console; /* may be NULL */
+  /* Only the private host of a move from MinIO's files has this, and sets it when it listens. It
+   * runs no lifecycle rules, which would delete versions before they are verified. */
+  _Atomic bool *private_ready;
+  const json_t *minio_files; /* for the status, or NULL; only worker 0 uses it */
 };
 
 struct host {

@@ -139,6 +139,17 @@ void supervisor_waiting(void) {
   tell("READY=1\nSTATUS=first start: waiting for the other hosts");
 }
 
+void supervisor_moving(void) {
+  tell("READY=1\nSTATUS=taking over MinIO's data");
+}
+
+void supervisor_forget(void) {
+  if (supervisor.fd >= 0) close(supervisor.fd);
+  supervisor.fd = -1;
+  supervisor.beat_us = 0;
+  pthread_mutex_init(&supervisor.lock, NULL); /* The parent's watchdog may have held it. */
+}
+
 void supervisor_serving(struct host *h) {
   char text[MESSAGE_BYTES_MAX];
   if (supervisor.beat_us) supervisor.probes = calloc(h->worker_count, sizeof *supervisor.probes);

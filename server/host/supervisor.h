@@ -15,6 +15,10 @@ void supervisor_close(void);
 /* A first start lasts until the operator has started the last host. It counts as ready, so that
  * `systemctl start` returns on each machine in turn. */
 void supervisor_waiting(void);
+/* So does a move from MinIO's files, which may take hours. */
+void supervisor_moving(void);
+/* A forked child calls this first, and then tells the supervisor nothing. */
+void supervisor_forget(void);
 /* The workers of `h` are watched between these two calls, and must run for that long. */
 void supervisor_serving(struct host *h);
 void supervisor_stopping(const struct host *h);

@@ -149,7 +149,7 @@ static int worker_open_servers(struct worker *w) {
     err = sender_start(&w->objects, s, &s->webhooks[i], &w->senders[i]);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   if (err == 0 && s->remote_count > 0) err = replicator_start(&w->s3, &w->replicator);
-  return err < 0 ? err : lifecycle_start(&w->s3);
+  return err < 0 || w->host->fronts.private_ready ? err : lifecycle_start(&w->s3);
 }
 
 static int worker_open(struct worker *w) {

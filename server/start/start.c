@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "server/start/minio_env.h"
+#include "server/start/minio_files.h"
 #include "server/start/minio_variables.h"
 #include "server/start/state_place.h"
 
@@ -47,6 +48,17 @@ static int start_dirs(struct start *st) {
     err = dirs_add(&st->dirs, st->options->dirs[i], st->error);
   if (err == 0) err = dirs_probe(&st->dirs, &use, st->error);
   if (err < 0) return err;
+  if (use == DIRS_BESIDE_MINIO) {
+    *st->options->ret_minio_volumes = st->dirs;
+    st->dirs.count = 0;
+    volumes_beside_minio(st->options->ret_minio_volumes, &st->dirs);
+    use = DIRS_VOLUMES;
+  } else if (st->dirs.count && minio_files_state(st->dirs.paths[0]) == MINIO_FILES_PRESENT) {
+    start_note(st->notes,
+               "MinIO has used %s after kofn, which does not serve what MinIO has written there; "
+               "see `kofn help import`",
+               st->dirs.paths[0]);
+  }
   st->minio = minio_variables_given();
   if (use == DIRS_NEW && (st->container || st->minio))
     use = state_remembers(&st->dirs) ? DIRS_DRIVES : DIRS_VOLUMES;

@@ -7,13 +7,15 @@
 #ifndef KOFN_SERVER_START_START_H
 #define KOFN_SERVER_START_START_H
 
-#include "server/start/notes.h"
+#include "server/start/volumes.h"
 
 struct start_options {
   char *const *dirs;
   unsigned dir_count;
   const char *address, *console_address, *certs_dir; /* may be NULL */
   bool quiet, json;
+  /* Gets the directories if MinIO has used them, also after a failure. The caller frees them. */
+  struct dirs *ret_minio_volumes;
 };
 
 /* May create directories. The caller frees *ret_config, which can be set after a failure too. */

@@ -9,13 +9,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
+#include "server/start/minio_files.h"
 
 #define DIGITS "0123456789"
 #define RANGE_DIGITS_MAX 6
-#define DRIVE_MARK "drive.id"
-#define MINIO_MARK ".minio.sys"
 
 /* ---- ranges ---- */
 
@@ -93,10 +93,14 @@ void dirs_free(struct dirs *dirs) {
 
 /* ---- what they hold ---- */
 
+struct path path_in(const char *dir, const char *name) {
+  struct path path;
+  if (snprintf(path.text, sizeof path.text, "%s/%s", dir, name) >= PATH_MAX) path.text[0] = 0;
+  return path;
+}
+
 static bool holds(const char *dir, const char *name, struct stat *ret_stat) {
-  char path[PATH_MAX];
-  const int len = snprintf(path, sizeof path, "%s/%s", dir, name);
-  return len < (int)sizeof path && stat(path, ret_stat) == 0;
+  return stat(path_in(dir, name).text, ret_stat) == 0;
 }
 
 static const char *first_holding(const struct dirs *dirs, const char *name) {
@@ -115,7 +119,7 @@ static bool minio_find(const char *dir, char ret_dir[PATH_MAX]) {
     if (!there[strspn(there, "./")]) return false;
     there = dirname(there);
   }
-  while (!holds(ret_dir, MINIO_MARK, &st)) {
+  while (!holds(ret_dir, MINIO_SYSTEM, &st)) {
     char *slash = strrchr(ret_dir, '/');
     if (!slash) return false;
     *slash = 0;
@@ -123,28 +127,52 @@ static bool minio_find(const char *dir, char ret_dir[PATH_MAX]) {
   return true;
 }
 
+static enum dirs_use dirs_use_of(const struct dirs *dirs) {
+  if (first_holding(dirs, DRIVE_MARK)) return DIRS_DRIVES;
+  if (first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK))
+    return DIRS_BESIDE_MINIO;
+  if (first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK)) return DIRS_VOLUMES;
+  if (first_holding(dirs, MINIO_SYSTEM) ||
+      first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE))
+    return DIRS_BESIDE_MINIO;
+  return first_holding(dirs, VOLUME_DRIVE) ? DIRS_VOLUMES : DIRS_NEW;
+}
+
 int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_error *ret_error) {
-  const enum dirs_use use = first_holding(dirs, DRIVE_MARK)     ? DIRS_DRIVES
-                            : first_holding(dirs, VOLUME_DRIVE) ? DIRS_VOLUMES
-                                                                : DIRS_NEW;
+  const enum dirs_use use = dirs_use_of(dirs);
   struct stat st;
   for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
     char minio[PATH_MAX];
+    if (use == DIRS_BESIDE_MINIO && holds(dir, MINIO_SYSTEM, &st)) continue;
     if (!holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st) && minio_find(dir, minio))
-      return start_refuse(
-          ret_error,
-          "%s holds MinIO's data (" MINIO_MARK
-          "), which kofn cannot read and has not touched. Give `kofn server` an "
-          "empty directory outside it or a new volume, run MinIO beside it on the old one, "
-          "and copy its objects and users with `kofn import`",
-          minio[0] ? minio : "/");
+      return start_refuse(ret_error,
+                          "%s holds MinIO's data (" MINIO_SYSTEM
+                          "), which kofn has not touched. To take it over, give `kofn server` "
+                          "exactly the directories that MinIO had. Or give it an empty directory "
+                          "outside them, and run `kofn import`",
+                          minio[0] ? minio : "/");
   }
   *ret_use = use;
   return 0;
 }
 
 /* ---- volumes ---- */
+
+void volumes_beside_minio(const struct dirs *volumes, struct dirs *ret) {
+  for (unsigned i = 0; i < volumes->count; i++) {
+    const struct path path = path_in(volumes->paths[i], VOLUME_BESIDE_MINIO);
+    /* An empty name stays empty, for volumes_open to refuse. */
+    ret->paths[ret->count++] = xmemdup(path.text, volumes->paths[i][0] ? strlen(path.text) : 0);
+  }
+}
+
+void volumes_remove_unused(const struct dirs *volumes) {
+  for (unsigned i = 0; i < volumes->count; i++) {
+    rmdir(path_in(volumes->paths[i], VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE).text);
+    rmdir(path_in(volumes->paths[i], VOLUME_BESIDE_MINIO).text);
+  }
+}
 
 /* Creates the drive's directory and its parents. Braces are left over from a mistyped range. */
 static int drive_dir_make(char *path) {

@@ -5,14 +5,25 @@
  *   DIR/kofn_drive   the drive
  *   DIR/kofn_state   the host's state and keys, in one of the volumes
  *
- * No bucket can have these names, so other directories beside them may stand for buckets. */
+ * No bucket can have these names, so other directories beside them may stand for buckets.
+ * MinIO would list the two as buckets, so in a volume that it has used they lie in DIR/.kofn. */
 #ifndef KOFN_SERVER_START_VOLUMES_H
 #define KOFN_SERVER_START_VOLUMES_H
+
+#include <limits.h>
 
 #include "server/start/notes.h"
 
 #define VOLUME_DRIVE "kofn_drive"
 #define VOLUME_STATE "kofn_state"
+#define VOLUME_BESIDE_MINIO ".kofn"
+#define DRIVE_MARK "drive.id"
+
+struct path {
+  char text[PATH_MAX];
+};
+/* Returns "dir/name", or "" if that is too long. */
+struct path path_in(const char *dir, const char *name);
 
 struct dirs {
   unsigned count;
@@ -23,15 +34,20 @@ struct dirs {
 _must_check_ int dirs_add(struct dirs *dirs, const char *word, struct config_error *ret_error);
 void dirs_free(struct dirs *dirs);
 
-enum dirs_use { DIRS_NEW, DIRS_DRIVES, DIRS_VOLUMES };
-/* Finds out how kofn has used the directories, without changing them. Refuses MinIO's data. */
+enum dirs_use { DIRS_NEW, DIRS_DRIVES, DIRS_VOLUMES, DIRS_BESIDE_MINIO };
+/* Finds out how kofn has used the directories, without changing them. Refuses a directory inside
+ * MinIO's data. */
 _must_check_ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use,
                             struct config_error *ret_error);
 
+/* Lists DIR/.kofn for each DIR. These take the place of the volumes in the next two calls. */
+void volumes_beside_minio(const struct dirs *volumes, struct dirs *ret);
 /* Creates what the volumes lack, and lists their drives. */
 _must_check_ int volumes_open(const struct dirs *volumes, struct dirs *ret_drives,
                               struct config_error *ret_error);
 /* Chooses the state directory of open volumes. The caller frees it. NULL: no memory. */
 char *volumes_state_dir(const struct dirs *volumes);
+/* Removes DIR/.kofn where it has nothing but an empty directory for the drive. */
+void volumes_remove_unused(const struct dirs *volumes);
 
 #endif

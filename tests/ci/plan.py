@@ -38,7 +38,7 @@ MAIN = (
           "server/tls/ server/xml/ server/minio/"),
     Suite("containers", 260, 850, "tests/docker/ docker/Dockerfile docker/compose docker/minio/ docker/roll.sh "
           "docker/three.yml docker/six.yml docker/grown.yml .dockerignore CMakeLists.txt server/start/ README.md "
-          "docs/deploy/docker.md docs/deploy/from-minio.md"),
+          "docs/deploy/docker.md docs/deploy/from-minio.md server/cmd/server/"),
     Suite("helm", 25, 100, "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py docs/deploy/kubernetes.md"),
     Suite("packages", 120, 320, "tests/package/ config/package/ CMakeLists.txt run server/cmd/setup/ "
           "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md"),

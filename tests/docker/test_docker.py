@@ -20,6 +20,7 @@ import time
 
 import life
 import one_line
+import swap
 from client import Client, sign_in
 from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, need_arm64_base, need_base, need_clients, run, say, wait
 from minio_client import minio_client
@@ -27,7 +28,7 @@ from minio_client import minio_client
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 COPIED = (".dockerignore", "CMakeLists.txt", "README.md", "LICENSE", "config", "codec", "storage", "server", "docker")
 ARM64_BASE = "kofn-test-base:arm64"
-IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", "kofn:minio", one_line.MC_IMAGE, ARM64_BASE)
+IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", "kofn:minio", one_line.MC_IMAGE, swap.MINIO_IMAGE, ARM64_BASE)
 SECRETS = ("KOFN_CLUSTER_SECRET", "KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY")
 IMAGE_ADDS_BYTES_MAX = 60_000_000
 PORTS = (9000, 9010, 9020, 9030, 9040, 9050)
@@ -200,6 +201,10 @@ def check_from_minio(work, given):
         one_line.check_compose_files(work, mc)
     else:
         say("skipped: Compose files for MinIO: they need MinIO's mc, and a build of the target minio")
+    if mc and shutil.which("minio"):
+        swap.check_swap(work, shutil.which("minio"), mc)
+    else:
+        say("skipped: the swap of the image: it needs MinIO's minio in PATH too")
 
 
 def check_arm64(tree, command, made_base):

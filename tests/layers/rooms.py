@@ -120,8 +120,9 @@ USES = {
     "server/cmd/catalog": ["server/cmd"],
     "server/cmd/replicate": ["server/cmd"],
     "server/cmd/import": ["server/cmd/catalog", "server/import", "server/minio/drives"],
+    "server/cmd/server": ["server/cmd/import"],
     "server/cmd/line": ["server/cmd/replicate",
-                        "server/cmd/import",
+                        "server/cmd/server",
                         "server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
 }
 

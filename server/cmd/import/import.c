@@ -53,6 +53,7 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
   import_drives_report(r);
   import_report_found(r, totals);
   if (r->found.err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
+  if (r->watch) return CMD_OK;
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
@@ -135,7 +136,7 @@ static void change_name(struct import_run *r, const json_t *change) {
 
 static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_t *totals) {
   const enum copy_mode mode = r->a->verify_bytes ? COPY_COMPARE_BYTES : COPY_COMPARE;
-  const bool has_bar = isatty(STDERR_FILENO);
+  const bool has_bar = !r->watch && isatty(STDERR_FILENO);
   struct copy_progress whole, sum;
   struct sentence s = {""};
   const json_t *change;
@@ -159,7 +160,7 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_
 
 static _waits_ int run_import(struct import_run *r, json_t *totals) {
   const bool may_refuse = lacks_keys(r) && !import_minio_lacks_kms(r);
-  const bool counts = may_refuse || isatty(STDERR_FILENO);
+  const bool counts = may_refuse || (!r->watch && isatty(STDERR_FILENO));
   struct copy_progress whole = {0}, sum;
   struct sentence s = {""};
   int status = counts ? import_walk(r, COPY_COUNT, true, NULL, &whole) : CMD_OK;
@@ -245,9 +246,9 @@ static int run_on_loop(struct import_run *r) {
   return r->exit_status;
 }
 
-int cmd_import(const struct cmd_args *a) {
+int import_watched(const struct cmd_args *a, struct import_watch *watch) {
   if (!random_is_available()) return CMD_REFUSED;
-  struct import_run r = {.a = a, .ended = json_object(), .report = {json_object(), json_array()}};
+  struct import_run r = {a, watch, .ended = json_object(), .report = {json_object(), json_array()}};
   int status = options_check(&r);
   if (status == CMD_OK) status = a->from_drives ? import_drives_open(&r) : import_profile_read(&r);
   if (status == CMD_OK && import_found_open(&r.found) < 0)
@@ -260,4 +261,8 @@ int cmd_import(const struct cmd_args *a) {
   import_found_close(&r.found);
   import_drives_close(&r);
   return status;
+}
+
+int cmd_import(const struct cmd_args *a) {
+  return import_watched(a, NULL);
 }

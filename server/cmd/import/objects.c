@@ -92,7 +92,9 @@ static void progress_show(struct walk *w, uint64_t now_ms) {
   struct sentence s = {""};
   struct winsize size = {0};
   progress_words(w, &s);
-  if (isatty(STDERR_FILENO)) {
+  if (w->r->watch && w->r->watch->progress) {
+    w->r->watch->progress(w->r->watch, s.text);
+  } else if (isatty(STDERR_FILENO)) {
     ioctl(STDERR_FILENO, TIOCGWINSZ, &size);
     sentence_cut(&s, size.ws_col > BAR_COLUMNS ? size.ws_col - 1u : 79);
     fflush(stdout);
@@ -207,7 +209,7 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
 
 _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
                         const struct copy_progress *whole, struct copy_progress *ret_sum) {
-  struct walk w = {.r = r, .quiet = quiet, .whole = whole};
+  struct walk w = {.r = r, .quiet = quiet, .whole = r->watch ? r->watch->whole : whole};
   const char **names = catalog_sorted_keys(catalog_entries(r->found.catalog, CATALOG_BUCKETS));
   int status = names ? CMD_OK : import_report_error(r, CMD_FAILED, "out of memory");
   fiber_sleep(0); /* The loop's clock has stood still during the calls to the admin port. */

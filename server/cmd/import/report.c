@@ -12,7 +12,7 @@ void import_bar_clear(struct import_run *r) {
   r->report.bar_is_shown = false;
 }
 
-static void item_print(const char *finding, const json_t *item) {
+void import_finding_print(const char *finding, const json_t *item) {
   const char *kind = text_of(item, "kind"), *name = text_of(item, "name");
   printf("%s: ", json_object_get(item, "warning") ? "warning" : finding);
   if (strcmp(kind, "bucket") == 0 && strcmp(name, "*") == 0) {
@@ -32,13 +32,15 @@ static void item_print(const char *finding, const json_t *item) {
 
 static void item_report(struct import_run *r, const char *finding, json_t *item) {
   import_bar_clear(r);
-  if (r->a->json) {
+  if (r->watch) {
+    r->watch->finding(r->watch, finding, item);
+  } else if (r->a->json) {
     json_object_set_new(item, "finding", json_string(finding));
     fputs(r->report.begun ? ",\n    " : "{\n  \"findings\": [\n    ", stdout);
     if (json_dumpf(item, stdout, JSON_SORT_KEYS) < 0) fputs("null", stdout);
     r->report.begun = true;
   } else {
-    item_print(finding, item);
+    import_finding_print(finding, item);
   }
   json_decref(item);
 }
@@ -66,7 +68,7 @@ void import_report_found(struct import_run *r, json_t *totals) {
   json_object_foreach(r->found.left, id, item) import_report_finding(r, "left", json_incref(item));
   json_object_set_new(totals, "configuration",
                       yaml.len ? json_stringn((const char *)yaml.data, yaml.len) : json_null());
-  if (yaml.len && !r->a->json)
+  if (yaml.len && !r->a->json && !r->watch)
     printf(
         "\n# Add this to the configuration of every host, and restart the hosts. If the file has\n"
         "# one of these sections already, add the lines at the end of that section.\n"
@@ -113,6 +115,7 @@ void import_report_bucket(struct import_run *r, const char *name, enum copy_mode
   struct sentence s = {""};
   json_object_set_new(r->report.buckets, name, import_report_counts(p));
   import_report_words(&s, mode, p);
+  if (r->watch) r->watch->bucket_ended(r->watch, name);
   if (!r->a->json) printf("bucket %s: %s\n", name, s.text);
   fflush(stdout);
 }

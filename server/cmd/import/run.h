@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "server/cmd/answer.h"
+#include "server/cmd/import/import.h"
 #include "server/cmd/import/ledger.h"
 #include "server/copy/copy.h"
 #include "server/import/merge.h"
@@ -18,6 +19,7 @@
 
 struct import_run {
   const struct cmd_args *a;
+  struct import_watch *watch; /* may be NULL */
   int exit_status;
   uint64_t bytes_per_second;
   uint64_t began_ms; /* by the loop's clock */

@@ -81,7 +81,8 @@ const struct cmd cmd_table[] = {
    .notes = {"In a container, S3 and the console listen on all addresses, and the host keeps its "
              "state in a DIR. MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and other variables of MinIO "
              "work with DIR too, and so do its options. One that asks for a protection that "
-             "kofn lacks stops the start.",
+             "kofn lacks stops the start. If MinIO has used the directories, the host copies and "
+             "verifies its data before it serves, and leaves MinIO's files as they are.",
              "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits "
              "0. With server.tls, SIGHUP reads the certificates again. Exit status: 0 stopped, 1 "
              "failed while running, 2 refused to start.",
@@ -483,6 +484,19 @@ const struct cmd cmd_table[] = {
      "    app-key: {user: app, secret_key_file: app.secret}\n"
      "  buckets:\n"
      "    photos: {owner: app, versioning: enabled, lifecycle: [{noncurrent_days: 30}]}\n",
+   .admin = OWN_HOST},
+
+  {"minio", "remove MinIO's files after a start on its volume",
+   FORMS({"remove", cmd_minio_remove, .options = {AT(force), AT(endpoint)},
+          .help = "compares every version in MinIO's files with kofn's, byte by byte, and then "
+          "removes the files. MinIO cannot start on the volume again, and imports from it are "
+          "refused. After a kill, run it again."}),
+   OPTIONS({AT(force), "--force", NULL,
+            "also gives up the versions that were deleted or replaced in kofn since the move. It "
+            "skips no comparison."},
+           {AT(endpoint), "--endpoint", "URL", "kofn's S3 address, if not that of the asked host"}),
+   .notes = {"Run it where the host runs, with the host's MINIO_* variables. Exit status: "
+             "0 removed, 1 failed, 2 refused before any change."},
    .admin = OWN_HOST},
 
   {"import", "move in from MinIO or another S3 store",

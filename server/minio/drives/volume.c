@@ -154,7 +154,7 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
   if (slice_eq(minio_json_text(doc, "format"), SLICE_LIT(MINIO_FORMAT_REMOVED)))
     return minio_fail(
         e, ERR_REFUSED,
-        "MinIO's files were removed from %s after their import, so it is no longer a source", dir);
+        "`kofn minio remove` has removed MinIO's files from %s, so it is no longer a source", dir);
   if (err == 0 && format_json_parse(doc, &format))
     return drive_place(v, pools, &format, dir, &fd, e);
   minio_fail(skipped, 0, "%s/" FORMAT_FILE ": %s", dir,

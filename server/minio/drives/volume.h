@@ -10,10 +10,8 @@
 
 #include "config/base/config_types.h"
 #include "server/minio/drives/format/decrypt.h"
+#include "server/start/minio_files.h"
 
-#define MINIO_SYSTEM ".minio.sys"
-/* The "format" in format.json once kofn has begun to remove MinIO's files. */
-#define MINIO_FORMAT_REMOVED "removed-by-kofn"
 #define MINIO_NOTICES_MAX 100 /* of each kind */
 
 /* Reads MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY in all their spellings. */

@@ -234,20 +234,23 @@ def test_bitnamis_start_and_named_origins(work):
     assert "default password" in host.log_text() and "console on" not in host.log_text()
 
 
-def test_minios_data_is_refused_untouched(work):
+def test_unreadable_data_of_minio_is_refused_untouched(work):
+    (work / "d1").mkdir()
+    s3, admin = (f"127.0.0.1:{port}" for port in free_ports(2))
+    ports = {"KOFN_SERVER_S3_LISTEN": s3, "KOFN_SERVER_ADMIN_LISTEN": admin, "KOFN_SERVER_CONSOLE_LISTEN": "off"}
     (work / "d2/.minio.sys").mkdir(parents=True)
     (work / "d2/.minio.sys/format.json").write_text("{}")
     (work / "d2/photos").mkdir()
     (work / "link").symlink_to("d2/photos")
     before = tree(work), sorted(work.rglob("*"))
     for env in ({}, {"container": "oci"}, ROOT):
-        said = kofn("server", work / "d{1...2}", env={"HOME": work, **env}, ends=2)
-        assert "d2 holds MinIO's data" in said and "kofn import" in said
+        said = kofn("server", work / "d{1...2}", env={"HOME": work, **ports, **env}, ends=2)
+        assert "format.json" in said and "does not serve" in said
     for below, cwd in (("d2/photos", work), ("d2/new/d{1...2}", work), ("link", work), (".", work / "d2/photos")):
         assert "d2 holds MinIO's data" in kofn("server", below, "--address", "none", env=ROOT, cwd=cwd, ends=2)
     assert (tree(work), sorted(work.rglob("*"))) == before
     (work / "d2/kofn_drive").mkdir()  # as a start that was refused before MinIO came leaves it
-    assert "holds MinIO's data" in kofn("server", work / "d2", "--address", "none", env=ROOT, ends=2)
+    assert "does not serve" in kofn("server", work / "d2", env=ROOT | ports, ends=2)
 
 
 def test_many_directories_do_not_hide_the_default_password(work):

@@ -10,7 +10,9 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "server/start/minio_files.h"
 #include "server/start/minio_value.h"
+#include "server/start/move_record.h"
 #include "server/start/volumes.h"
 
 static char work[] = "/tmp/kofn-start-XXXXXX";
@@ -45,7 +47,9 @@ static int start(const char *path, const char *address) {
   char *dir = (char *)path;
   static struct start_notes notes;
   config_free(TAKE(config));
-  return start_config(&(struct start_options){&dir, 1, address}, &notes, &config, &error);
+  dirs_free(&dirs);
+  return start_config(&(struct start_options){&dir, 1, address, .ret_minio_volumes = &dirs}, &notes,
+                      &config, &error);
 }
 
 Test(start, ranges_expand_in_order) {
@@ -79,9 +83,38 @@ Test(start, a_volume_holds_drive_and_state) {
 
 Test(start, minios_data_stays_untouched) {
   cr_assert(mkdir("old", 0700) == 0 && mkdir("old/.minio.sys", 0700) == 0);
-  cr_assert_eq(start("old", NULL), ERR_CONFIG);
+  cr_assert_eq(start("old", NULL), 0, "%s", error.text);
+  cr_assert(dirs.count == 1 && strstr(config->server.state_dir, "old/.kofn/" VOLUME_STATE));
   cr_assert_eq(start("old/inside", NULL), ERR_CONFIG);
   cr_assert(access("old/" VOLUME_DRIVE, F_OK) < 0 && access("old/inside", F_OK) < 0);
+}
+
+Test(start, in_fs_mode_every_file_of_a_copied_bucket_is_minios) {
+  json_auto_t *buckets = json_object();
+  uint64_t kept = 0;
+  cr_assert(mkdir(".minio.sys", 0700) == 0 && mkdir("box", 0700) == 0 && mkdir("new", 0700) == 0);
+  file_write(".minio.sys/format.json", "{\"format\": \"fs\"}");
+  const uint64_t empty = minio_files_survey(".", buckets).fingerprint;
+  file_write("box/photo", "bytes");
+  cr_assert_neq(minio_files_survey(".", buckets).fingerprint, empty);
+  file_write("new/photo", "bytes");
+  cr_assert(minio_files_remove(".", buckets, &kept) < 0 && access("box/photo", F_OK) == 0);
+  cr_assert(minio_files_retire(".") == 0 && minio_files_remove(".", buckets, &kept) == 0);
+  cr_assert(access("box", F_OK) < 0 && access("new/photo", F_OK) == 0);
+  cr_assert_eq(minio_files_state("."), MINIO_FILES_RETIRED);
+}
+
+Test(start, the_newest_readable_record_of_a_move_counts) {
+  _cleanup_(move_record_free) struct move_record stored, loaded;
+  cr_assert(mkdir("d1", 0700) == 0 && mkdir("d1/.minio.sys", 0700) == 0);
+  cr_assert_eq(start("d{1...3}", NULL), 0, "%s", error.text);
+  move_record_load(&dirs, &stored);
+  cr_assert(move_record_store(&dirs, &stored) == 0 && rename("d1", "away") == 0);
+  stored.served = true;
+  cr_assert(move_record_store(&dirs, &stored) == 0 && rename("away", "d1") == 0);
+  file_write("d3/.kofn/move.json", "{\"serial\": 9}");
+  move_record_load(&dirs, &loaded);
+  cr_assert(loaded.served && loaded.id == stored.id && loaded.serial == 2);
 }
 
 Test(start, each_source_overrides_the_one_before) {

@@ -20,6 +20,7 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/cmd/preflight.h"
+#include "server/cmd/server/move.h"
 #include "server/console/console.h"
 #include "server/host/host.h"
 #include "server/host/supervisor.h"
@@ -181,14 +182,22 @@ static void server_say_layout(struct cluster *cluster) {
              map->host_count == 1 ? "; this host survives no disk loss" : "");
 }
 
-static int server_run(struct config *s, const struct cluster_map *map,
-                      const struct capacity *capacity, struct tls *tls) {
+struct server {
+  struct move move; /* has the configuration, the map and the certificates of any start */
+  const struct capacity *capacity;
+};
+
+/* See struct host_fronts for `private_ready`. */
+static int server_run(struct server *server, _Atomic bool *private_ready) {
+  struct config *s = server->move.config;
+  const struct cluster_map *map = server->move.map;
+  const struct capacity *capacity = server->capacity;
+  struct tls *tls = private_ready ? NULL : server->move.tls;
   struct cluster *cluster = NULL;
   struct cpu_lanes *cpu = NULL;
   struct host_console *console = NULL;
   struct drive_error why = {""};
   int result = CMD_REFUSED;
-  if (server_probe_ports(s, map->host_count > 1) < 0) return CMD_REFUSED;
   if (cluster_open(s, map, &cluster, &why) < 0) {
     advice_log("%s", why.text);
     return CMD_REFUSED;
@@ -203,11 +212,13 @@ static int server_run(struct config *s, const struct cluster_map *map,
       goto out;
     }
   }
-  server_say_layout(cluster);
+  if (!private_ready) server_say_layout(cluster);
   result = CMD_FAILED;
   if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
-  const struct host_fronts fronts = {admin_handler, minio_takes, console};
+  const struct host_fronts fronts = {admin_handler, minio_takes, console, private_ready,
+                                     server->move.status};
+  if (!private_ready) move_release_ports(&server->move);
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
       host_run(s, cluster, cpu, capacity, tls, &fronts) == 0)
@@ -216,6 +227,23 @@ out:
   console_free(console);
   if (cpu) cpu_lanes_stop(cpu);
   cluster_close(cluster);
+  return result;
+}
+
+static int server_run_private(struct move *m, _Atomic bool *ready) {
+  if (server_probe_ports(m->config, false) < 0) return CMD_REFUSED;
+  return server_run(container_of(m, struct server, move), ready);
+}
+
+static int server_start(struct server *server) {
+  struct move *m = &server->move;
+  if (server_probe_ports(m->config, m->map->host_count > 1) < 0) return CMD_REFUSED;
+  if (m->volumes->count == 0) return server_run(server, NULL);
+  int result = move_run(m);
+  if (result == CMD_OK && !__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST))
+    result = server_run(server, NULL);
+  move_release_ports(m);
+  json_decref(m->status);
   return result;
 }
 
@@ -269,7 +297,8 @@ static void server_note_options(const struct cmd_args *a, struct start_notes *no
 }
 
 static int server_config(const struct cmd_args *a, struct start_notes *notes,
-                         struct config **ret_config, struct config_error *ret_error) {
+                         struct dirs *ret_minio_volumes, struct config **ret_config,
+                         struct config_error *ret_error) {
   server_note_options(a, notes);
   if (a->config) {
     minio_variables_note("this host has a configuration file", notes);
@@ -281,7 +310,8 @@ static int server_config(const struct cmd_args *a, struct start_notes *notes,
                                         .console_address = a->console_address,
                                         .certs_dir = a->certs_dir,
                                         .quiet = a->quiet,
-                                        .json = a->json};
+                                        .json = a->json,
+                                        .ret_minio_volumes = ret_minio_volumes};
   return start_config(&options, notes, ret_config, ret_error);
 }
 
@@ -292,8 +322,9 @@ int cmd_server(const struct cmd_args *a) {
   struct capacity capacity;
   struct tls *tls = NULL;
   struct start_notes notes = {0};
+  _cleanup_(dirs_free) struct dirs minio_volumes = {0};
   if (!random_is_available()) return CMD_REFUSED;
-  int result = CMD_REFUSED, ret = server_config(a, &notes, &s, &err);
+  int result = CMD_REFUSED, ret = server_config(a, &notes, &minio_volumes, &s, &err);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {
     log_json_set(strcmp(s->server.log_format, "json") == 0);
@@ -325,7 +356,8 @@ int cmd_server(const struct cmd_args *a) {
     result = CMD_FAILED;
     goto out;
   }
-  result = server_run(s, map, &capacity, tls);
+  result = server_start(
+      &(struct server){{&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity});
 out:
   supervisor_close();
   tls_free(tls);

@@ -1,0 +1,38 @@
+/* move.h: the start on volumes that MinIO has used.
+ *
+ *   unchanged since a concluded move? -> serve
+ *   survey the files -> count -> check the space -> import -> verify -> record -> serve or stop
+ *
+ * The work is that of `kofn import --from-drives`, against a private host on loopback ports that no
+ * client knows. A placeholder answers on the real ports meanwhile. Each of the three is a child
+ * process that dies with its parent, so the host that serves afterwards starts like any other, and
+ * inherits neither memory nor state. Nothing here writes to MinIO's files. */
+#ifndef KOFN_SERVER_CMD_SERVER_MOVE_H
+#define KOFN_SERVER_CMD_SERVER_MOVE_H
+
+#include <sys/types.h>
+
+#include "server/cmd/cmd.h"
+#include "server/start/move_record.h"
+#include "server/tls/tls.h"
+
+struct move {
+  const struct dirs *volumes;
+  struct config *config; /* Only a child changes it, in its own copy. */
+  const struct cluster_map *map;
+  struct tls *tls;
+  const int *stop; /* atomic: a signal has come */
+  /* Runs a host with `config` until SIGTERM, and sets *ready when it listens. */
+  int (*run_private_host)(struct move *m, _Atomic bool *ready);
+
+  pid_t placeholder;
+  json_t *status; /* "minio_files" of the host's status, or NULL; the caller frees it */
+};
+
+/* Returns CMD_OK if the host may serve or *stop is set, and otherwise the exit status after a line
+ * in the log. The process must not have started workers or opened drives yet. */
+_must_check_ int move_run(struct move *m);
+/* Frees the ports for the real host. It may be called at any time. */
+void move_release_ports(struct move *m);
+
+#endif

@@ -1,0 +1,44 @@
+/* minio_files.h: MinIO's files in a volume, seen only as files: whether they have changed, how much
+ * space they take, and their removal. All calls block. */
+#ifndef KOFN_SERVER_START_MINIO_FILES_H
+#define KOFN_SERVER_START_MINIO_FILES_H
+
+#include <jansson.h>
+
+#include "config/base/base.h"
+
+#define MINIO_SYSTEM ".minio.sys"
+/* The "format" in format.json once kofn has begun to remove MinIO's files. */
+#define MINIO_FORMAT_REMOVED "removed-by-kofn"
+
+enum minio_files_state {
+  MINIO_FILES_NONE,
+  MINIO_FILES_PRESENT,
+  MINIO_FILES_RETIRED, /* Their removal has begun or ended. */
+};
+enum minio_files_state minio_files_state(const char *volume);
+
+/* Returns a hash that changes whenever MinIO starts on the volume. It costs a few system calls. */
+uint64_t minio_files_stamp(const char *volume);
+
+struct minio_survey {
+  /* Covers the name, size and time of each file of an object, a user or a bucket's settings. A
+   * MinIO that only reads leaves it as it is. */
+  uint64_t fingerprint;
+  uint64_t disk_bytes;
+  int err; /* The first failure. The survey covers all that could be read. */
+};
+/* Visits every file, and adds the buckets that have objects to the set `buckets`. */
+struct minio_survey minio_files_survey(const char *volume, json_t *buckets);
+
+/* Durably replaces format.json with one that MinIO and the import refuse. */
+_must_check_ int minio_files_retire(const char *volume);
+/* Removes MinIO's files, except format.json, from a retired volume. Of the volume's directories it
+ * enters only those in the set `buckets`. Links, and files that are not MinIO's, stay and are added
+ * to *kept. It may be repeated after a kill. */
+_must_check_ int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept);
+
+/* Returns the space that a directory takes with all below it. */
+uint64_t tree_disk_bytes(const char *dir);
+
+#endif

@@ -1,0 +1,44 @@
+/* move_record.h: what kofn remembers of the move from MinIO's files, in DIR/.kofn/move.json.
+ *
+ * Every volume has a copy, so that the record survives whatever the data survives. The copy with
+ * the highest serial counts. */
+#ifndef KOFN_SERVER_START_MOVE_RECORD_H
+#define KOFN_SERVER_START_MOVE_RECORD_H
+
+#include <jansson.h>
+
+#include "server/start/volumes.h"
+
+#define MOVE_CODE_LEN 8
+
+struct move_record {
+  json_int_t serial; /* 0: no volume has a record */
+  json_int_t id;     /* random */
+  bool served;       /* Clients may have written to kofn. */
+  bool concluded;    /* The last attempt has ended, and the members below describe it. */
+  /* Stands for what that attempt has left out, until the operator accepts it; otherwise "". */
+  char code[MOVE_CODE_LEN + 1];
+  json_int_t uncopied; /* findings that forbid the removal of MinIO's files */
+  json_int_t minio_disk_bytes;
+  json_int_t versions, bytes;    /* that MinIO had at the last complete attempt */
+  json_t *stamps, *fingerprints; /* sets of the hashes of minio_files.h, one for each volume */
+  json_t *buckets;               /* the set of those that have been copied */
+};
+
+/* Gives an empty record with a new id if no volume has a readable one. */
+void move_record_load(const struct dirs *volumes, struct move_record *ret);
+/* Succeeds if one volume has it durably. */
+_must_check_ int move_record_store(const struct dirs *volumes, struct move_record *r);
+void move_record_free(struct move_record *r);
+
+void hash_set_add(json_t *set, uint64_t hash);
+bool hash_set_has(const json_t *set, uint64_t hash);
+
+/* Admits one move or removal at a time. Returns a descriptor to close, -EWOULDBLOCK or -errno. */
+int move_lock(const struct dirs *volumes);
+
+/* Replaces a file atomically and durably. */
+_must_check_ int json_file_replace(const char *dir, const char *name, const json_t *doc);
+int file_system_sync(const char *dir);
+
+#endif
