@@ -130,7 +130,9 @@ enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
   args->attr_count = op->write.attr_count;
   args->foreign = true;
   args->beneath = op->import.beneath;
-  if (op->import.etag.data && args->kind == ROW_PUT) args->etag = op->import.etag;
+  /* A copy keeps its MD5 even where a default of SSE-KMS would give it a random ETag. */
+  if (args->kind == ROW_PUT && (op->import.etag.data || op->sse.kind == S3_SSE_KMS))
+    args->etag = op->import.etag;
   return S3E_NONE;
 }
 
