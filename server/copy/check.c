@@ -320,7 +320,12 @@ static _waits_ enum outcome object_check(struct transfer *t) {
   outcome = metadata_compare(t);
   if (!outcome && exact) outcome = parts_compare(t);
   if (!outcome && copy_lacks_checksum(t)) outcome = missing_checksum_check(t);
-  return !outcome && t->copy->mode == COPY_COMPARE_BYTES ? bytes_compare(t) : outcome;
+  if (t->copy->mode != COPY_COMPARE_BYTES) return outcome;
+  /* A harmless difference, such as a new tag, must not hide that the copy's bytes are lost. */
+  const bool same_etag = exact && slice_eq(fact(&t->source, "etag"), fact(&t->target, "etag"));
+  if (outcome && !(outcome == OUTCOME_DIFFERS && same_etag)) return outcome;
+  const enum outcome of_bytes = bytes_compare(t);
+  return of_bytes ? of_bytes : outcome;
 }
 
 _waits_ enum outcome check_copy(struct transfer *t) {

@@ -144,6 +144,15 @@ static void rules_set(struct key *k) {
   k->sends_blind = may_send_blind(k);
 }
 
+/* The survey refuses a target without versioning only if the source's setting tells the truth. */
+static _waits_ void older_versions_drop(struct key *k) {
+  struct transfer whole_key = transfer_of(k, NULL, NULL);
+  if (k->source.versions.count > 1 && !k->copy->replica && !k->copy->fits_target)
+    transfer_report(&whole_key, OUTCOME_UNSUPPORTED,
+                    "its older versions stay behind, because the target has no versioning");
+  history_cut(&k->source, 1);
+}
+
 /* Lists as much of both sides as the plan needs. */
 static _waits_ enum outcome key_list(struct key *k, char *why) {
   const struct plan_rules *r = &k->plan.rules;
@@ -155,7 +164,7 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
     if (outcome) return outcome;
     rules_set(k);
   }
-  if (r->goal != PLAN_COUNT && newest_only(r)) history_cut(&k->source, 1);
+  if (r->goal != PLAN_COUNT && newest_only(r)) older_versions_drop(k);
   if (r->goal == PLAN_COUNT || k->sends_blind || key_is_unfit(r))
     history_clear(&k->target);
   else if (k->lists == LISTS_OWN)
