@@ -66,10 +66,22 @@ int import_drives_setting_read(struct import_run *r, const char *bucket, const c
                              bucket, e.text);
 }
 
+/* A pair that MinIO refuses may be a well-known one. Any value but "on" disables it there. */
+static bool root_is_disabled(const struct import_run *r) {
+  const char *access = text_of(r->needs.variables, "MINIO_API_ROOT_ACCESS");
+  return access[0] && strcmp(access, "on") != 0;
+}
+
 void import_drives_users_read(struct import_run *r) {
   json_auto_t *files = json_object();
   const char *root = text_or_null(r->profile, "access_key");
   struct config_error e;
+  if (root && root_is_disabled(r)) {
+    import_leave(&r->found, CATALOG_KEYS, root,
+                 "MinIO has root access off, so root's keys are not imported. A host that starts "
+                 "with this pair accepts it, and needs a password that no application has");
+    root = NULL;
+  }
   if (minio_iam_read(r->volume, files, &e) < 0) {
     import_leave(&r->found, CATALOG_USERS, "*", "no users are imported: %s", e.text);
     return;
@@ -81,7 +93,7 @@ void import_drives_users_read(struct import_run *r) {
       json_object_set_new(policies, p->name, json_loads(p->document, 0, NULL));
   r->knows_users =
       import_users_take(&r->found, files, root, text_of(r->profile, "secret_key")) == 0;
-  if (!root)
+  if (!root && !root_is_disabled(r))
     import_note(&r->found, CATALOG_USERS, "root",
                 "its key pair is not on the drives; run the command with MINIO_ROOT_USER, "
                 "MINIO_ROOT_PASSWORD and MinIO's other variables");

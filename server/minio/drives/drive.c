@@ -5,6 +5,8 @@
 
 #include "codec/sum/key_hash.h"
 
+#define WATCHED_MAX 64 /* A crash may have left many directories in tmp. */
+
 int minio_fail(struct config_error *e, int err, const char *format, ...) {
   va_list args;
   va_start(args, format);
@@ -85,18 +87,35 @@ int minio_drive_read_json(const struct minio_drive *d, const char *path, json_t 
   return 0;
 }
 
-/* MinIO stages each write in tmp, and moves what it deletes to the trash there. */
+struct stamp {
+  const struct minio_drive *drive;
+  uint64_t sum;
+  unsigned count;
+};
+
+static void stamp_add(struct stamp *s, const char *path) {
+  struct stat st;
+  if (fstatat(s->drive->fd, path, &st, 0) == 0)
+    s->sum += key_hash(slice_of(&st.st_mtim, sizeof st.st_mtim), 0);
+  s->count++;
+}
+
+static int stamp_add_staging(void *arg, const char *name, int type) {
+  struct stamp *s = arg;
+  char path[PATH_MAX];
+  stamp_add(s, minio_path(path, MINIO_SYSTEM "/tmp/%s", name));
+  return s->count >= WATCHED_MAX;
+}
+
+/* MinIO stages each write in tmp or a directory in it, and moves what it deletes to the trash. */
 uint64_t minio_drive_stamp(const struct minio_drive *d) {
   static const char *const watched[] = {MINIO_SYSTEM "/tmp", MINIO_SYSTEM "/tmp/.trash",
                                         MINIO_SYSTEM "/multipart", MINIO_SYSTEM "/buckets",
                                         MINIO_SYSTEM "/format.json"};
-  uint64_t stamp = 0;
-  for (size_t i = 0; i < ARRAY_LEN(watched); i++) {
-    struct stat st;
-    if (fstatat(d->fd, watched[i], &st, 0) == 0)
-      stamp = key_hash(slice_of(&st.st_mtim, sizeof st.st_mtim), stamp);
-  }
-  return stamp;
+  struct stamp s = {d};
+  for (size_t i = 0; i < ARRAY_LEN(watched); i++) stamp_add(&s, watched[i]);
+  minio_drive_list(d, MINIO_SYSTEM "/tmp", stamp_add_staging, &s);
+  return s.sum;
 }
 
 /* ---- directories ---- */

@@ -96,7 +96,13 @@ int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *f
   struct slice text;
   minio_path(key, "buckets/%.*s/.metadata.bin", (int)bucket.len, bucket.data);
   const int err = minio_system_read(v, key, &metadata, e);
-  if (err < 0) return err == -ENOENT && v->fs_mode ? 0 : err;
+  /* In FS mode, any directory is a bucket. A setting in a file of its own must not pass unseen. */
+  if (err == -ENOENT && v->fs_mode) {
+    minio_path(key, "buckets/%.*s/%s", (int)bucket.len, bucket.data, file);
+    if (minio_system_read(v, key, &metadata, e) == -ENOENT) return 0;
+    return minio_fail(e, -ENOENT, MINIO_SYSTEM "/%s has a format that kofn does not read", key);
+  }
+  if (err < 0) return err;
   if (!minio_bucket_setting(written(&metadata), file, &text))
     return minio_fail(e, ERR_CORRUPT, MINIO_SYSTEM "/%s is malformed", key);
   *out = (struct byte_writer){xmemdup(text.data, text.len), text.len, text.len, text.len};

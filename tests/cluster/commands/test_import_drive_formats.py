@@ -126,6 +126,22 @@ def test_ranges_of_a_compressed_part(c, work):
     assert hashlib.md5(c.get("ranges", "key").body).digest() == hashlib.md5(text * 350).digest()
 
 
+def test_history_in_a_bucket_that_has_lost_its_versioning(c, work):
+    drive = drive_with(work, "unset", {"key": xl_meta([record(1), record(2, blocks=2)])})
+    for words in ([], ["--verify=bytes"]):
+        assert "unset/key: its older versions stay behind" in import_drives(c, work, drive, *words, ends=1)
+    assert c.get("unset", "key").body == b"abc" * 2
+
+
+def test_grants_no_rights_in_silence(c, work):
+    drive = files.write(work / "data", FS | {
+        "guarded/key": b"1", ".minio.sys/buckets/guarded/policy.json": {},
+        ".minio.sys/config/config.json": {"api": {"_": [{"key": "root_access", "value": "off"}]}}})
+    report = import_drives(c, work, drive, ends=1, MINIO_ROOT_USER="disabled")
+    assert "root's keys are not imported" in report and "guarded/policy.json" in report
+    assert request(c.hosts[0].s3_port, ("disabled", ROOT[1]), "GET", "/guarded/key")[0] == 403
+
+
 def test_refuses_wrong_directories(c, work):
     one, other = drive_with(work, "none", {}), files.write(work / "fs", FS)
     assert f"{work}/{FORMAT_FILE}" in import_drives(c, work, work, ends=2)
@@ -134,10 +150,11 @@ def test_refuses_wrong_directories(c, work):
     assert "no bucket `absent`" in import_drives(c, work, one, "--bucket", "absent", ends=2)
 
 
-def test_notices_a_writer(c, work):
-    drive = files.write(work / "data", FS | {"busy/key": noise(100_000), ".minio.sys/tmp/old": b""})
+@pytest.mark.parametrize("staging", ["tmp", "tmp/process"])
+def test_notices_a_writer(c, work, staging):
+    drive = files.write(work / "data", FS | {f"busy/{staging}": noise(100_000), f".minio.sys/{staging}/old": b""})
     with concurrent.futures.ThreadPoolExecutor() as pool:
         run = pool.submit(import_drives, c, work, drive, "--bandwidth", "2KiB", ends=1)
         while concurrent.futures.wait([run], 0.002).not_done:
-            os.utime(drive / ".minio.sys/tmp")
+            os.utime(drive / ".minio.sys" / staging)
     assert "MinIO may still be running" in run.result()
