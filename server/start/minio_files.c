@@ -206,16 +206,25 @@ static bool removal_enters(const char *name, const void *buckets) {
   return name[0] == '.' ? strcmp(name, MINIO_SYSTEM) == 0 : !!json_object_get(buckets, name);
 }
 
+/* In FS mode, a file that someone has written since the verification looks like an object. */
+static bool has_changed_since(const struct stat *st, struct timespec time) {
+  return st->st_ctim.tv_sec != time.tv_sec ? st->st_ctim.tv_sec > time.tv_sec
+                                           : st->st_ctim.tv_nsec >= time.tv_nsec;
+}
+
 int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept) {
   if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
   const bool fs_mode = format_says(volume, "was", "fs");
+  struct stat mark;
+  if (stat(path_in(volume, FORMAT_FILE).text, &mark) < 0) return -errno;
   struct tree t = {removal_enters, buckets};
   tree_push(&t, AT_FDCWD, volume, 0);
   while (tree_next(&t)) {
     INVARIANT(!starts_with(t.path, VOLUME_BESIDE_MINIO));
     const bool is_dir = S_ISDIR(t.st.st_mode);
     if (strcmp(t.path, FORMAT_FILE) == 0) continue;
-    if (!is_dir && !is_minios_file(&t, fs_mode))
+    const bool is_late = fs_mode && !is_system(&t) && has_changed_since(&t.st, mark.st_mtim);
+    if (!is_dir && (is_late || !is_minios_file(&t, fs_mode)))
       ++*kept;
     else if (unlinkat(t.parent_fd, t.name, is_dir ? AT_REMOVEDIR : 0) < 0 &&
              !(is_dir && (errno == ENOTEMPTY || errno == EBUSY)))

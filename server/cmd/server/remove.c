@@ -65,9 +65,11 @@ static void on_finding(struct import_watch *watch, const char *finding, const js
       json_object_get(item, "key") && strcmp(finding, "note") != 0 && strcmp(finding, "extra") != 0;
   /* The reader notes what it has passed over, such as a version that too few drives have. */
   const bool of_drives = strcmp(text_of(item, "kind"), "source") == 0;
+  /* To serve without a user or a policy is not yet to give up its only copy. */
+  const bool is_left = strcmp(finding, "left") == 0;
   if (finding_is_failure(finding))
     r->failures++;
-  else if (of_version || of_drives)
+  else if (of_version || of_drives || is_left)
     r->differences++;
   else
     return;
@@ -101,8 +103,8 @@ static int removal_verify(struct removal *r) {
   if (r->differences && !r->args->force)
     return refuse(
         "MinIO's files may have the only copy of what the lines above name. If you need none of "
-        "it, "
-        "for instance because clients have deleted or replaced it in kofn, run `kofn minio remove "
+        "it, for instance because clients have deleted or replaced it in kofn, run `kofn minio "
+        "remove "
         "--force`");
   return CMD_OK;
 }

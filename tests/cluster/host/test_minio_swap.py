@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+import minio_files
 import real_minio
 from cluster import BINARY
 from minio_volume import (COMPRESSION, KMS, MIB, SSE, VERSIONING, file_hashes, fill_objects, fill_settings, noise, put,
@@ -319,11 +320,27 @@ def test_removal(work):
         assert contents() == objects and "MinIO" not in host.run("status")
 
 
+def test_removal_spares_what_was_not_copied(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    host = Swapped(work)
+    volume = minio_files.write(work / "data", {
+        ".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/early": b"1",
+        ".minio.sys/config/iam/users/anna/identity.json": b"damaged"})
+    with host.serving(**accepting(host.refusal())):
+        assert "no users are imported" in host.run("minio", "remove", ends=2)
+        remove_killed_at(host, "unlinkat", 2)
+        assert "removed-by-kofn" in (volume / ".minio.sys/format.json").read_text()
+        minio_files.write(volume, {"box/late": b"2"})
+        host.run("minio", "remove")
+        assert os.listdir(volume / "box") == ["late"] and contents() == {"early": b"1"}
+
+
 def test_no_removal_after_kofn_has_lost_bytes(work):
     host = Swapped(work)
     with host.minio() as minio:
         fill_box({"large": noise(3 * MIB)})
     with host.serving():
+        s3(PORT, "PUT", "/box/large", {"tagging": ""}, TAGS)  # --force accepts this difference, but not the loss.
         for path in work.glob("data/.kofn/kofn_drive/**/*"):
             if 3 * MIB <= path.stat().st_size < 3.1 * MIB:
                 os.truncate(path, MIB)
