@@ -11,11 +11,15 @@
 #include "config/base/base.h"
 
 /* Returns `allocated`, which is the result of an allocation. */
+#ifdef __clang_analyzer__ /* It does not know _cleanup_, and would report each use as a leak. */
+__attribute__((returns_nonnull)) void *alloc_checked(void *allocated);
+#else
 static inline void *alloc_checked(void *allocated) {
   if (allocated) return allocated;
   fputs("kofn: out of memory\n", stderr);
   abort();
 }
+#endif
 
 static inline void *xcalloc(size_t count, size_t size) {
   return alloc_checked(calloc(MAX(count, 1u), MAX(size, 1u)));

@@ -64,7 +64,7 @@ static int support_pack(int fd, const char *folder, const json_t *status, const 
 /* The host's id comes over the network, so it must not become a path. */
 static void support_folder(const char *host, char out[FOLDER_BYTES]) {
   static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
-  snprintf(out, FOLDER_BYTES, "kofn-support-%.*s-%s", (int)MIN(strspn(host, plain), (size_t)40),
+  snprintf(out, FOLDER_BYTES, "kofn-support-%.*s-%.16s", (int)MIN(strspn(host, plain), (size_t)40),
            host, time_words((uint64_t)time(NULL) * 1000, "%Y%m%dT%H%M%SZ").text);
 }
 

@@ -197,7 +197,7 @@ static _waits_ int principal_read(struct users *u, const char *name, struct prin
   users_key(USER_KEY_PREFIX, name, key);
   int err = await_doc_read(u->o, &users_set, slice_str(key), &doc);
   if (err == 0) err = user_record_parse(doc.text, &user);
-  if (err < 0) return err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
+  if (err != 0) return err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
   if (!user.enabled && !SITE_MUTANT(disabled_user_passes)) return ERR_NOT_FOUND;
   struct principal *p = principal_new(user.name, user.canonical_id);
   if (!p) return ERR_SLOW_DOWN;
@@ -297,7 +297,7 @@ static _waits_ int identity_load(struct users_read *r) {
     principal_ref(p);
   } else {
     const int err = principal_read(r->u, k->user, &p);
-    if (err < 0) return err;
+    if (err != 0) return err;
     r->began_ms = MIN(r->began_ms, p->read_ms);
   }
   struct s3_identity *i = r->identity = s3_identity_new(p);

@@ -23,7 +23,7 @@ class Clone:
         self.dir, self.calls, self.hour = top / "clone", top / "calls", 0
         self.env = {"PATH": f"{top}/bin:/usr/bin:/bin", "HOME": top, "TMPDIR": top, "CALLS": self.calls,
                     "OMP_NUM_THREADS": "2"}  # nproc prints this.
-        for name in ("run", "tests/arm64/check.sh", "build-clang-asan/tests/kofn-sim", "build-clang-asan/tests/kofn-sites",
+        for name in ("run", "tests/arm64/check.sh", *(f"build-clang-asan/tests/kofn-{s}" for s in ("sim", "sites")),
                      *(f"../bin/{tool}" for tool in ("cmake", "ninja", "ctest", "micromamba"))):
             self.write(name, MOCK)
         for name in (".ci/run", "tests/ci/plan.py"):

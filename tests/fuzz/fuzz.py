@@ -64,7 +64,7 @@ TARGETS = {
     "cookie": (500, {"server/console/sessions.c": ["sessions_cookie"]}),
     "envelope": (40000, {"server/minio/admin/envelope.c": ["fragments_start", "fragments_begin", "fragments_next",
                                                       "envelope_head", "envelope_open", "envelope_seal"]}),
-    "openid": (8192, {f"server/identity/openid/{name}.c": None for name in ("base64url", "claims", "discovery", "jwt")}),
+    "openid": (8192, {f"server/identity/openid/{name}.c": None for name in ("claims", "discovery", "jwt")}),
     "sts": (24000, {"server/s3/sts/params.c": None, "server/identity/sts/token.c": None}),
     "origin": (5000, {"server/http/origin_headers.c": None, "server/http/origin_preface.c": None}),
     "s3_form": (40000, {"server/s3/format/form.c": None, "server/s3/format/form_policy.c": None}),

@@ -62,7 +62,7 @@ def fail_under_the_release(c, far, link):
     kofn(n1, "replicate", "wait")
     link.denied = b"/bad-"
     for bucket, count in COUNTS.items():
-        for deleted, put in zip(keys(bucket, "deleted"), keys(bucket, "put")):
+        for deleted, put in zip(keys(bucket, "deleted"), keys(bucket, "put"), strict=True):
             expect(c.delete(bucket, deleted, host=n1), 204)
             expect(c.put(bucket, put, "x", host=n1), 200)
         eventually("the failures", lambda b=bucket, n=count: sites.targets(n1, b)[0]["refused"] == 2 * n)

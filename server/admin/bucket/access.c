@@ -155,7 +155,7 @@ _waits_ struct admin_reply admin_bucket_access(struct worker *w, struct http_req
   _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
   int err = await_bucket_lookup_anew(&w->objects, slice_of(name, len), &scan.bucket);
   if (err == 0) err = await_settings(&w->s3, &scan.bucket, &settings);
-  if (err < 0) return admin_bucket_failure(err);
+  if (err != 0) return admin_bucket_failure(err);
   scan.settings = settings;
   scan.truncated = public_acls_apply(&scan);
   if (scan.truncated && scan.limit > 0) {

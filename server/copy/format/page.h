@@ -49,6 +49,7 @@ void place_set(struct place *to, struct slice key, struct slice id);
 void place_free(struct place *place);
 
 static inline struct copy_version *version_of(const struct list *link) {
+  assert(link);
   return container_of(link, struct copy_version, link);
 }
 static inline bool version_is_null(const struct copy_version *v) {

@@ -58,6 +58,7 @@ static _waits_ void change_main(void *arg) {
 }
 
 void bucket_change_start(const struct bucket_change *change, size_t size, bucket_change_fn *run) {
+  assert(size >= sizeof *change);
   struct bucket_change *c = xmemdup(change, size);
   c->run = run;
   c->report.fire = change_report;

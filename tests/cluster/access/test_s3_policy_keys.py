@@ -1,4 +1,4 @@
-"""test_s3_policy_keys.py: every condition key of server/identity/policy/policy_keys.h gets its value from a real request."""
+"""test_s3_policy_keys.py: every condition key of policy_keys.h gets its value from a real request."""
 import datetime
 import json
 import re
