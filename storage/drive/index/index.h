@@ -184,7 +184,7 @@ bool blob_has_left(struct drive *d, const struct chunk_name *name);
  * leaves to the second what can wait. */
 _must_check_ int sweep_at_start(struct drive *d, bool checked);
 _must_check_ int sweep_beside(struct drive *d, const atomic_bool *stop);
-/* Returns true for the segments that this boot has made, and for few others. */
+/* Returns true for the segments that this boot has made. */
 bool segment_is_new(const struct drive *d, uint64_t id);
 
 /* An inline chunk: borrowed views of its index value, or of `joined` if that value is cut. */

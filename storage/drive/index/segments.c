@@ -23,8 +23,7 @@
 #define EXTENT_VALUE_BYTES 8 /* span, CRC */
 #define ENTRY_BYTES_MAX (PEER_SEGMENT_BYTES_MAX + SEGMENT_BLOCK_BYTES)
 #define HOLES_OWED_MAX 4096
-#define ID_BOOT_BITS \
-  12 /* A segment's id begins with the end of the boot counter; the rest is random. */
+#define ID_RANDOM_BITS 12 /* They end a segment's id, and choose its directory. */
 #define GATHER_FREE_BYTES_MIN (64u << 20)
 /* Write-back starts after this much, so that the disk works while the batch is being applied. */
 #define SEGMENT_FLUSH_BYTES (256u << 10)
@@ -179,17 +178,22 @@ void segment_sync(struct drive *d) {
   if (err < 0) (void)batch_break(d, drive_store_err(d, "syncing a segment", err));
 }
 
-static uint64_t segment_id(const struct drive *d, uint64_t random) {
-  return (uint64_t)d->identity.boot_counter << (64 - ID_BOOT_BITS) | random >> ID_BOOT_BITS;
+/* Each boot numbers its segments from a random start. The boot counter could not tell them from
+ * older ones, because it begins again after the loss of the index. */
+static uint64_t segment_next_id(struct drive *d) {
+  struct segment_writer *s = &d->segment;
+  const uint64_t random = d->store->ops->random(d->store) >> ID_RANDOM_BITS;
+  if (s->created == 0) s->first_number = random / 2 + 1;
+  return (s->first_number + s->created++) << ID_RANDOM_BITS | random % (1u << ID_RANDOM_BITS);
 }
 
 bool segment_is_new(const struct drive *d, uint64_t id) {
-  return segment_id(d, id << ID_BOOT_BITS) == id;
+  return (id >> ID_RANDOM_BITS) - d->segment.first_number < d->segment.created;
 }
 
 static int segment_create(struct drive *d) {
   struct segment_writer *s = &d->segment;
-  struct chunk_name name = segment_name(MAX(segment_id(d, d->store->ops->random(d->store)), 1u));
+  struct chunk_name name = segment_name(segment_next_id(d));
   int err = d->store->ops->file_create(d->store, &name, &s->file);
   if (err < 0) return drive_store_err(d, "creating a segment", err);
   s->id = name.gen;

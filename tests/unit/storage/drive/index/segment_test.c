@@ -83,6 +83,10 @@ static int on_punch(struct store_file *f, uint64_t offset, uint64_t len) {
   return step('h') < 0 ? -EIO : real->file_punch(f, offset, len);
 }
 
+static int on_punch_lost(struct store_file *f, uint64_t offset, uint64_t len) {
+  return 0;
+}
+
 static int on_unlink(struct store *s, const struct chunk_name *name) {
   return step('u') < 0 ? -EIO : real->file_unlink(s, name);
 }
@@ -398,4 +402,18 @@ Test(segment, a_new_index_finds_the_entries_behind_a_hole_and_a_damaged_head) {
   cr_assert_eq(drive_index_renew(&bed.opt, "cluster demo\n", SLICE_LIT("slots"), &error), 0);
   bed_reopen(&bed);
   cr_assert_eq(check(), 4);
+}
+
+/* A new index counts its boots from one again, so an old segment can be of the same boot. */
+Test(segment, the_sweep_makes_holes_after_the_boot_counter_went_back) {
+  append(0, 2);
+  ops.file_punch = on_punch_lost;
+  erase(0, 1);
+  struct store_txn *txn;
+  const uint8_t zero[8] = {0};
+  cr_assert_eq(store_begin(bed.drive->store, true, &txn), 0);
+  cr_assert_eq(store_put(txn, STORE_SYS, SLICE_LIT(SYS_BOOT), slice_of(zero, sizeof zero)), 0);
+  cr_assert_eq(store_commit(txn), 0);
+  bed_reopen(&bed);
+  cr_assert_eq(check(), 1);
 }
