@@ -12,7 +12,7 @@ import sys
 from typing import NamedTuple
 
 LIMIT_S = 25 * 60
-RESERVE_S = 170  # for errors of the estimates
+RESERVE_S = 120  # for errors of the estimates
 SERIES_S = 4 * 3600  # Without an upstream to compare with, commits that are this much older than HEAD belong to it.
 
 # All estimates are seconds on two cores of an AMD EPYC, in a fresh clone.
