@@ -194,7 +194,9 @@ json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
   if (status < 0) return NULL;
   if (doc && status == 200) return TAKE(doc);
   const char *words = json_string_value(json_object_get(doc, "error"));
-  advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
+  advice_print(json_is_true(json_object_get(doc, "moving")) ? "try again later"
+               : status == 404 || status >= 500             ? ADVICE_STATUS
+                                                            : ADVICE_ADMIN,
                "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
   return NULL;
 }

@@ -11,7 +11,7 @@
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 
-#define FORCE "--force takes the source's"
+#define WITH_ADVICE(m, why) ((m)->lacks_options ? (why) : why "; --force takes the source's")
 #define DOCUMENT "document" /* the one field of a policy */
 #define EARLY_FIELDS 6      /* of a bucket */
 
@@ -107,16 +107,18 @@ static void held_name(const struct sides *s, const char *field, const char *by) 
   if (locks_owner_out(s, by)) {
     import_leave(
         s->f, s->section, s->name,
-        "%s stays, because the owner %s would lose its access in the dialect minio; " FORCE, field,
-        catalog_text(s->cluster, "owner"));
+        WITH_ADVICE(s->m,
+                    "%s stays, because the owner %s would lose its access in the dialect minio"),
+        field, catalog_text(s->cluster, "owner"));
     return;
   }
   if (by == field) {
-    import_leave(s->f, s->section, s->name, "%s has another value in kofn; " FORCE, field);
+    import_leave(s->f, s->section, s->name, WITH_ADVICE(s->m, "%s has another value in kofn"),
+                 field);
     return;
   }
-  import_leave(s->f, s->section, s->name, "%s stays, because %s has another value in kofn; " FORCE,
-               field, by);
+  import_leave(s->f, s->section, s->name,
+               WITH_ADVICE(s->m, "%s stays, because %s has another value in kofn"), field, by);
   if (!json_object_get(s->base, by)) s->m->lacks_base = true;
 }
 
@@ -173,8 +175,8 @@ static void entry_decide(const struct sides *s) {
     entry_merge(s);
   else
     import_drop(s->f, s->section, s->name, s->m->cluster,
-                stranger ? "kofn has another one of this name; " FORCE
-                         : "it was removed from kofn after an import; " FORCE);
+                stranger ? WITH_ADVICE(s->m, "kofn has another one of this name")
+                         : WITH_ADVICE(s->m, "it was removed from kofn after an import"));
 }
 
 /* An imported entry that this run must leave out would keep rights that the source may have taken
@@ -223,10 +225,11 @@ static void entry_gone(const struct sides *s) {
   bool unchanged = true;
   for (const char *const *field = fields[s->section]; *field; field++)
     unchanged = unchanged && has_base(s, *field);
-  const char *stays = s->section == CATALOG_BUCKETS ? "`kofn bucket rm` removes it"
-                      : !deletes                    ? "--delete removes it"
-                      : !unchanged && !s->m->force  ? "it was changed in kofn, so it needs --force"
-                                                    : NULL;
+  const char *stays = s->section == CATALOG_BUCKETS     ? "`kofn bucket rm` removes it"
+                      : !deletes && s->m->lacks_options ? "kofn keeps it"
+                      : !deletes                        ? "--delete removes it"
+                      : !unchanged && !s->m->force ? "it was changed in kofn, so it needs --force"
+                                                   : NULL;
   if (s->cluster && stays)
     import_leave(s->f, s->section, s->name, "the source no longer has it; %s", stays);
   else
@@ -265,8 +268,10 @@ static void overrides_reset(struct import_merge *m, struct import_found *f) {
     if (holder) {
       char why[256];
       snprintf(why, sizeof why,
-               "its override stays, because the user %s, whom the source lacks, would get the "
-               "built-in rights; " FORCE,
+               WITH_ADVICE(
+                   m,
+                   "its override stays, because the user %s, whom the source lacks, would get the "
+                   "built-in rights"),
                holder);
       import_drop(f, s.section, s.name, m->cluster, why);
     } else if (m->force || has_base(&s, DOCUMENT)) {
@@ -274,7 +279,7 @@ static void overrides_reset(struct import_merge *m, struct import_found *f) {
     } else {
       m->lacks_base |= !s.base;
       import_drop(f, s.section, s.name, m->cluster,
-                  "kofn overrides this built-in policy, and the source does not; " FORCE);
+                  WITH_ADVICE(m, "kofn overrides this built-in policy, and the source does not"));
     }
   }
 }

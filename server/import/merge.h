@@ -23,6 +23,7 @@ struct import_merge {
   bool knows_users, knows_buckets; /* What the source lacks of these has been deleted there. */
   bool force;                      /* The source prevails over an operator. */
   bool deletes;
+  bool lacks_options; /* The command has no --force and no --delete to recommend. */
 
   /* The results are catalogs, which import_merge_free frees. */
   json_t *wanted;  /* the entries to create or change */

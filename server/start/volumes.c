@@ -1,6 +1,7 @@
 /* volumes.c: see volumes.h. */
 #include "server/start/volumes.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
@@ -127,6 +128,20 @@ static bool minio_find(const char *dir, char ret_dir[PATH_MAX]) {
   return true;
 }
 
+/* Finds MinIO's data in a directory directly below `dir`. */
+static bool minio_find_below(const char *dir, char ret_dir[PATH_MAX]) {
+  DIR *list = opendir(dir);
+  bool found = false;
+  struct stat st;
+  if (!list) return false;
+  for (const struct dirent *entry; !found && (entry = readdir(list));) {
+    snprintf(ret_dir, PATH_MAX, "%s", path_in(dir, entry->d_name).text);
+    found = holds(ret_dir, MINIO_SYSTEM, &st);
+  }
+  closedir(list);
+  return found;
+}
+
 static enum dirs_use dirs_use_of(const struct dirs *dirs) {
   if (first_holding(dirs, DRIVE_MARK)) return DIRS_DRIVES;
   if (first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK))
@@ -140,12 +155,15 @@ static enum dirs_use dirs_use_of(const struct dirs *dirs) {
 
 int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_error *ret_error) {
   const enum dirs_use use = dirs_use_of(dirs);
+  const bool is_first_start =
+      use != DIRS_BESIDE_MINIO && !first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK);
   struct stat st;
   for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
     char minio[PATH_MAX];
     if (use == DIRS_BESIDE_MINIO && holds(dir, MINIO_SYSTEM, &st)) continue;
-    if (!holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st) && minio_find(dir, minio))
+    if (holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st)) continue;
+    if (minio_find(dir, minio) || (is_first_start && minio_find_below(dir, minio)))
       return start_refuse(ret_error,
                           "%s holds MinIO's data (" MINIO_SYSTEM
                           "), which kofn has not touched. To take it over, give `kofn server` "

@@ -60,10 +60,9 @@ int import_drives_setting_read(struct import_run *r, const char *bucket, const c
                  "versioning in kofn: %s",
                  e.text);
   if (err == 0 || err == -ENOENT) return CMD_OK;
-  return import_report_error(r, CMD_FAILED,
-                             "cannot read the settings of the bucket %s (--bucket chooses others, "
-                             "and --objects-only needs none): %s",
-                             bucket, e.text);
+  return import_report_error(
+      r, CMD_FAILED, "cannot read the settings of the bucket %s%s: %s", bucket,
+      r->watch ? "" : " (--bucket chooses others, and --objects-only needs none)", e.text);
 }
 
 /* A pair that MinIO refuses may be a well-known one. Any value but "on" disables it there. */

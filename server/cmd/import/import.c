@@ -189,6 +189,10 @@ static int options_check(struct import_run *r) {
                        a->plan      ? a->plan
                        : a->deletes ? a->deletes
                                     : a->force);
+  /* The word would pass for a missing drive. */
+  for (unsigned i = 0; a->verify && i < a->word_count; i++)
+    if (strcmp(a->words[i], "bytes") == 0)
+      return cmd_misused("import", "write --verify=bytes, or ./bytes for a drive of that name");
   if (!a->bandwidth) return CMD_OK;
   snprintf(size, sizeof size, "%s", a->bandwidth);
   if (strlen(size) > 2 && strcmp(size + strlen(size) - 2, "/s") == 0) size[strlen(size) - 2] = 0;

@@ -70,8 +70,9 @@ static double work_of(double bytes, double versions) {
 static void progress_words(const struct walk *w, struct sentence *s) {
   const struct copy_progress *p = &w->seen;
   if (w->copy.mode == COPY_COUNT) {
-    sentence_add(s, "counting: %llu versions, %s, in %s", (unsigned long long)p->versions,
-                 bytes_words((long long)p->bytes).text, w->bucket);
+    sentence_add(s, "counting: ");
+    sentence_add_count(s, (long long)p->versions, "version");
+    sentence_add(s, ", %s, in %s", bytes_words((long long)p->bytes).text, w->bucket);
     return;
   }
   const double done = work_of((double)p->bytes_done, (double)p->versions_done);
@@ -85,7 +86,9 @@ static void progress_words(const struct walk *w, struct sentence *s) {
   }
   sentence_add(s, "%s/s", bytes_words((long long)w->moved_rate).text);
   if (all > done && rate >= 1) add_time_left(s, (long long)((all - done) / rate) + 1);
-  sentence_add(s, ", %llu versions, in %s", (unsigned long long)p->versions_done, w->bucket);
+  sentence_add(s, ", ");
+  sentence_add_count(s, (long long)p->versions_done, "version");
+  sentence_add(s, ", in %s", w->bucket);
 }
 
 static void progress_show(struct walk *w, uint64_t now_ms) {
@@ -191,8 +194,8 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (import_stopped)
-    return import_report_error(r, CMD_FAILED,
-                               "interrupted; the same `kofn import` goes on from here");
+    return import_report_error(r, CMD_FAILED, "interrupted%s",
+                               r->watch ? "" : "; the same `kofn import` goes on from here");
   if (import_drives_check(r) != CMD_OK) return CMD_FAILED;
   if (err < 0 && r->report.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
@@ -200,8 +203,8 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
     json_object_set_new(r->ended, w->bucket, json_true());
   else if (mode == COPY_WRITE && !r->a->objects_only)
     import_note(&r->found, CATALOG_BUCKETS, w->bucket,
-                "its policy, lifecycle and other settings wait for a run without failures, "
-                "or for --force");
+                "its policy, lifecycle and other settings wait for a run without failures%s",
+                r->watch ? "" : ", or for --force");
   if (err == 0 && !w->quiet) import_minio_count_check(r, w->bucket, w->copy.progress.keys);
   if (!w->quiet) import_report_bucket(r, w->bucket, mode, &w->copy.progress);
   return CMD_OK;

@@ -129,7 +129,10 @@ int import_report_error(struct import_run *r, int status, const char *fmt, ...) 
   import_bar_clear(r);
   fflush(stdout);
   sentence_add(&s, "%s", r->report.error);
-  advice_print(ADVICE_IMPORT, "kofn import: %s", s.text);
+  if (r->watch)
+    fprintf(stderr, "%s\n", s.text);
+  else
+    advice_print(ADVICE_IMPORT, "kofn import: %s", s.text);
   return status;
 }
 

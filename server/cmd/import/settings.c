@@ -74,10 +74,9 @@ static void base_keep(struct import_run *r, json_t *next) {
   const int err = has_path ? base_write(next, path) : -ENOENT;
   if (err < 0)
     import_note(&r->found, CATALOG_USERS, "*",
-                "a later run will not follow changed users and settings without --force, because "
-                "%s%s%s",
-                has_path ? path : "HOME is not set", has_path ? ": " : "",
-                has_path ? err_words(err) : "");
+                "a later run will not follow changed users and settings%s, because %s%s%s",
+                r->watch ? "" : " without --force", has_path ? path : "HOME is not set",
+                has_path ? ": " : "", has_path ? err_words(err) : "");
 }
 
 /* A bucket that has been made anew gets a new ledger. */
@@ -154,7 +153,8 @@ static struct import_merge merge_of(const struct import_run *r, enum import_stag
                                .knows_users = r->knows_users,
                                .knows_buckets = !r->a->bucket,
                                .force = r->a->force,
-                               .deletes = r->a->deletes};
+                               .deletes = r->a->deletes,
+                               .lacks_options = r->watch};
 }
 
 static int report_failed(struct import_run *r, const json_t *report) {
@@ -238,7 +238,7 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
       *ret_changes = json_incref(json_object_get(report, "changes"));
       _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
       json_array_extend(*ret_changes, deletions);
-      if (m.lacks_base) lost_base_note(r);
+      if (m.lacks_base && !r->watch) lost_base_note(r);
       return CMD_OK;
     }
     if (!problems) return report_failed(r, report);

@@ -275,8 +275,11 @@ static int standing_tell(const struct state *s) {
                  s->bucket);
   else
     sentence_add(&next, "once the cause is mended, run `kofn replicate wait` again");
-  advice_print(next.text, "kofn: %s%s%s", s->behind ? "not all is copied yet" : s->hopeless,
-               s->cause ? ": " : "", s->cause ? s->cause : "");
+  const char *cause = s->cause ? s->cause : "";
+  int len = (int)strlen(cause);
+  if (len && cause[len - 1] == '.') len--; /* The sentence goes on. */
+  advice_print(next.text, "kofn: %s%s%.*s", s->behind ? "not all is copied yet" : s->hopeless,
+               s->cause ? ": " : "", len, cause);
   return CMD_FAILED;
 }
 
@@ -424,6 +427,10 @@ static int target_print_failed(const struct cmd_args *a, const json_t *target) {
         putchar('\n');
     }
   } while (text_of(page, "next")[0]);
+  fflush(stdout);
+  if (strcmp(text_of(target, "state"), "current") != 0)
+    fprintf(stderr, "note: %s -> %s is %s, so changes may still wait, and the list may grow\n",
+            bucket, to, text_of(target, "state"));
   return CMD_OK;
 }
 

@@ -18,6 +18,7 @@
 
 #define ACCEPT "KOFN_MOVE_ACCEPT"
 #define AGAIN "KOFN_MOVE_AGAIN"
+#define LATER "KOFN_MOVE_LATER"
 #define POLL_US 10000
 
 static bool stopping(const struct attempt *a) {
@@ -117,8 +118,8 @@ static int transfer_with_host(struct attempt *a) {
     if (fds[i] >= 0) close(fds[i]);
   struct child host = child_start(a, "private host", private_host_run);
   while (!a->shared->host_ready && child_runs(&host) && !stopping(a)) usleep(POLL_US);
-  const int status =
-      a->shared->host_ready ? step_run(a, "import", transfer_run, &host) : CMD_REFUSED;
+  a->host_refused = !a->shared->host_ready;
+  const int status = a->host_refused ? CMD_REFUSED : step_run(a, "import", transfer_run, &host);
   child_stop(&host, SIGTERM);
   if (status != CMD_OK) return status;
   move_record_free(&a->record);
@@ -197,9 +198,9 @@ static bool is_accepted(const struct move_record *r) {
   return r->concluded && (!r->code[0] || (given && strcmp(given, r->code) == 0));
 }
 
-static bool is_asked_again(void) {
+static bool is_on(const char *variable) {
   bool on;
-  return getenv(AGAIN) && minio_parse_bool(getenv(AGAIN), &on) == 0 && on;
+  return getenv(variable) && minio_parse_bool(getenv(variable), &on) == 0 && on;
 }
 
 static int attempt_copy(struct attempt *a) {
@@ -207,9 +208,37 @@ static int attempt_copy(struct attempt *a) {
   a->record.concluded = false;
   if (step_run(a, "count", transfer_count, NULL) != CMD_OK || stopping(a)) return CMD_REFUSED;
   if (!space_suffices(a)) return CMD_REFUSED;
-  log_info("move", "taking over %llu versions with %s; clients get 503 until they are verified",
-           (unsigned long long)counted->versions, bytes_words((long long)counted->bytes).text);
+  log_info("move", "taking over %llu version%s with %s; clients get 503 until all is verified",
+           (unsigned long long)counted->versions, counted->versions == 1 ? "" : "s",
+           bytes_words((long long)counted->bytes).text);
   return record_store(a) ? transfer_with_host(a) : CMD_FAILED;
+}
+
+static int record_serving(struct attempt *a) {
+  const bool had_served = a->record.served;
+  a->record.code[0] = 0;
+  a->record.served = true;
+  return record_store(a) || had_served ? CMD_OK : CMD_FAILED;
+}
+
+/* An attempt that has not ended cannot name what is missing, so there is nothing to accept. But
+ * MinIO's files must not lock the operator out of data that only kofn has. The move may then be put
+ * off, and stays due. */
+static int attempt_failed(struct attempt *a, int status, bool has_source) {
+  const bool may_wait = (a->record.served || !has_source) && !a->host_refused;
+  if (may_wait && is_on(LATER)) {
+    log_warn("move", "serving although the move has failed, as " LATER
+                     " says. Objects of MinIO "
+                     "may be missing, and every start that finds its files tries again");
+    a->record.concluded = false;
+    a->record.uncopied = 1;
+    return record_serving(a);
+  }
+  log_error("move",
+            "kofn does not serve, because the move has failed; see above. MinIO's data is as it "
+            "was, and the next `kofn server` goes on from here%s",
+            may_wait ? ". To serve only what kofn has meanwhile, set " LATER "=on" : "");
+  return status;
 }
 
 static int attempt_run(struct attempt *a) {
@@ -218,23 +247,12 @@ static int attempt_run(struct attempt *a) {
   int status = CMD_OK;
   volumes_survey(a);
   if (stopping(a)) return CMD_OK;
-  if (!is_accepted(r) || is_asked_again()) {
+  if (!is_accepted(r) || is_on(AGAIN)) {
     if (!has_source) log_error("move", "MinIO's files are gone, and the move has not ended");
     status = has_source ? attempt_copy(a) : CMD_REFUSED;
   }
   if (stopping(a)) return CMD_OK;
-  if (status != CMD_OK && !r->served && has_source) {
-    log_error("move",
-              "kofn does not serve, because the move has failed; see above. MinIO's data is as it "
-              "was, and the next `kofn server` goes on from here");
-    return status;
-  }
-  /* The state of MinIO's files must not lock the operator out of data that only kofn has. */
-  if (status != CMD_OK) {
-    r->concluded = true;
-    r->uncopied = 1;
-    attempt_set_code(a, 0);
-  }
+  if (status != CMD_OK) return attempt_failed(a, status, has_source);
   if (!is_accepted(r)) {
     log_error("move",
               "kofn does not serve, because it has not taken over what the lines above name. "
@@ -244,10 +262,7 @@ static int attempt_run(struct attempt *a) {
     return CMD_REFUSED;
   }
   if (r->code[0]) log_warn("move", "serving without what was not taken over, as " ACCEPT " says");
-  const bool had_served = r->served;
-  r->code[0] = 0;
-  r->served = true;
-  return record_store(a) || had_served ? CMD_OK : CMD_FAILED;
+  return record_serving(a);
 }
 
 static int attempt_run_locked(struct attempt *a) {
@@ -278,7 +293,7 @@ static int attempt_run_locked(struct attempt *a) {
 static bool is_settled(const struct attempt *a) {
   const struct move_record *r = &a->record;
   if (!any_volume_is(a->move->volumes, MINIO_FILES_PRESENT)) return r->served || r->serial == 0;
-  return r->served && r->concluded && !r->code[0] && !is_asked_again() &&
+  return r->served && r->concluded && !r->code[0] && !is_on(AGAIN) &&
          volumes_match_stamps(a->move->volumes, r);
 }
 
@@ -302,7 +317,7 @@ int move_run(struct move *m) {
   const bool settled = is_settled(&a);
   const int status = settled ? CMD_OK : attempt_run_locked(&a);
   if (status == CMD_OK && !stopping(&a)) {
-    INVARIANT(settled || (a.record.served && is_accepted(&a.record)));
+    INVARIANT(settled || (a.record.served && (is_accepted(&a.record) || is_on(LATER))));
     m->status = status_of(m->volumes, &a.record);
   }
   move_record_free(&a.record);

@@ -48,7 +48,8 @@ static void admin_answer(void *arg, struct http_request *req) {
   char progress[MOVE_PROGRESS_BYTES] = "";
   if (req->origin.local)
     memcpy(progress, shared->progress[shared->progress_at], sizeof progress - 1);
-  json_auto_t *doc = json_pack("{s:s++}", "error", MOVING, progress[0] ? "; " : "", progress);
+  json_auto_t *doc =
+      json_pack("{s:b, s:s++}", "moving", true, "error", MOVING, progress[0] ? "; " : "", progress);
   _cleanup_free_ char *text = json_dumps(doc, 0);
   http_header_add(req, "Content-Type", "application/json");
   http_respond(req, 503, slice_str(text));

@@ -22,6 +22,7 @@ struct attempt {
   json_t *buckets_on_disk;                /* the set of those that have objects */
   uint64_t fingerprint;                   /* of all volumes together */
   char s3_address[32], admin_address[32]; /* of the private host */
+  bool host_refused;                      /* It did not start, so the real one would not either. */
 };
 
 /* Each of these is the whole work of a child, and returns its exit status. */
@@ -36,7 +37,6 @@ int volumes_import(const struct dirs *volumes, struct cmd_args args, struct impo
 bool volumes_match_stamps(const struct dirs *volumes, const struct move_record *r);
 /* Returns whether a finding of the import means that something could not be read or written. */
 bool finding_is_failure(const char *finding);
-void attempt_set_code(struct attempt *a, uint64_t findings_hash);
 
 /* space.c: returns whether what is left to copy fits, and logs how much is missing if not. */
 bool space_suffices(const struct attempt *a);

@@ -51,7 +51,7 @@ bool finding_is_failure(const char *finding) {
 
 /* A code that stays in a Compose file accepts nothing else later. It begins with a letter, so that
  * YAML does not take it for a number. */
-void attempt_set_code(struct attempt *a, uint64_t findings_hash) {
+static void attempt_set_code(struct attempt *a, uint64_t findings_hash) {
   snprintf(a->record.code, sizeof a->record.code, "k%07x",
            (unsigned)((a->fingerprint + findings_hash) & 0xfffffff));
 }
@@ -157,6 +157,17 @@ static bool key_is_missing(struct minio_volume *volume) {
   return true;
 }
 
+/* The first start fixes the pool's protection, so a forgotten directory must stop it. */
+static bool directory_is_missing(const struct attempt *a, const struct minio_volume *volume) {
+  const unsigned had = minio_volume_drive_count(volume), given = a->move->volumes->count;
+  if (a->record.served || given >= had) return false;
+  log_error("move",
+            "MinIO had %u drives, and the command names only %u. Name all of them. For a "
+            "drive that is lost, name an empty directory in its place, best on a new disk",
+            had, given);
+  return true;
+}
+
 int transfer_count(struct attempt *a) {
   const struct dirs *volumes = a->move->volumes;
   struct minio_secrets secrets;
@@ -167,7 +178,7 @@ int transfer_count(struct attempt *a) {
   log_info("move", "counting MinIO's versions");
   int err = minio_secrets_from_env(&secrets, &e);
   if (err == 0) err = minio_volume_open(volumes->paths, volumes->count, &secrets, &volume, &e);
-  if (err == 0 && key_is_missing(volume)) return CMD_REFUSED;
+  if (err == 0 && (directory_is_missing(a, volume) || key_is_missing(volume))) return CMD_REFUSED;
   if (err == 0) err = minio_volume_measure(volume, &size, &e);
   if (err != 0) {
     log_error("move", "%s", e.text);
@@ -222,8 +233,8 @@ static int transfer_conclude(struct transfer *t) {
   if (err < 0)
     log_error("move", "cannot write the record of the move: %s", err_words(err));
   else if (!t->findings)
-    log_info("move", "all %llu versions are taken over and verified",
-             (unsigned long long)r->versions);
+    log_info("move", "everything is taken over and verified: %llu version%s",
+             (unsigned long long)r->versions, r->versions == 1 ? "" : "s");
   return err < 0 ? CMD_FAILED : CMD_OK;
 }
 

@@ -236,6 +236,12 @@ const char *minio_volume_id(const struct minio_volume *v) {
   return v->id;
 }
 
+unsigned minio_volume_drive_count(const struct minio_volume *v) {
+  unsigned count = 0;
+  for (unsigned i = 0; i < v->set_count; i++) count += v->sets[i].width;
+  return count;
+}
+
 void minio_volume_notices(struct minio_volume *v,
                           void (*each)(void *arg, bool skipped, const char *text), void *arg) {
   const char *text;

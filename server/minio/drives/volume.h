@@ -26,6 +26,8 @@ _must_check_ int minio_volume_open(char *const dirs[], unsigned count,
 void minio_volume_close(struct minio_volume *v);
 /* Returns the deployment's id. */
 const char *minio_volume_id(const struct minio_volume *v);
+/* Counts the missing drives too. */
+unsigned minio_volume_drive_count(const struct minio_volume *v);
 /* Fails if a MinIO has written to a drive since the volume was opened. */
 _must_check_ int minio_volume_check_unchanged(const struct minio_volume *v, struct config_error *e);
 /* Reports what the reader has met so far, such as damaged files that parity has made up for.

@@ -145,6 +145,7 @@ def test_grants_no_rights_in_silence(c, work):
 def test_refuses_wrong_directories(c, work):
     one, other = drive_with(work, "none", {}), files.write(work / "fs", FS)
     assert f"{work}/{FORMAT_FILE}" in import_drives(c, work, work, ends=2)
+    assert "write --verify=bytes" in import_drives(c, work, one, "--verify", "bytes", ends=2)
     assert "the same drive" in import_drives(c, work, one, one, ends=2)
     assert "another MinIO" in import_drives(c, work, one, other, ends=2)
     assert "no bucket `absent`" in import_drives(c, work, one, "--bucket", "absent", ends=2)

@@ -168,7 +168,7 @@ def test_liveness_progress_and_a_kill(work):
             assert host.request_admin("GET", "/health/live")[0] == 200 and not host.ready()
             assert request(PORT, None, "GET", "/minio/health/cluster")[0] == 503
             assert request(PORT, ROOT, "GET", "/box/k1")[0] == request(PORT, ROOT, "PUT", "/box/early")[0] == 503
-            assert "copying" in host.run("status", ends=1)
+            assert re.search("copying.*; try again later", host.run("status", ends=1))
             children = host.children()
             host.kill()
         finally:
@@ -262,7 +262,7 @@ def test_both_sides_have_written(work):
         minio.mc("admin", "user", "rm", "m", "late")
     files, said = host.minio_files(), host.refusal()
     assert all(name in said for name in ("box/both", "history/both", "box/minio-deletes", "user late"))
-    assert "kofn-adds" not in said
+    assert not any(words in said for words in ("kofn-adds", "--force", "--delete", "kofn import"))
     host.env |= accepting(said)
     with host.serving():
         assert contents() == {"both": b"kofn", "kofn-adds": b"kofn", "minio-adds": b"minio", "minio-writes": b"minio",
@@ -274,9 +274,43 @@ def test_both_sides_have_written(work):
     with host.minio():
         put("/box/both", b"minio again")
     assert accepting(host.refusal()) != accepting(said)
-    (work / "data/.minio.sys/format.json").write_text("damaged")
-    with host.serving(**accepting(host.refusal())):
-        assert contents()["kofn-adds"] == b"kofn"
+
+
+def test_a_failed_move_cannot_be_accepted(work):
+    host = Swapped(work)
+    with host.minio():
+        fill_box({"early": b"1"})
+    with host.serving():
+        assert "1 versions" not in host.log_text()
+    with host.minio():
+        put("/box/late", b"2")
+    (work / "data").rename(work / "elsewhere")
+    said = Swapped(work, "elsewhere").refusal(KOFN_MOVE_LATER="on")
+    assert "membership" in said and "KOFN_MOVE_" not in said
+    (work / "elsewhere").rename(work / "data")
+
+    (work / "data/.minio.sys/format.json").rename(work / "aside")
+    with host.serving(KOFN_MOVE_LATER="on"):
+        assert contents() == {"early": b"1"}
+        assert "could not take over" in host.run("minio", "remove", "--force", ends=2)
+    assert re.findall(r"KOFN_MOVE_\w+", host.refusal()) == ["KOFN_MOVE_LATER"]
+    (work / "aside").rename(work / "data/.minio.sys/format.json")
+    with host.serving(KOFN_MOVE_LATER="on"):
+        assert contents() == {"early": b"1", "late": b"2"} and "could not" not in host.run("status")
+
+
+def test_wrong_directories_are_refused_untouched(work):
+    host = Swapped(work, "disk/d{1...4}")
+    with host.minio():
+        objects = fill_box({"key": b"1"})
+    paths = set(work.glob("disk/**/*"))
+    assert "MinIO had 4 drives" in Swapped(work, "disk/d{1...3}").refusal(KOFN_MOVE_LATER="on")
+    assert "holds MinIO's data" in Swapped(work, "disk").refusal()
+    assert set(work.glob("disk/**/*")) == paths
+    shutil.rmtree(work / "disk/d4")
+    (work / "disk/d4").mkdir()
+    with host.serving():
+        assert contents() == objects and "2+2" in host.log_text() and "have changed" not in host.log_text()
 
 
 def remove_killed_at(host, calls, when):

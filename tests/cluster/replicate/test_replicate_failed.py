@@ -15,7 +15,7 @@ def each(action, keys):
 
 
 def failed(c):
-    return [json.loads(line) for line in kofn(c, "replicate", "failed", "--json").splitlines()]
+    return [json.loads(line) for line in kofn(c, "replicate", "failed", "--json").stdout.splitlines()]
 
 
 def test_thousands_of_failed_keys(work):
@@ -53,7 +53,7 @@ def test_thousands_of_failed_keys(work):
 
 
 def test_rows_go_with_their_target_or_bucket(work):
-    with sites.linked(work, ["ruled", "removed", "stays"]) as (c, _, link):
+    with sites.linked(work, ["ruled", "removed", "stays"]) as (c, far, link):
         for bucket in ("ruled", "removed", "stays"):
             expect(c.put(bucket, "k", "x"), 200)
             kofn(c, "replicate", "add", bucket, "far")
@@ -68,3 +68,6 @@ def test_rows_go_with_their_target_or_bucket(work):
         assert kofn(c, "replicate", "failed").startswith("stays -> far/stays: 1 not copied\n  k: ")
         for query, code in (("bucket=stays&to=far/stays&after=k", 400), ("bucket=ruled&to=far/ruled", 404)):
             assert c.hosts[0].request_admin("GET", f"/admin/v1/replication/failed?{query}")[0] == code
+        far.hosts[0].kill()
+        expect(c.put("stays", "waits", "x"), 200)
+        eventually("the note", lambda: "the list may grow" in kofn(c, "replicate", "failed").stderr)
