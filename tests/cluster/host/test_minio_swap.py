@@ -13,8 +13,21 @@ import pytest
 import minio_files
 import real_minio
 from cluster import BINARY
-from minio_volume import (COMPRESSION, KMS, MIB, SSE, VERSIONING, file_hashes, fill_objects, fill_settings, noise, put,
-                          put_parts, s3, walk)
+from minio_volume import (
+    COMPRESSION,
+    KMS,
+    MIB,
+    SSE,
+    VERSIONING,
+    file_hashes,
+    fill_objects,
+    fill_settings,
+    noise,
+    put,
+    put_parts,
+    s3,
+    walk,
+)
 from program import kofn
 from real_minio import PORT, ROOT, SECRET, request
 from single import Single
