@@ -161,6 +161,7 @@ static void header_append(struct transfer *t, const char *line) {
 
 void transfer_add_headers(struct transfer *t, struct slice lines) {
   _cleanup_free_ char *copy = xmemdup(lines.data, lines.len);
+  assert(copy);
   for (char *left = copy, *line; (line = strsep(&left, "\r\n"));) {
     char *colon = strchr(line, ':');
     if (colon && !colon[1]) *colon = ';';

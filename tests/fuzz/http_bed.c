@@ -1,6 +1,7 @@
 /* http_bed.c: see http_bed.h. Stands in for the little of storage/net that the server asks for. */
 #include "tests/fuzz/http_bed.h"
 
+#include "storage/loop/env_uv_fiber.h"
 #include "storage/loop/listener.h"
 
 #define BED_LIMIT_MS 10000
@@ -20,6 +21,20 @@ struct mailbox *env_uv_mailbox(struct env_uv *e) {
 }
 
 void mailbox_post(struct mailbox *box, struct mail *m) {
+  abort();
+}
+
+/* Only a command opens a loop for its request. */
+int env_uv_open(uv_loop_t *loop, struct cpu_lanes *lanes, uint64_t buffer_bytes,
+                struct env_uv **ret_env) {
+  abort();
+}
+
+void env_uv_run_fiber(struct env_uv *e, fiber_fn *fn, void *arg) {
+  abort();
+}
+
+void env_uv_close(struct env_uv *e) {
   abort();
 }
 

@@ -360,7 +360,8 @@ static _waits_ void command_main(void *arg) {
   char *words[COMMAND_WORDS_MAX + 1] = {0}, *rest = c->line.s;
   int count = 0;
   fiber_sleep(0); /* From here on this is the current process. */
-  while (rest && count < COMMAND_WORDS_MAX) words[count++] = strsep(&rest, " ");
+  do words[count++] = strsep(&rest, " ");
+  while (rest && count < COMMAND_WORDS_MAX);
   c->status = cmd_run(cmd_find(words[0]), count - 1, words + 1);
 }
 

@@ -287,7 +287,7 @@ static _waits_ void long_pass_play(void) {
 static _waits_ void leap_play(void) {
   const unsigned host_count = world.sites[SITE_MAIN].host_count;
   write_send(&bucket, write_new(&bucket, "age/young", 8));
-  for (unsigned i = 0; i < host_count; i++) clock_set(SITE_MAIN, i, 3 * 86400000ll);
+  for (unsigned i = 0; i < host_count; i++) clock_set(SITE_MAIN, i, 3 * 86400000LL);
   fiber_sleep(5 * SECOND_MS);
   for (unsigned i = 0; i < host_count; i++) clock_set(SITE_MAIN, i, 0);
   fiber_sleep(3 * SECOND_MS);

@@ -85,6 +85,7 @@ static _waits_ int catalogue_read(struct object_layer *o, const char *owner,
     if (!owner || strcmp(user.owner, owner) == 0) err = catalogue_add_quotas(o, &user, &c);
   }
   if (err == 0) err = it.err;
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
   *ret_catalogue = err == 0 ? TAKE(c) : NULL;
   return err;
 }
@@ -117,6 +118,7 @@ void use_report_freep(struct use_report **report) {
 /* Measures the entries of a catalogue, which it copies first. Returns NULL without memory. */
 static _waits_ struct use_report *use_report_of(struct object_layer *o, const struct catalogue *c) {
   _cleanup_(use_report_freep) struct use_report *r = malloc(sizeof *r + c->count * sizeof *r->of);
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
   if (!r || !(r->catalogue = malloc(catalogue_size(c->count)))) return NULL;
   c = memcpy(r->catalogue, c, catalogue_size(c->count));
   for (unsigned i = 0; i < c->buckets; i++)

@@ -373,6 +373,7 @@ static _waits_ int quotas_apply(const struct catalog_apply *a) {
   q.owners = calloc(count, sizeof *q.owners);
   int err = q.changes && q.edits && q.owners ? buckets_list(&q) : -ENOMEM;
   if (err == 0) err = quotas_group_by_owner(&q);
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
   if (err < 0) return err;
   const int first_err = owners_write(&q);
   if (first_err < 0 && first_err != ERR_CONFLICT) return first_err;
