@@ -24,6 +24,10 @@ void mailbox_post(struct mailbox *box, struct mail *m) {
   abort();
 }
 
+struct env_uv *env_uv_of(struct env *env) {
+  abort();
+}
+
 /* Only a command opens a loop for its request. */
 int env_uv_open(uv_loop_t *loop, struct cpu_lanes *lanes, uint64_t buffer_bytes,
                 struct env_uv **ret_env) {
