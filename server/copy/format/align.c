@@ -120,10 +120,18 @@ void align_add(struct align *a, const struct copy_version *original) {
   a->last = best_at;
 }
 
+/* Returns where the search for an object's copy begins. The last pair has taken `below`. If that is
+ * a marker, objects from the same tick of the target's clock may be listed above it. */
+static unsigned object_search_start(const struct align *a, unsigned below, unsigned last_object) {
+  unsigned j = below;
+  while (j < last_object && a->target[j]->time_ms == a->target[below]->time_ms) j++;
+  return j;
+}
+
 void align_pair(const struct align *a, const struct list *newest,
                 const struct copy_version **copies) {
   uint64_t place = a->seen;
-  unsigned below = a->reached ? a->last + 1 : 0;
+  unsigned below = a->reached ? a->last + 1 : 0, last_object = a->count;
   bool after_marker = false;
   list_foreach(it, newest) {
     const struct copy_version *original = version_of(it), **copy = copies++;
@@ -132,11 +140,14 @@ void align_pair(const struct align *a, const struct list *newest,
     if (!a->rules.by_id && original->marker && after_marker && below &&
         !a->target[below - 1]->marker)
       continue;
-    for (unsigned j = a->rules.by_id ? a->count : below; j > 0 && !*copy; j--) {
+    const bool passes_marker = !original->marker && below <= a->last;
+    const unsigned start = passes_marker ? object_search_start(a, below, last_object) : below;
+    for (unsigned j = a->rules.by_id ? a->count : start; j > 0 && !*copy; j--) {
       if (!align_fits(&a->rules, original, a->target[j - 1])) continue;
       *copy = a->target[j - 1];
       after_marker = original->marker;
-      below = j - 1;
+      below = MIN(below, j - 1);
+      if (!original->marker) last_object = j - 1;
     }
   }
 }

@@ -239,3 +239,17 @@ Test(copy_plan, each_object_arrives_once_and_the_newest_is_current) {
   for (unsigned flags = 0; flags < IMPORT; flags++)
     for (uint64_t seed = 0; seed < 500; seed++) history_play(flags, seed);
 }
+
+/* The source has lost its oldest version, so its order does not account for all copies. */
+Test(copy_plan, a_copy_is_found_above_a_later_marker_of_the_same_second) {
+  struct side source = {{original_of(0, 2, 2), original_of(0, 3, 0), original_of(0, 4, 4)},
+                        .count = 3};
+  struct side target = {.now_ms = 256 * TICK_MS};
+  target_write(UNSTAMPED, &target, original_of(0, 1, 1));
+  target_write(UNSTAMPED, &target, source.at[1]);
+  target_write(UNSTAMPED, &target, source.at[0]);
+  target_write(UNSTAMPED, &target, source.at[2]);
+  target.at[2].time_ms = target.at[1].time_ms;
+  _cleanup_(plan_free) struct plan p = planned(rules_of(UNSTAMPED), &source, &target);
+  cr_assert(p.actions[0].kind == ACTION_CHECK && p.actions[0].target == &target.at[2]);
+}
