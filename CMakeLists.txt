@@ -132,7 +132,7 @@ if(KOFN_TESTS)
   # kofn-switches is kofn with the test switches. Only the files that have a switch are compiled again, and the linker
   # takes them in the place of the libraries' own. A switch must therefore never change a header.
   add_executable(kofn-switches server/cmd/line/main.c server/host/worker.c storage/loop/wall_clock.c
-    storage/object/put/put.c storage/object/put/stage.c storage/object/put/accept.c)
+    storage/object/put/put.c storage/object/put/stage.c storage/object/put/accept.c server/s3/upload/part_list.c)
   target_compile_definitions(kofn-switches PRIVATE KOFN_TEST_SWITCHES)
   target_link_libraries(kofn-switches PRIVATE kofn_server)
   enable_testing()

@@ -23,6 +23,8 @@ import time
 from collections.abc import Sequence
 from typing import Any, Self, TypeVar
 
+import client_loads
+import clients
 import compare
 import compare_page
 import counting
@@ -79,7 +81,7 @@ MODULES = {
     "import-memory": importing.memory,
     "keys": many_keys.measure,
 }
-PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", *hardware.PARTS, *MODULES]
+PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", "clients", *hardware.PARTS, *MODULES]
 IDLE_SECONDS = 20
 SLOW_STREAMS = 64
 SLOW_RATE = 512 * KIB
@@ -330,6 +332,9 @@ class Bench:
         compile_tool(self.tool)
         if "stores" in self.args.parts:
             self.result["stores"] = compare.measure(self)
+        if "clients" in self.args.parts:
+            compile_tool(self.dir / "kofn-replay", "kofn-replay.c")
+            self.result["clients"] = clients.measure(self)
         self.result["hardware"] = {name: hardware.measure(self, name) for name in hardware.PARTS
                                    if name in self.args.parts}
         if "lists" in self.args.parts:
@@ -338,7 +343,7 @@ class Bench:
             if name in self.args.parts:
                 self.result["tables"][name] = measure(self)
                 self.stop_all()
-        if set(self.args.parts) <= {"lists", "stores", *hardware.PARTS, *MODULES}:
+        if set(self.args.parts) <= {"lists", "stores", "clients", *hardware.PARTS, *MODULES}:
             return self.result
         layouts = [name for name in subjects.LAYOUTS if not self.args.layouts or name in self.args.layouts]
         those: list[Subject] = [self.start(subjects.Nginx(self.dir))]
@@ -415,9 +420,9 @@ def machine(directory: pathlib.Path) -> Figures:
             "file_system": kind, "debian": debian.read_text().strip() if debian.exists() else platform.platform()}
 
 
-def compile_tool(path: pathlib.Path) -> None:
+def compile_tool(path: pathlib.Path, source: str = "kofn-load.c") -> None:
     subprocess.run(["cc", "-O2", "-std=gnu11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-pthread", "-o", str(path),
-                    f"-I{HERE.parents[1]}", str(HERE / "kofn-load.c"), "-lssl", "-lcrypto"], check=True)
+                    f"-I{HERE.parents[1]}", str(HERE / source), "-lssl", "-lcrypto"], check=True)
 
 
 def seconds_of(text: str) -> float:
@@ -471,6 +476,12 @@ def arguments() -> argparse.Namespace:
                         "of `hard-disks` 50,000 and 3,000")
     parser.add_argument("--loads", nargs="+", default=hardware.LOADS, choices=hardware.LOADS,
                         help="only these loads of the parts `hard-disks` and `network`")
+    parser.add_argument("--clients", nargs="+", choices=[*client_loads.LOADS, client_loads.MANY_PARTS],
+                        help="the loads of the part `clients`; each transport has its own unless given")
+    parser.add_argument("--transports", nargs="+", default=list(client_loads.TRANSPORTS),
+                        choices=list(client_loads.TRANSPORTS),
+                        help="of the part `clients`; `no-sha` is HTTP with the CPU's SHA extensions masked, and "
+                        "`encrypted` is HTTP with encryption between kofn's hosts")
     parser.add_argument("--round-trips", nargs="+", type=above_zero, default=slow_network.ROUND_TRIPS_MS, metavar="MS",
                         help="of the part `network`; 0.2 and 20 unless given")
     parser.add_argument("--slower", type=above_zero, default=1, metavar="N",
@@ -479,7 +490,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
                         help="another build of kofn, for the parts `paired`, `write-counts`, `slowed-puts`, "
-                        "`hard-disks` and `network`")
+                        "`clients`, `hard-disks` and `network`")
     parser.add_argument("--json", metavar="FILE")
     parser.add_argument("--html", metavar="FILE")
     parser.add_argument("--markdown", metavar="FILE")
@@ -487,7 +498,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--stores", nargs="*", type=str.lower, default=names, choices=names,
                         help="only these other stores")
     parser.add_argument("--manual", action="store_true",
-                        help="write the parts `stores`, `hard-disks` and `network` into the manual")
+                        help="write the parts `clients`, `stores`, `hard-disks` and `network` into the manual")
     parser.add_argument("--from", dest="saved", type=saved, metavar="FILE",
                         help="measure nothing, and take the figures from the JSON of an earlier run")
     return parser.parse_args()
@@ -509,7 +520,8 @@ def main() -> int:
     result = args.saved or measured(args)
     if args.json:
         pathlib.Path(args.json).write_text(json.dumps(result, indent=1) + "\n")
-    beside = {"Beside other stores": compare_page.section(result)} | hardware.sections(result)
+    beside = {clients.TITLE: clients.section(result), "Beside other stores": compare_page.section(result),
+              **hardware.sections(result)}
     if args.html:
         pathlib.Path(args.html).write_text(page.html(result, beside))
     text = page.markdown(result, beside)
@@ -520,8 +532,10 @@ def main() -> int:
         sections = hardware.manual_sections(result)
         if result.get("stores", {}).get("steps"):
             sections["stores"] = compare_page.manual_section(result)
+        if result.get("clients", {}).get("rows"):
+            sections["clients"] = clients.section(result)
         if not sections:
-            sys.exit("--manual: this run has no figures of the parts `stores`, `hard-disks`, `network` or "
+            sys.exit("--manual: this run has no figures of the parts `clients`, `stores`, `hard-disks`, `network` or "
                      "`replicate`")
         for block, section in sections.items():
             page.write_manual(block, section)
@@ -533,7 +547,7 @@ def main() -> int:
     steep = [e for e in result["lists"] if e["ratio"] >= e["ratio_max"]]
     for e in steep:
         print(f"a page of a large bucket costs {e['ratio']:.2f} times that of a small one: {e}", file=sys.stderr)
-    return 1 if failed or steep or troubled else 0
+    return 1 if failed or steep or troubled or result.get("clients", {}).get("problems") else 0
 
 
 if __name__ == "__main__":

@@ -134,6 +134,9 @@ static enum s3_error parts_pick(const struct s3_parts *list, const struct s3_upl
 
 static enum s3_error part_sizes_check(const struct s3_parts *list, const struct upload_part *parts,
                                       const uint32_t *chosen, char *words) {
+#ifdef KOFN_TEST_SWITCHES
+  if (getenv("KOFN_TEST_SMALL_PARTS")) return S3E_NONE;
+#endif
   for (unsigned i = 0; i + 1 < list->count; i++) {
     const struct upload_part *part = &parts[chosen[i]];
     if (part->size >= S3_PART_BYTES_MIN) continue;
