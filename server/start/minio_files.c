@@ -107,16 +107,24 @@ uint64_t tree_disk_bytes(const char *dir) {
 
 /* ---- which files are MinIO's ---- */
 
-static bool format_says(const char *volume, const char *member, const char *value) {
-  json_auto_t *format = json_load_file(path_in(volume, FORMAT_FILE).text, 0, NULL);
-  const char *text = json_string_value(json_object_get(format, member));
+static json_t *format_load(const char *volume) {
+  return json_load_file(path_in(volume, FORMAT_FILE).text, 0, NULL);
+}
+
+static bool format_is(const json_t *format, const char *value) {
+  const char *text = json_string_value(json_object_get(format, "format"));
   return text && strcmp(text, value) == 0;
+}
+
+static bool is_fs_mode(const char *volume) {
+  json_auto_t *format = format_load(volume);
+  return format_is(format, "fs") || format_is(json_object_get(format, MINIO_FORMAT_ORIGINAL), "fs");
 }
 
 enum minio_files_state minio_files_state(const char *volume) {
   if (access(path_in(volume, MINIO_SYSTEM).text, F_OK) < 0) return MINIO_FILES_NONE;
-  return format_says(volume, "format", MINIO_FORMAT_REMOVED) ? MINIO_FILES_RETIRED
-                                                             : MINIO_FILES_PRESENT;
+  json_auto_t *format = format_load(volume);
+  return format_is(format, MINIO_FORMAT_REMOVED) ? MINIO_FILES_RETIRED : MINIO_FILES_PRESENT;
 }
 
 static bool starts_with(const char *text, const char *prefix) {
@@ -178,7 +186,7 @@ static bool survey_enters(const char *name, const void *unused) {
 }
 
 struct minio_survey minio_files_survey(const char *volume, json_t *buckets) {
-  const bool fs_mode = format_says(volume, "format", "fs");
+  const bool fs_mode = is_fs_mode(volume);
   struct minio_survey survey = {0};
   struct tree t = {survey_enters, .follows_top_links = true};
   tree_push(&t, AT_FDCWD, volume, 0);
@@ -197,13 +205,15 @@ struct minio_survey minio_files_survey(const char *volume, json_t *buckets) {
 /* ---- the removal ---- */
 
 int minio_files_retire(const char *volume) {
-  json_auto_t *format = json_pack("{s:s, s:s, s:s}", "version", "1", "format", MINIO_FORMAT_REMOVED,
-                                  "was", format_says(volume, "format", "fs") ? "fs" : "xl");
+  json_auto_t *format = json_pack("{s:s, s:s, s:o*}", "version", "1", "format",
+                                  MINIO_FORMAT_REMOVED, MINIO_FORMAT_ORIGINAL, format_load(volume));
   return json_file_replace(path_in(volume, MINIO_SYSTEM).text, "format.json", format);
 }
 
+/* Without `buckets`, it enters only MinIO's own directory. */
 static bool removal_enters(const char *name, const void *buckets) {
-  return name[0] == '.' ? strcmp(name, MINIO_SYSTEM) == 0 : !!json_object_get(buckets, name);
+  return buckets ? name[0] != '.' && json_object_get(buckets, name)
+                 : strcmp(name, MINIO_SYSTEM) == 0;
 }
 
 /* In FS mode, a file that someone has written since the verification looks like an object. */
@@ -212,9 +222,8 @@ static bool has_changed_since(const struct stat *st, struct timespec time) {
                                            : st->st_ctim.tv_nsec >= time.tv_nsec;
 }
 
-int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept) {
-  if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
-  const bool fs_mode = format_says(volume, "was", "fs");
+static int trees_remove(const char *volume, const json_t *buckets, uint64_t *kept) {
+  const bool fs_mode = is_fs_mode(volume);
   struct stat mark;
   if (stat(path_in(volume, FORMAT_FILE).text, &mark) < 0) return -errno;
   struct tree t = {removal_enters, buckets};
@@ -231,4 +240,11 @@ int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept
       tree_fail(&t, -errno);
   }
   return t.err < 0 ? t.err : file_system_sync(volume);
+}
+
+/* In FS mode, a resumed removal needs the metadata in .minio.sys to compare the objects. */
+int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept) {
+  if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
+  const int err = trees_remove(volume, buckets, kept);
+  return err < 0 ? err : trees_remove(volume, NULL, kept);
 }

@@ -10,6 +10,7 @@
 #define MINIO_SYSTEM ".minio.sys"
 /* The "format" in format.json once kofn has begun to remove MinIO's files. */
 #define MINIO_FORMAT_REMOVED "removed-by-kofn"
+#define MINIO_FORMAT_ORIGINAL "original" /* the member that then has MinIO's own format.json */
 
 enum minio_files_state {
   MINIO_FILES_NONE,

@@ -14,9 +14,19 @@ static int volume_open(struct import_run *r, struct minio_secrets *secrets,
                        struct config_error *e) {
   _cleanup_(dirs_free) struct dirs dirs = {0};
   int err = minio_secrets_from_env(secrets, e);
-  for (unsigned i = 0; err == 0 && i < r->a->word_count; i++)
+  for (unsigned i = 0; err == 0 && i < r->a->word_count; i++) {
+    const unsigned before = dirs.count;
     err = dirs_add(&dirs, r->a->words[i], e);
-  return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, secrets, &r->volume, e);
+    /* A stray word must not pass for a missing drive. A pattern may well include one. */
+    if (err < 0 || r->watch || dirs.count != before + 1) continue;
+    if (access(dirs.paths[before], F_OK) == 0 || errno != ENOENT) continue;
+    snprintf(e->text, sizeof e->text,
+             "there is no directory `%s`; if that drive is lost, leave it out", r->a->words[i]);
+    return ERR_NOT_FOUND;
+  }
+  const unsigned flags =
+      r->watch ? r->watch->volume_flags : MINIO_HASH_ALL_SHARDS | MINIO_ONLY_DRIVES;
+  return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, flags, secrets, &r->volume, e);
 }
 
 int import_drives_open(struct import_run *r) {
@@ -44,9 +54,19 @@ void import_drives_close(struct import_run *r) {
 
 int import_drives_buckets_list(struct import_run *r, json_t *names) {
   struct config_error e;
-  return minio_buckets_list(r->volume, names, &e) < 0
-             ? import_report_error(r, CMD_FAILED, "%s", e.text)
-             : CMD_OK;
+  const char *name;
+  json_t *unused;
+  void *next;
+  if (minio_buckets_list(r->volume, names, &e) < 0)
+    return import_report_error(r, CMD_FAILED, "%s", e.text);
+  if (!r->watch || !r->a->objects_only) return CMD_OK;
+  /* The watcher decides about a bucket that kofn lacks. The command would be refused. */
+  json_object_foreach_safe(names, next, name, unused) {
+    if (catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
+    import_leave(&r->found, CATALOG_BUCKETS, name, "the host no longer has it");
+    json_object_del(names, name);
+  }
+  return CMD_OK;
 }
 
 int import_drives_setting_read(struct import_run *r, const char *bucket, const char *file,
@@ -126,8 +146,12 @@ int import_drives_check(struct import_run *r) {
   return import_report_error(r, CMD_FAILED, "%s", e.text);
 }
 
-static void notice_report(void *r, bool skipped, const char *text) {
-  import_report_finding(r, skipped ? "failed" : "note",
+static void notice_report(void *r, enum minio_notice_kind kind, const char *text) {
+  static const char *const findings[] = {[MINIO_NOTICE_DAMAGE] = "note",
+                                         [MINIO_NOTICE_ORPHAN] = "note",
+                                         [MINIO_NOTICE_REMNANT] = "left",
+                                         [MINIO_NOTICE_SKIPPED] = "failed"};
+  import_report_finding(r, findings[kind],
                         json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
                                   catalog_words("%s", text)));
 }

@@ -15,6 +15,7 @@ struct import_watch {
   void (*progress)(struct import_watch *watch, const char *words);
   void (*bucket_ended)(struct import_watch *watch, const char *name);
   const struct copy_progress *whole; /* the source's versions and bytes, for the time left */
+  unsigned volume_flags;             /* enum minio_open_flags */
 };
 
 /* Prints no verdict, and returns CMD_OK if the run has reached its end, whatever it has found. */

@@ -4,7 +4,8 @@
  *     -> retire every volume -> remove the files -> tell the host
  *
  * No file is removed before all volumes are retired, and MinIO cannot run after that. A run that
- * finds a retired volume therefore knows that the verification has passed. */
+ * finds a retired volume compares again all that is still readable, because kofn may have lost data
+ * since the interrupted run. */
 #include <signal.h>
 #include <unistd.h>
 
@@ -14,7 +15,7 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/server/steps.h"
-#include "server/start/minio_files.h"
+#include "server/minio/drives/volume.h"
 
 #define HELP "`kofn help minio` says how it is used"
 #define refuse(...) \
@@ -80,16 +81,18 @@ static void on_bucket(struct import_watch *watch, const char *name) {
   json_object_del(container_of(watch, struct removal, watch)->unverified, name);
 }
 
-static int removal_verify(struct removal *r) {
+static int removal_verify(struct removal *r, bool resumes) {
   const struct copy_progress whole = {.versions = (uint64_t)r->record.versions,
                                       .bytes = (uint64_t)r->record.bytes};
   const struct cmd_args verify = {.address = r->args->address,
                                   .endpoint = r->args->endpoint,
                                   .cacert = r->args->cacert,
-                                  .verify_bytes = "--verify=bytes"};
+                                  .verify_bytes = "--verify=bytes",
+                                  .objects_only = resumes ? "--objects-only" : NULL};
   const char *name;
   json_t *unused;
-  r->watch = (struct import_watch){on_finding, NULL, on_bucket, &whole};
+  r->watch = (struct import_watch){on_finding, NULL, on_bucket, &whole,
+                                   resumes ? MINIO_PARTLY_REMOVED : 0};
   const int status = volumes_import(&r->volumes, verify, &r->watch);
   r->watch.whole = NULL;
   signal(SIGINT, SIG_DFL);
@@ -104,8 +107,7 @@ static int removal_verify(struct removal *r) {
     return refuse(
         "MinIO's files may have the only copy of what the lines above name. If you need none of "
         "it, for instance because clients have deleted or replaced it in kofn, run `kofn minio "
-        "remove "
-        "--force`");
+        "remove --force`");
   return CMD_OK;
 }
 
@@ -119,7 +121,7 @@ static int removal_check(struct removal *r) {
         "KOFN_MOVE_AGAIN=on names them, and tries again");
   int status = health_check(r);
   if (status == CMD_OK) status = files_check(r);
-  if (status == CMD_OK && !resumes) status = removal_verify(r);
+  if (status == CMD_OK) status = removal_verify(r, resumes);
   if (status == CMD_OK) status = health_check(r); /* The reads may have found damage. */
   if (status == CMD_OK && !volumes_match_stamps(&r->volumes, &r->record))
     return refuse("MinIO is running on these volumes");

@@ -177,7 +177,7 @@ int transfer_count(struct attempt *a) {
   signal(SIGTERM, SIG_DFL);
   log_info("move", "counting MinIO's versions");
   int err = minio_secrets_from_env(&secrets, &e);
-  if (err == 0) err = minio_volume_open(volumes->paths, volumes->count, &secrets, &volume, &e);
+  if (err == 0) err = minio_volume_open(volumes->paths, volumes->count, 0, &secrets, &volume, &e);
   if (err == 0 && (directory_is_missing(a, volume) || key_is_missing(volume))) return CMD_REFUSED;
   if (err == 0) err = minio_volume_measure(volume, &size, &e);
   if (err != 0) {
@@ -253,6 +253,7 @@ int transfer_run(struct attempt *a) {
   if (status != CMD_OK) return status;
   log_info("move", "the copy has ended; comparing every byte with MinIO's files");
   t.phase = VERIFYING;
+  t.watch.volume_flags = MINIO_HASH_ALL_SHARDS;
   t.next_line_ms = 0;
   status = volumes_import(a->move->volumes, verify, &t.watch);
   return status == CMD_OK ? transfer_conclude(&t) : status;

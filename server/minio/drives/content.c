@@ -95,7 +95,7 @@ static bool piece_find(struct minio_content *c, unsigned index, uint8_t *out, si
     const int err = piece_read(c, i, out, len);
     if (err == 0) return true;
     const char *drive = shard_drive(c, i)->path;
-    minio_notice(c->volume, false, "%s/%s: %s", drive, shard_path(c, i, path),
+    minio_notice(c->volume, MINIO_NOTICE_DAMAGE, "%s/%s: %s", drive, shard_path(c, i, path),
                  minio_drive_error(err));
     minio_fail(c->error, err, "too few shards are intact; %s/%s: %s", drive, path,
                minio_drive_error(err));
@@ -107,10 +107,10 @@ static int block_decode(struct minio_content *c, size_t len) {
   const unsigned k = c->version->k;
   const size_t piece_len = DIV_UP(len, k);
   uint8_t *pieces[MINIO_SHARDS_MAX] = {0}, *next = buffer_resize(&c->block.bytes, k * piece_len);
-  unsigned count = 0;
+  unsigned count = 0, index = 0;
   uint32_t present = 0;
   c->error->text[0] = 0;
-  for (unsigned index = 0; index < MINIO_SHARDS_MAX && count < k; index++) {
+  for (; index < MINIO_SHARDS_MAX && count < k; index++) {
     if (index == k) next = buffer_resize(&c->block.input, (k - count) * piece_len);
     pieces[index] = next;
     const bool found = piece_find(c, index, next, piece_len);
@@ -122,6 +122,9 @@ static int block_decode(struct minio_content *c, size_t len) {
     return c->error->text[0] ? ERR_CORRUPT : part_fail(c, "has too few different shards");
   minio_erasure_rebuild(k, present, pieces, piece_len);
   c->block.bytes.len = len;
+  for (; c->volume->flags & MINIO_HASH_ALL_SHARDS && index < c->volume->sets[c->version->set].width;
+       index++)
+    piece_find(c, index, buffer_resize(&c->block.input, piece_len), piece_len);
   return 0;
 }
 

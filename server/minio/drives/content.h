@@ -2,8 +2,8 @@
  *
  *   k shards with good hashes -> a block -> [decrypt a package] -> [decompress a frame] -> bytes
  *
- * Each stage keeps its last result, and gives its bytes by their offset in the part. Parity is read
- * only for a block of which a data shard is missing or damaged. */
+ * Each stage keeps its last result, and gives its bytes by their offset in the part. Parity is used
+ * for a block of which a data shard is missing or damaged, and is otherwise at most hashed. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_CONTENT_H
 #define KOFN_SERVER_MINIO_DRIVES_CONTENT_H
 

@@ -5,7 +5,9 @@
 
 #include "codec/sum/key_hash.h"
 
-#define WATCHED_MAX 64 /* A crash may have left many directories in tmp. */
+#define WATCHED_MAX 64         /* A crash may have left many directories in tmp. */
+#define DAMAGE_NOTICES_MAX 100 /* One bad drive gives a notice for each of its files. */
+#define NOTICES_MAX 10000      /* of each other kind */
 
 int minio_fail(struct config_error *e, int err, const char *format, ...) {
   va_list args;
@@ -15,17 +17,19 @@ int minio_fail(struct config_error *e, int err, const char *format, ...) {
   return err;
 }
 
-void minio_notice(struct minio_volume *v, bool skipped, const char *format, ...) {
+void minio_notice(struct minio_volume *v, enum minio_notice_kind kind, const char *format, ...) {
+  if (v->flags & MINIO_PARTLY_REMOVED && kind != MINIO_NOTICE_SKIPPED) return;
   char text[PATH_MAX];
   va_list args;
   va_start(args, format);
   vsnprintf(text, sizeof text, format, args);
   va_end(args);
   pthread_mutex_lock(&v->lock);
-  const bool fits = json_object_size(v->notices[skipped]) < MINIO_NOTICES_MAX;
-  json_object_set_new_nocheck(v->notices[skipped],
-                              fits ? text : "further problems of the drives are not listed",
-                              json_true());
+  const bool fits = json_object_get(v->notices[kind], text) ||
+                    json_object_size(v->notices[kind]) <
+                        (kind == MINIO_NOTICE_DAMAGE ? DAMAGE_NOTICES_MAX : NOTICES_MAX);
+  json_object_set_new_nocheck(
+      v->notices[kind], fits ? text : "further problems of the drives are not listed", json_true());
   pthread_mutex_unlock(&v->lock);
 }
 

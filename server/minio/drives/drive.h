@@ -33,16 +33,18 @@ struct minio_set {
 struct minio_volume {
   char id[64];
   bool fs_mode;
+  unsigned flags;
   struct minio_secrets secrets;
   struct minio_set sets[MINIO_SETS_MAX]; /* of all pools */
   unsigned set_count;
-  pthread_mutex_t lock; /* for the notices */
-  json_t *notices[2];   /* sets of texts, indexed by `skipped` */
+  pthread_mutex_t lock;                /* for the notices */
+  json_t *notices[MINIO_NOTICE_KINDS]; /* sets of texts */
 };
 
 /* Writes the message, and returns `err`. */
 int minio_fail(struct config_error *e, int err, const char *format, ...) _printf_(3, 4);
-void minio_notice(struct minio_volume *v, bool skipped, const char *format, ...) _printf_(3, 4);
+void minio_notice(struct minio_volume *v, enum minio_notice_kind kind, const char *format, ...)
+    _printf_(3, 4);
 /* A path that is too long becomes empty, and so names no file. */
 const char *minio_path(char out[PATH_MAX], const char *format, ...) _printf_(2, 3);
 

@@ -103,18 +103,20 @@ static void vote_take(void *arg, const struct minio_vote *vote) {
   const bool is_null = id128_is_zero(&vote->record->id);
   char id[MINIO_ID_BYTES];
   if (is_null && l->has_null) return; /* It has been overwritten. */
+  if (vote->verdict != MINIO_AGREED && l->volume->flags & MINIO_PARTLY_REMOVED) return;
   if (vote->verdict == MINIO_REMNANT) {
     l->key->in_doubt = true;
     minio_id_format(&vote->record->id, id);
-    minio_notice(l->volume, false,
-                 "only %u of %u drives have version %s of %s, so MinIO would not serve it",
+    minio_notice(l->volume, MINIO_NOTICE_REMNANT,
+                 "only %u of %u drives have version %s of %s, so MinIO would not serve it; the "
+                 "others have lost it, or it remains of a deletion or a failed write",
                  vote->shard_count, width, id, l->key->path);
     return;
   }
   l->has_null |= is_null;
   struct minio_version v = minio_version_of(vote->record, l->key->path, &l->volume->secrets);
   if (v.checksum_is_unreadable)
-    minio_notice(l->volume, false,
+    minio_notice(l->volume, MINIO_NOTICE_DAMAGE,
                  "the checksum of version %s of %s is unreadable, and is left out", v.id,
                  l->key->path);
   v.set = l->set;
@@ -140,7 +142,7 @@ static void set_load(struct minio_volume *v, unsigned number, struct minio_key *
     if (!problem) continue;
     minio_records_free(&lists[i]);
     minio_fail(&damage, 0, "%s/%s/xl.meta: %s", d->path, key->dir, problem);
-    minio_notice(v, false, "%s", damage.text);
+    minio_notice(v, MINIO_NOTICE_DAMAGE, "%s", damage.text);
     l.unknown++;
   }
   minio_vote(lists, set->width, l.unknown, vote_take, &l);
@@ -151,6 +153,23 @@ static void set_load(struct minio_volume *v, unsigned number, struct minio_key *
     minio_records_free(&lists[i]);
     free(files[i].start);
   }
+}
+
+json_t *minio_key_data_dirs(const struct minio_volume *v, const char *dir, const bool *sets) {
+  json_t *names = json_object();
+  for (const struct minio_set *s = v->sets; s < v->sets + v->set_count; s++)
+    for (unsigned i = 0; sets[s - v->sets] && i < s->width; i++) {
+      _cleanup_(minio_records_free) struct minio_records list = {0};
+      struct meta_file file = {0};
+      char name[MINIO_ID_BYTES];
+      if (s->drives[i].path) records_read(&s->drives[i], dir, &file, &list);
+      for (size_t n = 0; n < list.count; n++) {
+        minio_id_format(&list.items[n].shard.data_dir, name);
+        json_object_set_new(names, name, json_true());
+      }
+      free(file.start);
+    }
+  return names;
 }
 
 /* ---- FS mode ---- */
@@ -168,6 +187,7 @@ static void fs_folder_load(struct minio_volume *v, struct minio_key *key) {
   const struct minio_drive *d = v->sets->drives;
   struct minio_attr etag = {SLICE_LIT("etag"), SLICE_LIT(EMPTY_MD5)};
   struct stat st;
+  if (v->flags & MINIO_PARTLY_REMOVED) return; /* The removal may have emptied it. */
   const int err = minio_drive_list(d, key->dir, entry_found, NULL);
   key->in_doubt = err != 0 && err != -ENOENT && err != -ENOTEMPTY;
   if (err < 0 || fstatat(d->fd, key->dir, &st, 0) < 0) return;

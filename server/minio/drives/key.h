@@ -21,6 +21,8 @@ struct minio_key {
 /* Reads the key from the marked sets, or from all if `sets` is NULL. It never fails: what cannot be
  * read or decided becomes a version with a problem. */
 struct minio_key *minio_key_load(struct minio_volume *v, const char *path, const bool *sets);
+/* Returns the set of the data directories that an xl.meta in `dir` names, in the marked sets. */
+json_t *minio_key_data_dirs(const struct minio_volume *v, const char *dir, const bool *sets);
 /* Returns NULL if the key has no version with this id. */
 struct minio_version *minio_key_version(const struct minio_key *key, struct slice id);
 void minio_key_unref(struct minio_key *key);

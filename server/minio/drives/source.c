@@ -218,11 +218,16 @@ static _waits_ enum outcome source_exists(const struct copy_object *o, char *why
                  "it is kept, because the drives do not agree that it was deleted");
 }
 
+static enum outcome damage_explain(const struct minio_source *s, const char *problem, char *why) {
+  const bool is_expected = s->volume->flags & MINIO_PARTLY_REMOVED;
+  return explain(is_expected ? OUTCOME_UNWANTED : OUTCOME_INCONSISTENT, why, "%s", problem);
+}
+
 static enum outcome version_check(const struct copy_object *o, const struct minio_version *v,
                                   char *why) {
   if (v && v->problem)
-    return explain(v->state == MINIO_UNSUPPORTED ? OUTCOME_UNSUPPORTED : OUTCOME_INCONSISTENT, why,
-                   "%s", v->problem);
+    return v->state == MINIO_UNSUPPORTED ? explain(OUTCOME_UNSUPPORTED, why, "%s", v->problem)
+                                         : damage_explain(o->store->arg, v->problem, why);
   if (v && v->size == o->size && slice_eq(version_etag(v), o->listed->etag)) return OUTCOME_OK;
   explain(OUTCOME_STALE, why, WHY_CHANGED);
   return OUTCOME_STALE;
@@ -264,7 +269,7 @@ static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flag
   const int err = await_work(read_work, &job,
                              v->shard_count && v->shards->inline_offset ? o->size : ON_A_THREAD);
   minio_content_close(&job.content);
-  return err < 0 ? explain(OUTCOME_INCONSISTENT, why, "%s", e.text) : OUTCOME_OK;
+  return err < 0 ? damage_explain(s, e.text, why) : OUTCOME_OK;
 }
 
 static _waits_ enum outcome source_parts(struct copy_object *o, char *why) {
@@ -324,7 +329,7 @@ static _waits_ enum outcome source_read(const struct copy_object *o, uint64_t of
   minio_content_close(&job.content);
   s->readers_bytes -= memory;
   fiber_cond_broadcast(&s->reader_ended);
-  return err < 0 ? explain(OUTCOME_INCONSISTENT, why, "%s", e.text) : OUTCOME_OK;
+  return err < 0 ? damage_explain(s, e.text, why) : OUTCOME_OK;
 }
 
 /* ---- the source ---- */

@@ -55,6 +55,16 @@ int minio_system_read_json(struct minio_volume *v, const char *key, json_t **ret
 
 /* ---- buckets ---- */
 
+/* Without settings, a directory on a few drives is not MinIO's. */
+static bool any_drive_has_settings(const struct minio_volume *v, const char *bucket) {
+  char path[PATH_MAX];
+  minio_path(path, MINIO_SYSTEM "/buckets/%s/.metadata.bin", bucket);
+  for (const struct minio_set *s = v->sets; s < v->sets + v->set_count; s++)
+    for (const struct minio_drive *d = s->drives; d < s->drives + s->width; d++)
+      if (d->path && faccessat(d->fd, path, F_OK, 0) == 0) return true;
+  return false;
+}
+
 static int set_buckets_list(struct minio_volume *v, const struct minio_set *set, json_t *names,
                             struct config_error *e) {
   json_auto_t *seen = json_array(), *counts = json_object();
@@ -75,7 +85,7 @@ static int set_buckets_list(struct minio_volume *v, const struct minio_set *set,
     if (2 * (json_integer_value(count) + unknown) >= set->width)
       json_object_set_new(names, name, json_true());
     else
-      minio_notice(v, false,
+      minio_notice(v, any_drive_has_settings(v, name) ? MINIO_NOTICE_REMNANT : MINIO_NOTICE_DAMAGE,
                    "only %lld of %u drives have the directory %s, which is too few for a bucket",
                    json_integer_value(count), set->width, name);
   }

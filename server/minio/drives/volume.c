@@ -151,15 +151,17 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
       minio_drive_open(&(struct minio_drive){.fd = AT_FDCWD}, dir, O_DIRECTORY);
   const int err =
       fd < 0 ? fd : minio_drive_read_json(&(struct minio_drive){.fd = fd}, FORMAT_FILE, &doc);
-  if (slice_eq(minio_json_text(doc, "format"), SLICE_LIT(MINIO_FORMAT_REMOVED)))
+  const bool is_retired = slice_eq(minio_json_text(doc, "format"), SLICE_LIT(MINIO_FORMAT_REMOVED));
+  if (is_retired && !(v->flags & MINIO_PARTLY_REMOVED))
     return minio_fail(
         e, ERR_REFUSED,
         "`kofn minio remove` has removed MinIO's files from %s, so it is no longer a source", dir);
-  if (err == 0 && format_json_parse(doc, &format))
+  if (err == 0 &&
+      format_json_parse(is_retired ? json_object_get(doc, MINIO_FORMAT_ORIGINAL) : doc, &format))
     return drive_place(v, pools, &format, dir, &fd, e);
   minio_fail(skipped, 0, "%s/" FORMAT_FILE ": %s", dir,
              minio_drive_error(err < 0 ? err : ERR_INVALID));
-  minio_notice(v, false, "%s", skipped->text);
+  minio_notice(v, MINIO_NOTICE_DAMAGE, "%s", skipped->text);
   return 0;
 }
 
@@ -175,8 +177,8 @@ static int sets_check(struct minio_volume *v, const char *skipped, struct config
           "erasure set %u lacks %u of its %u drives; name the drives of all hosts%s%s", i + 1,
           s->missing, s->width, skipped[0] ? ". " : "", skipped);
     if (s->missing)
-      minio_notice(v, false, "erasure set %u lacks %u of its %u drives", i + 1, s->missing,
-                   s->width);
+      minio_notice(v, MINIO_NOTICE_DAMAGE, "erasure set %u lacks %u of its %u drives", i + 1,
+                   s->missing, s->width);
   }
   return 0;
 }
@@ -191,7 +193,7 @@ static int pools_check(struct minio_volume *v, size_t given, struct config_error
   in = msgpack_member(in, "pls");
   const size_t count = msgpack_array(&in);
   if (err < 0 || in.failed)
-    minio_notice(v, true, "cannot tell whether all pools are there: %s",
+    minio_notice(v, MINIO_NOTICE_SKIPPED, "cannot tell whether all pools are there: %s",
                  err < 0 ? e->text : MINIO_SYSTEM "/pool.bin is malformed");
   else if (count > given)
     return minio_fail(e, ERR_UNAVAILABLE,
@@ -199,19 +201,26 @@ static int pools_check(struct minio_volume *v, size_t given, struct config_error
   return 0;
 }
 
-int minio_volume_open(char *const dirs[], unsigned count, const struct minio_secrets *secrets,
-                      struct minio_volume **ret_volume, struct config_error *e) {
+int minio_volume_open(char *const dirs[], unsigned count, unsigned flags,
+                      const struct minio_secrets *secrets, struct minio_volume **ret_volume,
+                      struct config_error *e) {
   struct minio_volume *v = xcalloc(1, sizeof *v);
   json_auto_t *pools = json_object();
   struct config_error skipped = {""};
   int err = 0;
   v->secrets = *secrets;
+  v->flags = flags;
   pthread_mutex_init(&v->lock, NULL);
   for (size_t i = 0; i < ARRAY_LEN(v->notices); i++) v->notices[i] = json_object();
   for (unsigned i = 0; err == 0 && i < count; i++) err = drive_add(v, pools, dirs[i], &skipped, e);
   if (err == 0) err = sets_check(v, skipped.text, e);
   if (err == 0) err = processes_check(v, e);
-  if (err == 0) err = pools_check(v, json_object_size(pools), e);
+  if (err == 0 && !(flags & MINIO_PARTLY_REMOVED)) err = pools_check(v, json_object_size(pools), e);
+  if (err == 0 && flags & MINIO_ONLY_DRIVES && count > minio_volume_drive_count(v))
+    err = minio_fail(
+        e, ERR_REFUSED,
+        "the command names more directories than MinIO has drives, and this is not one of them: %s",
+        skipped.text);
   if (err == 0) *ret_volume = TAKE(v);
   minio_volume_close(v);
   return err;
@@ -243,12 +252,13 @@ unsigned minio_volume_drive_count(const struct minio_volume *v) {
 }
 
 void minio_volume_notices(struct minio_volume *v,
-                          void (*each)(void *arg, bool skipped, const char *text), void *arg) {
+                          void (*each)(void *arg, enum minio_notice_kind kind, const char *text),
+                          void *arg) {
   const char *text;
   json_t *unused;
   pthread_mutex_lock(&v->lock);
-  json_object_foreach(v->notices[false], text, unused) each(arg, false, text);
-  json_object_foreach(v->notices[true], text, unused) each(arg, true, text);
+  for (enum minio_notice_kind kind = 0; kind < MINIO_NOTICE_KINDS; kind++)
+    json_object_foreach(v->notices[kind], text, unused) each(arg, kind, text);
   pthread_mutex_unlock(&v->lock);
 }
 

@@ -12,7 +12,20 @@
 #include "server/minio/drives/format/decrypt.h"
 #include "server/start/minio_files.h"
 
-#define MINIO_NOTICES_MAX 100 /* of each kind */
+enum minio_notice_kind {
+  MINIO_NOTICE_DAMAGE,  /* A version that is lost because of it is reported by itself. */
+  MINIO_NOTICE_ORPHAN,  /* No version names these shards. */
+  MINIO_NOTICE_REMNANT, /* Most drives lack this version or bucket. It was deleted, or is lost. */
+  MINIO_NOTICE_SKIPPED, /* Keys may be missing from the walk. */
+  MINIO_NOTICE_KINDS
+};
+
+enum minio_open_flags {
+  MINIO_HASH_ALL_SHARDS = 1, /* Reads also check the parity that they do not need. */
+  MINIO_ONLY_DRIVES = 2,     /* A directory that is no drive must stand for a missing one. */
+  /* A removal was interrupted. Its mark is accepted, and what is no longer readable is left out. */
+  MINIO_PARTLY_REMOVED = 4,
+};
 
 /* Reads MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY in all their spellings. */
 _must_check_ int minio_secrets_from_env(struct minio_secrets *secrets, struct config_error *e);
@@ -20,7 +33,7 @@ _must_check_ int minio_secrets_from_env(struct minio_secrets *secrets, struct co
 struct minio_volume;
 /* The directories may come in any order. It fails unless they hold half of every erasure set of
  * one deployment, and also if MinIO runs on them or one has MINIO_FORMAT_REMOVED. */
-_must_check_ int minio_volume_open(char *const dirs[], unsigned count,
+_must_check_ int minio_volume_open(char *const dirs[], unsigned count, unsigned flags,
                                    const struct minio_secrets *secrets,
                                    struct minio_volume **ret_volume, struct config_error *e);
 void minio_volume_close(struct minio_volume *v);
@@ -30,10 +43,10 @@ const char *minio_volume_id(const struct minio_volume *v);
 unsigned minio_volume_drive_count(const struct minio_volume *v);
 /* Fails if a MinIO has written to a drive since the volume was opened. */
 _must_check_ int minio_volume_check_unchanged(const struct minio_volume *v, struct config_error *e);
-/* Reports what the reader has met so far, such as damaged files that parity has made up for.
- * `skipped` means that keys may be missing from the walk because of it. */
+/* Reports what the reader has met so far, such as damaged files that parity has made up for. */
 void minio_volume_notices(struct minio_volume *v,
-                          void (*each)(void *arg, bool skipped, const char *text), void *arg);
+                          void (*each)(void *arg, enum minio_notice_kind kind, const char *text),
+                          void *arg);
 
 struct minio_size {
   uint64_t versions, bytes; /* as clients see them: without parity, and not compressed */

@@ -12,6 +12,9 @@ struct level {
   struct level *parent;
   struct sorter entries; /* Their tags are the numbers of the sets that have them. */
   size_t path_len;
+  bool sets[MINIO_SETS_MAX]; /* that have the directory */
+  bool has_shards;
+  json_t *data_dirs; /* NULL until a subdirectory has shards */
 };
 
 struct minio_walk {
@@ -30,7 +33,8 @@ static bool has_suffix(const char *text, const char *suffix) {
 
 static void walk_skip(struct minio_walk *w, const char *name, const char *reason) {
   w->has_skipped = true;
-  minio_notice(w->volume, true, "%s, so it is skipped: %s%s", reason, w->path, name);
+  minio_notice(w->volume, MINIO_NOTICE_SKIPPED, "%s, so it is skipped: %s%s", reason, w->path,
+               name);
 }
 
 static int entry_add(void *arg, const char *name, int type) {
@@ -38,6 +42,7 @@ static int entry_add(void *arg, const char *name, int type) {
   struct sorter *entries = &w->level->entries;
   struct slice stem = slice_str(name);
   bool is_folder = w->volume->fs_mode && type == DT_DIR;
+  w->level->has_shards |= type == DT_REG && slice_starts_with(stem, SLICE_LIT("part."));
   if (type == DT_LNK) walk_skip(w, name, "this symbolic link does not lead to a file");
   if (type == DT_LNK || (type == DT_REG && !w->volume->fs_mode)) return 0;
   if (type == DT_DIR) w->sort_err = sorter_add(entries, stem, BELOW, (uint8_t)w->set);
@@ -58,10 +63,25 @@ static void set_list(struct minio_walk *w) {
     if (w->sort_err < 0) return;
     w->has_listed |= d->path && err == 0;
     if (err == 0 || err == -ENOENT) continue;
-    minio_notice(w->volume, false, "%s/%s: %s", d->path, w->path, minio_drive_error(err));
+    minio_notice(w->volume, MINIO_NOTICE_DAMAGE, "%s/%s: %s", d->path, w->path,
+                 minio_drive_error(err));
     unknown++;
   }
   if (unknown > set->width / 2) walk_skip(w, "", "too few drives can list this directory");
+}
+
+/* Shards without a version usually remain of a crash, but they can also show a lost xl.meta. */
+static void shards_check(struct minio_walk *w) {
+  struct level *key = w->level->parent;
+  const char *name = w->path + key->path_len;
+  char dir[PATH_MAX];
+  struct id128 unused;
+  if (!minio_id_parse(slice_of(name, strlen(name) - 1), &unused)) return;
+  if (!key->data_dirs)
+    key->data_dirs = minio_key_data_dirs(
+        w->volume, minio_path(dir, "%.*s", (int)key->path_len - 1, w->path), key->sets);
+  if (!json_object_getn(key->data_dirs, name, strlen(name) - 1))
+    minio_notice(w->volume, MINIO_NOTICE_ORPHAN, "no xl.meta names the shards in %s", w->path);
 }
 
 /* Lists the directory `path` in some sets, or in all if `sets` is NULL. */
@@ -73,15 +93,19 @@ static void level_push(struct minio_walk *w, const bool *sets) {
     walk_skip(w, "", "this path is too long for a key");
     return;
   }
-  for (w->set = 0; w->sort_err == 0 && w->set < w->volume->set_count; w->set++)
-    if (!sets || sets[w->set]) set_list(w);
+  for (w->set = 0; w->sort_err == 0 && w->set < w->volume->set_count; w->set++) {
+    level->sets[w->set] = !sets || sets[w->set];
+    if (level->sets[w->set]) set_list(w);
+  }
   sorter_finish(&level->entries);
+  if (level->has_shards && level->parent && !w->volume->fs_mode) shards_check(w);
 }
 
 static void level_pop(struct minio_walk *w) {
   struct level *level = w->level;
   w->level = level->parent;
   sorter_free(&level->entries);
+  json_decref(level->data_dirs);
   free(level);
 }
 

@@ -71,8 +71,17 @@ def test_names_what_it_cannot_read(c, work):
 
     files.write(drive, {"bad/good/xl.meta": b""})
     (drive / "bad/gone/xl.meta").unlink()
-    import_drives(c, work, drive, "--objects-only", "--delete", ends=1)
+    report = import_drives(c, work, drive, "--objects-only", "--delete", ends=1)
+    assert f"no xl.meta names the shards in bad/gone/{DATA_DIR}" in report and "shards in bad/short" not in report
     assert c.list_keys("bad") == ["good"], "a damaged key is not a deleted one"
+
+
+def test_verify_compares_the_bytes_of_small_objects(c, work):
+    drive = files.write(work / "data", FS | {"small/key": b"before"})
+    os.utime(drive / "small/key", (0, 86400))
+    import_drives(c, work, drive)
+    os.utime(files.write(drive, {"small/key": b"behind"}) / "small/key", (0, 86400))
+    assert "differ in their bytes" in import_drives(c, work, drive, "--verify=bytes", ends=1)
 
 
 def test_fs_mode(c, work):
@@ -146,6 +155,8 @@ def test_refuses_wrong_directories(c, work):
     one, other = drive_with(work, "none", {}), files.write(work / "fs", FS)
     assert f"{work}/{FORMAT_FILE}" in import_drives(c, work, work, ends=2)
     assert "write --verify=bytes" in import_drives(c, work, one, "--verify", "bytes", ends=2)
+    assert "there is no directory `two`" in import_drives(c, work, one, "--bucket", "one", "two", ends=2)
+    assert f"not one of them: {work}/{FORMAT_FILE}" in import_drives(c, work, one, work, ends=2)
     assert "the same drive" in import_drives(c, work, one, one, ends=2)
     assert "another MinIO" in import_drives(c, work, one, other, ends=2)
     assert "no bucket `absent`" in import_drives(c, work, one, "--bucket", "absent", ends=2)

@@ -112,6 +112,23 @@ def test_drives_that_disagree(work):
         expect(c.head("box", "scattered"), 200)
 
 
+def test_damaged_parity_and_lost_versions_are_reported(work):
+    drives = [work / f"d{n}" for n in range(1, 5)]
+    with real_minio.started(work, volumes=["d{1...4}"]):
+        put("/box")
+        put("/box/key", noise(4 << 20))
+    parts = [next(drive.glob("box/key/*/part.1")) for drive in drives]
+    for n, part in enumerate(parts):  # Each block has one bad shard, so two of those are parity that no read needs.
+        flip(part, n / 3)
+    with running("1 host", cipher_keys=["main"]) as c:
+        report = import_drives(c, work, *drives)
+        assert all(f"{part}: it fails its hash" in report for part in parts), report
+        for lost in ("box/key", "box"):
+            for drive in drives[1:]:
+                shutil.rmtree(drive / lost)
+            assert "left: source drives: only 1 of 4 drives have" in import_drives(c, work, *drives, "--plan", ends=1)
+
+
 def test_sets_and_pools(work):
     pools = [work / "drives/a{1...10}", work / "drives/b{1...5}"]
     with real_minio.started(work, volumes=pools, MINIO_ERASURE_SET_DRIVE_COUNT="5") as minio:

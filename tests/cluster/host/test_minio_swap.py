@@ -359,7 +359,7 @@ def test_removal(work):
         assert not all(path.exists() for path in files)
     with host.serving():
         assert "MinIO's files still take" in host.run("status")
-        assert "are removed" in host.run("minio", "remove")
+        assert "are removed" in host.run("minio", "remove", "--force")
         assert "MinIO" not in host.run("status") and "removed" in host.run(*imports, ends=2)
     assert all(path.exists() for path in foreign)
     assert {path.name for path in host.minio_files() if path.is_file()} == {"format.json", "notes", "by hand"}
@@ -378,8 +378,43 @@ def test_removal_spares_what_was_not_copied(work):
         remove_killed_at(host, "unlinkat", 2)
         assert "removed-by-kofn" in (volume / ".minio.sys/format.json").read_text()
         minio_files.write(volume, {"box/late": b"2"})
-        host.run("minio", "remove")
+        assert "box/late" in host.run("minio", "remove", "--force")
         assert os.listdir(volume / "box") == ["late"] and contents() == {"early": b"1"}
+
+
+def test_a_resumed_removal_compares_again(work):
+    host = Swapped(work, FOUR)
+    with host.minio():
+        objects = fill_box({key: noise(MIB) for key in ("kept", "lost", "no-shards", "no-meta")})
+        put("/gone")
+    with host.serving():
+        remove_killed_at(host, "unlinkat", 6)
+        for pattern in ("box/no-shards/*/part.1", "box/no-meta/xl.meta", ".minio.sys/**/xl.meta"):
+            for path in work.glob(f"data[123]/{pattern}"):  # The removal could have come this far.
+                path.unlink()
+        s3(PORT, "DELETE", "/box/lost")
+        s3(PORT, "DELETE", "/gone")
+        files, said = host.minio_files(), host.run("minio", "remove", ends=2)
+        assert "box/lost" in said and "bucket gone" in said and "box/no-" not in said and host.minio_files() == files
+        for path in (*work.glob("data?/box/lost"), *work.glob("data?/gone")):
+            shutil.rmtree(path)
+        host.run("minio", "remove")
+        assert contents().keys() == objects.keys() - {"lost"} and not list(work.glob("data?/box"))
+
+
+def test_remains_of_lost_versions(work):
+    host = Swapped(work, FOUR)
+    with host.minio():
+        fill_box({key: noise(MIB) for key in ("whole", "remnant", "orphan")})
+    for path in (*work.glob("data[123]/box/remnant/xl.meta"), *work.glob("data?/box/orphan/xl.meta")):
+        path.unlink()
+    said = host.refusal()
+    assert "only 1 of 4 drives have version null of box/remnant" in said
+    with host.serving(**accepting(said)):
+        said = host.run("minio", "remove", ends=2)
+        assert "box/remnant" in said and "shards in box/orphan/" in said and "box/whole" not in said
+        host.run("minio", "remove", "--force")
+        assert contents() == {"whole": noise(MIB)}
 
 
 def test_no_removal_after_kofn_has_lost_bytes(work):
