@@ -279,7 +279,18 @@ static _waits_ void side_hash(void *arg) {
   checksum_end(&sum, s->hash);
 }
 
+/* One GET gives both the metadata and the bytes of a small object. */
+static bool compares_in_memory(const struct transfer *t) {
+  return t->copy->mode == COPY_COMPARE_BYTES && !t->copy->replica && t->target.listed &&
+         t->target.listed->size == t->source.size && t->source.size <= SMALL_BYTES_MAX;
+}
+
 static _waits_ enum outcome bytes_compare(struct transfer *t) {
+  if (compares_in_memory(t))
+    return slice_eq(written(&t->source.bytes), written(&t->target.bytes)) ||
+                   SITE_MUTANT(bytes_uncompared)
+               ? OUTCOME_OK
+               : differs_in(t, "their bytes");
   struct side_hash source = {t, &t->source}, target = {t, &t->target};
   struct fiber_group child = {0};
   fiber_spawn(&child, 1, side_hash, &source);
@@ -305,8 +316,9 @@ static bool stamp_contradicts(const struct transfer *t) {
 static _waits_ enum outcome object_check(struct transfer *t) {
   const struct copy_version *v = t->source.listed;
   const bool writes = t->copy->mode == COPY_WRITE, exact = t->rules->target.exact;
-  enum outcome outcome = transfer_select(t, DESCRIBE_TAGS | (writes && exact ? 0 : DESCRIBE_HEAD));
-  if (!outcome) outcome = transfer_describe(t, &t->target, DESCRIBE_HEAD | DESCRIBE_TAGS);
+  const unsigned flags = DESCRIBE_TAGS | (compares_in_memory(t) ? DESCRIBE_BYTES : 0);
+  enum outcome outcome = transfer_select(t, flags | (writes && exact ? 0 : DESCRIBE_HEAD));
+  if (!outcome) outcome = transfer_describe(t, &t->target, flags | DESCRIBE_HEAD);
   /* If a listed copy has vanished, a write plans again, because it may have been the newest. */
   if (outcome == OUTCOME_NO_COPY && !(writes && t->target.listed)) return OUTCOME_MISSING;
   if (outcome) return outcome;

@@ -152,7 +152,7 @@ _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o
   else
     outcome = o->store->ops->describe(o, flags, t->why);
   if (outcome) return outcome;
-  copy->progress.bytes_moved += o->bytes.len;
+  if (o == &t->source) copy->progress.bytes_moved += o->bytes.len;
   if (o == &t->source && copy->key_used && fact(o, FACT_SSE).data)
     copy->key_used(copy, transfer_kms_key(t));
   return o->facts.failed ? explain(OUTCOME_FAILED, t->why, "its metadata is too long") : OUTCOME_OK;
