@@ -260,7 +260,6 @@ static void status_work(struct worker *w, const struct health *health, const str
   json_object_set_new(doc, "heal", heal);
   json_object_set_new(doc, "moves", moves);
   json_object_set_new(doc, "bucket_moves", status_bucket_moves(m->map, health->use));
-  json_object_set_new(doc, "replication", admin_replication_summary(w));
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
 
@@ -300,6 +299,7 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
     json_object_set_new(doc, "minio_files", json_deep_copy(w->host->fronts.minio_files));
   status_work(w, health, &space, &m, doc);
   json_object_set_new(doc, "undecided", admin_undecided_json(w, health->poll));
+  admin_status_add_deliveries(w, doc);
   return admin_json(200, doc);
 }
 

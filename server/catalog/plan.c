@@ -15,6 +15,7 @@
 #include "server/catalog/write.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
+#include "server/s3/replication/rules.h"
 
 struct planner {
   struct catalog_case c;
@@ -59,12 +60,32 @@ static void dialect_fill(struct planner *p, json_t *to) {
     json_object_del(to, "dialect");
 }
 
+static bool is_backup_rule(const json_t *rule) {
+  return slice_starts_with(slice_str(catalog_text(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
+}
+
+/* A file that declares a bucket must not end its backup, so stored backup rules prevail. */
+static void backup_rules_keep(struct planner *p, json_t *to) {
+  json_auto_t *rules = json_array();
+  json_t *rule;
+  size_t i;
+  json_array_foreach(json_object_get(to, "replication"), i, rule) {
+    if (!is_backup_rule(rule)) put(p, rules, NULL, json_incref(rule));
+  }
+  const size_t declared = json_array_size(rules);
+  json_array_foreach(json_object_get(p->c.from, "replication"), i, rule) {
+    if (is_backup_rule(rule)) put(p, rules, NULL, json_incref(rule));
+  }
+  if (json_array_size(rules) > declared) put(p, to, "replication", TAKE(rules));
+}
+
 static void bucket_fill(struct planner *p, json_t *to) {
   static const char *const lasting[] = {"owner", "pool", "location", "versioning", "object_lock"};
   const json_t *bound = json_object_get(p->c.ground->stored->moving, p->c.name);
   if (json_equal(bound, json_object_get(to, "pool"))) json_object_del(to, "pool");
   if (!json_object_get(to, "object_lock")) keep(p, to, "retention");
   for (size_t i = 0; i < ARRAY_LEN(lasting); i++) keep(p, to, lasting[i]);
+  backup_rules_keep(p, to);
   if (!p->c.from && !json_object_get(to, "owner"))
     put(p, to, "owner", json_string(p->c.usual_owner));
   if (strcmp(catalog_text(to, "versioning"), "off") == 0) json_object_del(to, "versioning");

@@ -29,6 +29,8 @@ void add_heal(struct sentence *s, const json_t *status);
 void add_moves(struct sentence *s, const json_t *moves);
 /* Prints the "risk" and "steps" of the summary or of a drive's "advice". */
 void print_advice(const json_t *advice);
+/* Names all buckets that have no copy, or prints nothing. */
+void print_uncopied(const json_t *names);
 /* Prints what `kofn status --verbose` adds to the verdict. */
 void print_status_detail(const json_t *status);
 /* Returns whether two of the status' hosts were last seen with the same release. */

@@ -49,6 +49,10 @@ static bool has_drive_down(const json_t *doc) {
 
 /* ---- the verdict and its advice ---- */
 
+static bool drives_are_healthy(const json_t *summary) {
+  return is(summary, "verdict", "healthy") || is(summary, "storage_verdict", "healthy");
+}
+
 static void add_losses(struct sentence *s, const json_t *doc, long long hosts, long long drives) {
   if (hosts) sentence_add_count(s, hosts, "host");
   if (hosts) sentence_add(s, " or ");
@@ -72,7 +76,7 @@ static void add_tolerance(struct sentence *s, const json_t *doc, const json_t *s
     return;
   }
   if (!drives) {
-    sentence_add(s, "cannot lose %s drive", is(summary, "verdict", "healthy") ? "a" : "another");
+    sentence_add(s, "cannot lose %s drive", drives_are_healthy(summary) ? "a" : "another");
     return;
   }
   sentence_add(s, "can lose ");
@@ -226,7 +230,7 @@ static void print_work(const json_t *doc, const json_t *summary) {
   const json_t *moves = json_object_get(doc, "moves");
   struct sentence heal = {""}, move = {""};
   /* In a healthy cluster, the queues have only what a move is bringing. */
-  if (!is(summary, "verdict", "healthy") && number_of(json_object_get(doc, "heal"), "queued"))
+  if (!drives_are_healthy(summary) && number_of(json_object_get(doc, "heal"), "queued"))
     add_heal(&heal, doc);
   print_labelled("work", &heal);
   add_moves(&move, moves);
@@ -260,6 +264,9 @@ static json_t *warnings_of(const json_t *doc) {
   }
   warn(list, "", text_of(doc, "clock_doubt"));
   json_array_extend(list, json_object_get(json_object_get(doc, "replication"), "warnings"));
+  json_array_foreach(json_object_get(doc, "webhooks"), i, item) {
+    warn(list, "", text_of(item, "warning"));
+  }
   /* While a drive is down, the action says what comes first. */
   if (!has_drive_down(doc))
     json_array_extend(list, json_object_get(json_object_get(doc, "moves"), "warnings"));
@@ -383,6 +390,22 @@ static void print_table(const json_t *doc) {
 
 /* ---- the command ---- */
 
+void print_uncopied(const json_t *names) {
+  const size_t count = json_array_size(names);
+  for (size_t i = 0, column = COLUMNS_MAX; i < count; i++) {
+    const json_t *name = json_array_get(names, i);
+    const size_t width = json_string_length(name) + 2;
+    if (column + width > COLUMNS_MAX) {
+      printf(i ? "\n        " : "no copy:");
+      column = LABEL_COLUMNS - 1;
+    }
+    putchar(' ');
+    if (json_is_string(name)) print_text(json_string_value(name));
+    putchar(i + 1 < count ? ',' : '\n');
+    column += width;
+  }
+}
+
 static void print_copies(const json_t *replication) {
   const long long lag = number_of(replication, "lag_seconds");
   struct sentence s = {""};
@@ -392,7 +415,8 @@ static void print_copies(const json_t *replication) {
     sentence_add(&s, ", state unknown: this host cannot read what waits to be copied");
   else if (lag)
     sentence_add(&s, ", at most %lld s behind", lag);
-  else if (json_array_size(json_object_get(replication, "warnings")))
+  else if (json_array_size(json_object_get(replication, "warnings")) ||
+           number_of(replication, "unfinished"))
     sentence_add(&s, ", not all is copied");
   else
     sentence_add(&s, ", up to date");
@@ -415,6 +439,7 @@ static void print_glance(const struct cmd_args *a, const json_t *doc, const json
   print_holdings(doc, summary);
   print_work(doc, summary);
   print_copies(json_object_get(doc, "replication"));
+  print_uncopied(json_object_get(json_object_get(doc, "replication"), "uncopied"));
   print_list("warning", warnings);
   print_notes(doc);
   print_table(doc);

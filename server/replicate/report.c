@@ -3,9 +3,11 @@
 
 #include "config/config.h"
 #include "config/util/site_mutant.h"
+#include "server/catalog/model.h"
 #include "server/xml/write.h"
 
 #define DENIED_KEYS_MAX 20 /* More point to a quota or a right, and not to the keys. */
+#define NO_SUCH_REMOTE "this host's configuration has no remote of that name"
 #define TEXT_BYTES_MAX 16384
 
 const struct catalog_record *report_catalog(const struct replicator *r, unsigned remote) {
@@ -15,6 +17,31 @@ const struct catalog_record *report_catalog(const struct replicator *r, unsigned
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
   const uint64_t now_ms = env_date_ms(r->s3->objects->env);
   return wall_ms && wall_ms < now_ms ? (now_ms - wall_ms) / 1000 : 0;
+}
+
+/* A backup gets its rule some time after the bucket was created, but owes all since then. */
+static void report_from_creation(const struct replicator *r, struct target_report *t) {
+  const uint64_t created_ms = t->of->bucket.created_ms;
+  const bool ahead = s3_date_is_ahead(created_ms, env_date_ms(r->s3->objects->env));
+  const uint64_t before_ms = ahead ? 0 : created_ms - MIN(created_ms, CLOCKS_MS);
+  t->through_ms = MIN(t->through_ms, before_ms);
+  t->horizon_ms = MAX(t->horizon_ms, before_ms + 1);
+}
+
+static struct target_report report_pending(const struct replicator *r,
+                                           const struct watched_pending *p) {
+  const struct watched_record *none = watch_record(&r->watch, (struct s3_target_key){""});
+  const json_t *plan = json_object_get(r->watch.buckets.plans, p->to.remote);
+  const uint64_t since_ms = (uint64_t)json_integer_value(json_object_get(plan, "since_ms"));
+  struct target_report t = {&p->of, &p->to, &none->record, none->failures,
+                            .through_ms = UINT64_MAX};
+  t.error =
+      s3_remote_find(r->s3->config, p->to.remote) ? catalog_text(plan, "error") : NO_SUCH_REMOTE;
+  t.state = t.error[0] ? "failing" : "pending";
+  t.refused_ms = (uint64_t)json_integer_value(json_object_get(plan, "refused_ms"));
+  t.lag_seconds = report_age(r, MAX(since_ms, p->of.bucket.created_ms));
+  report_from_creation(r, &t);
+  return t;
 }
 
 static void report_fill(const struct replicator *r, struct target_report *t) {
@@ -33,8 +60,9 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   const uint64_t oldest_ms =
       time_earlier(feed->oldest_ms, SITE_MUTANT(wait_ignores_record) ? 0 : recorded_ms);
   t->record = p;
+  t->refused_ms = p->refused_ms;
   t->failures = watched->failures;
-  t->error = remote ? p->error : "this host's configuration has no remote of that name";
+  t->error = remote ? p->error : NO_SUCH_REMOTE;
   t->stuck = begun && t->to->enabled && !failed->transient_ms &&
              MIN(failed->denied, p->failed.count) > DENIED_KEYS_MAX;
   if (t->stuck && !t->error[0]) t->error = failed->denial;
@@ -52,17 +80,22 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   if (s3_date_is_ahead(recorded_ms, now_ms)) t->through_ms = 0;
   if (!s3_date_is_ahead(newest_ms, now_ms) && !SITE_MUTANT(wait_trusts_own_clock))
     t->horizon_ms = newest_ms - MIN(newest_ms, CLOCKS_MS - 1);
+  if (t->to->backup && recorded_ms && recorded_ms <= rules_ms) report_from_creation(r, t);
   t->lag_seconds = report_age(r, oldest_ms);
   t->refused = p->failed.count;
 }
 
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret) {
-  if (at->bucket == r->watch.buckets.count) return false;
+  if (at->bucket == r->watch.buckets.count) {
+    if (at->pending == r->watch.buckets.pending_count) return false;
+    *ret = report_pending(r, &r->watch.buckets.pending[at->pending++]);
+    return true;
+  }
   const struct watched *of = &r->watch.buckets.items[at->bucket];
   const struct s3_replication *rules = of->settings->replication;
   *ret = (struct target_report){of, &rules->targets[at->target]};
   report_fill(r, ret);
-  if (++at->target == rules->target_count) *at = (struct report_cursor){at->bucket + 1, 0};
+  if (++at->target == rules->target_count) *at = (struct report_cursor){at->bucket + 1};
   return true;
 }
 
@@ -72,7 +105,9 @@ _waits_ int report_find(struct replicator *r, const char *bucket, const char *to
   if (err < 0) return err;
   for (struct report_cursor at = {0}; report_next(r, &at, ret);)
     if (strcmp(ret->of->bucket.name, bucket) == 0 && strcmp(ret->to->name, to) == 0)
-      return ret->to->enabled && replicator_site(r, ret->to->remote) ? 0 : ERR_NOT_FOUND;
+      return ret->of->settings && ret->to->enabled && replicator_site(r, ret->to->remote)
+                 ? 0
+                 : ERR_NOT_FOUND;
   return ERR_NOT_FOUND;
 }
 

@@ -10,23 +10,24 @@
 
 /* It is valid until the next wait. */
 struct target_report {
-  const struct watched *of;
+  const struct watched *of; /* It has no settings until its backup rule is stored. */
   const struct s3_replication_target *to;
   const struct record *record;
   const struct watched_failures *failures;
   const char *error;   /* why it is failing, or "" */
-  const char *state;   /* disabled, failing, comparing, copying or current */
+  const char *state;   /* disabled, failing, pending, comparing, copying or current */
   uint64_t through_ms; /* All changes before it are copied, or will never be. */
   /* When through_ms has reached this, all that is pending now is dealt with. It is in the future
    * if the clock of a host that took a change is ahead of ours. */
   uint64_t horizon_ms;
   uint64_t lag_seconds, refused;
-  bool stuck; /* The target denies so many keys that it counts as failing. */
+  uint64_t refused_ms; /* when the remote last refused the bucket, or 0 */
+  bool stuck;          /* The target denies so many keys that it counts as failing. */
 };
 
 /* A zeroed cursor begins at the first target. Returns false after the last. */
 struct report_cursor {
-  size_t bucket;
+  size_t bucket, pending;
   unsigned target;
 };
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret);

@@ -54,6 +54,12 @@ static int rules_write(const struct edit *e, const struct s3_replication *old,
     return refuse(c, ERR_NOT_FOUND,
                   "bucket %s has no target%s%s; `kofn replicate status` lists them", c->bucket.name,
                   c->to.name[0] ? " " : "", c->to.name);
+  const struct s3_replication_target *backup = s3_replication_backup_find(old, c->to.remote);
+  if (backup && strcmp(backup->name, c->to.name) == 0)
+    return refuse(c, ERR_REFUSED,
+                  "%s gets all of bucket %s as part of the site's backup; `kofn replicate rm --all "
+                  "%s` ends that",
+                  c->to.name, c->bucket.name, c->to.remote);
   s3_replication_edit(old, c->to.name, e->verb == ADD ? &c->rule : NULL, &xml);
   if (xml.failed) return ERR_TOO_LARGE;
   if (xml.len == 0) return 0;
@@ -124,14 +130,6 @@ static _waits_ int target_create(struct site *site, struct rule_change *c, bool 
                                             : call_refuse(site, c, &call, "enable versioning in");
 }
 
-static _waits_ bool target_lacks_lock(struct site *site, const char *bucket) {
-  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(bucket),
-                                                          .timeout_ms = REQUEST_MS};
-  remote_call_param(&call, "object-lock", SLICE_LIT(""));
-  await_remote_read(remote_of(site->remote), &call);
-  return call.status == 400 || call.status == 404 || call.status == 405 || call.status == 501;
-}
-
 static _waits_ int target_prepare(struct site *site, struct rule_change *c) {
   _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = REQUEST_MS};
   struct s3_settings *settings;
@@ -142,7 +140,7 @@ static _waits_ int target_prepare(struct site *site, struct rule_change *c) {
   if (!site_probe(site, &call, c->to.bucket, &c->bucket, &c->versioned))
     return strcmp(call.code, "NoSuchBucket") == 0 ? target_create(site, c, lock)
                                                   : call_refuse(site, c, &call, "use");
-  c->loses_locks = lock && target_lacks_lock(site, c->to.bucket);
+  c->loses_locks = lock && site_lacks_lock(site, c->to.bucket);
   return 0;
 }
 

@@ -97,6 +97,7 @@ static bool is_watched(const struct watch *w, const struct s3_target_key *key) {
 
 _waits_ void shipper_follow(struct shipper *s, const struct watch *w) {
   if (!s->serves) return;
+  backup_enroll(&s->enroller, &s->site, w);
   for (size_t i = 0; i < w->buckets.count; i++) {
     const struct watched *b = &w->buckets.items[i];
     for (unsigned index = 0; index < b->settings->replication->target_count; index++) {
@@ -178,6 +179,8 @@ static _waits_ void shipper_run(void *arg) {
     shipper_pace(s, changed_ms);
   }
   s->serves = false;
+  fiber_group_cancel(&s->enroller.pass);
+  fiber_join(&s->enroller.pass);
   fiber_join(&s->changes);
   list_foreach_safe(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);

@@ -7,6 +7,7 @@
 #ifndef KOFN_SERVER_REPLICATE_SHIPPER_H
 #define KOFN_SERVER_REPLICATE_SHIPPER_H
 
+#include "server/replicate/backup.h"
 #include "server/replicate/catalog_copy.h"
 #include "server/replicate/watch.h"
 
@@ -14,6 +15,7 @@
 struct shipper {
   struct site site;
   struct catalog_copy catalog;
+  struct enroller enroller;
   bool serves;
   struct list targets;
   struct fiber_group changes;

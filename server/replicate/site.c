@@ -10,6 +10,7 @@
 #include "storage/protocol/instance.h"
 
 #define ANSWER_ELEMENTS_MAX 256
+#define LOCK_QUERY_MS 20000
 #define LEVEL_STAMPS LEVEL_DIALECTS
 
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
@@ -51,7 +52,7 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
                         const struct bucket_info *source, bool *ret_versioned) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   char uuid[ID128_HEX_LEN + 1];
-  const struct id128 identity = bucket_identity(&source->uuid);
+  const struct id128 identity = source ? bucket_identity(&source->uuid) : (struct id128){0};
   id128_hex(&identity, uuid);
   call_reuse(call);
   remote_call_header(call, S3_SOURCE_BUCKET, slice_str(uuid));
@@ -65,8 +66,8 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
 }
 
 /* Buckets with object lock demand Content-MD5. */
-static _waits_ bool put_send(struct site *site, struct remote_call *call, const char *bucket,
-                             struct slice body) {
+_waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
+                       struct slice body) {
   struct digest md5;
   uint8_t sum[MD5_LEN];
   char text[2 * MD5_LEN];
@@ -85,27 +86,61 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
                       const char *key, struct slice body) {
   call_reuse(call);
   call->key = slice_str(key);
-  return put_send(site, call, bucket, body);
+  return site_send(site, call, bucket, body);
 }
 
-_waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
-                              bool lock) {
+static _waits_ bool bucket_put(struct site *site, struct remote_call *call, const char *bucket,
+                               bool lock) {
   char body[256] = "";
   if (strcmp(site->config->region, "us-east-1") != 0)
     snprintf(body, sizeof body,
              "<CreateBucketConfiguration xmlns=\"" XML_S3_NAMESPACE
              "\"><LocationConstraint>%.63s</LocationConstraint></CreateBucketConfiguration>",
              site->config->region);
-  call_reuse(call);
   if (lock) remote_call_header(call, "x-amz-bucket-object-lock-enabled", SLICE_LIT("true"));
-  return put_send(site, call, bucket, slice_str(body));
+  return site_send(site, call, bucket, slice_str(body));
+}
+
+_waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
+                              bool lock) {
+  call_reuse(call);
+  return bucket_put(site, call, bucket, lock);
+}
+
+_waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call,
+                                     const char *bucket, bool lock) {
+  const char *catalogs = site->config->catalog_bucket;
+  call_reuse(call);
+  remote_call_header(call, S3_BACKUP_HEADER, slice_str(catalogs ? catalogs : "-"));
+  return bucket_put(site, call, bucket, lock);
+}
+
+bool site_lacks_feature(const struct remote_call *call) {
+  return call->status == 400 || call->status == 405 || call->status == 501;
+}
+
+_waits_ bool site_lacks_lock(struct site *site, const char *bucket) {
+  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(bucket),
+                                                          .timeout_ms = LOCK_QUERY_MS};
+  remote_call_param(&call, "object-lock", SLICE_LIT(""));
+  await_remote_read(remote_of(site->remote), &call);
+  return call.status == 404 || site_lacks_feature(&call);
+}
+
+_waits_ bool site_enable_lock(struct site *site, struct remote_call *call, const char *bucket) {
+  call_reuse(call);
+  remote_call_param(call, "object-lock", SLICE_LIT(""));
+  return site_send(site, call, bucket,
+                   SLICE_LIT("<ObjectLockConfiguration xmlns=\"" XML_S3_NAMESPACE
+                             "\"><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                             "</ObjectLockConfiguration>"));
 }
 
 _waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
                                     const char *bucket) {
   call_reuse(call);
   remote_call_param(call, "versioning", SLICE_LIT(""));
-  return put_send(site, call, bucket,
-                  SLICE_LIT("<VersioningConfiguration xmlns=\"" XML_S3_NAMESPACE
-                            "\"><Status>Enabled</Status></VersioningConfiguration>"));
+  return site_send(site, call, bucket,
+                   SLICE_LIT("<VersioningConfiguration xmlns=\"" XML_S3_NAMESPACE
+                             "\"><Status>Enabled</Status></VersioningConfiguration>"));
 }

@@ -28,15 +28,27 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode);
 
+/* Returns whether a failed call has asked for something that the store does not offer. */
+bool site_lacks_feature(const struct remote_call *call);
+/* Returns false in doubt. */
+_waits_ bool site_lacks_lock(struct site *site, const char *bucket);
+/* Sends `call` as a PUT with this body. */
+_waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
+                       struct slice body);
+
 /* These requests keep only the timeout of `call`, put the answer there, and return whether it is
  * a success. */
 
 /* Asks whether a bucket has versions. It fails if that bucket is `source` itself, which would pass
- * every comparison. */
+ * every comparison. `source` may be NULL. */
 _waits_ bool site_probe(struct site *site, struct remote_call *call, const char *bucket,
                         const struct bucket_info *source, bool *ret_versioned);
 _waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
                               bool lock);
+/* A kofn that is prepared for a backup chooses the settings of this bucket itself. */
+_waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call,
+                                     const char *bucket, bool lock);
+_waits_ bool site_enable_lock(struct site *site, struct remote_call *call, const char *bucket);
 _waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
                                     const char *bucket);
 _waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,

@@ -7,6 +7,7 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/site_mutant.h"
+#include "server/replicate/backup.h"
 #include "storage/protocol/instance.h"
 
 #define TRIES_IN_FEED 2 /* before a key gets a row */
@@ -180,6 +181,32 @@ static void health_set(struct target *t, enum target_health health) {
   t->health = health;
 }
 
+static bool is_backup(const struct target *t) {
+  return t->settings->replication->targets[t->index].backup;
+}
+
+static bool backup_needs_lock(const struct target *t) {
+  return is_backup(t) && t->settings->lock.on && !t->lock_passed_on;
+}
+
+/* A backup that has gone is created and filled again. */
+static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
+  bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
+  if (!ok && is_backup(t) && strcmp(call->code, "NoSuchBucket") == 0) {
+    tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);
+    ok = tracker_sync(&t->tracker) &&
+         backup_make_bucket(t->site, call, t->to.bucket, t->settings->lock.on) &&
+         site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
+  }
+  if (!ok || !backup_needs_lock(t)) return ok;
+  _cleanup_(remote_call_reset) struct remote_call put = {0};
+  t->lock_passed_on = true;
+  if (site_lacks_lock(t->site, t->to.bucket) && !site_enable_lock(t->site, &put, t->to.bucket))
+    log_warn("replicate", "bucket %s: its copies at %s get no locks: %s", t->bucket.name,
+             t->to.name, put.words);
+  return true;
+}
+
 /* Finds out whether the bucket works. Callers share one request. */
 static _waits_ void target_probe(void *arg) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
@@ -189,7 +216,7 @@ static _waits_ void target_probe(void *arg) {
     return;
   }
   schedule_begin(&t->probe);
-  const bool ok = site_probe(t->site, &call, t->to.bucket, &t->bucket, &t->versioned);
+  const bool ok = bucket_probe(t, &call);
   const bool silent = call.err < 0 || remote_call_may_pass(&call);
   schedule_end(&t->probe);
   fiber_cond_broadcast(&t->probed);
@@ -416,6 +443,8 @@ void target_tick(struct target *t) {
       schedule_is_due(&t->probe, now_ms, good ? PROBE_PAUSE_MS_MAX : 0, PROBE_PAUSE_MS_MAX))
     background_start(t, "replicate probe", target_probe);
   if (!good) return;
+  if (backup_needs_lock(t) && !t->probe.running)
+    background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;
   if (has_room && tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&
       schedule_is_due(&tr->scan, now_ms, 0, t->scan.pause_ms_max))

@@ -107,6 +107,8 @@ bool tracker_follow(struct tracker *tr, const struct s3_replication *rules, unsi
     tracker_add_scan(tr, now_ms, false);
   }
   const bool is_new = r->rules_ms == 0 || r->rules_ms != rules->written_ms;
+  /* A backup that is resumed has missed the DELETEs since it was stopped. */
+  r->scan_deletes |= r->rules_ms == 0 && rules->targets[target].backup;
   if (is_new) rules_adopt(tr, rules->written_ms, rules->targets[target].existing, now_ms);
   /* The record of an earlier release does not say which keys a scan may hide. */
   if (!r->spared.known && !r->scan.due_ms && tr->bucket->versioning == VERSIONING_OFF)

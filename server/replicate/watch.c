@@ -4,6 +4,9 @@
 #include <jansson.h>
 
 #include "config/config.h"
+#include "server/catalog/model.h"
+#include "server/replicate/backup.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/feed/feed.h"
@@ -26,13 +29,12 @@ static void backlog_counted(void *wait, int err, const struct feed_backlog *back
   fiber_done(wait, err);
 }
 
-static _waits_ int backlog_read(struct object_layer *o, const char *remote,
-                                struct s3_board_remote *ret) {
+_waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
+                               struct s3_board_remote *ret) {
   const uint64_t asked_ms = env_date_ms(o->env);
   struct feed_backlog backlog;
   struct fiber_wait wait = FIBER_WAIT(&backlog);
-  const int err = fiber_await(
-      &wait, feed_backlog_start(o, s3_remote_consumer(remote).text, NULL, backlog_counted, &wait));
+  const int err = fiber_await(&wait, feed_backlog_start(o, consumer, NULL, backlog_counted, &wait));
   if (err < 0) return err;
   /* A change whose date is ahead may have been made at any time. */
   const bool ahead = s3_date_is_ahead(backlog.newest_ms, asked_ms);
@@ -137,6 +139,10 @@ static void buckets_free(struct watched_buckets *list) {
   while (list->count) s3_settings_unref(list->items[--list->count].settings);
   free(TAKE(list->items));
   json_decref(TAKE(list->plain));
+  json_decref(TAKE(list->plans));
+  json_decref(TAKE(list->uncopied));
+  free(TAKE(list->pending));
+  list->pending_count = 0;
 }
 
 static int bucket_cmp(const void *name, const void *item) {
@@ -171,11 +177,33 @@ static _waits_ int bucket_add(struct watch *w, const struct bucket_info *bucket,
   return 0;
 }
 
+/* Notes which copies a bucket lacks. Another site's backup needs none, as replicas stay here. */
+static void gaps_add(const struct bucket_info *bucket, const struct s3_replication *rules,
+                     struct watched_buckets *list) {
+  const char *remote;
+  json_t *plan;
+  bool copied = false;
+  if (s3_is_backup_id(bucket->owner)) return;
+  for (unsigned i = 0; rules && i < rules->target_count; i++) copied |= rules->targets[i].enabled;
+  if (!copied) json_array_append_new(list->uncopied, json_string(bucket->name));
+  json_object_foreach(list->plans, remote, plan) {
+    if (s3_replication_backup_find(rules, remote)) continue;
+    list->pending =
+        alloc_checked(reallocarray(list->pending, list->pending_count + 1, sizeof *list->pending));
+    list->pending[list->pending_count++] = (struct watched_pending){
+        {*bucket}, backup_target(remote, catalog_text(plan, "bucket_prefix"), bucket, false)};
+  }
+}
+
 static _waits_ int buckets_read(struct watch *w) {
   _cleanup_(iter_free) struct iter it = {w->s3->objects, .page_items = PAGE};
-  struct watched_buckets list = {.plain = json_object()};
-  for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));)
+  struct watched_buckets list = {.plain = json_object(), .uncopied = json_array()};
+  it.err = backup_plans_read(it.o, &list.plans);
+  for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));) {
+    const size_t at = list.count;
     it.err = bucket_add(w, bucket, &list);
+    gaps_add(bucket, list.count > at ? list.items[at].settings->replication : NULL, &list);
+  }
   buckets_free(it.err < 0 ? &list : &w->buckets);
   if (it.err == 0) w->buckets = list;
   return it.err;
@@ -253,7 +281,8 @@ static _waits_ int round_run(struct watch *w, bool with_rules) {
   int err = 0;
   if (object_layer_level(w->s3->objects) < LEVEL_HOLDERS) return 0;
   for (unsigned i = 0; err == 0 && i < config->remote_count; i++)
-    err = backlog_read(w->s3->objects, config->remotes[i].name, &feeds[i]);
+    err = watch_read_backlog(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text,
+                             &feeds[i]);
   if (err == 0) err = records_read(w, &records);
   if (err == 0 && with_rules) err = buckets_read(w);
   records_free(err < 0 ? &records : &w->records);
@@ -301,13 +330,21 @@ void watch_free(struct watch *w) {
   buckets_free(&w->buckets);
 }
 
-_waits_ int watch_refresh(struct watch *w) {
-  const uint64_t needed = w->rounds_begun + 1;
+uint64_t watch_hurry(struct watch *w) {
   w->refresh_wanted = true;
   fiber_cond_broadcast(&w->wake);
+  return w->rounds_begun + 1;
+}
+
+_waits_ int watch_refresh(struct watch *w) {
+  const uint64_t needed = watch_hurry(w);
   while (w->rounds_ended < needed)
     if (fiber_cond_wait(&w->round_ended, FIBER_FOREVER) < 0) return ERR_SHUTDOWN;
   return w->err;
+}
+
+bool watch_is_unused(const struct watch *w) {
+  return w->s3->config->remote_count + w->buckets.count + json_object_size(w->buckets.plans) == 0;
 }
 
 bool watch_is_stale(const struct watch *w) {

@@ -20,6 +20,14 @@ struct watched_buckets {
   } * items;
   size_t count;
   struct json_t *plain; /* the ids of the settings that have no rules */
+  struct json_t *plans; /* of backups (backup.h) */
+  /* The buckets that lack the rule of a plan, each with its likely target and without settings. */
+  struct watched_pending {
+    struct watched of;
+    struct s3_replication_target to;
+  } * pending;
+  size_t pending_count;
+  struct json_t *uncopied; /* the names of buckets without a target, except other sites' backups */
 };
 
 /* A target's failed keys at one generation. */
@@ -72,6 +80,13 @@ _must_check_ int watch_start(struct watch *w);
 void watch_free(struct watch *w);
 /* Waits for a whole round, with the rules, that begins after this call. Returns its error. */
 _waits_ int watch_refresh(struct watch *w);
+/* Asks for such a round without waiting. Returns the value that `rounds_ended` has after it. */
+uint64_t watch_hurry(struct watch *w);
+/* Returns true if there is no remote, and no rule or plan that names one. */
+bool watch_is_unused(const struct watch *w);
+/* Asks the drives what waits for any consumer of the feed. */
+_waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
+                               struct s3_board_remote *ret);
 /* Returns an empty record if there is none. */
 const struct watched_record *watch_record(const struct watch *w, struct s3_target_key key);
 /* Returns whether the last round has failed, or this one takes too long. */

@@ -3,13 +3,12 @@
 
 #include "config/base/hex.h"
 #include "config/config.h"
+#include "server/catalog/model.h"
 #include "server/replicate/rules.h"
 #include "server/replicate/verify.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/request/params.h"
 
-#define LAG_WARNING_S 900
-#define WARNINGS_MAX 5
 #define PAGE_KEYS 1000
 #define NAME_BYTES (CONFIG_NAME_BYTES_MAX + 1)
 
@@ -132,6 +131,82 @@ _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct htt
   return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
 }
 
+/* ---- the backup of all buckets ---- */
+
+static struct admin_reply remote_read(const struct http_request *req, char remote[NAME_BYTES]) {
+  size_t len = 0;
+  const int err = admin_param(req, "remote", (uint8_t *)remote, NAME_BYTES, &len);
+  if (err == 0 && len && remote[len - 1] == '/') remote[--len] = 0;
+  if (err == 0 && len && !strchr(remote, '/')) return ADMIN_CONTINUE;
+  return admin_message(400,
+                       "a backup goes to a remote without a bucket; `kofn replicate status` lists "
+                       "the remotes");
+}
+
+/* Without the parameter, a backup that exists keeps its prefix. */
+static _waits_ struct admin_reply prefix_read(struct worker *w, const struct http_request *req,
+                                              const char *remote,
+                                              char prefix[BACKUP_PREFIX_BYTES_MAX + 1]) {
+  json_auto_t *plans = NULL;
+  char sample[NAME_BYTES];
+  size_t len;
+  int err = backup_plans_read(&w->objects, &plans);
+  if (err < 0) return admin_error(503, err);
+  err = admin_param(req, "bucket_prefix", (uint8_t *)prefix, BACKUP_PREFIX_BYTES_MAX + 1, &len);
+  if (err < 0)
+    snprintf(prefix, BACKUP_PREFIX_BYTES_MAX + 1, "%s",
+             catalog_text(json_object_get(plans, remote), "bucket_prefix"));
+  snprintf(sample, sizeof sample, "%.*sabc", BACKUP_PREFIX_BYTES_MAX, prefix);
+  if ((err == 0 || err == ERR_NOT_FOUND) && s3_bucket_name_valid(slice_str(sample)))
+    return ADMIN_CONTINUE;
+  return admin_message(400,
+                       "a bucket prefix is the beginning of a bucket's name: up to 40 lower-case "
+                       "letters, digits, dots and hyphens, such as acme-");
+}
+
+_waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_request *req) {
+  struct s3_replication_target to = {0};
+  char prefix[BACKUP_PREFIX_BYTES_MAX + 1];
+  bool force = false, dry_run = false;
+  struct admin_reply reply = remote_read(req, to.remote);
+  if (!reply.status) reply = prefix_read(w, req, to.remote, prefix);
+  if (reply.status) return reply;
+  if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run))
+    return admin_message(400, "the parameters force and dry_run are true or false");
+  if (!s3_remote_find(w->s3.config, to.remote)) return target_check(&w->s3, &to);
+  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : NULL;
+  if (!site) return admin_error(503, ERR_SHUTDOWN);
+  if (object_layer_level(&w->objects) < LEVEL_BACKUPS)
+    return admin_message(409, "not every host runs a release that can back up all buckets");
+  if (!site->config->catalog_bucket)
+    return admin_message(409,
+                         "users, keys and settings would have no copy: give the remote %s a "
+                         "catalog_bucket and a catalog_key_file in the configuration",
+                         to.remote);
+  json_auto_t *problems = json_array(), *notes = json_array();
+  struct backup_findings found = {prefix, problems, notes};
+  int err = backup_check(site, &found);
+  const bool refused = found.fatal || (json_array_size(problems) && !force);
+  if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
+  if (err < 0) return admin_error(503, err);
+  return admin_json(
+      refused ? 409 : 200,
+      json_pack("{s:s, s:s, s:O, s:O, s:b, s:O*}", "remote", to.remote, "bucket_prefix", prefix,
+                "problems", problems, "notes", notes, "fatal", found.fatal, "error",
+                refused ? json_array_get(problems, 0) : NULL));
+}
+
+_waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_request *req) {
+  char remote[NAME_BYTES];
+  unsigned removed = 0;
+  const struct admin_reply reply = remote_read(req, remote);
+  if (reply.status) return reply;
+  const int err =
+      w->replicator ? backup_stop(&w->replicator->watch, remote, &removed) : ERR_NOT_FOUND;
+  if (err < 0 && err != ERR_NOT_FOUND) return admin_error(503, err);
+  return admin_json(200, json_pack("{s:b, s:i}", "found", err == 0, "removed", (int)removed));
+}
+
 /* ---- verify ---- */
 
 static struct admin_reply target_error(int err, const char *bucket, const char *to) {
@@ -208,14 +283,15 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
 /* ---- status ---- */
 
 static json_t *target_json(const struct target_report *t) {
-  return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:o}", "bucket",
-                   t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix),
-                   "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
-                   (json_int_t)t->through_ms, "refused_ms", (json_int_t)t->record->refused_ms,
-                   "compared", (json_int_t)t->record->compared, "refused", (json_int_t)t->refused,
-                   "refused_keys", page_json(&t->failures->first), "rules",
-                   report_rules(t->of->settings->replication, t->to->name), "stuck", t->stuck,
-                   "error", admin_text(t->error));
+  const struct s3_replication *rules = t->of->settings ? t->of->settings->replication : NULL;
+  return json_pack(
+      "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o}", "bucket",
+      t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix), "state",
+      t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms", (json_int_t)t->through_ms,
+      "refused_ms", (json_int_t)t->refused_ms, "compared", (json_int_t)t->record->compared,
+      "refused", (json_int_t)t->refused, "refused_keys", page_json(&t->failures->first), "rules",
+      report_rules(rules, t->to->name), "backup", t->to->backup, "pending", !rules, "stuck",
+      t->stuck, "error", admin_text(t->error));
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i) {
@@ -272,48 +348,10 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   }
   for (unsigned i = 0; r && i < r->remote_count; i++)
     json_array_append_new(remotes, remote_json(r, i));
-  return admin_json(200, json_pack("{s:I, s:o, s:o}", "asked_ms", (json_int_t)asked_ms, "remotes",
-                                   remotes, "targets", targets));
-}
-
-static json_t *target_warning(const struct target_report *t) {
-  const char *bucket = t->of->bucket.name, *to = t->to->name;
-  if (!t->to->enabled) return NULL;
-  if (t->error[0]) return admin_words("bucket %s is not copied to %s: %s", bucket, to, t->error);
-  if (t->refused)
-    return admin_words(
-        "bucket %s has objects that are not copied to %s; `kofn replicate status` "
-        "names them",
-        bucket, to);
-  if (t->lag_seconds < LAG_WARNING_S) return NULL;
-  return admin_words("the copy of bucket %s at %s is %llu min behind; see `kofn replicate status`",
-                     bucket, to, (unsigned long long)t->lag_seconds / 60);
-}
-
-json_t *admin_replication_summary(const struct worker *w) {
-  const struct replicator *r = w->replicator;
-  struct report_cursor at = {0};
-  json_int_t count = 0, lag_seconds = 0;
-  unsigned troubled = 0;
-  if (!r) return json_null();
-  json_t *warnings = json_array();
-  for (struct target_report t; report_next(r, &at, &t);) {
-    count += t.to->enabled;
-    lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
-    json_auto_t *warning = target_warning(&t);
-    if (warning && ++troubled <= WARNINGS_MAX) json_array_append(warnings, warning);
-  }
-  if (troubled > WARNINGS_MAX)
-    json_array_append_new(
-        warnings,
-        admin_words("%u targets need attention; `kofn replicate status` names all", troubled));
-  for (unsigned i = 0; i < r->remote_count; i++) {
-    const struct config_remote *remote = &r->s3->config->remotes[i];
-    const char *error = report_catalog(r, i)->error;
-    if (error[0] && remote->catalog_bucket)
-      json_array_append_new(
-          warnings, admin_words("the catalog is not copied to %s: %s", remote->name, error));
-  }
-  return json_pack("{s:I, s:b, s:I, s:o}", "targets", count, "stale", watch_is_stale(&r->watch),
-                   "lag_seconds", lag_seconds, "warnings", warnings);
+  return admin_json(200,
+                    json_pack("{s:I, s:I, s:O*, s:O*, s:o, s:o}", "asked_ms", (json_int_t)asked_ms,
+                              "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
+                              r ? r->watch.buckets.plans : NULL, "uncopied",
+                              r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes,
+                              "targets", targets));
 }

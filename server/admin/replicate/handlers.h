@@ -7,8 +7,10 @@
 admin_handler_fn admin_replication_status, admin_replication_failed;
 admin_handler_fn admin_replication_add, admin_replication_remove, admin_replication_resync;
 admin_handler_fn admin_replication_verify, admin_replication_job;
+admin_handler_fn admin_backup_add, admin_backup_remove;
 
-/* Returns the part of /admin/v1/status, which is null without remotes. */
-json_t *admin_replication_summary(const struct worker *w);
+/* Adds "replication" and "webhooks" to the document of /admin/v1/status, and lets their problems
+ * decide a verdict that would otherwise be healthy. */
+_waits_ void admin_status_add_deliveries(struct worker *w, json_t *status);
 
 #endif

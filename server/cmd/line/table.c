@@ -7,6 +7,7 @@
 #include "server/cmd/import/import.h"
 #include "server/cmd/replicate/commands.h"
 #include "server/cmd/setup/commands.h"
+#include "server/cmd/site/commands.h"
 
 #define AT CMD_AT
 #define FORMS(...) ((const struct cmd_form[]){__VA_ARGS__, {0}})
@@ -552,6 +553,10 @@ const struct cmd cmd_table[] = {
           "makes the remote's bucket if it is missing, and copies all versions there from now on. "
           "It replaces the rules that BUCKET has for this target, and refuses a target to which "
           "another bucket may copy the same keys."},
+         {"add", cmd_replicate_add_all, {{"REMOTE", WORD_NO_COLON}},
+          {AT(bucket_prefix), AT(force), AT(dry_run), AT(json)},
+          "checks that REMOTE can take what this cluster has, and then copies the catalog and "
+          "every bucket, present and future. It creates the buckets there.", NEEDS(AT(all))},
          {"status", cmd_replicate_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
           "says what is copied and how far behind each copy is, and names what cannot be copied."},
          {"failed", cmd_replicate_failed, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
@@ -565,8 +570,15 @@ const struct cmd cmd_table[] = {
          {"resync", cmd_replicate_resync, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "compares BUCKET with its targets now, and copies what they lack. The rules stay."},
          {"rm", cmd_replicate_remove, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
-          {AT(json)}, "stops copying to this target. What is there stays."}),
-   OPTIONS({AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
+          {AT(json)}, "stops copying to this target. What is there stays."},
+         {"rm", cmd_replicate_remove_all, {{"REMOTE", WORD_NO_COLON}}, {0},
+          "ends what `add --all` has begun. What is there stays.", NEEDS(AT(all))}),
+   OPTIONS({AT(all), "--all", NULL, "the whole site in place of one bucket"},
+           {AT(bucket_prefix), "--bucket-prefix", "TEXT",
+            "begins the name of each bucket at the remote, such as acme-"},
+           {AT(force), "--force", NULL, "accepts a remote without encryption or object lock."},
+           {AT(dry_run), "--dry-run", NULL, "only checks the remote."},
+           {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
            {AT(new_only), "--new-only", NULL, "leaves out the objects that are there already."},
            {AT(no_deletes), "--no-deletes", NULL, "copies no delete markers."},
            {AT(timeout), "--timeout", "TIME", "gives up after so long, such as 90s, and exits 1."},
@@ -574,6 +586,26 @@ const struct cmd cmd_table[] = {
    "REMOTE is a name from `remotes` in the configuration: another kofn, or any S3. Alone it stands "
    "for its bucket of the same name. Deleting a version for good is never passed on.",
    .admin = ANY_HOST},
+
+  {"site", "keep a backup of the whole cluster at a second site",
+   FORMS({"prepare", cmd_site_prepare, {{"NAME", WORD_NO_COLON}},
+          {AT(keep), AT(encryption), AT(output), AT(config)},
+          "lets this cluster keep the backup of the site NAME. It writes NAME.site, with a key "
+          "that can add buckets and versions but delete none.", NEEDS(AT(url))},
+         {"connect", cmd_site_connect, {{"REMOTE", WORD_NO_COLON}, {"FILE"}},
+          {AT(ca_file), AT(config)},
+          "adds that file, or - for standard input, to this host's configuration as REMOTE."}),
+   OPTIONS({AT(url), "--url", "URL", "this cluster's S3 address, as the other site reaches it"},
+           {AT(keep), "--keep", "TIME",
+            "how long a version stays after the other site has lost it (30d at first)"},
+           {AT(encryption), "--encryption", NULL,
+            "adds an encryption key to the configuration if it has none."},
+           {AT(output), "--output", "FILE", "in place of NAME.site"},
+           {AT(ca_file), "--ca-file", "FILE", "the certificates to trust for the remote"},
+           {AT(config), "--config", "FILE", "in place of /etc/kofn/kofn.yaml"}),
+   "After `prepare` at the second site and `connect` at the first, `kofn replicate add --all "
+   "REMOTE` starts the backup.",
+   .admin = OWN_HOST},
 
   {"cert", "make a certificate for trying TLS out",
    FORMS({"self-signed", cmd_cert, {{"NAME", WORD_OPTIONAL | WORD_MANY,

@@ -32,6 +32,7 @@ static int ask(const struct cmd_args *a, const char *method, const struct path *
   const char *error = text_of(*ret_doc, "error");
   const bool refused = status == 400 || status == 404 || status == 409;
   if (status == 200 && *ret_doc) return CMD_OK;
+  if (json_object_get(*ret_doc, "problems")) return CMD_REFUSED; /* The caller prints them. */
   if (route_is_unknown(*ret_doc)) error = "that host runs a release without this command";
   fflush(stdout);
   if (status >= 0)
@@ -132,6 +133,67 @@ int cmd_replicate_resync(const struct cmd_args *a) {
   return result;
 }
 
+/* ---- all buckets ---- */
+
+static void sentences_print(const char *lead, const json_t *list) {
+  for (size_t i = 0; json_is_string(json_array_get(list, i)); i++) {
+    struct sentence s = {""};
+    sentence_add(&s, "%s", json_string_value(json_array_get(list, i)));
+    sentence_print(lead, &s);
+  }
+}
+
+static void backup_print(const char *remote, const json_t *plan) {
+  printf("Every bucket, present and future, is copied to %s/%sNAME.\n", remote,
+         text_of(plan, "bucket_prefix"));
+}
+
+int cmd_replicate_add_all(const struct cmd_args *a) {
+  json_auto_t *doc = NULL;
+  struct path p = {ROUTE "/all"};
+  path_add(&p, "force", a->force ? "true" : NULL);
+  path_add(&p, "dry_run", a->dry_run ? "true" : NULL);
+  path_add(&p, "bucket_prefix", a->bucket_prefix);
+  path_add(&p, "remote", a->words[0]);
+  const int result = ask(a, "POST", &p, &doc);
+  const json_t *problems = json_object_get(doc, "problems");
+  if (a->json && problems) print_json(doc);
+  if (a->json || !problems) return result;
+  sentences_print(result == CMD_OK ? "warning: " : "problem: ", problems);
+  sentences_print("note: ", json_object_get(doc, "notes"));
+  fflush(stdout);
+  if (result != CMD_OK) {
+    advice_print("see `kofn help replicate`",
+                 "kofn: the check has failed; fix that and try again%s",
+                 flag_of(doc, "fatal") ? "" : ", or accept it with --force");
+  } else if (a->dry_run) {
+    printf("The check has passed. A dry run starts no backup.\n");
+  } else {
+    backup_print(text_of(doc, "remote"), doc);
+    printf("So is the catalog. `kofn replicate wait` returns when all has arrived.\n");
+  }
+  return result;
+}
+
+int cmd_replicate_remove_all(const struct cmd_args *a) {
+  json_auto_t *doc = NULL;
+  struct path p = {ROUTE "/all"};
+  path_add(&p, "remote", a->words[0]);
+  int result = ask(a, "DELETE", &p, &doc);
+  if (result == CMD_OK && !flag_of(doc, "found")) {
+    advice_print("`kofn replicate status` lists the targets", "kofn: no backup goes to %s",
+                 a->words[0]);
+    return CMD_REFUSED;
+  }
+  while (result == CMD_OK && number_of(doc, "removed")) result = ask(a, "DELETE", &p, &doc);
+  if (result == CMD_OK)
+    printf(
+        "The backup to %s has stopped. What is there stays. The buckets' own rules stay too, and\n"
+        "the catalog is copied as long as the remote has a catalog_bucket.\n",
+        a->words[0]);
+  return result;
+}
+
 /* ---- status and wait ---- */
 
 /* Without a bucket, a time other than 0 has the host copy the catalog unless it has since. */
@@ -152,6 +214,7 @@ static int targets_ask(const struct cmd_args *a, long long since_ms, json_t **re
     if (strcmp(text_of(target, "state"), "disabled") != 0) return result;
   }
   if (result != CMD_OK) return result;
+  if (!a->word_count && json_object_size(json_object_get(*ret_doc, "backups"))) return CMD_OK;
   if (json_array_size(json_object_get(*ret_doc, "remotes")) == 0)
     advice_print("give every host the same `remotes`", "kofn: " NO_REMOTES);
   else
@@ -228,13 +291,16 @@ int cmd_replicate_status(const struct cmd_args *a) {
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
   if (result != CMD_OK || a->json) return result;
-  if (json_array_size(json_object_get(doc, "remotes")) == 0) {
+  if (json_array_size(json_object_get(doc, "remotes")) + json_array_size(targets) == 0) {
     puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");
     return CMD_OK;
   }
   json_array_foreach(targets, i, item) target_print(item);
   if (i == 0) printf("No bucket has a target. `kofn help replicate` shows how to give it one.\n");
   json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item, targets);
+  const char *remote;
+  json_object_foreach(json_object_get(doc, "backups"), remote, item) backup_print(remote, item);
+  print_uncopied(json_object_get(doc, "uncopied"));
   return CMD_OK;
 }
 
@@ -256,7 +322,8 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
     s->behind = true;
   if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
   if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
-  if (!s->bucket && text_of(copy, "to")[0] && (refused_ms || number_of(copy, "refused")))
+  if (!s->bucket && text_of(copy, "to")[0] && !flag_of(copy, "pending") &&
+      (refused_ms || number_of(copy, "refused")))
     s->bucket = text_of(copy, "bucket");
   s->failing |= text_of(copy, "error")[0] != 0;
 }
@@ -290,8 +357,8 @@ int cmd_replicate_wait(const struct cmd_args *a) {
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
     return cmd_misused("replicate", "--timeout wants a time such as 90s or 2h, not `%s`",
                        a->timeout);
-  for (long long began_ms = 0;; usleep(ANSWER_POLL_US)) {
-    const int result = targets_ask(a, began_ms, &doc);
+  for (long long began_ms = 0, catalog_ms = 0;; usleep(ANSWER_POLL_US)) {
+    const int result = targets_ask(a, catalog_ms, &doc);
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
     const json_t *targets = json_object_get(doc, "targets"), *item;
@@ -300,13 +367,17 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     size_t i;
     if (!began_ms) began_ms = number_of(doc, "asked_ms");
     json_array_foreach(targets, i, item) standing_add(&s, item, began_ms);
+    /* The catalog says where each bucket's backup is, so it is copied after the buckets. */
+    if (!catalog_ms && !(s.behind && json_object_size(json_object_get(doc, "backups"))))
+      catalog_ms = MAX(began_ms, number_of(doc, "answered_ms"));
     json_array_foreach(remotes, i, item) {
-      standing_add(&s, json_object_get(item, "catalog"), began_ms);
+      standing_add(&s, json_object_get(item, "catalog"), MAX(began_ms, catalog_ms));
     }
     const bool over = !s.behind || ms >= timeout_ms;
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) target_print(item);
     json_array_foreach(remotes, i, item) remote_print(item, targets);
+    print_uncopied(json_object_get(doc, "uncopied"));
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;
     if (over) return standing_tell(&s);

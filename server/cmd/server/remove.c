@@ -54,7 +54,7 @@ static int files_check(struct removal *r) {
 static int health_check(const struct removal *r) {
   json_auto_t *status = cmd_ask_ok(r->args->address, "GET", "/admin/v1/status");
   if (!status) return CMD_FAILED;
-  const char *verdict = text_of(json_object_get(status, "summary"), "verdict");
+  const char *verdict = text_of(json_object_get(status, "summary"), "storage_verdict");
   if (strcmp(verdict, "healthy") == 0) return CMD_OK;
   return refuse("the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
 }

@@ -39,10 +39,12 @@ function adviceLines(tag, { risk, steps }) {
 function verdict(status) {
   const { problem } = status.summary;
   const tone = toneOf(status.summary);
+  const uncopied = status.replication?.uncopied ?? [];
   const spare = Math.min(...status.pools.map(pool => pool.more_losses_reads));
   return h(`div.verdict.${tone}`, icon(tone === 'good' ? 'good' : 'warn'),
     h('div', h('h2', titleOf(status)), problem && h('p', sentence(problem)),
       h('p', spare >= 0 && say.survives(spare), status.drives_share_disk && ` ${say.sharedDisk}`),
+      uncopied.length > 0 && h('p', say.uncopied(uncopied)),
       adviceLines('p', status.summary)));
 }
 

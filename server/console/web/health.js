@@ -27,7 +27,8 @@ export async function readStatus() {
   askedAt = performance.now();
   try {
     const status = await admin('GET', 'status');
-    warn(toneOf(status.summary), say.verdicts[status.summary.verdict], sentence(status.summary.problem ?? ''));
+    warn(toneOf(status.summary), say.codes[status.summary.code] ?? say.verdicts[status.summary.verdict],
+      sentence(status.summary.problem ?? ''));
     return status;
   } catch (error) {
     warn(error.status === 401 ? 'good' : 'bad', say.unknown, error.message);

@@ -45,7 +45,7 @@ function targetOf(target, remove) {
   return h('div.stack', { role: 'group', 'aria-label': target.to },
     h('div.row', h('strong', target.to), badge(say.states[target.state], tone),
       target.lag_seconds > 0 && h('small', say.behind(duration(target.lag_seconds))),
-      may('SetBucketTarget') && button(say.stop, () => remove(target.to))),
+      may('SetBucketTarget') && !target.backup && button(say.stop, () => remove(target.to))),
     target.rules.map(rule => h('small', say.copies(say.rule(rule)))),
     target.error && h('p.fault', sentence(target.error)),
     target.refused > 0 && [h('p', say.refused(target.refused)),

@@ -306,6 +306,7 @@ export const words = {
     noLocks: 'Saved, but that bucket has no object lock',
     states: {
       current: 'Up to date', copying: 'Copying', comparing: 'Comparing', failing: 'Failing', disabled: 'Disabled',
+      pending: 'Being set up',
     },
     rule: rule => [
       rule.prefix || rule.tags.length ? 'keys' : 'all keys',
@@ -405,11 +406,17 @@ export const words = {
       'read-only': 'The cluster refuses writes.',
       'data unavailable': 'Some data cannot be read.',
     },
+    codes: {
+      copy_failing: 'Replication is failing.',
+      copy_lagging: 'Replication is behind.',
+      webhook_backlog: 'Events are not being delivered.',
+    },
     unknown: 'The state of the cluster is not known.',
     details: 'Details',
   },
   cluster: {
     attention: 'The cluster needs attention',
+    uncopied: names => `No copy at another site: ${names.join(', ')}.`,
     title: 'Cluster',
     whole: 'Everything is protected',
     bare: 'There is no redundancy',

@@ -6,6 +6,7 @@
 #include "server/http/token.h"
 #include "server/s3/authorize/values.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/import.h"
 
 const char *s3_action_for_version(const struct s3_op *op, const char *action) {
   static const struct {
@@ -60,7 +61,8 @@ unsigned s3_actions_further(const struct s3_op *op, const char *ret[S3_FURTHER_A
     if (s3_header_or_field(op, "x-amz-object-lock-mode").data) ret[n++] = "s3:PutObjectRetention";
     if (s3_header_or_field(op, "x-amz-object-lock-legal-hold").data)
       ret[n++] = "s3:PutObjectLegalHold";
-  } else if (s3_operation_is(op, "CreateBucket")) {
+  } else if (s3_operation_is(op, "CreateBucket") &&
+             !s3_caller_is_backup(op)) { /* It chooses nothing. */
     if (brings_acl(op)) ret[n++] = "s3:PutBucketAcl";
     if (http_header_find(op->req, "x-amz-object-ownership").data && !s3_acl_is_ignored(op))
       ret[n++] = "s3:PutBucketOwnershipControls";

@@ -11,6 +11,7 @@
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/dialect.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
@@ -248,6 +249,17 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
 }
 
 void s3_bucket_put(struct s3_op *op) {
+  if (s3_caller_is_backup(op)) {
+    s3_bucket_put_backup(op);
+    return;
+  }
+  /* Only its owner marks a bucket as a backup. Two sites would copy unmarked ones without end. */
+  if (http_header_find(op->req, S3_BACKUP_HEADER).data && op->s3->config->remote_count) {
+    s3_answer_error_words(op, S3E_INVALID_REQUEST,
+                          "A kofn that has remotes itself takes a backup only with the key of "
+                          "`kofn site prepare`.");
+    return;
+  }
   struct slice strange = bucket_put_strange_header(op->req);
   if (strange.data) {
     bucket_put_not_offered(op, strange);

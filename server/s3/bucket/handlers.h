@@ -24,4 +24,7 @@ void s3_bucket_setting_delete(struct s3_op *op);
 void s3_bucket_logging_put(struct s3_op *op);
 void s3_bucket_policy_put(struct s3_op *op);
 
+/* Is CreateBucket for a backup user (meta/import.h). */
+void s3_bucket_put_backup(struct s3_op *op);
+
 #endif

@@ -27,12 +27,17 @@ static enum s3_section setting_section(const struct s3_op *op) {
 }
 
 static struct slice setting_text(const struct s3_op *op) {
+  const struct s3_replication *r = op->settings->replication;
+  if (setting_section(op) == S3_SECTION_REPLICATION && r && r->rule_count == r->backup_count)
+    return none;
   return op->settings->text[setting_section(op)];
 }
 
 static int setting_edit(void *arg, struct slice document, struct byte_writer *ret) {
   const struct s3_op *op = arg;
   const struct setting_change *change = op->state;
+  if (setting_section(op) == S3_SECTION_REPLICATION)
+    return s3_replication_client_edit(op, document, change->text, ret);
   return s3_settings_edit(document, setting_section(op), change->text, ret);
 }
 

@@ -23,6 +23,13 @@ void s3_bucket_versioning_get(struct s3_op *op) {
                           "The remote is this cluster, and a bucket cannot be its own copy");
     return;
   }
+  if (s3_caller_is_backup(op)) {
+    if (!op->settings->lock.on) { /* Its creation was interrupted, and the caller repeats it. */
+      s3_answer_error(op, S3E_NO_SUCH_BUCKET);
+      return;
+    }
+    http_header_add(op->req, S3_BACKUP_HEADER, "true");
+  }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   xml_prolog(&w);
   xml_open(&w, "VersioningConfiguration", XML_S3_NAMESPACE);

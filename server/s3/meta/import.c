@@ -100,9 +100,24 @@ bool s3_import_is_open(const struct s3_op *op) {
   return object_layer_level(op->s3->objects) >= LEVEL_HOLDERS;
 }
 
+bool s3_caller_is_backup(const struct s3_op *op) {
+  return op->identity && s3_is_backup_id(op->identity->principal->canonical_id);
+}
+
+/* A thief at the other site has this key too, so it can only add to what is here. */
+static bool backup_may_import(struct s3_op *op) {
+  const bool deletes =
+      strcmp(op->route->name, "DeleteObject") == 0 && s3_param(op, "versionId").data;
+  return !deletes && op->import.version.replica && op->settings->lock.on &&
+         strcmp(op->bucket.owner, op->identity->principal->canonical_id) == 0;
+}
+
 enum s3_error s3_import_check(struct s3_op *op) {
   struct foreign *v = &op->import.version;
   if (!op->import.on) return S3E_NONE;
+  if (s3_caller_is_backup(op) && !backup_may_import(op))
+    return s3_refuse(op, S3E_ACCESS_DENIED,
+                     "The key of a backup can only add replicas to its own buckets.");
   if (!s3_import_is_open(op))
     return s3_refuse(op, S3E_NOT_IMPLEMENTED,
                      "Versions can be imported when all hosts run a release that can do it.");

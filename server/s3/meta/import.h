@@ -16,6 +16,16 @@
 #define S3_SOURCE_BUCKET "x-kofn-source-bucket"
 #define S3_IMPORT_META_BYTES_MAX (12u << 10) /* in place of S3_META_BYTES_MAX */
 
+/* The canonical id of a user of `kofn site prepare` begins with "kofn-backup" in hex. A bucket with
+ * such an owner therefore is known to hold another site's backup from its first moment. */
+#define S3_BACKUP_ID_PREFIX "6b6f666e2d6261636b7570"
+/* In CreateBucket it names the catalog's bucket. GetBucketVersioning answers such a user with it. */
+#define S3_BACKUP_HEADER "x-kofn-backup"
+static inline bool s3_is_backup_id(const char *canonical_id) {
+  return slice_starts_with(slice_str(canonical_id), SLICE_LIT(S3_BACKUP_ID_PREFIX));
+}
+bool s3_caller_is_backup(const struct s3_op *op);
+
 /* Fills op->import once the route is known. An error has its message in op->refusal. */
 _must_check_ enum s3_error s3_import_read(struct s3_op *op);
 /* Returns whether the cluster's level allows foreign versions. */

@@ -37,6 +37,7 @@ static int making_edit(void *arg, struct slice document, struct byte_writer *ret
   } told[] = {{S3_SECTION_ACL, wanted->acl.len > 0 ? wanted->acl : none},
               {S3_SECTION_OBJECT_LOCK, wanted->lock ? SLICE_LIT(BUCKET_LOCKED) : none},
               {S3_SECTION_POLICY, wanted->policy},
+              {S3_SECTION_LIFECYCLE, wanted->lifecycle},
               {S3_SECTION_TAGGING, wanted->tags},
               {S3_SECTION_OWNERSHIP, wanted->ownership}};
   struct byte_writer steps[ARRAY_LEN(told)] = {{0}};
@@ -64,6 +65,11 @@ static void making_versioned(void *arg, int err, const struct bucket_info *info)
 
 static void making_created(void *arg, int err, const struct bucket_info *info) {
   struct making *m = arg;
+  if (err == ERR_BUCKET_EXISTS && m->wanted.resumes && info &&
+      slice_eq(m->wanted.owner, slice_str(info->owner))) {
+    err = 0;
+    if (!id128_is_zero(&info->settings)) m->wanted = (struct s3_new_bucket){0};
+  }
   if (err == 0 && (m->wanted.versioning || m->wanted.lock))
     bucket_set_versioning(m->o, slice_str(info->name), VERSIONING_ENABLED, NULL, making_versioned,
                           m);

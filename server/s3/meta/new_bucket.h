@@ -10,14 +10,15 @@
 
 struct s3_new_bucket {
   struct slice name;  /* has passed s3_bucket_name_valid; copied */
-  struct slice owner; /* a canonical id; copied */
+  struct slice owner; /* a canonical id; copied, but borrowed with `resumes` */
   unsigned pool;      /* map->pool_default, or what s3_new_bucket_pool returns */
   enum dialect dialect;
   bool versioning;
   bool lock;             /* implies versioning */
   struct slice location; /* its LocationConstraint, or empty; copied */
   /* These sections of the settings are borrowed until the callback. data == NULL: not set. */
-  struct slice acl, ownership, tags, policy;
+  struct slice acl, ownership, tags, policy, lifecycle;
+  bool resumes; /* It completes a bucket of this owner that exists without any settings. */
 };
 
 /* Returns the pool of this name if it takes buckets, or else ERR_NOT_FOUND. */

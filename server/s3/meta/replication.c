@@ -8,8 +8,10 @@
 #include "config/config.h"
 #include "config/words.h"
 #include "server/identity/operator.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/answer.h"
+#include "storage/object/bucket/settings.h"
 
 struct s3_remote_consumer s3_remote_consumer(const char *remote) {
   struct s3_remote_consumer name;
@@ -49,6 +51,36 @@ uint64_t s3_replication_store(const struct s3 *s3, const struct s3_replication *
   return written_ms;
 }
 
+int s3_replication_replace(const struct s3 *s3, struct slice document,
+                           const struct s3_replication *old, const struct byte_writer *xml,
+                           char words[S3_REPLICATION_WORDS_BYTES], struct byte_writer *ret) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
+  struct s3_replication *rules = NULL;
+  if (xml->failed) return ERR_TOO_LARGE;
+  const int err = xml->len ? s3_replication_parse(slice_of(xml->data, xml->len), words, &rules) : 0;
+  if (err < 0) return err == -ENOMEM ? err : ERR_INVALID;
+  if (rules) s3_replication_store(s3, rules, old, &text);
+  s3_replication_free(rules);
+  if (text.failed) return ERR_TOO_LARGE;
+  return s3_settings_edit(document, S3_SECTION_REPLICATION, slice_of(text.data, text.len), ret);
+}
+
+int s3_replication_client_edit(const struct s3_op *op, struct slice document, struct slice text,
+                               struct byte_writer *ret) {
+  _cleanup_(byte_writer_free) struct byte_writer xml = {.max = BUCKET_SETTINGS_BYTES_MAX};
+  _cleanup_(s3_settings_unrefp) struct s3_settings *old = NULL;
+  char words[S3_REPLICATION_WORDS_BYTES];
+  struct s3_replication *client = NULL;
+  int err = document.len ? s3_settings_parse(document, op->bucket.dialect, &old) : 0;
+  if (err == 0 && !(old && old->replication && old->replication->backup_count))
+    return s3_settings_edit(document, S3_SECTION_REPLICATION, text, ret);
+  if (err == 0 && text.len) err = s3_replication_parse(text, words, &client);
+  if (err < 0) return err;
+  s3_replication_merge(client, old->replication, &xml);
+  s3_replication_free(client);
+  return s3_replication_replace(op->s3, document, old->replication, &xml, words, ret);
+}
+
 bool s3_replication_is_administrator(const struct s3_op *op) {
   const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
   return op->s3->config->server.anonymous ||
@@ -78,6 +110,22 @@ static enum s3_error target_check(struct s3_op *op, const struct s3_replication_
                    target->remote);
 }
 
+static enum s3_error backups_check(struct s3_op *op, const struct s3_replication *rules) {
+  const struct s3_replication *old = op->settings->replication;
+  unsigned targets = rules->target_count;
+  for (unsigned i = 0; i < rules->rule_count; i++)
+    if (slice_starts_with(rules->rules[i].id, SLICE_LIT(S3_BACKUP_RULE)))
+      return s3_refuse(op, S3E_INVALID_REQUEST, "An ID cannot begin with " S3_BACKUP_RULE);
+  for (unsigned i = 0; old && i < old->target_count; i++)
+    targets +=
+        old->targets[i].backup && s3_replication_target_find(rules, old->targets[i].name) < 0;
+  if (old && (targets > S3_REPLICATION_TARGETS_MAX ||
+              rules->rule_count + old->backup_count > S3_REPLICATION_RULES_MAX))
+    return s3_refuse(op, S3E_INVALID_REQUEST,
+                     "A bucket has at most 4 targets and 100 rules, including the site's backup.");
+  return S3E_NONE;
+}
+
 enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct byte_writer *w) {
   char words[S3_REPLICATION_WORDS_BYTES];
   struct s3_replication *rules;
@@ -93,7 +141,7 @@ enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct by
                      : err == -ENOTSUP  ? S3E_NOT_IMPLEMENTED
                                         : S3E_INVALID_REQUEST,
                      "%s", words);
-  enum s3_error refused = S3E_NONE;
+  enum s3_error refused = backups_check(op, rules);
   for (unsigned i = 0; !refused && i < rules->target_count; i++)
     refused = target_check(op, &rules->targets[i]);
   if (!refused) s3_replication_store(op->s3, rules, op->settings->replication, w);

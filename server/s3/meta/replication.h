@@ -29,6 +29,16 @@ const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replicat
 /* Writes the text to store in place of `old`, which may be NULL. Returns its `written_ms`. */
 uint64_t s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
                               const struct s3_replication *old, struct byte_writer *w);
+/* Writes a settings document in which `xml`, which may be empty, replaces the rules `old`. With
+ * ERR_INVALID, `words` says what is wrong. */
+_must_check_ int s3_replication_replace(const struct s3 *s3, struct slice document,
+                                        const struct s3_replication *old,
+                                        const struct byte_writer *xml,
+                                        char words[S3_REPLICATION_WORDS_BYTES],
+                                        struct byte_writer *ret);
+/* Is s3_settings_edit for a client's PUT or DELETE, which leaves the backup rules alone. */
+_must_check_ int s3_replication_client_edit(const struct s3_op *op, struct slice document,
+                                            struct slice text, struct byte_writer *ret);
 
 /* These are the `parse`, `load` and `write` of the bucket setting (settings_table.h). */
 enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct byte_writer *w);

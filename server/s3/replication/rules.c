@@ -127,6 +127,13 @@ int s3_replication_target_find(const struct s3_replication *r, const char *name)
   return ERR_NOT_FOUND;
 }
 
+const struct s3_replication_target *s3_replication_backup_find(const struct s3_replication *r,
+                                                               const char *remote) {
+  for (unsigned i = 0; r && i < r->target_count; i++)
+    if (r->targets[i].backup && strcmp(r->targets[i].remote, remote) == 0) return &r->targets[i];
+  return NULL;
+}
+
 static int target_parse(struct parse *p, struct slice arn) {
   const size_t skip = strlen(S3_REPLICATION_ARN);
   struct s3_replication_target target;
@@ -198,6 +205,9 @@ static int rule_parse(struct parse *p, const struct xml_node *node) {
   if (rule->markers && rule->tag_count)
     return refuse(p, ERR_INVALID, SLICE_LIT("DeleteMarkerReplication"),
                   "must be Disabled in a rule with tags, because a delete marker has none");
+  rule->backup = slice_starts_with(rule->id, SLICE_LIT(S3_BACKUP_RULE)) && rule->enabled &&
+                 rule->markers && rule->existing && !rule->prefix.len;
+  p->all->backup_count += rule->backup;
   return 0;
 }
 
@@ -234,7 +244,8 @@ static int rule_check(struct parse *p, struct xml_node *node) {
   for (const struct s3_replication_rule *other = p->all->rules; other < rule; other++) {
     const bool overlap = slice_starts_with(rule->prefix, other->prefix) ||
                          slice_starts_with(other->prefix, rule->prefix);
-    if (overlap && other->target == rule->target && other->priority == rule->priority &&
+    if (overlap && !rule->backup && !other->backup && other->target == rule->target &&
+        other->priority == rule->priority &&
         (other->markers != rule->markers || other->existing != rule->existing))
       return refuse(p, ERR_INVALID, other->id,
                     "overlaps with it, and has the same target and the same Priority");
@@ -251,6 +262,7 @@ static void target_add(struct s3_replication_target *t, const struct s3_replicat
   while (shared > 0 && shared < t->prefix.len && (t->prefix.data[shared] & 0xc0) == 0x80) shared--;
   t->prefix.len = shared;
   t->enabled = true;
+  t->backup |= rule->backup;
   t->existing |= rule->existing;
   t->wants_tags |= rule->tag_count > 0;
 }
@@ -340,7 +352,9 @@ void s3_replication_write(const struct s3_replication *r, uint64_t written_ms,
   char stamp[STAMP_LEN + 1];
   xml_prolog(w);
   xml_open(w, ROOT, XML_S3_NAMESPACE);
-  for (const struct xml_node *n = r->doc.root->child; n; n = n->next) element_write(w, n);
+  const struct s3_replication_rule *rule = r->rules;
+  for (const struct xml_node *n = r->doc.root->child; n; n = n->next)
+    if (!xml_is(n, "Rule") || !rule++->backup || written_ms) element_write(w, n);
   xml_close(w, ROOT);
   snprintf(stamp, sizeof stamp, STAMP, (unsigned long long)written_ms);
   if (written_ms) put_bytes(w, slice_str(stamp));
@@ -367,6 +381,7 @@ static bool rule_fits(const struct s3_replication_rule *rule,
 bool s3_replication_selects(const struct s3_replication *r, unsigned target,
                             const struct s3_replication_object *object) {
   const struct s3_replication_rule *best = NULL;
+  if (r->targets[target].backup) return true;
   for (const struct s3_replication_rule *rule = r->rules; rule < r->rules + r->rule_count; rule++) {
     if (!rule->enabled || rule->target != target || !rule_fits(rule, object)) continue;
     /* Without the tags, a rule that asks for some may or may not decide. */
@@ -385,31 +400,70 @@ static void status_write(struct byte_writer *w, const char *name, bool enabled) 
   xml_close(w, name);
 }
 
+static void document_open(const struct s3_replication *like, struct byte_writer *w) {
+  xml_open(w, ROOT, NULL);
+  if (!like) xml_text(w, "Role", SLICE_LIT(""));
+  if (like && xml_child(like->doc.root, "Role"))
+    element_write(w, xml_child(like->doc.root, "Role"));
+}
+
+static void document_close(unsigned rule_count, struct byte_writer *w) {
+  xml_close(w, ROOT);
+  if (rule_count == 0) w->len = 0;
+}
+
+/* Writes either the backup rules or the others, except those of one target. Returns their number. */
+static unsigned rules_copy(const struct s3_replication *r, bool backups, const char *except,
+                           struct byte_writer *w) {
+  unsigned count = 0;
+  for (unsigned i = 0; r && i < r->rule_count; i++) {
+    const struct s3_replication_rule *rule = &r->rules[i];
+    if (rule->backup != backups || strcmp(r->targets[rule->target].name, except) == 0) continue;
+    element_write(w, rule->node);
+    count++;
+  }
+  return count;
+}
+
+static void rule_write(const char *id, uint64_t priority, const char *target,
+                       const struct s3_replication_plain *rule, struct byte_writer *w) {
+  xml_open(w, "Rule", NULL);
+  if (id) xml_text(w, "ID", slice_str(id));
+  xml_u64(w, "Priority", MIN(priority, INT32_MAX));
+  put_bytes(w, SLICE_LIT("<Status>Enabled</Status><Filter>"));
+  xml_text(w, "Prefix", rule->prefix);
+  put_bytes(w, SLICE_LIT("</Filter><Destination><Bucket>" S3_REPLICATION_ARN));
+  xml_escaped(w, slice_str(target));
+  put_bytes(w, SLICE_LIT("</Bucket></Destination>"));
+  status_write(w, "DeleteMarkerReplication", rule->markers);
+  status_write(w, "ExistingObjectReplication", rule->existing);
+  xml_close(w, "Rule");
+}
+
 void s3_replication_edit(const struct s3_replication *old, const char *target,
                          const struct s3_replication_plain *added, struct byte_writer *w) {
   const int dropped = s3_replication_target_find(old, target);
   uint64_t priority = 0;
-  unsigned i = 0;
-  if (!added && (!old || (dropped >= 0 && old->target_count == 1))) return;
-  xml_open(w, ROOT, NULL);
-  if (!old) xml_text(w, "Role", SLICE_LIT(""));
-  for (const struct xml_node *n = old ? old->doc.root->child : NULL; n; n = n->next) {
-    const struct s3_replication_rule *rule = xml_is(n, "Rule") ? &old->rules[i++] : NULL;
-    if (rule && (int)rule->target == dropped) continue;
-    if (rule) priority = MAX(priority, rule->priority);
-    element_write(w, n);
-  }
-  if (added) {
-    xml_open(w, "Rule", NULL);
-    xml_u64(w, "Priority", MIN(priority + 1, INT32_MAX));
-    put_bytes(w, SLICE_LIT("<Status>Enabled</Status><Filter>"));
-    xml_text(w, "Prefix", added->prefix);
-    put_bytes(w, SLICE_LIT("</Filter><Destination><Bucket>" S3_REPLICATION_ARN));
-    xml_escaped(w, slice_str(target));
-    put_bytes(w, SLICE_LIT("</Bucket></Destination>"));
-    status_write(w, "DeleteMarkerReplication", added->markers);
-    status_write(w, "ExistingObjectReplication", added->existing);
-    xml_close(w, "Rule");
-  }
-  xml_close(w, ROOT);
+  for (unsigned i = 0; old && i < old->rule_count; i++)
+    if ((int)old->rules[i].target != dropped) priority = MAX(priority, old->rules[i].priority);
+  document_open(old, w);
+  const unsigned count = rules_copy(old, false, target, w) + (added != NULL);
+  if (added) rule_write(NULL, priority + 1, target, added, w);
+  document_close(count + rules_copy(old, true, "", w), w);
+}
+
+void s3_replication_edit_backup(const struct s3_replication *old, const char *target,
+                                const char *id, struct byte_writer *w) {
+  document_open(old, w);
+  unsigned count = rules_copy(old, false, "", w);
+  count += rules_copy(old, true, target, w) + (id != NULL);
+  if (id) rule_write(id, 1, target, &(struct s3_replication_plain){SLICE_LIT(""), true, true}, w);
+  document_close(count, w);
+}
+
+void s3_replication_merge(const struct s3_replication *client, const struct s3_replication *old,
+                          struct byte_writer *w) {
+  document_open(client, w);
+  const unsigned count = rules_copy(client, false, "", w);
+  document_close(count + rules_copy(old, true, "", w), w);
 }

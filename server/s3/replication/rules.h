@@ -15,13 +15,16 @@
 #define S3_REPLICATION_TARGETS_MAX 4
 #define S3_REPLICATION_WORDS_BYTES 256
 #define S3_REPLICATION_ARN "arn:aws:s3:::"
+/* The id of a backup rule is this and "REMOTE:PREFIX". Such a rule belongs to `kofn replicate add
+ * --all`. It prevails over the others and follows them, and clients neither see nor change it. */
+#define S3_BACKUP_RULE "kofn-all:"
 #define S3_REPLICATION_TARGET_BYTES (2 * CONFIG_NAME_BYTES_MAX + 2)
 
 struct s3_replication_target {
   char name[S3_REPLICATION_TARGET_BYTES]; /* "REMOTE/BUCKET" */
   char remote[CONFIG_NAME_BYTES_MAX + 1], bucket[CONFIG_NAME_BYTES_MAX + 1];
   /* These sum its enabled rules up. */
-  bool enabled, existing, wants_tags;
+  bool enabled, existing, wants_tags, backup;
   struct slice prefix; /* that all of them share */
 };
 
@@ -31,7 +34,7 @@ struct s3_replication_rule {
   unsigned tag_count;
   unsigned target; /* an index into `targets` */
   uint64_t priority;
-  bool enabled, markers, existing;
+  bool enabled, markers, existing, backup;
   const struct xml_node *node;
   /* A rule that came without an id gets this element. */
   struct xml_node id_node;
@@ -42,7 +45,7 @@ struct s3_replication {
   struct xml_doc doc;  /* The rules borrow from it. */
   uint64_t written_ms; /* when they were stored, or 0; it tells one set of rules from the next */
   struct s3_replication_target targets[S3_REPLICATION_TARGETS_MAX];
-  unsigned target_count, rule_count;
+  unsigned target_count, rule_count, backup_count;
   struct s3_replication_rule rules[];
 };
 
@@ -50,7 +53,7 @@ struct s3_replication {
  * allowed, and -ENOTSUP for what kofn lacks. With the last three, `words` says what is wrong. */
 _must_check_ int s3_replication_parse(struct slice xml, char words[S3_REPLICATION_WORDS_BYTES],
                                       struct s3_replication **ret_rules);
-/* Unless `written_ms` is 0, a comment behind the document keeps it. */
+/* A comment behind the document keeps `written_ms`. If that is 0, it writes what clients see. */
 void s3_replication_write(const struct s3_replication *r, uint64_t written_ms,
                           struct byte_writer *w);
 void s3_replication_free(struct s3_replication *r); /* NULL is allowed */
@@ -61,6 +64,9 @@ const struct config_remote *s3_remote_find(const struct config *config, const ch
 _must_check_ int s3_replication_target_parse(struct slice name, struct s3_replication_target *ret);
 /* Returns the index of the target "REMOTE/BUCKET", or ERR_NOT_FOUND. */
 int s3_replication_target_find(const struct s3_replication *r, const char *name);
+/* Returns the target of the backup rule for a remote, or NULL. `r` may be NULL. */
+const struct s3_replication_target *s3_replication_backup_find(const struct s3_replication *r,
+                                                               const char *remote);
 
 /* A version as rules see it. */
 struct s3_replication_object {
@@ -74,12 +80,18 @@ bool s3_replication_selects(const struct s3_replication *r, unsigned target,
                             const struct s3_replication_object *object);
 
 /* Writes `old` without the rules of a target, or nothing if none is left. With `added`, a rule
- * for that target takes their place. `old` may be NULL. */
+ * for that target takes their place. Backup rules stay. `old` may be NULL. */
 struct s3_replication_plain {
   struct slice prefix;
   bool markers, existing;
 };
 void s3_replication_edit(const struct s3_replication *old, const char *target,
                          const struct s3_replication_plain *added, struct byte_writer *w);
+/* Does the same with a target's backup rule, which is removed if `id` is NULL. */
+void s3_replication_edit_backup(const struct s3_replication *old, const char *target,
+                                const char *id, struct byte_writer *w);
+/* Writes a client's rules with the backup rules of `old`. Either may be NULL. */
+void s3_replication_merge(const struct s3_replication *client, const struct s3_replication *old,
+                          struct byte_writer *w);
 
 #endif

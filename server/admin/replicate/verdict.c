@@ -1,0 +1,133 @@
+/* verdict.c: what the status says about data that must leave the cluster: copies and events.
+ *
+ * Their problems make a healthy cluster degraded. `storage_verdict` stays that of the drives alone,
+ * for callers that ask whether the local data is safe. Readiness depends on neither. */
+#include "config/config.h"
+#include "server/admin/replicate/handlers.h"
+#include "server/catalog/model.h"
+#include "server/notify/message.h"
+#include "server/replicate/report.h"
+
+#define COPY_LAG_S 900
+#define WEBHOOK_LAG_S 300
+#define WARNINGS_MAX 5
+#define REFRESH_MS 3000
+#define REFRESH_POLL_MS 5
+
+struct remedy {
+  const char *code, *action, *next;
+};
+static const struct remedy copy_failing = {"copy_failing", "fix the cause that is named by",
+                                           "kofn replicate status"};
+static const struct remedy copy_lagging = {
+    "copy_lagging", "check the remote's bandwidth, and follow the progress with",
+    "kofn replicate status"};
+static const struct remedy webhook_backlog = {
+    "webhook_backlog", "make the receiver accept events; its url is shown by", "kofn config print"};
+
+/* The first problem decides. Returns `problem`. */
+static json_t *degrade(json_t *summary, const struct remedy *r, json_t *problem) {
+  if (strcmp(catalog_text(summary, "verdict"), "healthy") == 0)
+    json_object_update_new(
+        summary,
+        json_pack("{s:s, s:O, s:s, s:s, s:s, s:[{s:s, s:s, s:b}]}", "verdict", "degraded",
+                  "problem", problem, "code", r->code, "action", r->action, "next", r->next,
+                  "steps", "action", r->action, "next", r->next, "alternative", false));
+  return problem;
+}
+
+/* ---- replication ---- */
+
+/* A bucket that was created a moment ago must be named too. A reload may replace the replicator
+ * during each sleep. */
+static _waits_ void copies_refresh(struct worker *w) {
+  const uint64_t until_ms = env_now_ms(fiber_env()) + REFRESH_MS;
+  const uint64_t round = w->replicator ? watch_hurry(&w->replicator->watch) : 0;
+  while (w->replicator && w->replicator->watch.rounds_ended < round &&
+         env_now_ms(fiber_env()) < until_ms)
+    if (fiber_sleep(REFRESH_POLL_MS) < 0) return;
+}
+
+static json_t *target_warning(const struct target_report *t) {
+  const char *bucket = t->of->bucket.name, *to = t->to->name;
+  if (!t->to->enabled) return NULL;
+  if (t->error[0]) return admin_words("bucket %s is not copied to %s: %s", bucket, to, t->error);
+  if (t->refused)
+    return admin_words(
+        "bucket %s has objects that are not copied to %s; `kofn replicate status` "
+        "names them",
+        bucket, to);
+  if (t->lag_seconds < COPY_LAG_S) return NULL;
+  return admin_words("the copy of bucket %s at %s is %llu min behind; see `kofn replicate status`",
+                     bucket, to, (unsigned long long)t->lag_seconds / 60);
+}
+
+static json_t *copies_json(const struct replicator *r, json_t *summary) {
+  struct report_cursor at = {0};
+  json_int_t count = 0, unfinished = 0, lag_seconds = 0;
+  unsigned troubled = 0;
+  if (!r || watch_is_unused(&r->watch)) return json_null();
+  json_t *warnings = json_array();
+  for (struct target_report t; report_next(r, &at, &t);) {
+    count += t.to->enabled;
+    unfinished += strcmp(t.state, "pending") == 0 || strcmp(t.state, "comparing") == 0;
+    lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
+    json_auto_t *warning = target_warning(&t);
+    if (warning) degrade(summary, t.error[0] || t.refused ? &copy_failing : &copy_lagging, warning);
+    if (warning && ++troubled <= WARNINGS_MAX) json_array_append(warnings, warning);
+  }
+  if (troubled > WARNINGS_MAX)
+    json_array_append_new(
+        warnings,
+        admin_words("%u targets need attention; `kofn replicate status` names all", troubled));
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    const struct config_remote *remote = &r->s3->config->remotes[i];
+    const char *error = report_catalog(r, i)->error;
+    if (error[0] && remote->catalog_bucket)
+      json_array_append_new(warnings, degrade(summary, &copy_failing,
+                                              admin_words("the catalog is not copied to %s: %s",
+                                                          remote->name, error)));
+  }
+  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*}", "targets", count, "unfinished", unfinished,
+                   "stale", watch_is_stale(&r->watch), "lag_seconds", lag_seconds, "warnings",
+                   warnings, "uncopied", r->watch.buckets.uncopied);
+}
+
+/* ---- webhooks ---- */
+
+/* It asks the drives, because only one host delivers to each webhook. */
+static _waits_ json_t *webhooks_json(struct worker *w) {
+  json_t *list = json_array();
+  for (unsigned i = 0; i < w->s3.config->webhook_count; i++) {
+    const struct notify_consumer consumer = notify_consumer(w->s3.config->webhooks[i].name);
+    const char *name = consumer.text + strlen(NOTIFY_CONSUMER_PREFIX);
+    struct s3_board_remote feed;
+    if (watch_read_backlog(&w->objects, consumer.text, &feed) < 0) continue;
+    const uint64_t now_ms = env_date_ms(w->objects.env);
+    const uint64_t age_s = feed.oldest_ms ? (now_ms - MIN(now_ms, feed.oldest_ms)) / 1000 : 0;
+    json_t *warning = NULL;
+    if (age_s >= WEBHOOK_LAG_S)
+      warning = admin_words("webhook %s is %llu min behind, with a backlog of %llu", name,
+                            (unsigned long long)age_s / 60, (unsigned long long)feed.waiting);
+    json_array_append_new(
+        list, json_pack("{s:s, s:I, s:I, s:o*}", "name", name, "waiting", (json_int_t)feed.waiting,
+                        "oldest_seconds", (json_int_t)age_s, "warning", warning));
+  }
+  return list;
+}
+
+_waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
+  json_t *summary = json_object_get(status, "summary"), *webhook;
+  size_t i;
+  /* A status about drives in trouble must not wait for them. */
+  const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0 &&
+                    object_layer_level(&w->objects) >= LEVEL_HOLDERS;
+  json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
+  if (asks && w->replicator && !watch_is_unused(&w->replicator->watch)) copies_refresh(w);
+  json_object_set_new(status, "replication", copies_json(w->replicator, summary));
+  json_object_set_new(status, "webhooks", asks ? webhooks_json(w) : json_null());
+  json_array_foreach(json_object_get(status, "webhooks"), i, webhook) {
+    json_t *warning = json_object_get(webhook, "warning");
+    if (warning) degrade(summary, &webhook_backlog, warning);
+  }
+}

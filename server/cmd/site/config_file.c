@@ -1,0 +1,148 @@
+/* config_file.c: see config_file.h. */
+#include "server/cmd/site/config_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/base/alloc.h"
+#include "config/base/err.h"
+#include "config/base/hex.h"
+#include "config/base/random.h"
+#include "config/schema.h"
+#include "server/cmd/advice.h"
+
+#define USUAL_PATH "/etc/kofn/kofn.yaml"
+
+/* The new file gets the owner and mode of `like`. */
+static bool file_replace(const char *path, const char *text, struct stat like) {
+  char fresh[PATH_MAX + 8];
+  snprintf(fresh, sizeof fresh, "%.*s.XXXXXX", PATH_MAX - 1, path);
+  const int fd = mkstemp(fresh);
+  bool ok = fd >= 0 && (geteuid() != 0 || fchown(fd, like.st_uid, like.st_gid) == 0) &&
+            fchmod(fd, like.st_mode & 0777) == 0 && dprintf(fd, "%s", text) >= 0 &&
+            fsync(fd) == 0 && rename(fresh, path) == 0;
+  int err = -errno;
+  if (fd >= 0) close(fd);
+  if (fd >= 0 && !ok) unlink(fresh);
+  if (ok) {
+    const int dir = open(dirname(fresh), O_RDONLY | O_CLOEXEC);
+    ok = dir >= 0 && fsync(dir) == 0;
+    err = -errno;
+    if (dir >= 0) close(dir);
+  }
+  if (ok) printf("Wrote %s.\n", path);
+  if (!ok) advice_print("see `kofn help site`", "kofn: cannot write %s: %s", path, err_words(err));
+  return ok;
+}
+
+bool private_file_write(const char *path, const char *text) {
+  return file_replace(path, text, (struct stat){.st_mode = 0600});
+}
+
+void secret_draw(char out[SECRET_HEX_BYTES]) {
+  uint8_t bytes[SECRET_HEX_BYTES / 2];
+  random_fill(bytes, sizeof bytes);
+  hex_encode(bytes, sizeof bytes, out);
+}
+
+bool config_file_open(struct config_file *f, const char *path) {
+  struct config_error e;
+  size_t len = 0;
+  _cleanup_free_ char *bytes = NULL;
+  if (!path) path = USUAL_PATH;
+  const int err = realpath(path, f->path)
+                      ? value_read_file(f->path, CONFIG_FILE_BYTES_MAX, &bytes, &len)
+                      : -errno;
+  if (err < 0) snprintf(e.text, sizeof e.text, "%.400s: %s", path, err_words(err));
+  if (err == 0) f->text = xmemdup(bytes, len);
+  if (err == 0 && config_from_text(f->path, slice_of(bytes, len), &f->config, &e) == 0) return true;
+  cmd_misused("site", "%s; --config names this host's configuration", e.text);
+  return false;
+}
+
+void config_file_free(struct config_file *f) {
+  free(f->text);
+  config_free(f->config);
+}
+
+json_t *config_file_secret(const struct config_file *f, const char *name, const char *secret,
+                           bool replaces) {
+  json_auto_t *made =
+      json_sprintf("%.*s/%s.key", (int)(strrchr(f->path, '/') - f->path), f->path, name);
+  const char *path = json_string_value(made);
+  char drawn[SECRET_HEX_BYTES];
+  uint8_t old[CONFIG_SECRET_BYTES_MAX + 1];
+  struct stat owner = {0};
+  const int len = path ? value_read_secret(path, old) : ERR_INVALID;
+  if (len >= 0 && (!secret || slice_eq(slice_of(old, (size_t)len), slice_str(secret))))
+    return TAKE(made);
+  if (len != -ENOENT && (len < 0 || !replaces)) {
+    cmd_misused("site", "%s: %s; move that file away, or choose another name",
+                path ? path : f->path, len < 0 ? err_words(len) : "it holds another secret");
+    return NULL;
+  }
+  secret_draw(drawn);
+  /* The server's user owns the state directory, and before its first start the drives. */
+  if (stat(f->config->server.state_dir, &owner) < 0 && config_self(f->config)->drive_count)
+    (void)stat(config_self(f->config)->drives[0].path, &owner);
+  owner.st_mode = 0600;
+  return file_replace(path, secret ? secret : drawn, owner) ? TAKE(made) : NULL;
+}
+
+static const char *line_after(const char *line) {
+  line += strcspn(line, "\n");
+  return line + (*line == '\n');
+}
+
+/* Returns the end of the text if there is no such section. */
+static const char *section_find(const char *text, const char *name) {
+  while (*text && (strncmp(text, name, strlen(name)) != 0 || text[strlen(name)] != ':'))
+    text = line_after(text);
+  return text;
+}
+
+static int section_indent(const char *line) {
+  while (*line && strchr("#\r\n", line[strspn(line, " ")])) line = line_after(line);
+  return *line == '-' || *line == ' ' ? (int)strspn(line, " ") : 2;
+}
+
+/* A new section goes before `server`, to which the manual has lines appended. */
+static char *text_with(const char *old, const char *section, const char *lines) {
+  const char *found = section_find(old, section);
+  const char *at = *found ? line_after(found) : section_find(old, "server");
+  char *text = NULL;
+  size_t len;
+  FILE *out = alloc_checked(open_memstream(&text, &len));
+  fprintf(out, "%.*s%s", (int)(at - old), old, at > old && at[-1] != '\n' ? "\n" : "");
+  if (!*found) fprintf(out, "%s:\n", section);
+  for (const char *line = lines; *line; line = line_after(line))
+    fprintf(out, "%*s%.*s", section_indent(at), "", (int)(line_after(line) - line), line);
+  fputs(at, out);
+  fclose(out);
+  return alloc_checked(text);
+}
+
+bool config_file_add(const struct config_file *f, const char *section, const char *lines) {
+  _cleanup_free_ char *text = text_with(f->text, section, lines);
+  struct config *checked = NULL;
+  struct config_error e = {"it is gone"};
+  struct stat was;
+  if (stat(f->path, &was) < 0 || config_from_text(f->path, slice_str(text), &checked, &e) < 0) {
+    printf("These lines belong under `%s` in %s:\n%s", section, f->path, lines);
+    fflush(stdout);
+    advice_print("add them by hand, and run `kofn config check`",
+                 "kofn: the file is unchanged, because it would be refused: %s", e.text);
+    return false;
+  }
+  config_free(checked);
+  if (!file_replace(f->path, text, was)) return false;
+  if (f->config->host_count > 1)
+    printf("Give the other hosts the same `%s` and key files, with their owner and mode.\n",
+           section);
+  printf("Run `systemctl reload kofn` or `kofn reload`%s.\n",
+         f->config->host_count > 1 ? " on every host" : "");
+  return true;
+}

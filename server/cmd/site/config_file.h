@@ -1,0 +1,35 @@
+/* config_file.h: adds lines to a host's configuration file, and writes the secrets that they name.
+ *
+ * Comments and layout stay. The new text is checked as a host would read it before it replaces the
+ * old one. Functions that return false have printed the reason. */
+#ifndef KOFN_SERVER_CMD_SITE_CONFIG_FILE_H
+#define KOFN_SERVER_CMD_SITE_CONFIG_FILE_H
+
+#include <limits.h>
+
+#include "server/cmd/cmd.h"
+
+struct config_file {
+  char path[PATH_MAX];
+  char *text;
+  struct config *config;
+};
+
+/* `path` may be NULL for the package's file. The caller zeroes `f` first, and always frees it. */
+_must_check_ bool config_file_open(struct config_file *f, const char *path);
+void config_file_free(struct config_file *f);
+/* Writes NAME.key beside the configuration, for the server's user alone, and returns its path. A
+ * NULL secret stands for a random one, unless the file exists. A file with another secret is an
+ * error unless `replaces` is set. */
+json_t *config_file_secret(const struct config_file *f, const char *name, const char *secret,
+                           bool replaces);
+/* Puts `lines` at the top of a section, which is added if it is missing, and says what to do next. */
+_must_check_ bool config_file_add(const struct config_file *f, const char *section,
+                                  const char *lines);
+
+#define SECRET_HEX_BYTES 65
+void secret_draw(char out[SECRET_HEX_BYTES]);
+/* Durably replaces a file with one that only the caller can read. */
+_must_check_ bool private_file_write(const char *path, const char *text);
+
+#endif

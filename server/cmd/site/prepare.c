@@ -1,0 +1,262 @@
+/* prepare.c: the two commands that introduce a cluster to the kofn that keeps its backup.
+ *
+ *   `kofn site prepare` at the second site -> NAME.site -> `kofn site connect` at the first
+ *
+ * Both can be repeated. The key of the catalog is made at the first site, so that the second cannot
+ * read its secrets. server/s3/bucket/backup.c gives new buckets their settings. */
+#include <sys/stat.h>
+
+#include "codec/sum/digest.h"
+#include "config/base/hex.h"
+#include "config/schema.h"
+#include "config/url.h"
+#include "server/catalog/parse.h"
+#include "server/catalog/write.h"
+#include "server/cmd/advice.h"
+#include "server/cmd/answer.h"
+#include "server/cmd/catalog/job.h"
+#include "server/cmd/site/commands.h"
+#include "server/cmd/site/config_file.h"
+#include "server/s3/meta/import.h"
+#include "server/s3/replication/rules.h"
+
+#define SITE_NAME_LEN_MAX 40
+#define DAY_MS 86400000u
+#define KEEP_DAYS 30
+#define KEEP_DAYS_MAX 36500
+#define UPLOAD_DAYS 7
+
+/* The user owns its buckets, which lets it read them and no others. The denials take away the rest
+ * of an owner's rights. An import could backdate a copy of the catalog. */
+#define POLICY                                                                                    \
+  "{\"Version\": \"2012-10-17\", \"Statement\": ["                                                \
+  "{\"Effect\": \"Allow\", \"Action\": [\"s3:CreateBucket\", \"kofn:ImportObject\"],"             \
+  " \"Resource\": \"arn:aws:s3:::*\"},"                                                           \
+  "{\"Effect\": \"Deny\", \"Resource\": \"*\", \"NotAction\": [\"s3:Get*\", \"s3:List*\","        \
+  " \"s3:CreateBucket\", \"s3:PutObject\", \"s3:AbortMultipartUpload\", \"kofn:ImportObject\"]}," \
+  "{\"Effect\": \"Deny\", \"Action\": \"s3:PutObject\", \"NotResource\": \"arn:aws:s3:::%s/*\"}," \
+  "{\"Effect\": \"Deny\", \"Action\": \"kofn:ImportObject\","                                     \
+  " \"Resource\": \"arn:aws:s3:::%s/*\"}]}"
+
+struct prepare {
+  const struct cmd_args *a;
+  char user[64]; /* and the name of its policy and access key */
+  char catalogs[64], output[PATH_MAX];
+  long long keep_days; /* 0: as before */
+};
+
+static int options_read(struct prepare *p) {
+  const struct cmd_args *a = p->a;
+  const char *name = a->words[0];
+  uint64_t keep_ms = 0;
+  struct url url;
+  struct stat is;
+  snprintf(p->user, sizeof p->user, "backup-%.*s", SITE_NAME_LEN_MAX, name);
+  snprintf(p->catalogs, sizeof p->catalogs, "%.*s-catalogs", SITE_NAME_LEN_MAX, name);
+  snprintf(p->output, sizeof p->output, a->output ? "%s" : "%s.site", a->output ? a->output : name);
+  if (strlen(name) > SITE_NAME_LEN_MAX || !s3_bucket_name_valid(slice_str(p->catalogs)))
+    return cmd_misused("site", "a site's name has up to 40 lower-case letters, digits and hyphens");
+  if (url_parse(a->url, &url) || strcmp(url.target, "/") != 0)
+    return cmd_misused("site",
+                       "--url wants this cluster's S3 address without a path, such as "
+                       "https://backup.example.org:9000, not `%s`",
+                       a->url);
+  if (a->keep && (config_parse_time(a->keep, &keep_ms) < 0 || keep_ms == 0 || keep_ms % DAY_MS ||
+                  keep_ms / DAY_MS > KEEP_DAYS_MAX))
+    return cmd_misused("site", "--keep wants whole days from 1d to 36500d, not `%s`", a->keep);
+  p->keep_days = (long long)(keep_ms / DAY_MS);
+  const bool exists = lstat(p->output, &is) == 0;
+  json_auto_t *old = exists && S_ISREG(is.st_mode) ? json_load_file(p->output, 0, NULL) : NULL;
+  if (exists && strcmp(text_of(old, "access_key"), p->user) != 0)
+    return cmd_misused("site", "%s exists and is not this site's file; choose another --output",
+                       p->output);
+  return CMD_OK;
+}
+
+/* Returns an entry of `wanted`. One that the cluster has keeps what an operator has changed. */
+static json_t *entry_add(json_t *wanted, const json_t *stored, enum catalog_section section,
+                         const char *name, json_t *usual) {
+  json_t *is = catalog_entry(stored, section, name);
+  if (is) json_decref(usual);
+  json_object_set_new(catalog_entries(wanted, section), name, is ? json_incref(is) : usual);
+  return catalog_entry(wanted, section, name);
+}
+
+static json_t *catalog_make(struct prepare *p, const json_t *stored) {
+  json_t *wanted = alloc_checked(catalog_new()), *bucket;
+  json_auto_t *policy = alloc_checked(json_sprintf(POLICY, p->catalogs, p->catalogs));
+  char secret[SECRET_HEX_BYTES], hash[2 * SHA256_LEN + 1];
+  uint8_t sum[SHA256_LEN];
+  const char *name;
+  secret_draw(secret);
+  /* A user that is removed and prepared again owns its buckets again. */
+  hmac_sha256(SLICE_LIT(S3_BACKUP_ID_PREFIX), slice_str(p->user), sum);
+  hex_encode(sum, sizeof sum, hash);
+  json_auto_t *id = json_sprintf(S3_BACKUP_ID_PREFIX "%s", hash + strlen(S3_BACKUP_ID_PREFIX));
+  json_object_set_new(catalog_entries(wanted, CATALOG_POLICIES), p->user,
+                      json_loads(json_string_value(policy), 0, NULL));
+  /* The cluster refuses these fields for a user, key or bucket of somebody else. */
+  json_object_update_new(entry_add(wanted, stored, CATALOG_USERS, p->user, json_object()),
+                         json_pack("{s:O, s:[s]}", "canonical_id", id, "policies", p->user));
+  json_object_set_new(
+      entry_add(wanted, stored, CATALOG_KEYS, p->user, json_pack("{s:s}", "secret_key", secret)),
+      "user", json_string(p->user));
+  bucket = entry_add(wanted, stored, CATALOG_BUCKETS, p->catalogs, json_object());
+  json_object_update_new(
+      bucket, json_pack("{s:s, s:s, s:b, s:s}", "owner", p->user, "dialect", "aws", "object_lock",
+                        true, "ownership", "BucketOwnerEnforced"));
+  const json_t *old_rule = json_array_get(json_object_get(bucket, "lifecycle"), 0);
+  const bool changes_all = p->keep_days != 0;
+  if (!p->keep_days) p->keep_days = number_of(old_rule, "noncurrent_days");
+  if (!p->keep_days) p->keep_days = KEEP_DAYS;
+  json_object_foreach(catalog_entries(stored, CATALOG_BUCKETS), name, bucket) {
+    if (changes_all && (strcmp(text_of(bucket, "owner"), p->user) == 0 ||
+                        json_equal(json_object_get(bucket, "owner"), id)))
+      entry_add(wanted, stored, CATALOG_BUCKETS, name, NULL);
+  }
+  json_object_foreach(catalog_entries(wanted, CATALOG_BUCKETS), name, bucket) {
+    json_object_set_new(bucket, "lifecycle",
+                        json_pack("[{s:s, s:I, s:i}]", "id", "kofn-backup", "noncurrent_days",
+                                  (json_int_t)p->keep_days, "abort_upload_days", UPLOAD_DAYS));
+  }
+  return wanted;
+}
+
+static int report_check(const json_t *report) {
+  const json_t *problem = json_array_get(json_object_get(report, "problems"), 0);
+  if (strcmp(text_of(report, "state"), "done") == 0) return CMD_OK;
+  if (problem)
+    return cmd_misused("site", "cannot prepare %s: %s", text_of(problem, "where"),
+                       text_of(problem, "cause"));
+  if (report) advice_print(ADVICE_STATUS, "kofn: %s", text_of(report, "error"));
+  return CMD_FAILED;
+}
+
+/* Creates the user, its key and the catalog's bucket, and writes the file for the other site. */
+static int access_prepare(struct prepare *p) {
+  _cleanup_(catalog_parsed_free) struct catalog_parsed stored = {0};
+  json_auto_t *export =
+      cmd_catalog_job(p->a->address, "GET", "/admin/v1/catalog?secrets=true", NULL);
+  if (report_check(export) != CMD_OK) return CMD_FAILED;
+  if (catalog_parse(slice_str(text_of(export, "catalog")), NULL, &stored) < 0) {
+    advice_print("`kofn catalog export` shows it",
+                 "kofn: this cluster's catalog is not understood");
+    return CMD_FAILED;
+  }
+  if (catalog_entry(stored.catalog, CATALOG_POLICIES, p->user) &&
+      !catalog_entry(stored.catalog, CATALOG_USERS, p->user))
+    return cmd_misused("site", "a policy %s exists already; remove it, or choose another name",
+                       p->user);
+  json_auto_t *wanted = catalog_make(p, stored.catalog);
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
+  text.failed |= catalog_write(wanted, true, &text) < 0;
+  put_u8(&text, 0);
+  json_auto_t *report = cmd_catalog_job(p->a->address, "POST", "/admin/v1/catalog/apply",
+                                        alloc_checked(text.failed ? NULL : text.data));
+  const int result = report_check(report);
+  if (result != CMD_OK) return result;
+  json_auto_t *site =
+      json_pack("{s:s, s:s, s:s, s:s}", "url", p->a->url, "access_key", p->user, "secret_key",
+                text_of(catalog_entry(wanted, CATALOG_KEYS, p->user), "secret_key"),
+                "catalog_bucket", p->catalogs);
+  _cleanup_free_ char *file = alloc_checked(json_dumps(site, JSON_INDENT(2)));
+  return private_file_write(p->output, file) ? CMD_OK : CMD_FAILED;
+}
+
+/* Appends "NAME: VALUE" as YAML, unless the value is NULL. */
+static void field_put(struct byte_writer *w, const char *name, const json_t *value) {
+  _cleanup_free_ char *quoted = json_dumps(value, JSON_ENCODE_ANY);
+  if (!quoted) return;
+  put_bytes(w, slice_str(name));
+  put_bytes(w, SLICE_LIT(": "));
+  put_bytes(w, slice_str(quoted));
+  put_u8(w, '\n');
+}
+
+static bool lines_add(const struct config_file *f, const char *section, struct byte_writer *w) {
+  put_u8(w, 0);
+  return config_file_add(f, section, alloc_checked(w->failed ? NULL : w->data));
+}
+
+static bool encryption_prepare(const struct config_file *f) {
+  _cleanup_(byte_writer_free) struct byte_writer lines = {.max = CONFIG_FILE_BYTES_MAX};
+  if (f->config->encryption.key_count) return true;
+  json_auto_t *path = config_file_secret(f, "encryption", NULL, false);
+  field_put(&lines, "keys:\n  - name: backups\n    file", path);
+  if (!path || !lines_add(f, "encryption", &lines)) return false;
+  printf("Keep a copy of %s elsewhere. Only it opens the encrypted objects here.\n",
+         json_string_value(path));
+  return true;
+}
+
+int cmd_site_prepare(const struct cmd_args *a) {
+  _cleanup_(config_file_free) struct config_file f = {""};
+  struct prepare p = {a};
+  if (options_read(&p) != CMD_OK || (a->encryption && !config_file_open(&f, a->config)))
+    return CMD_REFUSED;
+  const int result = access_prepare(&p);
+  if (result != CMD_OK) return result;
+  printf(
+      "The key %s can add buckets and versions here, and can delete none.\n"
+      "A version stays for %lld day%s after %s has lost it.\n",
+      p.user, p.keep_days, p.keep_days == 1 ? "" : "s", a->words[0]);
+  if (a->encryption && !encryption_prepare(&f)) return CMD_FAILED;
+  printf("Take %s, which holds that key, to %s. There, run `kofn site connect backup FILE`.\n",
+         p.output, a->words[0]);
+  return CMD_OK;
+}
+
+/* ---- connect ---- */
+
+static bool remote_add(const struct config_file *f, const struct cmd_args *a, const json_t *site,
+                       const json_t *key_path) {
+  _cleanup_(byte_writer_free) struct byte_writer lines = {.max = SIZE_MAX / 2};
+  _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, NULL) : NULL;
+  json_auto_t *name = json_string(a->words[0]), *ca = json_string(ca_path ? ca_path : a->ca_file);
+  json_auto_t *catalog_key = config_file_secret(f, "catalog", NULL, false);
+  field_put(&lines, "- name", name);
+  field_put(&lines, "  url", json_object_get(site, "url"));
+  field_put(&lines, "  ca_file", ca);
+  field_put(&lines, "  access_key", json_object_get(site, "access_key"));
+  field_put(&lines, "  secret_key_file", key_path);
+  field_put(&lines, "  catalog_bucket", json_object_get(site, "catalog_bucket"));
+  field_put(&lines, "  catalog_key_file", catalog_key);
+  if (!catalog_key || !lines_add(f, "remotes", &lines)) return false;
+  printf(
+      "Then `kofn replicate add --all %s` starts the backup.\n"
+      "Keep a copy of %s at a third place. Only it opens the copy of users and settings.\n",
+      a->words[0], json_string_value(catalog_key));
+  return true;
+}
+
+int cmd_site_connect(const struct cmd_args *a) {
+  _cleanup_(config_file_free) struct config_file f = {""};
+  const char *name = a->words[0], *file = a->words[1];
+  json_error_t e;
+  if (!value_is_name(name, CONFIG_NAME_BYTES_MAX) || strcmp(name, "catalog") == 0)
+    return cmd_misused("site", "a remote cannot be called `%s`; try `backup`", name);
+  json_auto_t *site =
+      strcmp(file, "-") == 0 ? json_loadf(stdin, 0, &e) : json_load_file(file, 0, &e);
+  if (!site && json_error_code(&e) == json_error_cannot_open_file)
+    return cmd_misused("site", "%s", e.text);
+  if (!text_of(site, "url")[0] || !text_of(site, "access_key")[0] ||
+      !text_of(site, "secret_key")[0] || !text_of(site, "catalog_bucket")[0])
+    return cmd_misused("site", "%s is not a file that `kofn site prepare` has written", file);
+  if (!config_file_open(&f, a->config)) return CMD_REFUSED;
+  const struct config_remote *known = s3_remote_find(f.config, name);
+  if (known && (strcmp(known->url, text_of(site, "url")) != 0 ||
+                strcmp(known->access_key, text_of(site, "access_key")) != 0))
+    return cmd_misused(
+        "site", "%s has a remote %s with another url or key; edit it, or choose another name",
+        f.path, name);
+  /* Only the file that has this remote's present secret may get its new one. */
+  json_auto_t *present = known ? config_file_secret(&f, name, known->secret_key, false) : NULL;
+  if (known && !present) return CMD_REFUSED;
+  json_auto_t *key_path = config_file_secret(&f, name, text_of(site, "secret_key"), known != NULL);
+  if (!key_path) return CMD_FAILED;
+  if (!known) return remote_add(&f, a, site, key_path) ? CMD_OK : CMD_FAILED;
+  printf(
+      "%s has the remote %s already. Every host needs %s as its secret_key_file, and a reload.\n",
+      f.path, name, json_string_value(key_path));
+  return CMD_OK;
+}

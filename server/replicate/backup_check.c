@@ -1,0 +1,183 @@
+/* backup_check.c: tries whether a remote can take a backup, and says what to change if not.
+ *
+ *   the catalog's bucket -> a trial bucket -> lists -> a write -> an encrypted write
+ *
+ * Each write is one part of an upload that is aborted, so no object remains. The key of `kofn site
+ * prepare` has known rights and could not delete a trial bucket, so it gets none. */
+#include "codec/sum/digest.h"
+#include "config/config.h"
+#include "server/catalog/model.h"
+#include "server/replicate/backup.h"
+#include "server/s3/meta/import.h"
+#include "server/s3/meta/settings_document.h"
+
+#define TRIAL_KEY "kofn-check"
+#define SSE_HEADER "x-amz-server-side-encryption"
+#define ANSWER_ELEMENTS_MAX 64
+
+struct check {
+  struct site *site;
+  struct backup_findings *found;
+  struct remote_call call;
+  char locked[S3_BUCKET_NAME_MAX + 1]; /* a bucket of ours with object lock, or "" */
+  bool imports;                        /* Writes take the import path of a kofn. */
+};
+
+static void call_begin(struct check *c, const char *bucket) {
+  remote_call_reset(&c->call);
+  c->call = (struct remote_call){slice_str(bucket), .timeout_ms = BACKUP_REQUEST_MS};
+}
+
+/* Reports the failed call, and returns false. `rights` are what the request needs. */
+static bool fail(struct check *c, const char *doing, const char *bucket, const char *rights) {
+  const bool denied = strcmp(c->call.code, "AccessDenied") == 0;
+  const char *advice = denied ? "give the remote's key " : "";
+  if (c->call.err < 0 || !c->call.code[0] || (c->call.status == 403 && !denied))
+    advice = "`kofn config print` shows the remote's url and key";
+  if (strcmp(c->call.code, "BucketAlreadyExists") == 0)
+    advice = "choose a catalog_bucket and a --bucket-prefix that nobody else uses there";
+  json_array_append_new(
+      c->found->problems,
+      catalog_words("cannot %s the bucket %s at %s (%s)%s%s%s", doing, bucket, c->site->config->url,
+                    c->call.err == ERR_CANCELLED ? "it does not answer" : c->call.words,
+                    advice[0] ? "; " : "", advice, denied ? rights : ""));
+  c->found->fatal = true;
+  return false;
+}
+
+static _waits_ int locks_find(struct check *c) {
+  _cleanup_(iter_free) struct iter it = {c->site->o};
+  for (const struct bucket_info *b; !c->locked[0] && (b = iter_next_bucket(&it));) {
+    _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+    if (b->versioning != VERSIONING_ENABLED || s3_is_backup_id(b->owner)) continue;
+    const int err = await_settings(c->site->s3, b, &settings);
+    if (err < 0 && err != ERR_NO_SUCH_BUCKET && err != ERR_CORRUPT) return err;
+    if (err == 0 && settings->lock.on) memcpy(c->locked, b->name, sizeof c->locked);
+  }
+  return it.err;
+}
+
+/* ---- writes ---- */
+
+static void upload_request(const struct check *c, struct remote_call *call, const char *param,
+                           struct slice value) {
+  call->key = SLICE_LIT(TRIAL_KEY);
+  remote_call_param(call, param, value);
+  if (!c->imports) return;
+  remote_call_header(call, "x-kofn-import-time", SLICE_LIT("2000-01-01T00:00:00.000Z"));
+  remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
+}
+
+/* Leaves the answer to the part, or the failure, in c->call. */
+static _waits_ bool write_try(struct check *c, const char *bucket, bool encrypted) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(remote_call_reset) struct remote_call end = {slice_str(bucket),
+                                                         .timeout_ms = BACKUP_REQUEST_MS};
+  call_begin(c, bucket);
+  upload_request(c, &c->call, "uploads", SLICE_LIT(""));
+  if (encrypted) remote_call_header(&c->call, SSE_HEADER, SLICE_LIT("AES256"));
+  if (!await_remote_write(c->site->remote, REMOTE_POST, &c->call) ||
+      xml_read(slice_of(c->call.answer.data, c->call.answer.len), ANSWER_ELEMENTS_MAX, &doc) < 0)
+    return false;
+  const struct slice found = xml_child_text(doc.root, "UploadId");
+  _cleanup_free_ char *id = xmemdup(found.data, found.len);
+  call_begin(c, bucket);
+  remote_call_param(&c->call, "partNumber", SLICE_LIT("1"));
+  upload_request(c, &c->call, "uploadId", slice_str(id));
+  const bool written = site_send(c->site, &c->call, bucket, SLICE_LIT("0"));
+  upload_request(c, &end, "uploadId", slice_str(id));
+  await_remote_write(c->site->remote, REMOTE_DELETE, &end);
+  return written;
+}
+
+/* Any client can have an object encrypted while the cluster has a key. */
+static _waits_ void encryption_check(struct check *c, const char *bucket) {
+  if (c->site->s3->config->encryption.key_count == 0) return;
+  const bool written = write_try(c, bucket, true);
+  if (written && remote_call_answer(&c->call, SSE_HEADER).len) return;
+  json_array_append_new(
+      c->found->problems,
+      catalog_words("encrypted objects would not be copied, because %s does not encrypt (%s); at a "
+                    "kofn, run `kofn site prepare` with --encryption and reload it, and at another "
+                    "store enable SSE-S3",
+                    c->site->config->name, written ? "it ignores the header" : c->call.words));
+}
+
+/* ---- the buckets ---- */
+
+/* A bucket of that name in this cluster reveals a remote that leads back here. */
+static _waits_ bool catalog_check(struct check *c, bool *ret_prepared) {
+  const char *bucket = c->site->config->catalog_bucket;
+  struct bucket_info own;
+  bool versioned;
+  const bool has_own = await_bucket_lookup_anew(c->site->o, slice_str(bucket), &own) == 0;
+  const bool exists = site_probe(c->site, &c->call, bucket, has_own ? &own : NULL, &versioned);
+  *ret_prepared = remote_call_answer(&c->call, S3_BACKUP_HEADER).len > 0;
+  if (!exists && strcmp(c->call.code, "NoSuchBucket") != 0)
+    return fail(c, "read", bucket, "s3:Get* and s3:List*");
+  if (!exists && !backup_make_bucket(c->site, &c->call, bucket, false))
+    return fail(c, "create", bucket, "s3:CreateBucket and s3:PutBucketVersioning");
+  return write_try(c, bucket, false) || fail(c, "write to", bucket, "s3:PutObject");
+}
+
+static _waits_ bool trial_use(struct check *c, const char *bucket) {
+  const char *remote = c->site->config->name;
+  bool versioned = false;
+  if (!site_probe(c->site, &c->call, bucket, NULL, &versioned))
+    return fail(c, "read", bucket, "s3:Get*");
+  json_array_append_new(
+      c->found->notes,
+      catalog_words(versioned ? "kofn sets no expiry for old versions at %s, and the remote's key "
+                                "may be able to delete them"
+                              : "%s keeps no versions, so what is overwritten here is lost there",
+                    remote));
+  if (c->locked[0] && site_lacks_lock(c->site, bucket))
+    json_array_append_new(
+        c->found->problems,
+        catalog_words("the copies of bucket %s would have no retention and no legal hold, because "
+                      "%s has no object lock; use a store that has it",
+                      c->locked, remote));
+  call_begin(c, bucket);
+  if (versioned) remote_call_param(&c->call, "versions", SLICE_LIT(""));
+  remote_call_header(&c->call, S3_IMPORT_LIST, SLICE_LIT("true"));
+  if (!await_remote_read(remote_of(c->site->remote), &c->call))
+    return fail(c, "list", bucket, "s3:List*");
+  c->imports = remote_call_answer(&c->call, S3_IMPORT_LIST).len > 0;
+  return write_try(c, bucket, false) ||
+         fail(c, "write to", bucket, c->imports ? "kofn:ImportObject" : "s3:PutObject*");
+}
+
+/* The name is always the same, so a key that cannot delete buckets leaves at most one. */
+static _waits_ void trial_run(struct check *c) {
+  const struct config_remote *remote = c->site->config;
+  char bucket[S3_BUCKET_NAME_MAX + 1];
+  uint8_t sum[SHA256_LEN];
+  hmac_sha256(slice_str(remote->access_key), slice_str(remote->catalog_bucket), sum);
+  snprintf(bucket, sizeof bucket, "%.*s" TRIAL_KEY "-%08x", BACKUP_PREFIX_BYTES_MAX,
+           c->found->prefix, load_be32(sum));
+  if (!backup_make_bucket(c->site, &c->call, bucket, c->locked[0]))
+    fail(c, "create", bucket,
+         "s3:CreateBucket, s3:PutBucketVersioning and s3:PutBucketObjectLockConfiguration, or at a "
+         "kofn use `kofn site prepare`");
+  else if (trial_use(c, bucket))
+    encryption_check(c, bucket);
+  call_begin(c, bucket);
+  if (!await_remote_write(c->site->remote, REMOTE_DELETE, &c->call) && !c->found->fatal)
+    json_array_append_new(
+        c->found->notes,
+        catalog_words("the check has left the empty bucket %s/%s", remote->name, bucket));
+}
+
+_waits_ int backup_check(struct site *site, struct backup_findings *f) {
+  struct check c = {site, f, {.timeout_ms = BACKUP_REQUEST_MS}};
+  bool prepared = false;
+  const int err = locks_find(&c);
+  if (err == 0 && catalog_check(&c, &prepared)) {
+    if (prepared)
+      encryption_check(&c, site->config->catalog_bucket);
+    else
+      trial_run(&c);
+  }
+  remote_call_reset(&c.call);
+  return err;
+}
