@@ -9,11 +9,18 @@
 #include "storage/net/chunk_server.h"
 
 #define BUFFER_BYTES_AUTO (96ull << 20)
+#define BUFFER_GROWTH_MEMORY_PART 16        /* More than that would cost the page cache too much. */
 #define BUFFER_MEMORY_PART 4                /* a quarter of the memory at most, unless told */
 #define LOOP_BUFFER_BYTES_GOOD (4ull << 20) /* windows of several requests */
 
 #define LOOP_BUFFER_BYTES_FAR (24ull << 20) /* all windows of a transfer over a long line */
 #define RESERVE_PART 6
+#define WORKERS_AUTO_MAX 64u /* Each has connections to all other hosts. */
+
+#define CONNECTIONS_AUTO_MIN 4096u
+#define CONNECTIONS_AUTO_MAX 1000000u
+#define CONNECTION_FDS 2                     /* one more than its own, for files */
+#define CONNECTION_MEMORY_BYTES (512u << 10) /* several times its longest head and its TLS */
 
 /* The descriptors that are always open, and the further ones that a light load takes. */
 #define DRIVE_FDS (STORE_CHUNK_DIRS + 7)
@@ -57,18 +64,33 @@ static void plan_descriptors(const struct cluster_map *map, struct capacity *c) 
                            drives * DRIVE_FDS_MORE + c->peer_descriptors;
 }
 
+static uint64_t buffer_bytes_for(unsigned loops, const struct machine *machine) {
+  const uint64_t grown =
+      MIN(loops * LOOP_BUFFER_BYTES_FAR, machine->memory_bytes / BUFFER_GROWTH_MEMORY_PART);
+  return MIN(MAX(grown, BUFFER_BYTES_AUTO), machine->memory_bytes / BUFFER_MEMORY_PART);
+}
+
+static unsigned connections_for(const struct machine *machine) {
+  const uint64_t fit =
+      MIN(machine->descriptors / CONNECTION_FDS, machine->memory_bytes / CONNECTION_MEMORY_BYTES);
+  return (unsigned)MIN(MAX(fit, CONNECTIONS_AUTO_MIN), CONNECTIONS_AUTO_MAX);
+}
+
 void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret) {
   uint64_t all = s->server.buffer_bytes;
+  unsigned loops = machine_cpus(machine);
   if (all == UINT64_MAX) {
-    all = MIN(BUFFER_BYTES_AUTO, machine->memory_bytes / BUFFER_MEMORY_PART);
-    all = MAX(all, loop_least(map));
+    loops = MIN(loops, s->server.workers ? s->server.workers : WORKERS_AUTO_MAX);
+    all = MAX(buffer_bytes_for(loops, machine), loop_least(map));
   }
   ret->buffer_bytes = all;
-  ret->workers = s->server.workers ? s->server.workers : workers_for(map, machine, all);
+  ret->workers = s->server.workers ? s->server.workers : MIN(loops, workers_for(map, machine, all));
   ret->cpu_threads = s->server.cpu_threads ? s->server.cpu_threads : machine_cpus(machine);
   ret->reserve_bytes = reserve_for(map, all, ret->workers);
   ret->loop_buffer_bytes = MAX((all - ret->reserve_bytes) / ret->workers, loop_least(map));
+  ret->connections_max =
+      s->server.connections_max ? s->server.connections_max : connections_for(machine);
   plan_descriptors(map, ret);
 }
 
@@ -84,8 +106,10 @@ void capacity_words(const struct capacity *c, const struct machine *machine,
   if (c->reserve_bytes)
     snprintf(common, sizeof common, ", and %.1f MiB in common", mib(c->reserve_bytes));
   snprintf(out, CAPACITY_WORDS_BYTES_MAX,
-           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each%s", found,
-           c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes), common);
+           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each%s; up to %u "
+           "client connections",
+           found, c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes), common,
+           c->connections_max);
 }
 
 bool capacity_warning(const struct capacity *c, const struct machine *machine,

@@ -13,8 +13,8 @@
 #define CAPACITY_WORDS_BYTES_MAX 512
 
 struct capacity {
-  unsigned workers, cpu_threads;
-  uint64_t buffer_bytes;        /* of all loops: as configured, or by the machine's memory */
+  unsigned workers, cpu_threads, connections_max;
+  uint64_t buffer_bytes;        /* of all loops: as configured, or by the CPUs and memory */
   uint64_t loop_buffer_bytes;   /* of each */
   uint64_t reserve_bytes;       /* what any of them may borrow */
   uint64_t peer_descriptors;    /* for the connections of all loops to and from other hosts */

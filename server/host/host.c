@@ -96,13 +96,13 @@ static int host_wait_started(struct host *h, struct worker_run *runs) {
   return err;
 }
 
-static void host_divide_descriptors(const struct config *s, const struct capacity *capacity) {
+static void host_divide_descriptors(const struct capacity *capacity) {
   const unsigned long long clients = fd_limit_begin_serving(capacity->peer_descriptors);
-  if (clients >= s->server.connections_max) return;
+  if (clients >= capacity->connections_max) return;
   log_warn("server",
            "the limit of %llu file descriptors allows at most %llu client connections, not the %u "
            "of server.connections_max; raise the hard limit",
-           (unsigned long long)fd_limit(), clients, s->server.connections_max);
+           (unsigned long long)fd_limit(), clients, capacity->connections_max);
 }
 
 static void host_say_ports(const struct host *h) {
@@ -141,13 +141,14 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   pthread_mutex_init(&host.board.lock, NULL);
   host.tls = tls;
   host.worker_count = capacity->workers;
+  host.connections_max = capacity->connections_max;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
   host.buffer_reserve.bytes = capacity->reserve_bytes;
   host.workers = calloc(host.worker_count, sizeof *host.workers);
   struct worker_run *runs = calloc(host.worker_count, sizeof *runs);
   host.started_wall_ms = realtime_ms();
   int err = host.workers && runs ? s3_logs_open(&host.logs, s) : -ENOMEM;
-  if (err == 0) err = throttle_new(s, &host.throttle);
+  if (err == 0) err = throttle_new(s, host.connections_max, &host.throttle);
   if (err < 0) {
     s3_logs_close(&host.logs);
     free(host.workers);
@@ -165,7 +166,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   }
   if (err == 0) err = host_wait_started(&host, runs);
   if (err == 0) {
-    host_divide_descriptors(s, capacity);
+    host_divide_descriptors(capacity);
     host_set_serving(&host, true);
     host_follow(&host, true);
     host_say_ports(&host);

@@ -38,7 +38,7 @@ struct host {
   struct s3_board board;
   struct host_fronts fronts;
   struct worker *workers;
-  unsigned worker_count;
+  unsigned worker_count, connections_max;
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
   struct buf_reserve buffer_reserve;
   uint64_t started_wall_ms;

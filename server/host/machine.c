@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 /* A hierarchy of cgroups: version 2 has one, version 1 one for each controller. */
@@ -213,6 +214,8 @@ void machine_now(struct machine *ret) {
   /* It fails where the kernel knows more CPUs than the set has room for. */
   if (sched_getaffinity(0, sizeof set, &set) == 0) cpus = CPU_COUNT(&set);
   machine_read("", (unsigned)MAX(cpus, 1), ret);
+  struct rlimit files;
+  if (getrlimit(RLIMIT_NOFILE, &files) == 0) ret->descriptors = files.rlim_max;
 }
 
 unsigned machine_cpus(const struct machine *m) {

@@ -21,6 +21,7 @@ struct machine {
   uint64_t quota_milli;  /* thousandths of a CPU that its cgroups grant, or MACHINE_NO_LIMIT */
   uint64_t memory_bytes; /* the least of the machine's and its cgroups', or MACHINE_NO_LIMIT */
   bool memory_is_limit;  /* it is a cgroup's */
+  uint64_t descriptors;  /* the hard limit of open files; only machine_now sets it */
 };
 
 /* Reads the limits. Tests pass a `root` that stands in front of /proc and of mount points, and

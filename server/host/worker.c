@@ -27,12 +27,12 @@
 #define TRANCHE_GRACE_MS 500 /* for a layout to reach every loop */
 #define TRANCHE_ROWS 10000
 
-static struct http_limits worker_limits(const struct config *s, unsigned workers) {
+static struct http_limits worker_limits(const struct config *s, const struct host *h) {
   return (struct http_limits){.header_timeout_ms = s->server.header_timeout_ms,
                               .idle_timeout_ms = s->server.idle_timeout_ms,
                               .body_timeout_ms = s->server.body_timeout_ms,
                               .trusted_proxies = &s->server.trusted_proxies,
-                              .connections_max = DIV_UP(s->server.connections_max, workers)};
+                              .connections_max = DIV_UP(h->connections_max, h->worker_count)};
 }
 
 #ifdef KOFN_TEST_SWITCHES
@@ -95,7 +95,7 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
 
 static int worker_open_servers(struct worker *w) {
   const struct config *s = w->host->config;
-  struct http_limits limits = worker_limits(s, w->host->worker_count);
+  struct http_limits limits = worker_limits(s, w->host);
   limits.throttle = w->host->throttle;
   w->objects.announce = notify_announce;
   w->objects.announce_config = s;

@@ -106,13 +106,14 @@ static bool rate_judge(struct throttle *t, enum throttle_limit limit, struct thr
   return allowed;
 }
 
-int throttle_new(const struct config *config, struct throttle **ret_throttle) {
+int throttle_new(const struct config *config, unsigned connections_max,
+                 struct throttle **ret_throttle) {
   uint64_t seed;
   if (getentropy(&seed, sizeof seed) < 0) return -errno;
   struct throttle *t = calloc(1, sizeof *t);
   if (!t) return -ENOMEM;
   t->seed = seed;
-  t->set_count = MAX(SETS_MIN, config->server.connections_max);
+  t->set_count = MAX(SETS_MIN, connections_max);
   for (size_t i = 0; i < LOCKS; i++) pthread_mutex_init(&t->locks[i], NULL);
   for (size_t i = 0; i < THROTTLE_LIMITS; i++) {
     struct table *table = &t->tables[i];

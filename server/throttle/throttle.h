@@ -34,7 +34,8 @@ struct throttle_ticket {
   uint64_t *count;
 };
 
-_must_check_ int throttle_new(const struct config *config, struct throttle **ret_throttle);
+_must_check_ int throttle_new(const struct config *config, unsigned connections_max,
+                              struct throttle **ret_throttle);
 void throttle_free(struct throttle *t);
 
 /* Gives the ticket a place in exchange for the one it holds, or returns false at the limit. */

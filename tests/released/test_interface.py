@@ -206,6 +206,8 @@ def fields(c):
     lost = released - set(printed(release.TODAY, whole).splitlines())
     assert not lost, lost
     defaults = printed(release.TODAY, given)
+    # The default 0 allows at least the released number.
+    defaults = defaults.replace("connections_max: 0", "connections_max: 4096")
     if release.LEVEL < 3:
         # A host that is known by name now listens for its peers on IPv6 too.
         defaults = defaults.replace('peer_listen: ":9001"', 'peer_listen: "0.0.0.0:9001"')

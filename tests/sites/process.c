@@ -250,6 +250,7 @@ static void server_start(struct sim_gateway *gw) {
                           .fronts = {admin_handler, minio_takes},
                           .workers = &s->worker,
                           .worker_count = 1,
+                          .connections_max = 4096,
                           .loop_buffer_bytes = gw->env.buffer_limit,
                           .serving = true};
   s->worker.host = &s->host;

@@ -84,7 +84,7 @@ Test(config, what_is_not_given_gets_its_default) {
   cr_assert_eq(s->server.header_timeout_ms, 30000u);
   cr_assert_eq(s->server.idle_timeout_ms, 60000u);
   cr_assert_eq(s->server.body_timeout_ms, 60000u);
-  cr_assert_eq(s->server.connections_max, 4096u);
+  cr_assert_eq(s->server.connections_max, 0u);
   cr_assert_eq(s->server.buffer_bytes, UINT64_MAX);
   cr_assert_eq(s->drive.inline_max_bytes, 16384u);
   cr_assert_eq(s->drive.reserve_bytes, UINT64_MAX);

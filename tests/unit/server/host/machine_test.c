@@ -198,12 +198,26 @@ Test(capacity, buffers_limit_the_loops) {
   cr_assert_eq(plan(&small, 1, 0, 96 * MIB, &m, false).loop_buffer_bytes, 4 * MIB);
   cr_assert_eq(c.cpu_threads, 64);
   cr_assert_eq(plan(&small, 6, 0, GIB, &m, false).workers, 64);
-  cr_assert_eq(plan(&small, 6, 0, UINT64_MAX, &m, false).workers, 24);
   cr_assert_eq(plan(&small, 1, 0, 2 * MIB, &m, false).workers, 1);
   cr_assert_eq(plan(&large, 6, 0, 96 * MIB, &m, false).workers, 2);
   c = plan(&small, 6, 0, UINT64_MAX, &two, false);
   cr_assert_eq(c.workers, 2);
   cr_assert_eq(c.loop_buffer_bytes, 48 * MIB);
+}
+
+Test(capacity, buffers_and_connections_grow_with_the_machine) {
+  struct machine m = {32, MACHINE_NO_LIMIT, 256 * GIB, false, 524288};
+  struct capacity c = plan(&small, 6, 0, UINT64_MAX, &m, false);
+  cr_assert(c.workers == 32 && c.loop_buffer_bytes == 24 * MIB && c.connections_max == 262144);
+  cr_assert_eq(plan(&small, 6, 2, UINT64_MAX, &m, false).buffer_bytes, 96 * MIB);
+  m.memory_bytes = 4 * GIB;
+  c = plan(&small, 6, 0, UINT64_MAX, &m, false);
+  cr_assert(c.workers == 32 && c.buffer_bytes == 256 * MIB && c.connections_max == 8192);
+  m.descriptors = 1024;
+  cr_assert_eq(plan(&small, 6, 0, UINT64_MAX, &m, false).connections_max, 4096);
+  m = (struct machine){384, MACHINE_NO_LIMIT, 1024 * GIB, false, 1 << 30};
+  c = plan(&small, 6, 0, UINT64_MAX, &m, false);
+  cr_assert(c.workers == 64 && c.loop_buffer_bytes == 24 * MIB && c.connections_max == 1000000);
 }
 
 Test(capacity, explicit_workers_count) {
