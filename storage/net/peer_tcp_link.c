@@ -131,6 +131,7 @@ static void note_usable(struct peer_host *h, struct hello *from) {
     if (d) __atomic_store_n(&h->drives[i]->term, term_of(&d->drive_id), __ATOMIC_RELAXED);
     if (d) h->drives[i]->peer.epoch = d->epoch;
     h->drives[i]->peer.round_trip_ms = h->path.round_trip_us / 1000;
+    h->drives[i]->peer.encrypted = h->stream->tls;
   }
   host_update_up(h);
   h->layout_number = from->layout_number;

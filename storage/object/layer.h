@@ -67,6 +67,7 @@ struct object_layer {
   struct version hlc_last;  /* highest version seen or minted by this loop */
   uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
+  struct manifest_cache *manifests;
   /* By drive: the env_now_ms of its last refusal for lack of room, or 0 if it has taken data since.
    * The loops of a host share it, so that they agree on whether a PUT fits. NULL: its own. */
   _Atomic uint64_t *full_ms;
@@ -124,6 +125,7 @@ struct key_place {
   unsigned n, d, q, w, r, w_first;
   bool by_holders; /* The cluster had reached LEVEL_HOLDERS. */
   uint32_t slow;   /* slots that answer reads much later than the others: asked last */
+  uint32_t costly; /* slots behind encrypted links, to which a local parity is preferred */
   uint32_t moving; /* the slots whose chunks may still be at their former drives */
   /* While the system pool gains or drops its last slot, this is EPOCH_ARRIVING or EPOCH_LEAVING. */
   uint64_t resizing;

@@ -63,6 +63,7 @@ struct peer {
   uint64_t latency_ms;    /* env_now_ms of its last sample */
   uint32_t round_trip_ms; /* of the network to its host, without queues */
   bool narrow;            /* The line from its host is slower than decoding a parity. */
+  bool encrypted;         /* The line uses TLS, which takes more CPU than decoding a parity. */
   /* These count the writes, and their buffers, that W other drives have acked while this one still
    * works on them. */
   unsigned lag_ops;

@@ -19,7 +19,8 @@ _must_check_ int manifest_read_start(struct object_layer *o, const struct get_st
 
 struct parts_stream;
 /* Works like get_stream_start, except that `bad` is always 0: it reports missing chunks to the heal
- * queue itself, under the part's key. `parts` must live until cb. */
+ * queue itself, under the part's key. The offset counts from parts[0], and `parts` must live
+ * until cb. */
 _must_check_ int parts_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                     const struct upload_part *parts, unsigned count,
                                     struct parts_stream **ret_stream);

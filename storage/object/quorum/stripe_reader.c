@@ -338,11 +338,11 @@ static bool ask_wanted(struct stripe_load *l) {
   return true;
 }
 
-/* Where the network is the limit, a parity of this host takes the place of a data chunk that would
+/* Where the network is slow or encrypted, a parity of this host replaces a data chunk that would
  * have to cross it. A full line makes its drives seem slow, which counts only if others would do.
  * A window that is in any other trouble is left to the usual choice. */
 static void ask_local(struct stripe_reader *r, struct stripe_load *l) {
-  uint32_t narrow = 0, local = 0, good = 0;
+  uint32_t narrow = r->place.costly, local = 0, good = 0;
   if (l->asked || l->want != slots_all(l->geometry.profile.k) || r->place.background) return;
   for (unsigned i = 0; i < l->window.n; i++) {
     const int rank = slot_rank(r, l, i);

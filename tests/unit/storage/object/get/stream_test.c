@@ -184,6 +184,26 @@ Test(get_stream, a_local_parity_spares_a_slow_line_one_chunk) {
   get_bed_close(&b);
 }
 
+Test(get_stream, a_local_parity_spares_an_encrypted_line_one_chunk_unless_its_disk_lags) {
+  struct get_bed b;
+  get_bed_open(&b, 4, 2, "reed_sol_van", 40 * STRIPE);
+  get_bed_store(&b);
+  struct fake_peer *local = get_bed_slot(&b, 5);
+  for (unsigned i = 0; i < 6; i++) {
+    get_bed_slot(&b, i)->peer.local = i == 5;
+    get_bed_slot(&b, i)->peer.encrypted = i != 5;
+  }
+  get_bed_ok(&b);
+  cr_assert_eq(local->units_fetched, 40);
+  for (unsigned i = 0; i < 6; i++) {
+    get_bed_slot(&b, i)->peer.latency_us = i == 5 ? 20000 : 10000;
+    get_bed_slot(&b, i)->peer.latency_ms = b.bed.now_ms;
+  }
+  get_bed_ok(&b);
+  cr_assert_eq(local->units_fetched, 40);
+  get_bed_close(&b);
+}
+
 Test(get_stream, losses_beside_a_local_parity_are_invisible) {
   for (size_t c = 0; c < ARRAY_LEN(get_bed_codes); c++) {
     const unsigned n = get_bed_codes[c].k + get_bed_codes[c].m;
