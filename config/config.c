@@ -251,3 +251,33 @@ void config_free(struct config *s) {
   explicit_bzero(s, sizeof *s); /* the struct contains the cluster secret */
   free(s);
 }
+
+/* ---- sharing between threads ---- */
+
+struct config *config_pin(const struct config *s) {
+  if (s->owner) __atomic_add_fetch(&s->owner->pins, 1, __ATOMIC_RELAXED);
+  return s->owner;
+}
+
+void config_unpin(struct config **pin) {
+  struct config *owner = TAKE(*pin);
+  if (owner && __atomic_sub_fetch(&owner->pins, 1, __ATOMIC_ACQ_REL) == 0) config_free(owner);
+}
+
+struct config *config_share(struct config *s) {
+  s->owner = s;
+  return config_pin(s);
+}
+
+void config_view_update(struct config *view, const struct config *shared) {
+  struct config *former = view->owner;
+  view->owner = config_pin(shared);
+  view->remotes = shared->remotes;
+  view->remote_count = shared->remote_count;
+  view->webhooks = shared->webhooks;
+  view->webhook_count = shared->webhook_count;
+  view->providers = shared->providers;
+  view->provider_count = shared->provider_count;
+  view->encryption = shared->encryption;
+  config_unpin(&former);
+}

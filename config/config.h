@@ -130,6 +130,9 @@ struct config_bucket {
 
 struct config {
   char *file; /* NULL: no file (kofn server DIR...) */
+  /* After a reload, this config owns the remotes, webhooks, providers and encryption keys. */
+  struct config *owner;
+  unsigned pins; /* atomic; of an owner */
   struct {
     char *name;
     uint8_t secret[CONFIG_SECRET_BYTES_MAX];
@@ -215,9 +218,10 @@ struct config {
     uint64_t scrub_every_ms, purge_after_ms, check_after_ms;
   } repair;
   struct {
-    struct config_cipher_key *keys; /* new objects get the first */
+    struct config_cipher_key *keys;
     unsigned key_count;
-    bool automatic; /* SSE-KMS for objects whose request and bucket ask for nothing */
+    unsigned default_key; /* New objects get this one. It is 0 unless other hosts lack that key. */
+    bool automatic;       /* SSE-KMS for objects whose request and bucket ask for nothing */
   } encryption;
   struct {
     char *xor_kernel;    /* "auto", or a name; codec/ checks that the CPU supports it */
@@ -247,6 +251,16 @@ void config_print(const struct config *s, void *stdio_file);
 
 /* NULL is allowed. Secrets are wiped. */
 void config_free(struct config *s);
+
+/* Keeps the present remotes, webhooks, providers and encryption keys of `s` allocated across a
+ * reload. Any thread may pass the result to config_unpin. It is NULL for the lists of the start,
+ * which are never freed while the host runs. */
+struct config *config_pin(const struct config *s);
+void config_unpin(struct config **pin);
+/* Returns the first pin of a newly loaded config, which is freed with its last pin. */
+struct config *config_share(struct config *s);
+/* Points a shallow copy of the start's config at the lists of a shared one. view->owner is a pin. */
+void config_view_update(struct config *view, const struct config *shared);
 
 const struct config_host *config_self(const struct config *s);
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "config/base/alloc.h"
 #include "config/schema.h"
 
 static void print_quoted(FILE *f, const char *text) {
@@ -22,7 +23,7 @@ static void print_size(FILE *f, uint64_t bytes) {
   fputs(text, f);
 }
 
-/* Returns false if there is nothing to print. */
+/* Prints nothing and returns false if the field is a text. */
 static bool print_value(FILE *f, const struct field *fd, const void *base) {
   static const char *const switches[] = {"auto", "on", "off"};
   static const char *const levels[] = {"debug", "info", "warn", "error"};
@@ -67,9 +68,26 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
       fputs(levels[*(const enum log_level *)at], f);
       return true;
     default:
-      print_quoted(f, *(char *const *)at ? *(char *const *)at : "");
-      return true;
+      return false;
   }
+}
+
+static const char *text_at(const struct field *fd, const void *base) {
+  const char *text = *(char *const *)(const void *)((const char *)base + fd->offset);
+  return text ? text : "";
+}
+
+char *field_text(const struct field *f, const void *base, size_t *ret_len) {
+  char *text = NULL;
+  FILE *out = alloc_checked(open_memstream(&text, ret_len));
+  if (field_is_cluster_secret(f)) {
+    const struct config *s = base;
+    fwrite(s->cluster.secret, 1, s->cluster.secret_len, out);
+  } else if (!print_value(out, f, base)) {
+    fputs(text_at(f, base), out);
+  }
+  fclose(out);
+  return alloc_checked(text);
 }
 
 static bool is_secret_set(const struct config *s, const struct field *fd, const void *base) {
@@ -95,8 +113,8 @@ static void print_fields(FILE *f, const struct config *s, enum section section, 
     fprintf(f, "%s%s: ", first, fd->name);
     if (fd->type == FIELD_SECRET) {
       fputs("(set)", f);
-    } else {
-      print_value(f, fd, base);
+    } else if (!print_value(f, fd, base)) {
+      print_quoted(f, text_at(fd, base));
     }
     fputc('\n', f);
     first = indent;

@@ -99,6 +99,12 @@ int schema_field_find(enum section section, const char *name, size_t len);
 /* Describes the allowed values: "1 to 32", "4KiB to 1MiB, a multiple of 64", "true or false". */
 void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]);
 
+/* Returns a field's value without quotes, even a secret's. It is empty if the field is unset. The
+ * caller wipes and frees it (print.c). */
+char *field_text(const struct field *f, const void *base, size_t *ret_len);
+/* Returns whether a field outside the lists belongs to the topology (topology.c). */
+bool topology_has_field(const struct field *f);
+
 /* One value as it was written. text is NULL where it was not given. */
 struct raw_value {
   char *text;
@@ -202,6 +208,9 @@ _must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPH
 /* Reads a file of at most `max` bytes and appends a NUL. The caller frees the text. Fails with
  * -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_len);
+/* From now on, this thread's reads fail with -ESPIPE on a pipe or a terminal. The start has used up
+ * what came from there, and a reload must not wait for more. */
+void value_refuse_pipes(void);
 
 /* The config holds the bytes of cluster.secret itself, and points at every other secret. */
 static inline bool field_is_cluster_secret(const struct field *f) {

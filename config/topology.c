@@ -144,3 +144,10 @@ int topology_load(const char *path, char **ret_text, struct config_error *ret_er
   if (err == 0) *ret_text = (char *)TAKE(out.data);
   return err;
 }
+
+bool topology_has_field(const struct field *f) {
+  for (size_t i = 0; i < ARRAY_LEN(kept_fields); i++)
+    if (kept_fields[i].section == f->section && strcmp(kept_fields[i].name, f->name) == 0)
+      return true;
+  return false;
+}

@@ -176,7 +176,16 @@ int value_clean_path(const char *text, char out[CONFIG_PATH_BYTES_MAX + 1]) {
   return 0;
 }
 
+static _Thread_local bool refuses_pipes;
+
+void value_refuse_pipes(void) {
+  refuses_pipes = true;
+}
+
 int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_len) {
+  struct stat st;
+  if (refuses_pipes && stat(path, &st) == 0 && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
+    return -ESPIPE;
   int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
   if (fd < 0) return -errno;
   char *text = malloc(max + 2);

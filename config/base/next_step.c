@@ -101,6 +101,7 @@ struct next_text next_file_error(int err, const char *path) {
               {-ENOTDIR, NEXT_KIND_OF_FILE}, {-EISDIR, NEXT_CONTENTS},
               {-ENOSPC, NEXT_FREE_SPACE},    {ERR_NO_SPACE, NEXT_FREE_SPACE},
               {-EROFS, NEXT_MOUNT}};
+  if (err == -ESPIPE) return with_words("not a regular file", NEXT_KIND_OF_FILE, path);
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
     if (rows[i].err == err) return with_words(err_words(err), rows[i].step, path);
   return with_words(err_words(err), NEXT_NONE, NULL);

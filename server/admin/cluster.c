@@ -151,6 +151,6 @@ _waits_ struct admin_reply admin_cluster(struct worker *w, struct http_request *
   }
   json_object_set_new(doc, "drives", drives);
   json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
-  json_object_set_new(doc, "s3", s3_json(w->host->config));
+  json_object_set_new(doc, "s3", s3_json(w->config));
   return admin_json(200, doc);
 }

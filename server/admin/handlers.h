@@ -18,6 +18,7 @@ admin_handler_fn admin_cluster;                                                 
 admin_handler_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed;   /* plan.c */
 admin_handler_fn admin_kernel;                                                     /* kernel.c */
 admin_handler_fn admin_log, admin_log_change, admin_support;                       /* logs.c */
+admin_handler_fn admin_reload;                                                     /* reload.c */
 admin_handler_fn admin_buckets;                                                    /* buckets.c */
 admin_handler_fn admin_quota;                                                      /* quota.c */
 
@@ -26,6 +27,9 @@ json_t *admin_stop_obstacle(const struct worker *w);
 json_t *admin_quorum_obstacle(const struct worker *w, bool for_write);
 /* Returns true while the host is not ready because clients would miss what its start makes. */
 bool admin_is_starting(const struct worker *w);
+
+/* Returns the member `configuration` of the status. `health` needs its reports. */
+json_t *admin_configuration(const struct worker *w, const struct health *health);
 
 /* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
 admin_keyed_handler_fn admin_quota_own;

@@ -147,7 +147,6 @@ static _waits_ json_t *support_fibers(struct host *h) {
 
 _waits_ struct admin_reply admin_support(struct worker *w, struct http_request *req) {
   json_t *metrics = support_metrics(w), *fibers = support_fibers(w->host);
-  return admin_json(
-      200, json_pack("{s:o, s:o, s:o, s:o}", "settings", support_settings(w->host->config), "log",
-                     support_log(), "metrics", metrics, "fibers", fibers));
+  return admin_json(200, json_pack("{s:o, s:o, s:o, s:o}", "settings", support_settings(w->config),
+                                   "log", support_log(), "metrics", metrics, "fibers", fibers));
 }

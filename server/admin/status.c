@@ -292,6 +292,7 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
                 "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
                 (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
   json_object_set_new(doc, "certificates", status_certificates(w));
+  json_object_set_new(doc, "configuration", admin_configuration(w, health));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));

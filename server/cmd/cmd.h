@@ -31,6 +31,7 @@ struct cmd_args {
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
   const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
   const char *context, *dialect, *expires, *group, *key_name;
+  const char *drop_key, *pid;
   const char *bandwidth, *from, *from_cacert, *profile;
   const char *deletes, *from_drives, *objects_only, *plan, *verify, *verify_bytes; /* flags */
 
@@ -44,7 +45,7 @@ struct cmd_args {
 #define CMD_AT(member) offsetof(struct cmd_args, member)
 
 typedef int cmd_fn(const struct cmd_args *a);
-cmd_fn cmd_server, cmd_config, cmd_config_fields, cmd_status, cmd_ready, cmd_where;
+cmd_fn cmd_server, cmd_config, cmd_config_fields, cmd_status, cmd_ready, cmd_where, cmd_reload;
 cmd_fn cmd_heal_list, cmd_heal_watch, cmd_heal_bandwidth, cmd_scrub_start, cmd_scrub_status;
 cmd_fn cmd_drive_job, cmd_drive_destroyed, cmd_replace, cmd_cluster_change, cmd_cluster_status;
 cmd_fn cmd_lost_list, cmd_lost_forget, cmd_lost_accept, cmd_lost_mend;

@@ -86,6 +86,10 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
       if (ports_clash(a, b))
         return say(ret_error, "server.%s: the port of %s is taken by server.%s (%s)", a->field,
                    a->address, b->field, b->address);
+  return preflight_lists(s, ret_error);
+}
+
+int preflight_lists(const struct config *s, struct config_error *ret_error) {
   for (unsigned i = 0; i < s->webhook_count; i++) {
     const char *fault = fetch_check_ca(s->webhooks[i].ca_file);
     if (fault)

@@ -10,6 +10,8 @@ typedef void (*preflight_warn_fn)(const char *words);
 
 /* Checks that the listeners have different ports, and reads the webhooks' certificates. */
 _must_check_ int preflight_config(const struct config *s, struct config_error *ret_error);
+/* Does the same without the listeners. */
+_must_check_ int preflight_lists(const struct config *s, struct config_error *ret_error);
 
 /* Warns of secrets that begin or end with something invisible. They keep it, because other hosts
  * and clients may know them so. With `strict`, such a secret of a user is an error. */

@@ -263,6 +263,7 @@ static json_t *warnings_of(const json_t *doc) {
     warn(list, "", text_of(item, "clock_warning"));
   }
   warn(list, "", text_of(doc, "clock_doubt"));
+  json_array_extend(list, json_object_get(json_object_get(doc, "configuration"), "warnings"));
   json_array_extend(list, json_object_get(json_object_get(doc, "replication"), "warnings"));
   json_array_foreach(json_object_get(doc, "webhooks"), i, item) {
     warn(list, "", text_of(item, "warning"));

@@ -17,7 +17,8 @@ static struct admin_reply denied(struct console *c, struct http_request *req, co
 static _waits_ struct admin_reply finish(struct console *c, struct http_request *req,
                                          const struct code_flow *flow) {
   struct s3 *s3 = &c->worker->s3;
-  _cleanup_(openid_result_free) struct openid_result r = code_flow_finish(s3->openid, flow);
+  _cleanup_(openid_result_free) struct openid_result r =
+      code_flow_finish(flow->provider->owner, flow);
   if (r.verdict == OPENID_UNREACHABLE) return admin_message(503, "%s", r.words);
   if (r.verdict != OPENID_PROVEN) return denied(c, req, r.words);
 
@@ -52,7 +53,8 @@ _waits_ struct admin_reply console_sign_in_openid(struct console *c, struct http
       json_unpack(body, "{s:s, s:s, s?s, s?s}", "provider", &name, "redirect_url",
                   &flow.redirect_url, "code", &flow.code, "verifier", &flow.verifier) == 0 &&
       !url_parse(flow.redirect_url, &url) && !flow.code == !flow.verifier;
-  flow.provider = openid_provider(c->worker->s3.openid, slice_str(name));
+  _cleanup_(openid_unref) struct openid *openid = openid_ref(c->worker->s3.openid);
+  flow.provider = openid_provider(openid, slice_str(name));
   if (!good || !flow.provider || !flow.provider->config->client_id)
     return admin_message(400, "That is not a sign-in with one of this host's providers.");
   if (flow.code) return finish(c, req, &flow);
@@ -63,8 +65,8 @@ _waits_ struct admin_reply console_sign_in_openid(struct console *c, struct http
 
 json_t *console_providers(const struct console *c) {
   json_t *names = json_array();
-  for (unsigned i = 0; i < c->config->provider_count; i++) {
-    const struct config_provider *p = &c->config->providers[i];
+  for (unsigned i = 0; i < c->worker->config->provider_count; i++) {
+    const struct config_provider *p = &c->worker->config->providers[i];
     if (p->client_id) json_array_append_new(names, json_string(p->name));
   }
   return names;

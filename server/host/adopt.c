@@ -4,6 +4,7 @@
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
+#include "server/host/reload.h"
 #include "server/s3/object/copy.h"
 
 /* The other hosts store the layout while this one does. */
@@ -92,6 +93,7 @@ void worker_follow(struct worker *w) {
   /* The new layout may need a drive that has just begun to vote. */
   for (uint16_t d = 0; d < w->objects.map->drive_count; d++)
     if (w->local[d]) peer_local_refresh(w->local[d], cluster_lanes(w->host->cluster, d));
+  reload_follow(w);
 }
 
 static void news_deliver(struct mail *m) {
@@ -111,4 +113,10 @@ static void news_post(void *arg) {
 
 void host_follow(struct host *h, bool on) {
   cluster_watch(h->cluster, on ? news_post : NULL, h);
+}
+
+void host_wake_workers(struct host *h) {
+  if (!host_look_begin(h)) return;
+  news_post(h);
+  host_look_end(h);
 }

@@ -10,5 +10,7 @@ _must_check_ int worker_adopt(struct worker *w);
 void worker_follow(struct worker *w);
 /* While this is on, every worker follows a new layout at once. All must be running. */
 void host_follow(struct host *h, bool on);
+/* Has every worker call worker_follow soon, if the host serves. Any thread may call this. */
+void host_wake_workers(struct host *h);
 
 #endif

@@ -3,7 +3,7 @@
  *   SIGTERM -> each worker: drain HTTP -> hand over -> stop sweep -> wait for operations
  *           -> stop chunk server -> close peers -> free
  *
- * The main thread waits, renews certificates and watches the clocks. Only a worker's own thread
+ * The main thread waits, reads the files of a reload, renews certificates and watches the clocks. Only a worker's own thread
  * touches its loop. */
 #include "server/host/host.h"
 
@@ -19,6 +19,7 @@
 #include "config/util/clock.h"
 #include "server/host/adopt.h"
 #include "server/host/clock_watch.h"
+#include "server/host/reload.h"
 #include "server/host/supervisor.h"
 #include "server/host/worker_run.h"
 
@@ -117,18 +118,27 @@ static void host_say_ports(const struct host *h) {
            s->server.admin_listen, h->worker_count);
 }
 
-static void host_wait_signal(struct tls *tls, struct clock_watch *clocks) {
+static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
   _Static_assert(TLS_REFRESH_MS < CLOCKS_AWAKE_MS, "see wall_clock_tick");
   const struct timespec pause = {.tv_nsec = TLS_REFRESH_MS * 1000000L};
-  sigset_t set;
+  struct reload *reload = h->fronts.reload;
+  siginfo_t cause = {0};
+  sigset_t set, blocked;
+  pthread_sigmask(SIG_BLOCK, NULL, &blocked);
   sigemptyset(&set);
   sigaddset(&set, SIGINT);
   sigaddset(&set, SIGTERM);
-  if (tls) sigaddset(&set, SIGHUP);
+  const sigset_t stops = set;
+  if (sigismember(&blocked, SIGHUP)) sigaddset(&set, SIGHUP);
+  if (reload) sigaddset(&set, RELOAD_SIGNAL);
   int got = 0;
   while (got != SIGINT && got != SIGTERM) {
-    if (tls) tls_refresh(tls, time(NULL), got == SIGHUP);
-    got = sigtimedwait(&set, NULL, &pause);
+    const bool asked = got == SIGHUP || got == RELOAD_SIGNAL;
+    if (h->tls) tls_refresh(h->tls, time(NULL), asked);
+    if (reload && asked) reload_begin(reload, &cause);
+    /* The kernel prefers SIGHUP, so a stream of those would keep the host from stopping. */
+    got = asked ? sigtimedwait(&stops, NULL, &(struct timespec){0}) : -1;
+    if (got < 0) got = sigtimedwait(&set, &cause, &pause);
     clock_watch_tick(clocks);
   }
   log_info("server", "%s: stopping", got == SIGINT ? "SIGINT" : "SIGTERM");
@@ -157,6 +167,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   }
   struct clock_watch clocks;
   clock_watch_open(&clocks, cluster, s->server.state_dir);
+  if (fronts->reload) reload_attach(fronts->reload, &host);
   unsigned started = 0;
   for (; started < host.worker_count; started++) {
     host.workers[started].host = &host;
@@ -172,10 +183,11 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
     host_say_ports(&host);
     supervisor_serving(&host);
     if (fronts->private_ready) *fronts->private_ready = true;
-    host_wait_signal(tls, &clocks);
+    host_wait_signal(&host, &clocks);
     host_follow(&host, false);
     supervisor_stopping(&host);
   }
+  host.stopping = true;
   /* The workers go at their own pace: from here on none may look at another. */
   host_set_serving(&host, false);
   for (unsigned i = 0; i < started; i++)

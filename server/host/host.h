@@ -26,10 +26,11 @@ struct host_fronts {
    * runs no lifecycle rules, which would delete versions before they are verified. */
   _Atomic bool *private_ready;
   const json_t *minio_files; /* for the status, or NULL; only worker 0 uses it */
+  struct reload *reload;     /* NULL: the host never reloads */
 };
 
 struct host {
-  const struct config *config;
+  const struct config *config; /* as of the start; each worker has the reloaded one */
   struct cluster *cluster;
   struct cpu_lanes *cpu;
   struct tls *tls; /* NULL without server.tls */
@@ -47,6 +48,7 @@ struct host {
   bool scouted;                             /* atomic: worker 0 has tried to reach every host */
   bool buckets_made;                        /* atomic: see first_buckets.h */
   bool handed_over;                         /* atomic: see handover.h */
+  _Atomic bool stopping;
   pthread_mutex_t look; /* held while one worker looks at all, so that none is freed meanwhile */
   bool serving;         /* under `look`: every worker is set up and none is being taken down */
 };
@@ -61,8 +63,8 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
                     struct s3_stats *s3, struct env_uv_stats *env);
 
 /* Runs the host until SIGINT or SIGTERM, which the caller has blocked in all threads, then drains
- * within shutdown_grace. With `tls` the caller has blocked SIGHUP too, which then reloads the
- * certificates. Returns 0 or an error that it has logged. */
+ * within shutdown_grace. If the caller has blocked SIGHUP too, that reloads the certificates
+ * and the configuration. Returns 0 or an error that it has logged. */
 _must_check_ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *cpu,
                           const struct capacity *capacity, struct tls *tls,
                           const struct host_fronts *fronts);

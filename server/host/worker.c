@@ -4,13 +4,13 @@
 #include "server/host/adopt.h"
 #include "server/host/first_buckets.h"
 #include "server/host/handover.h"
+#include "server/host/services.h"
 #include "server/host/worker_run.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
 #include "server/lifecycle/lifecycle.h"
 #include "server/notify/message.h"
-#include "server/notify/sender.h"
 #include "server/replicate/replicate.h"
 #include "server/s3/dispatch.h"
 #include "storage/cluster/founding.h"
@@ -94,7 +94,7 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
 }
 
 static int worker_open_servers(struct worker *w) {
-  const struct config *s = w->host->config;
+  const struct config *s = w->config = xmemdup(w->host->config, sizeof *s);
   struct http_limits limits = worker_limits(s, w->host);
   limits.throttle = w->host->throttle;
   w->objects.announce = notify_announce;
@@ -145,10 +145,8 @@ static int worker_open_servers(struct worker *w) {
       .tranche_rows = TRANCHE_ROWS,
       .first_sizes = cluster_first_sizes(w->host->cluster)};
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
-  for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
-    err = sender_start(&w->objects, s, &s->webhooks[i], &w->senders[i]);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
-  if (err == 0 && s->remote_count > 0) err = replicator_start(&w->s3, &w->replicator);
+  if (err == 0) err = services_start(w);
   return err < 0 || w->host->fronts.private_ready ? err : lifecycle_start(&w->s3);
 }
 
@@ -290,7 +288,7 @@ static void worker_free(struct worker *w) {
   http_server_free(w->admin_server);
   http_server_free(TAKE(w->console_server));
   w->s3_server = w->admin_server = NULL;
-  openid_free(TAKE(w->s3.openid));
+  openid_unref(&w->s3.openid);
   tokens_free(TAKE(w->s3.tokens));
   users_free(TAKE(w->users));
   s3_close(&w->s3);
@@ -301,6 +299,10 @@ static void worker_free(struct worker *w) {
   if (w->env) env_uv_close(w->env);
   uv_run(&w->loop, UV_RUN_DEFAULT);
   uv_loop_close(&w->loop);
+  if (!w->config) return;
+  config_unpin(&w->config->owner);
+  explicit_bzero(w->config, sizeof *w->config);
+  free(TAKE(w->config));
 }
 
 static void worker_tell(struct worker_run *run, int err) {

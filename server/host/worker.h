@@ -32,6 +32,8 @@ struct admin_queue {
 struct worker {
   struct host *host;
   unsigned index;
+  struct config *config;      /* the host's, as of the last reload (services.h) */
+  unsigned config_generation; /* belongs to reload.c */
   uv_loop_t loop;
   struct env_uv *env;
   struct peer_host *peer_hosts[MAP_HOSTS_MAX]; /* NULL for this host */
@@ -52,9 +54,13 @@ struct worker {
   struct mail news;       /* of a layout */
   bool news_posted;       /* atomic */
   uint32_t layout_number; /* of `objects`, for other workers to read under the host's `look` */
-  struct replicator *replicator;               /* worker 0, if the configuration has remotes */
+  struct replicator *replicator;               /* worker 0, once the host has had a remote */
   struct catalog_jobs catalog_jobs;            /* worker 0 */
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
+  /* These belong to services.c. */
+  bool replicator_paused;
+  unsigned replicator_holds;
+  struct fiber_cond replicator_resumed;
 };
 
 #endif

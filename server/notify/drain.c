@@ -10,6 +10,8 @@
  * that a crash repeats at most the last event of each key. */
 #include "server/notify/drain.h"
 
+#include <stdio.h>
+
 #include "config/config.h"
 
 #define DRAIN_TICK_MS 200
@@ -32,7 +34,8 @@ struct drain_entry {
 };
 
 struct drain {
-  const struct config_webhook *hook;
+  char name[CONFIG_NAME_BYTES_MAX + 1]; /* a copy, because a drain outlives drain_close */
+  uint64_t delay_ms;
   struct queue queue;
   struct lease lease;
   struct env_timer tick;
@@ -120,7 +123,7 @@ static void window_ripen(struct drain *d, const struct queue_place *end) {
   list_foreach(it, &d->window) {
     struct drain_entry *e = entry_of(it);
     if (queue_place_cmp(&e->place, end) > 0) break;
-    bool waited = d->list.begun_ms > e->seen_ms + d->hook->delay_ms;
+    bool waited = d->list.begun_ms > e->seen_ms + d->delay_ms;
     if (e->ripe || (!waited && queue_place_cmp(&e->place, &closed) > 0)) continue;
     e->ripe = true;
     d->ripe_count++;
@@ -248,13 +251,14 @@ struct drain *drain_open(struct object_layer *o, const struct config_webhook *ho
                          void (*ready)(void *arg), void *arg) {
   struct drain *d = xcalloc(1, sizeof *d);
   *d =
-      (struct drain){.hook = hook,
-                     .queue = {o, hook->name},
-                     .lease = {o, &queue_cursors, hook->name},
+      (struct drain){.delay_ms = hook->delay_ms,
+                     .queue = {o, d->name},
+                     .lease = {o, &queue_cursors, d->name},
                      .tick.fire = drain_tick,
                      .ready = ready,
                      .arg = arg,
                      .newest_ms = env_wall_ms(o->env)}; /* The last run may have left tombstones. */
+  snprintf(d->name, sizeof d->name, "%s", hook->name);
   list_init(&d->window);
   o->running++;
   env_timer_start(o->env, &d->tick, 0);

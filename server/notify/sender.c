@@ -32,13 +32,14 @@ struct sender {
   struct object_layer *o;
   const struct config *config;
   const struct config_webhook *hook;
+  struct config *pin; /* for `hook` */
   char authorization[sizeof "Bearer " + CONFIG_SECRET_BYTES_MAX];
   struct feed *feed;
   struct drain *drain;
   struct fiber_group deliveries;
   struct fiber_cond wake;
 
-  bool feed_first;
+  bool feed_first, paused, closed;
   unsigned failures; /* since the last success */
   uint64_t resume_ms;
   struct sender_stats stats;
@@ -141,7 +142,7 @@ static _waits_ void deliver(void *arg) {
 /* Returns a slot with the next event, or NULL if none may be sent now. */
 static struct slot *sender_take(struct sender *s) {
   const unsigned width = s->failures ? 1 : s->hook->connections;
-  if (sender_now(s) < s->resume_ms || s->deliveries.count >= width) return NULL;
+  if (s->paused || sender_now(s) < s->resume_ms || s->deliveries.count >= width) return NULL;
   struct slot *slot = s->slots;
   while (slot->change || slot->entry) slot++;
   /* An old event that is refused again and again must not take every turn. */
@@ -157,12 +158,13 @@ static void sender_free(struct sender *s) {
   drain_close(s->drain);
   for (unsigned i = 0; i < s->hook->connections; i++) fetch_session_free(s->slots[i].session);
   explicit_bzero(s->authorization, sizeof s->authorization);
+  config_unpin(&s->pin);
   free(s);
 }
 
 static _waits_ void sender_main(void *arg) {
   struct sender *s = arg;
-  while (fiber_cond_wait(&s->wake, SENDER_TICK_MS) != ERR_CANCELLED) {
+  while (fiber_cond_wait(&s->wake, SENDER_TICK_MS) != ERR_CANCELLED && !s->closed) {
     sender_weigh_lease(s);
     for (struct slot *slot; !fiber_cancelled() && (slot = sender_take(s));)
       fiber_spawn(&s->deliveries, s->hook->connections, deliver, slot);
@@ -185,6 +187,7 @@ int sender_start(struct object_layer *o, const struct config *config,
   s->o = o;
   s->config = config;
   s->hook = hook;
+  s->pin = config_pin(config);
   if (hook->secret)
     snprintf(s->authorization, sizeof s->authorization, "%s%s", has_scheme(hook) ? "" : "Bearer ",
              hook->secret);
@@ -210,4 +213,16 @@ struct sender_stats sender_stats(const struct sender *s) {
   stats.sending = sender_serves(s);
   stats.oldest_s = (wall_ms - MIN(oldest_ms, wall_ms)) / 1000;
   return stats;
+}
+
+bool sender_pause(struct sender *s) {
+  if (!s->paused) fiber_group_cancel(&s->deliveries);
+  s->paused = true;
+  return s->deliveries.count == 0;
+}
+
+bool sender_close_if_paused(struct sender *s) {
+  s->closed = s->paused;
+  if (s->closed) sender_wake(s);
+  return s->closed;
 }

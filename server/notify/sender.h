@@ -19,5 +19,9 @@ struct sender;
 _must_check_ int sender_start(struct object_layer *o, const struct config *config,
                               const struct config_webhook *hook, struct sender **ret_sender);
 struct sender_stats sender_stats(const struct sender *s);
+/* Takes no more events, and gives running POSTs a second. Returns whether they have all ended. */
+bool sender_pause(struct sender *s);
+/* Returns whether the sender was paused. It then frees itself. */
+bool sender_close_if_paused(struct sender *s);
 
 #endif

@@ -49,7 +49,7 @@ static _waits_ void replicator_follow(struct watch *w) {
     r->sets_hash = sets_hash;
 }
 
-static int remote_start(struct shipper *s, struct s3 *s3, const struct config_remote *c) {
+static int remote_prepare(struct shipper *s, struct s3 *s3, const struct config_remote *c) {
   const struct remote_config config = {.url = c->url,
                                        .region = c->region,
                                        .access_key = c->access_key,
@@ -62,25 +62,50 @@ static int remote_start(struct shipper *s, struct s3 *s3, const struct config_re
   s->site = (struct site){c, s3, s3->objects};
   const int err = remote_open_writable(s3->objects->env, &config, words, &s->site.remote);
   if (err < 0) log_error("replicate", "remote %s: %s", c->name, words);
-  return err < 0 ? err : shipper_start(s);
+  return err;
 }
 
-int replicator_start(struct s3 *s3, struct replicator **ret_replicator) {
-  struct replicator *r = xcalloc(1, sizeof *r + s3->config->remote_count * sizeof *r->remotes);
-  *ret_replicator = r;
+int replicator_new(struct s3 *s3, const struct config *config, struct replicator **ret_replicator) {
+  struct replicator *r = xcalloc(1, sizeof *r + config->remote_count * sizeof *r->remotes);
+  r->pin = config_pin(config);
   r->s3 = s3;
   r->watch = (struct watch){s3, replicator_follow};
   list_init(&r->verifications);
-  int err = watch_start(&r->watch);
-  for (; err == 0 && r->remote_count < s3->config->remote_count; r->remote_count++)
-    err = remote_start(&r->remotes[r->remote_count], s3, &s3->config->remotes[r->remote_count]);
+  int err = 0;
+  for (; err == 0 && r->remote_count < config->remote_count; r->remote_count++)
+    err = remote_prepare(&r->remotes[r->remote_count], s3, &config->remotes[r->remote_count]);
+  if (err < 0)
+    replicator_free(r);
+  else
+    *ret_replicator = r;
   return err;
+}
+
+int replicator_start(struct replicator *r) {
+  int err = watch_start(&r->watch);
+  for (unsigned i = 0; err == 0 && i < r->remote_count; i++)
+    if (!r->remotes[i].site.feed) err = shipper_start(&r->remotes[i], &r->fibers);
+  return err;
+}
+
+static _waits_ void group_stop(struct fiber_group *group) {
+  fiber_group_cancel(group);
+  fiber_join(group);
+}
+
+/* Each step ends fibers that only those of the earlier steps start. */
+_waits_ void replicator_stop(struct replicator *r) {
+  watch_stop(&r->watch);
+  group_stop(&r->collector);
+  group_stop(&r->fibers);
+  for (unsigned i = 0; i < r->remote_count; i++) group_stop(&r->remotes[i].catalog.round);
 }
 
 void replicator_free(struct replicator *r) {
   if (!r) return;
   for (unsigned i = 0; i < r->remote_count; i++) remote_close(remote_of(r->remotes[i].site.remote));
   watch_free(&r->watch);
+  config_unpin(&r->pin);
   free(r);
 }
 

@@ -13,6 +13,8 @@
 
 struct replicator {
   struct s3 *s3;
+  struct config *pin;        /* for the `config` of each site */
+  struct fiber_group fibers; /* the shippers and the verifications */
   struct watch watch;
   struct list verifications;
   struct fiber_group collector;
@@ -21,9 +23,14 @@ struct replicator {
   struct shipper remotes[]; /* in the order of the configuration */
 };
 
-/* It runs until the loop's fibers are stopped. `s3` has a board. The caller frees the result when
- * those have ended, also after an error, and lets the loop run once more. */
-_must_check_ int replicator_start(struct s3 *s3, struct replicator **ret_replicator);
+/* Makes a replicator for the remotes of `config`, and logs an error. `s3` has a board. */
+_must_check_ int replicator_new(struct s3 *s3, const struct config *config,
+                                struct replicator **ret_replicator);
+/* s3->config must have the same remotes by now. The call can be repeated after an error. */
+_must_check_ int replicator_start(struct replicator *r);
+/* Ends all its fibers and empties the board. Calls that do not wait still work afterwards. */
+_waits_ void replicator_stop(struct replicator *r);
+/* Its fibers must have ended, and the loop must run once more. */
 void replicator_free(struct replicator *r); /* NULL is allowed */
 /* Returns NULL if the configuration has no such remote. */
 struct site *replicator_site(struct replicator *r, const char *remote);

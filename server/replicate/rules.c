@@ -101,6 +101,24 @@ _waits_ int replicate_resync(struct s3 *s3, struct rule_change *c) {
   return rules_store((struct edit){RESYNC, s3, c});
 }
 
+_waits_ int replicate_resync_remote(struct replicator *r, const char *remote) {
+  int err = watch_refresh(&r->watch);
+  _cleanup_free_ struct bucket_info *buckets = xcalloc(r->watch.buckets.count + 1, sizeof *buckets);
+  size_t count = 0;
+  for (size_t i = 0; i < r->watch.buckets.count; i++) {
+    const struct s3_replication *rules = r->watch.buckets.items[i].settings->replication;
+    bool uses = false;
+    for (unsigned t = 0; t < rules->target_count; t++)
+      uses |= rules->targets[t].enabled && strcmp(rules->targets[t].remote, remote) == 0;
+    if (uses) buckets[count++] = r->watch.buckets.items[i].bucket;
+  }
+  for (size_t i = 0; err == 0 && i < count; i++) {
+    _cleanup_(rule_change_free) struct rule_change c = {.bucket = buckets[i]};
+    err = fiber_cancelled() ? ERR_CANCELLED : replicate_resync(r->s3, &c);
+  }
+  return err;
+}
+
 /* ---- the target's bucket ---- */
 
 static int call_refuse(struct site *site, struct rule_change *c, const struct remote_call *call,

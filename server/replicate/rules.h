@@ -27,5 +27,7 @@ _waits_ int replicate_add(struct replicator *r, struct rule_change *c);
 _waits_ int replicate_remove(struct s3 *s3, struct rule_change *c);
 /* Stores the same rules again, whose new time starts a scan. */
 _waits_ int replicate_resync(struct s3 *s3, struct rule_change *c);
+/* Does that for every bucket that is copied to the remote. */
+_waits_ int replicate_resync_remote(struct replicator *r, const char *remote);
 
 #endif

@@ -181,6 +181,8 @@ static _waits_ void shipper_run(void *arg) {
   s->serves = false;
   fiber_group_cancel(&s->enroller.pass);
   fiber_join(&s->enroller.pass);
+  /* A change waits for a fiber of its target. */
+  list_foreach(it, &s->targets) target_stop(container_of(it, struct target, link));
   fiber_join(&s->changes);
   list_foreach_safe(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);
@@ -195,13 +197,13 @@ static void shipper_wake(void *wake) {
   fiber_cond_broadcast(wake);
 }
 
-int shipper_start(struct shipper *s) {
+int shipper_start(struct shipper *s, struct fiber_group *group) {
   const struct s3_remote_consumer name = s3_remote_consumer(s->site.config->name);
   const struct feed_args args = {name.text, TARGET_RACE_MS, shipper_wake, &s->wake, true};
   s->catalog.site = &s->site;
   list_init(&s->targets);
   int err = feed_open(s->site.o, &args, &s->site.feed);
-  if (err == 0) err = fiber_start(s->site.o->env, NULL, "replicate", shipper_run, s);
+  if (err == 0) err = fiber_start(s->site.o->env, group, "replicate", shipper_run, s);
   if (err < 0) feed_close(TAKE(s->site.feed));
   return err;
 }

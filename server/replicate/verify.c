@@ -100,7 +100,7 @@ _waits_ int verify_start(struct replicator *r, const char *bucket, const char *t
   env_random(fiber_env(), &id, sizeof id);
   id128_hex(&id, v.id);
   id128_hex(&id, ret_id);
-  return fiber_start(fiber_env(), NULL, "replicate verify", verify_keep, &v);
+  return fiber_start(fiber_env(), &r->fibers, "replicate verify", verify_keep, &v);
 }
 
 json_t *verify_poll(struct replicator *r, const char *id) {

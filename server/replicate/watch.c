@@ -320,12 +320,21 @@ static _waits_ void watch_run(void *arg) {
 }
 
 int watch_start(struct watch *w) {
+  if (w->reader.count) return 0;
   w->good_ms = env_now_ms(w->s3->objects->env);
-  return fiber_start(w->s3->objects->env, NULL, "replicate watch", watch_run, w);
+  return fiber_start(w->s3->objects->env, &w->reader, "replicate watch", watch_run, w);
+}
+
+_waits_ void watch_stop(struct watch *w) {
+  fiber_group_cancel(&w->reader);
+  fiber_join(&w->reader);
+  fiber_group_cancel(&w->publisher);
+  fiber_join(&w->publisher);
+  board_replace(w, w->feeds, (struct watched_records){0});
 }
 
 void watch_free(struct watch *w) {
-  board_replace(w, w->feeds, (struct watched_records){0});
+  if (w->published.count) board_replace(w, w->feeds, (struct watched_records){0});
   records_free(&w->records);
   buckets_free(&w->buckets);
 }

@@ -71,12 +71,13 @@ struct watch {
   bool refresh_wanted;
   struct fiber_cond wake, round_ended;
   uint64_t good_ms; /* when the last round succeeded, or else when the watch began */
-  struct fiber_group publisher;
+  struct fiber_group reader, publisher;
   struct watched_records published; /* The board borrows their hashes. */
 };
 
-/* It runs until the loop's fibers are stopped. */
+/* Starts the watch unless it runs. It ends with watch_stop or with the loop's fibers. */
 _must_check_ int watch_start(struct watch *w);
+_waits_ void watch_stop(struct watch *w);
 void watch_free(struct watch *w);
 /* Waits for a whole round, with the rules, that begins after this call. Returns its error. */
 _waits_ int watch_refresh(struct watch *w);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "server/start/minio_env.h"
@@ -180,7 +181,21 @@ int start_config(const struct start_options *options, struct start_notes *notes,
     err = config_for_dirs_adjusted(drives->paths, drives->count, start_adjust, &st, ret_config,
                                    ret_error);
   if (err == 0) err = start_finish(&st, *ret_config);
+  if (options->ret_minio_variables) *options->ret_minio_variables = st.minio;
   dirs_free(&st.dirs);
   dirs_free(&st.drives);
   return err;
+}
+
+int start_config_again(const struct config *running, const char *certs_dir, bool minio_variables,
+                       struct config **ret_config, struct config_error *ret_error) {
+  const struct config_host *self = config_self(running);
+  const struct start_options options = {.certs_dir = certs_dir};
+  struct start_notes logged_at_start = {0};
+  struct start st = {&options, &logged_at_start, ret_error, .minio = minio_variables};
+  _cleanup_free_ char **paths = xcalloc(self->drive_count, sizeof *paths);
+  for (unsigned i = 0; i < self->drive_count; i++) paths[i] = self->drives[i].path;
+  int err =
+      config_for_dirs_adjusted(paths, self->drive_count, start_adjust, &st, ret_config, ret_error);
+  return err == 0 && st.minio ? minio_env_add_keys(*ret_config, st.notes, ret_error) : err;
 }

@@ -16,10 +16,16 @@ struct start_options {
   bool quiet, json;
   /* Gets the directories if MinIO has used them, also after a failure. The caller frees them. */
   struct dirs *ret_minio_volumes;
+  bool *ret_minio_variables; /* Gets whether MinIO's variables count. It may be NULL. */
 };
 
 /* May create directories. The caller frees *ret_config, which can be set after a failure too. */
 _must_check_ int start_config(const struct start_options *options, struct start_notes *notes,
                               struct config **ret_config, struct config_error *ret_error);
+/* Reads the variables and their files again for a reload, and changes no directory. The result
+ * lacks what the other options and the directories gave to `running`. The caller frees it as above. */
+_must_check_ int start_config_again(const struct config *running, const char *certs_dir,
+                                    bool minio_variables, struct config **ret_config,
+                                    struct config_error *ret_error);
 
 #endif

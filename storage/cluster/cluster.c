@@ -401,6 +401,7 @@ void cluster_close(struct cluster *c) {
   state_dir_close(c->dir);
   placement_free(c->table);
   free(c->own);
+  free(c->config_summary);
   members_close(c);
   free(c);
 }

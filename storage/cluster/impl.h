@@ -150,6 +150,7 @@ struct cluster {
   struct state_dir *dir;
   struct own_drive *own; /* has room for MAP_DRIVES_MAX */
   bool share_disk;
+  char *config_summary;        /* under the state's lock; may be NULL */
   bool silent[MAP_DRIVES_MAX]; /* at the start, by the file's order of this host's drives */
   struct hello_policy policy;
   struct serials serials;

@@ -113,6 +113,9 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
   }
   put_bytes(reply, slice_of((const uint8_t[ENTRY_BYTES_MIN]){0}, ENTRY_BYTES_MIN));
   put_u64(reply, fd_limit_is_short() ? fd_limit() : 0);
+  state_lock(c->dir);
+  put_str16(reply, slice_str(c->config_summary));
+  state_unlock(c->dir);
   for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++) detail_put(o, reply);
   return 0;
 }
@@ -150,4 +153,19 @@ bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive,
   *ret_drive = drive;
   *ret_detail = detail;
   return true;
+}
+
+void cluster_set_config_summary(struct cluster *c, char *text) {
+  state_lock(c->dir);
+  free(c->config_summary);
+  c->config_summary = text;
+  state_unlock(c->dir);
+}
+
+struct slice report_config_summary(struct slice answer) {
+  struct byte_reader r = byte_reader_of(answer);
+  struct drive_report report;
+  for (uint16_t drive; drive_report_next(&r, &drive, &report);) continue;
+  get_u64(&r);
+  return get_str16(&r);
 }

@@ -5,6 +5,7 @@
  *   an entry for each drive of the host
  *   an entry of zeros, at which release 0.3.0 stops reading
  *   a u64: the host's limit of file descriptors if it is short of them, or 0
+ *   a str16: the summary of the host's configuration
  *   a detail for each drive
  *
  * A host of a release before 0.3.0 refuses the request. */
@@ -62,6 +63,11 @@ struct slice drive_reports_request(void);
 bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_report *ret_report);
 /* Does the same for the details. */
 bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_detail *ret_detail);
+
+/* Sets the text that this host reports about its configuration, and takes ownership of it. */
+void cluster_set_config_summary(struct cluster *c, char *text);
+/* Finds that text in an answer. It is empty if the host has none. */
+struct slice report_config_summary(struct slice answer);
 
 /* Returns true if every pool of the drive has other drives that hold its rows too. */
 bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);

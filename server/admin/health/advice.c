@@ -163,7 +163,7 @@ static struct next_text with_command(enum platform_task task, const char *host) 
 static bool rescue_arguments(const struct worker *w, const struct health *health,
                              struct next_text *t) {
   const struct cluster_map *map = health->poll->map;
-  const struct config *config = w->host->config;
+  const struct config *config = w->config;
   for (unsigned d = 0; d < map->drive_count; d++) {
     if (map->drives[d].gone) continue;
     if (map->drives[d].host != map->self) return false;
@@ -192,7 +192,7 @@ static void set_rescue(json_t *variables, const struct worker *w, const struct h
     return;
   }
   struct next_text keys = {""};
-  for (unsigned i = 1; i <= w->host->config->encryption.key_count; i++)
+  for (unsigned i = 1; i <= w->config->encryption.key_count; i++)
     next_text_add(&keys, " --key-file key%u", i);
   const char *copy_keys = " Copy the encryption keys to key1 and so on, with mode 600.";
   json_object_set_new(

@@ -236,7 +236,8 @@ struct admin_reply admin_replication_job(struct worker *w, struct http_request *
   const bool named = admin_param(req, "job", (uint8_t *)id, sizeof id, &len) == 0;
   json_t *doc = named && w->replicator ? verify_poll(w->replicator, id) : NULL;
   return doc ? admin_json(200, doc)
-             : admin_message(404, "this host has no such job; it may have been restarted");
+             : admin_message(404,
+                             "this host has no such job; it may have been restarted or reloaded");
 }
 
 /* ---- failed keys ---- */

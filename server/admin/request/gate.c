@@ -9,6 +9,7 @@
 #include "config/base/invariant.h"
 #include "config/config.h"
 #include "server/access/sigv4.h"
+#include "server/host/services.h"
 #include "server/http/local_user.h"
 #include "server/http/token.h"
 #include "server/identity/users.h"
@@ -179,7 +180,13 @@ static _waits_ struct admin_reply serve_admitted(struct admin_call *call) {
     admin_audit(w, req, "asked",
                 &(struct admin_change){.operation = method, .subject = req->target});
   }
-  return route->run_keyed ? route->run_keyed(w, req, call->key) : route->run(w, req);
+  const bool replicates =
+      slice_starts_with(slice_str(route->path), SLICE_LIT("/admin/v1/replication"));
+  if (replicates && services_hold_replicator(w) < 0) return admin_error(503, ERR_SHUTDOWN);
+  const struct admin_reply reply =
+      route->run_keyed ? route->run_keyed(w, req, call->key) : route->run(w, req);
+  if (replicates) services_release_replicator(w);
+  return reply;
 }
 
 static _waits_ struct admin_reply serve_with_key(struct admin_call *call) {

@@ -38,6 +38,7 @@ struct job {
 struct attempt {
   struct job *job;
   struct catalog_stored stored;
+  struct config config;
   struct catalog_ground ground;
   struct catalog_plan plan;
   json_t *export;
@@ -170,7 +171,10 @@ static int attempt_fail(struct attempt *a, int err, const char *words) {
 }
 
 static _waits_ int attempt_plan(struct attempt *a) {
-  const struct config *config = a->job->s3->config;
+  /* A reload may change the loop's configuration while a CPU thread makes the plan. */
+  struct config *config = &a->config;
+  *config = *a->job->s3->config;
+  _cleanup_(config_unpin) struct config *pin __attribute__((unused)) = config_pin(config);
   const struct object_layer *o = a->job->s3->objects;
   /* A cluster creates root only while it has no user (users_root.h). */
   if (!config->server.anonymous && json_object_size(a->stored.ids) == 0)

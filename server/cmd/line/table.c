@@ -85,7 +85,7 @@ const struct cmd cmd_table[] = {
              "kofn lacks stops the start. If MinIO has used the directories, the host copies and "
              "verifies its data before it serves, and leaves MinIO's files as they are.",
              "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits "
-             "0. With server.tls, SIGHUP reads the certificates again. Exit status: 0 stopped, 1 "
+             "0. SIGHUP does what `kofn reload` does. Exit status: 0 stopped, 1 "
              "failed while running, 2 refused to start.",
              "To add a directory to a host without a file, start it from now on with a FILE like "
              "this, which has its present directories and pool. Then add the new one, and run "
@@ -127,6 +127,18 @@ const struct cmd cmd_table[] = {
           "lists the fields with default, range and meaning; with WORD, those named so."}),
    OPTIONS({AT(user), "--user", "NAME",
             "Root checks as the user NAME, or else as the owner of server.state_dir."}, JSON)},
+
+  {"reload", "apply a changed configuration without a restart",
+   FORMS({"", cmd_reload, .options = {AT(drop_key), AT(pid), AT(json)}}),
+   OPTIONS({AT(drop_key), "--drop-key", "NAME",
+            "confirms that nothing needs this encryption key any more. It may be repeated.",
+            .repeats = true},
+           {AT(pid), "--pid", "PID", "asks that process by SIGHUP, and not by its admin port."},
+           JSON),
+   "One host reads its remotes, webhooks, OpenID providers, encryption keys and certificates "
+   "again, and names the changed fields that need a restart. If it refuses the file, the old "
+   "configuration stays and the exit status is 1. `kofn status` says if the hosts differ.",
+   .admin = "the host"},
 
   {"status", "say how a cluster is",
    FORMS({"", cmd_status, .options = {AT(check), AT(verbose), AT(json)}}),

@@ -15,7 +15,7 @@
 #include "config/base/fd_limit.h"
 #include "config/base/next_step.h"
 #include "config/base/random.h"
-#include "config/config.h"
+#include "config/schema.h"
 #include "server/admin/admin.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
@@ -23,6 +23,7 @@
 #include "server/cmd/server/move.h"
 #include "server/console/console.h"
 #include "server/host/host.h"
+#include "server/host/reload.h"
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
 #include "server/minio/minio.h"
@@ -43,17 +44,26 @@ static void server_on_signal(int signum) {
   __atomic_store_n(&server_stop, 1, __ATOMIC_SEQ_CST);
 }
 
-static void server_signals(bool reloads) {
+static void server_signals(void) {
   struct sigaction stop = {.sa_handler = server_on_signal};
   sigaction(SIGINT, &stop, NULL);
   sigaction(SIGTERM, &stop, NULL);
   struct sigaction ignore = {.sa_handler = SIG_IGN};
   sigaction(SIGPIPE, &ignore, NULL);
-  /* A certificate may be renewed during the start. Its SIGHUP then waits for host_run. */
+}
+
+/* From now on SIGHUP waits for host_run, which reloads. */
+static void server_hold_hangup(void) {
   sigset_t hangup;
   sigemptyset(&hangup);
   sigaddset(&hangup, SIGHUP);
-  if (reloads) pthread_sigmask(SIG_BLOCK, &hangup, NULL);
+  pthread_sigmask(SIG_BLOCK, &hangup, NULL);
+}
+
+/* Tools that rotate logs often send SIGHUP. A host with none of these ends with its terminal. */
+static bool server_expects_hangup(const struct config *s) {
+  return s->server.tls_count || s->server.access_log || s->server.audit_log || s->remote_count ||
+         s->webhook_count || s->provider_count || s->encryption.key_count;
 }
 
 /* Blocks the signals until host_run fetches them. Otherwise one that came just after the last look
@@ -185,6 +195,7 @@ static void server_say_layout(struct cluster *cluster) {
 struct server {
   struct move move; /* has the configuration, the map and the certificates of any start */
   const struct capacity *capacity;
+  struct reload *reload;
 };
 
 /* See struct host_fronts for `private_ready`. */
@@ -216,8 +227,9 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   result = CMD_FAILED;
   if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
-  const struct host_fronts fronts = {admin_handler, minio_takes, console, private_ready,
-                                     server->move.status};
+  const struct host_fronts fronts = {
+      admin_handler, minio_takes,         console,
+      private_ready, server->move.status, private_ready ? NULL : server->reload};
   if (!private_ready) move_release_ports(&server->move);
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
@@ -296,9 +308,17 @@ static void server_note_options(const struct cmd_args *a, struct start_notes *no
   if (names.text[0]) start_note(notes, "these options of MinIO have no effect: %s", names.text);
 }
 
-static int server_config(const struct cmd_args *a, struct start_notes *notes,
+/* Where the configuration came from. */
+struct source {
+  const struct cmd_args *args;
+  const struct config *running;
+  bool minio_variables;
+};
+
+static int server_config(struct source *source, struct start_notes *notes,
                          struct dirs *ret_minio_volumes, struct config **ret_config,
                          struct config_error *ret_error) {
+  const struct cmd_args *a = source->args;
   server_note_options(a, notes);
   if (a->config) {
     minio_variables_note("this host has a configuration file", notes);
@@ -311,8 +331,27 @@ static int server_config(const struct cmd_args *a, struct start_notes *notes,
                                         .certs_dir = a->certs_dir,
                                         .quiet = a->quiet,
                                         .json = a->json,
+                                        .ret_minio_variables = &source->minio_variables,
                                         .ret_minio_volumes = ret_minio_volumes};
   return start_config(&options, notes, ret_config, ret_error);
+}
+
+/* Checks the whole file, so that a mistake in any field shows now and not at the next start. */
+static int server_config_again(void *arg, struct config **ret_config, struct config_error *e) {
+  const struct source *source = arg;
+  const struct cmd_args *a = source->args;
+  struct cluster_map *map = NULL;
+  value_refuse_pipes();
+  int err = a->config ? config_load(a->config, ret_config, e)
+                      : start_config_again(source->running, a->certs_dir, source->minio_variables,
+                                           ret_config, e);
+  if (err == 0) err = cluster_map_build(*ret_config, &map, e);
+  cluster_map_free(map);
+  if (err == 0) err = cmd_check_pools(*ret_config, e);
+  if (err == 0) err = users_check_config(*ret_config, e);
+  if (err == 0)
+    err = a->config ? preflight_config(*ret_config, e) : preflight_lists(*ret_config, e);
+  return err < 0 ? err : preflight_secrets(*ret_config, false, server_warn, e);
 }
 
 int cmd_server(const struct cmd_args *a) {
@@ -323,8 +362,10 @@ int cmd_server(const struct cmd_args *a) {
   struct tls *tls = NULL;
   struct start_notes notes = {0};
   _cleanup_(dirs_free) struct dirs minio_volumes = {0};
+  struct source source = {a};
+  if (a->config) server_hold_hangup();
   if (!random_is_available()) return CMD_REFUSED;
-  int result = CMD_REFUSED, ret = server_config(a, &notes, &minio_volumes, &s, &err);
+  int result = CMD_REFUSED, ret = server_config(&source, &notes, &minio_volumes, &s, &err);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {
     log_json_set(strcmp(s->server.log_format, "json") == 0);
@@ -340,9 +381,8 @@ int cmd_server(const struct cmd_args *a) {
     goto out;
   }
   if (preflight_secrets(s, false, server_warn, &err) < 0) goto out;
-  const bool supervised = supervisor_open();
-  /* `systemctl reload` sends SIGHUP, and tools that rotate logs often do. */
-  server_signals(tls || supervised || s->server.access_log || s->server.audit_log);
+  if (supervisor_open() || server_expects_hangup(s)) server_hold_hangup();
+  server_signals();
   server_raise_files();
   if (!s->server.pace_lan) pacing_setup();
   server_capacity(s, map, &capacity);
@@ -356,8 +396,11 @@ int cmd_server(const struct cmd_args *a) {
     result = CMD_FAILED;
     goto out;
   }
-  result = server_start(
-      &(struct server){{&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity});
+  source.running = s;
+  struct reload *reload = reload_new(s, server_config_again, &source);
+  result = server_start(&(struct server){
+      {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload});
+  reload_free(reload);
 out:
   supervisor_close();
   tls_free(tls);

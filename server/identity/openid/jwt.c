@@ -26,6 +26,7 @@ static const struct jwt_algorithm {
 };
 
 struct jwks {
+  unsigned extra_refs;
   json_t *document;
   unsigned count;
   struct jwks_key {
@@ -169,8 +170,13 @@ const char *jwks_parse(struct slice text, struct jwks **ret_keys) {
   return fault;
 }
 
+struct jwks *jwks_ref(struct jwks *keys) {
+  if (keys) keys->extra_refs++;
+  return keys;
+}
+
 void jwks_free(struct jwks *keys) {
-  if (!keys) return;
+  if (!keys || keys->extra_refs-- > 0) return;
   for (unsigned i = 0; i < keys->count; i++) cjose_jwk_release(keys->keys[i].jwk);
   json_decref(keys->document);
   free(keys);

@@ -38,6 +38,8 @@ struct jwks;
 /* Reads a key set, and skips the keys that are not for signatures of the kinds above. Returns
  * NULL, or static words that say what is wrong. */
 const char *jwks_parse(struct slice text, struct jwks **ret_keys);
+/* The keys then need one more jwks_free. NULL is allowed. */
+struct jwks *jwks_ref(struct jwks *keys);
 void jwks_free(struct jwks *keys); /* NULL is allowed. */
 
 enum jwks_verdict {

@@ -5,7 +5,8 @@
 #include "config/words.h"
 
 struct openid {
-  unsigned count;
+  unsigned count, refs;
+  struct config *pin;
   struct provider providers[];
 };
 
@@ -18,15 +19,46 @@ struct check {
 struct openid *openid_new(struct env *env, const struct config *config) {
   if (config->provider_count == 0) return NULL;
   struct openid *o = xcalloc(1, sizeof *o + config->provider_count * sizeof *o->providers);
+  o->refs = 1;
+  o->pin = config_pin(config);
   o->count = config->provider_count;
   for (unsigned i = 0; i < o->count; i++)
-    o->providers[i] = (struct provider){&config->providers[i], env};
+    o->providers[i] = (struct provider){&config->providers[i], env, o};
   return o;
 }
 
-void openid_free(struct openid *o) {
-  for (unsigned i = 0; o && i < o->count; i++) jwks_free(o->providers[i].keys);
-  free(o);
+struct openid *openid_ref(struct openid *o) {
+  if (o) o->refs++;
+  return o;
+}
+
+void openid_unref(struct openid **o) {
+  struct openid *last = TAKE(*o);
+  if (!last || --last->refs > 0) return;
+  for (unsigned i = 0; i < last->count; i++) jwks_free(last->providers[i].keys);
+  config_unpin(&last->pin);
+  free(last);
+}
+
+static bool has_same_source(const struct config_provider *a, const struct config_provider *b) {
+  return strcmp(a->issuer, b->issuer) == 0 && !a->client_id == !b->client_id &&
+         slice_eq(slice_str(a->discovery_url), slice_str(b->discovery_url)) &&
+         slice_eq(slice_str(a->jwks_url), slice_str(b->jwks_url));
+}
+
+struct openid *openid_renew(struct openid *o, struct env *env, const struct config *config) {
+  struct openid *renewed = openid_new(env, config);
+  for (unsigned i = 0; renewed && i < renewed->count; i++) {
+    struct provider *p = &renewed->providers[i];
+    const struct provider *old = openid_provider(o, slice_str(p->config->name));
+    if (!old || !has_same_source(old->config, p->config)) continue;
+    p->endpoints = old->endpoints;
+    p->keys = jwks_ref(old->keys);
+    p->keys_ms = old->keys_ms;
+    p->failing = old->failing;
+  }
+  openid_unref(&o);
+  return renewed;
 }
 
 struct provider *openid_provider(struct openid *o, struct slice name) {

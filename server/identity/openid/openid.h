@@ -36,8 +36,12 @@ struct openid_query {
 
 /* Returns NULL if there are no providers. The functions below accept that. */
 struct openid *openid_new(struct env *env, const struct config *config);
-/* The loop's fibers must have ended. */
-void openid_free(struct openid *o);
+/* Replaces `o` after a reload. A provider whose URLs are the same keeps its public keys, because it
+ * may be offline now. */
+struct openid *openid_renew(struct openid *o, struct env *env, const struct config *config);
+/* A fiber that waits while it uses a provider or a result holds a reference. */
+struct openid *openid_ref(struct openid *o);
+void openid_unref(struct openid **o);
 
 /* Returns the provider of that name, or NULL. */
 struct provider *openid_provider(struct openid *o, struct slice name);

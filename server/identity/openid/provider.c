@@ -3,6 +3,7 @@
 
 #include "config/base/log_limit.h"
 #include "config/config.h"
+#include "server/identity/openid/openid.h"
 
 #define PROVIDER_PAUSE_MS 1000 /* from the beginning of one round to that of the next */
 #define PROVIDER_GRACE_MS (UINT64_C(24) * 3600 * 1000)
@@ -56,8 +57,7 @@ static _waits_ bool keys_fetch(struct provider *p) {
   return true;
 }
 
-static _waits_ void refresher_main(void *arg) {
-  struct provider *p = arg;
+static _waits_ void rounds_run(struct provider *p) {
   do {
     const uint64_t now_ms = env_now_ms(p->env);
     if (fiber_sleep(p->next_round_ms - MIN(p->next_round_ms, now_ms)) < 0) return;
@@ -71,8 +71,17 @@ static _waits_ void refresher_main(void *arg) {
   } while (!p->failing && p->rounds_ended < p->rounds_wanted);
 }
 
+static _waits_ void refresher_main(void *arg) {
+  struct provider *p = arg;
+  struct openid *owner = openid_ref(p->owner);
+  p->refreshing = true;
+  rounds_run(p);
+  p->refreshing = false;
+  openid_unref(&owner);
+}
+
 static int refresher_start(struct provider *p) {
-  return p->refresher.count ? 0 : fiber_start(p->env, &p->refresher, "openid", refresher_main, p);
+  return p->refreshing ? 0 : fiber_start(p->env, NULL, "openid", refresher_main, p);
 }
 
 const struct jwks *provider_keys(struct provider *p) {

@@ -17,16 +17,17 @@
 #define PROVIDERS_WAITS_MAX (FIBERS_MAX / 4)
 #define PROVIDER_ANSWER_BYTES_MAX (512u << 10)
 
-/* The owner sets the first two members, zeroes the rest, and frees `keys` in the end. */
+/* The owner sets the first three members, zeroes the rest, and frees `keys` in the end. */
 struct provider {
   const struct config_provider *config;
   struct env *env;
+  struct openid *owner;
   struct discovery endpoints; /* valid while provider_keys gives some */
   struct jwks *keys;
   uint64_t keys_ms; /* when they came */
   bool failing;     /* The last round failed. */
 
-  struct fiber_group refresher; /* the one fiber that runs the rounds */
+  bool refreshing; /* One fiber runs the rounds. */
   uint64_t rounds_wanted, rounds_begun, rounds_ended;
   uint64_t next_round_ms; /* No round begins earlier. */
   struct fiber_cond round_ended;

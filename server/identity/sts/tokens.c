@@ -26,7 +26,7 @@ struct opened {
   struct token token;
   struct token_pair pair;
   const uint8_t *key;                     /* that sealed it */
-  const struct config_provider *provider; /* NULL: it has a parent */
+  const struct config_provider *provider; /* Each lookup finds it again, because of reloads. */
   struct policy *session;
   struct s3_identity *identity; /* the last that was made, or NULL */
   struct s3_identity *parent;   /* from which that was made */
@@ -92,7 +92,7 @@ static int opened_open(struct opened *o, const char access_key[TOKEN_ACCESS_KEY_
   int err =
       policy[0] ? policy_parse_identity(slice_str(policy), o->token.dialect, &o->session, &why) : 0;
   if (err < 0) return err == -ENOMEM ? ERR_SLOW_DOWN : ERR_INVALID;
-  return o->token.fields[TOKEN_PROVIDER][0] ? opened_find_provider(o) : 0;
+  return 0;
 }
 
 static struct opened *opened_find(const struct tokens *t, struct slice access_key) {
@@ -171,7 +171,9 @@ static void lookup_queue(struct lookup *l, struct list *waits, fiber_fn *load, v
 static _waits_ void principal_main(void *arg) {
   struct opened *o = arg;
   struct principal *principal = NULL;
+  struct config *pin = config_pin(o->tokens->keyring.config);
   int err = source_principal(o->tokens->users, o->provider, &o->token, &principal);
+  config_unpin(&pin);
   if (err == 0) err = opened_adopt(o, s3_identity_new(principal));
   principal_unref(principal);
   const bool stale_serves = err == ERR_UNAVAILABLE && opened_is_younger(o, USERS_CACHE_STALE_MS);
@@ -186,7 +188,9 @@ static _waits_ void principal_main(void *arg) {
 
 static void lookup_source(struct lookup *l) {
   struct opened *o = l->opened;
-  if (env_wall_ms(env_of(o->tokens)) >= o->token.expires_ms) {
+  if (o->token.fields[TOKEN_PROVIDER][0] && opened_find_provider(o) < 0) {
+    lookup_end(l, ERR_NOT_FOUND);
+  } else if (env_wall_ms(env_of(o->tokens)) >= o->token.expires_ms) {
     lookup_end(l, TOKENS_EXPIRED);
   } else if (!o->provider) {
     l->parent = (struct users_wait){.found = lookup_parent_found, .stale_ok = l->caller->stale_ok};

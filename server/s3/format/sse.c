@@ -101,7 +101,8 @@ struct slice s3_sse_key_name(struct slice id) {
 
 const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice id) {
   const struct slice name = s3_sse_key_name(id);
-  if (name.len == 0) return s->encryption.key_count ? &s->encryption.keys[0] : NULL;
+  if (name.len == 0)
+    return s->encryption.key_count ? &s->encryption.keys[s->encryption.default_key] : NULL;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (slice_eq(name, slice_str(s->encryption.keys[i].name))) return &s->encryption.keys[i];
   return NULL;

@@ -152,6 +152,8 @@ static bool renewal_begin(void *arg, struct object_put *put) {
   struct object_layer *o = r->change.s3->objects;
   const struct slice name = slice_str(r->change.bucket->name);
   struct bucket_info now;
+  /* This is decided only now, because a reload may add the first remote during the PUT. */
+  if (r->change.s3->config->remote_count == 0) return false;
   if (bucket_cache_find(o->buckets, name, env_now_ms(o->env), BUCKET_CACHE_FRESH_MS, &now) &&
       id128_eq(&now.settings, &r->change.settings->id))
     return false;
@@ -169,8 +171,6 @@ int s3_change_put(struct s3_change change, const struct object_put_args *args, o
     kind = change.bucket->versioning == VERSIONING_OFF ? FEED_DELETED : FEED_MARKER;
   int err = s3_change_note(&change, kind, &note, &noted.note);
   if (err < 0) return err;
-  if (change.s3->config->remote_count == 0)
-    return object_put_start(change.s3->objects, &noted, cb, arg, ret_put);
   struct renewal *r = malloc(sizeof *r);
   if (!r) return -ENOMEM;
   *r = (struct renewal){change, kind};

@@ -177,10 +177,10 @@ static _waits_ void web_identity(struct s3_op *op) {
     return;
   }
   const char *slash = strrchr(p->role, '/');
+  _cleanup_(openid_unref) struct openid *openid = openid_ref(op->s3->openid);
   const struct openid_query query = {
-      slice_str(p->web_token),
-      openid_provider(op->s3->openid, slice_str(slash ? slash + 1 : p->role))};
-  _cleanup_(openid_result_free) struct openid_result r = openid_verify(op->s3->openid, &query);
+      slice_str(p->web_token), openid_provider(openid, slice_str(slash ? slash + 1 : p->role))};
+  _cleanup_(openid_result_free) struct openid_result r = openid_verify(openid, &query);
   explicit_bzero(p->web_token, strlen(p->web_token));
   if (r.verdict == OPENID_PROVEN) {
     issue(op, (struct tokens_grant){.proven = &r}, r.provider->session_max_ms);

@@ -51,7 +51,7 @@ static void set_up(void) {
 }
 
 static void tear_down(void) {
-  openid_free(openid);
+  openid_unref(&openid);
   cjose_jwk_release(old_key);
   cjose_jwk_release(new_key);
   fake_bed_close(&bed);

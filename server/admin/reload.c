@@ -1,0 +1,82 @@
+/* reload.c: POST /admin/v1/reload, and what the status says about the hosts' configurations. */
+#include "server/host/reload.h"
+
+#include "server/admin/handlers.h"
+#include "server/host/fingerprint.h"
+
+_waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *req) {
+  char drop_keys[CONFIG_CIPHER_KEYS_MAX * (CONFIG_NAME_BYTES_MAX + 1) + 1] = "";
+  size_t len;
+  const int err = admin_param(req, "drop_keys", (uint8_t *)drop_keys, sizeof drop_keys, &len);
+  if (err < 0 && err != ERR_NOT_FOUND)
+    return admin_message(400, "the parameter drop_keys has names of keys, with commas between");
+  struct reload *reload = w->host->fronts.reload;
+  json_auto_t *answer = reload ? reload_request(reload, drop_keys) : NULL;
+  if (!answer) return admin_error(503, ERR_SHUTDOWN);
+  const char *refusal = json_string_value(json_object_get(answer, "refusal"));
+  if (refusal) return admin_message(409, "the old configuration stays: %s", refusal);
+  json_object_set_new(answer, "host", json_string(w->objects.map->hosts[w->objects.map->self].id));
+  return admin_json(200, TAKE(answer));
+}
+
+static void warn_of_state(json_t *warnings, const char *host, const json_t *summary) {
+  const json_t *restart = json_object_get(summary, "restart");
+  const json_t *unscanned = json_object_get(summary, "unscanned");
+  const char *key = json_string_value(json_object_get(summary, "waiting_key"));
+  if (json_is_true(json_object_get(summary, "refused")))
+    json_array_append_new(warnings,
+                          admin_words("host %s has refused its new configuration and keeps the old "
+                                      "one; its log says why, and so does `kofn reload` there",
+                                      host));
+  if (json_array_size(restart))
+    json_array_append_new(warnings, admin_words("host %s needs a restart for the change of %s",
+                                                host, labels_join(restart).text));
+  if (key)
+    json_array_append_new(warnings,
+                          admin_words("host %s encrypts with the former default key until all "
+                                      "hosts report that they have the key %s",
+                                      host, key));
+  if (json_array_size(unscanned))
+    json_array_append_new(
+        warnings, admin_words("host %s has yet to start the full scan for a new URL of %s", host,
+                              labels_join(unscanned).text));
+}
+
+/* Returns the labels in which another host differs from this one, or NULL if that is unknown. */
+static json_t *differences(const struct worker *w, const json_t *summary) {
+  json_auto_t *expected = reload_expected_items(w->host, w->config, summary);
+  if (!expected) return NULL;
+  json_auto_t *diff = fingerprints_diff(expected, json_object_get(summary, "items"));
+  json_t *all = json_array(), *labels;
+  const char *verb;
+  json_object_foreach(diff, verb, labels) json_array_extend(all, labels);
+  return all;
+}
+
+json_t *admin_configuration(const struct worker *w, const struct health *health) {
+  const struct cluster_map *map = health->poll->map;
+  json_t *warnings = json_array(), *differs = json_object(), *hosts;
+  json_auto_t *hosts_by_labels = json_object();
+  const char *text;
+  for (unsigned h = 0; h < map->host_count; h++) {
+    if (map->hosts[h].gone) continue;
+    const struct slice told = health->reports->hosts[h].config_summary;
+    json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, NULL);
+    warn_of_state(warnings, map->hosts[h].id, summary);
+    if (h == map->self) continue;
+    json_auto_t *labels = differences(w, summary);
+    json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
+    const struct label_list list = labels_join(labels);
+    if (list.text[0] && !json_object_get(hosts_by_labels, list.text))
+      json_object_set_new(hosts_by_labels, list.text, json_array());
+    hosts = json_object_get(hosts_by_labels, list.text);
+    if (hosts) json_array_append_new(hosts, json_string(map->hosts[h].id));
+  }
+  json_object_foreach(hosts_by_labels, text, hosts) {
+    json_array_append_new(
+        warnings, admin_words("the configuration of %s differs from that of %s in %s; give all "
+                              "hosts the same, and run `kofn reload` on each",
+                              labels_join(hosts).text, map->hosts[map->self].id, text));
+  }
+  return json_pack("{s:o, s:o}", "differs", differs, "warnings", warnings);
+}

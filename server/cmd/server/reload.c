@@ -1,0 +1,73 @@
+/* reload.c: `kofn reload` has a running host read its configuration again, and tells the result. */
+#include "server/host/reload.h"
+
+#include "config/schema.h"
+#include "server/cmd/answer.h"
+#include "server/cmd/cmd.h"
+#include "server/host/fingerprint.h"
+
+#define ATTEMPT_S 5
+#define ATTEMPTS 12
+
+/* A service manager knows the process, but a bad file may hide the admin port. The signal is
+ * repeated, because the kernel drops it while another SIGHUP is pending. */
+static int reload_by_signal(const char *typed) {
+  uint64_t pid;
+  sigset_t set;
+  siginfo_t answer;
+  if (value_parse_uint(typed, &pid) < 0 || pid == 0 || pid > INT32_MAX)
+    return cmd_misused("reload", "--pid is the process id of a host");
+  sigemptyset(&set);
+  sigaddset(&set, RELOAD_SIGNAL);
+  sigprocmask(SIG_BLOCK, &set, NULL);
+  for (unsigned i = 0; i < ATTEMPTS; i++) {
+    if (sigqueue((pid_t)pid, SIGHUP, (union sigval){.sival_int = RELOAD_ASKED}) < 0) {
+      fprintf(stderr, "kofn reload: process %s: %s; see `kofn help reload`\n", typed,
+              err_words(-errno));
+      return CMD_FAILED;
+    }
+    if (sigtimedwait(&set, &answer, &(struct timespec){ATTEMPT_S}) < 0) continue;
+    if (answer.si_code != SI_QUEUE) continue;
+    if (answer.si_value.sival_int == RELOAD_DONE) return CMD_OK;
+    fputs("kofn reload: the old configuration stays; the log says why, and so does `kofn reload`\n",
+          stderr);
+    return CMD_FAILED;
+  }
+  fputs("kofn reload: no answer yet; a host that is starting reloads as soon as it serves\n",
+        stderr);
+  return CMD_FAILED;
+}
+
+static bool print_labels(const json_t *doc, const char *member, const char *title) {
+  const struct label_list list = labels_join(json_object_get(doc, member));
+  if (list.text[0]) printf("%s: %s\n", title, list.text);
+  return list.text[0] != 0;
+}
+
+int cmd_reload(const struct cmd_args *a) {
+  char path[8192] = "/admin/v1/reload?drop_keys=";
+  if (a->pid && (a->drop_key || a->json))
+    return cmd_misused("reload", "--pid goes with no other option");
+  if (a->pid) return reload_by_signal(a->pid);
+  for (const struct cmd_given *g = a->given; g < a->given + a->given_count; g++)
+    if (g->option == CMD_AT(drop_key) &&
+        !(cmd_path_append(path, sizeof path, g->value) && cmd_path_append(path, sizeof path, ",")))
+      return cmd_misused("reload", "--drop-key is the name of an encryption key");
+  json_auto_t *doc = cmd_ask_ok(a->address, "POST", path);
+  if (!doc) return CMD_FAILED;
+  if (a->json) {
+    print_json(doc);
+    return CMD_OK;
+  }
+  printf("Host %s has reloaded its configuration.\n", text_of(doc, "host"));
+  bool any = print_labels(doc, "added", "added");
+  any |= print_labels(doc, "changed", "changed");
+  any |= print_labels(doc, "removed", "removed");
+  if (!any) puts("No remote, webhook, OpenID provider or encryption key has changed.");
+  print_labels(doc, "restart", "warning: these changes need a restart");
+  if (json_is_true(json_object_get(doc, "topology")))
+    puts("warning: a reload does not change hosts and pools; see `kofn cluster plan`");
+  if (text_of(doc, "waiting_key")[0])
+    printf("New objects get the key %s once all hosts have it.\n", text_of(doc, "waiting_key"));
+  return CMD_OK;
+}

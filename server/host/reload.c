@@ -1,0 +1,370 @@
+/* reload.c: see reload.h. */
+#include "server/host/reload.h"
+
+#include <stdatomic.h>
+
+#include "config/config.h"
+#include "config/words.h"
+#include "server/host/adopt.h"
+#include "server/host/fingerprint.h"
+#include "server/host/services.h"
+#include "server/replicate/rules.h"
+#include "server/s3/format/sse.h"
+#include "storage/cluster/report.h"
+#include "storage/net/frame.h"
+
+#define RETRY_MS 1000
+#define ASK_MS 1000
+
+/* The result of reading the files once. */
+struct candidate {
+  struct config *config; /* NULL: `error` says why */
+  struct config_error error;
+  json_t *reloadable, *fixed, *topology;
+  uint64_t request; /* the number of the last reload_request before the reading */
+  pid_t asker;
+};
+
+struct reload {
+  struct host *host;
+  reload_read_fn *read;
+  void *read_arg;
+  pthread_t main_thread;
+  _Atomic uint64_t requests;
+  struct candidate *_Atomic candidate;
+
+  /* Worker 0 sets the first two, raises the third, and waits until all workers have switched. */
+  struct config *loaded;
+  unsigned default_key;
+  _Atomic unsigned generation, switched;
+
+  /* The rest belongs to worker 0. */
+  json_t *reloadable, *topology; /* fingerprints as of the last accepted reload */
+  json_t *fixed;                 /* and as of the start */
+  json_t *restart, *unscanned;   /* lists for the summary */
+  bool refused;
+  uint64_t retry_ms;
+  struct fiber_group task;
+  const char *drop_keys; /* not NULL while a reload_request runs */
+  json_t *answer;        /* for that request */
+  struct fiber_cond progress;
+};
+
+static void candidate_free(struct candidate *c) {
+  if (!c) return;
+  config_unpin(&c->config);
+  json_decref(c->reloadable);
+  json_decref(c->fixed);
+  json_decref(c->topology);
+  free(c);
+}
+
+/* ---- what hosts tell each other ---- */
+
+static struct slice secret_of(const struct host *h) {
+  return slice_of(h->config->cluster.secret, h->config->cluster.secret_len);
+}
+
+static const char *waiting_key(const struct reload *r) {
+  return r->default_key ? r->loaded->encryption.keys[0].name : NULL;
+}
+
+static void summary_publish(const struct reload *r) {
+  const struct slice secret = secret_of(r->host);
+  json_auto_t *summary =
+      json_pack("{s:o, s:o, s:b, s:O*, s:s*, s:O}", "items",
+                fingerprints_shared(r->loaded ? r->loaded : r->host->config, secret), "secret",
+                fingerprint_secret(secret), "refused", r->refused, "restart", r->restart,
+                "waiting_key", waiting_key(r), "unscanned", r->unscanned);
+  cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));
+}
+
+json_t *reload_expected_items(const struct host *h, const struct config *s, const json_t *summary) {
+  const struct slice secrets[] = {secret_of(h), slice_str(h->config->cluster.second_secret)};
+  for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
+    json_auto_t *mark = fingerprint_secret(secrets[i]);
+    if (json_equal(mark, json_object_get(summary, "secret")))
+      return fingerprints_shared(s, secrets[i]);
+  }
+  return NULL;
+}
+
+/* ---- encryption keys ---- */
+
+/* Returns the place of a key with the same bytes, or -1. */
+static int key_place(const struct config *s, const struct config_cipher_key *key) {
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (memcmp(s->encryption.keys[i].key, key->key, sizeof key->key) == 0) return (int)i;
+  return -1;
+}
+
+/* Objects need a key's bytes, and the settings of buckets need its name. Only a read of every
+ * version could prove that neither is needed, so the operator has to say it. */
+static int keys_check(const struct config *old, struct candidate *c, const char *drop_keys) {
+  for (unsigned i = 0; i < old->encryption.key_count; i++) {
+    const struct config_cipher_key *key = &old->encryption.keys[i];
+    const bool has_bytes = key_place(c->config, key) >= 0;
+    const bool has_name = s3_sse_key_find(c->config, slice_str(key->name)) != NULL;
+    bool allowed = has_bytes && has_name;
+    struct slice word;
+    for (const char *left = drop_keys; words_next(&left, &word);)
+      allowed |= slice_eq(word, slice_str(key->name));
+    if (allowed) continue;
+    snprintf(c->error.text, sizeof c->error.text,
+             "encryption.keys: the key %s %s; put it back, or if nothing needs it, run "
+             "`kofn reload --drop-key %s`",
+             key->name,
+             has_bytes  ? "has another name, so writes that ask for this name would fail"
+             : has_name ? "has other bytes, so its objects would be unreadable"
+                        : "is missing, so its objects would be unreadable",
+             key->name);
+    return ERR_CONFIG;
+  }
+  return 0;
+}
+
+/* An offline host does not count, because it reads its file when it starts. */
+static _waits_ bool all_hosts_have_first_key(struct worker *w, const struct config *s) {
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h]) ||
+        w->objects.map->hosts[h].gone)
+      continue;
+    _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
+    if (cluster_control(w->host->cluster, w->peer_hosts[h], drive_reports_request(), ASK_MS,
+                        &report) < 0)
+      return false;
+    const struct slice text = report_config_summary(slice_of(report.data, report.len));
+    json_auto_t *summary = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_auto_t *expected = reload_expected_items(w->host, s, summary);
+    if (!fingerprints_same_item(expected, json_object_get(summary, "items"), LABEL_KEY,
+                                s->encryption.keys[0].name))
+      return false;
+  }
+  return true;
+}
+
+/* New objects keep getting the present default until every host could read them with the new. */
+static _waits_ unsigned default_key_choose(struct worker *w, const struct config *s) {
+  const struct config_cipher_key *present = s3_sse_key_find(w->config, SLICE_LIT(""));
+  const int place = present ? key_place(s, present) : -1;
+  return place > 0 && !all_hosts_have_first_key(w, s) ? (unsigned)place : 0;
+}
+
+/* ---- remotes ---- */
+
+/* What a target's record calls copied may be at another store than the remote now names. */
+static void remotes_note_moved(struct reload *r, const struct config *old, const struct config *s) {
+  for (unsigned i = 0; i < s->remote_count; i++) {
+    const struct config_remote *before = s3_remote_find(old, s->remotes[i].name);
+    bool due = !before || strcmp(before->url, s->remotes[i].url) != 0;
+    for (size_t j = 0; j < json_array_size(r->unscanned); j++)
+      due &= strcmp(json_string_value(json_array_get(r->unscanned, j)), s->remotes[i].name) != 0;
+    if (due) json_array_append_new(r->unscanned, json_string(s->remotes[i].name));
+  }
+}
+
+static _waits_ void remotes_scan_moved(struct reload *r, struct worker *w) {
+  for (const json_t *name; (name = json_array_get(r->unscanned, 0));) {
+    if (replicate_resync_remote(w->replicator, json_string_value(name)) < 0) return;
+    json_array_remove(r->unscanned, 0);
+  }
+}
+
+/* ---- applying ---- */
+
+/* The board of replication is ordered like the remotes. A new replicator must therefore not fill it
+ * before the last worker has the new list. */
+static _waits_ int other_workers_switch(struct reload *r) {
+  r->switched = 1;
+  r->generation++;
+  host_wake_workers(r->host);
+  while (r->switched < r->host->worker_count && !r->host->stopping) fiber_sleep(1);
+  return r->host->stopping ? ERR_CANCELLED : 0;
+}
+
+static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct candidate *c) {
+  const bool new_remotes = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_REMOTE);
+  const unsigned default_key = default_key_choose(w, c->config);
+  struct replicator *replicator = NULL;
+  if (new_remotes && replicator_new(&w->s3, c->config, &replicator) < 0) {
+    snprintf(c->error.text, sizeof c->error.text, "a remote cannot be set up; the log says why");
+    return ERR_CONFIG;
+  }
+  int err = services_pause(w, r->reloadable, c->reloadable);
+  if (err == 0) {
+    config_unpin(&r->loaded);
+    r->loaded = config_pin(c->config);
+    r->default_key = default_key;
+    err = other_workers_switch(r);
+  }
+  if (err < 0) {
+    replicator_free(replicator);
+    return err;
+  }
+  remotes_note_moved(r, w->config, r->loaded);
+  services_switch(w, r->loaded, default_key, replicator);
+  while (services_start(w) < 0) /* Only memory or fibers can be short. */
+    if (fiber_sleep(RETRY_MS) < 0) return ERR_CANCELLED;
+  remotes_scan_moved(r, w);
+  if (new_remotes) watch_refresh(&w->replicator->watch);
+  services_resume(w);
+  return 0;
+}
+
+static void json_replace(json_t **place, json_t *value) {
+  json_decref(*place);
+  *place = json_incref(value);
+}
+
+/* Records and logs an applied candidate, and returns the answer. */
+static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
+  json_t *answer = fingerprints_diff(r->reloadable, c->reloadable), *labels;
+  json_auto_t *fixed = fingerprints_diff(r->fixed, c->fixed);
+  const bool new_topology = !json_equal(r->topology, c->topology);
+  const char *verb;
+  json_replace(&r->restart, json_object_get(fixed, "changed"));
+  json_replace(&r->reloadable, c->reloadable);
+  json_replace(&r->topology, c->topology);
+  json_object_foreach(answer, verb, labels) {
+    if (json_array_size(labels)) log_info("reload", "%s: %s", verb, labels_join(labels).text);
+  }
+  if (json_array_size(r->restart))
+    log_warn("reload", "these changes need a restart: %s", labels_join(r->restart).text);
+  if (new_topology)
+    log_warn("reload", "a reload does not change hosts and pools; see `kofn cluster plan`");
+  if (waiting_key(r))
+    log_info("reload", "new objects get the key %s once all hosts have it", waiting_key(r));
+  json_object_update_new(answer, json_pack("{s:O, s:b, s:s?}", "restart", r->restart, "topology",
+                                           new_topology, "waiting_key", waiting_key(r)));
+  return answer;
+}
+
+static _waits_ void candidate_run(struct reload *r, struct worker *w, struct candidate *c) {
+  const bool requested = r->drop_keys && !r->answer && c->request == r->requests;
+  int err = c->config ? keys_check(w->config, c, requested ? r->drop_keys : NULL) : ERR_CONFIG;
+  if (err == 0 && !fingerprints_same_list(r->reloadable, c->reloadable, ""))
+    err = candidate_apply(r, w, c);
+  if (err == ERR_CANCELLED) return;
+  r->refused = err < 0;
+  json_auto_t *answer = r->refused
+                            ? json_pack("{s:o}", "refusal", json_string_nocheck(c->error.text))
+                            : candidate_accept(r, c);
+  summary_publish(r);
+  if (r->refused)
+    log_error("reload", "refused, so the old configuration stays: %s", c->error.text);
+  else
+    log_info("reload", "the configuration is reloaded");
+  if (requested) r->answer = TAKE(answer);
+  fiber_cond_broadcast(&r->progress);
+  if (c->asker > 0)
+    sigqueue(c->asker, RELOAD_SIGNAL,
+             (union sigval){.sival_int = r->refused ? RELOAD_REFUSED : RELOAD_DONE});
+}
+
+/* Finishes what a reload had to leave open, because it depends on other hosts. */
+static _waits_ void reload_retry(struct reload *r, struct worker *w) {
+  if (r->default_key && all_hosts_have_first_key(w, r->loaded)) {
+    r->default_key = w->config->encryption.default_key = 0;
+    if (other_workers_switch(r) < 0) return;
+    log_info("reload", "new objects now get the key %s", r->loaded->encryption.keys[0].name);
+  }
+  remotes_scan_moved(r, w);
+  summary_publish(r);
+}
+
+static _waits_ void reload_task(void *arg) {
+  struct reload *r = arg;
+  struct worker *w = &r->host->workers[0];
+  if (!r->candidate) reload_retry(r, w);
+  for (struct candidate *c; !r->host->stopping && (c = atomic_exchange(&r->candidate, NULL));) {
+    candidate_run(r, w, c);
+    candidate_free(c);
+  }
+  r->retry_ms = env_now_ms(fiber_env()) + RETRY_MS;
+}
+
+void reload_follow(struct worker *w) {
+  struct reload *r = w->host->fronts.reload;
+  if (!r || w->host->stopping) return;
+  if (w->index == 0) {
+    const bool unfinished = r->default_key || json_array_size(r->unscanned);
+    const bool due = r->candidate || (unfinished && env_now_ms(w->objects.env) >= r->retry_ms);
+    if (due && !r->task.count)
+      (void)!fiber_start(w->objects.env, &r->task, "reload", reload_task, r);
+  } else if (w->config_generation != r->generation) {
+    w->config_generation = r->generation;
+    services_switch(w, r->loaded, r->default_key, NULL);
+    r->switched++;
+  }
+}
+
+/* The main thread takes no signal once the host stops, and the stop waits for admin requests. */
+static _waits_ bool request_wait(struct reload *r) {
+  return !r->host->stopping && fiber_cond_wait(&r->progress, RETRY_MS / 10) != ERR_CANCELLED;
+}
+
+_waits_ json_t *reload_request(struct reload *r, const char *drop_keys) {
+  while (r->drop_keys)
+    if (!request_wait(r)) return NULL;
+  if (r->host->stopping) return NULL;
+  r->drop_keys = drop_keys;
+  r->requests++;
+  pthread_kill(r->main_thread, RELOAD_SIGNAL);
+  while (!r->answer && request_wait(r)) continue;
+  r->drop_keys = NULL;
+  fiber_cond_broadcast(&r->progress);
+  return TAKE(r->answer);
+}
+
+/* ---- the main thread ---- */
+
+void reload_begin(struct reload *r, const siginfo_t *cause) {
+  struct candidate *c = xcalloc(1, sizeof *c);
+  struct config *s = NULL;
+  c->request = r->requests;
+  if (cause->si_code == SI_QUEUE && cause->si_value.sival_int == RELOAD_ASKED)
+    c->asker = cause->si_pid;
+  if (r->read(r->read_arg, &s, &c->error) == 0) {
+    c->config = config_share(s);
+    c->reloadable = fingerprints_reloadable(s);
+    c->fixed = fingerprints_fixed(s);
+    c->topology = fingerprint_topology(s);
+  } else {
+    config_free(s);
+  }
+  struct candidate *overtaken = atomic_exchange(&r->candidate, NULL);
+  if (overtaken && !c->asker) c->asker = overtaken->asker;
+  candidate_free(overtaken);
+  r->candidate = c;
+  host_wake_workers(r->host);
+}
+
+struct reload *reload_new(const struct config *s, reload_read_fn *read, void *arg) {
+  struct reload *r = xcalloc(1, sizeof *r);
+  r->read = read;
+  r->read_arg = arg;
+  r->reloadable = fingerprints_reloadable(s);
+  r->fixed = fingerprints_fixed(s);
+  r->topology = fingerprint_topology(s);
+  r->unscanned = json_array();
+  return r;
+}
+
+void reload_attach(struct reload *r, struct host *h) {
+  sigset_t wake;
+  sigemptyset(&wake);
+  sigaddset(&wake, RELOAD_SIGNAL);
+  pthread_sigmask(SIG_BLOCK, &wake, NULL);
+  r->host = h;
+  r->main_thread = pthread_self();
+  summary_publish(r);
+}
+
+void reload_free(struct reload *r) {
+  if (!r) return;
+  json_t *all[] = {r->reloadable, r->topology, r->fixed, r->restart, r->unscanned, r->answer};
+  for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
+  candidate_free(r->candidate);
+  config_unpin(&r->loaded);
+  free(r);
+}

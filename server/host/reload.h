@@ -1,0 +1,54 @@
+/* reload.h: a running host takes its remotes, webhooks, OpenID providers and encryption keys anew
+ * from its configuration (docs/run/reload.md).
+ *
+ *   main thread: a signal -> read and check the files
+ *   worker 0:    check the keys -> pause what changes -> the other workers switch -> switch, start
+ *
+ * Every reason for a refusal is found before the pause, so a reload applies all or nothing. Signals
+ * that come during a reload lead to one more. */
+#ifndef KOFN_SERVER_HOST_RELOAD_H
+#define KOFN_SERVER_HOST_RELOAD_H
+
+#include <signal.h>
+
+#include "server/host/host.h"
+
+/* This signal wakes the main thread, which may not be taking SIGHUP. It also carries the outcome to
+ * a process that has sent SIGHUP by sigqueue with RELOAD_ASKED. Other programs ignore it. */
+#define RELOAD_SIGNAL SIGURG
+enum { RELOAD_ASKED = 0x6b6f666e, RELOAD_DONE, RELOAD_REFUSED };
+
+/* ---- on the main thread ---- */
+
+/* Reads the configuration again. The caller frees *ret_config, also after an error. */
+typedef int reload_read_fn(void *arg, struct config **ret_config, struct config_error *ret_error);
+
+/* `s` is the configuration as the start has read it. */
+struct reload *reload_new(const struct config *s, reload_read_fn *read, void *arg);
+void reload_free(struct reload *r); /* NULL is allowed */
+/* Call this before the workers start. */
+void reload_attach(struct reload *r, struct host *h);
+/* Reads the files and hands the result to worker 0. */
+void reload_begin(struct reload *r, const siginfo_t *cause);
+
+/* ---- on a worker ---- */
+
+/* Does the worker's part of a reload, if one is due. */
+void reload_follow(struct worker *w);
+/* Reloads, and returns the answer of POST /admin/v1/reload, or NULL if the host stops. `drop_keys`
+ * names the encryption keys that may be lost (config/words.h). Only for worker 0. */
+_waits_ json_t *reload_request(struct reload *r, const char *drop_keys);
+
+/* Each host tells the others this JSON object (storage/cluster/report.h):
+ *
+ *   items, secret   fingerprints_shared and fingerprint_secret
+ *   refused         whether its last reload was refused; the reason could quote a secret
+ *   restart         the changed fields that need a restart
+ *   waiting_key     its first encryption key, while it keeps the former default
+ *   unscanned       the remotes with a new URL whose full scan it could not yet request
+ *
+ * This returns the `items` that `summary` would have with the configuration `s`, or NULL if the
+ * other host has told nothing that can be compared. */
+json_t *reload_expected_items(const struct host *h, const struct config *s, const json_t *summary);
+
+#endif
