@@ -187,12 +187,12 @@ int start_config(const struct start_options *options, struct start_notes *notes,
   return err;
 }
 
-int start_config_again(const struct config *running, const char *certs_dir, bool minio_variables,
+int start_config_again(const struct config *running, const char *certs_dir, bool with_minio,
                        struct config **ret_config, struct config_error *ret_error) {
   const struct config_host *self = config_self(running);
   const struct start_options options = {.certs_dir = certs_dir};
   struct start_notes logged_at_start = {0};
-  struct start st = {&options, &logged_at_start, ret_error, .minio = minio_variables};
+  struct start st = {&options, &logged_at_start, ret_error, .minio = with_minio};
   _cleanup_free_ char **paths = xcalloc(self->drive_count, sizeof *paths);
   for (unsigned i = 0; i < self->drive_count; i++) paths[i] = self->drives[i].path;
   int err =

@@ -25,7 +25,7 @@ _must_check_ int start_config(const struct start_options *options, struct start_
 /* Reads the variables and their files again for a reload, and changes no directory. The result
  * lacks what the other options and the directories gave to `running`. The caller frees it as above. */
 _must_check_ int start_config_again(const struct config *running, const char *certs_dir,
-                                    bool minio_variables, struct config **ret_config,
+                                    bool with_minio, struct config **ret_config,
                                     struct config_error *ret_error);
 
 #endif

@@ -1,0 +1,227 @@
+"""test_reload.py: remotes, webhooks, OpenID providers and encryption keys change while the hosts run."""
+import concurrent.futures
+import contextlib
+import json
+import os
+import shutil
+import signal
+import threading
+
+import pytest
+
+from cluster import Cluster
+from program import kofn
+from providers import Provider, SigningKey, Temporary, sts
+from reloading import hook, keys, reload, sso, write
+from scratch import scratch
+from single import Single
+from sites import Link, remote, targets
+from webhooks import OK, Receiver, metric, notifying
+from wire import eventually, expect, running, wait_read
+
+KMS = {"x-amz-server-side-encryption": "aws:kms"}
+KEY_ID = "x-amz-server-side-encryption-aws-kms-key-id"
+
+
+@pytest.fixture(scope="module")
+def c():
+    with scratch() as d, Cluster(d, server="workers: 3") as c:
+        yield c.start()
+        assert not any(c.stop())
+
+
+@pytest.fixture(autouse=True)
+def without_sections(c):
+    reload(c.hosts, "--drop-key", "old", "--drop-key", "new")
+
+
+def configuration(host):
+    """Returns that part of a status for which all hosts have answered in time."""
+    def complete():
+        found = host.admin_json("/admin/v1/status")["configuration"]
+        return None not in found["differs"].values() and found
+    return eventually("all hosts report", complete)
+
+
+def warnings(host):
+    return "\n".join(configuration(host)["warnings"])
+
+
+def test_remotes(c):
+    """The first remote gets a PUT that began before it. Changes outlast a removal, and a new URL gets everything."""
+    with running("1 host") as far, running("1 host") as other, \
+            contextlib.closing(Link([far.hosts[0].s3_port])) as link, \
+            contextlib.closing(c.connection(c.hosts[0])) as slow:
+        c.make_bucket("copied")
+        slow.request("PUT", "/copied/slow", b"x" * 100_000, c.auth() | {"Content-Length": "100001"})
+        wait_read(slow.sock)
+        linked = remote("far", far, url=link.url)
+        assert "added: remote far" in reload(c.hosts, remotes=[linked])
+        kofn(c, "replicate", "add", "copied", "far/copied")
+        kofn(c, "replicate", "wait", "copied")
+        slow.send(b"x")
+        assert slow.getresponse().status == 200
+        kofn(c, "replicate", "wait", "copied")
+        assert far.list_keys("copied") == ["slow"]
+
+        with link.cut():
+            expect(c.put("copied", "queued", b"1"), 200)
+            assert "removed: remote far" in reload(c.hosts)
+        assert targets(c.hosts[0], "copied")[0]["state"] == "failing"
+        reload(c.hosts, remotes=[remote("first", other), linked])
+        kofn(c, "replicate", "wait", "copied")
+        assert far.list_keys("copied") == ["queued", "slow"]
+
+        kofn(other, "bucket", "create", "copied", "--versioning")
+        assert "changed: remote far" in reload(c.hosts, remotes=[remote("far", other)])
+        kofn(c, "replicate", "wait", "copied")
+        assert other.list_keys("copied") == ["queued", "slow"]
+        expect(c.request("DELETE", "/copied?replication"), 204)
+
+
+def test_webhooks(c, work):
+    """Queued events arrive in order with the new secret, and an unchanged webhook is not interrupted."""
+    receiver, secret = Receiver().listen(), work / "secret"
+    receiver.answer = lambda e: OK if e.headers["Authorization"] == "Bearer right" else OK.replace(b"204", b"304")
+    secret.write_text("wrong")
+    ours = hook(receiver, secret_file=secret)
+    reload(c.hosts, webhooks=[ours])
+    notifying(c, "events")
+    for size in range(5):
+        expect(c.put("events", "key", b"x" * size), 200)
+    eventually("a refused POST", lambda: receiver.tried)
+    secret.write_text("right")
+    for host in c.hosts:
+        os.kill(host.pid, signal.SIGHUP)
+    assert [e.object["size"] for e in receiver.wait("events", 5)] == [0, 1, 2, 3, 4]
+    reload(c.hosts, webhooks=[hook(receiver, name="another"), ours])
+    assert sum(metric(host, "delivered_total") for host in c.hosts) >= 4
+
+    reload(c.hosts)
+    expect(c.put("events", "meanwhile", b""), 200)
+    reload(c.hosts, webhooks=[hook(receiver, "/new", secret="right")])
+    assert eventually("the event", lambda: [e.path for e in receiver.tried if e.key == "meanwhile"])[0] == "/new"
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="there is no `openssl`")
+def test_providers(c, work):
+    """A removal ends cached temporary keys, and also one whose exchange was waiting for the provider."""
+    provider, one = Provider(SigningKey(work, "key")), c.hosts[:1]
+    token = provider.token(policy="readwrite")
+
+    def exchange():
+        return sts(c, "AssumeRoleWithWebIdentity", WebIdentityToken=token)
+
+    def answers(key):
+        return {key.ask("GET", "/").status for _ in range(12)}
+
+    assert exchange().status == 400
+    reload(one, openid=[sso(provider)])
+    key = Temporary(c, exchange())
+    assert answers(key) == {200}
+    reload(one, openid=[sso(provider, client_id="another")])
+    assert exchange().status == 400 and answers(key) == {200}
+    reload(one)
+    assert answers(key) == {403}
+
+    reload(one, openid=[sso(provider)])
+    go_on = threading.Event()
+    provider.asked, provider.fault = [], lambda request: not go_on.wait()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiting = pool.submit(exchange)
+        eventually("the provider is asked", lambda: provider.asked)
+        reload(one)
+        go_on.set()
+        assert answers(Temporary(c, waiting.result())) == {403}
+
+
+def test_keys(c):
+    """A new default waits for the last host, and no key is lost without a confirmation."""
+    def used(key):
+        return {c.put("sealed", key, b"data", headers=KMS, host=0).headers[KEY_ID]
+                for _ in range(8)}
+
+    c.make_bucket("sealed")
+    c.wait_sight(c.hosts[0], c.hosts)
+    reload(c.hosts, encryption=keys(c, "old"))
+    assert "once all hosts have it" in reload(c.hosts[:2], encryption=keys(c, "new", "old"))
+    assert used("early") == {"old"} and c.get("sealed", "early", host=2).body == b"data"
+    assert "host n1 encrypts with the former default key" in warnings(c.hosts[2])
+    reload(c.hosts[2:], encryption=keys(c, "new", "old"))
+    eventually("all hosts use the new key", lambda: not warnings(c.hosts[0]))
+    assert used("late") == {"new"} and c.get("sealed", "late", host=2).body == b"data"
+
+    one, new = c.hosts[:1], keys(c, "new")["keys"]
+    for why, rest in {"is missing": [], "has other bytes": [{"name": "old", "file": c.cipher_key("third")}],
+                      "has another name": [{"name": "older", "file": c.cipher_key("old")}]}.items():
+        assert f"the key old {why}" in reload(one, "--drop-key", "new", encryption={"keys": new + rest}, ends=1)
+        expect(c.get("sealed", "early", host=0), 200)
+    assert "removed: encryption key old" in reload(one, "--drop-key", "old", encryption={"keys": new})
+    assert [c.get("sealed", key, host=0).status for key in ("early", "late")] == [503, 200]
+
+
+def test_bad_files(c, work):
+    """The command, the log and every host's status tell of a refusal, and nothing of the file is applied."""
+    host, good = c.hosts[0], hook(Receiver())
+    reload(c.hosts, webhooks=[good])
+    os.mkfifo(work / "pipe")
+    for why, fields in {"colour": {"colour": "red"}, "nowhere": {"secret_file": work / "nowhere"},
+                        "ca_file": {"ca_file": c.dir / "secret"},
+                        "not a regular file": {"secret_file": work / "pipe"}}.items():
+        assert why in reload([host], webhooks=[good | fields], encryption=keys(c, "old"), ends=1)
+        assert why in host.log_text()
+    host.config.write_bytes(b"\xff: [")
+    assert "the old configuration stays" in kofn("reload", "--pid", str(host.pid), ends=1)
+    assert "host n1 has refused" in warnings(c.hosts[1])
+    assert "host n1 has refused" in kofn(host, "status")
+    assert configuration(host)["differs"] == {"n2": [], "n3": []}
+    write(host, webhooks=[good])
+    kofn("reload", "--pid", str(host.pid))
+    assert not warnings(host)
+
+
+def test_differences(c):
+    """The status names what differs and what needs a restart, but shows no value."""
+    host, ours = c.hosts[0], hook(Receiver(), secret="first-secret")
+    reload(c.hosts, webhooks=[ours])
+    said = reload([host], webhooks=[ours | {"secret": "other-secret"}], repair={"bandwidth": "5MiB"}, buckets=["box"])
+    assert "need a restart: repair.bandwidth, buckets\n" in said
+    assert configuration(c.hosts[1])["differs"] == {"n1": ["webhook hook"], "n3": []}
+    assert "of n2, n3 differs from that of n1 in webhook hook" in warnings(host)
+    assert "n1 needs a restart for the change of repair.bandwidth" in warnings(c.hosts[1])
+    assert "-secret" not in said + host.log_text() + kofn(host, "status", "--json")
+    reload([host], webhooks=[ours])
+    assert not warnings(host)
+    host.config.write_text(host.config.read_text().replace("pools:\n", "pools:\n  - {name: more, k: 1, m: 2}\n"))
+    assert "kofn cluster plan" in kofn(host, "reload")
+
+
+@pytest.mark.parametrize("variable", ["KOFN_WEBHOOKS_0_SECRET_FILE", "MINIO_KMS_SECRET_KEY_FILE"])
+def test_without_file(work, variable):
+    """A host that has only variables reads the files that they name."""
+    (work / "secret").write_text(f"key:{'A' * 43}=")
+    (work / "d").mkdir()
+    env = {"KOFN_WEBHOOKS_0_NAME": "hook", "KOFN_WEBHOOKS_0_URL": Receiver().url, variable: str(work / "secret"),
+           "KOFN_SERVER_CONSOLE_LISTEN": "off", "KOFN_SERVER_ANONYMOUS": "false"}
+    with Single(work, [work / "d"], env).running() as host:
+        kofn("reload", "--pid", str(host.pid))
+        (work / "secret").write_text(f"key:{'E' * 43}=")
+        said = json.loads(kofn("reload", "--json", "--drop-key", "key", f"127.0.0.1:{host.admin_port}"))
+        assert said["changed"][0] == ("encryption key key" if "MINIO" in variable else "webhook hook")
+        assert not (said["restart"] or said["added"] or said["removed"] or said["topology"])
+
+
+def test_start_and_stop(work):
+    """A SIGHUP during the first start takes effect later, and reloads during a stop do not spoil it."""
+    with Cluster(work, server="workers: 2") as c:
+        host, receiver = c.hosts[0].start(), Receiver()
+        eventually("the host has read its file", host.log_text)
+        write(host, webhooks=[hook(receiver)])
+        os.kill(host.pid, signal.SIGHUP)
+        for other in c.hosts[1:]:
+            other.start()
+        eventually("the reload", lambda: "added: webhook hook" in host.log_text())
+        for i in range(40):
+            write(host, webhooks=[hook(receiver, f"/{i}")], remotes=[remote(f"r{i}", c, url=receiver.url)])
+            host.process.send_signal(signal.SIGTERM if i == 20 else signal.SIGHUP)
+        assert host.process.wait() == 0
