@@ -259,7 +259,7 @@ struct config *config_pin(const struct config *s);
 void config_unpin(struct config **pin);
 /* Returns the first pin of a newly loaded config, which is freed with its last pin. */
 struct config *config_share(struct config *s);
-/* Points a shallow copy of the start's config at the lists of a shared one. view->owner is a pin. */
+/* Points a shallow copy of the start's config at the lists of a shared one. Its owner is a pin. */
 void config_view_update(struct config *view, const struct config *shared);
 
 const struct config_host *config_self(const struct config *s);

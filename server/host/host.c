@@ -3,8 +3,8 @@
  *   SIGTERM -> each worker: drain HTTP -> hand over -> stop sweep -> wait for operations
  *           -> stop chunk server -> close peers -> free
  *
- * The main thread waits, reads the files of a reload, renews certificates and watches the clocks. Only a worker's own thread
- * touches its loop. */
+ * The main thread waits, reads the files of a reload, renews certificates and watches the clocks.
+ * Only a worker's own thread touches its loop. */
 #include "server/host/host.h"
 
 #include <errno.h>

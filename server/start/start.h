@@ -23,7 +23,8 @@ struct start_options {
 _must_check_ int start_config(const struct start_options *options, struct start_notes *notes,
                               struct config **ret_config, struct config_error *ret_error);
 /* Reads the variables and their files again for a reload, and changes no directory. The result
- * lacks what the other options and the directories gave to `running`. The caller frees it as above. */
+ * lacks what the other options and the directories gave to `running`. The caller frees it
+ * after a failure too. */
 _must_check_ int start_config_again(const struct config *running, const char *certs_dir,
                                     bool with_minio, struct config **ret_config,
                                     struct config_error *ret_error);

@@ -93,6 +93,9 @@ def service(m):
     assert unit(m, "StatusText") == "serving S3 on 127.0.0.1:9000"
     assert m.sh("systemd-analyze verify --man=no kofn.service") == ""
     m.sh("systemd-analyze security --threshold=20 kofn; kofn user add anna; systemctl reload kofn; " + READ)
+    m.sh("""echo 'colour: red' >>/etc/kofn/kofn.yaml
+            if systemctl reload kofn; then exit 1; fi
+            sed -i '$d' /etc/kofn/kofn.yaml; systemctl reload kofn""")
     assert unit(m, "MainPID") == pid
     assert m.sh("cat /etc/kofn/root.key").strip() not in m.sh("journalctl")
     assert m.sh("stat -c %a:%G /etc/kofn /etc/kofn/{root.key,secret}").split() == ["750:kofn", "640:kofn", "640:kofn"]

@@ -70,7 +70,7 @@ void import_report_found(struct import_run *r, json_t *totals) {
                       yaml.len ? json_stringn((const char *)yaml.data, yaml.len) : json_null());
   if (yaml.len && !r->a->json && !r->watch)
     printf(
-        "\n# Add this to the configuration of every host, and restart the hosts. If the file has\n"
+        "\n# Add this to the configuration of every host, and run `kofn reload`. If the file has\n"
         "# one of these sections already, add the lines at the end of that section.\n"
         "# A host without a file takes MinIO's own variables instead.\n%.*s\n",
         (int)yaml.len, (const char *)yaml.data);

@@ -196,18 +196,19 @@ def test_differences(c):
     assert "kofn cluster plan" in kofn(host, "reload")
 
 
-@pytest.mark.parametrize("variable", ["KOFN_WEBHOOKS_0_SECRET_FILE", "MINIO_KMS_SECRET_KEY_FILE"])
+@pytest.mark.parametrize("variable", ["KOFN_OPENID_0_CLIENT_SECRET_FILE", "MINIO_KMS_SECRET_KEY_FILE"])
 def test_without_file(work, variable):
     """A host that has only variables reads the files that they name."""
     (work / "secret").write_text(f"key:{'A' * 43}=")
     (work / "d").mkdir()
-    env = {"KOFN_WEBHOOKS_0_NAME": "hook", "KOFN_WEBHOOKS_0_URL": Receiver().url, variable: str(work / "secret"),
+    env = {"KOFN_OPENID_0_NAME": "sso", "KOFN_OPENID_0_ISSUER": Receiver().url, "KOFN_OPENID_0_CLIENT_ID": "kofn",
+           "KOFN_OPENID_0_POLICY_CLAIM": "policy", variable: str(work / "secret"),
            "KOFN_SERVER_CONSOLE_LISTEN": "off", "KOFN_SERVER_ANONYMOUS": "false"}
     with Single(work, [work / "d"], env).running() as host:
         kofn("reload", "--pid", str(host.pid))
         (work / "secret").write_text(f"key:{'E' * 43}=")
         said = json.loads(kofn("reload", "--json", "--drop-key", "key", f"127.0.0.1:{host.admin_port}"))
-        assert said["changed"][0] == ("encryption key key" if "MINIO" in variable else "webhook hook")
+        assert said["changed"][0] == ("encryption key key" if "MINIO" in variable else "OpenID provider sso")
         assert not (said["restart"] or said["added"] or said["removed"] or said["topology"])
 
 
