@@ -88,11 +88,16 @@ static bool is_under_compliance(const struct copy_object *o) {
          retained_until_ms(o) > env_wall_ms(fiber_env());
 }
 
-/* A replica keeps a lock that is longer or stricter than the source's. */
+/* A replica keeps a lock that is longer or stricter than the source's. A target that keeps history
+ * sees to that itself, and shows and takes the source's lock as it is. */
+static bool locks_merge(const struct transfer *t) {
+  return t->copy->replica && !t->rules->target.history;
+}
+
 static unsigned differing_groups(const struct transfer *t, unsigned groups) {
   const bool stricter = is_under_compliance(&t->source) && !is_under_compliance(&t->target);
   const uint64_t unit = t->rules->target.exact ? 1 : 1000; /* Some stores keep whole seconds. */
-  if (t->copy->replica && !stricter &&
+  if (locks_merge(t) && !stricter &&
       retained_until_ms(&t->source) / unit <= retained_until_ms(&t->target) / unit)
     groups &= ~(unsigned)FACTS_RETENTION;
   return facts_differ(written(&t->source.facts), written(&t->target.facts), groups);
@@ -116,7 +121,7 @@ static bool may_send_again(const struct transfer *t) {
 
 /* A replica gets the stricter of the two modes, and the later of the two dates. */
 static void retention_write(const struct transfer *t, struct byte_writer *w) {
-  const struct copy_object *source = &t->source, *target = t->copy->replica ? &t->target : source;
+  const struct copy_object *source = &t->source, *target = locks_merge(t) ? &t->target : source;
   const struct slice mode = fact(is_under_compliance(target) ? target : source, FACT_LOCK_MODE);
   const bool longer = retained_until_ms(target) > retained_until_ms(source);
   xml_open(w, "Retention", XML_S3_NAMESPACE);

@@ -12,6 +12,10 @@ struct copy_source copy_source_local(struct s3 *s3) {
   return (struct copy_source){&copy_store_local, s3};
 }
 
+struct copy_source copy_source_history(struct copy_history *history) {
+  return (struct copy_source){&copy_store_history, history};
+}
+
 void copy_open(struct copy *copy) {
   struct copy_state *s = copy->state = xcalloc(1, sizeof *s);
   s->source = (struct copy_store){copy->source.ops, copy->source.arg, .bucket = copy->source_bucket,
@@ -127,6 +131,9 @@ struct copy_candidate transfer_candidate(const struct transfer *t) {
 
 void transfer_arrived(const struct transfer *t) {
   const struct copy_candidate version = transfer_candidate(t);
+  /* A version that is there already may still be recorded as lost. */
+  if (t->copy->replica && t->rules->target.history && (t->stand_in.len || t->result != SENT))
+    return;
   if (t->copy->arrived) t->copy->arrived(t->copy, &version);
 }
 
@@ -173,6 +180,8 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
   const struct copy_candidate candidate = transfer_candidate(t);
   const bool is_replica =
       v->replica || slice_eq(fact(&t->source, FACT_REPLICATION), SLICE_LIT("REPLICA"));
+  /* Such a stand-in only repeats what has been selected before. */
+  if (t->stand_in.len && (v->marker || !version_is_null(v))) return OUTCOME_OK;
   if ((copy->replica && is_replica) || (copy->wanted && !copy->wanted(copy, &candidate)))
     return OUTCOME_UNWANTED;
   if (!key_is_unfit(t->rules)) return OUTCOME_OK;

@@ -9,6 +9,7 @@
 #define KOFN_SERVER_COPY_COPY_H
 
 #include "server/copy/remote/remote.h"
+#include "server/copy/store/history.h"
 
 #define COPY_KEYS_DEFAULT 64
 
@@ -22,6 +23,7 @@ struct copy_source {
 struct copy_source copy_source_s3(struct remote *remote);
 /* The host's own cluster. No policy, rate limit or access log applies to these reads. */
 struct copy_source copy_source_local(struct s3 *s3);
+struct copy_source copy_source_history(struct copy_history *history);
 
 enum copy_mode {
   COPY_COUNT,         /* reads only the source, and reports what has no counterpart */
@@ -96,6 +98,10 @@ struct copy {
   /* A target's bucket that lacks versioning or object lock gets what it can hold, as a replica
    * does. Without this the copy fails there. */
   bool fits_target;
+  /* For a replica at a target that keeps history. A version that the source lacks is recorded as
+   * lost if it has come from the bucket with this identity, or if the source is `complete`. */
+  struct id128 sender;
+  bool complete;
 
   /* Each hook may be NULL, and only the first two may wait.
    * A version for which it returns false is neither copied nor missed. */
@@ -108,6 +114,8 @@ struct copy {
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
   void (*key_used)(struct copy *copy, struct slice name);
+  /* Returns whether the permanent deletions of a key are to be recorded. */
+  bool (*follows_losses)(struct copy *copy, struct slice key);
   /* While it returns false, copies at another store get no stamp (format/align.h). */
   bool (*may_stamp)(const struct copy *copy);
 
@@ -132,6 +140,8 @@ _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_i
 /* Is copy_key for a version that is probably the key's newest, and whose older ones are copied. If
  * a read of the source confirms that, a small one goes to a kofn without any list. */
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size);
+/* Records a permanent deletion, if the target keeps history. It copies no new version. */
+_waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id);
 _waits_ int copy_walk(struct copy *copy);
 
 /* Returns "missing", "differs", "extra", "conflict", "unsupported", "failed" or "note". */

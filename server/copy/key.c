@@ -5,6 +5,7 @@
  * A version is sent only after all older ones. Whenever the outcome of a write is in doubt, the key
  * starts again with fresh lists, so nothing is written twice. */
 #include "config/util/backoff.h"
+#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 
 #define RETRIES_MAX 8        /* in a row without a write */
@@ -23,7 +24,7 @@ struct key {
   struct slice name, changed_id;
   /* Where the histories come from. After the first attempt, the key lists them itself. */
   enum { LISTS_OWN, LISTS_FROM_WALK, LISTS_GUESSED } lists;
-  bool of_walk;
+  bool of_walk, only_loss;
   struct list link; /* in the state's keys */
   struct fiber_cond ended;
   struct key_history source, target;
@@ -38,6 +39,7 @@ struct key {
   /* The current attempt. */
   struct plan plan;
   bool sends_blind, filled_gaps, has_sent;
+  bool change_is_new; /* The changed version has just become the target's newest. */
   struct amount done, compared;
 };
 
@@ -280,6 +282,7 @@ static _waits_ enum step actions_run(struct key *k) {
     TRANSFER t = transfer_of(k, a.source, a.target);
     enum outcome outcome = action_run(&t, &a);
     k->has_sent |= t.result == SENT;
+    k->change_is_new |= t.result == SENT && slice_eq(t.source.id, k->changed_id);
     if (a.kind == ACTION_CHECK && outcome == OUTCOME_MISSING) {
       a = plan_missing(&k->plan, a.source);
       outcome = action_run(&t, &a);
@@ -334,12 +337,28 @@ static void total_set(struct key *k, const struct key_versions *source) {
   progress->bytes += source->bytes;
 }
 
+/* Without versions at the source, each copy or marker replaces the last, so nothing is recorded. */
+static _waits_ enum step losses_run(struct key *k) {
+  const struct plan_rules *r = &k->plan.rules;
+  TRANSFER t = transfer_of(k, NULL, NULL);
+  if (!r->replica || !r->target.history || !(r->source.versioned || k->copy->complete))
+    return STEP_NEXT;
+  if (k->change_is_new || (r->stale && losses_are_settled(&t))) return STEP_NEXT;
+  if (SITE_MUTANT(scan_skips_losses) && k->of_walk) return STEP_NEXT;
+  return outcome_handle(k, &t, losses_record(&t));
+}
+
 static _waits_ enum step key_attempt(struct key *k) {
   char why[WHY_BYTES];
   plan_free(&k->plan);
   k->plan = (struct plan){.source = &k->source.versions, .target = &k->target.versions};
   k->done = k->compared = (struct amount){0};
-  k->filled_gaps = k->has_sent = false;
+  k->filled_gaps = k->has_sent = k->change_is_new = false;
+  if (k->only_loss) {
+    k->copy->state->source.traits.versioned = true; /* The survey may be older. */
+    rules_set(k);
+    return STEP_NEXT;
+  }
   const enum outcome outcome = key_list(k, why);
   if (outcome) return list_outcome_handle(k, outcome, why);
   if (!k->of_walk && !k->total.versions) total_set(k, k->plan.source);
@@ -368,7 +387,10 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
     fiber_cond_wait(&ahead->ended, FIBER_FOREVER);
 
   const bool ready = !fiber_cancelled() && (k->of_walk || copy_survey(copy));
-  while (ready && key_attempt(k) == STEP_RESTART) k->lists = LISTS_OWN;
+  for (enum step step = STEP_RESTART; ready && step == STEP_RESTART; k->lists = LISTS_OWN) {
+    step = key_attempt(k);
+    if (step == STEP_NEXT) step = losses_run(k);
+  }
 
   list_remove(&k->link);
   fiber_cond_broadcast(&k->ended);
@@ -388,6 +410,10 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
 
 _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id) {
   return key.len ? key_run(&(struct key){copy, key, changed_id}, NULL, NULL) : ERR_INVALID;
+}
+
+_waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id) {
+  return key_run(&(struct key){copy, key, id, .only_loss = true}, NULL, NULL);
 }
 
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size) {

@@ -5,6 +5,7 @@
  * The source's ETag or checksum travels with the PUT, so the target itself refuses wrong bytes. */
 #include "config/util/format.h"
 #include "server/copy/transfer.h"
+#include "server/s3/history/history.h"
 
 /* ---- the headers of a write ---- */
 
@@ -33,7 +34,7 @@ unsigned send_groups(const struct transfer *t) {
   unsigned groups = FACTS_HEADERS | FACTS_TAGS;
   if (target->exact) groups |= FACTS_CLASS;
   if (t->source.store->traits.acls) groups |= FACTS_ACL;
-  if (!(t->copy->replica || t->copy->fits_target) || target->locks)
+  if ((!(t->copy->replica || t->copy->fits_target) || target->locks) && !t->stand_in.len)
     groups |= FACTS_RETENTION | FACTS_HOLD;
   /* Other stores refuse a date that has passed, or that passes on the way. */
   if (!target->exact && facts_retained_until_ms(written(&t->source.facts)) <=
@@ -47,6 +48,11 @@ void send_mark_import(const struct transfer *t, struct remote_call *call) {
   if (!t->rules->target.exact) return;
   remote_call_header(call, "x-kofn-import-time", slice_str(time_iso_ms(time_ms).text));
   if (t->copy->replica) remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
+  if (t->rules->target.history && !id128_is_zero(&t->copy->sender)) {
+    char sender[ID128_HEX_LEN + 1];
+    id128_hex(&t->copy->sender, sender);
+    remote_call_header(call, S3_HISTORY_SENDER, slice_str(sender));
+  }
 }
 
 void send_add_metadata(const struct transfer *t, struct remote_call *call) {
@@ -73,7 +79,8 @@ void send_add_identity(const struct transfer *t, struct remote_call *call, bool 
   send_mark_import(t, call);
   call->once = !target->exact && target->versioned; /* A repetition would be another version. */
   if (!target->exact || !t->source.listed) return;
-  const struct slice id = plan_id_at_target(t->plan, t->source.listed, room);
+  const struct slice id =
+      t->stand_in.len ? t->stand_in : plan_id_at_target(t->plan, t->source.listed, room);
   const struct slice etag = fact(&t->source, "etag");
   if (id.len) remote_call_header(call, "x-kofn-import-version-id", id);
   if (t->beneath.len) remote_call_header(call, "x-kofn-import-beneath", t->beneath);
@@ -199,6 +206,7 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   const struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
                                         .hides = {v->time_ms, t->rules->target.exact, v->imported}};
   if (copy->replica && copy->wanted && !copy->wanted(copy, &marker)) return OUTCOME_UNWANTED;
+  if (copy->complete && t->rules->target.exact && !v->imported) return OUTCOME_UNWANTED;
   if (!copy->deletes || copy->mode != COPY_WRITE)
     return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
 

@@ -37,6 +37,7 @@ struct transfer {
   struct copy_object source, target;
   bool unconfirmed;           /* The version comes from copy_newest, and not from a list. */
   struct slice beneath;       /* the id of the newer version that it goes beneath, or empty */
+  struct slice stand_in;      /* the id under which it is sent once more, or empty; see losses.c */
   uint64_t bytes_done;        /* of the key */
   bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
   unsigned checksum_refusals;
@@ -69,6 +70,13 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags);
  * known. It returns ERR_PEER_DOWN if a store has stopped answering. */
 _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,
                             struct key_versions *target);
+
+/* ---- losses.c: the transfer stands for a whole key ---- */
+
+/* Returns whether the lists of a walk show that losses_record has nothing to do. */
+bool losses_are_settled(const struct transfer *key);
+/* Deals with the rules' changed version, or else with all. */
+_waits_ enum outcome losses_record(struct transfer *key);
 
 /* ---- proof.c ---- */
 

@@ -93,13 +93,17 @@ _waits_ int copy_walk(struct copy *copy) {
   struct copy_state *s = copy->state;
   struct walk w = {copy};
   struct fiber_group keys = {0};
+  s->survey.in_doubt |= copy->replica; /* The target may have begun to keep history. */
   if (!copy_survey(copy)) return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
   /* Replication has uploads of its own open beside a walk. */
   if (copy->mode == COPY_WRITE && !copy->replica)
     multipart_abort_old(&s->target, copy->prefix, true);
   side_open(&w.source, (struct lister){&s->source, copy->prefix});
-  side_open(&w.target,
-            (struct lister){&s->target, copy->prefix, .ended = copy->mode == COPY_COUNT});
+  struct copy_store history = s->target;
+  history.lists_history =
+      copy->replica && history.traits.history && (s->source.traits.versioned || copy->complete);
+  side_open(&w.target, (struct lister){history.lists_history ? &history : &s->target, copy->prefix,
+                                       .ended = copy->mode == COPY_COUNT});
   while (!fiber_cancelled()) {
     const struct copy_version *next = side_peek(&w, &w.source), *theirs = side_peek(&w, &w.target);
     if (!next || (theirs && slice_cmp(theirs->key, next->key) < 0)) next = theirs;

@@ -7,23 +7,18 @@
 #include "config/base/invariant.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
+#include "server/lifecycle/history.h"
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/history/history.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"
+#include "server/s3/meta/versions.h"
 #include "storage/await/iter.h"
 #include "storage/loop/wall_clock.h"
 
 #define FIRST_DELAY_MS 3000 /* The connections to the peers come up first. */
 #define PERIOD_MS_MIN 1000
 #define PERIOD_MS_MAX 3600000
-
-/* One pass over one bucket. */
-struct scan {
-  struct s3 *s3;
-  uint64_t day_ms;
-  struct bucket_info bucket;
-  struct s3_settings *settings;
-};
 
 /* Returns 0 while the clocks are in doubt, so that nothing is due. */
 static uint64_t sure_now_ms(void) {
@@ -34,25 +29,6 @@ static uint64_t sure_now_ms(void) {
 static _waits_ bool clocks_await(void) {
   while (!sure_now_ms() && fiber_sleep(PERIOD_MS_MIN) == 0) continue;
   return !fiber_cancelled();
-}
-
-/* A pass can take hours, so each deletion is judged again by the current rules and versioning. */
-static _waits_ bool scan_refresh(struct scan *s) {
-  struct bucket_info now;
-  struct s3_settings *settings;
-  if (SITE_MUTANT(rules_not_refreshed)) return true;
-  if (await_bucket_lookup(s->s3->objects, slice_str(s->bucket.name), true, &now) < 0 ||
-      !bucket_is_same(&now.uuid, &s->bucket.uuid) || await_settings(s->s3, &now, &settings) < 0)
-    return false;
-  s3_settings_unref(s->settings);
-  s->settings = settings;
-  s->bucket = now;
-  return true;
-}
-
-static struct s3_change expiry_of(const struct scan *s, struct slice key) {
-  return (struct s3_change){s->s3,           NULL, &s->bucket, s->settings, key, S3_EVENT_EXPIRED,
-                            "kofn:lifecycle"};
 }
 
 static bool rules_need_tags(const struct scan *s) {
@@ -161,7 +137,7 @@ static _waits_ void versions_expire(struct scan *s) {
                                            .size = item->size,
                                            .mtime_ms = item->mtime_ms,
                                            .any_tags = !item->marker},
-                                .id = {.is_null = !item->keep, .op_id = item->op_id},
+                                .id = s3_version_of_item(item),
                                 .marker = item->marker,
                                 .latest = item->latest,
                                 .newer = same_key ? v.newer + 1 : 0,
@@ -217,8 +193,13 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket)
   struct scan s = {s3, s3->config->server.lifecycle_day_ms, *bucket};
   if (!bucket_is_ours(s3->objects, bucket) || await_settings(s3, bucket, &s.settings) < 0) return;
   const unsigned kinds = s.settings->lifecycle ? s3_lifecycle_is_about(s.settings->lifecycle) : 0;
-  if (kinds & S3_LIFECYCLE_OBJECTS) objects_expire(&s);
-  if ((kinds & S3_LIFECYCLE_VERSIONS) && bucket->versioning != VERSIONING_OFF) versions_expire(&s);
+  if (s3_keeps_history(s3->objects, bucket, s.settings)) {
+    if (kinds & S3_LIFECYCLE_VERSIONS) history_expire(&s);
+  } else {
+    if (kinds & S3_LIFECYCLE_OBJECTS) objects_expire(&s);
+    if ((kinds & S3_LIFECYCLE_VERSIONS) && bucket->versioning != VERSIONING_OFF)
+      versions_expire(&s);
+  }
   if ((kinds & S3_LIFECYCLE_UPLOADS) || bucket->dialect == DIALECT_MINIO) uploads_abort(&s);
   s3_settings_unref(s.settings);
 }

@@ -8,6 +8,7 @@
 #include "config/util/backoff.h"
 #include "config/util/site_mutant.h"
 #include "server/replicate/backup.h"
+#include "server/s3/meta/replication.h"
 #include "storage/protocol/instance.h"
 
 #define TRIES_IN_FEED 2 /* before a key gets a row */
@@ -106,6 +107,11 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
                       slice_eq(slice_str(task->version_id), version->version_id);
   return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
                     version);
+}
+
+static bool loss_wanted(struct copy *copy, struct slice key) {
+  const struct target *t = container_of(copy, struct target, copy);
+  return s3_replication_follows(t->settings->replication, t->index, FEED_KILLED, key);
 }
 
 static uint64_t version_hash(struct slice key, struct slice version_id) {
@@ -243,6 +249,10 @@ static _waits_ void target_probe(void *arg) {
 static _waits_ int task_copy(struct target *t, const struct task *task, bool has_failed) {
   const struct feed_change *c = task->change;
   const struct slice id = slice_str(task->version_id);
+  if (c && c->kind == FEED_KILLED) {
+    const int err = SITE_MUTANT(loss_forgotten) ? 0 : copy_loss(&t->copy, c->key, id);
+    if (err < 0 || !has_failed) return err;
+  }
   if (!c || has_failed) return copy_key(&t->copy, task->key, SLICE_LIT(""));
   if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures ||
       t->tracker.record.scan.due_ms)
@@ -300,7 +310,9 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   else
     id128_hex(&c->version.op_id, task.version_id);
   const uint64_t hash = version_hash(c->key, slice_str(task.version_id));
-  return (adds_version(c) && t->ahead[hash % TARGET_AHEAD_SLOTS] == hash) || task_run(t, &task);
+  const bool is_ahead = t->ahead[hash % TARGET_AHEAD_SLOTS] == hash;
+  if (is_ahead) t->ahead[hash % TARGET_AHEAD_SLOTS] = 0; /* A restore may add the version again. */
+  return (adds_version(c) && is_ahead) || task_run(t, &task);
 }
 
 struct apply {
@@ -482,6 +494,8 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   list_init(&t->copying);
   t->copy = site_copier(site, t->bucket.name, t->to.bucket, COPY_WRITE);
   t->copy.wanted = version_wanted;
+  t->copy.sender = bucket_identity(&bucket->uuid);
+  t->copy.follows_losses = loss_wanted;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   copy_open(&t->copy);

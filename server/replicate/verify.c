@@ -2,6 +2,8 @@
 #include "server/replicate/verify.h"
 
 #include "config/util/site_mutant.h"
+#include "server/s3/meta/replication.h"
+#include "storage/protocol/instance.h"
 
 #define JOBS_MAX 4
 #define FORGET_MS 30000
@@ -33,6 +35,11 @@ static bool verify_wants(struct copy *copy, const struct copy_candidate *version
          site_wants(v->of.settings->replication, v->index, v->since_ms, version);
 }
 
+static bool verify_wants_loss(struct copy *copy, struct slice key) {
+  const struct verify *v = container_of(copy, struct verify, copy);
+  return s3_replication_follows(v->of.settings->replication, v->index, FEED_KILLED, key);
+}
+
 static void verify_found(struct copy *copy, const struct copy_finding *f) {
   struct verify *v = container_of(copy, struct verify, copy);
   const bool note = f->kind == COPY_NOTE; /* Notes leave room for differences. */
@@ -57,6 +64,8 @@ static _waits_ void verify_compare(void *arg) {
                         v->bytes ? COPY_COMPARE_BYTES : COPY_COMPARE);
   v->copy.prefix = to->prefix;
   v->copy.wanted = verify_wants;
+  v->copy.sender = bucket_identity(&v->of.bucket.uuid);
+  v->copy.follows_losses = verify_wants_loss;
   v->copy.found = verify_found;
   copy_open(&v->copy);
   const bool ok = site_probe(site, &call, to->bucket, &v->of.bucket, &versioned);

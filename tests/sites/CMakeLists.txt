@@ -5,13 +5,19 @@ set(mutated
   copy/format/align.c
   copy/format/page.c
   copy/format/plan.c
+  copy/key.c
+  copy/losses.c
+  copy/store/history.c
   identity/directory/txn.c
   identity/rights.c
   identity/users.c
+  lifecycle/history.c
   lifecycle/lifecycle.c
+  lifecycle/scan.c
   replicate/report.c
   replicate/target.c
-  replicate/verify.c)
+  replicate/verify.c
+  s3/history/journal.c)
 list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 add_executable(kofn-sites EXCLUDE_FROM_ALL ${sources} ${mutated} $<TARGET_OBJECTS:sim_parts>)

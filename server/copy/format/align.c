@@ -27,6 +27,7 @@ static bool stamp_names(const char *stamp, const struct copy_version *original) 
 
 bool align_fits(const struct align_rules *rules, const struct copy_version *original,
                 const struct copy_version *copy) {
+  if (version_is_stand_in(copy) && !slice_eq(original->id, copy->id)) return false;
   /* A replica that was made before its source had versioning has an id of the target's own. */
   const bool renamed = version_is_null(original) &&
                        (copy->replica || slice_starts_with(copy->id, SLICE_LIT(ALIGN_NULL_PREFIX)));

@@ -17,7 +17,7 @@
 
 #define ALIGN_VERSIONS_MAX 256
 /* Object lock lets no "null" version replace another. A later one gets this id, with its time. */
-#define ALIGN_NULL_PREFIX "null-"
+#define ALIGN_NULL_PREFIX COPY_ID_NULL
 
 struct align_rules {
   bool exact;       /* The target keeps times and ETags. */

@@ -75,12 +75,13 @@ static struct slice keep(uint8_t **at, struct slice text) {
 }
 
 struct copy_version *version_clone(struct copy_version v) {
-  struct copy_version *made =
-      malloc(sizeof v + v.key.len + v.id.len + v.etag.len + v.class.len + v.facts.len);
+  struct copy_version *made = malloc(sizeof v + v.key.len + v.id.len + v.stored_id.len +
+                                     v.etag.len + v.class.len + v.facts.len);
   if (!made) return NULL;
   uint8_t *at = (uint8_t *)(made + 1);
   v.key = keep(&at, v.key);
   v.id = keep(&at, v.id);
+  v.stored_id = keep(&at, v.stored_id);
   v.etag = keep(&at, v.etag);
   v.class = keep(&at, v.class);
   if (v.facts.data) v.facts = keep(&at, v.facts);
@@ -90,6 +91,16 @@ struct copy_version *version_clone(struct copy_version v) {
 
 static bool says_true(const struct xml_node *node, const char *name) {
   return slice_eq(xml_child_text(node, name), SLICE_LIT("true"));
+}
+
+static bool history_parse(const struct xml_node *node, struct copy_version *v) {
+  const struct slice arrived = xml_child_text(node, "Arrived");
+  if (!arrived.len) return true;
+  const struct slice sender = xml_child_text(node, "Sender");
+  v->lost = says_true(node, "Lost");
+  v->unnamed = says_true(node, "Unnamed");
+  return xml_timestamp_exact(arrived, &v->arrived_ms) == 0 &&
+         (!sender.len || hex_decode(sender, v->sender.bytes, sizeof v->sender) == 0);
 }
 
 static int version_add(const struct reader *r, const struct xml_node *node, struct list *to) {
@@ -105,7 +116,7 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
   if (!v.id.len) v.id = SLICE_LIT("null");
   if (v.marker) v.etag.len = 0;
   if (key_len <= 0 || memchr(key, 0, (size_t)key_len) || v.id.len > PAGE_TEXT_BYTES_MAX ||
-      v.etag.len > PAGE_TEXT_BYTES_MAX ||
+      v.etag.len > PAGE_TEXT_BYTES_MAX || !history_parse(node, &v) ||
       xml_timestamp_exact(xml_child_text(node, "LastModified"), &v.time_ms) < 0 ||
       (!v.marker && xml_number(xml_child_text(node, "Size"), INT64_MAX, &v.size) < 0))
     return ERR_INVALID;

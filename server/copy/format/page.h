@@ -6,6 +6,7 @@
 
 #include "config/base/bytes.h"
 #include "config/base/list.h"
+#include "config/util/copy_id.h"
 
 #define PAGE_BYTES_MAX (32u << 20)
 #define PAGE_TEXT_BYTES_MAX 4096 /* of a key, a marker, an id or an ETag */
@@ -19,6 +20,12 @@ struct copy_version {
   uint64_t size, time_ms;
   bool marker, latest, imported, replica;
   char *stamp; /* its FACT_STAMP, if it has one and a HEAD has read that; see align.h */
+
+  /* From the list of a bucket's history (docs/reference/history.md). */
+  uint64_t arrived_ms;
+  bool lost, unnamed;
+  struct id128 sender;
+  struct slice stored_id; /* by which requests name it, if that is not `id` */
 };
 
 /* Where a list goes on. Both are NULL at its beginning. */
@@ -54,6 +61,12 @@ static inline struct copy_version *version_of(const struct list *link) {
 }
 static inline bool version_is_null(const struct copy_version *v) {
   return slice_eq(v->id, SLICE_LIT("null"));
+}
+static inline bool version_copies_null(const struct copy_version *v) {
+  return version_is_null(v) || v->unnamed || (v->replica && copy_id_is_null(v->id));
+}
+static inline bool version_is_stand_in(const struct copy_version *v) {
+  return v->replica && copy_id_is_stand_in(v->id);
 }
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "codec/sum/crc32c.h"
 #include "config/base/alloc.h"
 #include "config/base/invariant.h"
 #include "config/util/site_mutant.h"
@@ -248,6 +249,9 @@ static struct action version_action(struct plan *p, const struct copy_version *v
                            .words =
                                "the target cannot hold all its versions; of a key that ends in a "
                                "slash, MinIO keeps one object and no delete marker"};
+  /* Versions that the source has lost may fill the target's newest window. */
+  if (p->rules.goal == PLAN_COMPARE && p->rules.target.history && p->target->has_older)
+    return old_version_action(p, v, copy);
   if (p->planned > p->align.reached) return new_version_action(p, v);
   if (p->planned + p->unproven <= p->align.reached) return old_version_action(p, v, copy);
   return (struct action){ACTION_SEND, v, .if_sent_before = v->marker};
@@ -309,6 +313,8 @@ static bool target_is_ahead(const struct plan *p) {
   const struct copy_version *ours = versions_newest(p->source),
                             *theirs = versions_newest(p->target);
   if (!p->rules.replica || !theirs) return false;
+  if (p->rules.target.history && keeps_ids(&p->rules) && theirs->replica)
+    return false; /* losses.c */
   if (p->align.reached && p->align.last + 1 == p->align.count) return false;
   if (!ours) return !theirs->marker && (theirs->imported || !p->rules.target.exact);
   return !(ours->marker && theirs->marker) && !plan_is_copy(p, ours, theirs);
@@ -365,6 +371,13 @@ struct slice plan_id_at_target(const struct plan *p, const struct copy_version *
                                char room[PLAN_ID_BYTES]) {
   const struct plan_rules *r = &p->rules;
   const struct copy_version *newest = versions_newest(p->target);
+  /* A restore has brought back an object that was replaced. It is new in the history. */
+  if (r->replica && r->target.history && !r->source.versioned && newest && newest->replica &&
+      (plan_find_copy(p, v) || p->target->count >= PLAN_WINDOW)) {
+    snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64 "-%" PRIu32, v->time_ms,
+             crc32c(0, newest->id.data, newest->id.len));
+    return slice_str(room);
+  }
   /* A marker hides the copy. Without a new id, the kofn would answer that it has the version. */
   if (r->replica && !r->source.versioned && newest && newest->marker && plan_find_copy(p, v)) {
     snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64 "-%" PRIu64, v->time_ms,
@@ -374,7 +387,7 @@ struct slice plan_id_at_target(const struct plan *p, const struct copy_version *
   if (newest_only(r)) return SLICE_LIT("");
   if (!version_is_null(v) || !r->replica || !r->target.locks) return v->id;
   const struct copy_version *null = versions_find(p->target, v->id);
-  if (null ? null->marker : p->target->count < PLAN_WINDOW) return v->id;
+  if (!r->target.history && (null ? null->marker : p->target->count < PLAN_WINDOW)) return v->id;
   snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
   return slice_str(room);
 }

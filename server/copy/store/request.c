@@ -2,11 +2,21 @@
 #include "server/copy/store/request.h"
 
 #include "codec/md5/md5.h"
+#include "config/util/format.h"
 #include "server/http/query.h"
+#include "server/s3/history/history.h"
+
+void request_add_time(const struct copy_store *s, struct remote_call *call) {
+  if (s->traits.history)
+    remote_call_header(call, S3_HISTORY_AT,
+                       slice_str(s->at_ms ? time_iso_ms(s->at_ms).text : "now"));
+}
 
 struct remote_call request_for(const struct copy_object *o) {
   struct remote_call call = {.key = o->key};
-  if (o->store->traits.versioned) remote_call_param(&call, "versionId", o->id);
+  const struct slice id = o->listed && o->listed->stored_id.len ? o->listed->stored_id : o->id;
+  if (o->store->traits.versioned) remote_call_param(&call, "versionId", id);
+  request_add_time(o->store, &call);
   return call;
 }
 

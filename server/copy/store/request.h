@@ -8,6 +8,8 @@
 
 /* Returns a call that names the object's key and, in a bucket with versioning, its version. */
 struct remote_call request_for(const struct copy_object *o);
+/* Asks a bucket that keeps history for the state of its source. */
+void request_add_time(const struct copy_store *s, struct remote_call *call);
 void request_add_number(struct remote_call *call, const char *param, unsigned number);
 void request_add_md5(struct remote_call *call, const uint8_t md5[MD5_LEN]);
 /* Sets the body, and adds its Content-MD5. */

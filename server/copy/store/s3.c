@@ -4,6 +4,7 @@
 #include "server/copy/store/request.h"
 #include "server/http/http.h"
 #include "server/http/token.h"
+#include "server/s3/history/history.h"
 #include "server/xml/read.h"
 
 #define CLOCK_SLACK_MS 2000 /* Date and Last-Modified may have whole seconds. */
@@ -36,6 +37,7 @@ static struct remote_call list_request(const struct copy_store *s, enum list_for
   if (prefix.len) remote_call_param(&call, "prefix", prefix);
   if (form != LIST_OBJECTS && s->marks_imports)
     remote_call_header(&call, "x-kofn-import-list", SLICE_LIT("true"));
+  if (s->lists_history) request_add_time(s, &call);
   return call;
 }
 
@@ -65,6 +67,7 @@ static bool traits_from_list(const struct remote_call *call, struct store_traits
   traits->minio = http_slice_is(server, "minio") ||
                   (!list_empty(&page.versions) && version_of(page.versions.next)->facts.data);
   traits->exact = remote_call_answer(call, "x-kofn-import-list").data != NULL;
+  traits->history = remote_call_answer(call, S3_HISTORY_KEPT).data != NULL;
   traits->kofn = traits->exact || slice_starts_with(server, SLICE_LIT("kofn"));
   if (http_date_parse(remote_call_answer(call, "date"), &date_ms) < 0) date_ms = now_ms;
   traits->clock_slack_ms = CLOCK_SLACK_MS + now_ms - MIN(date_ms, now_ms);

@@ -57,6 +57,8 @@ struct copy_store {
   bool is_target;
   bool marks_imports;           /* Its lists are to set `imported` and `replica`. */
   bool needs_acls, needs_locks; /* The survey is to ask for these traits. */
+  bool lists_history;           /* If it keeps history, its lists are to show that. */
+  uint64_t at_ms;               /* of that history, and of the tags and locks; 0: now */
   struct store_traits traits;
   unsigned keys_max; /* A source may set it, to have a walk work on fewer keys at once. */
 };
@@ -123,7 +125,8 @@ struct copy_store_ops {
                        struct ring *ring, char *why);
 };
 
-extern const struct copy_store_ops copy_store_s3;    /* `arg` is a struct remote. */
-extern const struct copy_store_ops copy_store_local; /* `arg` is a struct s3. */
+extern const struct copy_store_ops copy_store_s3;      /* `arg` is a struct remote. */
+extern const struct copy_store_ops copy_store_local;   /* `arg` is a struct s3. */
+extern const struct copy_store_ops copy_store_history; /* `arg` is a struct copy_history. */
 
 #endif

@@ -12,6 +12,8 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/list.h"
 
+#define HISTORY_READS_MAX 16 /* at a time, for one list */
+
 struct versions_query {
   bool url, imports;
   struct slice prefix, delimiter, key_marker, id_marker;
@@ -24,6 +26,9 @@ struct versions_answer {
   struct s3_op *op;
   struct versions_query q;
   struct object_versions *list;
+  /* While the history of a page is read: a copy of the page, and an entry for each item. */
+  struct object_versions_result page;
+  struct s3_history_entry *entries;
 };
 
 /* Parses the query. An error comes with its message in `words`. */
@@ -49,6 +54,16 @@ static enum s3_error versions_query_parse(struct s3_op *op, struct versions_quer
   return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT : S3E_NONE;
 }
 
+static void versions_history(struct byte_writer *w, const struct object_version_item *item,
+                             const struct s3_history_entry *e) {
+  char sender[ID128_HEX_LEN + 1];
+  id128_hex(&e->sender, sender);
+  xml_time(w, "Arrived", e->arrived_ms);
+  if (e->lost) xml_bool(w, "Lost", true);
+  if (item->replica && item->keep && !item->foreign_id.len) xml_bool(w, "Unnamed", true);
+  if (!id128_is_zero(&e->sender)) xml_text(w, "Sender", slice_str(sender));
+}
+
 static void versions_item(struct byte_writer *w, const struct versions_answer *a,
                           const struct object_version_item *item) {
   const char *element = item->marker ? "DeleteMarker" : "Version";
@@ -69,6 +84,7 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
   s3_list_owner(w, a->op);
   if (a->q.imports && item->foreign) xml_bool(w, "Imported", true);
   if (a->q.imports && item->replica) xml_bool(w, "Replica", true);
+  if (a->entries) versions_history(w, item, &a->entries[item - a->page.items]);
   xml_close(w, element);
 }
 
@@ -105,6 +121,57 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
   xml_close(w, "ListVersionsResult");
 }
 
+static void versions_answer(const struct versions_answer *a,
+                            const struct object_versions_result *r) {
+  struct s3_op *op = a->op;
+  if (a->q.imports && s3_import_is_open(op)) http_header_add(op->req, S3_IMPORT_LIST, "true");
+  if (a->q.imports && s3_import_keeps_history(op))
+    http_header_add(op->req, S3_HISTORY_KEPT, "true");
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  versions_write(&w, a, r);
+  s3_answer_xml(op, &w);
+}
+
+static _waits_ int entry_read(void *arg, size_t i) {
+  _cleanup_(s3_history_version_free) struct s3_history_version v = {0};
+  const struct versions_answer *a = arg;
+  const struct s3_op *op = a->op;
+  const struct object_version_item *item = &a->page.items[i];
+  const struct object_version version = s3_version_of_item(item);
+  if (op->gone) return ERR_CLIENT_GONE;
+  if (item->is_prefix) return 0;
+  const int err =
+      s3_history_read(op->s3->objects, &op->bucket, item->key, &version, op->import.at_ms, &v);
+  a->entries[i] = err == 0 ? v.entry : (struct s3_history_entry){item->mtime_ms, .lost = true};
+  return err == ERR_NO_SUCH_VERSION ? 0 : err;
+}
+
+/* Copies the page before it first waits. */
+static _waits_ void history_answer(void *arg) {
+  struct versions_answer *a = arg;
+  const unsigned count = a->page.count;
+  _cleanup_free_ struct object_version_item *items = xmemdup(a->page.items, count * sizeof *items);
+  _cleanup_free_ struct s3_history_entry *entries = xcalloc(count, sizeof *entries);
+  size_t len = 0;
+  for (const struct object_version_item *i = items; i < items + count; i++)
+    len += i->key.len + i->foreign_id.len + i->etag.len + i->class.len;
+  _cleanup_free_ uint8_t *texts = xcalloc(1, len);
+  for (struct object_version_item *i = items; i < items + count; i++) {
+    struct slice *const all[] = {&i->key, &i->foreign_id, &i->etag, &i->class};
+    for (size_t j = 0; j < ARRAY_LEN(all); j++) {
+      len -= all[j]->len;
+      if (all[j]->len) all[j]->data = memcpy(texts + len, all[j]->data, all[j]->len);
+    }
+  }
+  a->page.items = items;
+  a->entries = entries;
+  const int err = fiber_for_each(count, HISTORY_READS_MAX, entry_read, a);
+  if (err < 0)
+    s3_answer_error(a->op, s3_op_error(a->op, err, true));
+  else
+    versions_answer(a, &a->page);
+}
+
 static void versions_done(void *arg, const struct object_versions_result *r) {
   struct versions_answer *a = arg;
   struct s3_op *op = a->op;
@@ -117,10 +184,11 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "Invalid version id specified.");
     return;
   }
-  if (a->q.imports && s3_import_is_open(op)) http_header_add(op->req, S3_IMPORT_LIST, "true");
-  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  versions_write(&w, a, r);
-  s3_answer_xml(op, &w);
+  a->page = *r;
+  if (!r->count || !op->import.at_ms || !s3_import_keeps_history(op))
+    versions_answer(a, r);
+  else if (fiber_start(op->s3->objects->env, NULL, "history list", history_answer, a) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
 static void versions_gone(struct s3_op *op) {

@@ -7,6 +7,7 @@
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/import.h"
+#include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
@@ -174,7 +175,8 @@ void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
   if (!refused) refused = s3_import_may_set(op, row->attrs_raw, a->name);
   if (refused)
     s3_answer_refusal(op, refused);
-  else if (slice_eq(op->settings->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))
+  else if (slice_eq(op->settings->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)) ||
+           (s3_import_keeps_history(op) && s3_lock_is_possible(row)))
     amend_register(op);
   else if (a->older || op->settings->text[S3_SECTION_REGISTERS].data)
     bucket_settings_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);

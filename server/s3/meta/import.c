@@ -1,6 +1,7 @@
 /* import.c: see import.h. */
 #include "server/s3/meta/import.h"
 
+#include "config/util/copy_id.h"
 #include "server/http/token.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -66,6 +67,13 @@ static enum s3_error header_read(struct s3_op *op, const struct http_header *h) 
   } else if (slice_eq(h->name, SLICE_LIT(HEADER_REPLICA))) {
     i->version.replica = http_slice_is(h->value, "true");
     if (!i->version.replica && !http_slice_is(h->value, "false")) wanted = "true or false";
+  } else if (slice_eq(h->name, SLICE_LIT(S3_HISTORY_LOST))) {
+    i->records = true;
+    i->lost = http_slice_is(h->value, "true");
+    if (!i->lost && !http_slice_is(h->value, "false")) wanted = "true or false";
+    if (strcmp(op->route->name, "DeleteObject") != 0) wanted = "sent with DeleteObject";
+  } else if (slice_eq(h->name, SLICE_LIT(S3_HISTORY_SENDER))) {
+    if (hex_decode(h->value, i->sender.bytes, sizeof i->sender) < 0) wanted = "32 hex digits";
   } else {
     return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%.*s is not offered by this server.",
                      SHOWN(h->name));
@@ -74,14 +82,28 @@ static enum s3_error header_read(struct s3_op *op, const struct http_header *h) 
                 : S3E_NONE;
 }
 
+static enum s3_error at_read(struct s3_op *op, struct slice value) {
+  op->import.at_ms = S3_HISTORY_NOW;
+  if (http_slice_is(value, "now") ||
+      (s3_lock_date_parse(value, &op->import.at_ms) == 0 && op->import.at_ms))
+    return S3E_NONE;
+  return s3_refuse(op, S3E_INVALID_ARGUMENT,
+                   S3_HISTORY_AT " must be now, or a time such as 2024-05-01T12:00:00.123Z.");
+}
+
 enum s3_error s3_import_read(struct s3_op *op) {
   struct slice first = {0};
   enum s3_error refused = S3E_NONE;
   for (unsigned n = 0; n < op->req->header_count && !refused; n++) {
     const struct http_header *h = &op->req->headers[n];
     if (!slice_starts_with(h->name, SLICE_LIT(HEADER_PREFIX)) ||
-        slice_eq(h->name, SLICE_LIT(S3_IMPORT_LIST)))
+        slice_eq(h->name, SLICE_LIT(S3_IMPORT_LIST)) ||
+        slice_eq(h->name, SLICE_LIT(S3_HISTORY_EXISTS)))
       continue;
+    if (slice_eq(h->name, SLICE_LIT(S3_HISTORY_AT))) {
+      refused = at_read(op, h->value);
+      continue;
+    }
     if (!first.data) first = h->name;
     refused = header_read(op, h);
   }
@@ -106,10 +128,14 @@ bool s3_caller_is_backup(const struct s3_op *op) {
 
 /* A thief at the other site has this key too, so it can only add to what is here. */
 static bool backup_may_import(struct s3_op *op) {
-  const bool deletes =
-      strcmp(op->route->name, "DeleteObject") == 0 && s3_param(op, "versionId").data;
+  const bool deletes = strcmp(op->route->name, "DeleteObject") == 0 &&
+                       s3_param(op, "versionId").data && !op->import.records;
   return !deletes && op->import.version.replica && op->settings->lock.on &&
          strcmp(op->bucket.owner, op->identity->principal->canonical_id) == 0;
+}
+
+bool s3_import_keeps_history(const struct s3_op *op) {
+  return s3_keeps_history(op->s3->objects, &op->bucket, op->settings);
 }
 
 enum s3_error s3_import_check(struct s3_op *op) {
@@ -126,6 +152,12 @@ enum s3_error s3_import_check(struct s3_op *op) {
         op, S3E_INVALID_REQUEST,
         "Bucket %s keeps no versions, so it cannot take %s. Enable its versioning first.",
         op->bucket_name, v->id.len ? HEADER_ID : HEADER_BENEATH);
+  if (v->null && v->replica && s3_import_keeps_history(op)) { /* It must replace nothing. */
+    snprintf(op->import.null_id, sizeof op->import.null_id, COPY_ID_NULL "%llu",
+             (unsigned long long)v->mtime_ms);
+    v->id = slice_str(op->import.null_id);
+    v->null = false;
+  }
   v->guarded = v->null && op->settings->lock.on;
   return S3E_NONE;
 }
@@ -137,9 +169,34 @@ struct attr s3_import_attr(struct s3_op *op) {
                        foreign_encode(&op->import.version, op->import.attr)};
 }
 
+int s3_import_arrival(struct s3_op *op, const struct s3_lock *sent, struct attr *ret) {
+  _Static_assert(sizeof op->import.arrival >= S3_ARRIVAL_BYTES, "the op has room for it");
+  if (!op->import.version.replica || !s3_import_keeps_history(op)) return 0;
+  if (!wall_clock_retain_ms()) return ERR_CLOCK;
+  const struct s3_arrival arrival = {env_date_ms(op->s3->objects->env), op->import.sender, *sent};
+  *ret = s3_arrival_attr(&arrival, op->import.arrival);
+  return 1;
+}
+
+/* The handler has checked these headers. */
+static struct s3_lock retention_sent(const struct s3_op *op) {
+  const struct slice mode = http_header_find(op->req, "x-amz-object-lock-mode");
+  const struct slice until = http_header_find(op->req, "x-amz-object-lock-retain-until-date");
+  struct s3_lock lock = {S3_LOCK_NONE};
+  if (mode.data && until.data && s3_lock_mode_parse(mode, &lock.mode) == 0 &&
+      s3_lock_date_parse(until, &lock.until_ms) == 0)
+    return lock;
+  return (struct s3_lock){S3_LOCK_NONE};
+}
+
 enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
   if (!op->import.on) return S3E_NONE;
-  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  const struct s3_lock sent = retention_sent(op);
+  struct attr arrival;
+  const int dated = s3_import_arrival(op, &sent, &arrival);
+  if (dated < 0) return s3_op_error(op, dated, false);
+  if (op->write.attr_count + (unsigned)dated >= ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  if (dated) op->write.attrs[op->write.attr_count++] = arrival;
   op->write.attrs[op->write.attr_count++] = s3_import_attr(op);
   args->attrs = op->write.attrs;
   args->attr_count = op->write.attr_count;
@@ -201,6 +258,8 @@ static enum s3_error refuse_change(struct s3_op *op) {
 
 enum s3_error s3_import_may_change(struct s3_op *op, const struct row *row) {
   struct foreign foreign;
+  /* After a failback, the source has the versions that clients have written here. */
+  if (op->import.version.replica && s3_import_keeps_history(op)) return S3E_NONE;
   return !op->import.on || row_foreign(row, &foreign) ? S3E_NONE : refuse_change(op);
 }
 

@@ -8,6 +8,7 @@
 #define KOFN_SERVER_S3_META_IMPORT_H
 
 #include "server/s3/format/lock.h"
+#include "server/s3/history/history.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/request/op.h"
 
@@ -16,14 +17,8 @@
 #define S3_SOURCE_BUCKET "x-kofn-source-bucket"
 #define S3_IMPORT_META_BYTES_MAX (12u << 10) /* in place of S3_META_BYTES_MAX */
 
-/* The canonical id of a user of `kofn site prepare` begins with "kofn-backup" in hex. A bucket with
- * such an owner therefore is known to hold another site's backup from its first moment. */
-#define S3_BACKUP_ID_PREFIX "6b6f666e2d6261636b7570"
-/* In CreateBucket it names the catalog's bucket. GetBucketVersioning answers such a user with it. */
+/* In CreateBucket it names the catalog's bucket. GetBucketVersioning answers a backup user with it. */
 #define S3_BACKUP_HEADER "x-kofn-backup"
-static inline bool s3_is_backup_id(const char *canonical_id) {
-  return slice_starts_with(slice_str(canonical_id), SLICE_LIT(S3_BACKUP_ID_PREFIX));
-}
 bool s3_caller_is_backup(const struct s3_op *op);
 
 /* Fills op->import once the route is known. An error has its message in op->refusal. */
@@ -35,6 +30,10 @@ _must_check_ enum s3_error s3_import_check(struct s3_op *op);
 
 /* Returns the attribute that makes a version foreign. It lives as long as the op. */
 struct attr s3_import_attr(struct s3_op *op);
+bool s3_import_keeps_history(const struct s3_op *op);
+/* Makes the attribute that dates a replica in such a bucket. `sent` is the source's lock. Returns
+ * the number of attributes, 0 or 1, or ERR_CLOCK. */
+_must_check_ int s3_import_arrival(struct s3_op *op, const struct s3_lock *sent, struct attr *ret);
 /* Makes the PUT, whose attributes are those of op->write, write the foreign version. */
 _must_check_ enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args);
 /* Adds x-kofn-import-result for the outcome of a write or deletion. Returns `err`, or 0 if the

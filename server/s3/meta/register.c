@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/s3/history/history.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
@@ -151,7 +152,10 @@ int s3_register_change(struct s3_change change, enum feed_kind kind,
                                .arg = arg};
   w->at_len = upload_key(change.key, &version->op_id, w->at);
   memcpy(w->etag, was->etag, sizeof w->etag);
-  s3_register_set(was->attrs, slice_str(name), value, &w->text);
+  if (s3_keeps_history(w->o, change.bucket, change.settings))
+    s3_journal_set(was->attrs, name, value, env_date_ms(w->o->env), &w->text);
+  else
+    s3_register_set(was->attrs, slice_str(name), value, &w->text);
   change.version = version;
   change.in_register = true;
   int err = w->text.failed ? -ENOMEM : s3_change_note(&change, kind, &w->note, &note);
@@ -174,6 +178,7 @@ struct version_now {
   const struct row *row; /* until `get` is read or closed */
   s3_version_known known;
   void *arg;
+  uint64_t at_ms; /* of the source's tags and lock; 0: the version's own */
 };
 
 static void now_end(struct version_now *n, int err) {
@@ -190,10 +195,14 @@ static void now_end(struct version_now *n, int err) {
 static void now_read(void *arg, int err, const struct s3_register *r) {
   struct version_now *n = arg;
   struct byte_writer w = {.max = DOC_BYTES_MAX + ROW_BYTES_MAX};
-  if (err == 0 && r->etag[0]) {
-    unsigned count = s3_register_overlay(n->row, r->attrs, &w);
-    err = w.failed ? -ENOMEM
-                   : object_get_set_attrs(n->get, slice_of(w.data, w.len), count, r->written_ms);
+  _cleanup_(byte_writer_free) struct byte_writer past = {.max = DOC_BYTES_MAX};
+  if (err == 0 && n->at_ms) err = s3_history_attrs_at(n->row, r->attrs, n->at_ms, &past);
+  if (err == 0 && (r->etag[0] || n->at_ms)) {
+    unsigned count =
+        s3_register_overlay(n->row, n->at_ms ? slice_of(past.data, past.len) : r->attrs, &w);
+    err = w.failed || past.failed
+              ? -ENOMEM
+              : object_get_set_attrs(n->get, slice_of(w.data, w.len), count, r->written_ms);
   }
   byte_writer_free(&w);
   now_end(n, err);
@@ -230,6 +239,19 @@ void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slic
   }
   struct version_now *n = now_new(s3, bucket, key, get, row, known, arg);
   if (n) s3_settings_get(s3, &n->bucket, now_configured, n);
+}
+
+void s3_version_as_asked(struct s3_op *op, struct object_get *get, int err, const struct row *row,
+                         s3_version_known known) {
+  if (err < 0 || !op->import.at_ms ||
+      !s3_keeps_history(op->s3->objects, &op->bucket, op->settings)) {
+    s3_version_now(op->s3, &op->bucket, op->key, get, err, row, known, op);
+    return;
+  }
+  struct version_now *n = now_new(op->s3, &op->bucket, op->key, get, row, known, op);
+  if (!n) return;
+  n->at_ms = op->import.at_ms;
+  s3_settings_get(op->s3, &n->bucket, now_configured, n);
 }
 
 static void now_found(void *arg, struct object_get *get, int err, const struct row *row) {

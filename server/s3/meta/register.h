@@ -55,6 +55,9 @@ typedef void (*s3_version_known)(void *arg, struct object_get *get, int err, con
 void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                     struct object_get *get, int err, const struct row *row, s3_version_known known,
                     void *arg);
+/* Does the same for a request, which may ask a backup bucket for its source's tags and lock. */
+void s3_version_as_asked(struct s3_op *op, struct object_get *get, int err, const struct row *row,
+                         s3_version_known known);
 /* Works like await_head, with the current attributes in the row. `bucket` must be fresh. */
 _waits_ int await_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                               const struct object_version *version, struct object_head *ret_head);

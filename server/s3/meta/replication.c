@@ -22,8 +22,8 @@ struct s3_remote_consumer s3_remote_consumer(const char *remote) {
 bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
                             enum feed_kind kind, struct slice key) {
   const struct s3_replication_object object = {
-      key, .marker = kind == FEED_MARKER || kind == FEED_DELETED};
-  return kind != FEED_KILLED && kind != FEED_ACL && s3_replication_selects(rules, target, &object);
+      key, .marker = kind == FEED_MARKER || kind == FEED_DELETED || kind == FEED_KILLED};
+  return kind != FEED_ACL && s3_replication_selects(rules, target, &object);
 }
 
 const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replication_target *target,

@@ -8,6 +8,7 @@
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/long_name.h"
 #include "server/s3/format/tags.h"
+#include "server/s3/history/history.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
@@ -304,7 +305,7 @@ static void get_found(void *arg, struct object_get *get, int err, const struct r
     s3_answer_unread(op, s3_op_error(op, err, false), op->key);
     return;
   }
-  s3_version_now(op->s3, &op->bucket, op->key, get, err, row, get_known, op);
+  s3_version_as_asked(op, get, err, row, get_known);
 }
 
 static void get_done(void *arg, int err, bool sent_any) {
@@ -321,6 +322,10 @@ static void get_done(void *arg, int err, bool sent_any) {
 static const struct object_get_ops get_ops = {get_found, get_done};
 
 void s3_object_get(struct s3_op *op) {
+  if (op->import.at_ms && http_header_find(op->req, S3_HISTORY_EXISTS).data) {
+    s3_object_history(op);
+    return;
+  }
   /* Finding a part needs the manifest, which is data. */
   bool want_data = op->req->method == HTTP_M_GET || s3_param(op, "partNumber").data, named;
   struct object_version version;

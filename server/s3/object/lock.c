@@ -119,12 +119,35 @@ static void lock_judge_foreign(struct s3_op *op, const struct s3_lock_state *sta
     lock_judge(op, &(struct s3_lock_state){state->lock, &claimed});
 }
 
+/* A backup stores the source's retention as it is. Its own gets the stricter of the two modes, and
+ * the later of the two dates. */
+static void lock_follow(struct s3_op *op, const struct s3_lock_state *state) {
+  const struct lock_op *l = op->state;
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  char text[S3_LOCK_TEXT_BYTES];
+  struct s3_register noted = *state->in;
+  struct s3_lock own = state->lock;
+  const uint64_t now_ms = env_date_ms(op->s3->objects->env);
+  s3_journal_set(noted.attrs, S3_RETENTION_ATTR, s3_lock_encode(&l->to, text), now_ms, &w);
+  noted.attrs = slice_of(w.data, w.len);
+  if (l->to.mode != S3_LOCK_NONE && l->to.until_ms > now_ms) {
+    own.mode = own.until_ms > wall_clock_sure_ms() ? MAX(own.mode, l->to.mode) : l->to.mode;
+    own.until_ms = MAX(own.until_ms, l->to.until_ms);
+  }
+  if (w.failed || own.deleted ||
+      s3_lock_change(s3_change_by(op, op->key, S3_EVENT_NONE), &l->version,
+                     &(struct s3_lock_state){state->lock, &noted}, &own, lock_changed, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
 static void lock_is(void *arg, int err, const struct s3_lock_state *state) {
   struct s3_op *op = arg;
   const struct lock_op *l = op->state;
   if (l->unsure && (err < 0 || !state->lock.deleted)) err = ERR_UNKNOWN_OUTCOME;
   if (err < 0 || op->gone)
     s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false));
+  else if (l->put && !l->hold && op->import.version.replica && s3_import_keeps_history(op))
+    lock_follow(op, state);
   else if (l->put && l->foreign)
     lock_judge_foreign(op, state);
   else if (l->put)

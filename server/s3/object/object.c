@@ -139,6 +139,10 @@ static void delete_version(void *arg, int err) {
 }
 
 void s3_object_delete(struct s3_op *op) {
+  if (op->import.records) {
+    s3_object_history(op);
+    return;
+  }
   struct write_conditions conditions;
   enum s3_error refused = s3_write_conditions(op, &conditions);
   if (!refused && (conditions.if_none_match_any || conditions.if_none_match.data))

@@ -51,7 +51,7 @@ static void tags_found(void *arg, struct object_get *get, int err, const struct 
   struct s3_op *op = arg;
   const struct tags_op *t = op->state;
   if (!t || err < 0) {
-    s3_version_now(op->s3, &op->bucket, op->key, get, err, row, tags_known, op);
+    s3_version_as_asked(op, get, err, row, tags_known);
     return;
   }
   op->running.get = NULL;

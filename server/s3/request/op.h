@@ -52,6 +52,13 @@ struct s3_op_import {
   const struct id128 *beneath; /* as in object_put_args; it points to the next member */
   struct id128 beneath_name;
   uint8_t attr[FOREIGN_BYTES_MAX];
+
+  /* For a bucket that keeps history. */
+  uint64_t at_ms;     /* A read asks for the source's state at that time; 0: it does not. */
+  bool records, lost; /* A DELETE only records whether the source has lost the version. */
+  struct id128 sender;
+  uint8_t arrival[40];
+  char null_id[32];
 };
 
 /* What has to be cancelled if the client goes away. Each member may be NULL. */

@@ -72,12 +72,13 @@ static void complete_keep_sum(struct complete_op *c, const struct s3_upload_sum 
 }
 
 /* The bucket's default retention begins when the object is made. */
-static int complete_retain(const struct s3_op *op, const struct row *row,
-                           struct upload_choice *choice) {
+static int complete_retain(struct s3_op *op, const struct row *row, struct upload_choice *choice) {
   struct s3_lock lock;
   char *text = choice->room + sizeof choice->room - S3_LOCK_TEXT_BYTES;
   int err = s3_lock_decode(row_attr_find(row, S3_LOCK_ATTR), &lock);
+  if (err == 0) err = s3_import_arrival(op, &lock, &choice->attrs[choice->attr_count]);
   if (err < 0) return err;
+  choice->attr_count += (unsigned)err;
   const uint64_t own_ms = lock.until_ms;
   err = s3_import_retain(op, &lock);
   if (lock.until_ms == own_ms) return err;

@@ -70,7 +70,7 @@ struct upload_choice {
   uint32_t *chosen;
   unsigned count;
   char etag[ETAG_BYTES_MAX + 1]; /* of the object: "MD5-N" without quotes */
-  struct attr attrs[5];          /* beside those of the register: checksums; slices in `room` */
+  struct attr attrs[6];          /* beside those of the register: checksums; slices in `room` */
   unsigned attr_count;
   char room[256];
 };

@@ -1,0 +1,240 @@
+/* losses.c: tells a target that keeps history which versions of a key the source has lost, or has
+ * got back (docs/reference/history.md). A comparison only reports what it would tell.
+ *
+ *   one version, or all of the target's -> does the source have it? -> record -> the stand-in
+ *
+ * A scan takes a version for lost only if this very bucket has sent or held it. So a cluster that
+ * is new, or half restored, records nothing about what it has yet to get. */
+#include <inttypes.h>
+
+#include "codec/sum/digest.h"
+#include "config/util/site_mutant.h"
+#include "server/copy/transfer.h"
+#include "server/s3/history/history.h"
+
+#define VERSIONS _cleanup_(versions_free) struct list
+#define LISTER _cleanup_(lister_free) struct lister
+
+/* What a pass has seen of the target's versions, from the newest down. */
+struct pass {
+  struct transfer *key;
+  bool knows_null;
+  struct copy_version *null; /* the source's "null" version, or NULL */
+  bool null_settled;         /* The copies of "null" versions from here on count as replaced. */
+  bool null_lost;            /* They are lost instead, or one of them would take its place. */
+  struct copy_version *postponed; /* the first of these, which hides the rest until the end */
+  bool has_spared;
+};
+
+static void pass_free(struct pass *p) {
+  free(p->null);
+  free(p->postponed);
+}
+
+static bool was_ours(const struct copy *copy, const struct copy_version *v) {
+  if (copy->complete || SITE_MUTANT(scan_loses_anything)) return v->replica;
+  return !id128_is_zero(&v->sender) && id128_eq(&v->sender, &copy->sender);
+}
+
+static bool needs_adoption(const struct copy *copy, const struct copy_version *v) {
+  return copy->mode == COPY_WRITE && !id128_is_zero(&copy->sender) &&
+         !id128_eq(&v->sender, &copy->sender) && !SITE_MUTANT(never_adopted);
+}
+
+static bool follows_losses(const struct transfer *key) {
+  return !key->copy->follows_losses || key->copy->follows_losses(key->copy, key->source.key);
+}
+
+/* Returns whether clients would get the same from both. `current` may be NULL. */
+static bool looks_like(const struct copy_version *top, const struct copy_version *current) {
+  if (!current || current->marker) return top->marker;
+  return !top->marker && top->time_ms == current->time_ms && slice_eq(top->etag, current->etag);
+}
+
+static bool needs_stand_in(const struct copy_version *top, const struct copy_version *current) {
+  return top && (top->lost || version_is_stand_in(top)) && !looks_like(top, current);
+}
+
+bool losses_are_settled(const struct transfer *key) {
+  const struct plan *p = key->plan;
+  const struct copy_version *null = versions_find(p->source, SLICE_LIT("null"));
+  bool null_settled = false;
+  list_foreach(it, &p->target->newest) {
+    const struct copy_version *v = version_of(it);
+    const bool is_null = version_copies_null(v);
+    if (version_is_stand_in(v) || (is_null && null_settled)) continue;
+    const bool held =
+        is_null ? null && plan_is_copy(p, null, v) : versions_find(p->source, v->id) != NULL;
+    if (held ? v->lost || needs_adoption(key->copy, v) : !v->lost) return false;
+    null_settled |= is_null && held;
+  }
+  return !needs_stand_in(versions_newest(p->target), versions_newest(p->source));
+}
+
+/* ---- the records ---- */
+
+static _waits_ enum outcome source_has(struct transfer *key, struct slice id, bool *ret_has) {
+  const struct copy_object o = {key->source.store, key->source.key, id};
+  const enum outcome outcome =
+      o.store->traits.versioned ? o.store->ops->exists(&o, key->why) : OUTCOME_GONE;
+  *ret_has = !outcome;
+  return outcome == OUTCOME_GONE ? OUTCOME_OK : outcome;
+}
+
+static _waits_ void version_report(const struct transfer *key, struct slice id,
+                                   enum outcome outcome, const char *words) {
+  struct transfer t = *key;
+  t.source.id = id;
+  transfer_report(&t, outcome, words);
+}
+
+/* Returns OUTCOME_NO_COPY if the target lacks a version that is not lost. */
+static _waits_ enum outcome record(struct transfer *key, struct slice id, bool lost) {
+  if (lost ? !follows_losses(key) : SITE_MUTANT(never_revived)) return OUTCOME_OK;
+  if (key->copy->mode != COPY_WRITE) {
+    if (SITE_MUTANT(loss_unreported)) return OUTCOME_OK;
+    version_report(key, id, OUTCOME_DIFFERS,
+                   lost ? "it is deleted at the source, and the target has no record of that"
+                        : "the target has recorded it as deleted, but the source has it");
+    return OUTCOME_OK;
+  }
+  REQUEST call = {.key = key->target.key};
+  remote_call_param(&call, "versionId", id);
+  remote_call_header(&call, S3_HISTORY_LOST, slice_str(lost ? "true" : "false"));
+  send_mark_import(key, &call);
+  if (request_send(key->target.store, REMOTE_DELETE, &call)) return OUTCOME_OK;
+  const enum outcome outcome = request_outcome(key->target.store, &call, key->why);
+  return lost && outcome == OUTCOME_NO_COPY ? OUTCOME_OK : outcome;
+}
+
+static _waits_ enum outcome null_find(struct pass *p) {
+  LISTER lister = {p->key->source.store, p->key->source.key, .one_key = true};
+  enum outcome outcome = OUTCOME_OK;
+  p->knows_null = true;
+  while (!outcome && !lister.ended && !p->null) {
+    VERSIONS page;
+    list_init(&page);
+    outcome = lister_fetch(&lister, PLAN_WINDOW, &page, p->key->why);
+    list_foreach(it, &page) {
+      if (!p->null && version_is_null(version_of(it)))
+        p->null = alloc_checked(version_clone(*version_of(it)));
+    }
+  }
+  return outcome;
+}
+
+static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_version *v) {
+  struct transfer *key = p->key;
+  const bool is_null = version_copies_null(v), compares = key->copy->mode != COPY_WRITE;
+  p->null_lost |= is_null && v->lost;
+  if (v->lost) return OUTCOME_OK;
+  /* A DELETE without versioning says it already, and so will a newer version that is on its way. */
+  if (is_null && (p->null ? compares && p->null->time_ms > v->time_ms : v->unnamed && v->marker)) {
+    p->null_settled = true;
+    return OUTCOME_OK;
+  }
+  if (!was_ours(key->copy, v) && !(is_null && p->null_lost)) {
+    if (compares && v->replica && !p->has_spared)
+      version_report(key, v->id, OUTCOME_NOTE,
+                     "an earlier bucket has sent this version, and a restore would bring it back");
+    p->has_spared |= v->replica;
+    return OUTCOME_OK;
+  }
+  if (!is_null || p->postponed) return record(key, v->id, true);
+  p->null_lost = true;
+  p->postponed = alloc_checked(version_clone(*v));
+  return OUTCOME_OK;
+}
+
+static _waits_ enum outcome version_visit(struct pass *p, const struct copy_version *v) {
+  const bool is_null = version_copies_null(v);
+  if (version_is_stand_in(v) || (is_null && p->null_settled)) return OUTCOME_OK;
+  enum outcome outcome = is_null && !p->knows_null ? null_find(p) : OUTCOME_OK;
+  bool held = is_null && p->null && plan_is_copy(p->key->plan, p->null, v);
+  p->null_settled |= held;
+  if (!outcome && !held && !version_is_null(v)) outcome = source_has(p->key, v->id, &held);
+  if (outcome) return outcome;
+  if (!held) return absent_visit(p, v);
+  return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
+}
+
+static _waits_ enum outcome versions_visit(struct transfer *key, struct copy_store *target) {
+  _cleanup_(pass_free) struct pass p = {key, .null_lost = key->rules->changed_id.len > 0};
+  LISTER lister = {target, key->source.key, .one_key = true};
+  enum outcome outcome = OUTCOME_OK;
+  /* A page also has the keys that begin with this one, and each version costs the target a read. */
+  for (unsigned count = 8; !outcome && !lister.ended; count = MIN(4 * count, PLAN_WINDOW)) {
+    VERSIONS page;
+    list_init(&page);
+    outcome = lister_fetch(&lister, count, &page, key->why);
+    for (const struct list *it = page.next; !outcome && it != &page; it = it->next)
+      outcome = version_visit(&p, version_of(it));
+  }
+  return outcome || !p.postponed ? outcome : record(key, p.postponed->id, true);
+}
+
+/* ---- the stand-in ---- */
+
+static _waits_ enum outcome newest_list(struct transfer *key, struct copy_store *s,
+                                        struct list *ret) {
+  LISTER lister = {s, key->source.key, .one_key = true};
+  enum outcome outcome = OUTCOME_OK;
+  while (!outcome && !lister.ended && list_empty(ret))
+    outcome = lister_fetch(&lister, 1, ret, key->why);
+  return outcome;
+}
+
+/* Its id follows from the version that it covers, so that a repetition writes nothing. */
+static _waits_ enum outcome stand_in_send(struct transfer *key, const struct copy_version *v,
+                                          const struct copy_version *top) {
+  struct transfer t = *key;
+  uint8_t sum[SHA256_LEN];
+  char id[PLAN_ID_BYTES];
+  hmac_sha256(top->id, v->id, sum);
+  snprintf(id, sizeof id, COPY_ID_STAND_IN "%016" PRIx64, load_be64(sum));
+  t.source = (struct copy_object){key->source.store, key->source.key, v->id, v->size, v};
+  t.stand_in = slice_str(id);
+  t.unconfirmed = false;
+  /* A version that has no copy yet gets its own turn, if the rules select it. */
+  enum outcome outcome = v->marker || version_is_null(v) ? OUTCOME_OK : check_id(&t, v->id);
+  if (!outcome && key->copy->mode == COPY_WRITE)
+    outcome = send_version(&t);
+  else if (!outcome && !(outcome = transfer_select(&t, DESCRIBE_TAGS)))
+    outcome = explain(OUTCOME_DIFFERS, t.why, "the target's clients get another current version");
+  copy_object_clear(&t.source);
+  return !outcome || outcome == OUTCOME_MISSING ? OUTCOME_OK
+                                                : explain(outcome, key->why, "%s", t.why);
+}
+
+static _waits_ enum outcome current_follow(struct transfer *key, struct copy_store *target) {
+  VERSIONS theirs, ours;
+  list_init(&theirs);
+  list_init(&ours);
+  enum outcome outcome = newest_list(key, target, &theirs);
+  if (outcome || list_empty(&theirs)) return outcome;
+  const struct copy_version *top = version_of(theirs.next);
+  if (!top->lost && !version_is_stand_in(top)) return OUTCOME_OK;
+  outcome = newest_list(key, key->source.store, &ours);
+  const struct copy_version none = {
+      .id = top->id, .time_ms = env_wall_ms(fiber_env()), .marker = true};
+  const struct copy_version *current = list_empty(&ours) ? &none : version_of(ours.next);
+  if (outcome || !needs_stand_in(top, current) || SITE_MUTANT(no_stand_in)) return outcome;
+  return current->marker && !follows_losses(key) ? OUTCOME_OK : stand_in_send(key, current, top);
+}
+
+_waits_ enum outcome losses_record(struct transfer *key) {
+  const struct slice id = key->rules->changed_id;
+  struct copy_store target = *key->target.store;
+  enum outcome outcome;
+  target.lists_history = true;
+  if (!id.len || slice_eq(id, SLICE_LIT("null"))) {
+    outcome = versions_visit(key, &target);
+  } else {
+    bool held;
+    outcome = source_has(key, id, &held);
+    if (!outcome) outcome = record(key, id, !held);
+    /* A copy that was listed has expired since. Any other was not to be sent. */
+    if (outcome == OUTCOME_NO_COPY && !versions_find(key->plan->target, id)) outcome = OUTCOME_OK;
+  }
+  return outcome || !key->rules->source.versioned ? outcome : current_follow(key, &target);
+}

@@ -1,0 +1,21 @@
+/* history.h: a bucket of a second kofn, seen as its source was at some time
+ * (docs/reference/history.md).
+ *
+ * It has the source's versions, ids, tags and locks, and what clients have written at the second
+ * site. It has no ACLs, and counts as versioned even if the source was not. */
+#ifndef KOFN_SERVER_COPY_STORE_HISTORY_H
+#define KOFN_SERVER_COPY_STORE_HISTORY_H
+
+#include "config/base/base.h"
+
+struct copy_history {
+  struct remote *remote;
+  uint64_t at_ms; /* What has arrived later, by the second site's clock, is left out. 0: now */
+
+  /* The store sets these. Unless the bucket has `recorded` its source's history, the versions are
+   * only selected by their dates, and have the tags and locks of their copies. */
+  bool recorded;
+  uint64_t late_ms; /* the last arrival of a version that is left out, but dated before `at_ms` */
+};
+
+#endif

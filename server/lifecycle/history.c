@@ -1,0 +1,143 @@
+/* history.c: see history.h. */
+#include "server/lifecycle/history.h"
+
+#include "config/util/copy_id.h"
+#include "config/util/site_mutant.h"
+#include "server/s3/format/lifecycle.h"
+#include "server/s3/history/history.h"
+#include "server/s3/meta/lock_state.h"
+#include "server/s3/meta/versions.h"
+#include "storage/await/iter.h"
+#include "storage/loop/wall_clock.h"
+
+#define VERSION _cleanup_(s3_history_version_free) struct s3_history_version
+
+struct listed {
+  struct object_version id;
+  uint64_t size, mtime_ms;
+  char etag[ETAG_BYTES_MAX + 1];
+  bool marker, null, unnamed, stand_in;
+};
+
+/* What a pass has seen of one key, from its newest version down. */
+struct key_pass {
+  struct scan *scan;
+  struct slice key;
+  struct listed newest, oldest;
+  unsigned count;
+  bool failed;
+  /* The nearest "null" version that is not lost. It has replaced those beneath it. */
+  struct object_version replacer;
+  uint64_t replaced_ms;
+};
+
+static struct listed listed_of(const struct object_version_item *item) {
+  const bool unnamed = item->replica && item->keep && !item->foreign_id.len;
+  struct listed v = {s3_version_of_item(item), item->size, item->mtime_ms, .marker = item->marker,
+                     .unnamed = unnamed};
+  v.null = unnamed || (item->replica && (!item->keep || copy_id_is_null(item->foreign_id)));
+  v.stand_in = item->replica && copy_id_is_stand_in(item->foreign_id);
+  if (item->etag.len) memcpy(v.etag, item->etag.data, MIN(item->etag.len, ETAG_BYTES_MAX));
+  return v;
+}
+
+static _waits_ bool version_read(struct key_pass *k, const struct object_version *id,
+                                 struct s3_history_version *ret) {
+  const struct scan *s = k->scan;
+  k->failed =
+      k->failed || s3_history_read(s->s3->objects, &s->bucket, k->key, id, S3_HISTORY_NOW, ret) < 0;
+  return !k->failed;
+}
+
+static bool is_due(const struct key_pass *k, const struct listed *v, uint64_t since_ms) {
+  const struct scan *s = k->scan;
+  const struct s3_lifecycle_object object = {k->key, v->size, v->mtime_ms};
+  if (SITE_MUTANT(history_since_written)) since_ms = v->mtime_ms;
+  return s->settings->lifecycle &&
+         s3_lifecycle_noncurrent_ms(s->settings->lifecycle, &object, since_ms, MAX(k->count, 1) - 1,
+                                    s->day_ms) <= wall_clock_sure_ms();
+}
+
+/* The deletion is announced in the very register that was judged. So a version that the source
+ * gets back meanwhile either stays, or is sent again. Returns whether the version is going. */
+static _waits_ bool version_expire(struct key_pass *k, const struct listed *v,
+                                   const struct s3_history_version *stored, uint64_t since_ms) {
+  _cleanup_(byte_writer_free) struct byte_writer attrs = {.max = DOC_BYTES_MAX};
+  struct scan *s = k->scan;
+  struct s3_lock lock = stored->lock;
+  char text[S3_LOCK_TEXT_BYTES];
+  if (!lock.deleted) {
+    if (!is_due(k, v, since_ms) || !scan_refresh(s) || !is_due(k, v, since_ms) ||
+        s3_lock_keeps(&lock, wall_clock_sure_ms(), false))
+      return false;
+    lock.deleted = true;
+    s3_register_set(stored->said.text, SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&lock, text),
+                    &attrs);
+    if (s3_history_write(s->s3->objects, &s->bucket, k->key, stored, &attrs) < 0) return false;
+  }
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  fiber_await(&wait,
+              s3_version_kill(expiry_of(s, k->key), &v->id, NULL, false, await_kill_done, &wait));
+  return true;
+}
+
+/* The source may have gone back to the older version since the pass saw the newer one. */
+static _waits_ bool is_replaced(struct key_pass *k, const struct listed *v) {
+  VERSION newer = {0};
+  return v->null && k->replaced_ms && is_due(k, v, k->replaced_ms) &&
+         version_read(k, &k->replacer, &newer) && !newer.entry.lost;
+}
+
+/* The current version stays even if it is lost, because an older one would take its place. */
+static _waits_ void version_visit(struct key_pass *k, const struct listed *v, bool current) {
+  VERSION stored = {0};
+  if (!version_read(k, &v->id, &stored)) return;
+  const struct s3_history_entry *e = &stored.entry;
+  const bool is_spare = e->lost || v->stand_in || SITE_MUTANT(history_expires_all);
+  if (!current && (is_spare || is_replaced(k, v)) &&
+      version_expire(k, v, &stored, is_spare ? e->since_ms : MAX(e->since_ms, k->replaced_ms))) {
+    if (!is_spare) k->replaced_ms = e->since_ms;
+  } else if (v->null && !e->lost) {
+    k->replacer = v->id;
+    k->replaced_ms = e->since_ms;
+  }
+}
+
+/* Deletes a version without which the key looks the same, to clients and to a restore. */
+static _waits_ void needless_expire(struct key_pass *k, const struct listed *v) {
+  VERSION stored = {0};
+  if (version_read(k, &v->id, &stored) && (stored.entry.lost || v->stand_in || v->unnamed))
+    version_expire(k, v, &stored, stored.entry.since_ms);
+}
+
+static _waits_ void key_add(struct key_pass *k, const struct listed *v) {
+  const struct listed *top = &k->newest;
+  VERSION stored = {0};
+  if (k->count == 0) k->newest = *v;
+  if (k->count == 1 && top->null) version_visit(k, top, true);
+  if (k->count == 1 && top->stand_in && !top->marker && !v->stand_in &&
+      top->mtime_ms == v->mtime_ms && strcmp(top->etag, v->etag) == 0 &&
+      version_read(k, &v->id, &stored) && !stored.entry.lost)
+    needless_expire(k, top);
+  if (k->count > 0) version_visit(k, v, false);
+  k->oldest = *v;
+  k->count++;
+}
+
+_waits_ void history_expire(struct scan *s) {
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket};
+  uint8_t key[OBJECT_KEY_BYTES_MAX];
+  struct key_pass k = {s};
+  while (wall_clock_sure_ms()) {
+    const struct object_version_item *item = iter_next_version(&it);
+    if (!item || !slice_eq(item->key, k.key)) {
+      if (it.err == 0 && k.oldest.marker && (k.count == 1 || k.oldest.unnamed))
+        needless_expire(&k, &k.oldest);
+      if (!item) return;
+      memcpy(key, item->key.data, item->key.len);
+      k = (struct key_pass){s, slice_of(key, item->key.len)};
+    }
+    const struct listed v = listed_of(item);
+    key_add(&k, &v);
+  }
+}
