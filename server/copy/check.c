@@ -56,6 +56,7 @@ _waits_ enum outcome check_id(struct transfer *t, struct slice id) {
   const struct copy_version *v = t->source.listed;
   REQUEST call = {.key = t->target.key};
   remote_call_param(&call, "versionId", id);
+  request_add_time(t->target.store, &call);
   const bool ok = request_send(t->target.store, REMOTE_HEAD, &call);
   if (!ok && call.status != 404 && call.status != 405)
     return request_outcome(t->target.store, &call, t->why);

@@ -38,7 +38,7 @@ static bool was_ours(const struct copy *copy, const struct copy_version *v) {
 
 static bool needs_adoption(const struct copy *copy, const struct copy_version *v) {
   return copy->mode == COPY_WRITE && !id128_is_zero(&copy->sender) &&
-         !id128_eq(&v->sender, &copy->sender) && !SITE_MUTANT(never_adopted);
+         !id128_eq(&v->sender, &copy->sender);
 }
 
 static bool follows_losses(const struct transfer *key) {

@@ -5,6 +5,7 @@
 #include "config/util/site_mutant.h"
 #include "server/catalog/model.h"
 #include "server/xml/write.h"
+#include "storage/object/feed/feed.h"
 
 #define DENIED_KEYS_MAX 20 /* More point to a quota or a right, and not to the keys. */
 #define NO_SUCH_REMOTE "this host's configuration has no remote of that name"
@@ -81,6 +82,8 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   if (!s3_date_is_ahead(newest_ms, now_ms) && !SITE_MUTANT(wait_trusts_own_clock))
     t->horizon_ms = newest_ms - MIN(newest_ms, CLOCKS_MS - 1);
   if (t->to->backup && recorded_ms && recorded_ms <= rules_ms) report_from_creation(r, t);
+  const bool has_unread = feed->waiting >= FEED_WINDOW && !SITE_MUTANT(wait_sees_one_window);
+  t->sure_horizon_ms = has_unread ? now_ms + S3_DATES_APART_MS : t->horizon_ms;
   t->lag_seconds = report_age(r, oldest_ms);
   t->refused = p->failed.count;
 }

@@ -20,6 +20,8 @@ struct target_report {
   /* When through_ms has reached this, all that is pending now is dealt with. It is in the future
    * if the clock of a host that took a change is ahead of ours. */
   uint64_t horizon_ms;
+  /* The same, with the latest date that a change beyond the feed's window may have. */
+  uint64_t sure_horizon_ms;
   uint64_t lag_seconds, refused;
   uint64_t refused_ms; /* when the remote last refused the bucket, or 0 */
   bool stuck;          /* The target denies so many keys that it counts as failing. */

@@ -102,7 +102,7 @@ _waits_ int verify_start(struct replicator *r, const char *bucket, const char *t
   if (jobs >= JOBS_MAX) return ERR_BUSY;
   const struct s3_replication *rules = t.of->settings->replication;
   /* A host whose clock is ahead may have dated a pending change. */
-  v.until_ms = MAX(v.until_ms, t.horizon_ms + CLOCKS_MS);
+  v.until_ms = MAX(v.until_ms, t.sure_horizon_ms + CLOCKS_MS);
   v.of = *t.of;
   v.index = (unsigned)(t.to - rules->targets);
   v.since_ms = t.record->rules_ms ? t.record->since_ms : rules->written_ms;

@@ -284,7 +284,7 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
   fprintf(f, "users: [{name: root, access_key: %s, secret_key: %s}]\nhosts:\n", ROOT_KEY, SECRET);
   for (unsigned i = 0; i < layout->hosts; i++)
     fprintf(f, "- {id: n%02u, address: 'n%02u:9001', drives: [/data/d00]}\n", i, i);
-  if (site == SITE_MAIN && story_is_chosen(world.bias, "replicate")) {
+  if (site == SITE_MAIN && (story_is_chosen(world.bias, "replicate") || biased("history"))) {
     fputs("remotes:\n", f);
     for (enum site to = SITE_BACKUP; to < SITES; to++)
       fprintf(f, "- {name: %s, url: 'http://%s.invalid:%d', access_key: %s, secret_key: %s, %s}\n",
@@ -298,7 +298,9 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
 void cluster_open_site(enum site site) {
   static const char *const remote_fields[] = {"", "queue_max: 4", "connections: 2",
                                               "bandwidth: 1MiB"};
-  const char *fields = biased("overflow") ? remote_fields[1] : PICK(remote_fields);
+  const char *fields = biased("overflow")  ? remote_fields[1]
+                       : biased("backlog") ? ""
+                                           : PICK(remote_fields);
   struct sim *s = &world.sites[site];
   s->layout = sim_layout_at(below(3));
   s->delay_us = 500;

@@ -12,6 +12,7 @@ struct story {
   void (*finish)(void);  /* runs alone after all stories, or is NULL */
 };
 
-extern const struct story story_replicate, story_import, story_lifecycle, story_users;
+extern const struct story story_replicate, story_import, story_lifecycle, story_users,
+    story_history;
 
 #endif

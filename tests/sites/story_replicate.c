@@ -2,6 +2,7 @@
  *
  * An operator runs `wait` and `verify` again and again. In the end a copy is damaged, which
  * `verify` must notice and `resync` must repair. */
+#include "storage/object/feed/feed.h"
 #include "tests/sites/foreign.h"
 #include "tests/sites/mirror.h"
 #include "tests/sites/story.h"
@@ -78,4 +79,30 @@ static _waits_ void replicate_play(void *arg) {
   fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_play, NULL);
 }
 
-const struct story story_replicate = {"replicate", replicate_prepare, replicate_play};
+static _waits_ int backlog_put(void *arg, size_t i) {
+  request_must(SITE_MAIN, "PUT", text("/to-backup/x/%zu", i).s, "x");
+  return 0;
+}
+
+/* A host whose clock is ahead dates a change that lies beyond the feed's window. */
+static _waits_ void backlog_play(void) {
+  static const uint8_t bytes[4u << 20];
+  struct line *line = &world.lines[SITE_BACKUP];
+  if (!biased("backlog")) return;
+  line->cuts++;
+  fiber_for_each(FEED_WINDOW + 300, 32, backlog_put, NULL);
+  clock_set(SITE_MAIN, 1, 25 * SECOND_MS);
+  request_repeat(
+      &(struct request){SITE_MAIN, "PUT", "/to-backup/x/last", slice_of(bytes, sizeof bytes),
+                        .address = text("main-1.invalid:%d", S3_PORT).s},
+      NULL);
+  clock_set(SITE_MAIN, 1, 0);
+  *line = (struct line){.delay_ms = 20, .segment_bytes = 8192};
+  if (command_run(PROGRESS_MS, "replicate wait to-backup --timeout 90s") != 0)
+    run_fail("`replicate wait` fails behind a backlog");
+  if (request_repeat(&(struct request){SITE_BACKUP, "GET", "/to-backup/x/last?tagging"}, NULL) !=
+      200)
+    run_fail("`replicate wait` succeeds, but the last change of a backlog is not at the target");
+}
+
+const struct story story_replicate = {"replicate", replicate_prepare, replicate_play, backlog_play};

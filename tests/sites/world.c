@@ -12,7 +12,7 @@ enum sim_mutant sim_mutant;
 const char *const site_names[SITES] = {"main", "backup", "foreign"};
 
 static const struct story *const stories[] = {&story_replicate, &story_import, &story_lifecycle,
-                                              &story_users};
+                                              &story_users, &story_history};
 
 struct text text(const char *format, ...) {
   struct text t;
@@ -51,7 +51,8 @@ static _waits_ int story_prepare(void *arg, size_t i) {
 static _waits_ void world_main(void *arg) {
   struct fiber_group clocks = {0}, playing = {0};
   cluster_open_site(SITE_MAIN);
-  if (story_is_chosen(world.bias, "replicate") || story_is_chosen(world.bias, "import"))
+  if (story_is_chosen(world.bias, "replicate") || story_is_chosen(world.bias, "import") ||
+      biased("history"))
     cluster_open_site(SITE_BACKUP);
   foreign_open();
   fiber_spawn(&clocks, 1, clocks_run, NULL);

@@ -42,6 +42,7 @@ extern const char *const site_names[SITES];
   X(damages, "replicate", "damaged copies noticed")       \
   X(imports, "import", "successful imports checked")      \
   X(copies, "replicate", "copies found at their target")  \
+  X(restores, "history", "restores compared")             \
   X(expiries, "lifecycle", "expired objects justified")   \
   X(noncurrent, "lifecycle", "noncurrent ones justified") \
   X(aborts, "lifecycle", "aborted uploads justified")     \

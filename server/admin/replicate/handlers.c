@@ -286,13 +286,13 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
 static json_t *target_json(const struct target_report *t) {
   const struct s3_replication *rules = t->of->settings ? t->of->settings->replication : NULL;
   return json_pack(
-      "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o}", "bucket",
+      "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o}", "bucket",
       t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix), "state",
       t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms", (json_int_t)t->through_ms,
-      "refused_ms", (json_int_t)t->refused_ms, "compared", (json_int_t)t->record->compared,
-      "refused", (json_int_t)t->refused, "refused_keys", page_json(&t->failures->first), "rules",
-      report_rules(rules, t->to->name), "backup", t->to->backup, "pending", !rules, "stuck",
-      t->stuck, "error", admin_text(t->error));
+      "horizon_ms", (json_int_t)t->sure_horizon_ms, "refused_ms", (json_int_t)t->refused_ms,
+      "compared", (json_int_t)t->record->compared, "refused", (json_int_t)t->refused,
+      "refused_keys", page_json(&t->failures->first), "rules", report_rules(rules, t->to->name),
+      "backup", t->to->backup, "pending", !rules, "stuck", t->stuck, "error", admin_text(t->error));
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i) {

@@ -313,12 +313,13 @@ struct state {
 };
 
 /* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
-static void standing_add(struct state *s, const json_t *copy, long long began_ms) {
+static void standing_add(struct state *s, const json_t *copy, long long began_ms,
+                         long long goal_ms) {
   const long long refused_ms = number_of(copy, "refused_ms");
   if (!json_is_object(copy) || strcmp(text_of(copy, "state"), "disabled") == 0) return;
   if (refused_ms >= began_ms)
     s->hopeless = "the remote refuses a bucket";
-  else if (refused_ms || (number_of(copy, "through_ms") < began_ms && !flag_of(copy, "stuck")))
+  else if (refused_ms || (number_of(copy, "through_ms") < goal_ms && !flag_of(copy, "stuck")))
     s->behind = true;
   if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
   if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
@@ -357,7 +358,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
     return cmd_misused("replicate", "--timeout wants a time such as 90s or 2h, not `%s`",
                        a->timeout);
-  for (long long began_ms = 0, catalog_ms = 0;; usleep(ANSWER_POLL_US)) {
+  for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
     const int result = targets_ask(a, catalog_ms, &doc);
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
@@ -366,12 +367,19 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     struct state s = {false};
     size_t i;
     if (!began_ms) began_ms = number_of(doc, "asked_ms");
-    json_array_foreach(targets, i, item) standing_add(&s, item, began_ms);
+    /* Each answer covers all that waits, and does so more closely once the queue is short. */
+    long long horizon_ms = number_of(doc, "asked_ms");
+    json_array_foreach(targets, i, item) {
+      horizon_ms = MAX(horizon_ms, number_of(item, "horizon_ms"));
+    }
+    goal_ms = MAX(began_ms, MIN(goal_ms, horizon_ms));
+    json_array_foreach(targets, i, item) standing_add(&s, item, began_ms, goal_ms);
     /* The catalog says where each bucket's backup is, so it is copied after the buckets. */
     if (!catalog_ms && !(s.behind && json_object_size(json_object_get(doc, "backups"))))
       catalog_ms = MAX(began_ms, number_of(doc, "answered_ms"));
     json_array_foreach(remotes, i, item) {
-      standing_add(&s, json_object_get(item, "catalog"), MAX(began_ms, catalog_ms));
+      const long long since_ms = MAX(began_ms, catalog_ms);
+      standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
     }
     const bool over = !s.behind || ms >= timeout_ms;
     if (!over && ms < line_ms) continue;

@@ -123,6 +123,8 @@ static _waits_ enum outcome s3_survey(struct copy_store *s, struct slice prefix,
 /* SSE-C causes a 400, and a delete marker a 405. */
 static _waits_ enum outcome s3_exists(const struct copy_object *o, char *why) {
   REQUEST call = request_for(o);
+  /* Without this, a kofn calls a short id that it lacks invalid. */
+  if (o->store->traits.kofn) remote_call_header(&call, "x-kofn-import-list", SLICE_LIT("true"));
   if (request_send(o->store, REMOTE_HEAD, &call) || call.status == 400 || call.status == 405)
     return OUTCOME_OK;
   return request_outcome(o->store, &call, why);

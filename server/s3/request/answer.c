@@ -85,7 +85,9 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
     words = s3_error_message(e);
     s3_op_note_reason(op, "the object does not exist, and the caller may not do s3:ListBucket");
   }
-  if (e == S3E_NO_SUCH_VERSION &&
+  const bool copies = op->import.records || op->import.at_ms ||
+                      http_header_find(op->req, "x-kofn-import-list").data;
+  if (e == S3E_NO_SUCH_VERSION && !copies &&
       (s3_version_is_odd(s3_param(op, "versionId")) || s3_version_is_odd(op->log.source.version))) {
     e = S3E_INVALID_ARGUMENT;
     words = "Invalid version id specified.";
