@@ -1,0 +1,119 @@
+"""test_history.py: what a backup bucket records of its source (docs/reference/history.md). Restores under faults, the
+thief and the expiry are in the simulator of sites."""
+import datetime
+import time
+import xml.etree.ElementTree as ET
+
+import pytest
+
+import sites
+from backup_bed import connect, wait
+from program import kofn
+from wire import expect, running
+
+NOW = {"x-kofn-import-at": "now"}
+REPLICA = {"x-kofn-import-time": "2001-01-01T00:00:00Z", "x-kofn-import-replica": "true"}
+LOST = REPLICA | {"x-kofn-import-lost": "true"}
+ID, MODE = "x-amz-version-id", "x-amz-object-lock-mode"
+
+
+@pytest.fixture(scope="module")
+def pair():
+    with running("1 host", cipher_keys=["one"]) as far, running("1 host", cipher_keys=["one"]) as c:
+        connect(c, far)
+        kofn(c, "bucket", "create", "vault", "--lock")
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        yield c, far
+
+
+def moment():
+    time.sleep(0.002)
+    at = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    time.sleep(0.002)
+    return {"x-kofn-import-at": at}
+
+
+def lost(far, key, at):
+    found, marker = set(), ""
+    while True:
+        page = ET.fromstring(far.request("GET", f"/vault?versions&prefix={key}{marker}", headers=at).body)
+        found |= {version.findtext("{*}VersionId") for version in page if version.findtext("{*}Lost")}
+        if not page.findtext("{*}NextVersionIdMarker"):
+            return found
+        marker = f"&key-marker={key}&version-id-marker={page.findtext('{*}NextVersionIdMarker')}"
+
+
+def test_an_undelete_and_an_erased_version(pair):
+    c, far = pair
+    ids = [c.put("vault", "key", body).headers[ID] for body in ("first", "second")]
+    ids.append(c.delete("vault", "key").headers[ID])
+    wait(c)
+    before = moment()
+    for version in ids[1:]:
+        expect(c.request("DELETE", f"/vault/key?versionId={version}"), 204)
+    wait(c)
+    assert far.get("vault", "key").body == b"first"
+    assert far.request("GET", f"/vault/key?versionId={ids[1]}").body == b"second"
+    assert (lost(far, "key", before), lost(far, "key", NOW)) == (set(), set(ids[1:]))
+    for at, status in ((before, 204), (NOW, 404)):
+        assert far.request("HEAD", f"/vault/key?versionId={ids[2]}",
+                           headers=at | {"x-kofn-import-exists": "true"}).status == status
+    assert "note" not in kofn(c, "replicate", "verify", "vault")
+
+    expect(far.request("DELETE", f"/vault/key?versionId={ids[0]}", headers=LOST), 204)
+    assert "recorded it as deleted" in kofn(c, "replicate", "verify", "vault", ends=1)
+    kofn(c, "replicate", "resync", "vault")
+    wait(c)
+    assert lost(far, "key", NOW) == set(ids[1:])
+
+
+def test_bad_records_delete_nothing(pair):
+    _, far = pair
+    kofn(far, "bucket", "create", "plain", "--versioning")
+    named = f"/plain/key?versionId={far.put('plain', 'key', 'x', headers=REPLICA).headers[ID]}"
+    for method, path, headers in [("DELETE", named, LOST), ("DELETE", "/vault/key", LOST), ("PUT", "/vault/key", LOST),
+                                  ("DELETE", named, {"x-kofn-import-lost": "true"}),
+                                  ("PUT", "/vault/key", REPLICA | {"x-kofn-import-sender": "12"}),
+                                  ("GET", "/vault/key", {"x-kofn-import-at": "yesterday"})]:
+        expect(far.request(method, path, headers=headers), 400)
+    expect(far.request("GET", named), 200)
+    expect(far.request("DELETE", "/vault/key?versionId=short", headers=LOST), 404)
+
+
+def test_both_locks(pair):
+    """An encrypted upload with a checksum has the most attributes."""
+    c, far = pair
+    s3, place = sites.client_of(c), {"Bucket": "vault", "Key": "locked"}
+    sites.client_of(far).put_object_lock_configuration(Bucket="vault", ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 30}}})
+    upload = place | {"UploadId": s3.create_multipart_upload(
+        **place, ServerSideEncryption="AES256", ChecksumAlgorithm="CRC32", ObjectLockMode="GOVERNANCE",
+        ObjectLockRetainUntilDate=time.time() + 3600)["UploadId"]}
+    part = s3.upload_part(**upload, PartNumber=1, Body=b"x", ChecksumAlgorithm="CRC32")
+    s3.complete_multipart_upload(**upload, MultipartUpload={
+        "Parts": [{"PartNumber": 1, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]}]})
+    expect(c.put("vault", "free", "x"), 200)
+    wait(c)
+    before = moment()
+    s3.put_object_retention(**place, Retention={}, BypassGovernanceRetention=True)
+    wait(c)
+    for key, modes in {"locked": ["COMPLIANCE", "GOVERNANCE", None], "free": ["COMPLIANCE", None, None]}.items():
+        assert [far.request("GET", f"/vault/{key}", headers=at).headers.get(MODE) for at in ({}, before, NOW)] == modes
+    kofn(c, "replicate", "verify", "vault", "--deep")
+
+
+def test_thousands_of_versions(pair):
+    """The lost versions fill several windows above those that stay."""
+    c, far = pair
+    ids = [c.put("vault", "long", str(n)).headers[ID] for n in range(2000)]
+    wait(c)
+    for erased in (ids[1000:], ids[500:1000]):
+        sites.client_of(c).delete_objects(
+            Bucket="vault", Delete={"Objects": [{"Key": "long", "VersionId": version} for version in erased]})
+    wait(c)
+    assert far.get("vault", "long").body == b"499"
+    kofn(c, "replicate", "resync", "vault")
+    wait(c)
+    assert lost(far, "long", NOW) == set(ids[500:])
+    kofn(c, "replicate", "verify", "vault")
