@@ -1,6 +1,7 @@
 /* reload.c: POST /admin/v1/reload, and what the status says about the hosts' configurations. */
 #include "server/host/reload.h"
 
+#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
 
@@ -16,6 +17,12 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
   const char *refusal = json_string_value(json_object_get(answer, "refusal"));
   if (refusal) return admin_message(409, "the old configuration stays: %s", refusal);
   json_object_set_new(answer, "host", json_string(w->objects.map->hosts[w->objects.map->self].id));
+  json_t *refused = json_array();
+  for (unsigned i = 0; i < w->config->server.tls_count; i++) {
+    const struct tls_cert_state state = admin_certificate(w, i);
+    if (state.refusal[0]) json_array_append_new(refused, admin_text(state.refusal));
+  }
+  json_object_set_new(answer, "certificate_refusals", refused);
   return admin_json(200, TAKE(answer));
 }
 
@@ -42,9 +49,13 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
                               labels_join(unscanned).text));
 }
 
-/* Returns the labels in which another host differs from this one, or NULL if that is unknown. */
-static json_t *differences(const struct worker *w, const json_t *summary) {
-  json_auto_t *expected = reload_expected_items(w->host, w->config, summary);
+/* Returns the labels in which another host differs from this one, or NULL if that is unknown.
+ * `ours` keeps this host's fingerprints under each secret. */
+static json_t *differences(const struct worker *w, const json_t *summary, json_t *ours) {
+  const char *secret = json_string_value(json_object_get(summary, "secret"));
+  if (secret && !json_object_get(ours, secret))
+    json_object_set_new(ours, secret, reload_expected_items(w->host, w->config, summary));
+  json_t *expected = secret ? json_object_get(ours, secret) : NULL;
   if (!expected) return NULL;
   json_auto_t *diff = fingerprints_diff(expected, json_object_get(summary, "items"));
   json_t *all = json_array(), *labels;
@@ -57,6 +68,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
   const struct cluster_map *map = health->poll->map;
   json_t *warnings = json_array(), *differs = json_object(), *hosts;
   json_auto_t *hosts_by_labels = json_object();
+  json_auto_t *ours = json_object();
   const char *text;
   for (unsigned h = 0; h < map->host_count; h++) {
     if (map->hosts[h].gone) continue;
@@ -64,7 +76,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, NULL);
     warn_of_state(warnings, map->hosts[h].id, summary);
     if (h == map->self) continue;
-    json_auto_t *labels = differences(w, summary);
+    json_auto_t *labels = differences(w, summary, ours);
     json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
     const struct label_list list = labels_join(labels);
     if (list.text[0] && !json_object_get(hosts_by_labels, list.text))

@@ -494,6 +494,7 @@ int cmd_status(const struct cmd_args *a) {
     print_glance(a, doc, summary, warnings);
   } else {
     if (summary) print_verdict(doc, summary);
+    print_list("warning", json_object_get(json_object_get(doc, "configuration"), "warnings"));
     print_status_detail(doc);
   }
   return a->check ? (int)check_of(verdict_of(doc), warnings) : CMD_OK;

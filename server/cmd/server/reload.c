@@ -65,6 +65,7 @@ int cmd_reload(const struct cmd_args *a) {
   any |= print_labels(doc, "removed", "removed");
   if (!any) puts("No remote, webhook, OpenID provider or encryption key has changed.");
   print_labels(doc, "restart", "warning: these changes need a restart");
+  print_labels(doc, "certificate_refusals", "warning: the old certificate stays");
   if (json_is_true(json_object_get(doc, "topology")))
     puts("warning: a reload does not change hosts and pools; see `kofn cluster plan`");
   if (text_of(doc, "waiting_key")[0])

@@ -17,7 +17,7 @@ from scratch import scratch
 from single import Single
 from sites import Link, remote, targets
 from webhooks import OK, Receiver, metric, notifying
-from wire import eventually, expect, running, wait_read
+from wire import CLUSTERS, eventually, expect, running, wait_read
 
 KMS = {"x-amz-server-side-encryption": "aws:kms"}
 KEY_ID = "x-amz-server-side-encryption-aws-kms-key-id"
@@ -77,6 +77,22 @@ def test_remotes(c):
         kofn(c, "replicate", "wait", "copied")
         assert other.list_keys("copied") == ["queued", "slow"]
         expect(c.request("DELETE", "/copied?replication"), 204)
+
+
+def test_slow_copy(work):
+    """A reload does not wait for a copy that would take an hour, and names a certificate that it refuses."""
+    with running("1 host") as far, Cluster(work, **CLUSTERS["1 host"], tls=True) as c:
+        c.start().make_bucket("slow")
+        reload(c.hosts, remotes=[remote("far", far, bandwidth="1KiB")])
+        kofn(c, "replicate", "add", "slow", "far/slow")
+        body = os.urandom(4 << 20)
+        expect(c.put("slow", "key", body), 200)
+        eventually("the copy runs", lambda: ": copy: " in c.hosts[0].admin_json("/admin/v1/support")["fibers"])
+        c.key_file.write_text("no key")
+        assert "the old certificate stays" in reload(c.hosts, remotes=[remote("far", far)])
+        kofn(c, "replicate", "wait", "slow")
+        assert far.get("slow", "key").body == body
+        assert not any(c.stop())
 
 
 def test_webhooks(c, work):
@@ -173,7 +189,7 @@ def test_bad_files(c, work):
     host.config.write_bytes(b"\xff: [")
     assert "the old configuration stays" in kofn("reload", "--pid", str(host.pid), ends=1)
     assert "host n1 has refused" in warnings(c.hosts[1])
-    assert "host n1 has refused" in kofn(host, "status")
+    assert all("host n1 has refused" in kofn(host, "status", *options) for options in ([], ["--verbose"]))
     assert configuration(host)["differs"] == {"n2": [], "n3": []}
     write(host, webhooks=[good])
     kofn("reload", "--pid", str(host.pid))

@@ -29,6 +29,7 @@ def memory_kb(host):
 def test_thousand_reloads(work):
     receiver, provider = Receiver().listen(), Provider(SigningKey(work, "key"))
     token, done, written = provider.token(policy="readwrite"), threading.Event(), []
+    turns = threading.Semaphore()  # Writes fill the drives' caches, so a slow machine must not make more of them.
     with running("1 host") as far, Cluster(work / "near", **CLUSTERS["1 host"], server="workers: 3") as c:
         host = c.start().hosts[0]
 
@@ -42,6 +43,8 @@ def test_thousand_reloads(work):
 
         def client():
             while not done.wait(0.03):
+                if not turns.acquire(blocking=False):
+                    continue
                 key = Temporary(c, sts(c, "AssumeRoleWithWebIdentity", WebIdentityToken=token))
                 name = f"{len(written):05}"
                 expect(key.ask("PUT", f"/box/{name}", b"data"), 200)
@@ -64,6 +67,7 @@ def test_thousand_reloads(work):
             jobs = [pool.submit(client), pool.submit(operator)]
             try:
                 for i in range(1000):
+                    turns.release()
                     change(i)
                     if i % 100 == 0:
                         time.sleep(1.5)  # The next reload then meets copies and POSTs in progress.
