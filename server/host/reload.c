@@ -66,7 +66,7 @@ static struct slice secret_of(const struct host *h) {
 }
 
 static const char *waiting_key(const struct reload *r) {
-  return r->default_key ? r->loaded->encryption.keys[0].name : NULL;
+  return r->loaded && r->default_key ? r->loaded->encryption.keys[0].name : NULL;
 }
 
 static void summary_publish(const struct reload *r) {
