@@ -85,14 +85,25 @@ static int sums_update(void *arg) {
   return 0;
 }
 
+static void sums_advance(struct stream *s) {
+  if (s->object == &s->t->source && s->t->copy->mode != COPY_WRITE)
+    transfer_advance(s->t, s->summing.len);
+}
+
+static void sums_sink(struct ring *ring, struct slice bytes) {
+  struct stream *s = container_of(ring, struct stream, ring);
+  s->summing = bytes;
+  sums_update(s);
+  sums_advance(s);
+}
+
 static _waits_ void sums_consume(void *arg) {
   struct stream *s = arg;
-  while (s->ring.drained < s->length && stream_await_bytes(s)) {
+  while (stream_await_bytes(s) && s->ring.drained < s->length) {
     s->summing = ring_peek(&s->ring);
     await_work(sums_update, s, s->summing.len);
     ring_drain(&s->ring, s->summing.len);
-    if (s->object == &s->t->source && s->t->copy->mode != COPY_WRITE)
-      transfer_advance(s->t, s->summing.len);
+    sums_advance(s);
   }
 }
 
@@ -102,6 +113,8 @@ static _waits_ enum outcome stream_run(struct stream *s, fiber_fn *consume) {
   stream_admit(s);
   s->ring = (struct ring){malloc(size), size};
   if (s->object == &s->t->source) s->ring.moved = &copy->progress.bytes_moved;
+  /* This hash costs the loop less than a copy into the ring would. */
+  if (s->sums && s->sums[0]->kind == CHECKSUM_XXHASH128 && !s->sums[1]) s->ring.sink = sums_sink;
   s->outcome = OUTCOME_OK;
   if (fiber_cancelled() || !s->ring.bytes ||
       fiber_start(fiber_env(), &s->consumer, "copy", consume, s) < 0 ||

@@ -148,9 +148,9 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_
   if (status == CMD_OK && !r->a->objects_only && !r->volume)
     status = import_access_compare(r, totals);
   if (status != CMD_OK) return status;
-  if (r->a->objects_only && !r->a->json)
+  if (r->a->objects_only && !r->a->json && !r->watch)
     puts("access: not compared, nor are users and settings, because of --objects-only.");
-  else if (r->volume && !r->a->json)
+  else if (r->volume && !r->a->json && !r->watch)
     puts("access: not compared, because that needs a running MinIO.");
   sum_words(&s, mode, &sum, totals);
   return verdict(r, &s, "Nothing differs", "Differences", totals);

@@ -63,9 +63,8 @@ static int child_stop(struct child *c, int signal_number) {
   return c->status;
 }
 
-/* Runs a step to its end. It is of no use without `host`, unless that is NULL. */
-static int step_run(struct attempt *a, const char *name, step_fn *step, struct child *host) {
-  struct child c = child_start(a, name, step);
+/* Waits for the end of a step. It is of no use without `host`, unless that is NULL. */
+static int step_wait(struct attempt *a, struct child c, struct child *host) {
   while (child_runs(&c) && !stopping(a)) {
     if (host && !child_runs(host)) return child_stop(&c, SIGKILL);
     usleep(POLL_US);
@@ -119,7 +118,8 @@ static int transfer_with_host(struct attempt *a) {
   struct child host = child_start(a, "private host", private_host_run);
   while (!a->shared->host_ready && child_runs(&host) && !stopping(a)) usleep(POLL_US);
   a->host_refused = !a->shared->host_ready;
-  const int status = a->host_refused ? CMD_REFUSED : step_run(a, "import", transfer_run, &host);
+  const int status =
+      a->host_refused ? CMD_REFUSED : step_wait(a, child_start(a, "import", transfer_run), &host);
   child_stop(&host, SIGTERM);
   if (status != CMD_OK) return status;
   move_record_free(&a->record);
@@ -203,10 +203,11 @@ static bool is_on(const char *variable) {
   return getenv(variable) && minio_parse_bool(getenv(variable), &on) == 0 && on;
 }
 
-static int attempt_copy(struct attempt *a) {
+static int attempt_copy(struct attempt *a, struct child count) {
   const struct copy_progress *counted = &a->shared->counted;
   a->record.concluded = false;
-  if (step_run(a, "count", transfer_count, NULL) != CMD_OK || stopping(a)) return CMD_REFUSED;
+  if (!count.pid) count = child_start(a, "count", transfer_count);
+  if (step_wait(a, count, NULL) != CMD_OK || stopping(a)) return CMD_REFUSED;
   if (!space_suffices(a)) return CMD_REFUSED;
   log_info("move", "taking over %llu version%s with %s; clients get 503 until all is verified",
            (unsigned long long)counted->versions, counted->versions == 1 ? "" : "s",
@@ -245,11 +246,17 @@ static int attempt_run(struct attempt *a) {
   struct move_record *r = &a->record;
   const bool has_source = any_volume_is(a->move->volumes, MINIO_FILES_PRESENT);
   int status = CMD_OK;
+  struct child count = {0};
+  /* If the copy is certain, its count need not wait for the survey. */
+  if (has_source && !r->concluded) count = child_start(a, "count", transfer_count);
   volumes_survey(a);
-  if (stopping(a)) return CMD_OK;
+  if (stopping(a)) {
+    child_stop(&count, SIGTERM);
+    return CMD_OK;
+  }
   if (!is_accepted(r) || is_on(AGAIN)) {
     if (!has_source) log_error("move", "MinIO's files are gone, and the move has not ended");
-    status = has_source ? attempt_copy(a) : CMD_REFUSED;
+    status = has_source ? attempt_copy(a, count) : CMD_REFUSED;
   }
   if (stopping(a)) return CMD_OK;
   if (status != CMD_OK) return attempt_failed(a, status, has_source);

@@ -1,6 +1,7 @@
 /* transfer.c: runs the import for a move, turns its report into lines of the log, and keeps count
  * of what it has not taken over. All of this happens in a child. */
 #include <signal.h>
+#include <uv.h>
 
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
@@ -20,7 +21,7 @@
 struct transfer {
   struct import_watch watch;
   struct attempt *attempt;
-  enum { COPYING, VERIFYING } phase;
+  enum { COUNTING, COPYING, VERIFYING } phase;
   uint64_t next_line_ms;
   json_t *named;    /* the set of the findings' hashes */
   json_t *verified; /* the set of the buckets that were compared to their end */
@@ -107,11 +108,11 @@ static void on_finding(struct import_watch *watch, const char *finding, const js
   t->findings_hash += hash;
 }
 
-static void on_progress(struct import_watch *watch, const char *words) {
-  static const char *const leads[] = {"step 1 of 2, copying: ", "step 2 of 2, verifying: "};
-  struct transfer *t = container_of(watch, struct transfer, watch);
+static void progress_show(struct transfer *t, const char *words) {
+  static const char *const leads[] = {
+      "counting: ", "step 1 of 2, copying: ", "step 2 of 2, verifying: "};
   struct move_shared *shared = t->attempt->shared;
-  const uint64_t now_ms = env_now_ms(fiber_env());
+  const uint64_t now_ms = uv_hrtime() / 1000000;
   const unsigned next = !shared->progress_at;
   snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "%s%s", leads[t->phase], words);
   shared->progress_at = next;
@@ -119,6 +120,17 @@ static void on_progress(struct import_watch *watch, const char *words) {
   if (now_ms < t->next_line_ms) return;
   log_info("move", "%s", shared->progress[next]);
   t->next_line_ms = now_ms + LINE_EVERY_MS;
+}
+
+static void on_progress(struct import_watch *watch, const char *words) {
+  progress_show(container_of(watch, struct transfer, watch), words);
+}
+
+static void on_counted(void *t, const struct minio_size *size) {
+  char words[64];
+  snprintf(words, sizeof words, "%llu version%s so far", (unsigned long long)size->versions,
+           size->versions == 1 ? "" : "s");
+  progress_show(t, words);
 }
 
 static void on_bucket(struct import_watch *watch, const char *name) {
@@ -173,13 +185,14 @@ int transfer_count(struct attempt *a) {
   struct minio_secrets secrets;
   struct minio_volume *volume;
   struct minio_size size;
+  struct transfer t = {.attempt = a, .phase = COUNTING};
   struct config_error e;
   signal(SIGTERM, SIG_DFL);
   log_info("move", "counting MinIO's versions");
   int err = minio_secrets_from_env(&secrets, &e);
   if (err == 0) err = minio_volume_open(volumes->paths, volumes->count, 0, &secrets, &volume, &e);
   if (err == 0 && (directory_is_missing(a, volume) || key_is_missing(volume))) return CMD_REFUSED;
-  if (err == 0) err = minio_volume_measure(volume, &size, &e);
+  if (err == 0) err = minio_volume_measure(volume, on_counted, &t, &size, &e);
   if (err != 0) {
     log_error("move", "%s", e.text);
     return CMD_REFUSED;

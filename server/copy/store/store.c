@@ -22,8 +22,13 @@ size_t ring_fill(struct ring *r, struct slice bytes) {
   const size_t len = MIN(bytes.len, ring_room(r)), at = r->filled % r->size;
   const size_t first = MIN(len, r->size - at);
   if (len == 0) return 0;
-  memcpy(r->bytes + at, bytes.data, first);
-  memcpy(r->bytes, bytes.data + first, len - first);
+  if (r->sink) {
+    r->sink(r, slice_of(bytes.data, len));
+    r->drained += len;
+  } else {
+    memcpy(r->bytes + at, bytes.data, first);
+    memcpy(r->bytes, bytes.data + first, len - first);
+  }
   r->filled += len;
   if (r->moved) *r->moved += len;
   if (r->put) remote_resume(r->put);

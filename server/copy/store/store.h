@@ -88,6 +88,7 @@ struct ring {
   struct fiber_group reader;
   struct fiber_cond has_bytes, has_room;
   struct remote_call *get, *put; /* are resumed at the same moments; may be NULL */
+  void (*sink)(struct ring *r, struct slice bytes); /* If set, it gets the bytes without a copy. */
 };
 /* Takes as many bytes as there is room for, and returns their number. */
 size_t ring_fill(struct ring *r, struct slice bytes);

@@ -68,21 +68,30 @@ static void shard_open(struct minio_content *c, unsigned i) {
   if (!has_inline || !shard->prefers_inline)
     f->fd = minio_drive_open(shard_drive(c, i), shard_path(c, i, path), 0);
   f->is_inline = has_inline && f->fd == -ENOENT;
-  if (f->is_inline) f->fd = minio_drive_open(shard_drive(c, i), shard_path(c, i, path), 0);
+  if (f->is_inline && !shard->inline_bytes.len)
+    f->fd = minio_drive_open(shard_drive(c, i), shard_path(c, i, path), 0);
+}
+
+static int shard_read(struct minio_content *c, unsigned i, void *out, size_t len, uint64_t offset) {
+  const struct minio_shard *shard = &c->version->shards[i];
+  const struct minio_shard_file *f = &c->files[i];
+  if (!f->tried) shard_open(c, i);
+  if (f->fd >= 0)
+    return minio_drive_read(f->fd, out, len, offset + (f->is_inline ? shard->inline_offset : 0));
+  if (!f->is_inline || !shard->inline_bytes.len) return f->fd;
+  if (offset + len > shard->inline_bytes.len) return ERR_BODY_SHORT;
+  memcpy(out, shard->inline_bytes.data + offset, len);
+  return 0;
 }
 
 /* Reads one drive's piece of the current block. A shard is a row of hash | piece. */
 static int piece_read(struct minio_content *c, unsigned i, uint8_t *out, size_t len) {
   const struct minio_version *v = c->version;
-  const struct minio_shard_file *f = &c->files[i];
   uint8_t stated[HIGHWAY_LEN], actual[HIGHWAY_LEN];
-  if (!f->tried) shard_open(c, i);
-  if (f->fd < 0) return f->fd;
   const uint64_t offset =
-      (f->is_inline ? v->shards[i].inline_offset : 0) +
       c->block.offset / v->block_size * (HIGHWAY_LEN + DIV_UP(v->block_size, v->k));
-  int err = minio_drive_read(f->fd, stated, sizeof stated, offset);
-  if (err == 0) err = minio_drive_read(f->fd, out, len, offset + sizeof stated);
+  int err = shard_read(c, i, stated, sizeof stated, offset);
+  if (err == 0) err = shard_read(c, i, out, len, offset + sizeof stated);
   if (err < 0) return err;
   highway_hash(slice_of(out, len), actual);
   return memcmp(stated, actual, sizeof actual) == 0 ? 0 : ERR_CORRUPT;

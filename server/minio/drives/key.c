@@ -4,7 +4,7 @@
 #include "server/minio/drives/format/msgpack.h"
 #include "server/minio/drives/format/vote.h"
 
-#define FIRST_READ_BYTES 2048u
+#define FIRST_READ_BYTES 8192u
 #define INLINE_HEAD_BYTES 64u /* enough for an id and the length of its data */
 #define EMPTY_MD5 "d41d8cd98f00b204e9800998ecf8427e"
 
@@ -14,6 +14,7 @@ struct meta_file {
   uint64_t size;
   uint8_t *start;
   size_t start_len;
+  bool is_kept; /* The key will own `start`, which is the whole file. */
 };
 
 struct set_load {
@@ -68,13 +69,15 @@ static void inline_locate(const struct meta_file *f, uint64_t at,
     if (in.failed) return;
     at += len - byte_reader_left(&in);
     if (r && shard_len) r->shard.inline_offset = at;
+    if (r && f->is_kept)
+      r->shard.inline_bytes = slice_of(f->start + at, MIN(shard_len, f->size - at));
     at += shard_len;
   }
 }
 
 /* Returns NULL, or why the drive cannot tell. The records borrow from f->start. */
-static const char *records_read(const struct minio_drive *d, const char *dir, struct meta_file *f,
-                                struct minio_records *list) {
+static const char *records_read(const struct minio_drive *d, const char *dir, bool may_keep,
+                                struct meta_file *f, struct minio_records *list) {
   char path[PATH_MAX];
   struct stat st;
   size_t end = 0;
@@ -86,7 +89,8 @@ static const char *records_read(const struct minio_drive *d, const char *dir, st
     list->items->type = MINIO_LEGACY;
   }
   if (fd < 0) return fd == -ENOENT ? NULL : minio_drive_error(fd);
-  *f = (struct meta_file){fd, (uint64_t)st.st_size};
+  *f = (struct meta_file){fd, (uint64_t)st.st_size,
+                          .is_kept = may_keep && st.st_size <= FIRST_READ_BYTES};
   int err = start_read(f, MIN(f->size, FIRST_READ_BYTES));
   if (err == 0) err = start_read(f, xl_meta_len(slice_of(f->start, f->start_len), f->size));
   if (err < 0) return minio_drive_error(err);
@@ -138,7 +142,8 @@ static void set_load(struct minio_volume *v, unsigned number, struct minio_key *
   const size_t count_before = key->count;
   for (unsigned i = 0; i < set->width; i++) {
     const struct minio_drive *d = &set->drives[i];
-    const char *problem = d->path ? records_read(d, key->dir, &files[i], &lists[i]) : NULL;
+    const char *problem =
+        d->path ? records_read(d, key->dir, !key->small_files[i], &files[i], &lists[i]) : NULL;
     if (!problem) continue;
     minio_records_free(&lists[i]);
     minio_fail(&damage, 0, "%s/%s/xl.meta: %s", d->path, key->dir, problem);
@@ -151,6 +156,10 @@ static void set_load(struct minio_volume *v, unsigned number, struct minio_key *
     minio_version_reject(placeholder_add(key), MINIO_DAMAGED, "%s", damage.text);
   for (unsigned i = 0; i < set->width; i++) {
     minio_records_free(&lists[i]);
+    if (files[i].is_kept) {
+      key->small_files[i] = TAKE(files[i].start);
+      key->memory_bytes += files[i].start_len;
+    }
     free(files[i].start);
   }
 }
@@ -162,7 +171,7 @@ json_t *minio_key_data_dirs(const struct minio_volume *v, const char *dir, const
       _cleanup_(minio_records_free) struct minio_records list = {0};
       struct meta_file file = {0};
       char name[MINIO_ID_BYTES];
-      if (s->drives[i].path) records_read(&s->drives[i], dir, &file, &list);
+      if (s->drives[i].path) records_read(&s->drives[i], dir, false, &file, &list);
       for (size_t n = 0; n < list.count; n++) {
         minio_id_format(&list.items[n].shard.data_dir, name);
         json_object_set_new(names, name, json_true());
@@ -288,6 +297,7 @@ struct minio_version *minio_key_version(const struct minio_key *key, struct slic
 void minio_key_unref(struct minio_key *key) {
   if (!key || --key->refs > 0) return;
   for (size_t i = 0; i < key->count; i++) minio_version_free(&key->versions[i]);
+  for (size_t i = 0; i < ARRAY_LEN(key->small_files); i++) free(key->small_files[i]);
   free(key->versions);
   free(key->path);
   free(key->dir);

@@ -14,6 +14,7 @@ struct minio_key {
   struct minio_version *versions; /* newest first */
   size_t count, capacity;
   bool in_doubt; /* A drive has further versions, or too few drives can tell. */
+  uint8_t *small_files[MINIO_SHARDS_MAX]; /* for the shards' inline_bytes */
   size_t memory_bytes;
   struct list slot_link, recency_link; /* for the cache of source.c */
 };

@@ -262,8 +262,9 @@ void minio_volume_notices(struct minio_volume *v,
   pthread_mutex_unlock(&v->lock);
 }
 
-int minio_volume_measure(struct minio_volume *v, struct minio_size *ret_size,
-                         struct config_error *e) {
+int minio_volume_measure(struct minio_volume *v,
+                         void (*progress)(void *arg, const struct minio_size *size), void *arg,
+                         struct minio_size *ret_size, struct config_error *e) {
   json_auto_t *buckets = json_object();
   struct minio_size size = {0};
   const char *bucket;
@@ -278,6 +279,7 @@ int minio_volume_measure(struct minio_volume *v, struct minio_size *ret_size,
         size.unreadable += key->versions[i].state != MINIO_READABLE;
       }
       minio_key_unref(key);
+      progress(arg, &size);
     }
   }
   if (err == 0) *ret_size = size;

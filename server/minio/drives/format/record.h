@@ -36,7 +36,8 @@ struct minio_shard {
   uint8_t index; /* from 0 */
   bool prefers_inline;
   struct id128 data_dir;
-  uint64_t inline_offset; /* in xl.meta; 0: there is no inline data */
+  uint64_t inline_offset;    /* in xl.meta; 0: there is no inline data */
+  struct slice inline_bytes; /* empty unless the key keeps that xl.meta in memory */
 };
 
 /* It owns its two arrays. The attributes borrow from the parsed file. */
