@@ -112,18 +112,6 @@ static int document_take(struct import_run *r, struct import_bucket *b,
                              d->param ? d->param : d->file, b->name);
 }
 
-static int document_unzip(struct import_run *r, struct import_bucket *b,
-                          const struct import_document *d, const struct zip *export) {
-  _cleanup_(byte_writer_free) struct byte_writer text = {.max = EXPORT_BYTES_MAX};
-  char path[128];
-  snprintf(path, sizeof path, "%.63s/%s", b->name, d->file);
-  const int err = zip_read(export, slice_str(path), &text);
-  if (err == ERR_NOT_FOUND) return CMD_OK;
-  if (err == 0) return document_take(r, b, d, slice_of(text.data, text.len));
-  return import_report_error(r, CMD_FAILED, "cannot read %s in MinIO's export: %s", path,
-                             err_words(err));
-}
-
 /* A setting that cannot be read may still be there, so kofn's stays as it is. */
 static void setting_spare(const struct import_run *r, struct import_bucket *b, const char *field) {
   json_t *is = json_object_get(catalog_entry(r->cluster, CATALOG_BUCKETS, b->name), field);
@@ -156,6 +144,19 @@ static _waits_ int document_ask(struct import_run *r, struct import_bucket *b,
   setting_spare(r, b, d->field);
   if (strcmp(d->field, "acl") == 0) setting_spare(r, b, "grants");
   return CMD_OK;
+}
+
+static _waits_ int document_unzip(struct import_run *r, struct import_bucket *b,
+                                  const struct import_document *d, const struct zip *export) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = EXPORT_BYTES_MAX};
+  char path[128];
+  snprintf(path, sizeof path, "%.63s/%s", b->name, d->file);
+  const int err = zip_read(export, slice_str(path), &text);
+  /* The export of MinIO 2023-08 has no policies. */
+  if (err == ERR_NOT_FOUND) return strcmp(d->field, "policy") == 0 ? document_ask(r, b, d) : CMD_OK;
+  if (err == 0) return document_take(r, b, d, slice_of(text.data, text.len));
+  return import_report_error(r, CMD_FAILED, "cannot read %s in MinIO's export: %s", path,
+                             err_words(err));
 }
 
 /* kofn's catalog names a user of a grant, where S3 has its id. */

@@ -6,12 +6,15 @@ import base64
 import contextlib
 import datetime
 import hashlib
+import http.client
+import http.server
 import io
 import json
 import os
 import pathlib
 import re
 import subprocess
+import threading
 import uuid
 import zipfile
 
@@ -391,3 +394,32 @@ def test_what_minio_withholds(work):
         (search,) = re.findall(r"^find /mnt/drive.*\n.*$", PAGE.read_text(), re.M)
         found = subprocess.check_output(search.replace("/mnt/drive", "data"), shell=True, cwd=work)
         assert found == b"data/docs/a/b/\n"
+
+
+class OldExport(http.server.BaseHTTPRequestHandler):
+    """Passes reads on to MinIO, but hides the policies in its export of buckets, where MinIO 2023-08 has none."""
+
+    def do_GET(self):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)) as connection:
+            connection.request(self.command, self.path, headers=dict(self.headers))
+            answer = connection.getresponse()
+            self.send_response(answer.status)
+            self.end_headers()
+            self.wfile.write(answer.read().replace(b"box/policy.json", b"box/hidden.json"))
+
+    def do_HEAD(self):
+        self.do_GET()
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_policy_that_the_export_lacks(work):
+    with real_minio.started(work) as minio, running("1 host") as c, \
+            http.server.ThreadingHTTPServer(("127.0.0.1", 0), OldExport) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        minio.url = f"http://127.0.0.1:{proxy.server_port}"
+        minio.ask("PUT", "/box")
+        minio.ask("PUT", "/box?policy", policy(on(allow, "s3:GetObject", "box/public/*", Principal="*")))
+        minio.import_into(c)
+        proxy.shutdown()
+        assert b"box/public/*" in c.request("GET", "/box?policy").body
