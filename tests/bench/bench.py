@@ -79,6 +79,8 @@ MODULES = {
     "paired": paired.measure,
     "import": importing.beside_others,
     "import-memory": importing.memory,
+    "swap": importing.swap,
+    "swap-memory": importing.swap_memory,
     "keys": many_keys.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", "clients", *hardware.PARTS, *MODULES]

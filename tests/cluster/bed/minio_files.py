@@ -57,6 +57,15 @@ def xl_meta(records, minor=3, inline=None):
     return b"XL2 " + struct.pack("<HH", 1, minor) + pack(body) + checksum + (b"\1" + pack(inline) if inline else b"")
 
 
+def versioned(bucket):
+    """Returns the file that enables a bucket's versioning."""
+    xml = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+    body = b"\1\0\1\0" + pack({"VersioningConfigXML": xml})
+    shard = bytes.fromhex("98d235b2da47538962ad85d8cb4919fa4ed8f386a1aa43b1357058d50a72e373") + body
+    return {f".minio.sys/buckets/{bucket}/.metadata.bin/xl.meta":
+            xl_meta([record(PartSizes=[len(body)], Size=len(body), MetaUsr=None)], inline={"null": shard})}
+
+
 def fs_json(meta, parts=()):
     return json.dumps({"version": "1.0.2", "meta": meta, "parts": [
         {"number": number, "size": size, "actualSize": size} for number, size in enumerate(parts, 1)]}).encode()
