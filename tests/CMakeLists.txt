@@ -200,6 +200,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
   cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
   cluster.reload_load
+  cluster.backup_cases
   cluster.minio_verdicts cluster.replicate_failed cluster.lifecycle_versions APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start

@@ -17,8 +17,7 @@ int services_start(struct worker *w) {
   int err = 0;
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     if (!w->senders[i]) err = sender_start(&w->objects, s, &s->webhooks[i], &w->senders[i]);
-  if (err == 0 && s->remote_count > 0 && !w->replicator)
-    err = replicator_new(&w->s3, s, &w->replicator);
+  if (err == 0 && !w->replicator) err = replicator_new(&w->s3, s, &w->replicator);
   return err == 0 && w->replicator ? replicator_start(w->replicator) : err;
 }
 

@@ -54,7 +54,7 @@ struct worker {
   struct mail news;       /* of a layout */
   bool news_posted;       /* atomic */
   uint32_t layout_number; /* of `objects`, for other workers to read under the host's `look` */
-  struct replicator *replicator;               /* worker 0, once the host has had a remote */
+  struct replicator *replicator;               /* worker 0 */
   struct catalog_jobs catalog_jobs;            /* worker 0 */
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
   /* These belong to services.c. */

@@ -35,7 +35,7 @@ static bool fail(struct check *c, const char *doing, const char *bucket, const c
   if (c->call.err < 0 || !c->call.code[0] || (c->call.status == 403 && !denied))
     advice = "`kofn config print` shows the remote's url and key";
   if (strcmp(c->call.code, "BucketAlreadyExists") == 0)
-    advice = "choose a catalog_bucket and a --bucket-prefix that nobody else uses there";
+    advice = "choose a catalog_bucket and a --bucket-prefix that are not taken there";
   json_array_append_new(
       c->found->problems,
       catalog_words("cannot %s the bucket %s at %s (%s)%s%s%s", doing, bucket, c->site->config->url,

@@ -27,8 +27,35 @@ static _waits_ bool set_is_garbage(void *watch, const struct id128 *set) {
 /* Deletes the rows of removed targets and buckets, and those of earlier scans. */
 static _waits_ void garbage_collect(void *arg) {
   struct replicator *r = arg;
-  const int err = rows_collect(r->s3->objects, set_is_garbage, &r->watch);
+  const bool orphans = r->has_orphans;
+  int err = orphans ? watch_refresh(&r->watch) : 0; /* It still lists the deleted records. */
+  r->has_orphans = false;
+  if (err == 0) err = rows_collect(r->s3->objects, set_is_garbage, &r->watch);
+  r->has_orphans |= orphans && err < 0;
+  if (orphans && err == 0) log_info("replicate", "dropped the state of a removed remote's targets");
   r->collect_due_ms = err < 0 ? 0 : env_now_ms(fiber_env()) + COLLECT_EVERY_MS;
+}
+
+/* Deletes the records of removed targets. No host serves a remote that has left the configuration,
+ * so every host deletes those, and returns true because it must collect their rows too. */
+static _waits_ bool records_prune(struct replicator *r) {
+  const struct watch *w = &r->watch;
+  bool orphans = false;
+  for (size_t i = 0; i < w->records.count && !fiber_cancelled(); i++) {
+    const struct watched_record *record = w->records.items[i];
+    const char *key = record->key.text;
+    struct s3_replication_target to;
+    if (strlen(key) <= ID128_HEX_LEN ||
+        s3_replication_target_parse(slice_str(key + ID128_HEX_LEN + 1), &to) < 0)
+      continue;
+    struct site *site = replicator_site(r, to.remote);
+    if ((site && !container_of(site, struct shipper, site)->serves) ||
+        watch_has_target(w, &record->key))
+      continue;
+    await_doc_write(r->s3->objects, &record_docs, slice_str(key), (struct slice){0}, record->etag);
+    orphans |= !site;
+  }
+  return orphans;
 }
 
 static _waits_ void replicator_follow(struct watch *w) {
@@ -43,8 +70,10 @@ static _waits_ void replicator_follow(struct watch *w) {
     const struct record *record = &w->records.items[i]->record;
     sets_hash += load_be64(record->failed.rows.bytes) + load_be64(record->spared.rows.bytes);
   }
-  if (!serves || r->collector.count) return;
-  if (sets_hash == r->sets_hash && env_now_ms(fiber_env()) < r->collect_due_ms) return;
+  r->has_orphans |= records_prune(r);
+  if ((!serves && !r->has_orphans) || r->collector.count) return;
+  if (!r->has_orphans && sets_hash == r->sets_hash && env_now_ms(fiber_env()) < r->collect_due_ms)
+    return;
   if (fiber_start(fiber_env(), &r->collector, "replicate collect", garbage_collect, r) == 0)
     r->sets_hash = sets_hash;
 }

@@ -19,6 +19,7 @@ struct replicator {
   struct list verifications;
   struct fiber_group collector;
   uint64_t collect_due_ms, sets_hash;
+  bool has_orphans; /* There are rows that no serving host may collect. */
   unsigned remote_count;
   struct shipper remotes[]; /* in the order of the configuration */
 };

@@ -81,21 +81,7 @@ static _waits_ void job_run(void *arg) {
 
 /* ---- the targets ---- */
 
-/* Returns whether the rules that the watch has read still have this target. */
-static bool is_watched(const struct watch *w, const struct s3_target_key *key) {
-  for (size_t i = 0; i < w->buckets.count; i++) {
-    const struct watched *b = &w->buckets.items[i];
-    const struct id128 identity = bucket_identity(&b->bucket.uuid);
-    char hex[ID128_HEX_LEN + 1];
-    id128_hex(&identity, hex);
-    if (strncmp(hex, key->text, ID128_HEX_LEN) != 0) continue;
-    const int at = s3_replication_target_find(b->settings->replication, key->text + sizeof hex);
-    return at >= 0 && b->settings->replication->targets[at].enabled;
-  }
-  return false;
-}
-
-_waits_ void shipper_follow(struct shipper *s, const struct watch *w) {
+void shipper_follow(struct shipper *s, const struct watch *w) {
   if (!s->serves) return;
   backup_enroll(&s->enroller, &s->site, w);
   for (size_t i = 0; i < w->buckets.count; i++) {
@@ -108,15 +94,7 @@ _waits_ void shipper_follow(struct shipper *s, const struct watch *w) {
   }
   list_foreach(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);
-    if (t->adopted_ms < w->began_ms && !is_watched(w, &t->key)) target_stop(t);
-  }
-  for (size_t i = 0; i < w->records.count && !fiber_cancelled(); i++) {
-    const struct watched_record *r = w->records.items[i];
-    struct s3_replication_target to;
-    if (strlen(r->key.text) > ID128_HEX_LEN &&
-        s3_replication_target_parse(slice_str(r->key.text + ID128_HEX_LEN + 1), &to) == 0 &&
-        strcmp(to.remote, s->site.config->name) == 0 && !is_watched(w, &r->key))
-      await_doc_write(s->site.o, &record_docs, slice_str(r->key.text), (struct slice){0}, r->etag);
+    if (t->adopted_ms < w->began_ms && !watch_has_target(w, &t->key)) target_stop(t);
   }
 }
 

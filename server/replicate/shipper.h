@@ -25,8 +25,7 @@ struct shipper {
 
 /* It runs until its fiber in `group` is cancelled. */
 _must_check_ int shipper_start(struct shipper *s, struct fiber_group *group);
-/* Opens and closes targets by the rules that the watch has just read, and deletes the records of
- * removed targets. Only the watch's fiber may call it. */
-_waits_ void shipper_follow(struct shipper *s, const struct watch *w);
+/* Opens and closes targets by the rules that the watch has just read, and enrolls new buckets. */
+void shipper_follow(struct shipper *s, const struct watch *w);
 
 #endif

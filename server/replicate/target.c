@@ -198,12 +198,14 @@ static bool backup_needs_lock(const struct target *t) {
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
-  if (!ok && is_backup(t) && strcmp(call->code, "NoSuchBucket") == 0) {
+  t->missing |= strcmp(call->code, "NoSuchBucket") == 0;
+  if (t->missing && is_backup(t)) {
     tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);
     ok = tracker_sync(&t->tracker) &&
          backup_make_bucket(t->site, call, t->to.bucket, t->settings->lock.on) &&
          site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
   }
+  if (ok) t->missing = false;
   if (!ok || !backup_needs_lock(t)) return ok;
   _cleanup_(remote_call_reset) struct remote_call put = {0};
   t->lock_passed_on = true;

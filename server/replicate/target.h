@@ -46,6 +46,7 @@ struct target {
   struct fiber_cond probed;
   enum target_health health;
   bool versioned;
+  bool missing;        /* A backup's bucket has gone, and is not completely set up again. */
   bool lock_passed_on; /* A backup has been asked to enable object lock, like its source. */
   uint64_t silent_since_ms;
 

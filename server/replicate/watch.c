@@ -10,6 +10,7 @@
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/feed/feed.h"
+#include "storage/protocol/instance.h"
 
 #define ROUND_MS 2000
 #define CHANGE_PAUSE_MS 3 /* for each change that a round has read, since every host reads them */
@@ -284,6 +285,8 @@ static _waits_ int round_run(struct watch *w, bool with_rules) {
     err = watch_read_backlog(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text,
                              &feeds[i]);
   if (err == 0) err = records_read(w, &records);
+  /* A cluster that has never replicated need not read its buckets. */
+  with_rules &= records.count || !watch_is_unused(w);
   if (err == 0 && with_rules) err = buckets_read(w);
   records_free(err < 0 ? &records : &w->records);
   if (err < 0) return err;
@@ -313,7 +316,7 @@ static _waits_ void watch_run(void *arg) {
           w->began_ms + MAX(RULES_EVERY_MS, RULES_PAUSE_FACTOR * (w->good_ms - w->began_ms));
       rules_due_ms = MIN(rules_due_ms, w->good_ms + RULES_PAUSE_MS_MAX);
     }
-    pause_ms = ROUND_MS;
+    pause_ms = w->err == 0 && watch_is_unused(w) ? FIBER_FOREVER : ROUND_MS;
     for (unsigned i = 0; i < w->s3->config->remote_count; i++)
       pause_ms = MAX(pause_ms, CHANGE_PAUSE_MS * MIN(w->feeds[i].waiting, FEED_WINDOW));
   }
@@ -350,6 +353,19 @@ _waits_ int watch_refresh(struct watch *w) {
   while (w->rounds_ended < needed)
     if (fiber_cond_wait(&w->round_ended, FIBER_FOREVER) < 0) return ERR_SHUTDOWN;
   return w->err;
+}
+
+bool watch_has_target(const struct watch *w, const struct s3_target_key *key) {
+  for (size_t i = 0; i < w->buckets.count; i++) {
+    const struct watched *b = &w->buckets.items[i];
+    const struct id128 identity = bucket_identity(&b->bucket.uuid);
+    char hex[ID128_HEX_LEN + 1];
+    id128_hex(&identity, hex);
+    if (strncmp(hex, key->text, ID128_HEX_LEN) != 0) continue;
+    const int at = s3_replication_target_find(b->settings->replication, key->text + sizeof hex);
+    return at >= 0 && b->settings->replication->targets[at].enabled;
+  }
+  return false;
 }
 
 bool watch_is_unused(const struct watch *w) {

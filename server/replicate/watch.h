@@ -83,7 +83,9 @@ void watch_free(struct watch *w);
 _waits_ int watch_refresh(struct watch *w);
 /* Asks for such a round without waiting. Returns the value that `rounds_ended` has after it. */
 uint64_t watch_hurry(struct watch *w);
-/* Returns true if there is no remote, and no rule or plan that names one. */
+/* Returns whether the rules that it has read still have this target. */
+bool watch_has_target(const struct watch *w, const struct s3_target_key *key);
+/* Returns true if there is no remote, and no rule or plan that names one. The watch then sleeps. */
 bool watch_is_unused(const struct watch *w);
 /* Asks the drives what waits for any consumer of the feed. */
 _waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,

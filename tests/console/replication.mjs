@@ -19,6 +19,11 @@ export async function replication(person) {
   await person.sees('Copies keys that begin with "a/"', section);
   await section.scrollIntoViewIfNeeded();
   await person.audit('replication');
+  const { headers } = await s3('HEAD', '/its-copy/first');
+  await s3('DELETE', `/its-copy/first?versionId=${headers['x-amz-version-id']}`);
+  await s3('DELETE', '/its-copy');
+  await s3('PUT', '/original/a/second', 'x');
+  await person.sees('Replication is failing.');
   await person.press('Stop copying', section);
   await person.confirm('Stop copying');
   await person.role('group', 'self/its-copy').waitFor({ state: 'detached' });

@@ -223,7 +223,8 @@ _waits_ struct admin_reply admin_replication_verify(struct worker *w, struct htt
   if (reply.status) return reply;
   if (!flag_read(req, "bytes", &bytes))
     return admin_message(400, "the parameter bytes is true or false");
-  if (!w->replicator) return admin_message(404, "the configuration has no remotes");
+  if (!w->replicator || !w->replicator->remote_count)
+    return admin_message(404, "the configuration has no remotes");
   const int err = verify_start(w->replicator, bucket, to.name, bytes, id);
   if (err == ERR_BUSY) return admin_message(503, "this host runs too many comparisons; try again");
   return err < 0 ? target_error(err, bucket, to.name)

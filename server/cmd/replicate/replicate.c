@@ -9,7 +9,7 @@
 #include "server/cmd/replicate/commands.h"
 
 #define ROUTE "/admin/v1/replication"
-#define NO_REMOTES "this host's configuration has no remotes, so it knows of no targets"
+#define NO_REMOTES "this host's configuration has no remotes, so it serves no targets"
 #define LINE_EVERY_MS 10000
 
 struct path {
@@ -210,12 +210,14 @@ static int targets_ask(const struct cmd_args *a, long long since_ms, json_t **re
   const int result = status_ask(a, since_ms, ret_doc);
   const json_t *target;
   size_t i;
+  const bool has_remotes = json_array_size(json_object_get(*ret_doc, "remotes")) > 0;
   json_array_foreach(json_object_get(*ret_doc, "targets"), i, target) {
-    if (strcmp(text_of(target, "state"), "disabled") != 0) return result;
+    if (has_remotes && strcmp(text_of(target, "state"), "disabled") != 0) return result;
   }
   if (result != CMD_OK) return result;
-  if (!a->word_count && json_object_size(json_object_get(*ret_doc, "backups"))) return CMD_OK;
-  if (json_array_size(json_object_get(*ret_doc, "remotes")) == 0)
+  if (has_remotes && !a->word_count && json_object_size(json_object_get(*ret_doc, "backups")))
+    return CMD_OK;
+  if (!has_remotes)
     advice_print("give every host the same `remotes`", "kofn: " NO_REMOTES);
   else
     advice_print("`kofn replicate add` gives a bucket one", "kofn: %.70s has %s target",
@@ -291,7 +293,8 @@ int cmd_replicate_status(const struct cmd_args *a) {
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
   if (result != CMD_OK || a->json) return result;
-  if (json_array_size(json_object_get(doc, "remotes")) + json_array_size(targets) == 0) {
+  if (json_array_size(json_object_get(doc, "remotes")) == 0) {
+    json_array_foreach(targets, i, item) target_print(item);
     puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");
     return CMD_OK;
   }

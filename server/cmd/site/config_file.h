@@ -23,7 +23,7 @@ void config_file_free(struct config_file *f);
  * error unless `replaces` is set. */
 json_t *config_file_secret(const struct config_file *f, const char *name, const char *secret,
                            bool replaces);
-/* Puts `lines` at the top of a section, which is added if it is missing, and says what to do next. */
+/* Puts `lines` at the top of a section, which it adds if needed, and names the next step. */
 _must_check_ bool config_file_add(const struct config_file *f, const char *section,
                                   const char *lines);
 

@@ -95,7 +95,7 @@ static json_t *catalog_make(struct prepare *p, const json_t *stored) {
   json_auto_t *id = json_sprintf(S3_BACKUP_ID_PREFIX "%s", hash + strlen(S3_BACKUP_ID_PREFIX));
   json_object_set_new(catalog_entries(wanted, CATALOG_POLICIES), p->user,
                       json_loads(json_string_value(policy), 0, NULL));
-  /* The cluster refuses these fields for a user, key or bucket of somebody else. */
+  /* The cluster refuses these fields if an unrelated user, key or bucket has the name. */
   json_object_update_new(entry_add(wanted, stored, CATALOG_USERS, p->user, json_object()),
                          json_pack("{s:O, s:[s]}", "canonical_id", id, "policies", p->user));
   json_object_set_new(

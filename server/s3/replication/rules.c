@@ -412,7 +412,7 @@ static void document_close(unsigned rule_count, struct byte_writer *w) {
   if (rule_count == 0) w->len = 0;
 }
 
-/* Writes either the backup rules or the others, except those of one target. Returns their number. */
+/* Writes the backup rules or the others, except those of one target. Returns their number. */
 static unsigned rules_copy(const struct s3_replication *r, bool backups, const char *except,
                            struct byte_writer *w) {
   unsigned count = 0;

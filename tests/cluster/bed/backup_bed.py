@@ -8,8 +8,8 @@ from wire import running
 
 
 def reload(c):
-    c.stop()
-    c.start()
+    for host in c.hosts:
+        kofn(host, "reload")
 
 
 def connect(c, far, name="main", *options, url=None):

@@ -1,0 +1,188 @@
+"""test_backup_cases.py: the backup of all buckets with taken names, faults and other stores, and the verdict."""
+import concurrent.futures
+import os
+import re
+
+import pytest
+
+import clock_fault
+import real_minio
+import sites
+from backup_bed import backups, connect, connected, reload, wait
+from cluster import LONG, free_ports
+from program import kofn
+from wire import eventually, expect, running
+
+CATALOG = {"catalog_bucket": "catalogs", "catalog_key": "a-key-for-the-catalog"}
+
+
+def fill(c, *buckets, key="key"):
+    for bucket in buckets:
+        c.make_bucket(bucket)
+        expect(c.put(bucket, key, bucket), 200)
+
+
+def summary(host):
+    return host.admin_json("/admin/v1/status")["summary"]
+
+
+def test_names_and_earlier_rules():
+    long_names = ["a" * 62 + end for end in "xy"]
+    with running("1 host") as c, running("1 host") as far:
+        sites.add_remotes(c, sites.remote("far", far, **CATALOG))
+        reload(c)
+        fill(c, "again", "whole", "part", *long_names)
+        kofn(c, "replicate", "add", "whole", "far/earlier")
+        kofn(c, "replicate", "add", "part", "far/acme-part", "--prefix", "x")
+        assert "no expiry" in kofn(c, "replicate", "add", "--all", "far", "--bucket-prefix", "acme-")
+        assert b"kofn-check" not in far.request("GET", "/").body
+        wait(c)
+        names = backups(c)
+        assert (names["again"], names["whole"], len(names)) == ("acme-again", "earlier", 5)
+        assert all(far.get(copy, "key").body == name.encode() for name, copy in names.items())
+        assert not far.list_keys("acme-part")
+
+        expect(c.delete("again", "key"), 204)
+        expect(c.request("DELETE", "/again"), 204)
+        fill(c, "again", key="new")
+        wait(c)
+        names = backups(c)
+        assert re.fullmatch("acme-again-[0-9a-f]{8}", names["again"]) and far.list_keys(names["again"]) == ["new"]
+
+        kofn(c, "replicate", "rm", "--all", "far")
+        assert {t["to"] for t in sites.targets(c.hosts[0], "")} == {"far/earlier", "far/acme-part"}
+        expect(c.delete("again", "new"), 204)
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        assert backups(c) == names and not far.list_keys(names["again"]), "it goes on where it has stopped"
+
+        kofn(c, "catalog", "apply", "-", text="buckets: {again: {object_lock: true}}")
+        eventually("the later lock", lambda: far.request("GET", f"/{names['again']}?object-lock").status == 200)
+
+
+def test_offline_refusing_and_killed():
+    with connected("3 hosts") as (c, far, link, _):
+        with link.cut():
+            assert link.url in kofn(c, "replicate", "add", "--all", "far", "--force", ends=2)
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        with link.cut():
+            fill(c, "new")
+            assert "new -> far/new" in kofn(c, "replicate", "wait", "--timeout", "1s", host=1, ends=1)
+            eventually("the verdict", lambda: all(summary(h)["code"] == "copy_failing" for h in c.hosts))
+            shown = kofn(c, "status")
+            assert "DEGRADED" in shown and "no copy: new" in shown
+            kofn(c, "status", "--check", ends=1)
+            assert all(h.ready() and summary(h)["storage_verdict"] == "healthy" for h in c.hosts)
+            link.denied = b"PUT /new "
+        assert "refuses a bucket" in wait(c, ends=1)
+        for host in c.hosts:
+            host.kill()
+        # This is what a CreateBucket leaves if the second site dies during it.
+        kofn(far, "catalog", "apply", "-", text="buckets: {new: {owner: backup-main}}")
+        link.denied = None
+        c.start()
+        wait(c, host=2)
+        assert far.get("new", "key").body == b"new"
+
+        expect(far.request("DELETE", f"/new/key?versionId={far.head('new', 'key').headers['x-amz-version-id']}"), 204)
+        kofn(far, "bucket", "rm", "new")
+        expect(c.put("new", "later", "x"), 200)
+        wait(c)
+        assert far.list_keys("new") == ["key", "later"]
+        eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
+
+
+def test_mutual_and_shared():
+    with running("1 host") as a, running("1 host") as b, running("1 host") as third:
+        ways = {"a": (a, b), "b": (b, a), "third": (third, b)}
+        for name, (c, far) in ways.items():
+            connect(c, far, name)
+            fill(c, "photos", key=name)
+        for c in (a, b, third):
+            kofn(c, "replicate", "add", "--all", "far")
+        for name, (c, far) in ways.items():
+            wait(c)
+            assert far.list_keys(backups(c)["photos"]) == c.list_keys("photos") == [name]
+        assert all(list(backups(c)) == ["photos"] and "no copy" not in kofn(c, "status") for c in (a, b, third))
+
+
+def test_check_names_what_to_change():
+    with running("1 host") as c, running("1 host", users=["ann"]) as far:
+        ann = dict(zip(("access_key", "secret_key"), far.key_of("ann"), strict=True))
+        sites.add_remotes(c, sites.remote("bare", far), sites.remote("weak", far, **CATALOG, **ann),
+                          sites.remote("self", c, **CATALOG),
+                          sites.remote("wrong", far, **CATALOG, secret_key="not-the-secret"))
+        reload(c)
+        for remote, cause in [("bare", "catalog_bucket"), ("weak", "kofn:ImportObject"), ("self", "catalogs"),
+                              ("wrong", "kofn config print")]:
+            assert cause in kofn(c, "replicate", "add", "--all", remote, "--force", ends=2)
+
+
+def test_remote_leaves_the_configuration():
+    with running("1 host", cipher_keys=["one"]) as c, running("1 host") as far:
+        connect(c, far)
+        fill(c, "photos")
+        expect(c.put("photos", "secret", "x", headers={"x-amz-server-side-encryption": "AES256"}), 200)
+        kofn(c, "replicate", "add", "--all", "far", "--force")
+        wait(c, ends=1)
+        c.write_config(c.hosts[0])
+        c.stop()
+        c.start()
+        eventually("the verdict", lambda: "no remote of that name" in (summary(c.hosts[0])["problem"] or ""))
+        kofn(c, "replicate", "rm", "--all", "far")
+        eventually("the rows go", lambda: "dropped the state" in c.hosts[0].log_text())
+        eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
+
+
+def test_backlog_and_lag(work):
+    with running("1 host") as c, running("1 host") as far:
+        host, clock = c.hosts[0], clock_fault.ClockFault(work / "clock")
+        sites.add_remotes(c, sites.remote("far", far, bandwidth="16KiB"))
+        hook = f"webhooks: [{{name: app, url: 'http://127.0.0.1:{free_ports(1)[0]}/'}}]\n"
+        host.config.write_text(host.config.read_text() + hook)
+        for site in (c, far):
+            site.stop()
+            asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+            site.wait_ready([site.hosts[0].start({**clock.env, "ASAN_OPTIONS": asan})])
+        kofn(c, "catalog", "apply", "-",
+             text="buckets: {photos: {notifications: [{webhook: app, events: ['s3:ObjectCreated:*']}]}}")
+        kofn(c, "replicate", "add", "photos", "far")
+        expect(c.put("photos", "large", bytes(8 << 20)), 200)
+        eventually("a young backlog is no problem", lambda: summary(host)["verdict"] == "healthy")
+        clock.set(400_000)
+        eventually("the backlog", lambda: summary(host)["code"] == "webhook_backlog")
+        assert "degraded; webhook app" in kofn(c, "status", "--check", ends=1)
+        clock.set(1000_000)
+        eventually("the lag", lambda: summary(host)["code"] == "copy_lagging")
+
+
+def test_many_buckets():
+    names = [f"bucket-{n}" for n in range(1000 if LONG else 70)]
+    with running("1 host") as c, running("1 host") as far, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        connect(c, far)
+        list(pool.map(lambda name: fill(c, name), names))
+        eventually("all are named", lambda: set(re.findall(r"bucket-\d+", kofn(c, "status"))) == set(names))
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        assert all(far.get(name, "key").body == name.encode() for name in names)
+        kofn(c, "replicate", "rm", "--all", "far")
+        assert not backups(c)
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_minio(work):
+    with real_minio.started(work) as minio, running("1 host", cipher_keys=["one"]) as c:
+        sites.add_remotes(c, {"name": "far", "url": minio.url, "access_key": real_minio.ROOT[0],
+                              "secret_key": real_minio.ROOT[1], **CATALOG})
+        reload(c)
+        assert "encrypted objects" in kofn(c, "replicate", "add", "--all", "far", ends=2)
+        kofn(c, "replicate", "add", "--all", "far", "--force", "--bucket-prefix", "acme-")
+        kofn(c, "bucket", "create", "vault", "--lock")
+        fill(c, "late")
+        wait(c)
+        assert minio.ask("GET", "/acme-late/key") == b"late"
+        assert b"Enabled" in minio.ask("GET", "/acme-late?versioning=")
+        assert b"Enabled" in minio.ask("GET", "/acme-vault?object-lock=")
+        assert b"kofn-check" not in minio.ask("GET", "/")
