@@ -221,7 +221,7 @@ static _waits_ int bucket_enroll(struct job *j) {
   int err = await_bucket_lookup_anew(o, slice_str(j->bucket.name), &now);
   if (err == 0 && !bucket_is_same(&now.uuid, &j->bucket.uuid)) return 0;
   if (err == 0) err = await_settings(p->s3, &now, &settings);
-  if (err < 0 || s3_replication_backup_find(settings->replication, p->remote)) return err;
+  if (err != 0 || s3_replication_backup_find(settings->replication, p->remote)) return err;
   j->bucket = now;
   if (!target_reuse(j, settings->replication)) err = target_create(j, settings->lock.on);
   if (err == 0) err = await_bucket_settings_change(o, &j->bucket, rule_edit, j);

@@ -124,7 +124,7 @@ static int refuse_option(const struct cmd *c, const struct cmd_form *f,
   for (const struct cmd_form *other = c->forms; other->verb; other++)
     if (same_verb(other, f) && cmd_form_lists(other, o->at))
       return cmd_misused(c->name, "%s takes no %s", cmd_option_of(c, f->either[0])->name,
-                         f->verb[0] || !f->options[0] ? "other option" : o->name);
+                         f->options[0] ? o->name : "other option");
   fprintf(stderr, "kofn %s: `%s` does not take %s; only ", c->name, f->verb, o->name);
   print_verbs(c, o->at);
   fputs(" does\n", stderr);

@@ -17,6 +17,7 @@
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
+#include "server/replicate/backup.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/replication/rules.h"
 
@@ -194,6 +195,10 @@ int cmd_site_prepare(const struct cmd_args *a) {
   struct prepare p = {a};
   if (options_read(&p) != CMD_OK || (a->encryption && !config_file_open(&f, a->config)))
     return CMD_REFUSED;
+  json_auto_t *status = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
+  if (!status) return CMD_FAILED;
+  if (number_of(status, "level") < LEVEL_BACKUPS)
+    return cmd_misused("site", "every host of this cluster must run kofn 0.4.0 or later first");
   const int result = access_prepare(&p);
   if (result != CMD_OK) return result;
   printf(

@@ -116,7 +116,7 @@ def test_only_the_operator_ends_it(pair):
 def test_bad_input(pair):
     c, far, link, site = pair
     for words, cause in [(["nowhere"], "has far"), (["far/photos"], "without a bucket"),
-                         (["far", "--bucket-prefix", "Acme_"], "lower-case"),
+                         (["far", "--bucket-prefix", "Acme_"], "lower-case"), (["far", "--prefix", "x"], "no --prefix"),
                          (["far", "--bucket-prefix", "a" * 41], "up to 40")]:
         assert cause in kofn(c, "replicate", "add", "--all", *words, ends=2)
     kofn(c, "replicate", "rm", "--all", "nowhere", ends=2)
