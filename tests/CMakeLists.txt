@@ -193,7 +193,7 @@ add_subdirectory(proof)
 set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_errors cluster.crash_points cluster.degraded
   cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
-  cluster.minio_swap
+  cluster.minio_swap cluster.real_stores cluster.store_habits
   cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
   cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
   cluster.import_access cluster.import_drives cluster.full_drives cluster.remedies cluster.clones_admitted
@@ -208,6 +208,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
 # several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.minio_swap cluster.remedies PROPERTIES COST 250 TIMEOUT 1200)
+set_tests_properties(cluster.real_stores PROPERTIES COST 250 TIMEOUT 3600)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
 set_tests_properties(cluster.clock_leap cluster.clones cluster.damaged_log cluster.descriptors cluster.mc_admin_minio
   cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge

@@ -101,6 +101,9 @@ static unsigned differing_groups(const struct transfer *t, unsigned groups) {
   if (locks_merge(t) && !stricter &&
       retained_until_ms(&t->source) / unit <= retained_until_ms(&t->target) / unit)
     groups &= ~(unsigned)FACTS_RETENTION;
+  /* Such a target may still keep Content-Type, so a change is sent all the same. */
+  if (t->target.store->lacks & LACKS_METADATA && !t->rules->changed_id.len)
+    groups &= ~(unsigned)FACTS_HEADERS;
   return facts_differ(written(&t->source.facts), written(&t->target.facts), groups);
 }
 
@@ -116,6 +119,17 @@ static bool copy_lacks_checksum(const struct transfer *t) {
 /* Only where no history has to be kept in order is an object sent again for its metadata. */
 static bool may_send_again(const struct transfer *t) {
   return !t->rules->target.exact && (newest_only(t->rules) || key_is_folder(t->rules));
+}
+
+/* If this very version was sent, the target would change its metadata in the same way again. */
+static bool has_own_stamp(const struct transfer *t) {
+  return slice_eq(fact(&t->target, FACT_STAMP), slice_str(align_stamp(t->source.listed).text));
+}
+
+/* A copy without any tags or any metadata may be due to a target that keeps none. */
+static bool target_may_lack_something(const struct transfer *t) {
+  return (differing_groups(t, send_groups(t) & FACTS_TAGS) && !fact(&t->target, FACT_TAGS).len) ||
+         (differing_groups(t, FACTS_HEADERS) && !facts_have_metadata(written(&t->target.facts)));
 }
 
 /* ---- amending ---- */
@@ -172,7 +186,9 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
     transfer_report(t, OUTCOME_NOTE,
                     "the copy has no checksum; --verify checks whether the source's is wrong");
   /* The same bytes may have been written again with other metadata. */
-  if (may_send_again(t) && (differing_groups(t, FACTS_HEADERS) || copy_is_in_clear(t)))
+  if (may_send_again(t) &&
+      ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
+       copy_is_in_clear(t)))
     return send_version(t);
   for (unsigned left = differing_groups(t, send_groups(t) & AMENDABLE); left; left &= left - 1) {
     _cleanup_(byte_writer_free) struct byte_writer body = {.max = DOCUMENT_BYTES_MAX};
@@ -209,7 +225,8 @@ static enum outcome metadata_compare(struct transfer *t) {
   facts_differing_headers(written(&t->source.facts), written(&t->target.facts), names,
                           sizeof names);
   /* Another store may drop or reword a header, as MinIO does with Expires. */
-  if (groups == FACTS_HEADERS && !exact && (!may_send_again(t) || strcmp(names, "expires") == 0))
+  if (groups == FACTS_HEADERS && !exact &&
+      (!may_send_again(t) || has_own_stamp(t) || strcmp(names, "expires") == 0))
     return explain(OUTCOME_UNSUPPORTED, t->why,
                    "the target has not kept this metadata as it was sent: %s", names);
   return explain(OUTCOME_DIFFERS, t->why, "the two differ in the metadata: %s", names);
@@ -334,6 +351,8 @@ static _waits_ enum outcome object_check(struct transfer *t) {
     return OUTCOME_MISSING;
   if (stamp_contradicts(t))
     return explain(OUTCOME_NOT_A_COPY, t->why, "the target has another version in its place");
+  if (!exact && target_may_lack_something(t)) outcome = quirks_learn(t, t->why);
+  if (outcome) return outcome;
   if (writes) return copy_amend(t);
   outcome = metadata_compare(t);
   if (!outcome && exact) outcome = parts_compare(t);

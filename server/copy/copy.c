@@ -65,6 +65,10 @@ _waits_ void copy_report_bucket(struct copy *copy, enum outcome outcome, const c
                                              outcome == OUTCOME_DENIED});
 }
 
+_waits_ void copy_report_once(struct copy *copy, enum copy_finding_kind kind, const char *words) {
+  finding_report(copy, (struct copy_finding){kind, SLICE_LIT(""), SLICE_LIT(""), words});
+}
+
 _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const char *words) {
   const enum copy_finding_kind kind = finding_kind(outcome);
   t->report->has_finding |= kind != COPY_NOTE;
@@ -160,6 +164,7 @@ _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o
     outcome = o->store->ops->describe(o, flags, t->why);
   if (outcome) return outcome;
   if (o == &t->source) copy->progress.bytes_moved += o->bytes.len;
+  if (o->unread) quirks_report_unread(t);
   if (o == &t->source && copy->key_used && fact(o, FACT_SSE).data)
     copy->key_used(copy, transfer_kms_key(t));
   return o->facts.failed ? explain(OUTCOME_FAILED, t->why, "its metadata is too long") : OUTCOME_OK;
@@ -184,7 +189,8 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
   if (t->stand_in.len && (v->marker || !version_is_null(v))) return OUTCOME_OK;
   if ((copy->replica && is_replica) || (copy->wanted && !copy->wanted(copy, &candidate)))
     return OUTCOME_UNWANTED;
+  if (!t->rules->target.kofn && name_is_probe(t->source.key)) return OUTCOME_UNWANTED;
+  if (key_is_bare_folder(t->rules)) t->target.store->lacks |= LACKS_FOLDER_FACTS;
   if (!key_is_unfit(t->rules)) return OUTCOME_OK;
-  return explain(OUTCOME_UNSUPPORTED, t->why,
-                 "the target cannot hold it; MinIO drops a key's leading slash");
+  return explain(OUTCOME_UNSUPPORTED, t->why, "%s", key_unfit_reason(t->rules));
 }

@@ -61,8 +61,8 @@ struct copy_candidate {
   /* If it is the marker for a key that only the target has: the version that it would hide. */
   struct {
     uint64_t time_ms;
-    bool exact;    /* The target is a kofn, where a copy has its original's time. */
-    bool imported; /* That kofn has got it as a copy, and not from a client. */
+    bool exact;    /* The target tells copies from other objects, and their originals' times. */
+    bool imported; /* The target has got it as a copy, and not from a client. */
   } hides;
 };
 

@@ -90,7 +90,8 @@ static _waits_ enum step outcome_handle(struct key *k, struct transfer *t, enum 
   k->needs_all_stamps |= outcome == OUTCOME_NOT_A_COPY;
   const bool stale =
       outcome == OUTCOME_STALE || outcome == OUTCOME_NOT_A_COPY || outcome == OUTCOME_NO_COPY;
-  const bool unreadable = outcome == OUTCOME_GONE || outcome == OUTCOME_INCONSISTENT;
+  const bool unreadable =
+      outcome == OUTCOME_GONE || outcome == OUTCOME_INCONSISTENT || outcome == OUTCOME_BAD_DIGEST;
   if ((stale && ++k->retries < RETRIES_MAX) ||
       (unreadable && ++k->source_retries < SOURCE_RETRIES_MAX))
     return fiber_sleep(backoff_ms(RETRY_FIRST_MS, RETRY_MAX_MS, k->retries)) < 0 ? STEP_STOP
@@ -172,6 +173,7 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
   else if (k->lists == LISTS_OWN)
     outcome = history_read_newest(&k->target, why);
   const struct transfer whole_key = transfer_of(k, NULL, NULL);
+  if (!outcome) outcome = proofs_correct_etags(&whole_key, &k->source, k->source_retries > 0, why);
   if (!outcome) outcome = proofs_read(&whole_key, &k->target, k->needs_all_stamps, why);
   if (plan_needs_only_newest(&k->plan))
     k->source.versions.has_older = k->target.versions.has_older = false;
@@ -367,11 +369,15 @@ static _waits_ enum step key_attempt(struct key *k) {
   return actions_run(k);
 }
 
-/* Returns the last of the earlier calls that still work on the same key, or NULL. */
+/* Returns the last of the earlier calls that still work on the same key, or NULL. Two keys that the
+ * target may confuse take turns too, so that the second finds the copy of the first. */
 static struct key *key_ahead(const struct key *k) {
-  for (const struct list *it = k->link.prev; it != &k->copy->state->keys; it = it->prev)
-    if (slice_eq(container_of(it, struct key, link)->name, k->name))
-      return container_of(it, struct key, link);
+  const bool may_confuse = k->copy->mode == COPY_WRITE && !k->copy->state->target.traits.kofn;
+  for (const struct list *it = k->link.prev; it != &k->copy->state->keys; it = it->prev) {
+    struct key *other = container_of(it, struct key, link);
+    if (may_confuse ? names_may_collide(other->name, k->name) : slice_eq(other->name, k->name))
+      return other;
+  }
   return NULL;
 }
 
@@ -391,6 +397,7 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
     step = key_attempt(k);
     if (step == STEP_NEXT) step = losses_run(k);
   }
+  quirks_note(copy);
 
   list_remove(&k->link);
   fiber_cond_broadcast(&k->ended);

@@ -182,7 +182,7 @@ static _waits_ enum outcome part_put(struct multipart *u, struct part *part, cha
   REQUEST call = upload_request(u, part->number);
   enum outcome outcome = OUTCOME_OK;
   send_mark_import(u->t, &call);
-  if (!exact || part_lacks_checksum(u, part) || u->verify == VERIFY_WHOLE) {
+  if (!exact || part_lacks_checksum(u, part) || u->verify == VERIFY_WHOLE || u->t->read_twice) {
     outcome = part_sum(u, part, why);
     request_add_md5(&call, part->md5);
   }
@@ -216,6 +216,16 @@ static bool layout_suits(const struct layout *layout, bool exact) {
   return layout->count > 0;
 }
 
+/* Some stores want parts of one size with a last one that is no larger, or numbers without gaps. */
+static bool layout_is_even(const struct layout *layout) {
+  for (unsigned i = 0; i < layout->count; i++) {
+    const uint64_t size = layout->parts[i].size, first = layout->parts[0].size;
+    if (layout->parts[i].number != i + 1 || size > first || (size < first && i + 1 < layout->count))
+      return false;
+  }
+  return true;
+}
+
 static void layout_cut(struct layout *layout, uint64_t size) {
   const uint64_t each = MAX(OWN_PART_BYTES, DIV_UP(size, PARTS_MAX));
   layout_free(layout);
@@ -230,6 +240,8 @@ static _waits_ void upload_prepare(struct multipart *u) {
   u->checksum = send_checksum(t);
   if (u->checksum.value.data && !checksum_combines(u->checksum.kind)) u->checksum.composite = true;
   u->own_parts = !layout_suits(&t->source.layout, t->rules->target.exact);
+  if (t->in_even_parts || t->target.store->lacks & LACKS_UNEVEN_PARTS)
+    u->own_parts |= !layout_is_even(&t->source.layout);
   if (u->own_parts) layout_cut(&t->source.layout, t->source.size);
   if (u->own_parts && u->checksum.composite) u->checksum = (struct stated_checksum){0};
   if (u->own_parts && etag_parts(fact(&t->source, "etag")))
@@ -237,7 +249,8 @@ static _waits_ void upload_prepare(struct multipart *u) {
                     "its parts cannot be kept, so its ETag does not check the copy");
   else if (send_etag_digest(t, u->stated_md5))
     u->verify = u->own_parts ? VERIFY_WHOLE : VERIFY_PARTS;
-  t->checksum_is_redundant = u->checksum.value.data && u->verify != VERIFY_NOTHING;
+  t->checksum_is_redundant =
+      u->checksum.value.data && u->verify != VERIFY_NOTHING && !t->read_twice;
   sum_begin(&u->md5, CHECKSUM_MD5);
 }
 
@@ -259,16 +272,19 @@ static _waits_ enum outcome upload_complete(struct multipart *u) {
   }
   xml_close(&w, "CompleteMultipartUpload");
   checksum_end(&u->md5, md5);
-  if (u->verify != VERIFY_NOTHING && memcmp(md5, u->stated_md5, MD5_LEN) != 0)
-    return explain(OUTCOME_INCONSISTENT, t->why, "its bytes do not match the source's ETag");
+  t->etag_is_false = u->verify != VERIFY_NOTHING && memcmp(md5, u->stated_md5, MD5_LEN) != 0;
+  if (t->etag_is_false && !t->read_twice)
+    return explain(OUTCOME_BAD_DIGEST, t->why, "its bytes do not match the source's ETag");
 
   REQUEST call = upload_request(u, 0);
-  send_add_identity(t, &call, u->verify != VERIFY_PARTS);
+  send_add_identity(t, &call, u->verify != VERIFY_PARTS || t->etag_is_false);
   call.once = false; /* An upload can be completed only once anyway. */
   call.body = written(&w);
   if (u->checksum.value.data)
     remote_call_header(&call, checksum_header(u->checksum.kind), u->checksum.value);
   request_send(t->target.store, REMOTE_POST, &call);
+  if (call.status == 400 && !t->rules->target.exact && !layout_is_even(layout))
+    return OUTCOME_BAD_PARTS;
   return send_committed(t, &call);
 }
 

@@ -5,7 +5,9 @@
  * An object without a proof is normally sent again, and then has a stamp. The bytes are compared
  * only where that would not help: the new copy could have no stamp either, or it would have to go
  * beneath a newer one. */
+#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
+#include "server/http/http.h"
 
 #define USER_METADATA_BYTES_MAX 2048 /* S3's limit */
 
@@ -48,6 +50,7 @@ static bool needs_bytes(const struct search *s, const struct copy_version *origi
   object.etag = original->etag;
   if (!plan_is_copy(s->key->plan, original, &object)) return false;
   return !proof_can_stamp(s->key->copy, original, headers) ||
+         s->key->target.store->lacks & LACKS_METADATA ||
          (beneath_a_copy && (!changed_id.len || slice_eq(changed_id, original->id)));
 }
 
@@ -80,7 +83,10 @@ static _waits_ enum outcome proof_read(const struct search *s, struct copy_versi
   const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
   if (stamp.len) object->stamp = xmemdup(stamp.data, MIN(stamp.len, sizeof(struct stamp)));
   if (stamp.len || !plan_needs_stamp(s->key->plan, object)) return OUTCOME_OK;
-  return bytes_match(s, object, written(&call.answer_headers));
+  const struct slice headers = written(&call.answer_headers);
+  const enum outcome outcome =
+      facts_have_metadata(headers) ? OUTCOME_OK : quirks_learn(s->key, s->why);
+  return outcome ? outcome : bytes_match(s, object, headers);
 }
 
 static void search_advance(struct search *s, const struct copy_version *object) {
@@ -105,6 +111,67 @@ _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history 
     if (!plan_can_start_at(p, v)) continue;
     history_cut(target, count);
     break;
+  }
+  return OUTCOME_OK;
+}
+
+/* Where a copy could have no stamp, only its date is known, and that is by the target's clock. */
+_waits_ enum outcome proof_read_origin(struct transfer *t, struct copy_candidate *marker) {
+  if (t->rules->target.exact || SITE_MUTANT(date_tells_origin)) return OUTCOME_OK;
+  REQUEST call = request_for(&t->target);
+  if (!request_send(t->target.store, REMOTE_HEAD, &call) && call.status != 400)
+    return request_outcome(t->target.store, &call, t->why);
+  const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
+  _cleanup_free_ char *text = stamp.len ? xmemdup(stamp.data, stamp.len) : NULL;
+  marker->hides.imported = text != NULL;
+  marker->hides.exact =
+      text || proof_can_stamp(t->copy, t->target.listed, written(&call.answer_headers));
+  if (text)
+    marker->hides.time_ms = align_stamp_time_ms(text);
+  else
+    marker->hides.time_ms -= MIN(marker->hides.time_ms, t->rules->target.clock_ahead_ms);
+  return OUTCOME_OK;
+}
+
+/* ---- a source whose list has other ETags than its reads, as SeaweedFS has ---- */
+
+static bool copy_differs_only_in_etag(const struct plan *p, const struct copy_version *v) {
+  const struct copy_version *copy =
+      keeps_ids(&p->rules) ? versions_find(p->target, v->id) : versions_newest(p->target);
+  return copy && copy->time_ms == v->time_ms && copy->size == v->size &&
+         !slice_eq(copy->etag, v->etag);
+}
+
+/* Replaces `v` in its list. A read with another date is that of a later write, and is ignored. */
+static _waits_ enum outcome etag_correct(const struct transfer *key, struct copy_version *v,
+                                         char *why) {
+  const struct copy_object o = object_of(&key->source, v);
+  struct copy_version read = *v;
+  uint64_t date_ms = 0;
+  REQUEST call = request_for(&o);
+  if (!request_send(o.store, REMOTE_HEAD, &call))
+    return remote_call_may_pass(&call) ? request_outcome(o.store, &call, why) : OUTCOME_OK;
+  read.etag = etag_bare(remote_call_answer(&call, "etag"));
+  if (http_date_parse(remote_call_answer(&call, "last-modified"), &date_ms) < 0 ||
+      date_ms / 1000 != v->time_ms / 1000 || etag_is_weak(read.etag))
+    return OUTCOME_OK;
+  struct copy_version *corrected = alloc_checked(version_clone(read));
+  list_push_back(&v->link, &corrected->link);
+  list_remove(&v->link);
+  free(v);
+  return OUTCOME_OK;
+}
+
+_waits_ enum outcome proofs_correct_etags(const struct transfer *key, struct key_history *source,
+                                          bool after_mismatch, char *why) {
+  if (key->source.store->ops->describe != copy_store_s3.describe || key->rules->source.kofn)
+    return OUTCOME_OK;
+  list_foreach_safe(it, &source->versions.newest) {
+    struct copy_version *v = version_of(it);
+    const bool in_doubt =
+        (after_mismatch && version_is_null(v)) || copy_differs_only_in_etag(key->plan, v);
+    const enum outcome outcome = in_doubt && !v->marker ? etag_correct(key, v, why) : OUTCOME_OK;
+    if (outcome) return outcome;
   }
   return OUTCOME_OK;
 }

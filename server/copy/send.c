@@ -7,6 +7,8 @@
 #include "server/copy/transfer.h"
 #include "server/s3/history/history.h"
 
+#define FALSE_ETAGS_NAMED 10 /* A few may be damaged objects. More are a habit of the store. */
+
 /* ---- the headers of a write ---- */
 
 static bool is_kms(const struct transfer *t) {
@@ -32,6 +34,7 @@ struct stated_checksum send_checksum(const struct transfer *t) {
 unsigned send_groups(const struct transfer *t) {
   const struct store_traits *target = &t->rules->target;
   unsigned groups = FACTS_HEADERS | FACTS_TAGS;
+  if (key_is_bare_folder(t->rules)) return 0;
   if (target->exact) groups |= FACTS_CLASS;
   if (t->source.store->traits.acls) groups |= FACTS_ACL;
   if ((!(t->copy->replica || t->copy->fits_target) || target->locks) && !t->stand_in.len)
@@ -40,7 +43,8 @@ unsigned send_groups(const struct transfer *t) {
   if (!target->exact && facts_retained_until_ms(written(&t->source.facts)) <=
                             env_wall_ms(fiber_env()) + target->clock_slack_ms)
     groups &= ~(unsigned)FACTS_RETENTION;
-  return groups;
+  if (t->without_tags || t->target.store->lacks & LACKS_TAGS) groups &= ~(unsigned)FACTS_TAGS;
+  return groups & ~t->source.unread;
 }
 
 void send_mark_import(const struct transfer *t, struct remote_call *call) {
@@ -93,6 +97,12 @@ static bool import_result_is(const struct remote_call *call, const char *result)
   return slice_eq(remote_call_answer(call, "x-kofn-import-result"), slice_str(result));
 }
 
+static bool tags_may_be_refused(const struct transfer *t, const struct remote_call *call) {
+  return !t->rules->target.exact && (call->status == 400 || call->status == 501) &&
+         !remote_call_may_pass(call) &&
+         remote_headers_find(written(&call->headers), FACT_TAGS).data;
+}
+
 enum outcome send_refusal(const struct transfer *t, const struct remote_call *call, char *why) {
   struct copy_state *s = t->copy->state;
   const enum outcome outcome = request_outcome(t->target.store, call, why);
@@ -112,8 +122,17 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
   }
   if (t->checksum_is_redundant && !t->copy->replica && (mismatch || request_is_invalid(call)))
     return OUTCOME_BAD_CHECKSUM;
-  if (!mismatch) return outcome;
-  return explain(OUTCOME_INCONSISTENT, why, "its bytes do not match the source's ETag or checksum");
+  if (!mismatch) return tags_may_be_refused(t, call) ? OUTCOME_BAD_TAGS : outcome;
+  return explain(OUTCOME_BAD_DIGEST, why, "its bytes do not match the source's ETag or checksum");
+}
+
+static _waits_ void false_etag_note(struct transfer *t) {
+  if (++t->copy->state->quirks.false_etags > FALSE_ETAGS_NAMED)
+    t->source.store->lacks |= LACKS_TRUE_ETAGS;
+  else
+    transfer_report(t, OUTCOME_NOTE,
+                    "its ETag is not the MD5 of its bytes, so the source makes other ETags or has "
+                    "damaged it; the copy has the bytes that two reads gave");
 }
 
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
@@ -128,6 +147,11 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
   if (t->rules->target.exact && checksum_is_wrong(t))
     transfer_report(t, OUTCOME_NOTE,
                     "its checksum at the source is not that of its bytes, and is left out");
+  if (t->etag_is_false) false_etag_note(t);
+  if (t->in_even_parts) t->target.store->lacks |= LACKS_UNEVEN_PARTS;
+  if (t->without_tags && !(t->target.store->lacks & LACKS_TAGS))
+    transfer_report(t, OUTCOME_UNSUPPORTED, "the target refuses its tags, so the copy has none");
+  quirks_learn_from_copy(t, call);
   transfer_arrived(t);
   return OUTCOME_OK;
 }
@@ -137,10 +161,11 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
 /* Reads the object an extra time, for its Content-MD5. */
 static _waits_ enum outcome md5_add(struct transfer *t, struct remote_call *call) {
   struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_MD5), NULL};
-  uint8_t md5[MD5_LEN];
+  uint8_t md5[MD5_LEN], stated[MD5_LEN];
   const enum outcome outcome = stream_sum(t, &t->source, NULL, sums, t->why);
   checksum_end(&sum, md5);
   request_add_md5(call, md5);
+  t->etag_is_false = send_etag_digest(t, stated) && memcmp(md5, stated, MD5_LEN) != 0;
   return outcome;
 }
 
@@ -149,7 +174,7 @@ static _waits_ enum outcome object_put(struct transfer *t) {
   const struct stated_checksum checksum = send_checksum(t);
   enum outcome outcome = OUTCOME_OK;
   uint8_t md5[MD5_LEN];
-  const bool has_md5 = send_etag_digest(t, md5);
+  const bool has_md5 = send_etag_digest(t, md5) && !t->read_twice;
   t->checksum_is_redundant = has_md5 && checksum.value.data;
   send_add_metadata(t, &call);
   send_add_identity(t, &call, !has_md5);
@@ -159,10 +184,13 @@ static _waits_ enum outcome object_put(struct transfer *t) {
   if (t->source.size <= SMALL_BYTES_MAX) {
     call.body = written(&t->source.bytes);
     INVARIANT(call.body.len == t->source.size);
-    if (!has_md5) request_set_body(&call, call.body);
-    request_send(t->target.store, REMOTE_PUT, &call);
+    if (t->read_twice)
+      outcome = md5_add(t, &call);
+    else if (!has_md5)
+      request_set_body(&call, call.body);
+    if (!outcome) request_send(t->target.store, REMOTE_PUT, &call);
   } else {
-    if (!has_md5 && !t->rules->target.exact) outcome = md5_add(t, &call);
+    if (t->read_twice || (!has_md5 && !t->rules->target.exact)) outcome = md5_add(t, &call);
     if (!outcome) outcome = stream_put(t, NULL, &call, t->why);
   }
   return outcome ? outcome : send_committed(t, &call);
@@ -177,21 +205,37 @@ static _waits_ enum outcome marker_put(struct transfer *t) {
 
 static _waits_ enum outcome send_once(struct transfer *t) {
   enum outcome outcome = transfer_select(t, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS);
+  if (!outcome) outcome = quirks_check_key(t);
   if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
       !t->copy->state->target_encrypts)
     outcome = multipart_try_encryption(t);
   if (outcome) return outcome;
   if (t->source.listed->marker) return marker_put(t);
+  t->read_twice |= t->source.store->lacks & LACKS_TRUE_ETAGS && t->source.foreign_etag &&
+                   !send_checksum(t).value.data;
   const bool in_parts = etag_parts(fact(&t->source, "etag")) || t->source.size > PUT_BYTES_MAX;
   return in_parts ? multipart_send(t) : object_put(t);
 }
 
-/* The third try has no checksum, and so is the last. */
+/* Each further try leaves out what the target may have refused, so no refusal can come for ever.
+ * A checksum gets two tries, and comes back once the ETag no longer checks the bytes. */
 _waits_ enum outcome send_version(struct transfer *t) {
-  for (const uint64_t bytes_before = t->bytes_done;; t->checksum_refusals++) {
-    const enum outcome outcome = send_once(t);
-    if (outcome != OUTCOME_BAD_CHECKSUM) return outcome;
-    t->bytes_done = bytes_before;
+  for (const uint64_t bytes_before = t->bytes_done;; t->bytes_done = bytes_before) {
+    enum outcome outcome = send_once(t);
+    if (outcome == OUTCOME_BAD_CHECKSUM) {
+      t->checksum_refusals++;
+    } else if (outcome == OUTCOME_BAD_DIGEST && !t->read_twice && t->source.foreign_etag) {
+      t->read_twice = true;
+      t->checksum_refusals = 0;
+    } else if (outcome == OUTCOME_BAD_PARTS) {
+      t->in_even_parts = true;
+    } else if (outcome == OUTCOME_BAD_TAGS) {
+      t->without_tags = true;
+      outcome = quirks_learn(t, t->why);
+      if (outcome) return outcome;
+    } else {
+      return outcome;
+    }
   }
 }
 
@@ -203,8 +247,10 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   /* A list may be old, or may hide a key, as MinIO's hides a/b behind a. */
   const enum outcome outcome = t->source.store->ops->exists(&t->source, t->why);
   if (outcome != OUTCOME_GONE) return outcome;
-  const struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
-                                        .hides = {v->time_ms, t->rules->target.exact, v->imported}};
+  struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
+                                  .hides = {v->time_ms, t->rules->target.exact, v->imported}};
+  const enum outcome unknown = proof_read_origin(t, &marker);
+  if (unknown) return unknown;
   if (copy->replica && copy->wanted && !copy->wanted(copy, &marker)) return OUTCOME_UNWANTED;
   if (copy->complete && t->rules->target.exact && !v->imported) return OUTCOME_UNWANTED;
   if (!copy->deletes || copy->mode != COPY_WRITE)

@@ -8,6 +8,17 @@
 
 #define PUT_BYTES_MAX ((uint64_t)5 << 30)
 
+/* What has been learned of the stores, besides their `lacks`. */
+struct quirks {
+  bool probing, probed, probe_denied;
+  struct fiber_cond probe_ended;
+  unsigned folds; /* the shapes of keys (format/names.h) that the target does not keep */
+  enum { CASE_UNKNOWN, CASE_KEPT, CASE_IGNORED } letter_case;
+  bool tags_read;         /* The tags of one copy have been read back. */
+  unsigned false_etags;   /* how many the source has shown */
+  unsigned noted, unread; /* the notes and the groups of facts that have been reported */
+};
+
 struct copy_state {
   struct copy_store source, target;
   struct {
@@ -16,6 +27,7 @@ struct copy_state {
     uint64_t ended_ms;
     struct fiber_cond ended;
   } survey;
+  struct quirks quirks;
   bool target_encrypts;      /* A trial has shown that. */
   char unknown_kms_key[256]; /* a key id of SSE-KMS that the target lacks */
   struct list keys;          /* that are being copied, or wait for their turn */
@@ -26,6 +38,7 @@ struct copy_state {
 /* What has been reported of one key. It outlasts a restart of the key. */
 struct key_report {
   bool has_finding, failed, unreachable;
+  bool key_fits;        /* quirks_check_key has accepted it. */
   uint64_t bytes_shown; /* in the progress, which does not count repeated work */
 };
 
@@ -41,6 +54,9 @@ struct transfer {
   uint64_t bytes_done;        /* of the key */
   bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
   unsigned checksum_refusals;
+  /* How the version is sent after a refusal; see send_version. */
+  bool without_tags, in_even_parts, read_twice;
+  bool etag_is_false; /* Two reads agree with each other, and not with the ETag. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };
@@ -50,6 +66,8 @@ struct transfer {
 /* Makes sure that the traits of both stores are known. It reports a failure. */
 _waits_ bool copy_survey(struct copy *copy);
 _waits_ void copy_report_bucket(struct copy *copy, enum outcome outcome, const char *words);
+/* Reports something that concerns many keys, as a finding of the bucket. */
+_waits_ void copy_report_once(struct copy *copy, enum copy_finding_kind kind, const char *words);
 /* Passes the finding that belongs to an outcome to the caller's hook. */
 _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const char *words);
 /* Counts more bytes of the key as done. */
@@ -87,6 +105,25 @@ bool proof_can_stamp(const struct copy *copy, const struct copy_version *origina
  * versions that are too old to matter. The list may then borrow from the source's. */
 _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history *target, bool all,
                                  char *why);
+
+/* Gives the source's versions the ETags that a read shows, where its list may have others. */
+_waits_ enum outcome proofs_correct_etags(const struct transfer *key, struct key_history *source,
+                                          bool after_mismatch, char *why);
+/* Corrects `hides` for a target that is no kofn, by the stamp of the object there. */
+_waits_ enum outcome proof_read_origin(struct transfer *t, struct copy_candidate *marker);
+
+/* ---- quirks.c ---- */
+
+/* Refuses a write of a key that the target would take for another one. */
+_waits_ enum outcome quirks_check_key(struct transfer *t);
+/* Finds out whether the target lacks tags or metadata. If it denies the test, it lacks neither. */
+_waits_ enum outcome quirks_learn(const struct transfer *t, char *why);
+_waits_ void quirks_learn_from_copy(const struct transfer *t, const struct remote_call *write);
+/* Has the target tested again when a key needs it. */
+void quirks_forget(struct copy_state *s);
+/* These report each lack of a store, and each group of facts that the source denies, once. */
+_waits_ void quirks_note(struct copy *copy);
+_waits_ void quirks_report_unread(struct transfer *t);
 
 /* ---- send.c ---- */
 

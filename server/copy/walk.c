@@ -19,7 +19,8 @@ struct walk_side {
 struct walk {
   struct copy *copy;
   struct walk_side source, target;
-  struct slice key; /* that has been gathered; its fiber frees it */
+  struct slice key;     /* that has been gathered; its fiber frees it */
+  struct place highest; /* of the keys so far */
   bool stopped, failed;
 };
 
@@ -77,6 +78,14 @@ static _waits_ void side_gather(struct walk *w, struct walk_side *s) {
   }
 }
 
+/* rclone lists keys in any order. If the target's list has passed a key, key.c lists it again. */
+static void order_check(struct walk *w) {
+  if (slice_cmp(w->key, slice_str(w->highest.key)) > 0)
+    place_set(&w->highest, w->key, SLICE_LIT(""));
+  else if (w->source.gathered.count && w->copy->mode != COPY_COUNT)
+    w->target.gathered.has_older = true;
+}
+
 /* Takes what has been gathered before it first waits. */
 static _waits_ void walk_key(void *arg) {
   struct walk *w = arg;
@@ -95,6 +104,7 @@ _waits_ int copy_walk(struct copy *copy) {
   struct fiber_group keys = {0};
   s->survey.in_doubt |= copy->replica; /* The target may have begun to keep history. */
   if (!copy_survey(copy)) return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
+  quirks_forget(s);
   /* Replication has uploads of its own open beside a walk. */
   if (copy->mode == COPY_WRITE && !copy->replica)
     multipart_abort_old(&s->target, copy->prefix, true);
@@ -111,10 +121,12 @@ _waits_ int copy_walk(struct copy *copy) {
     w.key = slice_of(xmemdup(next->key.data, next->key.len), next->key.len);
     side_gather(&w, &w.source);
     side_gather(&w, &w.target);
+    order_check(&w);
     const unsigned width = copy->keys_max ? copy->keys_max : COPY_KEYS_DEFAULT;
     fiber_spawn(&keys, s->source.keys_max ? MIN(s->source.keys_max, width) : width, walk_key, &w);
   }
   fiber_join(&keys);
+  place_free(&w.highest);
   side_close(&w.source);
   side_close(&w.target);
   return fiber_cancelled() ? ERR_CANCELLED : w.failed ? ERR_UNAVAILABLE : 0;

@@ -195,7 +195,8 @@ static void notifications_read(struct import_bucket *b, const char *field,
 static void ownership_read(struct import_bucket *b, const char *field,
                            const struct xml_node *root) {
   const struct xml_node *rule = xml_child(root, "Rule");
-  if (rule) set(b, field, string_of(xml_child_text(rule, "ObjectOwnership")));
+  const struct slice ownership = rule ? xml_child_text(rule, "ObjectOwnership") : SLICE_LIT("");
+  if (ownership.len) set(b, field, string_of(ownership));
 }
 
 static json_t *grant_read(const struct import_bucket *b, const struct xml_node *grant,
@@ -288,9 +289,15 @@ const struct import_document import_documents[] = {
     {0},
 };
 
+/* A store that does not know a parameter lists the bucket, perhaps with keys that XML forbids. */
+static bool is_bucket_list(struct slice text) {
+  static const char root[] = "<ListBucketResult";
+  return text.data[0] == '<' && memmem(text.data, MIN(text.len, 128), root, sizeof root - 1);
+}
+
 bool import_document_read(struct import_bucket *b, const struct import_document *d,
                           struct slice text) {
-  if (text.len == 0) return true;
+  if (text.len == 0 || is_bucket_list(text)) return true;
   if (d->read_json) {
     _cleanup_(catalog_unrefp) json_t *json = json_loadb((const char *)text.data, text.len, 0, NULL);
     if (json_is_object(json)) d->read_json(b, json, text);
@@ -298,7 +305,6 @@ bool import_document_read(struct import_bucket *b, const struct import_document 
   }
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   if (xml_read(text, ELEMENTS_MAX, &doc) < 0) return false;
-  /* A store that does not know the parameter answers with a list of the bucket. */
-  if (!xml_is(doc.root, "ListBucketResult")) d->read(b, d->field, doc.root);
+  d->read(b, d->field, doc.root);
   return true;
 }

@@ -58,7 +58,8 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
   remote_call_header(call, S3_SOURCE_BUCKET, slice_str(uuid));
   call->bucket = slice_str(bucket);
   remote_call_param(call, "versioning", SLICE_LIT(""));
-  if (!await_remote_read(remote_of(site->remote), call)) return false;
+  if (!await_remote_read(remote_of(site->remote), call) && !(call->status == 501 && call->code[0]))
+    return false;
   *ret_versioned =
       xml_read(slice_of(call->answer.data, call->answer.len), ANSWER_ELEMENTS_MAX, &doc) == 0 &&
       slice_eq(xml_child_text(doc.root, "Status"), SLICE_LIT("Enabled"));
@@ -92,11 +93,12 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
 static _waits_ bool bucket_put(struct site *site, struct remote_call *call, const char *bucket,
                                bool lock) {
   char body[256] = "";
-  if (strcmp(site->config->region, "us-east-1") != 0)
+  const char *region = remote_region(remote_of(site->remote));
+  if (strcmp(region, "us-east-1") != 0)
     snprintf(body, sizeof body,
              "<CreateBucketConfiguration xmlns=\"" XML_S3_NAMESPACE
              "\"><LocationConstraint>%.63s</LocationConstraint></CreateBucketConfiguration>",
-             site->config->region);
+             region);
   if (lock) remote_call_header(call, "x-amz-bucket-object-lock-enabled", SLICE_LIT("true"));
   return site_send(site, call, bucket, slice_str(body));
 }

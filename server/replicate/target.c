@@ -159,6 +159,8 @@ static _waits_ void finding_record(struct copy *copy, const struct copy_finding 
   struct target *t = container_of(copy, struct target, copy);
   struct tracker *tr = &t->tracker;
   struct task *task = task_find(t, f->key);
+  if (f->kind == COPY_NOTE && !f->key.len)
+    log_warn("replicate", "bucket %s, target %s: %s", t->bucket.name, t->to.name, f->words);
   if (f->kind == COPY_NOTE || tr->closed) return;
   t->site->stats.failures++;
   if (f->key.len == 0) {

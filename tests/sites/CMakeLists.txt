@@ -8,6 +8,8 @@ set(mutated
   copy/key.c
   copy/losses.c
   copy/store/history.c
+  copy/proof.c
+  copy/quirks.c
   identity/directory/txn.c
   identity/rights.c
   identity/users.c

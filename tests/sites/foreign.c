@@ -426,7 +426,7 @@ void foreign_open(void) {
   struct process *p = process_open_outside();
   struct http_server *server;
   for (unsigned i = 0; i < HABITS; i++) {
-    foreign_habits[i] = (chance(0.3) && i != HABIT_FOLDS_SLASHES) || biased(names[i]);
+    foreign_habits[i] = chance(0.3) || biased(names[i]);
     if (foreign_habits[i]) TRACE("the foreign store has the habit %s", names[i]);
   }
   if (foreign_habits[HABIT_OWN_CLOCK]) p->gw->host->skew_ms = (int64_t)below(600000) - 300000;

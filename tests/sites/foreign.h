@@ -14,7 +14,7 @@ enum habit {
   HABIT_LOSES_ANSWERS, /* It carries a write out, and then resets the connection or says 500. */
   HABIT_LATE_ERRORS,   /* It refuses to complete an upload in the body of a 200. */
   HABIT_RAW_MARKERS,   /* NextKeyMarker is not encoded, although the list says so. */
-  HABIT_FOLDS_SLASHES, /* It stores x//y as x/y. kofn does not notice, so this needs a bias. */
+  HABIT_FOLDS_SLASHES, /* It stores x//y as x/y. */
   HABITS
 };
 extern bool foreign_habits[HABITS];

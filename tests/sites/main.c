@@ -43,6 +43,8 @@ static const struct mutant {
     {"failure_forgotten", "replicate", "succeeds, but"},
     {"gap_forgotten", "replicate overflow", "succeeds, but"},
     {"scan_hides_anything", "replicate overflow", "what a client wrote"},
+    {"date_tells_origin", "replicate overflow own_clock", "what a client wrote"},
+    {"folds_unnoticed", "replicate folds_slashes", "succeeds, but"},
     {"wait_ignores_record", "replicate", "succeeds, but"},
     {"wait_trusts_own_clock", "replicate skew", "succeeds, but"},
     {"verify_trusts_own_clock", "replicate skew", "succeeds, but"},

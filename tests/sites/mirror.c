@@ -2,12 +2,13 @@
  * arrives". */
 #include "tests/sites/mirror.h"
 
+#include "server/copy/format/names.h"
 #include "tests/sites/foreign.h"
 #include "tests/sites/wire.h"
 
 #define WRITERS 2
 
-static const char *const keys[] = {"a", "a b+c", "x/y", "x/y/z", "x/ü", "%7A", "x//y"};
+static const char *const keys[] = {"a", "a b+c", "x/y", "x/y/z", "x/ü", "%7A", FOLDED_KEY};
 
 static bool keeps_ids(const struct mirror *m) {
   return m->target.site != SITE_OUTSIDE;
@@ -38,8 +39,9 @@ _waits_ void mirror_change(struct mirror *m) {
       write_retag(b, w);
     return;
   }
+  const bool source_folds = b->site == SITE_OUTSIDE && foreign_habits[HABIT_FOLDS_SLASHES];
+  const unsigned key = below(ARRAY_LEN(keys) - source_folds);
   /* Only a kofn can take the loser of a race beneath the winner. */
-  const unsigned key = below(ARRAY_LEN(keys));
   if (!keeps_ids(m) && (m->busy_keys >> key & 1)) return;
   w = write_new(b, keys[key], size_pick());
   w->is_delete = chance(0.2);
@@ -64,9 +66,7 @@ _waits_ void mirror_writers_start(struct mirror *m, struct fiber_group *writers)
 _waits_ void mirror_make(struct mirror *m) {
   bucket_make(&m->source);
   bucket_make(&m->target);
-  /* At another store, only its date tells a client's object from a copy. */
-  if (chance(0.6) && (keeps_ids(m) || !foreign_habits[HABIT_OWN_CLOCK]))
-    write_send(&m->target, write_new(&m->target, TARGET_OWN_KEY, 20));
+  if (chance(0.6)) write_send(&m->target, write_new(&m->target, TARGET_OWN_KEY, 20));
   for (unsigned i = below(10); i > 0; i--) mirror_change(m);
   fiber_sleep(2 * SECOND_MS);
 }
@@ -83,6 +83,7 @@ struct check {
 };
 
 static bool is_selected(const struct mirror *m, const char *key) {
+  if (m->folded_key_is_gone && strcmp(key, FOLDED_KEY) == 0) return false;
   return slice_starts_with(slice_str(key), slice_str(m->prefix));
 }
 
@@ -149,6 +150,7 @@ static void current_check(const struct check *c, const struct write *w) {
 
 static _waits_ int entry_read(void *arg, size_t i) {
   struct check *c = arg;
+  if (name_is_probe(slice_str(c->target.entries[i].key))) return 0;
   if (!c->target.entries[i].marker) c->originals[i] = original_find(c, &c->target.entries[i]);
   return 0;
 }

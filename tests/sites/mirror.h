@@ -6,13 +6,16 @@
 
 /* Only the target's own client writes this key. */
 #define TARGET_OWN_KEY "own"
+/* With HABIT_FOLDS_SLASHES, the foreign store takes this key for another one of the writers. */
+#define FOLDED_KEY "x//y"
 
 struct mirror {
   struct bucket source, target;
   const char *prefix;  /* of the keys that are to be copied */
   bool passes_deletes; /* A key that is deleted at the source must not be readable at the target. */
   bool passes_erases;  /* A version that is deleted by its id must go too. */
-  unsigned busy_keys;  /* a mask */
+  bool folded_key_is_gone; /* All its versions have been removed from the source. */
+  unsigned busy_keys;      /* a mask */
 };
 
 /* Makes both buckets, and writes a few objects. */

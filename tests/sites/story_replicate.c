@@ -55,6 +55,23 @@ static _waits_ void damage_play(struct mirror *m, const char *wait, const char *
   mirror_command_must(m, wait);
 }
 
+/* `wait` fails for as long as the source has a key that the target cannot hold. */
+static _waits_ void folded_key_remove(struct mirror *m, const char *wait) {
+  _cleanup_free_ struct listing *source = xcalloc(1, sizeof *source);
+  uint64_t waited_ms = 0;
+  for (const uint64_t began_ms = now_ms(); !mirror_command(m, PROGRESS_MS, wait);) {
+    m->folded_key_is_gone = true;
+    listing_read(&m->source, "versions", source);
+    FOR_ENTRIES(e, source) {
+      if (strcmp(e->key, FOLDED_KEY) == 0)
+        request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, NULL);
+    }
+    command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
+    waited_ms = now_ms() - began_ms;
+    retry_pause(&waited_ms, wait);
+  }
+}
+
 static _waits_ int pair_play(void *arg, size_t i) {
   struct mirror *m = &mirrors[i];
   const struct text wait = text("replicate wait %s --timeout 30s", m->source.name);
@@ -69,6 +86,8 @@ static _waits_ int pair_play(void *arg, size_t i) {
   }
   fiber_group_cancel(&writers);
   fiber_join(&writers);
+  if (m->target.site == SITE_OUTSIDE && foreign_habits[HABIT_FOLDS_SLASHES])
+    folded_key_remove(m, wait.s);
   mirror_command_must(m, wait.s);
   mirror_command_must(m, text("%s --deep", verify.s).s);
   if (m->target.site == SITE_OUTSIDE) damage_play(m, wait.s, verify.s);

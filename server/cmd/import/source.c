@@ -103,6 +103,22 @@ static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
   return CMD_OK;
 }
 
+/* Amazon lists the buckets of all regions, and redirects the requests for those of the others. */
+static _waits_ void buckets_elsewhere_leave(struct import_run *r, json_t *names) {
+  const char *name;
+  json_t *unused;
+  void *next;
+  json_object_foreach_safe(names, next, name, unused) {
+    CALL call = {.bucket = slice_str(name)};
+    remote_call_param(&call, "versioning", SLICE_LIT(""));
+    if (await_remote_read(r->source, &call) || call.status / 100 != 3) continue;
+    import_leave(&r->found, CATALOG_BUCKETS, name,
+                 "%s; import it in another run, with that endpoint in --from and with --bucket",
+                 call.words);
+    json_object_del(names, name);
+  }
+}
+
 /* ---- their settings ---- */
 
 static int document_take(struct import_run *r, struct import_bucket *b,
@@ -130,7 +146,7 @@ static int document_load(struct import_run *r, struct import_bucket *b,
 
 static _waits_ int document_ask(struct import_run *r, struct import_bucket *b,
                                 const struct import_document *d) {
-  CALL call = {.bucket = slice_str(b->name)};
+  CALL call = {.bucket = slice_str(b->name), .answer_bytes_max = EXPORT_BYTES_MAX};
   char what[128];
   remote_call_param(&call, d->param, SLICE_LIT(""));
   if (await_remote_read(r->source, &call)) return document_take(r, b, d, answer_of(&call));
@@ -334,6 +350,7 @@ static _waits_ int server_read(struct import_run *r, json_t *names) {
   if (status == CMD_OK) status = source_open(r, 0);
   if (status == CMD_OK) status = buckets_list(r, names);
   if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
+  if (status == CMD_OK && !r->of_minio) buckets_elsewhere_leave(r, names);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) import_minio_config_read(r);
   if (status == CMD_OK && r->of_minio) import_minio_usage_read(r);

@@ -296,6 +296,12 @@ unsigned facts_differ(struct slice a, struct slice b, unsigned groups) {
          (checksum_is_kept(a, b) ? 0 : groups & FACTS_CHECKSUM);
 }
 
+bool facts_have_metadata(struct slice facts) {
+  for (struct slice name, value; remote_headers_next(&facts, &name, &value);)
+    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) return true;
+  return false;
+}
+
 const char *facts_group_words(unsigned groups) {
   static const char *const words[] = {"the metadata",     "the tags", "the retention",
                                       "the legal hold",   "the ACL",  "the checksum",

@@ -53,6 +53,8 @@ void facts_put(struct slice facts, unsigned groups, struct byte_writer *headers)
 unsigned facts_differ(struct slice a, struct slice b, unsigned groups);
 /* Writes the names of the FACTS_HEADERS in which the two differ, as many as fit. */
 void facts_differing_headers(struct slice a, struct slice b, char *out, size_t cap);
+/* Returns true if any line is x-amz-meta-*. */
+bool facts_have_metadata(struct slice facts);
 /* Names the first of some groups, such as "the tags". */
 const char *facts_group_words(unsigned groups);
 /* Writes the document of PutObjectTagging. */
@@ -68,6 +70,9 @@ struct stated_checksum {
 struct stated_checksum facts_checksum(struct slice facts);
 
 struct slice etag_bare(struct slice etag);
+static inline bool etag_is_weak(struct slice etag) {
+  return slice_starts_with(etag, SLICE_LIT("W/"));
+}
 /* Returns N of an ETag that ends in "-N", or 0. */
 unsigned etag_parts(struct slice etag);
 /* Returns false unless the ETag is 32 hex digits, with or without "-N". Zeros are no digest: older

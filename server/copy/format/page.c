@@ -161,15 +161,29 @@ static void runs_merge(struct list *versions) {
   }
 }
 
-static bool page_ends_with(const struct page *page, struct slice key) {
-  return !list_empty(&page->versions) && slice_eq(version_of(page->versions.prev)->key, key);
+static size_t common_len(struct slice a, struct slice b) {
+  size_t len = 0;
+  while (len < a.len && len < b.len && a.data[len] == b.data[len]) len++;
+  return len;
 }
 
-/* Ceph 16 encodes the keys but not the marker, and decoding that would skip keys. */
+/* Ceph 16 encodes the keys but not the marker, and decoding that would skip keys. A marker may also
+ * be a later key or an opaque token. It is then raw if it cannot be decoded, or if the page's
+ * last key has one of its escapes in the same place. */
+static bool marker_is_raw(const struct page *page, struct slice text) {
+  uint8_t key[PAGE_TEXT_BYTES_MAX];
+  const int len = http_query_decode(text, key, sizeof key);
+  if (len < 0 || list_empty(&page->versions)) return len < 0;
+  const struct slice last = version_of(page->versions.prev)->key;
+  return slice_eq(text, last) ||
+         common_len(text, last) >= common_len(slice_of(key, (size_t)len), last) + strlen("%XX");
+}
+
 static int next_read(const struct reader *r, const struct xml_node *root, struct page *page) {
   uint8_t key[PAGE_TEXT_BYTES_MAX];
   const struct xml_node *node = xml_child(root, "NextKeyMarker");
-  const bool raw = node && page_ends_with(page, node->text) && !SITE_MUTANT(marker_decoded);
+  const bool raw =
+      node && r->encoded && marker_is_raw(page, node->text) && !SITE_MUTANT(marker_decoded);
   const int len = key_decode(raw ? &(struct reader){0} : r, node, key);
   if (len < 0) return ERR_INVALID;
   struct slice marker = slice_of(key, (size_t)len);

@@ -248,7 +248,7 @@ static struct action version_action(struct plan *p, const struct copy_version *v
     return (struct action){ACTION_UNSUPPORTED, v,
                            .words =
                                "the target cannot hold all its versions; of a key that ends in a "
-                               "slash, MinIO keeps one object and no delete marker"};
+                               "slash, it keeps one object and no delete marker"};
   /* Versions that the source has lost may fill the target's newest window. */
   if (p->rules.goal == PLAN_COMPARE && p->rules.target.history && p->target->has_older)
     return old_version_action(p, v, copy);

@@ -8,6 +8,7 @@
 #define KOFN_SERVER_COPY_FORMAT_PLAN_H
 
 #include "server/copy/format/align.h"
+#include "server/copy/format/names.h"
 
 #define PLAN_WINDOW 200   /* How many versions of a key are listed into memory at a time. */
 #define PLAN_ID_BYTES 256 /* A kofn's version ids are shorter. */
@@ -17,7 +18,7 @@ enum list_form { LIST_WITH_FACTS, LIST_VERSIONS, LIST_OBJECTS };
 /* What a store and its bucket can do. */
 struct store_traits {
   enum list_form form;
-  bool kofn, minio;
+  bool kofn, minio, seaweed;
   bool exact; /* It has kofn's import path, which keeps ids, times and ETags. */
   bool versioned, locks, acls;
   bool history;            /* It records what its source loses (docs/reference/history.md). */
@@ -132,13 +133,23 @@ static inline bool newest_only(const struct plan_rules *r) {
 static inline bool keeps_ids(const struct plan_rules *r) {
   return r->target.exact && !newest_only(r);
 }
-/* The target would take the key for another one, so no request may name it there. */
+/* Returns why the target is known to take the key for another one, or NULL. */
+static inline const char *key_unfit_reason(const struct plan_rules *r) {
+  if (r->target.minio) return name_unfit_for_minio(r->key);
+  return r->target.seaweed ? name_unfit_for_seaweed(r->key) : NULL;
+}
+/* No request may name such a key at the target. */
 static inline bool key_is_unfit(const struct plan_rules *r) {
-  return r->target.minio && r->key.data[0] == '/';
+  return key_unfit_reason(r) != NULL;
+}
+/* SeaweedFS keeps nothing but the name of such a key, and does not list it if it has a type. */
+static inline bool key_is_bare_folder(const struct plan_rules *r) {
+  return r->target.seaweed && r->key.data[r->key.len - 1] == '/';
 }
 /* The target keeps one version of the key despite its versioning, and a plain DELETE removes it. */
 static inline bool key_is_folder(const struct plan_rules *r) {
-  return r->target.minio && r->target.versioned && r->key.data[r->key.len - 1] == '/';
+  return (r->target.minio || r->target.seaweed) && r->target.versioned &&
+         r->key.data[r->key.len - 1] == '/';
 }
 
 #endif

@@ -33,6 +33,17 @@ static bool call_learn_region(struct remote_call *call, struct slice region) {
   return call->attempts == 1; /* Calls that began together all have to learn it. */
 }
 
+/* A redirect is never followed, because only the operator chooses where requests go. */
+static void call_explain_redirect(struct remote_call *call, struct slice region,
+                                  const struct xml_node *error) {
+  struct slice endpoint = error ? xml_child_text(error, "Endpoint") : SLICE_LIT("");
+  if (!endpoint.len) endpoint = SLICE_LIT("of that region");
+  snprintf(call->words, sizeof call->words,
+           "it answers %d: the bucket is in the region %.*s, and needs the endpoint %.*s",
+           call->status, (int)MIN(region.len, 63), region.data, (int)MIN(endpoint.len, 160),
+           endpoint.data);
+}
+
 /* Fills in `code` and `words`. Returns true if the call is to be signed anew. */
 static bool call_read_error(struct remote_call *call) {
   struct xml_doc doc = {NULL};
@@ -52,6 +63,7 @@ static bool call_read_error(struct remote_call *call) {
   snprintf(call->words, sizeof call->words, "it answers %d%s%s%s%.*s", call->status,
            code.len ? " " : "", call->code, message.len ? ": " : "", (int)MIN(message.len, 200),
            message.len ? (const char *)message.data : "");
+  if (call->status / 100 == 3 && region.len) call_explain_redirect(call, region, doc.root);
   const bool again = call->status == 400 && call_learn_region(call, region);
   xml_doc_free(&doc);
   return again;
@@ -240,6 +252,10 @@ int remote_open(struct env *env, const struct remote_config *config, char words[
 
 struct remote *remote_of(struct remote_writable *writable) {
   return writable ? &writable->remote : NULL;
+}
+
+const char *remote_region(const struct remote *remote) {
+  return remote->region;
 }
 
 void remote_close(struct remote *remote) {

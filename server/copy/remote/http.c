@@ -217,6 +217,7 @@ static bool attempt_open(struct attempt *a) {
   if (!attempt_sign(a, slice_of(url.data + target_at, url.len - target_at - 1), &lines))
     return false;
   put_bytes(&lines, SLICE_LIT("user-agent:kofn/" KOFN_VERSION "\n"));
+  if (call->accepts_gzip) put_bytes(&lines, SLICE_LIT("accept-encoding:gzip\n"));
   if (body_length(call) >= EXPECT_BYTES_MIN) put_bytes(&lines, SLICE_LIT("Expect: 100-continue\n"));
   transfer_open(&a->transfer, (const char *)url.data, r->trust);
   transfer_add_headers(&a->transfer, slice_of(lines.data, lines.len));

@@ -50,6 +50,7 @@ struct remote_call {
   const struct remote_caller *caller; /* NULL: the remote's own. Only for remote_open's stores. */
   bool head_only;                     /* await_remote_read sends HEAD */
   bool once;               /* It is repeated only if the store has surely not carried it out. */
+  bool accepts_gzip;       /* It sends Accept-Encoding: gzip, and does not decompress the answer. */
   size_t answer_bytes_max; /* of `answer`; 0: the default */
   uint64_t timeout_ms;     /* The call is cancelled after so long, retries included; 0: never. */
 
@@ -87,6 +88,8 @@ _must_check_ int remote_open_writable(struct env *env, const struct remote_confi
                                       struct remote_writable **ret_remote);
 /* Returns the same store for reading and for remote_close. NULL gives NULL. */
 struct remote *remote_of(struct remote_writable *writable);
+/* Returns the configured region, or the one that the store has asked for. */
+const char *remote_region(const struct remote *remote);
 /* No call may be running. The loop must run once more afterwards. NULL is allowed. */
 void remote_close(struct remote *remote);
 

@@ -287,6 +287,7 @@ static _waits_ int describe_once(struct copy_object *o, unsigned flags) {
   copy_object_clear(o);
   int err = reader_open(&reader, flags & DESCRIBE_IF_NEWEST, small);
   if (err == 0) err = facts_from_row(reader.row, &reader.sse, &o->facts);
+  if (err == 0) o->foreign_etag = row_attr_find(reader.row, ATTR_FOREIGN).data != NULL;
   if (err < 0 || !small) return err;
   o->bytes.max = o->size;
   struct ring ring = {alloc_checked(put_space(&o->bytes, o->size)), o->size};

@@ -41,6 +41,14 @@ static struct remote_call list_request(const struct copy_store *s, enum list_for
   return call;
 }
 
+static void probes_drop(struct page *page) {
+  list_foreach_safe(it, &page->versions) {
+    if (!name_is_probe(version_of(it)->key)) continue;
+    list_remove(it);
+    free(version_of(it));
+  }
+}
+
 static _waits_ enum outcome s3_list(struct copy_store *s, struct slice prefix,
                                     const struct place *from, unsigned count_max,
                                     struct page *ret_page, char *why) {
@@ -50,7 +58,9 @@ static _waits_ enum outcome s3_list(struct copy_store *s, struct slice prefix,
   if (from->id) remote_call_param(&call, "version-id-marker", slice_str(from->id));
   if (!request_send(s, REMOTE_GET, &call)) return request_failure(s, &call, why);
   const int err = page_parse(written(&call.answer), s->traits.kofn || s->traits.minio, ret_page);
-  return err < 0 ? OUTCOME_INCONSISTENT : OUTCOME_OK;
+  if (err < 0) return OUTCOME_INCONSISTENT;
+  if (!s->traits.kofn) probes_drop(ret_page);
+  return OUTCOME_OK;
 }
 
 /* ---- the survey ---- */
@@ -66,6 +76,7 @@ static bool traits_from_list(const struct remote_call *call, struct store_traits
     return false;
   traits->minio = http_slice_is(server, "minio") ||
                   (!list_empty(&page.versions) && version_of(page.versions.next)->facts.data);
+  traits->seaweed = slice_starts_with(server, SLICE_LIT("SeaweedFS"));
   traits->exact = remote_call_answer(call, "x-kofn-import-list").data != NULL;
   traits->history = remote_call_answer(call, S3_HISTORY_KEPT).data != NULL;
   traits->kofn = traits->exact || slice_starts_with(server, SLICE_LIT("kofn"));
@@ -111,6 +122,9 @@ static _waits_ enum outcome s3_survey(struct copy_store *s, struct slice prefix,
     outcome = setting_read(s, "versioning", "Status", status, &traits->versioned, why);
   if (!outcome && s->needs_locks && traits->versioned)
     outcome = setting_read(s, "object-lock", "ObjectLockEnabled", NULL, &traits->locks, why);
+  /* Its list of versions leaves out a key that ends in a slash and has a Content-Type. */
+  if (traits->seaweed && !traits->versioned && !s->is_target) traits->form = LIST_OBJECTS;
+  if (traits->seaweed && traits->versioned && !s->is_target) s->lacks |= LACKS_FOLDER_FACTS;
   if (outcome || !s->needs_acls || traits->minio) return outcome;
   REQUEST call = {0};
   traits->acls = !subresource_get(s, &call, "ownershipControls") || !call.answer.len ||
@@ -130,21 +144,41 @@ static _waits_ enum outcome s3_exists(const struct copy_object *o, char *why) {
   return request_outcome(o->store, &call, why);
 }
 
+/* A store that ignores the parameter answers with the object. A PUT with it would replace that. */
+static bool subresource_is_unknown(const struct copy_object *o, const struct remote_call *call) {
+  return call->status == 501 ||
+         (call->status == 200 && remote_call_answer(call, "last-modified").len &&
+          slice_eq(etag_bare(remote_call_answer(call, "etag")), fact(o, "etag")) &&
+          slice_eq(remote_call_answer(call, "content-length"), fact(o, "content-length")));
+}
+
+/* The bytes do not wait for a right to read tags or ACLs. */
+static bool denial_record(struct copy_object *o, const struct remote_call *call, unsigned group) {
+  const bool denied = !o->store->is_target && code_is(call, "AccessDenied");
+  if (denied) o->unread |= group;
+  return denied;
+}
+
 static _waits_ enum outcome tags_read(struct copy_object *o, char *why) {
   REQUEST call = request_for(o);
-  const bool good = subresource_get(o->store, &call, "tagging")
-                        ? facts_add_tags_xml(&o->facts, written(&call.answer))
-                        : is_not_implemented(&call) || code_is(&call, "NoSuchTagSet");
+  const bool ok = subresource_get(o->store, &call, "tagging");
+  if (subresource_is_unknown(o, &call)) o->store->lacks |= LACKS_TAGS;
+  if (subresource_is_unknown(o, &call) || denial_record(o, &call, FACTS_TAGS)) return OUTCOME_OK;
+  const bool good = ok ? facts_add_tags_xml(&o->facts, written(&call.answer))
+                       : is_not_implemented(&call) || code_is(&call, "NoSuchTagSet");
   return good ? OUTCOME_OK : request_outcome(o->store, &call, why);
 }
 
 static _waits_ enum outcome acl_read(struct copy_object *o, char *why) {
   REQUEST call = request_for(o);
-  if (subresource_get(o->store, &call, "acl") &&
-      facts_add_acl_xml(&o->facts, written(&call.answer)))
-    return OUTCOME_OK;
-  if (o->store->is_target || !is_not_implemented(&call))
+  const bool ok = subresource_get(o->store, &call, "acl");
+  const bool unknown = subresource_is_unknown(o, &call) || is_not_implemented(&call);
+  if (ok && !unknown && facts_add_acl_xml(&o->facts, written(&call.answer))) return OUTCOME_OK;
+  if (denial_record(o, &call, FACTS_ACL)) return OUTCOME_OK;
+  /* Google calls the request invalid in a bucket with uniform access. */
+  if (o->store->is_target || !(unknown || request_is_invalid(&call)))
     return request_outcome(o->store, &call, why);
+  o->store->lacks |= LACKS_ACLS;
   o->store->traits.acls = false;
   return OUTCOME_OK;
 }
@@ -177,7 +211,14 @@ static bool is_as_listed(const struct copy_object *o, const struct remote_call *
 static bool may_have_tags(const struct copy_store *s, const struct remote_call *call) {
   const struct slice count = remote_call_answer(call, "x-amz-tagging-count");
   if (count.data) return !slice_eq(count, SLICE_LIT("0"));
-  return call->head_only && !s->traits.kofn && !s->traits.minio;
+  return call->head_only && !s->traits.kofn && !s->traits.minio && !(s->lacks & LACKS_TAGS);
+}
+
+/* Google decompresses an object that is stored with gzip, unless the reader accepts that. Always
+ * accepting it would invite proxies to compress other objects. */
+static bool may_be_decompressed(const struct remote_call *call) {
+  return etag_is_weak(remote_call_answer(call, "etag")) ||
+         slice_eq(remote_call_answer(call, "x-goog-stored-content-encoding"), SLICE_LIT("gzip"));
 }
 
 static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, char *why) {
@@ -186,7 +227,9 @@ static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, c
   REQUEST call = request_for(o);
   call.answer_bytes_max = SMALL_BYTES_MAX;
   remote_call_header(&call, "x-amz-checksum-mode", SLICE_LIT("ENABLED"));
-  const bool ok = request_send(o->store, small ? REMOTE_GET : REMOTE_HEAD, &call);
+  bool ok = request_send(o->store, small ? REMOTE_GET : REMOTE_HEAD, &call);
+  call.accepts_gzip = may_be_decompressed(&call);
+  if (call.accepts_gzip) ok = request_send(o->store, call.method, &call);
   if (call.status == 400 || (!small && call.status == 403)) return refusal_explain(o, &call, why);
   if (!ok && call.err != ERR_TOO_LARGE) return request_outcome(o->store, &call, why);
   struct slice lines = written(&call.answer_headers);
@@ -194,6 +237,7 @@ static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, c
     facts_add(&o->facts, name, value);
   if (!ok || (!o->store->is_target && !is_as_listed(o, &call)))
     return explain(OUTCOME_INCONSISTENT, why, WHY_NOT_AS_LISTED);
+  o->foreign_etag = true;
   o->bytes = call.answer;
   call.answer = (struct byte_writer){NULL};
 
@@ -291,6 +335,7 @@ static _waits_ enum outcome s3_read(const struct copy_object *o, uint64_t offset
     snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, g.at, g.end - 1);
     remote_call_header(&g.call, "range", slice_str(range));
     g.call.take = range_take;
+    g.call.accepts_gzip = slice_eq(fact(o, "content-encoding"), SLICE_LIT("gzip"));
     ring->get = &g.call;
     const bool resumable = request_send(o->store, REMOTE_GET, &g.call) ||
                            (g.call.streamed && remote_call_may_pass(&g.call));

@@ -28,7 +28,8 @@ enum outcome {
   OUTCOME_NOT_A_COPY,   /* The stamp of the supposed copy names another version. */
   OUTCOME_NO_COPY,      /* The target answers 404. */
   OUTCOME_GONE,         /* The source does not have the version. */
-  OUTCOME_INCONSISTENT, /* The source contradicts its list, its ETag or its checksum. */
+  OUTCOME_INCONSISTENT, /* The source contradicts its list or itself. */
+  OUTCOME_BAD_DIGEST,   /* Its bytes do not match its ETag or its checksum. */
   /* Later versions of the key can follow. */
   OUTCOME_NOTE,
   OUTCOME_MISSING,
@@ -38,8 +39,10 @@ enum outcome {
   OUTCOME_CLIENT_CHANGE, /* A client's change at the target stays. */
   /* No later version may be written. */
   OUTCOME_CONFLICT,
-  OUTCOME_UNLISTED,     /* The target has the key, but does not list it. */
+  OUTCOME_UNLISTED,     /* The target does not list the key under its name, or would not. */
   OUTCOME_BAD_CHECKSUM, /* The target may have refused only the checksum; see send_version. */
+  OUTCOME_BAD_TAGS,     /* or only the tags */
+  OUTCOME_BAD_PARTS,    /* or only the sizes of the parts */
   OUTCOME_FAILED,
   OUTCOME_DENIED,      /* The target refuses it until an operator steps in. */
   OUTCOME_UNREACHABLE, /* A store does not answer. */
@@ -47,6 +50,16 @@ enum outcome {
 
 /* Writes `why`, and returns the outcome. */
 enum outcome explain(enum outcome outcome, char *why, const char *format, ...) _printf_(3, 4);
+
+/* What a store has turned out to lack while it was used. */
+enum store_lack {
+  LACKS_TAGS = 1 << 0,
+  LACKS_ACLS = 1 << 1,
+  LACKS_METADATA = 1 << 2,
+  LACKS_UNEVEN_PARTS = 1 << 3,
+  LACKS_TRUE_ETAGS = 1 << 4,
+  LACKS_FOLDER_FACTS = 1 << 5,
+};
 
 /* One bucket on one side. */
 struct copy_store {
@@ -60,6 +73,7 @@ struct copy_store {
   bool lists_history;           /* If it keeps history, its lists are to show that. */
   uint64_t at_ms;               /* of that history, and of the tags and locks; 0: now */
   struct store_traits traits;
+  unsigned lacks;
   unsigned keys_max; /* A source may set it, to have a walk work on fewer keys at once. */
 };
 
@@ -71,6 +85,8 @@ struct copy_object {
   const struct copy_version *listed; /* may be NULL at the target */
   struct byte_writer facts, bytes;
   struct layout layout;
+  bool foreign_etag; /* Another store may have made its ETag, which need not be an MD5. */
+  unsigned unread;   /* the groups of facts that the source has denied */
 };
 /* Frees what has been read. */
 void copy_object_clear(struct copy_object *o);

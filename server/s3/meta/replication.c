@@ -26,13 +26,19 @@ bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
   return kind != FEED_ACL && s3_replication_selects(rules, target, &object);
 }
 
+/* Other stores also allow underscores. */
+static bool target_name_valid(struct s3_replication_target target) {
+  for (char *c = target.bucket; (c = strchr(c, '_'));) *c = '-';
+  return s3_bucket_name_valid(slice_str(target.bucket));
+}
+
 const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replication_target *target,
                                    char words[S3_REPLICATION_WORDS_BYTES]) {
   const struct config_remote *remote = s3_remote_find(s3->config, target->remote);
   if (!remote)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "the server's configuration has no remote named %s",
              target->remote);
-  else if (!s3_bucket_name_valid(slice_str(target->bucket)))
+  else if (!target_name_valid(*target))
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "no bucket can be called %s", target->bucket);
   else if (remote->catalog_bucket && strcmp(remote->catalog_bucket, target->bucket) == 0)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "%s holds the copies of the catalog", target->name);

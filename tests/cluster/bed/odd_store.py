@@ -7,6 +7,7 @@ import base64
 import contextlib
 import dataclasses
 import datetime
+import email.utils
 import hashlib
 import http.server
 import itertools
@@ -21,6 +22,7 @@ from typing import Any
 
 SSE = "x-amz-server-side-encryption"
 KEPT = ("content-type", "x-amz-meta-", "x-amz-object-lock-", SSE)
+PROBE = ".kofn-probe/safe-to-delete"
 Reply = tuple[int, dict[str, str], bytes]
 
 
@@ -129,6 +131,9 @@ class Bucket:
             return error(400, "InvalidRequest", "The object was stored using a form of Server Side Encryption.")
         # Like older stores, it takes ?attributes for a GET.
         answer, body = {**v.headers, "etag": f'"{v.etag}"', "x-amz-tagging-count": str(len(v.tags))}, v.body
+        answer["last-modified"] = email.utils.formatdate(v.time, usegmt=True)
+        if self.versioned:
+            answer["x-amz-version-id"] = v.id
         if "partNumber" in query:
             return 206, answer, v.parts[int(query["partNumber"]) - 1]
         if "range" not in headers:
@@ -150,8 +155,11 @@ class Bucket:
         if "uploads" in query:
             self.uploads[new.id] = new, {}
             return document("InitiateMultipartUploadResult", tag("UploadId", new.id))
+        if "versionId" in query:
+            assert key.endswith(PROBE), "a copy deletes no version"
+            self.versions = [v for v in self.versions if (v.key, v.id) != (key, query["versionId"])]
+            return 204, {}, b""
         if "uploadId" not in query:
-            assert "versionId" not in query, "a copy deletes no version"
             return 200, {"etag": self.add(new).etag}, b""
         if query["uploadId"] not in self.uploads:
             return error(404, "NoSuchUpload")

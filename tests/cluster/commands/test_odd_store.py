@@ -76,17 +76,22 @@ def test_import_loses_nothing(c, odd, name, options):
     assert run(c, odd, name, "--verify=bytes") == []
 
 
-def test_what_cannot_be_copied_is_named(c, odd):
-    """Wrong bytes are never committed. The uploads of a killed run go, and those of clients stay."""
+def test_what_cannot_be_copied_is_named(c, odd, monkeypatch):
+    """Unstable bytes are never committed. The uploads of a killed run go, and those of clients stay."""
     bucket, wrong = odd.buckets.setdefault("bad", Bucket()), hashlib.md5(b"").hexdigest()
     good = [bucket.add(Version("good", [b"good"]))]
     assert run(c, odd, "bad") == []
     for key, headers in (("killed", IMPORT), ("client", {})):
         expect(c.request("POST", f"/bad/{key}?uploads", headers=headers), 200)
-    for key, parts in (("small", [b"x"]), ("large", [bytes(300_000)]), ("parts", [b"x", b"y"])):
+    for key, parts in (("small", [bytes(9)]), ("large", [bytes(300_000)]), ("parts", [bytes(9)] * 2)):
         bucket.add(Version(key, parts, etag=wrong + "-2" * (len(parts) - 1)))
     bucket.add(Version("secret", [b"x"], {SSE: "customer"}))
     good.append(bucket.add(Version("small", [b"newer"], time=2e9)))
+
+    def read_badly(*request):
+        status, headers, body = Bucket.read(bucket, *request)
+        return status, headers, os.urandom(len(body)) if wrong in headers.get("etag", "") else body
+    monkeypatch.setattr(bucket, "read", read_badly)
     assert run(c, odd, "bad", ends=1) == [
         ("failed", "large"), ("failed", "parts"), ("failed", "small"), ("unsupported", "secret")]
     assert_imported(c, "bad", good)

@@ -224,7 +224,7 @@ def test_drives_of_an_earlier_start_stay_as_they_are(work):
 
 def test_bitnamis_start_and_named_origins(work):
     host = Container(work, "docker-entrypoint.sh", key=("minio", "miniosecret"), MINIO_DATA_DIR=work / "data",
-                     MINIO_BROWSER="off", MINIO_API_CORS_ALLOW_ORIGIN="http://a.test, https://*.example.com/")
+                     MINIO_BROWSER="disabled", MINIO_API_CORS_ALLOW_ORIGIN="http://a.test, https://*.example.com/")
     host.env["MINIO_ADDRESS"] = f"127.0.0.1:{host.s3_port}"
     with host.running():
         assert host.buckets() == []

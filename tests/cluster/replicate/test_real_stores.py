@@ -1,0 +1,179 @@
+"""test_real_stores.py: real S3 stores as the source of an import and as the target of replication.
+
+Keys and objects are generated, and boto3 alone judges the result. A store whose programs are not in PATH is skipped.
+"""
+import concurrent.futures
+import contextlib
+import json
+import random
+import re
+
+import pytest
+
+import real_stores
+import sites
+from cluster import Cluster
+from program import kofn
+from real_stores import PAIR, Ceph, Garage, Minio, MinioKms, Rclone, Seaweed
+
+MIB = 1 << 20
+PIECES = [*"abcXYZ019 +%&=?#:;,~!*'()<>\"_-", "%2F", "%3A", "ü", "日本", "😀"]
+# Some store takes the first of each pair for the second, or hides it.
+TWINS = [("a//b", "a/b"), ("c/./d", "c/d"), ("e/x/../f", "e/f"), ("/g", "g"), ("i\\j", "i/j"), ("./l", "l"),
+         ("m/", "m/n"), ("K", "k"), ("e\u0301", "\xe9"), ("v.versions/w", "v"), ("y__XLDIR__", "y"), ("z\x01", "z")]
+PATHS = r"//|^/|(^|/)\.\.?/"
+REFUSED = {Ceph: "^$", Garage: "^/", Minio: PATHS + "|XLDIR", MinioKms: PATHS + "|XLDIR",
+           Seaweed: PATHS + r"|\\|\.versions|\x01", Rclone: PATHS + "|/$|\u0301"}
+WITHOUT_TAGS = Garage, Rclone
+
+
+def random_keys(count):
+    """No key is the folder of another."""
+    def segment():
+        return "".join(random.choices(PIECES, k=random.randint(1, 4)))
+    return ["".join(f"{segment()}d/" for _ in range(random.randrange(3))) + f"{segment()}{n}.f" for n in range(count)]
+
+
+def put(s3, bucket, key, size):
+    s3.put_object(Bucket=bucket, Key=key, Body=random.randbytes(size), ContentType="text/x-test",
+                  Metadata={"n": str(random.random())}, **random.choice([{}, {"Tagging": f"t={random.randrange(99)}"}]))
+
+
+def fill(s3, bucket, keys):
+    for key in keys:
+        put(s3, bucket, key, random.choice([0, 8, 8, 8, 5000, 300_000]))
+    put(s3, bucket, "large", 9 * MIB)
+    s3.put_object(Bucket=bucket, Key="bare", Body=b"without a type")
+    place = {"Bucket": bucket, "Key": "parts"}
+    place["UploadId"] = s3.create_multipart_upload(**place, ContentType="text/x-test")["UploadId"]
+    parts = [{"PartNumber": n, "ETag": s3.upload_part(**place, PartNumber=n, Body=random.randbytes(size))["ETag"]}
+             for n, size in ((1, 5 * MIB), (2, 5 * MIB + 100), (3, 7))]
+    s3.complete_multipart_upload(**place, MultipartUpload={"Parts": parts})
+
+
+def change(s3, bucket, keys, deletes):
+    """Overwrites objects with others of the same size, and deletes some."""
+    for key in [*random.sample(keys, 12), "large"]:
+        put(s3, bucket, key, s3.head_object(Bucket=bucket, Key=key)["ContentLength"])
+    for key in random.sample(keys, 5 * deletes):
+        s3.delete_object(Bucket=bucket, Key=key)
+
+
+def keys_of(s3, bucket):
+    pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket)
+    return {o["Key"] for page in pages for o in page.get("Contents", [])}
+
+
+def current(store, s3, bucket, without=()):
+    """Returns what a client reads under each key. Not every store lists the marker of a folder."""
+    found = {}
+    for key in keys_of(s3, bucket) - {*without, "m/"}:
+        got = s3.get_object(Bucket=bucket, Key=key)
+        tags = None if isinstance(store, WITHOUT_TAGS) else s3.get_object_tagging(Bucket=bucket, Key=key)["TagSet"]
+        metadata = {name.lower(): value for name, value in got["Metadata"].items()}
+        found[key] = hash(got["Body"].read()), metadata.get("n"), key == "bare" or got["ContentType"], tags
+    return found
+
+
+def histories(s3, bucket, without=()):
+    """Returns the bytes of each key's versions, in their order."""
+    found = {}
+    for v in s3.list_object_versions(Bucket=bucket)["Versions"]:
+        if v["Key"] not in {*without, "m/"}:
+            body = s3.get_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"])["Body"].read()
+            found.setdefault(v["Key"], []).append(hash(body))
+    return found
+
+
+def make_bucket(s3, bucket, versioned):
+    s3.create_bucket(Bucket=bucket)
+    if versioned:
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+
+@contextlib.contextmanager
+def cluster(work, store, automatic=False):
+    with Cluster(work, hosts=1, drives_per_host=3, cipher_keys=["one"]) as c:
+        sites.add_remotes(c, {"name": "far", "url": store.url, "access_key": PAIR[0], "secret_key": PAIR[1]})
+        c.hosts[0].start({"KOFN_ENCRYPTION_AUTOMATIC": "true"} if automatic else {})
+        c.wait_ready()
+        yield c
+
+
+def env_of(c):
+    return {"KOFN_IMPORT_ACCESS_KEY": PAIR[0], "KOFN_IMPORT_SECRET_KEY": PAIR[1], "HOME": c.dir}
+
+
+def check_as_source(store, c, versioned):
+    bucket, keys, ours = f"source-{versioned:d}", random_keys(40), sites.client_of(c)
+    command = c, "import", "--from", store.url, "--bucket", bucket
+    make_bucket(store.s3, bucket, versioned)
+    fill(store.s3, bucket, keys)
+    for key, _ in TWINS:
+        if not re.search(REFUSED[type(store)], key):
+            store.s3.put_object(Bucket=bucket, Key=key, ContentType="text/x-test")
+    kofn(*command, env=env_of(c))
+    change(store.s3, bucket, keys, deletes=True)
+    kofn(*command, "--delete", env=env_of(c))
+    assert current(store, ours, bucket) == current(store, store.s3, bucket)
+    assert not versioned or histories(ours, bucket) == histories(store.s3, bucket)
+    kofn(*command, "--verify=bytes", env=env_of(c))
+
+
+def check_pages(store, c):
+    """A page ends at a key that changes if it is decoded once too often."""
+    keys = {f"cache/https%3A%2F%2Fexample.org%2F{n:04} +" for n in range(1100)}
+    make_bucket(store.s3, "pages", False)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda key: store.s3.put_object(Bucket="pages", Key=key, Body=b"x"), keys))
+    kofn(c, "import", "--from", store.url, "--bucket", "pages", env=env_of(c))
+    assert keys_of(sites.client_of(c), "pages") == keys
+
+
+def settle(c, bucket, refused):
+    kofn(c, "replicate", "wait", bucket, "--timeout", "280s", ends=1 if refused else 0)
+    target, = sites.targets(c.hosts[0], bucket)
+    assert target["state"] == "current" and {k["key"] for k in target["refused_keys"]} == refused, target
+
+
+def versions_sent(c):
+    return re.findall(rb"^kofn_replication_versions_total.*", c.hosts[0].request_admin("GET", "/metrics")[1], re.M)[0]
+
+
+def check_as_target(store, c, versioned):
+    bucket, keys, ours = f"target-{versioned:d}", random_keys(40), sites.client_of(c)
+    refused = {key for key, _ in TWINS if re.search(REFUSED[type(store)], key)}
+    make_bucket(ours, bucket, versioned)
+    if not versioned:
+        make_bucket(store.s3, bucket, False)
+    fill(ours, bucket, keys + [twin for _, twin in TWINS])
+    kofn(c, "replicate", "add", bucket, "far")
+    settle(c, bucket, set())
+    for key, _ in TWINS:
+        ours.put_object(Bucket=bucket, Key=key, Body=b"" if key.endswith("/") else b"odd", ContentType="text/x-test")
+    change(ours, bucket, keys, deletes=versioned)
+    settle(c, bucket, refused)
+    sent = versions_sent(c)
+    kofn(c, "replicate", "resync", bucket)
+    settle(c, bucket, refused)
+    lines = kofn(c, "replicate", "verify", bucket, "--deep", "--json", ends=1 if refused else 0).stdout.splitlines()
+    assert {f["key"] for f in map(json.loads, lines) if f["key"]} == refused, lines
+    assert versions_sent(c) == sent
+    for key in refused:
+        ours.delete_object(Bucket=bucket, Key=key)
+    kofn(c, "replicate", "wait", bucket, "--timeout", "280s", ends=None)
+    assert current(store, store.s3, bucket) == current(store, ours, bucket)
+    assert not (versioned and store.versioning) or histories(store.s3, bucket) == histories(ours, bucket, refused)
+
+
+@pytest.mark.unshare("--net")
+@pytest.mark.parametrize("kind", [
+    pytest.param(kind, marks=pytest.mark.skipif(bool(kind.missing()), reason=f"PATH lacks {', '.join(kind.missing())}"))
+    for kind in REFUSED])
+def test_store(work, kind):
+    with real_stores.started(kind, work / "store") as store, cluster(work / "kofn", store, kind is MinioKms) as c:
+        for versioned in False, True:
+            if store.versioning or not versioned:
+                check_as_source(store, c, versioned)
+            check_as_target(store, c, versioned)
+        check_pages(store, c)

@@ -1,0 +1,374 @@
+"""test_store_habits.py: a mock store with one habit of a real one at a time, as a source and as a target."""
+import dataclasses
+import gzip
+import itertools
+import os
+import posixpath
+import re
+import threading
+import types
+import unicodedata
+import urllib.parse
+
+import pytest
+
+import sites
+from cluster import Cluster
+from odd_store import PROBE, Bucket, OddStore, Version, document, error, odd_store, tag
+from program import kofn
+from scratch import scratch
+from uploads import PART, Upload
+from wire import expect
+
+PAIR = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
+TAGS = {"x-amz-tagging": "a=b"}
+serials = itertools.count()
+
+
+@pytest.fixture(scope="module")
+def odd():
+    with odd_store() as odd:
+        yield odd
+
+
+@pytest.fixture(scope="module")
+def c(odd):
+    with scratch() as directory, Cluster(directory, hosts=1, drives_per_host=3) as c:
+        sites.add_remotes(c, {"name": "odd", "url": odd.url, "access_key": "odd", "secret_key": "12345678"})
+        yield c.start()
+
+
+class Pair:
+    """A bucket of one name on both sides. `habit(request)` may change a request, or answer it in the store's place."""
+
+    def __init__(self, c, odd):
+        self.c, self.odd, self.name, self.habit = c, odd, f"box{next(serials)}", lambda r: None
+        self.far, self.requests = Bucket(versioned=False), []
+        odd.buckets, odd.reply = {self.name: self.far}, self.reply
+        kofn(c, "bucket", "create", self.name)
+
+    def reply(self, method, target, headers, body):
+        path, _, query = target.partition("?")
+        bucket, _, key = urllib.parse.unquote(path[1:]).partition("/")
+        r = types.SimpleNamespace(method=method, bucket=bucket, key=key, headers=headers, body=body,
+                                  query=dict(urllib.parse.parse_qsl(query, keep_blank_values=True)))
+        self.requests.append(r)
+        return ("authorization" in headers and self.habit(r)) or self.answer(r)
+
+    def answer(self, r):
+        target = f"/{r.bucket}/{urllib.parse.quote(r.key)}?{urllib.parse.urlencode(r.query)}"
+        return OddStore.reply(self.odd, r.method, target, r.headers, r.body)
+
+    def imports(self, *words, ends=0):
+        """Imports twice and verifies. Returns what the first run has printed."""
+        env = PAIR | {"HOME": self.c.dir}
+        said = [kofn(self.c, "import", "--from", self.odd.url, *words, *more, env=env, ends=ends)
+                for more in ([], [], ["--verify=bytes"])]
+        assert all(self.c.get(self.name, v.key).body == v.body for v in self.far.versions)
+        return said[0]
+
+    def use_versions(self):
+        self.far.versioned = True
+        expect(self.c.request("PUT", f"/{self.name}?versioning",
+                              tag("VersioningConfiguration", tag("Status", "Enabled"))), 200)
+
+    def put(self, key, body, headers=None):
+        expect(self.c.put(self.name, key, body, headers=headers), 200)
+
+    def run(self, *steps, ends=0):
+        """`ends` is for `wait` and `verify`."""
+        more = {"add": ["odd"], "wait": ["--timeout", "200s"], "verify": ["--deep"], "resync": []}
+        return [kofn(self.c, "replicate", step, self.name, *more[step], ends=ends * (step in ("wait", "verify")))
+                for step in steps][-1]
+
+    def copies(self):
+        return sorted(((v.key, v.body) for v in self.far.versions), key=lambda copy: copy[0])
+
+    def refused(self):
+        return {k["key"]: k["why"] for k in sites.targets(self.c.hosts[0], self.name)[0]["refused_keys"]}
+
+    def logged(self, words):
+        return len(re.findall(f"odd/{self.name}: .*{words}", self.c.hosts[0].log_text()))
+
+    def writes(self, key):
+        return sum(r.method == "PUT" and r.key == key for r in self.requests)
+
+
+@pytest.fixture
+def p(c, odd):
+    yield (p := Pair(c, odd))
+    c.request("DELETE", f"/{p.name}?replication")
+
+
+def ignore_parameters(p):
+    """`rclone serve s3` overlooks the parameters that it does not know, also in a PUT."""
+    def habit(r):
+        if r.query and not r.query.keys() & {"versioning", "uploads", "uploadId", "list-type"}:
+            r.query = {} if r.key else {"list-type": "2", "max-keys": "1"}
+        return without_tag_count(p.answer(r))
+    p.habit = habit
+
+
+def without_tag_count(answer):
+    answer[1].pop("x-amz-tagging-count", None)
+    return answer
+
+
+# ---- as a source ----
+
+def test_marker_that_is_not_encoded(p):
+    """Ceph 16 says EncodingType url, and writes NextKeyMarker as it is."""
+    def habit(r):
+        if "versions" not in r.query:
+            return None
+        left = [v for v in p.far.versions
+                if v.key > r.query.get("key-marker", "") and v.key.startswith(r.query.get("prefix", ""))]
+        more = [tag("IsTruncated", "true"), tag("NextKeyMarker", left[1].key)] if left[2:] else []
+        return document("ListVersionsResult", tag("EncodingType", "url"), *more, *(
+            tag("Version", tag("Key", urllib.parse.quote(v.key)), tag("LastModified", v.date), tag("ETag", v.etag),
+                tag("Size", 1)) for v in left[:2]))
+    p.habit = habit
+    for n in range(5):
+        p.far.add(Version(f"https%3A%2F%2F{n}", [b"x"]))
+    p.imports()
+
+
+def test_list_out_of_order(p):
+    """rclone lists by date. A second run must not take the copies for deleted."""
+    p.habit = lambda r: "list-type" in r.query and document("ListBucketResult", *(
+        tag("Contents", tag("Key", v.key), tag("LastModified", v.date), tag("ETag", v.etag), tag("Size", 1))
+        for v in p.far.versions if v.key.startswith(r.query.get("prefix", ""))))
+    for key in "c", "ab", "a", "b":
+        p.far.add(Version(key, [b"x"]))
+    p.imports()
+
+
+def test_random_etags(p):
+    """MinIO gave random digits and -1 in 2019, and gives random digits with --no-compat. Such objects replicate too."""
+    shapes = [([b"x"], ""), ([b"x"], "-1"), ([bytes(300_000)], ""), ([b"x", b"y"], "-2")] * 4
+    for n, (parts, ending) in enumerate(shapes):
+        p.far.add(Version(str(n), parts, etag=os.urandom(16).hex() + ending))
+    said, originals = p.imports(), p.copies()
+    assert (said.count("its ETag is not the MD5"), said.count("many ETags")) == (10, 1), said
+    assert all(p.c.head(p.name, v.key).headers["etag"] == f'"{v.etag}"' for v in p.far.versions)
+    p.far.versions.clear()
+    p.run("add", "wait", "verify")
+    assert p.copies() == originals
+
+
+def test_empty_ownership(p):
+    """SeaweedFS answers so for a bucket without ownership controls."""
+    empty = document("OwnershipControls", tag("Rule", tag("ObjectOwnership")))
+    p.habit = lambda r: "ownershipControls" in r.query and empty
+    p.imports()
+
+
+def test_list_with_another_etag_than_a_read(p):
+    """SeaweedFS does that for empty and for large objects. The copy gets the ETag of the read."""
+    etag = p.far.add(Version("a", [b"bytes"])).etag
+    p.habit = lambda r: "list-type" in r.query and (200, {}, p.answer(r)[2].replace(etag.encode(), b"f" * 32 + b"-2"))
+    p.imports()
+    assert p.c.head(p.name, "a").headers["etag"] == f'"{etag}"'
+
+
+@pytest.mark.parametrize(("param", "refusal", "words", "ends"), [
+    ("acl", error(400, "InvalidArgument"), "has no ACLs", 0),  # Google, with uniform bucket-level access
+    ("acl", error(403, "AccessDenied"), "s3:GetObjectAcl", 1),
+    ("tagging", error(403, "AccessDenied"), "s3:GetObjectTagging", 1)])
+def test_acls_or_tags_cannot_be_read(p, param, refusal, words, ends):
+    for key in "abc":
+        p.far.add(Version(key, [b"bytes"], tags={"a": "b"}))
+    p.habit = habit = lambda r: param in r.query and refusal
+    assert p.imports("--objects-only", ends=ends).count(words) == 1
+    for p.habit, status in (lambda r: None, 0), (habit, ends):
+        p.imports("--objects-only", ends=status)
+        assert p.c.get(p.name, "a").headers["x-amz-tagging-count"] == "1"
+
+
+def test_source_ignores_parameters(p):
+    ignore_parameters(p)
+    p.far.add(Version("small", [b"bytes"]))
+    p.far.add(Version("large", [bytes(2 << 20)]))
+    p.imports()
+
+
+def test_gzip_is_decompressed_unless_accepted(p):
+    """Google calls this transcoding."""
+    def habit(r):
+        if r.key and not r.query and "gzip" not in r.headers.get("accept-encoding", "") and (v := p.far.of(r.key)):
+            return 200, {"etag": f'W/"{v[0].etag}"'}, gzip.decompress(v[0].body)
+        return None
+    p.habit = habit
+    for key, text in ("small", b"x" * 999), ("grows", bytes(999_999)), ("large", os.urandom(300_000)):
+        p.far.add(Version(key, [gzip.compress(text)], {"content-encoding": "gzip"}))
+    p.imports()
+
+
+def test_bucket_in_another_region(p):
+    """Amazon lists the buckets of all regions, and answers 301 for the others."""
+    body = tag("Error", tag("Code", "PermanentRedirect"), tag("Endpoint", "s3.eu.invalid")).encode()
+    p.habit = lambda r: r.bucket == "abroad" and (301, {"x-amz-bucket-region": "eu-west-1"}, body)
+    p.odd.buckets["abroad"] = Bucket()
+    p.far.add(Version("a", [b"bytes"]))
+    for words in [], ["--objects-only"]:
+        assert re.search("left: bucket abroad: .*eu-west-1.*s3.eu.invalid", p.imports(*words, ends=1))
+
+
+# ---- as a target ----
+
+@pytest.mark.parametrize(("ending", "ahead"), [(None, 4), ("", 4), ("", 60), ("-2", 0)])
+def test_overwrite_during_a_copy(p, ending, ahead):
+    """The copy of the old bytes has the size of the new ones and a later date. With SSE-KMS, its ETag is no MD5."""
+    began, overwritten = threading.Event(), threading.Event()
+
+    def add(v):
+        began.set()
+        overwritten.wait(200)
+        etag = v.etag if ending is None else os.urandom(16).hex() + ending
+        return Bucket.add(p.far, dataclasses.replace(v, etag=etag, time=v.time + ahead))
+    p.far.add = add
+    p.run("add")
+    p.put("state", b"old")
+    assert began.wait(200)
+    p.put("state", b"new")
+    overwritten.set()
+    p.run("wait")
+    assert p.copies() == [("state", b"new")]
+
+
+@pytest.mark.parametrize("store", ["B2", "R2", "Garage", "rclone"])
+def test_target_without_tags(p, store):
+    def habit(r):
+        if "x-amz-tagging" in r.headers and store != "Garage":
+            return error(400, "InvalidArgument") if store == "B2" else error(501, "NotImplemented")
+        if "tagging" in r.query and (store, r.method) != ("B2", "GET"):
+            return error(501, "NotImplemented")
+        return without_tag_count(p.answer(r))
+    p.habit = habit
+    if store == "rclone":
+        ignore_parameters(p)
+    p.run("add", "wait")
+    for key in "ab":
+        p.put(key, b"bytes", TAGS)
+        p.run("wait")
+    assert p.logged("keeps no tags") == 1
+    assert p.run("resync", "wait", "verify").count("keeps no tags") == 1 == p.logged("keeps no tags")
+    assert p.copies() == [("a", b"bytes"), ("b", b"bytes")] and p.writes("b") == 1
+
+
+def test_one_refused_tag_is_no_lack_of_tags(p):
+    p.habit = lambda r: "bad" in r.headers.get("x-amz-tagging", r.body.decode("latin-1")) and error(400, "InvalidTag")
+    p.put("a", b"bytes", {"x-amz-tagging": "bad=1"})
+    p.run("add", "wait", ends=1)
+    p.put("b", b"bytes", TAGS)
+    p.run("wait", "verify", ends=1)
+    assert [(v.key, v.tags) for v in p.far.versions] == [("a", {}), ("b", {"a": "b"})]
+    assert p.refused().keys() == {"a"}
+
+
+def test_target_wants_parts_of_one_size(p):
+    """Cloudflare R2 does."""
+    def habit(r):
+        completes = r.method == "POST" and "uploadId" in r.query
+        parts = sorted(p.far.uploads[r.query["uploadId"]][1].items()) if completes else []
+        return len({len(part) for _, part in parts[:-1]}) > 1 and error(400, "InvalidPart")
+    p.habit, parts = habit, [os.urandom(size) for size in (PART, PART + 100, 7)]
+    p.run("add")
+    for key in "ab":
+        upload = Upload(p.c, p.name, key)
+        for number, part in enumerate(parts, 1):
+            upload.put(number, part)
+        expect(upload.complete(), 200)
+        p.run("wait")
+    p.run("verify")
+    assert [v.body == b"".join(parts) for v in p.far.versions] == [True, True] and not p.far.uploads
+    assert p.writes("b") == 1 == p.logged("parts of one size")
+
+
+@pytest.mark.parametrize("versioned", [False, True])
+def test_target_without_etags_and_metadata(p, versioned):
+    """A scan sends nothing again, and still notices other bytes."""
+    p.far.add = lambda v: Bucket.add(p.far, dataclasses.replace(v, etag=os.urandom(16).hex(), headers={}))
+    if versioned:
+        p.use_versions()
+    p.run("add")
+    for body in b"old", b"new":
+        p.put("a", body, {"x-amz-meta-n": "1"})
+        p.run("wait")
+    writes = p.writes("a")
+    assert "keeps no metadata" in p.run("resync", "wait", "verify")
+    assert p.writes("a") == writes and p.copies() == [("a", b"old")] * versioned + [("a", b"new")]
+    p.far.versions[-1].parts = [b"bad"]
+    p.run("resync", "wait")
+    assert p.copies()[-1] == ("a", b"new") and p.logged("keeps no metadata") == 1
+
+
+ODD_KEYS = ["x//y", "/x/y", "x/./y", "./x/y", "x/z/../y", "x\\y", "x/y/", "alone//key", "../other/key"]
+FOLDS = {"slashes": lambda key: key.replace("//", "/"), "nothing": lambda key: key,
+         "paths": lambda key: posixpath.normpath("/" + key.replace("\\", "/")).lstrip("/")}
+
+
+@pytest.mark.parametrize(("kind", "versioned"), [("slashes", False), ("paths", True), ("nothing", True)])
+def test_target_folds_keys(p, kind, versioned):
+    p.habit = lambda r: setattr(r, "key", FOLDS[kind](r.key))
+    folded = {key for key in ODD_KEYS if FOLDS[kind](key) != key}
+    if versioned:
+        p.use_versions()
+    p.put("x/y", b"x/y")
+    p.run("add", "wait")
+    assert not p.writes(PROBE)
+    for key in ODD_KEYS:
+        p.put(key, key)
+    said = p.run("wait", "verify", ends=int(bool(folded)))
+    assert p.refused().keys() == folded and all("for another key" in why for why in p.refused().values())
+    assert all(key in said for key in folded if "\\" not in key), said
+    for key in folded:
+        expect(p.c.delete(p.name, key), 204)
+    p.run("wait", ends=int(versioned and bool(folded)))
+    assert p.copies() == sorted((key, key.encode()) for key in {"x/y", *ODD_KEYS} - folded)
+    assert p.writes(PROBE) == 1
+
+
+def test_target_ignores_case_and_normalization(p):
+    """A file system of macOS or Windows keeps the first spelling. Both keys of a pair are copied at the same time."""
+    def plain(key):
+        return unicodedata.normalize("NFC", key).lower()
+    p.habit = lambda r: setattr(r, "key", next((v.key for v in p.far.versions if plain(v.key) == plain(r.key)), r.key))
+    keys = {"Makefile", "makefile", "caf\xe9", "cafe\u0301", "\xdcbel", "\xfcbel", "Alone"}
+    for key in keys:
+        p.put(key, key.encode())
+    p.run("add", "wait", ends=1)
+    assert len(p.refused()) == 3 and p.copies() == sorted((key, key.encode()) for key in keys - p.refused().keys())
+
+
+def test_probe_that_cannot_be_deleted(p):
+    """The access key may write only below x/. The probe is used again, and neither verify nor an import sees it."""
+    p.habit = lambda r: (r.method == "DELETE" or r.key[:2] not in ("", "x/")) and error(403, "AccessDenied")
+    p.use_versions()
+    for step in "add", "resync":
+        p.run(step, "wait")
+        p.put(f"x/{step}/", b"")
+        p.run("wait")
+    assert [key for key, _ in p.copies()] == [f"x/{PROBE}", "x/add/", "x/resync/"]
+    assert "probe" not in p.run("verify")
+    kofn(p.c, "import", "--from", p.odd.url, "--objects-only", env=PAIR, ends=None)
+    assert p.c.list_keys(p.name) == ["x/add/", "x/resync/"]
+
+
+def test_bucket_is_made_in_the_learned_region(p):
+    """Amazon names the region in a 400, and CreateBucket must name it too. Google allows an underscore."""
+    def habit(r):
+        if "/eu-west-1/" not in r.headers["authorization"]:
+            body = tag("Error", tag("Code", "AuthorizationHeaderMalformed"), tag("Region", "eu-west-1"))
+            return 400, {}, body.encode()
+        if r.method != "PUT" or r.key:
+            return None
+        if r.query or b"eu-west-1" not in r.body:
+            return error(501, "NotImplemented") if r.query else error(400, "IllegalLocationConstraintException")
+        p.odd.buckets[r.bucket] = p.far
+        return 200, {}, b""
+    p.habit = habit
+    p.put("a", b"bytes")
+    kofn(p.c, "replicate", "add", p.name, "odd/shop_backup")
+    p.run("wait")
+    assert p.copies() == [("a", b"bytes")] and "shop_backup" in p.odd.buckets
