@@ -16,15 +16,7 @@ static void body_fail(struct aws_body *b, int err) {
 static void check_run(struct env_work *work) {
   struct aws_body *b = container_of(work, struct aws_body, work);
   struct aws_chunked *c = &b->chunked;
-  int err = 0;
-  for (unsigned i = 0; i < c->mark_count && err == 0; i++) {
-    size_t end = c->marks[i].at;
-    err = aws_chain_data(&b->chain, b->dst + b->checked, end - b->checked);
-    if (err == 0) err = aws_chain_chunk(&b->chain, c->marks[i].signature);
-    b->checked = end;
-  }
-  if (err == 0 && b->got > b->checked)
-    err = aws_chain_data(&b->chain, b->dst + b->checked, b->got - b->checked);
+  int err = aws_chain_chunks(&b->chain, c, b->dst, b->checked, b->got);
   if (err == 0 && b->ended && c->kind == AWS_CHUNKED_SIGNED_TRAILER)
     err = aws_chain_trailer(&b->chain, c);
   b->checked = b->got;
@@ -149,5 +141,4 @@ void aws_body_init(struct aws_body *b, struct env *env, struct body *raw,
 void aws_body_close(struct aws_body *b) {
   assert(!b->reading);
   env_timer_stop(b->env, &b->later);
-  aws_chain_close(&b->chain);
 }

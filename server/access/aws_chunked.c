@@ -190,16 +190,7 @@ void aws_chain_init(struct aws_chain *chain, const uint8_t signing_key[SHA256_LE
   *chain = (struct aws_chain){.timestamp = timestamp, .scope = scope};
   memcpy(chain->signing_key, signing_key, SHA256_LEN);
   hex_encode(seed, SHA256_LEN, chain->previous);
-}
-
-int aws_chain_data(struct aws_chain *chain, const void *data, size_t len) {
-  if (!chain->hashing) {
-    int err = digest_begin(&chain->sha, DIGEST_SHA256);
-    if (err < 0) return err;
-    chain->hashing = true;
-  }
-  digest_update(&chain->sha, data, len);
-  return 0;
+  lane_hash_begin(&chain->sha, LANE_SHA256);
 }
 
 /* Signs "ALGORITHM, time, scope, previous signature, rest" and compares. */
@@ -224,16 +215,34 @@ static int chain_check(struct aws_chain *chain, const char *algorithm, const cha
   return same ? 0 : ERR_BAD_DIGEST;
 }
 
-int aws_chain_chunk(struct aws_chain *chain, const uint8_t signature[SHA256_LEN]) {
+static int chain_chunk(struct aws_chain *chain, struct lane_hash *sha,
+                       const uint8_t signature[SHA256_LEN]) {
   uint8_t hash[SHA256_LEN];
   char rest[4 * SHA256_LEN + 2];
-  int err = aws_chain_data(chain, NULL, 0); /* an empty chunk has a hash too */
-  if (err < 0) return err;
-  digest_end(&chain->sha, hash);
-  chain->hashing = false;
+  lane_hash_end(sha, hash);
   memcpy(rest, SIGV4_EMPTY_SHA256 "\n", 2 * SHA256_LEN + 1);
   hex_encode(hash, SHA256_LEN, rest + 2 * SHA256_LEN + 1);
   return chain_check(chain, "AWS4-HMAC-SHA256-PAYLOAD", rest, signature);
+}
+
+/* Only the signatures form a chain. The chunks' hashes are independent, and run side by side. */
+int aws_chain_chunks(struct aws_chain *chain, const struct aws_chunked *c, const uint8_t *data,
+                     size_t from, size_t to) {
+  struct lane_hash hashes[AWS_CHUNK_MARKS_MAX + 1];
+  struct lane_job jobs[AWS_CHUNK_MARKS_MAX + 1];
+  hashes[0] = chain->sha;
+  for (unsigned i = 0; i < c->mark_count; i++) {
+    jobs[i] = (struct lane_job){&hashes[i], data + from, c->marks[i].at - from};
+    from = c->marks[i].at;
+    lane_hash_begin(&hashes[i + 1], LANE_SHA256);
+  }
+  jobs[c->mark_count] = (struct lane_job){&hashes[c->mark_count], data + from, to - from};
+  lane_jobs_finish(jobs, c->mark_count + 1);
+  chain->sha = hashes[c->mark_count];
+  int err = 0;
+  for (unsigned i = 0; i < c->mark_count && err == 0; i++)
+    err = chain_chunk(chain, &hashes[i], c->marks[i].signature);
+  return err;
 }
 
 int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c) {
@@ -253,9 +262,4 @@ int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c) {
   if (failed) return ERR_BAD_DIGEST;
   hex_encode(hash, SHA256_LEN, rest);
   return chain_check(chain, "AWS4-HMAC-SHA256-TRAILER", rest, c->trailer_signature);
-}
-
-void aws_chain_close(struct aws_chain *chain) {
-  digest_abort(&chain->sha);
-  chain->hashing = false;
 }

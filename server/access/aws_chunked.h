@@ -15,7 +15,7 @@
 #ifndef KOFN_SERVER_ACCESS_AWS_CHUNKED_H
 #define KOFN_SERVER_ACCESS_AWS_CHUNKED_H
 
-#include "codec/sum/digest.h"
+#include "codec/lanes/hash.h"
 
 #define AWS_CHUNK_LINE_BYTES_MAX 128u
 #define AWS_CHUNK_TRAILER_BYTES_MAX 2048u
@@ -83,19 +83,17 @@ struct aws_chain {
   const char *timestamp; /* of the request; outlives the chain */
   struct slice scope;
   char previous[2 * SHA256_LEN + 1];
-  struct digest sha; /* of the chunk that goes on */
-  bool hashing;
+  struct lane_hash sha; /* of the chunk that goes on */
 };
 
 /* Starts from the request's own signature. */
 void aws_chain_init(struct aws_chain *chain, const uint8_t signing_key[SHA256_LEN],
                     const char *timestamp, struct slice scope, const uint8_t seed[SHA256_LEN]);
-_must_check_ int aws_chain_data(struct aws_chain *chain, const void *data, size_t len);
-/* Ends a chunk. Returns ERR_BAD_DIGEST if its signature is wrong. */
-_must_check_ int aws_chain_chunk(struct aws_chain *chain, const uint8_t signature[SHA256_LEN]);
+/* Takes the decoded bytes from data[from] up to data[to], and checks the chunks whose ends `c` has
+ * marked among them. Returns ERR_BAD_DIGEST if a signature is wrong. */
+_must_check_ int aws_chain_chunks(struct aws_chain *chain, const struct aws_chunked *c,
+                                  const uint8_t *data, size_t from, size_t to);
 /* Checks the signature of the trailers, after aws_chunked_end. */
 _must_check_ int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c);
-/* Frees the chain. It is safe on a zeroed one. */
-void aws_chain_close(struct aws_chain *chain);
 
 #endif

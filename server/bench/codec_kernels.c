@@ -4,11 +4,12 @@
  * Nanoseconds are of the CPU clock, medians of rounds in rotating order. */
 #include <unistd.h>
 
-#include "codec/md5/md5.h"
+#include "codec/lanes/hash.h"
 #include "codec/sum/crc32c.h"
 #include "codec/xor/blocks.h"
 #include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/util/clock.h"
 #include "server/bench/codec.h"
 
 #define VARIANTS_MAX 24
@@ -228,23 +229,28 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
 
 #define MD5_STREAM_BYTES ((size_t)16384)
 
+static uint64_t monotonic_ns(void) {
+  return clock_ns(CLOCK_MONOTONIC);
+}
+
 /* Variant v hashes 2^v streams. */
 static void md5_once(void *arg, unsigned v, uint64_t i) {
-  struct md5 sums[MD5_WIDTH_MAX];
-  struct md5_job jobs[MD5_WIDTH_MAX], *batch[MD5_WIDTH_MAX];
+  struct lane_hash sums[LANE_WIDTH_MAX];
+  struct lane_job jobs[LANE_WIDTH_MAX], *batch[LANE_WIDTH_MAX];
   for (unsigned s = 0; s < 1u << v; s++) {
-    md5_begin(&sums[s]);
-    jobs[s] = (struct md5_job){&sums[s], (uint8_t *)arg + s * MD5_STREAM_BYTES, MD5_STREAM_BYTES};
+    lane_hash_begin(&sums[s], LANE_MD5);
+    jobs[s] = (struct lane_job){&sums[s], (uint8_t *)arg + s * MD5_STREAM_BYTES, MD5_STREAM_BYTES};
     batch[s] = &jobs[s];
   }
-  md5_advance(batch, 1u << v, SIZE_MAX);
+  lane_jobs_advance(batch, 1u << v, SIZE_MAX);
 }
 
 int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
-  _cleanup_free_ uint8_t *bytes = xcalloc(MD5_WIDTH_MAX, MD5_STREAM_BYTES);
-  unsigned variants = 1 + (unsigned)__builtin_ctz(md5_width());
+  _cleanup_free_ uint8_t *bytes = xcalloc(LANE_WIDTH_MAX, MD5_STREAM_BYTES);
+  lane_calibrate(monotonic_ns);
+  unsigned variants = 1 + (unsigned)__builtin_ctz(LANE_WIDTH_MAX);
   _cleanup_free_ struct race *r = race_new(o, md5_once, bytes, variants);
-  memset(bytes, 1, MD5_WIDTH_MAX * MD5_STREAM_BYTES);
+  memset(bytes, 1, LANE_WIDTH_MAX * MD5_STREAM_BYTES);
   race_run(r);
   json_t *rows = json_array();
   json_object_set_new(doc, "md5", rows);

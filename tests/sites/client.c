@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-#include "codec/md5/md5.h"
+#include "codec/lanes/hash.h"
 #include "config/base/hex.h"
 #include "server/copy/remote/sign.h"
 #include "server/xml/read.h"
@@ -15,12 +15,12 @@
 #define WRITER _cleanup_(byte_writer_free) struct byte_writer
 
 static struct text md5_text(struct slice bytes, void (*encode)(const void *, size_t, char *)) {
-  struct md5 m;
+  struct lane_hash m;
   struct text t;
   uint8_t sum[MD5_LEN];
-  md5_begin(&m);
-  if (bytes.len) md5_update(&m, bytes.data, bytes.len);
-  md5_end(&m, sum);
+  lane_hash_begin(&m, LANE_MD5);
+  if (bytes.len) lane_hash_update(&m, bytes.data, bytes.len);
+  lane_hash_end(&m, sum);
   encode(sum, sizeof sum, t.s);
   return t;
 }

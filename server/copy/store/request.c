@@ -1,7 +1,7 @@
 /* request.c: see request.h. */
 #include "server/copy/store/request.h"
 
-#include "codec/md5/md5.h"
+#include "codec/lanes/hash.h"
 #include "config/util/format.h"
 #include "server/http/query.h"
 #include "server/s3/history/history.h"
@@ -33,11 +33,11 @@ void request_add_md5(struct remote_call *call, const uint8_t md5[MD5_LEN]) {
 }
 
 void request_set_body(struct remote_call *call, struct slice body) {
-  struct md5 md5;
+  struct lane_hash md5;
   uint8_t sum[MD5_LEN];
-  md5_begin(&md5);
-  if (body.len) md5_update(&md5, body.data, body.len);
-  md5_end(&md5, sum);
+  lane_hash_begin(&md5, LANE_MD5);
+  if (body.len) lane_hash_update(&md5, body.data, body.len);
+  lane_hash_end(&md5, sum);
   request_add_md5(call, sum);
   call->body = body;
 }

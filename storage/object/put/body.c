@@ -29,8 +29,8 @@
 #define WIDE_SPARE_TIMES 3 /* The loop must have spare buffers for so many of them. */
 
 void put_window_release(struct object_put *put, struct put_window *w) {
-  /* A PUT that fails does not wait for its MD5. That window follows when the PUT is freed. */
-  if (put->hash.working && w == put_window_of(put, put->hash.seq)) return;
+  /* A PUT that fails does not wait for its hashes. That window follows when the PUT is freed. */
+  if (put_hash_reads(put, w)) return;
   put_stage_leave(w);
   if (w->buf.data) env_buf_put(put->env, &w->buf);
 }
@@ -246,7 +246,7 @@ static void put_body_read(struct object_put *put) {
 static void put_body_code(struct object_put *put) {
   struct put_window *w = put_window_of(put, put->code.seq);
   if (put->code.working || put->code.seq == put->body.seq || w->state != WINDOW_READ) return;
-  if (put->code.ciphered && put->hash.seq <= put->code.seq) return;
+  if (put->code.ciphered && put_hashed(put) <= put->code.seq) return;
   put->code.seq++;
   put_code_start(put, w);
 }
@@ -262,7 +262,7 @@ static void put_body_stage(struct object_put *put) {
     }
   }
   if (!put_stage_step(put) || w->state != WINDOW_STAGING) return;
-  if (put->hash.seq <= put->stage.seq) return;
+  if (put_hashed(put) <= put->stage.seq) return;
   w->state = WINDOW_FREE;
   put->stage.seq++;
   put_stage_leave(w);
@@ -284,7 +284,7 @@ bool put_body_step(struct object_put *put) {
     put_body_read(put);
   } while (staged != put->stage.seq);
   if (!put->body.ended || put->code.working || put->code.seq < put->body.seq) return false;
-  if (put->hash.seq < put->body.seq) return false;
+  if (put_hashed(put) < put->body.seq) return false;
   return put->shape.is_inline || (put->stage.seq == put->body.seq && put->stage.open == 0);
 }
 

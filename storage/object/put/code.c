@@ -163,13 +163,15 @@ static int put_body_verdict(struct object_put *put) {
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (put->code.sum_kinds >> kind & 1) checksum_end(&put->code.sums[kind], sums.of[kind]);
   put->code.sum_kinds = 0;
+  if (put->hashes[LANE_SHA256].wanted)
+    lane_hash_end(&put->hashes[LANE_SHA256].sum, sums.of[CHECKSUM_SHA256]);
   return put->args.body_ended ? put->args.body_ended(put->args.arg, &sums) : 0;
 }
 
 int put_code_end(struct object_put *put) {
   uint8_t md5[MD5_LEN];
-  if (put->hash.wanted) {
-    md5_end(&put->hash.md5, md5);
+  if (put->hashes[LANE_MD5].wanted) {
+    lane_hash_end(&put->hashes[LANE_MD5].sum, md5);
     if (put->args.has_md5_wanted && !digest_equal(md5, put->args.md5_wanted, MD5_LEN)) {
       put->result.wrong_md5 = true;
       memcpy(put->result.md5, md5, MD5_LEN);

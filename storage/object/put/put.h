@@ -2,7 +2,7 @@
  *
  *   put.c        start, cancel, put_advance, the end of an operation
  *   body.c       the body -> windows: buffers, reading
- *   hash.c       windows -> the MD5 (CPU work)
+ *   hash.c       windows -> the MD5 and the SHA-256 (CPU work)
  *   code.c       a window -> units: encode, CRCs, chunk digests (CPU work)
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
@@ -25,7 +25,7 @@
 #ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
 #define KOFN_STORAGE_OBJECT_PUT_PUT_H
 
-#include "codec/md5/md5.h"
+#include "codec/lanes/hash.h"
 #include "codec/sum/cipher.h"
 #include "codec/sum/digest.h"
 #include "storage/object/put/between.h"
@@ -160,12 +160,13 @@ struct put_body {
   int err;
 };
 
-/* PUT_BODY, beside the next two steps: the MD5. */
+/* PUT_BODY, beside the next two steps: the MD5 or the SHA-256. */
 struct put_hash {
+  struct object_put *put;
   uint64_t seq; /* windows that it no longer needs */
   bool wanted, working;
-  struct md5 md5;
-  struct md5_job job;
+  struct lane_hash sum;
+  struct lane_job job;
   struct env_work work;
 };
 
@@ -322,7 +323,7 @@ struct object_put {
   /* The phases, in their order. */
   struct put_query query;
   struct put_body body;
-  struct put_hash hash;
+  struct put_hash hashes[LANE_KINDS];
   struct put_code code;
   struct put_stage stage;
   struct put_turn turn;
@@ -364,6 +365,10 @@ static inline struct put_window *put_window_of(struct object_put *put, uint64_t 
 void put_hash_begin(struct object_put *put);
 /* Starts on the next window, if it has been read and the one before it is hashed. */
 void put_hash_step(struct object_put *put);
+/* Returns the number of windows that no hash needs any more. */
+uint64_t put_hashed(const struct object_put *put);
+/* Returns whether a CPU thread may be hashing the window now. */
+bool put_hash_reads(struct object_put *put, const struct put_window *w);
 
 /* code.c */
 _must_check_ int put_code_begin(struct object_put *put);

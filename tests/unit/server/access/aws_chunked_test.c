@@ -264,7 +264,33 @@ static uint8_t *bytes_of(size_t len) {
   return data;
 }
 
-Test(aws_chunked, any_chunks_in_any_pieces) {
+/* By this clock all kernels take the same time, so the widest one wins. */
+static uint64_t ticking_ns(void) {
+  static uint64_t now_ns;
+  return ++now_ns;
+}
+
+static void use_lanes(void) {
+  lane_calibrate(ticking_ns);
+}
+
+Test(aws_chunked, a_wrong_byte_in_any_lane, .init = use_lanes) {
+  enum { CHUNKS = 70, STEP = 1000, LEN = CHUNKS * STEP, FRAMING = 88 };
+  struct byte_writer w = {0};
+  uint8_t *data = bytes_of(LEN);
+  make(&w, AWS_CHUNKED_SIGNED, SEED, data, LEN, STEP, NULL);
+  free(data);
+  for (size_t chunk = 0; chunk < CHUNKS; chunk++) {
+    uint8_t *byte = w.data + chunk * (STEP + FRAMING) + STEP / 2;
+    *byte ^= 1;
+    cr_assert_eq(error_of(slice_of(w.data, w.len), AWS_CHUNKED_SIGNED, LEN, LEN), ERR_BAD_DIGEST);
+    *byte ^= 1;
+  }
+  cr_assert_eq(error_of(slice_of(w.data, w.len), AWS_CHUNKED_SIGNED, LEN, LEN), 0);
+  byte_writer_free(&w);
+}
+
+Test(aws_chunked, any_chunks_in_any_pieces, .init = use_lanes) {
   static const size_t lens[] = {0, 1, 5, 4095, 4096, 4097, 70000, 300001};
   static const size_t steps[] = {1, 7, 4000, 65536, 1 << 20};
   static const size_t pieces[] = {1, 100, 4096, 8192, 65536, 1 << 20};

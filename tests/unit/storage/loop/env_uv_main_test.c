@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "codec/md5/md5.h"
+#include "codec/lanes/hash.h"
 #include "storage/loop/env_uv.h"
 
 #define CHECK(cond)                                                      \
@@ -177,31 +177,31 @@ static void test_works(void) {
 }
 
 /* An upload hashes windows of a length of its own, one after the other. */
-enum { UPLOADS = 20, UPLOAD_WINDOWS = 4, UPLOAD_BYTES_MAX = 1 << 20 };
+enum { UPLOADS = 40, UPLOAD_WINDOWS = 4, UPLOAD_BYTES_MAX = 1 << 20 };
 
 struct upload {
   struct env_work work;
   struct loop_run *run;
-  struct md5 md5;
-  struct md5_job job;
+  struct lane_hash hash;
+  struct lane_job job;
   const uint8_t *body;
 };
 
 static void upload_next(struct env_work *w) {
   struct upload *u = container_of(w, struct upload, work);
-  size_t len = u->md5.length;
+  size_t len = u->hash.length;
   if (len < UPLOAD_WINDOWS * w->cost_bytes) {
-    u->job = (struct md5_job){&u->md5, u->body + len, w->cost_bytes};
+    u->job = (struct lane_job){&u->hash, u->body + len, w->cost_bytes};
     env_work(env_uv_env(u->run->uv), w);
     return;
   }
-  uint8_t ours[MD5_LEN], theirs[MD5_LEN];
+  uint8_t ours[SHA256_LEN] = {0}, theirs[SHA256_LEN] = {0};
   struct digest d;
-  CHECK(digest_begin(&d, DIGEST_MD5) == 0);
+  CHECK(digest_begin(&d, u->hash.kind == LANE_MD5 ? DIGEST_MD5 : DIGEST_SHA256) == 0);
   digest_update(&d, u->body, len);
   digest_end(&d, theirs);
-  md5_end(&u->md5, ours);
-  CHECK(memcmp(ours, theirs, MD5_LEN) == 0);
+  lane_hash_end(&u->hash, ours);
+  CHECK(memcmp(ours, theirs, sizeof ours) == 0);
   u->run->done++;
 }
 
@@ -218,8 +218,8 @@ static void test_uploads(unsigned threads) {
     struct upload *u = &uploads[i];
     *u = (struct upload){.run = &run, .body = bytes + i};
     u->work =
-        (struct env_work){.done = upload_next, .cost_bytes = 40000 + 7001 * i, .md5 = &u->job};
-    md5_begin(&u->md5);
+        (struct env_work){.done = upload_next, .cost_bytes = 40000 + 3501 * i, .hash = &u->job};
+    lane_hash_begin(&u->hash, i % 2 ? LANE_MD5 : LANE_SHA256);
     upload_next(&u->work);
   }
   while (run.done < UPLOADS) uv_run(&loop, UV_RUN_ONCE);
@@ -227,7 +227,7 @@ static void test_uploads(unsigned threads) {
   uv_run(&loop, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&loop) == 0);
   cpu_lanes_stop(run.lanes);
-  printf("ok MD5: %d uploads on %u threads\n", UPLOADS, threads);
+  printf("ok hashes: %d uploads on %u threads\n", UPLOADS, threads);
 }
 
 int main(void) {

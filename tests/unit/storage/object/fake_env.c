@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "codec/lanes/hash.h"
 #include "config/base/err.h"
 
 _Noreturn void fake_fail(const char *file, int line, const char *what) {
@@ -113,9 +114,9 @@ static void fake_work(struct env *env, struct env_work *w) {
   FAKE_CHECK(w->run && w->done);
   FAKE_CHECK(!list_linked(&w->link)); /* one work is started once */
   w->env = env;
-  if (w->md5 && bed->holds_md5) {
-    FAKE_CHECK(!bed->md5_held);
-    bed->md5_held = w;
+  if (w->hash && bed->holds_hashes >> w->hash->hash->kind & 1) {
+    FAKE_CHECK(!bed->hash_held);
+    bed->hash_held = w;
     return;
   }
   bed->works_running++;

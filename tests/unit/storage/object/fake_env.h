@@ -35,8 +35,8 @@ struct fake_bed {
   struct list works;  /* struct env_work that wait to run */
   struct list works_done;
   struct fake_event work_event;
-  bool holds_md5; /* The next MD5 work goes to md5_held, and the test runs it. */
-  struct env_work *md5_held;
+  unsigned holds_hashes; /* 1u << enum lane_kind: such work goes to hash_held, for the test. */
+  struct env_work *hash_held;
   uint64_t work_delay_ms; /* how long a work takes; 0 */
   size_t buffer_limit, buffer_used, buffer_peak;
   unsigned buffer_count, buffer_count_peak;

@@ -1,4 +1,4 @@
-/* steps.h: the 64 steps of MD5, written once for words and for vectors of words.
+/* md5_steps.h: the 64 steps of MD5, written once for words and for vectors of words.
  *
  * MD5_KERNEL(name, lanes, groups, pin) defines a kernel of lanes * groups streams. `lanes` is 1, 4,
  * 8 or 16. With two groups, the steps of one fill the cycles in which the other waits for a result.
@@ -6,18 +6,10 @@
  *
  * `pin` hides a value from the optimiser, which would otherwise reorder the sums of a step and
  * lengthen the chain of operations that wait for each other. */
-#ifndef KOFN_CODEC_MD5_STEPS_H
-#define KOFN_CODEC_MD5_STEPS_H
+#ifndef KOFN_CODEC_LANES_MD5_STEPS_H
+#define KOFN_CODEC_LANES_MD5_STEPS_H
 
-#include "codec/md5/kernel.h"
-
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "MD5's words are loaded as they stand");
-
-typedef uint32_t md5_x1;
-typedef uint32_t md5_x4 __attribute__((vector_size(16)));
-typedef uint32_t md5_x8 __attribute__((vector_size(32)));
-typedef uint32_t md5_x16 __attribute__((vector_size(64)));
-typedef uint32_t md5_x4_unaligned __attribute__((vector_size(16), aligned(1), may_alias));
+#include "codec/lanes/vector.h"
 
 /* Entry i is the integer part of 2^32 * |sin(i + 1)|. */
 static const uint32_t md5_sines[64] = {
@@ -29,53 +21,6 @@ static const uint32_t md5_sines[64] = {
     0x289b7ec6, 0xeaa127fa, 0xd4ef3085, 0x04881d05, 0xd9d4d039, 0xe6db99e5, 0x1fa27cf8, 0xc4ac5665,
     0xf4292244, 0x432aff97, 0xab9423a7, 0xfc93a039, 0x655b59c3, 0x8f0ccc92, 0xffeff47d, 0x85845dd1,
     0x6fa87e4f, 0xfe2ce6e0, 0xa3014314, 0x4e0811a1, 0xf7537e82, 0xbd3af235, 0x2ad7d2bb, 0xeb86d391};
-
-#define MD5_PIN_NOT(v) (void)(v)
-#define MD5_PIN_WORD(v) __asm__("" : "+r"(v))
-#if defined(__x86_64__)
-#define MD5_PIN_VECTOR(v) __asm__("" : "+v"(v))
-#elif defined(__aarch64__)
-#define MD5_PIN_VECTOR(v) __asm__("" : "+w"(v))
-#else
-#define MD5_PIN_VECTOR MD5_PIN_NOT
-#endif
-
-/* ---- loading: x[w] gets word w of every stream's block ---- */
-
-/* A row holds four words of every fourth stream. */
-#define MD5_ROW_4(data, at) (*(const md5_x4_unaligned *)((data)[0] + (at)))
-#define MD5_ROW_8(data, at) \
-  __builtin_shufflevector(MD5_ROW_4(data, at), MD5_ROW_4((data) + 4, at), 0, 1, 2, 3, 4, 5, 6, 7)
-#define MD5_ROW_16(data, at)                                                                      \
-  __builtin_shufflevector(MD5_ROW_8(data, at), MD5_ROW_8((data) + 8, at), 0, 1, 2, 3, 4, 5, 6, 7, \
-                          8, 9, 10, 11, 12, 13, 14, 15)
-
-/* These shuffles stay within 128 bits, where each is one instruction. */
-#define MD5_WORDS(n, i) (i), (n) + (i), (i) + 1, (n) + (i) + 1
-#define MD5_PAIRS(n, i) (i), (i) + 1, (n) + (i), (n) + (i) + 1
-#define MD5_ZIP_4(by, p, q, i) __builtin_shufflevector(p, q, by(4, i))
-#define MD5_ZIP_8(by, p, q, i) __builtin_shufflevector(p, q, by(8, i), by(8, (i) + 4))
-#define MD5_ZIP_16(by, p, q, i) \
-  __builtin_shufflevector(p, q, by(16, i), by(16, (i) + 4), by(16, (i) + 8), by(16, (i) + 12))
-
-#define MD5_TRANSPOSE(n, x, data, at)                                                              \
-  _Pragma("GCC unroll 4") for (size_t w = 0; w < 16; w += 4) {                                     \
-    md5_x##n r0 = MD5_ROW_##n(data, (at) + 4 * w), r1 = MD5_ROW_##n((data) + 1, (at) + 4 * w);     \
-    md5_x##n r2 = MD5_ROW_##n((data) + 2, (at) + 4 * w),                                           \
-             r3 = MD5_ROW_##n((data) + 3, (at) + 4 * w);                                           \
-    md5_x##n low01 = MD5_ZIP_##n(MD5_WORDS, r0, r1, 0), low23 = MD5_ZIP_##n(MD5_WORDS, r2, r3, 0); \
-    md5_x##n top01 = MD5_ZIP_##n(MD5_WORDS, r0, r1, 2), top23 = MD5_ZIP_##n(MD5_WORDS, r2, r3, 2); \
-    (x)[w] = MD5_ZIP_##n(MD5_PAIRS, low01, low23, 0);                                              \
-    (x)[w + 1] = MD5_ZIP_##n(MD5_PAIRS, low01, low23, 2);                                          \
-    (x)[w + 2] = MD5_ZIP_##n(MD5_PAIRS, top01, top23, 0);                                          \
-    (x)[w + 3] = MD5_ZIP_##n(MD5_PAIRS, top01, top23, 2);                                          \
-  }
-#define MD5_LOAD_1(x, data, at) memcpy(x, (data)[0] + (at), MD5_BLOCK_BYTES)
-#define MD5_LOAD_4(x, data, at) MD5_TRANSPOSE(4, x, data, at)
-#define MD5_LOAD_8(x, data, at) MD5_TRANSPOSE(8, x, data, at)
-#define MD5_LOAD_16(x, data, at) MD5_TRANSPOSE(16, x, data, at)
-
-/* ---- the steps ---- */
 
 /* A round's function is the sum of an early part and a late one. Only the late part needs b, which
  * the step before has just computed. */
@@ -115,21 +60,21 @@ static const uint32_t md5_sines[64] = {
   MD5_FOUR_STEPS((i) + 8, __VA_ARGS__); \
   MD5_FOUR_STEPS((i) + 12, __VA_ARGS__)
 
-#define MD5_BLOCK_BEGIN(g, n)                                                                \
-  md5_x##n x##g[16], a##g = sum[0][g], b##g = sum[1][g], c##g = sum[2][g], d##g = sum[3][g]; \
-  MD5_LOAD_##n(x##g, streams->data + (size_t)(g) * (n), at)
+#define MD5_BLOCK_BEGIN(g, n)                                                                 \
+  lane_x##n x##g[16], a##g = sum[0][g], b##g = sum[1][g], c##g = sum[2][g], d##g = sum[3][g]; \
+  LANE_LOAD_##n(x##g, streams->data + (size_t)(g) * (n), at)
 
 #define MD5_BLOCK_END(g, n) \
   sum[0][g] += a##g, sum[1][g] += b##g, sum[2][g] += c##g, sum[3][g] += d##g
 
 /* `sines` is pinned because loading a constant into all lanes is cheaper than building it there. */
 #define MD5_KERNEL(name, lanes, groups, pin)                                           \
-  static void name(struct md5_streams *streams, size_t blocks) {                       \
-    md5_x##lanes sum[4][groups];                                                       \
+  static void name(struct lane_streams *streams, size_t blocks) {                      \
+    lane_x##lanes sum[4][groups];                                                      \
     const uint32_t *sines = md5_sines;                                                 \
     for (unsigned w = 0; w < 4; w++) memcpy(sum[w], streams->state[w], sizeof sum[w]); \
-    for (size_t at = 0; at < blocks * MD5_BLOCK_BYTES; at += MD5_BLOCK_BYTES) {        \
-      MD5_PIN_WORD(sines);                                                             \
+    for (size_t at = 0; at < blocks * LANE_BLOCK_BYTES; at += LANE_BLOCK_BYTES) {      \
+      LANE_PIN_WORD(sines);                                                            \
       MD5_EACH_##groups(MD5_BLOCK_BEGIN, lanes);                                       \
       MD5_ROUND(0, MD5_EACH_##groups, pin, MD5_F, 7, 12, 17, 22);                      \
       MD5_ROUND(16, MD5_EACH_##groups, pin, MD5_G, 5, 9, 14, 20);                      \
