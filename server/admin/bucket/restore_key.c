@@ -38,6 +38,7 @@ struct source {
   struct id128 op_id;
   uint64_t size;
   char etag[ETAG_BYTES_MAX + 1];
+  bool foreign_etag;
   struct attr_set attrs; /* those that a new version takes over as they are */
   struct s3_sse sse;
   struct object_key cipher;  /* opens the bytes, unless sse.kind is S3_SSE_NONE */
@@ -104,6 +105,7 @@ static _waits_ int source_read(const struct restore_key *k, const struct object_
   if (err < 0) return err;
   s->op_id = v.row->op_id;
   s->size = v.row->size;
+  s->foreign_etag = s3_etag_is_foreign(v.row);
   if (v.row->etag.len) memcpy(s->etag, v.row->etag.data, MIN(v.row->etag.len, sizeof s->etag - 1));
   s->obstacle = source_unlock(s, k, v.row);
   if (!wants_parts || !v.row->manifest_len || s->obstacle) return 0;
@@ -208,6 +210,7 @@ static _waits_ int copy_run(struct copy *c) {
                                     .source_key = k->key,
                                     .version = &k->then.name,
                                     .part = c->part,
+                                    .rehash = true, /* upload_choose compares the MD5s. */
                                     .change = change_of(k, S3_EVENT_COPY),
                                     .found = copy_found,
                                     .ended = copy_ended,
@@ -330,6 +333,8 @@ static _waits_ int version_write(const struct restore_key *k, const struct sourc
   if (err < 0) return err;
   if (r.attr_count > ATTR_COUNT_MAX) return ERR_TOO_LARGE;
   if (source->manifest.parts) return rewrite_in_parts(&r);
+  if (source->foreign_etag && r.attr_count < ATTR_COUNT_MAX)
+    r.attrs[r.attr_count++] = (struct attr){SLICE_LIT(S3_FOREIGN_ETAG_ATTR), SLICE_LIT("1")};
   return copy_run(&(struct copy){&r, .long_sum = CHECKSUM_KINDS});
 }
 

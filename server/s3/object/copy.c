@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "server/s3/format/sse.h"
 #include "server/s3/meta/register.h"
 #include "storage/object/pipe.h"
 
@@ -26,6 +27,7 @@ struct s3_copy {
   bool found;
   uint64_t offset, len;
 
+  struct object_put_args put_args;
   struct object_put *put;
   struct object_put_result result;
   enum s3_error refused;
@@ -127,8 +129,43 @@ static int copy_put_start(struct s3_copy *c, struct object_put_args *put) {
                                   .sums = put->sums,
                                   .body_ended = copy_ended,
                                   .note = part->note,
+                                  .md5 = put->etag,
                                   .cipher_key = put->cipher_key};
   return upload_part_start(c->s3->objects, &args, copy_put_done, c, &c->put);
+}
+
+static void copy_write(struct s3_copy *c) {
+  if (c->len == 0) copy_get_close(c);
+  c->pipe.body.length = c->len;
+  if (copy_put_start(c, &c->put_args) == 0) return;
+  copy_get_close(c);
+  copy_refuse(c, S3E_SLOW_DOWN);
+}
+
+/* kofn has computed the MD5 of every part, even in an imported or encrypted object. */
+static void copy_parts_known(void *arg, int err, const struct upload_part *parts, unsigned count) {
+  struct s3_copy *c = arg;
+  if (c->cancelled) err = ERR_CANCELLED;
+  if (err < 0) {
+    c->result.err = err == -ENOMEM ? ERR_SLOW_DOWN : err;
+    copy_get_close(c);
+    copy_refuse(c, S3E_NONE);
+    return;
+  }
+  uint64_t at = 0;
+  for (unsigned i = 0; i < count && at <= c->offset; at += parts[i++].size)
+    if (at == c->offset && parts[i].size == c->len) c->put_args.etag = slice_str(parts[i].md5);
+  copy_write(c);
+}
+
+bool s3_etag_is_foreign(const struct row *row) {
+  return row_attr_find(row, ATTR_FOREIGN).data || row_attr_find(row, S3_FOREIGN_ETAG_ATTR).data;
+}
+
+static bool etag_is_md5(const struct row *row) {
+  uint8_t md5[MD5_LEN];
+  return row->etag.len == 2 * MD5_LEN && hex_decode(row->etag, md5, sizeof md5) == 0 &&
+         !s3_etag_is_foreign(row) && !s3_sse_hides_digests(row_attr_find(row, S3_SSE_ATTR));
 }
 
 static void copy_known(void *arg, struct object_get *get, int err, const struct row *row) {
@@ -140,18 +177,21 @@ static void copy_known(void *arg, struct object_get *get, int err, const struct 
     return;
   }
   c->get = get;
-  struct object_put_args put = {.kind = ROW_PUT};
+  struct object_put_args *put = &c->put_args;
+  put->kind = ROW_PUT;
   c->len = row->size;
   enum s3_error refused =
-      c->cancelled ? S3E_INTERNAL : c->args.found(c->args.arg, get, row, &put, &c->offset, &c->len);
-  if (!refused && c->len == 0) copy_get_close(c);
-  if (!refused) {
-    c->pipe.body.length = c->len;
-    if (copy_put_start(c, &put) == 0) return;
-    refused = S3E_SLOW_DOWN;
+      c->cancelled ? S3E_INTERNAL : c->args.found(c->args.arg, get, row, put, &c->offset, &c->len);
+  const bool may_reuse = !put->etag.data && c->len > 0 && !c->args.rehash;
+  if (refused) {
+    copy_get_close(c);
+    copy_refuse(c, refused);
+  } else if (may_reuse && row->manifest_len) {
+    object_get_parts(get, copy_parts_known, c);
+  } else {
+    if (may_reuse && c->len == row->size && etag_is_md5(row)) put->etag = row->etag;
+    copy_write(c);
   }
-  copy_get_close(c);
-  copy_refuse(c, refused);
 }
 
 static void copy_found(void *arg, struct object_get *get, int err, const struct row *row) {

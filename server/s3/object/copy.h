@@ -6,6 +6,8 @@
  * reads into, and the get goes on when that is done (a credit of one). Memory: a window of the get
  * and one of the put; when buffers are short, a stripe each.
  *
+ * A copy of a whole part, or of a whole object without parts, takes the MD5 that its source has.
+ *
  * A copy waits for a buffer while it holds another, so many of them could wait for each other for
  * ever. Therefore only as many run at once as always find both in the quarter of the budget that
  * whole windows leave free (buf_pool.c); the others wait in order, holding nothing, and no longer
@@ -17,6 +19,12 @@
 #include "storage/object/upload/upload.h"
 
 #define S3_COPY_WAITING_MAX 1000 /* of one loop; beyond: SlowDown */
+
+/* Marks a version that has taken over the ETag of an imported one. */
+#define S3_FOREIGN_ETAG_ATTR ATTR_FOREIGN ":etag"
+
+/* Returns whether the ETag may be another store's, which need not be an MD5. */
+bool s3_etag_is_foreign(const struct row *row);
 
 /* The copy is a part of an upload. All of it lives until `done`. */
 struct s3_copy_part {
@@ -32,10 +40,11 @@ struct s3_copy_args {
   const struct object_version *version; /* copied; NULL: the newest */
   const struct s3_copy_part *part;      /* NULL: the copy is an object */
   struct s3_change change;              /* of an object; what it points to lives until `done` */
+  bool rehash;                          /* The MD5 is computed even if the source has one. */
   /* Runs when the source was found. It fills `put` except for the body (for a part only bucket, key
    * and sums count), and may narrow the range, which is the whole source at first. After an error
    * nothing is written. `row` is valid until this returns, and `get` is only for
-   * object_get_cipher. */
+   * object_get_cipher. What `put` points to must live until `done`. */
   enum s3_error (*found)(void *arg, struct object_get *get, const struct row *row,
                          struct object_put_args *put, uint64_t *offset, uint64_t *len);
   /* As object_put_args.body_ended. May be NULL. */

@@ -46,6 +46,7 @@ struct upload_part_args {
   /* Text that is stored with the part and comes back with it: its checksum. At most
    * CHECKSUM_TEXT_MAX bytes; borrowed until the callback; body_ended may still write into it. */
   struct slice note;
+  struct slice md5; /* in hex, if the caller knows it; the body is then not hashed */
 };
 /* Stores a part of an upload that the caller has found with upload_find_start. Result and cancel
  * work as for object_put_start. result.etag is the hex MD5, and ERR_UPLOAD_OVER means that the
