@@ -201,6 +201,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
   cluster.reload_load
   cluster.backup_cases
+  cluster.history
   cluster.minio_verdicts cluster.replicate_failed cluster.lifecycle_versions APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start

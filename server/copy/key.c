@@ -130,7 +130,7 @@ static void rules_set(struct key *k) {
   uint64_t latest_ms = 0;
   list_foreach(it, &k->source.versions.newest) {
     /* The bucket may have got its versioning since the survey. */
-    s->source.traits.versioned |= !version_is_null(version_of(it));
+    s->source.traits.versioned |= !version_is_null(version_of(it)) || version_of(it)->marker;
     latest_ms = MAX(latest_ms, version_of(it)->time_ms);
   }
   k->plan.rules = (struct plan_rules){.goal = copy->mode == COPY_COUNT   ? PLAN_COUNT
@@ -244,6 +244,11 @@ static bool was_deleted_at_target(const struct transfer *t) {
          t->copy->had_arrived(t->copy, &version);
 }
 
+/* Versions that the source has lost may fill the target's newest window. */
+static bool may_lie_deeper(const struct transfer *t) {
+  return t->rules->target.history && t->plan->target->has_older && !t->plan->align.reached;
+}
+
 static _waits_ enum outcome action_run(struct transfer *t, const struct action *a) {
   static const enum outcome reported[] = {
       [ACTION_MISSING] = OUTCOME_MISSING, [ACTION_UNSUPPORTED] = OUTCOME_UNSUPPORTED,
@@ -253,6 +258,7 @@ static _waits_ enum outcome action_run(struct transfer *t, const struct action *
   if (outcome || (a->if_no_finding && t->report->has_finding)) return outcome;
   switch (a->kind) {
     case ACTION_SEND:
+      if (may_lie_deeper(t) && (outcome = check_copy(t)) != OUTCOME_MISSING) return outcome;
       if (!was_deleted_at_target(t)) return send_version(t);
       return explain(OUTCOME_CLIENT_CHANGE, t->why,
                      "it was deleted at the target after an earlier run copied it");

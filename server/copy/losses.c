@@ -126,7 +126,6 @@ static _waits_ enum outcome null_find(struct pass *p) {
 static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_version *v) {
   struct transfer *key = p->key;
   const bool is_null = version_copies_null(v), compares = key->copy->mode != COPY_WRITE;
-  p->null_lost |= is_null && v->lost;
   if (v->lost) return OUTCOME_OK;
   /* A DELETE without versioning says it already, and so will a newer version that is on its way. */
   if (is_null && (p->null ? compares && p->null->time_ms > v->time_ms : v->unnamed && v->marker)) {

@@ -20,6 +20,9 @@
 #define SCAN_REPORT_MS 5000
 #define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
 #define FEW_KEYS 20        /* So many are retried even then. */
+#define AHEAD_WAYS 8       /* slots in which one hash may stand */
+#define AHEAD_SLOTS_MAX (1u << 17)
+#define AHEAD_IDLE_MS 60000
 #define YOUNG_MS (TARGET_RACE_MS - 100)
 
 /* One attempt to copy one key. */
@@ -120,6 +123,33 @@ static uint64_t version_hash(struct slice key, struct slice version_id) {
   return load_be64(sum) | UINT64_C(1) << 63;
 }
 
+/* Returns the slot that holds `value`, among those for `hash`, or NULL. */
+static uint64_t *ahead_find(struct target *t, uint64_t hash, uint64_t value) {
+  for (size_t i = 0; t->ahead.slots && i < AHEAD_WAYS; i++) {
+    uint64_t *slot = &t->ahead.hashes[(hash * AHEAD_WAYS + i) % t->ahead.slots];
+    if (*slot != value) continue;
+    t->ahead.used_ms = now_of(t);
+    return slot;
+  }
+  return NULL;
+}
+
+/* A version that is forgotten costs a list of its key's whole history, so the table grows. */
+static void ahead_add(struct target *t, uint64_t hash) {
+  if (ahead_find(t, hash, hash)) return;
+  while (!ahead_find(t, hash, 0) && t->ahead.slots < AHEAD_SLOTS_MAX) {
+    _cleanup_free_ uint64_t *old = t->ahead.hashes;
+    const size_t old_slots = t->ahead.slots;
+    t->ahead.slots = MAX(2 * old_slots, AHEAD_WAYS);
+    t->ahead.hashes = xcalloc(t->ahead.slots, sizeof *old);
+    for (size_t i = 0; i < old_slots; i++)
+      t->ahead.hashes[old[i] ? (old[i] * AHEAD_WAYS + i % AHEAD_WAYS) % t->ahead.slots : i] =
+          old[i];
+  }
+  uint64_t *slot = ahead_find(t, hash, 0);
+  *(slot ? slot : &t->ahead.hashes[hash * AHEAD_WAYS % AHEAD_SLOTS_MAX]) = hash;
+}
+
 /* A task takes later versions along. Their changes then need no round trip, so that a busy key does
  * not fill the feed's window. */
 static void version_arrived(struct copy *copy, const struct copy_candidate *version) {
@@ -128,8 +158,7 @@ static void version_arrived(struct copy *copy, const struct copy_candidate *vers
   if (!task || slice_eq(slice_str(task->version_id), version->version_id) ||
       slice_eq(version->version_id, SLICE_LIT("null")))
     return;
-  const uint64_t hash = version_hash(version->key, version->version_id);
-  t->ahead[hash % TARGET_AHEAD_SLOTS] = hash;
+  ahead_add(t, version_hash(version->key, version->version_id));
 }
 
 /* Only a kofn takes a version beneath a newer one, so no retry can help here. Other changes may
@@ -314,9 +343,9 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   else
     id128_hex(&c->version.op_id, task.version_id);
   const uint64_t hash = version_hash(c->key, slice_str(task.version_id));
-  const bool is_ahead = t->ahead[hash % TARGET_AHEAD_SLOTS] == hash;
-  if (is_ahead) t->ahead[hash % TARGET_AHEAD_SLOTS] = 0; /* A restore may add the version again. */
-  return (adds_version(c) && is_ahead) || task_run(t, &task);
+  uint64_t *ahead = ahead_find(t, hash, hash);
+  if (ahead) *ahead = 0; /* A restore may add the version again. */
+  return (adds_version(c) && ahead) || task_run(t, &task);
 }
 
 struct apply {
@@ -450,6 +479,10 @@ void target_tick(struct target *t) {
   const uint64_t now_ms = now_of(t);
   const bool good = t->health == TARGET_GOOD;
   progress_report(t);
+  if (now_ms > t->ahead.used_ms + AHEAD_IDLE_MS && list_empty(&t->copying)) {
+    free(TAKE(t->ahead.hashes));
+    t->ahead.slots = 0;
+  }
   if (!tr->closed && !t->opening) background_start(t, "replicate open", target_open);
   if (tr->closed || t->health == TARGET_UNKNOWN) return;
   rules_follow(t);
@@ -519,5 +552,6 @@ void target_free(struct target *t) {
   list_remove(&t->link);
   copy_close(&t->copy);
   s3_settings_unref(t->settings);
+  free(t->ahead.hashes);
   free(t);
 }

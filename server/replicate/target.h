@@ -18,7 +18,6 @@
 /* Of racing writes, the older version may become visible last. Only a kofn with all its drives can
  * put it beneath a newer one, so a change waits this long in the feed. */
 #define TARGET_RACE_MS 500
-#define TARGET_AHEAD_SLOTS 1024
 
 enum target_health { TARGET_UNKNOWN, TARGET_GOOD, TARGET_OFFLINE, TARGET_BROKEN };
 
@@ -39,7 +38,11 @@ struct target {
   struct list copying; /* tasks, at most one for each key */
   struct fiber_cond key_released;
   uint64_t counted_versions, counted_bytes; /* already in the site's stats */
-  uint64_t ahead[TARGET_AHEAD_SLOTS]; /* hashes of versions that have arrived before their turn */
+  struct {
+    uint64_t *hashes; /* of versions that have arrived before their turn; 0 is a free slot */
+    size_t slots;
+    uint64_t used_ms;
+  } ahead;
 
   /* What the probes have found. */
   struct schedule probe;

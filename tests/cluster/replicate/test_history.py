@@ -113,6 +113,7 @@ def test_thousands_of_versions(pair):
             Bucket="vault", Delete={"Objects": [{"Key": "long", "VersionId": version} for version in erased]})
     wait(c)
     assert far.get("vault", "long").body == b"499"
+    sites.client_of(c).put_object_tagging(Bucket="vault", Key="long", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
     kofn(c, "replicate", "resync", "vault")
     wait(c)
     assert lost(far, "long", NOW) == set(ids[500:])
