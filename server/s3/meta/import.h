@@ -17,7 +17,7 @@
 #define S3_SOURCE_BUCKET "x-kofn-source-bucket"
 #define S3_IMPORT_META_BYTES_MAX (12u << 10) /* in place of S3_META_BYTES_MAX */
 
-/* In CreateBucket it names the catalog's bucket. GetBucketVersioning answers a backup user with it. */
+/* It names the catalog's bucket in CreateBucket, and marks a backup user's GetBucketVersioning. */
 #define S3_BACKUP_HEADER "x-kofn-backup"
 bool s3_caller_is_backup(const struct s3_op *op);
 

@@ -7,6 +7,7 @@ import pytest
 
 import clock_fault
 import real_minio
+import real_stores
 import sites
 from backup_bed import backups, connect, connected, reload, wait
 from cluster import LONG, free_ports
@@ -186,3 +187,23 @@ def test_minio(work):
         assert b"Enabled" in minio.ask("GET", "/acme-late?versioning=")
         assert b"Enabled" in minio.ask("GET", "/acme-vault?object-lock=")
         assert b"kofn-check" not in minio.ask("GET", "/")
+
+
+@pytest.mark.unshare("--net")
+@pytest.mark.parametrize("kind", [
+    pytest.param(kind, marks=pytest.mark.skipif(bool(kind.missing()), reason=f"needs {kind.programs[0]}"))
+    for kind in (real_stores.Garage, real_stores.Seaweed)])
+def test_other_store(work, kind):
+    with real_stores.started(kind, work / "store") as store, running("1 host") as c:
+        sites.add_remotes(c, {"name": "far", "url": store.url, "access_key": real_stores.PAIR[0],
+                              "secret_key": real_stores.PAIR[1], **CATALOG})
+        reload(c)
+        kofn(c, "bucket", "create", "vault", "--lock")
+        if not kind.versioning:
+            said = " ".join(kofn(c, "replicate", "add", "--all", "far", ends=2).split())
+            assert "no object lock" in said and "keeps no versions" in said
+        kofn(c, "replicate", "add", "--all", "far", *["--force"] * (not kind.versioning))
+        fill(c, "late", "vault")
+        wait(c)
+        assert {b["Name"] for b in store.s3.list_buckets()["Buckets"]} == {"catalogs", "late", "vault"}
+        assert all(store.s3.get_object(Bucket=b, Key="key")["Body"].read() == b.encode() for b in ("late", "vault"))
