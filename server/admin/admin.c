@@ -100,6 +100,8 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_POST, "/admin/v1/catalog/apply", admin_catalog_apply,
      .body_bytes_max = CATALOG_BYTES_MAX},
     {HTTP_M_GET, "/admin/v1/catalog/job", admin_catalog_job},
+    {HTTP_M_GET, "/admin/v1/site/restore", admin_restore_record_get},
+    {HTTP_M_POST, "/admin/v1/site/restore", admin_restore_record_set},
     {HTTP_M_GET, "/admin/v1/users", .run_keyed = admin_users},
     {HTTP_M_POST, "/admin/v1/users", .run_keyed = admin_users},
     {HTTP_M_PUT, "/admin/v1/users", .run_keyed = admin_users},

@@ -320,7 +320,7 @@ int catalog_stored_write(const struct catalog_stored *s, bool secrets, struct by
   put_bytes(w, slice_str(secrets ? "# It holds secret keys.\n"
                                  : "# It holds no secret keys; `--secrets` adds them.\n"));
   for (const char **path = damaged; *path; path++) {
-    put_bytes(w, SLICE_LIT("# INCOMPLETE: a record cannot be read: "));
+    put_bytes(w, SLICE_LIT(CATALOG_INCOMPLETE));
     for (const char *c = *path; *c; c++) put_u8(w, *c >= ' ' && *c < 0x7f ? (uint8_t)*c : '?');
     put_u8(w, '\n');
   }

@@ -11,6 +11,8 @@
 #include "server/catalog/model.h"
 #include "storage/object/object.h"
 
+#define CATALOG_INCOMPLETE "# INCOMPLETE: a record cannot be read: " /* a line of an export */
+
 /* Each member is an object. Those that are sets map names to true. */
 struct catalog_stored {
   json_t *catalog;

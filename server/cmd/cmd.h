@@ -32,7 +32,7 @@ struct cmd_args {
   const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
   const char *context, *dialect, *expires, *group, *key_name;
   const char *drop_key, *pid;
-  const char *bandwidth, *from, *from_cacert, *profile;
+  const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
   const char *deletes, *from_drives, *objects_only, *plan, *verify, *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */

@@ -78,6 +78,29 @@ struct copy_progress {
   uint64_t findings;         /* without notes */
 };
 
+enum copy_change {
+  COPY_PUT_BACK,  /* A version that the target lacks gets its id and place again. */
+  COPY_CREATE,    /* The source's current version is written as a new one, where none is current. */
+  COPY_OVERWRITE, /* The same, over an object that differs. */
+  COPY_DELETE,    /* Only the target has a current object, and that gets a plain DELETE. */
+  COPY_KEEP,      /* The same without `deletes`, so nothing is done. */
+  COPY_CHANGES
+};
+
+struct copy;
+struct copy_version;
+
+/* Makes copy_walk repair a kofn's bucket that clients use: it overrules their writes and deletions.
+ * COPY_COMPARE only reports the changes that COPY_WRITE would make. */
+struct copy_repair {
+  uint64_t began_ms; /* A key that was written later is a conflict. */
+  /* It may be NULL. `target` is the object that stops being current, or NULL. */
+  void (*changed)(struct copy *copy, enum copy_change change, const struct copy_version *source,
+                  const struct copy_version *target);
+  void *arg;
+  uint64_t counts[COPY_CHANGES];
+};
+
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three
  * paragraphs. All that it points to must live until copy_close. */
 struct copy {
@@ -98,6 +121,7 @@ struct copy {
   /* A target's bucket that lacks versioning or object lock gets what it can hold, as a replica
    * does. Without this the copy fails there. */
   bool fits_target;
+  struct copy_repair *repair; /* may be NULL */
   /* For a replica at a target that keeps history. A version that the source lacks is recorded as
    * lost if it has come from the bucket with this identity, or if the source is `complete`. */
   struct id128 sender;

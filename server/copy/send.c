@@ -48,9 +48,11 @@ unsigned send_groups(const struct transfer *t) {
 }
 
 void send_mark_import(const struct transfer *t, struct remote_call *call) {
-  const uint64_t time_ms = t->source.listed ? t->source.listed->time_ms : env_wall_ms(fiber_env());
+  const uint64_t time_ms =
+      t->source.listed && !t->as_new ? t->source.listed->time_ms : env_wall_ms(fiber_env());
   if (!t->rules->target.exact) return;
   remote_call_header(call, "x-kofn-import-time", slice_str(time_iso_ms(time_ms).text));
+  if (t->copy->repair) remote_call_header(call, "x-kofn-import-repair", SLICE_LIT("true"));
   if (t->copy->replica) remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
   if (t->rules->target.history && !id128_is_zero(&t->copy->sender)) {
     char sender[ID128_HEX_LEN + 1];
@@ -86,7 +88,11 @@ void send_add_identity(const struct transfer *t, struct remote_call *call, bool 
   const struct slice id =
       t->stand_in.len ? t->stand_in : plan_id_at_target(t->plan, t->source.listed, room);
   const struct slice etag = fact(&t->source, "etag");
-  if (id.len) remote_call_header(call, "x-kofn-import-version-id", id);
+  if (t->copy->repair && !t->beneath.len && t->target.listed)
+    remote_call_header(call, "if-match", t->target.listed->etag);
+  else if (t->copy->repair && !t->beneath.len && !t->source.listed->marker)
+    remote_call_header(call, "if-none-match", SLICE_LIT("*"));
+  if (id.len && !t->as_new) remote_call_header(call, "x-kofn-import-version-id", id);
   if (t->beneath.len) remote_call_header(call, "x-kofn-import-beneath", t->beneath);
   if (with_etag && etag.len) remote_call_header(call, "x-kofn-import-etag", etag);
 }

@@ -50,6 +50,7 @@ struct transfer {
   struct copy_object source, target;
   bool unconfirmed;           /* The version comes from copy_newest, and not from a list. */
   struct slice beneath;       /* the id of the newer version that it goes beneath, or empty */
+  bool as_new;                /* A repair writes it with a new id and date, over `target` only. */
   struct slice stand_in;      /* the id under which it is sent once more, or empty; see losses.c */
   uint64_t bytes_done;        /* of the key */
   bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
@@ -88,6 +89,12 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags);
  * known. It returns ERR_PEER_DOWN if a store has stopped answering. */
 _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,
                             struct key_versions *target);
+
+/* ---- repair.c ---- */
+
+/* Takes the place of key_copy_listed in a repair. */
+_waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_versions *source,
+                              struct key_versions *target);
 
 /* ---- losses.c: the transfer stands for a whole key ---- */
 

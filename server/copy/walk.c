@@ -92,7 +92,8 @@ static _waits_ void walk_key(void *arg) {
   const struct slice key = w->key;
   _unused_ _cleanup_free_ const void *owned = key.data;
   if (w->stopped) return; /* The versions may be incomplete. */
-  const int err = key_copy_listed(w->copy, key, &w->source.gathered, &w->target.gathered);
+  const int err = (w->copy->repair ? key_repair_listed : key_copy_listed)(
+      w->copy, key, &w->source.gathered, &w->target.gathered);
   w->failed |= err < 0;
   if (err == ERR_PEER_DOWN)
     walk_stop(w, OUTCOME_UNREACHABLE, "a store does not answer, so the other keys are left");

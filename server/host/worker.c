@@ -103,6 +103,7 @@ static int worker_open_servers(struct worker *w) {
                       .config = s,
                       .users = w->users,
                       .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
+                      .cluster_id = *cluster_id(w->host->cluster),
                       .throttle = w->host->throttle,
                       .board = &w->host->board,
                       .buffer_bytes = w->host->loop_buffer_bytes};

@@ -6,6 +6,8 @@
 #include "config/util/format.h"
 #include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
+#include "server/copy/format/facts.h"
+#include "server/replicate/restore_record.h"
 #include "server/replicate/watch.h"
 
 #define RETRY_MS 10000
@@ -58,27 +60,60 @@ static _waits_ bool last_copy_is_gone(struct site *site, uint64_t copied_ms) {
   return call.status == 404;
 }
 
+static void metadata_add(const struct site *site, uint64_t previous_ms, const char *restored,
+                         struct remote_call *call) {
+  char id[ID128_HEX_LEN + 1], name[CATALOG_COPY_NAME_BYTES], previous[2 * CATALOG_COPY_NAME_BYTES];
+  id128_hex(&site->s3->cluster_id, id);
+  catalog_copy_name(site->o, previous_ms, name);
+  snprintf(previous, sizeof previous, "%.63s/%s", site->config->catalog_bucket, name);
+  remote_call_header(call, CATALOG_COPY_CLUSTER, slice_str(id));
+  remote_call_header(call, CATALOG_COPY_REMOTE, slice_str(site->config->name));
+  if (previous_ms) remote_call_header(call, CATALOG_COPY_PREVIOUS, slice_str(previous));
+  if (restored[0]) remote_call_header(call, CATALOG_COPY_RESTORED, slice_str(restored));
+}
+
+/* Returns the export's report, or NULL with an error in `record`. The record of restores is read
+ * before and after the export, so that no copy shows a cluster that is half restored. */
+static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_record *record,
+                                      json_t **ret_restore) {
+  json_auto_t *before = NULL;
+  int err = restore_record_read(c->site->o, &before);
+  json_auto_t *report = err == 0 ? catalog_export(c->site->s3, true) : NULL;
+  if (err == 0) err = restore_record_read(c->site->o, ret_restore);
+  const bool unfinished = err == 0 && json_object_get(*ret_restore, "unfinished");
+  if (unfinished) c->refused_ms = c->began_wall_ms;
+  if (err < 0)
+    error_copy(record->error, err_words(err));
+  else if (unfinished || json_object_get(before, "unfinished"))
+    error_copy(record->error, "`kofn site restore` is unfinished");
+  else if (strcmp(catalog_text(report, "state"), "done") != 0)
+    error_copy(record->error, catalog_text(report, "error"));
+  else
+    return TAKE(report);
+  return NULL;
+}
+
 /* Creates the bucket if it is missing. */
 static _waits_ bool content_upload(struct catalog_copy *c, struct remote_call *call,
-                                   struct slice body) {
+                                   struct slice headers, struct slice body) {
   const char *bucket = c->site->config->catalog_bucket;
   char name[CATALOG_COPY_NAME_BYTES];
   catalog_copy_name(c->site->o, c->began_wall_ms, name);
-  if (site_put(c->site, call, bucket, name, body)) return true;
+  if (site_put(c->site, call, bucket, name, headers, body)) return true;
   return strcmp(call->code, "NoSuchBucket") == 0 &&
          site_make_bucket(c->site, call, bucket, false) &&
-         site_put(c->site, call, bucket, name, body);
+         site_put(c->site, call, bucket, name, headers, body);
 }
 
 /* Uploads the catalog unless the remote has it, and notes the copy or the error in `record`. */
 static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record *record) {
   _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = CATALOG_BYTES_MAX};
   _cleanup_(remote_call_reset) struct remote_call call = {0};
-  json_auto_t *report = catalog_export(c->site->s3, true);
-  if (strcmp(catalog_text(report, "state"), "done") != 0) {
-    error_copy(record->error, report ? catalog_text(report, "error") : err_words(-ENOMEM));
-    return;
-  }
+  _cleanup_(remote_call_reset) struct remote_call metadata = {0};
+  json_auto_t *restore = NULL;
+  json_auto_t *report = content_export(c, record, &restore);
+  if (!report) return;
+  metadata_add(c->site, record->copied_ms, catalog_text(restore, "copy"), &metadata);
   struct content content = {c->site->config, slice_str(catalog_text(report, "catalog")),
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
@@ -88,7 +123,7 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   c->must_upload = true;
   env_random(fiber_env(), &content.salt, sizeof content.salt);
   const int err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);
-  if (err == 0 && content_upload(c, &call, slice_of(encrypted.data, encrypted.len))) {
+  if (err == 0 && content_upload(c, &call, written(&metadata.headers), written(&encrypted))) {
     *record = (struct catalog_record){content.hash, c->began_wall_ms};
     return;
   }

@@ -5,6 +5,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/config.h"
+#include "server/copy/format/facts.h"
 #include "server/s3/meta/import.h"
 #include "server/xml/write.h"
 #include "storage/protocol/instance.h"
@@ -84,8 +85,9 @@ _waits_ bool site_send(struct site *site, struct remote_call *call, const char *
 }
 
 _waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,
-                      const char *key, struct slice body) {
+                      const char *key, struct slice headers, struct slice body) {
   call_reuse(call);
+  facts_put(headers, FACTS_HEADERS, &call->headers);
   call->key = slice_str(key);
   return site_send(site, call, bucket, body);
 }

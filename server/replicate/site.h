@@ -51,7 +51,8 @@ _waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call
 _waits_ bool site_enable_lock(struct site *site, struct remote_call *call, const char *bucket);
 _waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
                                     const char *bucket);
+/* `headers` are as in struct remote_call. */
 _waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,
-                      const char *key, struct slice body);
+                      const char *key, struct slice headers, struct slice body);
 
 #endif

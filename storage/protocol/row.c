@@ -38,6 +38,7 @@
 #define FOREIGN_NULL 2u
 #define FOREIGN_WITHDRAWN 4u
 #define FOREIGN_GUARDED 8u
+#define FOREIGN_REPAIR 128u
 
 static uint32_t row_crc(const struct id128 *bucket, struct slice key, const uint8_t *bytes,
                         size_t len) {
@@ -359,6 +360,7 @@ struct slice foreign_encode(const struct foreign *foreign, uint8_t out[FOREIGN_B
   const struct slice id = foreign->id;
   assert(id.len <= VERSION_ID_BYTES_MAX);
   out[0] = (uint8_t)((foreign->replica ? FOREIGN_REPLICA : 0) | (foreign->null ? FOREIGN_NULL : 0) |
+                     (foreign->repair ? FOREIGN_REPAIR : 0) |
                      (foreign->withdrawn ? FOREIGN_WITHDRAWN : 0) |
                      (foreign->guarded ? FOREIGN_GUARDED : 0));
   store_be64(out + 1, foreign->mtime_ms);
@@ -374,6 +376,7 @@ bool foreign_decode(struct slice value, struct foreign *ret_foreign) {
   struct byte_reader r = byte_reader_of(value);
   const uint8_t flags = get_u8(&r);
   struct foreign foreign = {.replica = flags & FOREIGN_REPLICA,
+                            .repair = flags & FOREIGN_REPAIR,
                             .null = flags & FOREIGN_NULL,
                             .guarded = flags & FOREIGN_GUARDED,
                             .withdrawn = flags & FOREIGN_WITHDRAWN,

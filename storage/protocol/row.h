@@ -99,6 +99,7 @@ struct slice row_listed_foreign(const struct row *row);
  * killed. It needs LEVEL_HOLDERS. */
 struct foreign {
   bool replica;
+  bool repair;    /* Like a replica, it is written in spite of what clients have done. */
   bool null;      /* It is the "null" version, whatever the bucket's versioning says. */
   bool guarded;   /* A "null" version of a bucket with object lock replaces no foreign one. */
   bool withdrawn; /* of a mark: the version was deleted at its source, not by a client here */

@@ -122,7 +122,7 @@ USES = {
     "server/cmd/replicate": ["server/cmd"],
     "server/cmd/import": ["server/cmd/catalog", "server/import", "server/minio/drives"],
     "server/cmd/server": ["server/cmd/import"],
-    "server/cmd/site": ["server/cmd/catalog"],
+    "server/cmd/site": ["server/cmd/bucket", "server/cmd/import"],
     "server/cmd/line": ["server/cmd/replicate", "server/cmd/site",
                         "server/cmd/server",
                         "server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],

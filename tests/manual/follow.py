@@ -225,10 +225,14 @@ def second_site(new_machine, backup, backup_address):
                 {PUT}; {OBJECTS}/second -T /etc/hosts""")
     backup.sh("apt install -y ./kofn.deb curl; sed -i s/127.0.0.1:9000/0.0.0.0:9000/ /etc/kofn/kofn.yaml\n"
               "systemctl start kofn")
-    prepare, start, look, rebuild = take("recover/site.md")
+    prepare, start, rebuild, after_theft, failover, failback = take("recover/site.md")
     backup.sh(prepare)
-    assert "2 versions" in main.sh(start)
-    copy = main.sh(look).split()[-1]
+    main.sh(start)
+    assert "2 versions" in main.sh("kofn replicate wait; kofn replicate verify --deep")
+    then = main.sh("date +%s.%N").strip()
+    main.sh(f"{OBJECTS}/first -T /etc/passwd")
+    main.sh(take("recover/deleted.md", "From the second site")[0].replace("2h ago", f"@{then}"), typed="yes\n")
+    main.sh(f"{READ}; kofn replicate wait; kofn catalog export >/etc/kofn/lost.yaml")
     saved = main.sh("tar -cC /etc kofn | base64")
     then = main.sh("date +%s.%N").strip()
     main.sh(f"""{OBJECTS}/first -T /etc/passwd; kofn user rm alice
@@ -239,14 +243,20 @@ def second_site(new_machine, backup, backup_address):
     main = new_main()
     main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
     main.sh("cat >hook.py; python3 -u hook.py >events 2>/dev/null &", typed=WEBHOOK)
-    main.sh(look + rebuild.replace("COPY", copy).replace("TIME", f"@{then}"))
+    export, plan, restore = rebuild.splitlines(keepends=True)[1:]
+    assert after_theft.splitlines()[1] == restore.strip() + " \\"
+    main.sh(export + plan + after_theft.replace("2026-03-01 14:30", f"@{then}"))
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
     main.sh("kofn bucket info photos | grep 'object lock: *off'")
-    main.sh("kofn catalog plan site.catalog --key-file /etc/kofn/catalog.key | grep 'Nothing to change'")
+    main.sh("kofn catalog plan /etc/kofn/lost.yaml | grep 'Nothing to change'")
     main.sh(f"{OBJECTS}/third -T /etc/hosts")
     main.wait("grep -q third events")
     assert main.sh("cat events").count("eventName") == 1
-    backup.sh(READ)
+    main.sh("kofn replicate wait")
+    backup.sh(failover)
+    backup.sh("""curl -fsS -u "APPKEY:$(cat app.key)" http://127.0.0.1:9000/photos/fourth -T /usr/bin/curl""")
+    main.sh(export + failback, typed="yes\n")
+    main.sh(f"{READ}; {OBJECTS}/fourth | cmp - /usr/bin/curl")
 
 
 def play(work):

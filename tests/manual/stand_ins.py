@@ -51,6 +51,8 @@ def main():
         case ["systemctl", "restart", "kofn"]:
             stop(signal.SIGTERM)
             start()
+        case ["systemctl", "reload", "kofn"]:
+            subprocess.run([WORK / "bin/kofn", "reload", "--pid", PID.read_text()], user="kofn", check=True)
         case ["systemctl", "poweroff"]:
             stop(signal.SIGKILL)
         case ["scp", *files, target]:

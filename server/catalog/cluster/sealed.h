@@ -9,6 +9,14 @@
 
 #include "config/base/bytes.h"
 
+/* The metadata of a copy at a remote, by which `kofn site restore` tells clusters of one name
+ * apart. The last two name other copies as BUCKET/KEY: the one before, and the one that the cluster
+ * was built from. */
+#define CATALOG_COPY_CLUSTER "x-amz-meta-kofn-cluster"
+#define CATALOG_COPY_REMOTE "x-amz-meta-kofn-remote"
+#define CATALOG_COPY_PREVIOUS "x-amz-meta-kofn-previous"
+#define CATALOG_COPY_RESTORED "x-amz-meta-kofn-restored"
+
 bool catalog_is_sealed(struct slice file);
 /* Appends the sealed text. `salt` is random. The errors are -ENOMEM and ERR_INVALID. */
 _must_check_ int catalog_seal(struct slice text, struct slice secret, const struct id128 *salt,

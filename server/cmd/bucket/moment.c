@@ -263,6 +263,11 @@ bool moment_parse_end(const char *text, int64_t now_ms, int64_t *ret_ms) {
 
 /* ---- writing ---- */
 
+bool moment_is_split(const char *address) {
+  const size_t digits = strspn(address, "0123456789");
+  return digits > 0 && digits <= 2 && address[digits] == ':';
+}
+
 struct words moment_utc(int64_t ms) {
   struct words w = {""};
   struct tm tm = {0};

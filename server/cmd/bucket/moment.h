@@ -10,6 +10,8 @@
 _must_check_ const char *moment_parse(const char *text, int64_t now_ms, int64_t *ret_ms);
 /* Takes the same, but a span such as "2w" lies ahead, and a time without a zone is in UTC. */
 _must_check_ bool moment_parse_end(const char *text, int64_t now_ms, int64_t *ret_ms);
+/* Returns whether the address of an admin port is really the rest of a time without quotes. */
+bool moment_is_split(const char *address);
 
 struct words moment_utc(int64_t ms);   /* 2026-03-01T13:30:00Z, with milliseconds unless 0 */
 struct words moment_local(int64_t ms); /* 2026-03-01 14:30:00 CET */

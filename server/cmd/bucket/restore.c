@@ -104,16 +104,10 @@ static int print_summary(const struct restore *r, int result) {
   return left || mistyped ? CMD_FAILED : CMD_OK;
 }
 
-/* The rest of a time without quotes would pass for the address of an admin port. */
-static bool time_is_split(const struct cmd_args *a) {
-  const size_t digits = strspn(a->address, "0123456789");
-  return a->word_count > 1 || (digits > 0 && digits <= 2 && a->address[digits] == ':');
-}
-
 int cmd_bucket_restore(const struct cmd_args *a) {
   struct restore r = {a, a->json ? stderr : stdout};
   const int64_t now_ms = (int64_t)realtime_ms();
-  if (time_is_split(a))
+  if (a->word_count > 1 || moment_is_split(a->address))
     return cmd_misused("bucket",
                        "too many words; a TIME with spaces needs quotes: --at \"2h ago\"");
   if (strchr(a->words[0], '/'))

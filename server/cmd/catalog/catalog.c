@@ -49,7 +49,7 @@ static bool report_is(const json_t *report, const char *state) {
 /* ---- export ---- */
 
 /* A backup that fails leaves the one before it. mkstemp lets only the owner read the file. */
-static int file_replace(const char *path, const char *text) {
+int cmd_catalog_file_replace(const char *path, const char *text) {
   char scratch[PATH_MAX];
   struct stat is;
   const bool direct = lstat(path, &is) == 0 && !S_ISREG(is.st_mode); /* such as /dev/stdout */
@@ -75,7 +75,7 @@ int cmd_catalog_export(const struct cmd_args *a) {
     return CMD_FAILED;
   }
   const char *text = text_of(report, "catalog");
-  const int err = to_file                                         ? file_replace(a->output, text)
+  const int err = to_file ? cmd_catalog_file_replace(a->output, text)
                   : fputs(text, stdout) < 0 || fflush(stdout) < 0 ? -errno
                                                                   : 0;
   if (err < 0)

@@ -197,7 +197,7 @@ static int options_check(struct import_run *r) {
   snprintf(size, sizeof size, "%s", a->bandwidth);
   if (strlen(size) > 2 && strcmp(size + strlen(size) - 2, "/s") == 0) size[strlen(size) - 2] = 0;
   if (config_parse_size(size, &r->bytes_per_second) == 0 && r->bytes_per_second > 0) return CMD_OK;
-  return cmd_misused("import", "--bandwidth takes bytes a second such as 100MiB, and not `%s`",
+  return cmd_misused(r->command, "--bandwidth takes bytes a second such as 100MiB, and not `%s`",
                      a->bandwidth);
 }
 
@@ -205,21 +205,24 @@ static void on_signal(int number) {
   import_stopped = 1;
 }
 
+void import_signals_catch(void) {
+  const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
+  sigaction(SIGINT, &stop, NULL);
+  sigaction(SIGTERM, &stop, NULL);
+}
+
 static _waits_ void run_steps(void *arg) {
   struct import_run *r = arg;
-  const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
   _cleanup_(catalog_unrefp) json_t *changes = NULL;
   json_t *totals = json_object();
   r->began_ms = env_now_ms(fiber_env());
-  signal(SIGPIPE, SIG_IGN);
   int status = import_target_ask(r);
   if (status == CMD_OK) status = import_settings_read(r);
   if (status == CMD_OK) status = import_source_read(r);
   if (status == CMD_OK) status = import_settings_plan(r, &changes);
   if (status == CMD_OK && r->refusal[0] && !r->a->plan) status = refuse(r, NULL, totals);
   /* From here on there are uploads to abort and a key to remove. A second signal ends it all. */
-  sigaction(SIGINT, &stop, NULL);
-  sigaction(SIGTERM, &stop, NULL);
+  import_signals_catch();
   if (status == CMD_OK)
     status = r->a->plan                           ? run_plan(r, changes, totals)
              : r->a->verify || r->a->verify_bytes ? run_verify(r, changes, totals)
@@ -229,16 +232,17 @@ static _waits_ void run_steps(void *arg) {
   r->exit_status = import_report_end(r, status, totals);
 }
 
-static int run_on_loop(struct import_run *r) {
+static int run_on_loop(struct import_run *r, void (*steps)(void *r)) {
   struct cpu_lanes *lanes = NULL;
   uv_loop_t loop;
   struct env_uv *env;
+  signal(SIGPIPE, SIG_IGN);
   int err = uv_loop_init(&loop);
   if (err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(err));
   err = cpu_lanes_start(MIN(uv_available_parallelism(), 8), &lanes);
   if (err == 0) err = env_uv_open(&loop, lanes, BUFFER_BYTES, &env);
   if (err == 0) {
-    env_uv_run_fiber(env, run_steps, r);
+    env_uv_run_fiber(env, steps, r);
     uv_run(&loop, UV_RUN_NOWAIT);
     env_uv_close(env);
     uv_run(&loop, UV_RUN_NOWAIT);
@@ -250,21 +254,28 @@ static int run_on_loop(struct import_run *r) {
   return r->exit_status;
 }
 
-int import_watched(const struct cmd_args *a, struct import_watch *watch) {
+int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
   if (!random_is_available()) return CMD_REFUSED;
-  struct import_run r = {a, watch, .ended = json_object(), .report = {json_object(), json_array()}};
-  int status = options_check(&r);
-  if (status == CMD_OK) status = a->from_drives ? import_drives_open(&r) : import_profile_read(&r);
-  if (status == CMD_OK && import_found_open(&r.found) < 0)
-    status = import_report_error(&r, CMD_FAILED, "out of memory");
-  if (status == CMD_OK) status = run_on_loop(&r);
-  json_t *all[] = {
-      r.profile,        r.status,         r.s3,      r.cluster,        r.base, r.ended, r.usage,
-      r.report.buckets, r.report.changes, r.offered, r.needs.variables};
+  r->ended = json_object();
+  r->report.buckets = json_object();
+  r->report.changes = json_array();
+  int status = options_check(r);
+  if (status == CMD_OK) status = r->a->from_drives ? import_drives_open(r) : import_profile_read(r);
+  if (status == CMD_OK && import_found_open(&r->found) < 0)
+    status = import_report_error(r, CMD_FAILED, "out of memory");
+  if (status == CMD_OK) status = run_on_loop(r, steps);
+  json_t *all[] = {r->profile, r->status,         r->s3,
+                   r->cluster, r->base,           r->ended,
+                   r->usage,   r->report.buckets, r->report.changes,
+                   r->offered, r->needs.variables};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
-  import_found_close(&r.found);
-  import_drives_close(&r);
+  import_found_close(&r->found);
+  import_drives_close(r);
   return status;
+}
+
+int import_watched(const struct cmd_args *a, struct import_watch *watch) {
+  return import_run_steps(&(struct import_run){a, watch, "import"}, run_steps);
 }
 
 int cmd_import(const struct cmd_args *a) {

@@ -227,3 +227,16 @@ _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
   *ret_sum = w.sum;
   return status;
 }
+
+_waits_ int import_walk_one(struct import_run *r, const char *bucket, struct copy *copy,
+                            struct copy_progress *sum, bool *failed) {
+  struct walk w = {r, *copy, bucket, .sum = *sum, .seen = *sum};
+  fiber_sleep(0); /* as above */
+  w.began_ms = w.seen_ms = w.line_ms = env_now_ms(fiber_env());
+  w.copy.found = walk_found;
+  *failed |= walk_watch(&w) < 0;
+  import_bar_clear(r);
+  copy->progress = w.copy.progress;
+  *sum = progress_add(*sum, &copy->progress);
+  return import_stopped ? import_report_error(r, CMD_FAILED, "interrupted") : CMD_OK;
+}

@@ -97,22 +97,22 @@ int import_profile_read(struct import_run *r) {
   json_t *p = r->profile = json_object();
   if (strchr(a->from, '@'))
     return cmd_misused(
-        "import", "--from takes no key; set KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY");
+        r->command, "--from takes no key; set KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY");
   const char *slash = strchr(is_url ? strstr(a->from, "://") + 3 : a->from, '/');
   if (slash && slash[1])
-    return cmd_misused("import", "--from names a store, and no path; --bucket chooses a bucket");
+    return cmd_misused(r->command, "--from names a store, and no path; --bucket chooses a bucket");
   if (is_url) profile_set(p, "url", slice_str(a->from));
   profile_set(p, "ca_file", slice_str(a->from_cacert));
   if (a->profile && !aws_read(a->profile, p) && !(is_url && mc_read(a->profile, p)))
-    return cmd_misused("import", "neither ~/.aws nor ~/.mc has a key pair under the name `%s`",
+    return cmd_misused(r->command, "neither ~/.aws nor ~/.mc has a key pair under the name `%s`",
                        a->profile);
   if (!is_url && !mc_read(a->from, p))
     return cmd_misused(
-        "import", "`%s` is neither a URL such as http://minio:9000 nor an alias of mc", a->from);
+        r->command, "`%s` is neither a URL such as http://minio:9000 nor an alias of mc", a->from);
   if (!json_object_get(p, "access_key")) variables_read(p);
   profile_set(p, "ca_file", slice_str(getenv("AWS_CA_BUNDLE")));
   if (json_object_get(p, "access_key") && json_object_get(p, "secret_key")) return CMD_OK;
-  return cmd_misused("import",
+  return cmd_misused(r->command,
                      "needs the source's key pair: set KOFN_IMPORT_ACCESS_KEY and "
                      "KOFN_IMPORT_SECRET_KEY, or give --profile");
 }

@@ -129,10 +129,12 @@ int import_report_error(struct import_run *r, int status, const char *fmt, ...) 
   import_bar_clear(r);
   fflush(stdout);
   sentence_add(&s, "%s", r->report.error);
+  char advice[64];
+  snprintf(advice, sizeof advice, "`kofn help %s` says how it is used", r->command);
   if (r->watch)
     fprintf(stderr, "%s\n", s.text);
   else
-    advice_print(ADVICE_IMPORT, "kofn import: %s", s.text);
+    advice_print(advice, "kofn %s: %s", r->command, s.text);
   return status;
 }
 

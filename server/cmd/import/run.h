@@ -14,12 +14,12 @@
 #include "server/import/merge.h"
 #include "server/import/needs.h"
 
-#define ADVICE_IMPORT "`kofn help import` says how it is used"
 #define CALL _cleanup_(remote_call_reset) struct remote_call
 
 struct import_run {
   const struct cmd_args *a;
   struct import_watch *watch; /* may be NULL */
+  const char *command;        /* for messages; `kofn site restore` shares these steps */
   int exit_status;
   uint64_t bytes_per_second;
   uint64_t began_ms; /* by the loop's clock */
@@ -54,6 +54,11 @@ struct import_run {
 
 /* Set by SIGINT and SIGTERM. */
 extern volatile sig_atomic_t import_stopped;
+/* import.c: has the first of these signals set import_stopped. The second ends the process. */
+void import_signals_catch(void);
+/* Reads the source's options, runs steps(r) in a fiber, frees what `r` holds, and returns
+ * r->exit_status. The caller sets the first three members, and zeroes the rest. */
+_must_check_ int import_run_steps(struct import_run *r, void (*steps)(void *r));
 
 /* profile.c: sets r->profile to {"url", "access_key", "secret_key", "token", "region", "ca_file"},
  * of which the last three may be missing. */
@@ -61,6 +66,12 @@ _must_check_ int import_profile_read(struct import_run *r);
 
 /* source.c: connects to the source, and fills r->found. */
 _must_check_ _waits_ int import_source_read(struct import_run *r);
+/* Only opens r->source, and fails soon if nothing answers there. */
+_must_check_ _waits_ int import_source_connect(struct import_run *r);
+struct remote_config import_source_config(const struct import_run *r);
+_must_check_ _waits_ int import_buckets_list(struct import_run *r, json_t *names);
+/* Returns the name in a bucket as people type it, such as s3://photos/. */
+struct slice import_bucket_name(const char *typed);
 /* Adds an answer to ListBuckets to the set `names`, and leaves the next page's token in `token`. It
  * sets *of_minio if the answer has MinIO's owner, and returns false if it is no such list. */
 bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_writer *token,
@@ -102,11 +113,14 @@ _must_check_ int import_target_ask(struct import_run *r);
 /* Opens r->target with a key of root. */
 _must_check_ _waits_ int import_target_open(struct import_run *r);
 void import_target_close(struct import_run *r);
+/* Returns whether a catalog's access key is one that a run has made for itself. */
+bool import_key_is_temporary(const json_t *key);
 /* Returns whether kofn's S3 service accepts the source's key pair. */
 _waits_ bool import_target_knows_pair(struct import_run *r);
 
 /* settings.c: reads r->cluster and r->base. */
 _must_check_ int import_settings_read(struct import_run *r);
+_must_check_ int import_cluster_read(struct import_run *r); /* only r->cluster */
 /* Changes nothing. It leaves out what kofn would refuse, and returns the changes that remain. The
  * caller owns them. If no import can do without what is left out, it sets r->refusal. */
 _must_check_ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
@@ -119,6 +133,11 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
 _must_check_ _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
                                      const struct copy_progress *whole,
                                      struct copy_progress *ret_sum);
+/* Walks a copy that the caller has set up, with the bar and the findings. It sets the copy's
+ * progress and adds it to `sum`, and sets *failed after a failure that is worth another run. */
+_must_check_ _waits_ int import_walk_one(struct import_run *r, const char *bucket,
+                                         struct copy *copy, struct copy_progress *sum,
+                                         bool *failed);
 
 /* access.c: compares who may read what, and adds "access" to `totals`. r->target must be open. */
 _must_check_ _waits_ int import_access_compare(struct import_run *r, json_t *totals);

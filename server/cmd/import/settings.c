@@ -97,7 +97,7 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
 
 /* ---- the admin port ---- */
 
-static int cluster_read(struct import_run *r) {
+int import_cluster_read(struct import_run *r) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   _cleanup_(catalog_unrefp) json_t *report =
       cmd_catalog_job(r->a->address, "GET", "/admin/v1/catalog?secrets=true", NULL);
@@ -117,7 +117,7 @@ static int cluster_read(struct import_run *r) {
 
 int import_settings_read(struct import_run *r) {
   r->base = base_load(r);
-  return cluster_read(r);
+  return import_cluster_read(r);
 }
 
 static bool catalog_is_empty(const json_t *catalog) {
@@ -272,7 +272,7 @@ static int deletion_make(struct import_run *r, struct import_merge *m, const jso
 
 int import_settings_apply(struct import_run *r, enum import_stage stage) {
   if (r->a->objects_only) return CMD_OK;
-  if (cluster_read(r) != CMD_OK) return CMD_FAILED;
+  if (import_cluster_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
   _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");
   const json_t *change;

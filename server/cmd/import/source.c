@@ -21,15 +21,19 @@
 /* MinIO names this owner in every list, also through a proxy that hides its Server header. */
 #define MINIO_OWNER "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
 
+struct remote_config import_source_config(const struct import_run *r) {
+  return (struct remote_config){.url = text_of(r->profile, "url"),
+                                .region = text_or_null(r->profile, "region"),
+                                .access_key = text_of(r->profile, "access_key"),
+                                .secret_key = text_of(r->profile, "secret_key"),
+                                .session_token = text_or_null(r->profile, "token"),
+                                .ca_file = text_or_null(r->profile, "ca_file"),
+                                .bytes_per_second = r->bytes_per_second};
+}
+
 static int source_open(struct import_run *r, uint64_t patience_ms) {
-  const struct remote_config config = {.url = text_of(r->profile, "url"),
-                                       .region = text_or_null(r->profile, "region"),
-                                       .access_key = text_of(r->profile, "access_key"),
-                                       .secret_key = text_of(r->profile, "secret_key"),
-                                       .session_token = text_or_null(r->profile, "token"),
-                                       .ca_file = text_or_null(r->profile, "ca_file"),
-                                       .bytes_per_second = r->bytes_per_second,
-                                       .patience_ms = patience_ms};
+  struct remote_config config = import_source_config(r);
+  config.patience_ms = patience_ms;
   char words[REMOTE_WORDS_BYTES];
   remote_close(TAKE(r->source));
   if (remote_open(fiber_env(), &config, words, &r->source) == 0) return CMD_OK;
@@ -63,7 +67,7 @@ bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_write
   return !token->failed;
 }
 
-static _waits_ int buckets_list(struct import_run *r, json_t *names) {
+_waits_ int import_buckets_list(struct import_run *r, json_t *names) {
   _cleanup_(byte_writer_free) struct byte_writer token = {.max = 4096};
   for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
     CALL call = {.answer_bytes_max = EXPORT_BYTES_MAX};
@@ -81,16 +85,20 @@ static _waits_ int buckets_list(struct import_run *r, json_t *names) {
                              text_of(r->profile, "url"));
 }
 
+struct slice import_bucket_name(const char *typed) {
+  if (strncmp(typed, "s3://", strlen("s3://")) == 0) typed += strlen("s3://");
+  return slice_of(typed, strlen(typed) - (typed[0] && typed[strlen(typed) - 1] == '/'));
+}
+
 /* A key may be able to read a bucket that its list does not show. */
 static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
   json_auto_t *listed = json_copy(names);
   json_object_clear(names);
   for (unsigned i = 0; i < r->a->given_count; i++) {
-    const char *name = r->a->given[i].value;
     if (r->a->given[i].option != CMD_AT(bucket)) continue;
-    if (strncmp(name, "s3://", strlen("s3://")) == 0) name += strlen("s3://");
-    const size_t len = strlen(name) - (name[0] && name[strlen(name) - 1] == '/');
-    CALL call = {.bucket = slice_of(name, len), .head_only = true};
+    CALL call = {.bucket = import_bucket_name(r->a->given[i].value), .head_only = true};
+    const char *name = (const char *)call.bucket.data;
+    const size_t len = call.bucket.len;
     if (!s3_bucket_name_valid(call.bucket))
       return import_report_error(
           r, CMD_REFUSED, "`%s` is no name that a bucket can have: a name has " S3_BUCKET_NAME_RULE,
@@ -341,14 +349,18 @@ static _waits_ int drives_read(struct import_run *r, json_t *names) {
   return CMD_OK;
 }
 
-static _waits_ int server_read(struct import_run *r, json_t *names) {
-  int status = source_open(r, PATIENCE_FIRST_MS);
+_waits_ int import_source_connect(struct import_run *r) {
+  const int status = source_open(r, PATIENCE_FIRST_MS);
   if (status == CMD_OK) {
     CALL call = {.head_only = true};
     if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
   }
-  if (status == CMD_OK) status = source_open(r, 0);
-  if (status == CMD_OK) status = buckets_list(r, names);
+  return status == CMD_OK ? source_open(r, 0) : status;
+}
+
+static _waits_ int server_read(struct import_run *r, json_t *names) {
+  int status = import_source_connect(r);
+  if (status == CMD_OK) status = import_buckets_list(r, names);
   if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
   if (status == CMD_OK && !r->of_minio) buckets_elsewhere_leave(r, names);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);

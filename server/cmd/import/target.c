@@ -13,7 +13,8 @@
 #include "server/identity/principal.h"
 
 #define KEYS "/admin/v1/keys"
-#define KEY_NAME "kofn import on %.64s, process "
+#define KEY_NAME_START "kofn import on "
+#define KEY_NAME KEY_NAME_START "%.64s, process "
 #define PATIENCE_PROBE_MS 3000
 
 int import_target_ask(struct import_run *r) {
@@ -59,6 +60,11 @@ _waits_ bool import_target_knows_pair(struct import_run *r) {
 }
 
 /* ---- the run's own key ---- */
+
+bool import_key_is_temporary(const json_t *key) {
+  return strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0 &&
+         slice_starts_with(slice_str(text_of(key, "name")), SLICE_LIT(KEY_NAME_START));
+}
 
 static void key_remove(const struct import_run *r, const char *access_key) {
   char path[ADMIN_PATH_BYTES_MAX] = KEYS "?access_key=";

@@ -16,7 +16,7 @@
 #include "server/cmd/cmd.h"
 
 #define CMD_FORM_WORDS_MAX 3
-#define CMD_FORM_OPTIONS_MAX 12
+#define CMD_FORM_OPTIONS_MAX 14
 #define CMD_NOTES_MAX 3
 
 struct cmd_option {

@@ -15,6 +15,7 @@
 #define HEADER_TIME HEADER_PREFIX "time"
 #define HEADER_ID HEADER_PREFIX "version-id"
 #define HEADER_ETAG HEADER_PREFIX "etag"
+#define HEADER_REPAIR HEADER_PREFIX "repair"
 #define HEADER_REPLICA HEADER_PREFIX "replica"
 #define HEADER_BENEATH HEADER_PREFIX "beneath"
 #define SHOWN(text) (int)MIN((text).len, (size_t)64), (const char *)(text).data
@@ -64,6 +65,9 @@ static enum s3_error header_read(struct s3_op *op, const struct http_header *h) 
   } else if (slice_eq(h->name, SLICE_LIT(HEADER_ETAG))) {
     i->etag = s3_etag_bare(h->value);
     if (!etag_valid(i->etag)) wanted = "1 to 128 printable ASCII characters without a space";
+  } else if (slice_eq(h->name, SLICE_LIT(HEADER_REPAIR))) {
+    i->version.repair = http_slice_is(h->value, "true");
+    if (!i->version.repair && !http_slice_is(h->value, "false")) wanted = "true or false";
   } else if (slice_eq(h->name, SLICE_LIT(HEADER_REPLICA))) {
     i->version.replica = http_slice_is(h->value, "true");
     if (!i->version.replica && !http_slice_is(h->value, "false")) wanted = "true or false";

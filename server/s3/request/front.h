@@ -24,6 +24,7 @@ struct s3 {
   struct throttle *throttle; /* the host's; NULL: no limits */
   struct s3_board *board;    /* the host's; NULL: answers have no replication status */
   bool founded_before_tls;   /* storage/cluster/founding.h */
+  struct id128 cluster_id;
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
   uint64_t running;      /* requests being answered */

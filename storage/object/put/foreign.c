@@ -113,7 +113,8 @@ int put_foreign_condition(struct object_put *put, const struct classification *b
     unmet = f->found;
   }
   if (unmet == CONDITION_NONE && foreign_hides_client(put, base)) unmet = CONDITION_FOREIGN_WRITTEN;
-  if (f->version.replica && unmet != CONDITION_FOREIGN_THERE) unmet = CONDITION_NONE;
+  if ((f->version.replica || f->version.repair) && unmet != CONDITION_FOREIGN_THERE)
+    unmet = CONDITION_NONE;
   put->result.unmet = unmet;
   if (unmet == CONDITION_NONE && f->null_taken && foreign_may_be_below(put, base))
     return ERR_REFUSED;

@@ -1,0 +1,239 @@
+/* objects.c: has server/copy fill or repair the buckets, from their copies as of --at.
+ *
+ * A kofn gives the history that it has recorded. Of any other store, the versions count that had
+ * arrived by then.
+ *
+ * A copy without a history cannot be told that its newest versions are void, and the next restore
+ * would bring them back. So a bucket is filled with all of such a copy, and then repaired back to
+ * --at. Replication passes that on like any other change. */
+#include "server/cmd/site/restore.h"
+#include "server/copy/history.h"
+#include "server/copy/store/history.h"
+
+/* One copy at the second site. It must not move while it is read. */
+struct view {
+  struct copy_store_ops ops; /* for another store */
+  struct copy_history history;
+  bool of_kofn;
+};
+
+static struct slice bucket_of(const json_t *source) {
+  return slice_str(strchr(text_of(source, "target"), '/') + 1);
+}
+
+static bool is_filled(const struct restore *r, const json_t *source) {
+  return catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
+}
+
+/* ---- the copy as of a time ---- */
+
+static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
+                                      const struct place *from, unsigned count_max,
+                                      struct page *ret_page, char *why) {
+  const uint64_t at_ms = container_of(s->ops, struct view, ops)->history.at_ms;
+  const enum outcome outcome = copy_store_s3.list(s, prefix, from, count_max, ret_page, why);
+  _cleanup_(versions_free) struct list later;
+  list_init(&later);
+  if (outcome || !at_ms) return outcome;
+  list_foreach_safe(it, &ret_page->versions) {
+    if (version_of(it)->time_ms <= at_ms) continue;
+    list_remove(it);
+    list_push_back(&later, it);
+  }
+  return OUTCOME_OK;
+}
+
+/* Returns false after a finding. */
+static _waits_ bool view_open(struct restore *r, const json_t *source, struct view *v,
+                              struct copy *copy) {
+  const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
+  struct copy_store store = {&copy_store_s3, r->run.source, .bucket = bucket_of(source),
+                             .marks_imports = true};
+  char why[WHY_BYTES];
+  copy->prefix = slice_str(text_of(source, "prefix"));
+  if (store.ops->survey(&store, copy->prefix, &store.traits, why)) {
+    restore_report(r, "failed", bucket, catalog_words("cannot read %s: %s", target, why));
+    return false;
+  }
+  if (r->at_ms && !store.traits.versioned) {
+    restore_report(r, "failed", bucket,
+                   catalog_words("%s has no versioning, so it has no state for --at", target));
+    return false;
+  }
+  *v = (struct view){copy_store_s3,
+                     {r->run.source, r->at_ms, store.traits.history},
+                     store.traits.kofn && store.traits.versioned};
+  v->ops.list = view_list;
+  copy->source =
+      v->of_kofn ? copy_source_history(&v->history) : (struct copy_source){&v->ops, r->run.source};
+  copy->source_bucket = store.bucket;
+  copy->target = r->run.target;
+  copy->target_bucket = slice_str(bucket);
+  copy->fits_target = true;
+  return true;
+}
+
+static void view_report(struct restore *r, const json_t *source, const struct view *v) {
+  const char *bucket = text_of(source, "bucket");
+  const json_t *entry =
+      catalog_entry(is_filled(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS, bucket);
+  if (!v->history.recorded && json_object_get(entry, "versioning"))
+    restore_report(
+        r, "note", bucket,
+        catalog_words("%s has not recorded permanent deletions, so these are undone%s",
+                      text_of(source, "target"),
+                      flag_of(entry, "object_lock") ? "; locks are as they are there" : ""));
+  if (v->history.late_ms)
+    restore_report(r, "note", bucket,
+                   catalog_words("versions with a date before --at are left out, because they "
+                                 "arrived after it, the last one at %s",
+                                 moment_utc((int64_t)v->history.late_ms).text));
+}
+
+static _waits_ int source_walk(struct restore *r, const json_t *source, struct copy copy) {
+  const char *bucket = text_of(source, "bucket");
+  struct view v;
+  if (!view_open(r, source, &v, &copy)) {
+    r->has_failures = true;
+    return CMD_OK;
+  }
+  struct copy back = copy;
+  const bool goes_back = r->at_ms && !v.history.recorded && !copy.repair;
+  if (goes_back) v.history.at_ms = 0;
+  int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &r->has_failures);
+  if (status == CMD_OK && goes_back && copy.mode == COPY_WRITE) {
+    v.history.at_ms = r->at_ms;
+    back.repair = &(struct copy_repair){UINT64_MAX};
+    status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &r->has_failures);
+  }
+  if (status != CMD_OK) return status;
+  if (!copy.repair || copy.mode != COPY_WRITE) view_report(r, source, &v);
+  if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
+  if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings)
+    restore_report(r, "missing", bucket,
+                   catalog_words("%s has no key%s %s", text_of(source, "target"),
+                                 copy.prefix.len ? " with that prefix" : "",
+                                 r->at_ms ? "at that time" : "now; --at chooses an earlier time"));
+  return CMD_OK;
+}
+
+/* ---- filling ---- */
+
+_waits_ int restore_empty_check(struct restore *r) {
+  const char *name;
+  json_t *entry;
+  json_object_foreach(catalog_entries(r->run.cluster, CATALOG_BUCKETS), name, entry) {
+    struct copy_store store = {&copy_store_s3, remote_of(r->run.target), .bucket = slice_str(name),
+                               .is_target = true, .traits = {LIST_VERSIONS, .kofn = true}};
+    _cleanup_(lister_free) struct lister l = {&store};
+    _cleanup_(versions_free) struct list page;
+    char why[WHY_BYTES];
+    list_init(&page);
+    while (!l.count && !l.ended)
+      if (lister_fetch(&l, 1, &page, why)) return FAIL(r, "cannot list %s: %s", name, why);
+    if (l.count)
+      return REFUSE(r,
+                    "this cluster is in use: its bucket %s has objects. A whole site is restored "
+                    "only into an empty cluster, and --bucket repairs a bucket of this one",
+                    name);
+  }
+  return CMD_OK;
+}
+
+static bool is_only_source(const struct restore *r, size_t index) {
+  const char *bucket = text_of(json_array_get(r->sources, index), "bucket");
+  return strcmp(bucket, text_of(json_array_get(r->sources, index + 1), "bucket")) != 0 &&
+         (index == 0 ||
+          strcmp(bucket, text_of(json_array_get(r->sources, index - 1), "bucket")) != 0);
+}
+
+/* A repeated run deletes what clients have deleted at the second site since the last one. */
+_waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
+  int status = CMD_OK;
+  const json_t *source;
+  size_t i;
+  r->sum = (struct copy_progress){0};
+  json_array_foreach(r->sources, i, source) {
+    if (status == CMD_OK && is_filled(r, source))
+      status = source_walk(
+          r, source,
+          (struct copy){.mode = mode,
+                        .deletes = flag_of(source, "complete") || is_only_source(r, i)});
+  }
+  return status;
+}
+
+/* Without this, a later restore would bring back what came after --at. */
+_waits_ int restore_backup_rewind(struct restore *r) {
+  const struct remote_config config = import_source_config(&r->run);
+  struct remote_writable *backup;
+  struct copy_progress sum = {0};
+  char words[REMOTE_WORDS_BYTES];
+  const json_t *source;
+  size_t i;
+  int status = CMD_OK;
+  if (remote_open_writable(fiber_env(), &config, words, &backup) < 0) return FAIL(r, "%s", words);
+  json_array_foreach(r->sources, i, source) {
+    const json_t *remote = restore_remote_find(r, text_of(source, "target"));
+    if (status != CMD_OK || !is_filled(r, source) || !flag_of(source, "complete") || !remote)
+      continue;
+    if (!restore_is_source(r, remote)) {
+      restore_report(r, "note", text_of(source, "bucket"),
+                     catalog_words("its copy keeps the changes after --at, because the remote %s "
+                                   "has another url than --from",
+                                   text_of(remote, "name")));
+      continue;
+    }
+    struct copy copy = {.source = copy_source_s3(remote_of(r->run.target)),
+                        .target = backup,
+                        .source_bucket = slice_str(text_of(source, "bucket")),
+                        .target_bucket = bucket_of(source),
+                        .prefix = slice_str(text_of(source, "prefix")),
+                        .mode = COPY_WRITE,
+                        .replica = true,
+                        .deletes = true,
+                        .complete = true};
+    status = import_walk_one(&r->run, text_of(source, "bucket"), &copy, &sum, &r->has_failures);
+  }
+  remote_close(remote_of(backup));
+  return status;
+}
+
+/* ---- repairing ---- */
+
+static void version_print(const char *lead, const struct copy_version *v) {
+  printf("%s%s of %s", lead, v->marker ? "a delete marker" : bytes_words((long long)v->size).text,
+         moment_utc((int64_t)v->time_ms).text);
+}
+
+static void change_print(struct copy *copy, enum copy_change change,
+                         const struct copy_version *source, const struct copy_version *target) {
+  static const char *const verbs[] = {[COPY_PUT_BACK] = "put back",
+                                      [COPY_CREATE] = "create",
+                                      [COPY_OVERWRITE] = "overwrite",
+                                      [COPY_DELETE] = "delete"};
+  if (change == COPY_KEEP) return;
+  _cleanup_free_ char *key = xmemdup(source->key.data, source->key.len);
+  import_bar_clear(copy->repair->arg);
+  printf("%-9s %.*s/", verbs[change], (int)copy->target_bucket.len, copy->target_bucket.data);
+  print_text(key);
+  if (target) version_print(": ", target);
+  if (change != COPY_DELETE) version_print(target ? " -> " : ": ", source);
+  putchar('\n');
+}
+
+_waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_repair *repair) {
+  int status = CMD_OK;
+  const json_t *source;
+  size_t i;
+  *repair = (struct copy_repair){r->began_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
+  json_array_foreach(r->sources, i, source) {
+    if (status != CMD_OK || is_filled(r, source)) continue;
+    if (r->run.a->deletes && !flag_of(source, "complete"))
+      return REFUSE(r, "--delete needs a complete copy, and the rule for %s leaves changes out",
+                    text_of(source, "target"));
+    status = source_walk(
+        r, source, (struct copy){.mode = mode, .deletes = r->run.a->deletes, .repair = repair});
+  }
+  return status;
+}

@@ -1,0 +1,400 @@
+/* restore.c: puts the steps of `kofn site restore` in order.
+ *
+ *   choose the catalog -> plan -> show and confirm repairs -> record -> users and bare buckets
+ *   -> objects -> access keys, other settings and replication -> record
+ *
+ * The cluster keeps a record (replicate/restore_record.h), so that a killed run can be repeated
+ * with the same catalog and time. The top level describes the rebuild of the site:
+ *
+ *   copy, at, at_ms, new_secrets   what was chosen
+ *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
+ *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
+ *                                  are being created again */
+#include "server/cmd/site/restore.h"
+
+#include "config/base/err.h"
+#include "config/schema.h"
+#include "config/util/clock.h"
+#include "server/cmd/site/commands.h"
+#include "server/identity/principal.h"
+#include "server/s3/request/params.h"
+
+#define RECORD "/admin/v1/site/restore"
+
+static json_t *buckets_of(const json_t *catalog) {
+  return catalog_entries(catalog, CATALOG_BUCKETS);
+}
+
+/* ---- the record ---- */
+
+static int cluster_ask(struct restore *r) {
+  const char *address = r->run.a->address;
+  int status = import_target_ask(&r->run);
+  if (status == CMD_OK) status = import_cluster_read(&r->run);
+  if (status != CMD_OK) return status;
+  if (cmd_ask(address, "GET", RECORD, NULL, &r->record) != 200)
+    return route_is_unknown(r->record)
+               ? REFUSE(r, "%s runs a release without this command", address)
+               : FAIL(r, "cannot read the record of restores: %s", text_of(r->record, "error"));
+  json_auto_t *replication = cmd_ask_ok(address, "GET", "/admin/v1/replication");
+  r->remotes = json_incref(json_object_get(replication, "remotes"));
+  r->began_ms = (uint64_t)number_of(replication, "asked_ms");
+  return replication ? CMD_OK : CMD_FAILED;
+}
+
+static int record_write(struct restore *r) {
+  _cleanup_free_ char *body = alloc_checked(json_dumps(r->record, JSON_COMPACT));
+  json_auto_t *answer = NULL;
+  if (cmd_ask(r->run.a->address, "POST", RECORD, body, &answer) == 200) return CMD_OK;
+  return FAIL(r, "cannot record the restore in the cluster: %s", text_of(answer, "error"));
+}
+
+static void names_add(json_t *object, const char *member, json_t *entries) {
+  const char *name;
+  json_t *entry;
+  if (!json_object_get(object, member)) json_object_set_new(object, member, json_object());
+  json_object_foreach(entries, name, entry) {
+    json_object_set(json_object_get(object, member), name, json_true());
+  }
+}
+
+static int record_begin(struct restore *r) {
+  const struct cmd_args *a = r->run.a;
+  json_auto_t *choice = json_pack("{s:s, s:s, s:I}", "copy", text_of(r->copy, "name"), "at",
+                                  a->at ? a->at : "", "at_ms", (json_int_t)r->at_ms);
+  if (r->rebuilds) {
+    json_object_update(r->record, choice);
+    json_object_set(r->record, "unfinished", json_true());
+    if (a->new_secrets) json_object_set(r->record, "new_secrets", json_true());
+  } else {
+    names_add(choice, "buckets", buckets_of(r->wanted));
+    json_object_set(r->record, "deleted", choice);
+  }
+  return record_write(r);
+}
+
+static size_t buckets_left(const struct restore *r) {
+  return json_object_size(buckets_of(r->catalog)) - json_object_size(buckets_of(r->wanted)) -
+         json_object_size(json_object_get(r->record, "done"));
+}
+
+static int record_end(struct restore *r) {
+  const size_t left = r->rebuilds && !r->run.a->force ? buckets_left(r) : 0;
+  if (!r->rebuilds) {
+    json_object_del(r->record, "deleted");
+  } else if (left) {
+    names_add(r->record, "done", buckets_of(r->wanted));
+    printf(
+        "Buckets still to restore: %zu. Until a run without --bucket has done that, the catalog\n"
+        "and new buckets are not copied to the second site.\n",
+        left);
+  } else {
+    if (restore_backup_resume(r) != CMD_OK) return CMD_FAILED;
+    json_object_del(r->record, "unfinished");
+    json_object_del(r->record, "done");
+    json_object_set_new(r->record, "findings", json_integer((json_int_t)r->run.report.findings));
+  }
+  return record_write(r);
+}
+
+/* The same words count as the same time, because "2h ago" moves on. */
+static bool choice_is_repeated(const struct restore *r, const json_t *choice) {
+  const struct cmd_args *a = r->run.a;
+  return slice_starts_with(slice_str(text_of(choice, "copy")), slice_str(a->catalog)) &&
+         (r->at_ms == (uint64_t)number_of(choice, "at_ms") ||
+          (a->at && strcmp(a->at, text_of(choice, "at")) == 0));
+}
+
+/* ---- what to restore ---- */
+
+static int names_read(struct restore *r, json_t *names) {
+  const struct cmd_args *a = r->run.a;
+  for (unsigned i = 0; i < a->given_count; i++) {
+    if (a->given[i].option != CMD_AT(bucket)) continue;
+    const struct slice name = import_bucket_name(a->given[i].value);
+    if (!s3_bucket_name_valid(name))
+      return REFUSE(r, "`%s` is no name that a bucket can have; a folder goes after --prefix",
+                    a->given[i].value);
+    json_object_setn(names, (const char *)name.data, name.len, json_true());
+  }
+  return CMD_OK;
+}
+
+static _waits_ int catalog_find(struct restore *r, const char *place) {
+  uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
+  const char *key_file = r->run.a->key_file;
+  if (!key_file)
+    return REFUSE(r, "the catalog is encrypted; --key-file names the file with its catalog_key");
+  const int len = value_read_secret(key_file, secret);
+  if (len < 0) return REFUSE(r, "cannot read the key in %s: %s", key_file, err_words(len));
+  const int status = restore_catalog_find(r, place, slice_of(secret, (size_t)len));
+  explicit_bzero(secret, sizeof secret);
+  return status;
+}
+
+static bool set_has_all(const json_t *set, json_t *names) {
+  const char *name;
+  json_t *unused;
+  json_object_foreach(names, name, unused) if (!json_object_get(set, name)) return false;
+  return true;
+}
+
+/* Returns the choice of a run that this one continues, or NULL. A half-restored bucket that has
+ * been deleted since no longer counts. */
+static json_t *choice_find(struct restore *r, json_t *names) {
+  json_t *deleted = json_object_get(r->record, "deleted"), *unused;
+  json_t *pending = json_object_get(deleted, "buckets");
+  const bool creates = !set_has_all(buckets_of(r->run.cluster), names);
+  const char *name;
+  r->rebuilds = flag_of(r->record, "unfinished") &&
+                !(r->run.a->bucket && set_has_all(json_object_get(r->record, "done"), names));
+  if (r->rebuilds) return r->record;
+  json_object_foreach(pending, name, unused) {
+    if (json_object_get(buckets_of(r->run.cluster), name) &&
+        (creates || json_object_get(names, name)))
+      return deleted;
+  }
+  return NULL;
+}
+
+static _waits_ int choice_continue(struct restore *r, const json_t *choice, json_t *names) {
+  json_t *pending = json_object_get(choice, "buckets"), *unused;
+  const long long at_ms = number_of(choice, "at_ms");
+  const bool needs_secrets = flag_of(choice, "new_secrets") && !json_object_get(choice, "done");
+  struct sentence s = {""};
+  const char *name;
+  if (choice_is_repeated(r, choice) && set_has_all(names, pending) &&
+      (r->run.a->new_secrets || !needs_secrets)) {
+    r->at_ms = (uint64_t)at_ms;
+    return catalog_find(r, text_of(choice, "copy"));
+  }
+  sentence_add(&s, at_ms ? "--at %s" : "no --at", moment_utc(at_ms).text);
+  json_object_foreach(pending, name, unused) sentence_add(&s, " --bucket %s", name);
+  return REFUSE(r, "a restore from %s is unfinished; continue it with %s%s, or begin again %s",
+                text_of(choice, "copy"), s.text, needs_secrets ? " and --new-secrets" : "",
+                pending ? "after deleting what it has created" : "with empty drives");
+}
+
+static bool cluster_is_new(const struct restore *r) {
+  const json_t *users = catalog_entries(r->run.cluster, CATALOG_USERS);
+  return !json_object_size(buckets_of(r->run.cluster)) && !json_object_get(r->record, "copy") &&
+         json_object_size(users) == (json_object_get(users, S3_ROOT_NAME) != NULL) &&
+         !restore_is_own(r, r->copy);
+}
+
+static _waits_ int catalog_choose(struct restore *r, json_t *names) {
+  const struct cmd_args *a = r->run.a;
+  const json_t *choice = choice_find(r, names);
+  if (choice) return choice_continue(r, choice, names);
+  if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names))
+    return CMD_OK;
+  int status = a->bucket ? CMD_OK : restore_empty_check(r);
+  if (status == CMD_OK) status = catalog_find(r, a->catalog);
+  r->rebuilds = !a->bucket || cluster_is_new(r);
+  return status;
+}
+
+static int bucket_choose(struct restore *r, const char *name) {
+  const struct cmd_args *a = r->run.a;
+  const json_t *was = catalog_entry(r->catalog, CATALOG_BUCKETS, name);
+  const json_t *is = catalog_entry(r->run.cluster, CATALOG_BUCKETS, name);
+  const json_t *pending = json_object_get(json_object_get(r->record, "deleted"), "buckets");
+  if (r->rebuilds && json_object_get(json_object_get(r->record, "done"), name)) {
+    printf("bucket %s: restored by an earlier run, and left as it is\n", name);
+    return CMD_OK;
+  }
+  if (is && !r->rebuilds && !json_object_get(pending, name))
+    return restore_sources_add(r, name, json_object_get(was, "replication") ? was : is);
+  /* A bucket is emptied before it is deleted, and its copy has followed that. */
+  if (!was || (!r->at_ms && restore_is_own(r, r->copy)))
+    return REFUSE(r, "there is no bucket `%s`; if it was deleted, give --at a time when it existed",
+                  name);
+  if (a->prefix) return REFUSE(r, "--prefix repairs a bucket that exists, and `%s` is gone", name);
+  restore_bucket_want(r, name);
+  return restore_sources_add(r, name, was);
+}
+
+static int work_choose(struct restore *r, const json_t *names) {
+  const struct cmd_args *a = r->run.a;
+  _cleanup_free_ const char **sorted =
+      alloc_checked(catalog_sorted_keys(a->bucket ? names : buckets_of(r->catalog)));
+  int status = CMD_OK;
+  if (r->at_ms)
+    printf("Back to %s, which is %s.\n", moment_local((int64_t)r->at_ms).text,
+           moment_utc((int64_t)r->at_ms).text);
+  if (r->copy) {
+    printf("The catalog is ");
+    print_text(text_of(r->copy, "name"));
+    printf(", copied %s.\n", moment_age(number_of(r->copy, "ms"), (int64_t)realtime_ms()).text);
+  }
+  if (r->rebuilds && !json_object_get(r->record, "done"))
+    restore_accounts_want(r);
+  else if (a->new_secrets && !(r->rebuilds && flag_of(r->record, "new_secrets")))
+    return REFUSE(r, "this run restores no access keys, so --new-secrets would replace nothing");
+  if (r->rebuilds && flag_of(r->copy, "incomplete"))
+    restore_report(r, "missing", "*",
+                   json_string("the catalog lacks records that the lost cluster could not read"));
+  for (size_t i = 0; status == CMD_OK && sorted[i]; i++) status = bucket_choose(r, sorted[i]);
+  return status;
+}
+
+/* ---- the run ---- */
+
+static uint64_t repair_print(const struct copy_repair *repair, const char *lead) {
+  const uint64_t *n = repair->counts;
+  printf(
+      "%s%llu overwritten, %llu created, %llu deleted, and %llu put back with their version id.\n",
+      lead, (unsigned long long)n[COPY_OVERWRITE], (unsigned long long)n[COPY_CREATE],
+      (unsigned long long)n[COPY_DELETE], (unsigned long long)n[COPY_PUT_BACK]);
+  return n[COPY_OVERWRITE] + n[COPY_CREATE] + n[COPY_DELETE] + n[COPY_PUT_BACK];
+}
+
+static _waits_ int buckets_repair(struct restore *r) {
+  const struct cmd_args *a = r->run.a;
+  struct copy_repair repair;
+  int status = restore_repair(r, COPY_COMPARE, &repair);
+  if (status != CMD_OK) return status;
+  if (r->has_failures && !a->force)
+    return FAIL(r, "nothing is changed, because the comparison is incomplete; --force goes on");
+  const uint64_t changes = repair_print(&repair, "The plan: ");
+  if (repair.counts[COPY_KEEP])
+    printf("Keys that stay although the copy lacks them: %llu. --delete deletes them.\n",
+           (unsigned long long)repair.counts[COPY_KEEP]);
+  if (!changes && !r->at_ms)
+    puts("The copy follows every change, also a wrong one. --at chooses a time before the damage.");
+  if (!changes || a->plan) return CMD_OK;
+  signal(SIGINT, SIG_DFL);
+  signal(SIGTERM, SIG_DFL);
+  import_target_close(&r->run); /* No key of root stays behind if the answer is Ctrl-C. */
+  if (!a->yes && !cmd_confirmed("site")) return CMD_REFUSED;
+  import_signals_catch();
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  status = import_target_open(&r->run);
+  if (status == CMD_OK) status = restore_repair(r, COPY_WRITE, &repair);
+  if (status == CMD_OK) repair_print(&repair, "Done: ");
+  return status;
+}
+
+static void sum_print(const struct restore *r, enum copy_mode mode) {
+  struct sentence s = {"In all: "};
+  for (enum catalog_section section = CATALOG_USERS; section < CATALOG_SECTIONS; section++) {
+    sentence_add_count(&s, (long long)json_object_size(catalog_entries(r->wanted, section)),
+                       section == CATALOG_KEYS ? "access key" : catalog_entry_nouns[section]);
+    sentence_add(&s, ", ");
+  }
+  import_report_words(&s, mode, &r->sum);
+  sentence_add(&s, ".");
+  sentence_print("", &s);
+}
+
+static _waits_ int fill_plan(struct restore *r) {
+  const json_t *room = json_object_get(json_object_get(r->run.status, "summary"), "free_bytes");
+  const int status = restore_fill(r, COPY_COUNT);
+  if (status != CMD_OK) return status;
+  sum_print(r, COPY_COUNT);
+  if (r->sum.encrypted && !json_array_size(json_object_get(r->run.s3, "encryption_keys")))
+    return REFUSE(r, "some objects are encrypted, and this cluster has no encryption.keys");
+  if (!json_is_integer(room)) return CMD_OK;
+  printf("There is room for %s.\n", bytes_words(json_integer_value(room)).text);
+  if (r->sum.bytes <= (uint64_t)json_integer_value(room) || flag_of(r->record, "unfinished"))
+    return CMD_OK;
+  return FAIL(r, "the copies are larger than the free space");
+}
+
+static _waits_ int fill_steps(struct restore *r) {
+  int status = restore_settings_send(r, RESTORE_BEFORE_OBJECTS);
+  const uint64_t findings = r->run.report.findings;
+  if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);
+  if (status == CMD_OK && r->at_ms && r->run.report.findings == findings)
+    status = restore_backup_rewind(r);
+  if (status != CMD_OK) return status;
+  if (r->has_failures && !r->run.a->force)
+    return FAIL(r, "the settings wait for a run without failures, or for --force");
+  import_target_close(&r->run); /* The next copy of the catalog must not have its access key. */
+  status = restore_settings_send(r, RESTORE_AFTER_OBJECTS);
+  return status == CMD_OK ? record_end(r) : status;
+}
+
+static _waits_ int fill_run(struct restore *r) {
+  const bool replaces = r->run.a->new_secrets && !json_object_get(r->record, "done");
+  int status = replaces ? restore_secrets_replace(r) : CMD_OK;
+  if (status == CMD_OK) status = record_begin(r);
+  if (status != CMD_OK) return status;
+  if (fill_steps(r) != CMD_OK) {
+    fflush(stdout);
+    fputs("The restore is unfinished. The same command continues it.\n", stderr);
+    return CMD_FAILED;
+  }
+  sum_print(r, COPY_WRITE);
+  if (replaces)
+    printf(
+        "Every restored access key and password has a new secret, which is in %s.\n"
+        "The secrets of the configuration, such as root.key, are yours to replace.\n",
+        r->run.a->new_secrets);
+  return CMD_OK;
+}
+
+/* Clients may have used the cluster since, so the same command changes nothing. */
+static int finished_report(struct restore *r) {
+  const long long findings = number_of(r->record, "findings");
+  if (!choice_is_repeated(r, r->record) ||
+      (r->run.a->new_secrets && !flag_of(r->record, "new_secrets")))
+    return REFUSE(r,
+                  "this cluster has been restored with other options; --bucket repairs a bucket, "
+                  "and a whole restore needs empty drives");
+  puts("This restore has finished before, so nothing is compared or changed. --bucket does that.");
+  return findings ? FAIL(r, "things that it could not restore: %lld", findings) : CMD_OK;
+}
+
+static _waits_ int restore_run(struct restore *r) {
+  const struct cmd_args *a = r->run.a;
+  json_auto_t *names = json_object();
+  int status = names_read(r, names);
+  if (status == CMD_OK) status = cluster_ask(r);
+  if (status == CMD_OK && !a->bucket && json_object_get(r->record, "findings"))
+    return finished_report(r);
+  if (status == CMD_OK) status = import_source_connect(&r->run);
+  import_signals_catch();
+  if (status == CMD_OK) status = import_target_open(&r->run);
+  if (status == CMD_OK) status = catalog_choose(r, names);
+  if (status == CMD_OK) status = work_choose(r, names);
+  const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
+  if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
+  if (status == CMD_OK && fills) status = restore_settings_send(r, RESTORE_PLAN);
+  if (status == CMD_OK && !r->rebuilds && json_array_size(r->sources) &&
+      !set_has_all(buckets_of(r->wanted), names))
+    status = buckets_repair(r);
+  if (status == CMD_OK && fills) status = a->plan ? fill_plan(r) : fill_run(r);
+  if (status != CMD_OK || !r->run.report.findings) return status;
+  printf("Things that %s restored: %llu; see above.\n", a->plan ? "cannot be" : "are not",
+         (unsigned long long)r->run.report.findings);
+  return CMD_FAILED;
+}
+
+static _waits_ void restore_main(void *arg) {
+  struct restore *r = container_of(arg, struct restore, run);
+  r->run.exit_status = restore_run(r);
+  import_target_close(&r->run);
+  remote_close(TAKE(r->run.source));
+}
+
+int cmd_site_restore(const struct cmd_args *a) {
+  const int64_t now_ms = (int64_t)realtime_ms();
+  int64_t at_ms = 0;
+  if (a->at && moment_is_split(a->address))
+    return cmd_misused("site", "a TIME with spaces needs quotes: --at \"2h ago\"");
+  const char *fault = a->at ? moment_parse(a->at, now_ms, &at_ms) : NULL;
+  if (!fault && a->at && at_ms <= 0) fault = "is before any backup";
+  if (!fault && at_ms > now_ms) fault = "lies in the future";
+  if (fault) return cmd_misused("site", "--at `%s` %s", a->at, fault);
+  if (!a->bucket && (a->prefix || a->deletes))
+    return cmd_misused("site", "%s needs --bucket", a->prefix ? "--prefix" : "--delete");
+  json_auto_t *prefix = json_string(a->prefix ? a->prefix : "");
+  if (!prefix) return cmd_misused("site", "--prefix is not UTF-8");
+  struct restore r = {
+      {a, .command = "site"}, (uint64_t)at_ms, .wanted = catalog_new(), .sources = json_array()};
+  const int status = import_run_steps(&r.run, restore_main);
+  json_t *all[] = {r.remotes, r.record, r.copy, r.wanted, r.sources};
+  for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
+  return status;
+}

@@ -1,0 +1,75 @@
+/* restore.h: the state of one `kofn site restore`, and the steps that restore.c puts in order.
+ *
+ * A step that returns an exit status has printed the reason unless that is CMD_OK. */
+#ifndef KOFN_SERVER_CMD_SITE_RESTORE_H
+#define KOFN_SERVER_CMD_SITE_RESTORE_H
+
+#include "config/base/alloc.h"
+#include "server/cmd/bucket/moment.h"
+#include "server/cmd/import/run.h"
+
+#define FAIL(r, ...) import_report_error(&(r)->run, CMD_FAILED, __VA_ARGS__)
+#define REFUSE(r, ...) import_report_error(&(r)->run, CMD_REFUSED, __VA_ARGS__)
+
+struct restore {
+  struct import_run run; /* the two stores, the cluster's catalog and the report */
+  uint64_t at_ms;        /* 0: the latest state */
+  uint64_t began_ms;     /* by the host's clock */
+  json_t *remotes;       /* of the cluster's configuration, as the admin port lists them */
+  json_t *record;        /* see restore.c */
+
+  json_t *copy;    /* the chosen copy of the catalog, or NULL; see catalogs.c */
+  json_t *catalog; /* borrowed from `copy` */
+  bool rebuilds;   /* The cluster is new, and takes the place of the lost one. */
+  json_t *wanted;  /* a catalog of the entries that this run brings back */
+  /* The copies to read. Each is {"bucket", "target", "prefix", "complete"}. A bucket that
+   * `wanted` has is filled, and any other is repaired. */
+  json_t *sources;
+  struct copy_progress sum;
+  bool has_failures; /* that another run may not have */
+};
+
+/* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
+_must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
+                                              struct slice secret);
+
+/* sources.c: returns whether one of r->remotes has the address of --from. */
+bool restore_is_source(const struct restore *r, const json_t *remote);
+/* Adds a bucket's copies to r->sources, and reports what its rules leave out. */
+_must_check_ int restore_sources_add(struct restore *r, const char *bucket, const json_t *entry);
+
+/* settings.c: these add to r->wanted. */
+void restore_accounts_want(struct restore *r);
+void restore_bucket_want(struct restore *r, const char *bucket);
+/* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */
+_must_check_ int restore_secrets_replace(struct restore *r);
+enum restore_stage { RESTORE_PLAN, RESTORE_BEFORE_OBJECTS, RESTORE_AFTER_OBJECTS };
+_must_check_ int restore_settings_send(struct restore *r, enum restore_stage stage);
+/* Has future buckets copied again, if the lost cluster did that. */
+_must_check_ int restore_backup_resume(struct restore *r);
+
+/* objects.c: refuses a cluster that has objects. */
+_must_check_ _waits_ int restore_empty_check(struct restore *r);
+/* Counts or copies the versions of the wanted buckets into r->sum. */
+_must_check_ _waits_ int restore_fill(struct restore *r, enum copy_mode mode);
+/* Shows (COPY_COMPARE) or makes the changes of the other buckets, and counts them in `repair`. */
+_must_check_ _waits_ int restore_repair(struct restore *r, enum copy_mode mode,
+                                        struct copy_repair *repair);
+/* Tells the second site that the filled buckets lack what came after --at. */
+_must_check_ _waits_ int restore_backup_rewind(struct restore *r);
+
+/* Reports a finding about a bucket, or about the whole cluster if that is "*". It takes `why`. */
+static inline void restore_report(struct restore *r, const char *finding, const char *bucket,
+                                  json_t *why) {
+  import_report_finding(&r->run, finding,
+                        json_pack("{s:s, s:s, s:o}", "kind", "bucket", "name", bucket, "why", why));
+}
+
+static inline bool restore_is_own(const struct restore *r, const json_t *copy) {
+  return strcmp(text_of(copy, "cluster"), text_of(r->run.status, "cluster_id")) == 0;
+}
+
+/* Returns the configured remote of a name or of a target REMOTE/BUCKET, or NULL. */
+const json_t *restore_remote_find(const struct restore *r, const char *target);
+
+#endif

@@ -1,0 +1,149 @@
+/* settings.c: brings back users, access keys and settings, as catalogs that the admin port applies.
+ *
+ * Before the objects, a bucket gets only the settings that its versions need. Nothing then expires,
+ * announces, encrypts or refuses them, and without access keys and policies no client sees a bucket
+ * that is half restored. */
+#include "config/base/err.h"
+#include "server/catalog/write.h"
+#include "server/cmd/catalog/job.h"
+#include "server/cmd/site/restore.h"
+#include "server/identity/users_root.h"
+#include "server/s3/replication/rules.h"
+
+void restore_accounts_want(struct restore *r) {
+  const char *name;
+  json_t *entry;
+  for (enum catalog_section s = 0; s < CATALOG_BUCKETS; s++)
+    json_object_foreach(catalog_entries(r->catalog, s), name, entry) {
+      if (s != CATALOG_KEYS || !import_key_is_temporary(entry))
+        json_object_set_new(catalog_entries(r->wanted, s), name, json_deep_copy(entry));
+    }
+}
+
+/* A cluster without the remote, such as that of a drill, must not write to the second site. */
+void restore_bucket_want(struct restore *r, const char *bucket) {
+  json_t *entry = json_deep_copy(catalog_entry(r->catalog, CATALOG_BUCKETS, bucket));
+  json_t *rules = json_object_get(entry, "replication");
+  for (size_t i = json_array_size(rules); i-- > 0;) {
+    const char *to = text_of(json_array_get(rules, i), "to");
+    if (restore_remote_find(r, to)) continue;
+    restore_report(
+        r, "note", bucket,
+        catalog_words("it will not be copied to %s, because that remote is not configured", to));
+    json_array_remove(rules, i);
+  }
+  if (!json_array_size(rules)) json_object_del(entry, "replication");
+  json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
+}
+
+static void text_wipe(struct byte_writer *text) {
+  if (text->data) explicit_bzero(text->data, text->len);
+  byte_writer_free(text);
+}
+
+static int text_write(const json_t *catalog, struct byte_writer *text) {
+  text->max = CATALOG_BYTES_MAX;
+  const int err = catalog_write(catalog, true, text);
+  put_u8(text, 0);
+  return text->failed ? ERR_TOO_LARGE : err;
+}
+
+/* A secret that an earlier run has replaced stays, because it may have been handed out. */
+int restore_secrets_replace(struct restore *r) {
+  _cleanup_(text_wipe) struct byte_writer text = {0};
+  json_auto_t *file = catalog_new();
+  json_t *keys = catalog_entries(r->wanted, CATALOG_KEYS), *key;
+  const char *name, *path = r->run.a->new_secrets;
+  json_object_foreach(keys, name, key) {
+    const char *secret = text_of(catalog_entry(r->run.cluster, CATALOG_KEYS, name), "secret_key");
+    struct key_record generated;
+    key_record_random(fiber_env(), &generated);
+    if (!secret[0] || strcmp(secret, text_of(key, "secret_key")) == 0)
+      secret = generated.secret_key;
+    json_object_set_new(key, "secret_key", alloc_checked(json_string(secret)));
+    explicit_bzero(generated.secret_key, sizeof generated.secret_key);
+  }
+  json_object_set(file, catalog_section_names[CATALOG_KEYS], keys);
+  int err = text_write(file, &text);
+  if (err == 0) err = cmd_catalog_file_replace(path, (const char *)text.data);
+  return err < 0 ? REFUSE(r, "cannot write %s: %s", path, err_words(err)) : CMD_OK;
+}
+
+/* In a living cluster the bucket gets its rules at once, or `replicate add --all` would give it a
+ * new target. An import ignores the default retention. */
+static void catalog_reduce(const struct restore *r, json_t *catalog) {
+  static const char *const needed[] = {"owner",      "pool",        "location", "dialect",
+                                       "versioning", "object_lock", "ownership"};
+  const char *name, *field;
+  json_t *entry, *value;
+  void *next;
+  json_object_clear(catalog_entries(catalog, CATALOG_KEYS));
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
+    json_object_foreach_safe(entry, next, field, value) {
+      bool stays = !r->rebuilds && strcmp(field, "replication") == 0;
+      for (size_t i = 0; i < ARRAY_LEN(needed); i++) stays |= strcmp(field, needed[i]) == 0;
+      if (!stays) json_object_del(entry, field);
+    }
+  }
+  json_object_foreach(catalog_entries(catalog, CATALOG_USERS), name, entry) {
+    json_object_del(entry, "quota");
+  }
+}
+
+int restore_settings_send(struct restore *r, enum restore_stage stage) {
+  _cleanup_(text_wipe) struct byte_writer text = {0};
+  json_auto_t *catalog = alloc_checked(json_deep_copy(r->wanted));
+  const char *path = stage == RESTORE_PLAN ? "/admin/v1/catalog/plan" : "/admin/v1/catalog/apply";
+  const json_t *item;
+  size_t i;
+  if (stage == RESTORE_BEFORE_OBJECTS) catalog_reduce(r, catalog);
+  const int err = text_write(catalog, &text);
+  if (err < 0) return FAIL(r, "cannot write the catalog: %s", err_words(err));
+  json_auto_t *report = cmd_catalog_job(r->run.a->address, "POST", path, (const char *)text.data);
+  if (!report) return CMD_FAILED;
+  json_array_foreach(r->run.a->plan ? json_object_get(report, "changes") : NULL, i, item) {
+    import_report_change(&r->run, item, false);
+  }
+  json_array_foreach(json_object_get(report, "problems"), i, item) {
+    struct sentence s = {""};
+    sentence_add(&s, "%s: %s", text_of(item, "where"), text_of(item, "cause"));
+    puts(s.text);
+  }
+  if (i > 0) return REFUSE(r, "this cluster cannot take the catalog, for the reasons above");
+  if (strcmp(text_of(report, "state"), "done") == 0) return CMD_OK;
+  return FAIL(r, "cannot apply the catalog: %s", text_of(report, "error"));
+}
+
+/* The lost cluster has passed the checks of this remote, or its operator has accepted them. */
+static int remote_resume_all(struct restore *r, const char *remote, const char *prefix) {
+  char path[ADMIN_PATH_BYTES_MAX];
+  json_auto_t *answer = NULL;
+  snprintf(path, sizeof path,
+           "/admin/v1/replication/all?remote=%s&force=true&bucket_prefix=", remote);
+  if (cmd_path_append(path, sizeof path, prefix) &&
+      cmd_ask(r->run.a->address, "POST", path, NULL, &answer) == 200)
+    return CMD_OK;
+  restore_report(r, "failed", "*",
+                 catalog_words("new buckets are not copied; see `kofn replicate add --all %s`: %s",
+                               remote, text_of(answer, "error")));
+  return r->run.a->force ? CMD_OK : CMD_FAILED;
+}
+
+int restore_backup_resume(struct restore *r) {
+  json_auto_t *resumed = json_object();
+  const char *name;
+  json_t *entry, *rule;
+  size_t i;
+  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      const char *id = text_of(rule, "id");
+      const char *remote = text_of(restore_remote_find(r, text_of(rule, "to")), "name");
+      if (!remote[0] || json_object_get(resumed, remote) ||
+          !slice_starts_with(slice_str(id), SLICE_LIT(S3_BACKUP_RULE)))
+        continue;
+      json_object_set(resumed, remote, json_true());
+      if (remote_resume_all(r, remote, strrchr(id, ':') + 1) != CMD_OK) return CMD_FAILED;
+    }
+  }
+  return CMD_OK;
+}

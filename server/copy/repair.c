@@ -1,0 +1,175 @@
+/* repair.c: repairs one key of a bucket that clients use, from its backup; see struct copy_repair.
+ *
+ *   put back the versions that the target lacks -> make the source's current version current
+ *
+ * The first step needs a kofn with versions on both sides. No version is deleted by its id. Both
+ * histories of the key are in memory. */
+#include <jansson.h>
+
+#include "server/copy/transfer.h"
+
+#define PAGE_VERSIONS 1000
+#define ATTEMPTS_MAX 3
+
+struct repair {
+  struct copy *copy;
+  struct slice key;
+  struct key_versions *source, *target;
+  struct plan plan;
+  struct key_report report;
+  const struct copy_version *current; /* at the target, after the changes so far; may be NULL */
+};
+
+static void transfer_free(struct transfer *t) {
+  copy_object_clear(&t->source);
+  copy_object_clear(&t->target);
+}
+#define TRANSFER _cleanup_(transfer_free) struct transfer
+
+static struct copy_object object_of(struct copy_store *store, struct slice key,
+                                    const struct copy_version *v) {
+  return (struct copy_object){store, key, v ? v->id : SLICE_LIT(""), v ? v->size : 0, v};
+}
+
+static struct transfer transfer_of(struct repair *r, const struct copy_version *source,
+                                   const struct copy_version *target) {
+  struct copy_state *s = r->copy->state;
+  return (struct transfer){r->copy,
+                           &r->plan,
+                           &r->plan.rules,
+                           &r->report,
+                           .source = object_of(&s->source, r->key, source),
+                           .target = object_of(&s->target, r->key, target)};
+}
+
+static const struct copy_version *object_or_null(const struct copy_version *v) {
+  return v && !v->marker ? v : NULL;
+}
+
+/* Makes a change, unless the copy only compares, and counts it. Returns false after a finding. */
+static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_change change) {
+  struct copy_repair *options = r->copy->repair;
+  const struct copy_version *newest = versions_newest(r->target);
+  enum outcome outcome = OUTCOME_OK;
+  if (change != COPY_KEEP && !t->beneath.len && newest && newest->time_ms > options->began_ms) {
+    transfer_report(t, OUTCOME_CONFLICT, "a client has written it meanwhile, and that write stays");
+    return false;
+  }
+  for (unsigned i = 0; change != COPY_KEEP && r->copy->mode == COPY_WRITE && i < ATTEMPTS_MAX; i++)
+    if ((outcome = send_version(t)) != OUTCOME_STALE) break;
+  if (outcome) {
+    transfer_report(t, outcome, t->why);
+    return false;
+  }
+  options->counts[change]++;
+  if (options->changed) options->changed(r->copy, change, t->source.listed, t->target.listed);
+  return true;
+}
+
+/* ---- versions that the target lacks ---- */
+
+static json_t *ids_of(const struct key_versions *side) {
+  json_t *ids = alloc_checked(json_object());
+  list_foreach(it, &side->newest) {
+    const struct slice id = version_of(it)->id;
+    if (json_object_setn_new_nocheck(ids, (const char *)id.data, id.len, json_true()) < 0)
+      alloc_checked(NULL);
+  }
+  return ids;
+}
+
+static bool ids_have(const json_t *ids, const struct copy_version *v) {
+  return json_object_getn(ids, (const char *)v->id.data, v->id.len);
+}
+
+/* Both sides are walked from the oldest version up. A missing version goes beneath the first one of
+ * the target that is younger. */
+static _waits_ void versions_put_back(struct repair *r) {
+  json_auto_t *ids = ids_of(r->target);
+  const struct list *top = &r->target->newest, *above = top->prev;
+  for (const struct list *it = r->source->newest.prev; it != &r->source->newest; it = it->prev) {
+    const struct copy_version *v = version_of(it);
+    if (ids_have(ids, v)) continue;
+    while (above != top && version_of(above)->time_ms <= v->time_ms) above = above->prev;
+    TRANSFER t = transfer_of(r, v, above == top ? object_or_null(r->current) : NULL);
+    if (above != top) t.beneath = version_of(above)->id;
+    if (change_make(r, &t, COPY_PUT_BACK) && above == top) r->current = v;
+    if (r->report.unreachable || fiber_cancelled()) return;
+  }
+}
+
+/* ---- the current version ---- */
+
+/* Returns OUTCOME_DIFFERS unless the two objects provably have the same bytes and metadata. */
+static _waits_ enum outcome objects_compare(struct transfer *t) {
+  const struct copy_version *a = t->source.listed, *b = t->target.listed;
+  const bool same_etag = slice_eq(a->etag, b->etag);
+  if (a->size != b->size) return OUTCOME_DIFFERS;
+  if (same_etag && a->time_ms == b->time_ms) return OUTCOME_OK;
+  enum outcome outcome = transfer_describe(t, &t->source, DESCRIBE_HEAD | DESCRIBE_TAGS);
+  if (outcome || slice_eq(fact(&t->source, FACT_STAMP), slice_str(align_stamp(b).text)))
+    return outcome;
+  if (!same_etag) return OUTCOME_DIFFERS;
+  outcome = transfer_describe(t, &t->target, DESCRIBE_HEAD | DESCRIBE_TAGS);
+  if (outcome) return outcome;
+  return facts_differ(written(&t->source.facts), written(&t->target.facts),
+                      FACTS_HEADERS | FACTS_TAGS)
+             ? OUTCOME_DIFFERS
+             : OUTCOME_OK;
+}
+
+static _waits_ void current_repair(struct repair *r) {
+  const struct copy_version *wanted = object_or_null(versions_newest(r->source));
+  const struct copy_version *current = object_or_null(r->current);
+  const struct copy_version marker = {.key = r->key, .id = SLICE_LIT(""), .marker = true};
+  if (wanted == current) return;
+  TRANSFER t = transfer_of(r, wanted ? wanted : &marker, current);
+  const enum outcome outcome = wanted && current ? objects_compare(&t) : OUTCOME_DIFFERS;
+  t.as_new = true;
+  if (outcome == OUTCOME_DIFFERS && wanted)
+    change_make(r, &t, current ? COPY_OVERWRITE : COPY_CREATE);
+  else if (outcome == OUTCOME_DIFFERS)
+    change_make(r, &t, r->copy->deletes ? COPY_DELETE : COPY_KEEP);
+  else if (outcome)
+    transfer_report(&t, outcome, t.why);
+}
+
+/* ---- the whole key ---- */
+
+static _waits_ enum outcome history_list(struct copy_object side, struct key_versions *versions,
+                                         char *why) {
+  _cleanup_(lister_free) struct lister l = {side.store, side.key, .one_key = true};
+  enum outcome outcome = OUTCOME_OK;
+  while (versions->has_older && !outcome && !l.ended)
+    outcome = lister_fetch(&l, PAGE_VERSIONS, &versions->newest, why);
+  return outcome;
+}
+
+static void versions_take(struct key_versions *to, struct key_versions *from) {
+  *to = *from;
+  list_init(&to->newest);
+  list_splice_back(&to->newest, &from->newest);
+}
+
+_waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_versions *source,
+                              struct key_versions *target) {
+  const struct copy_state *s = copy->state;
+  struct key_versions ours, theirs;
+  versions_take(&ours, source);
+  versions_take(&theirs, target);
+  struct repair r = {copy, key, &ours, &theirs, .plan = {.source = &ours, .target = &theirs}};
+  r.plan.rules = (struct plan_rules){PLAN_WRITE, .source = s->source.traits,
+                                     .target = s->target.traits, .key = key};
+  struct transfer whole_key = transfer_of(&r, NULL, NULL);
+  enum outcome outcome = history_list(whole_key.source, &ours, whole_key.why);
+  if (!outcome) outcome = history_list(whole_key.target, &theirs, whole_key.why);
+  if (outcome) transfer_report(&whole_key, outcome, whole_key.why);
+  r.current = versions_newest(&theirs);
+  if (!outcome && s->source.traits.kofn && keeps_ids(&r.plan.rules)) versions_put_back(&r);
+  if (!outcome && !r.report.unreachable) current_repair(&r);
+  copy->progress.keys += ours.count > 0;
+  copy->progress.versions_done += ours.count;
+  versions_free(&ours.newest);
+  versions_free(&theirs.newest);
+  return r.report.unreachable ? ERR_PEER_DOWN : r.report.failed ? ERR_UNAVAILABLE : 0;
+}

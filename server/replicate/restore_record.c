@@ -1,0 +1,34 @@
+/* restore_record.c: see restore_record.h. */
+#include "server/replicate/restore_record.h"
+
+#include "config/base/alloc.h"
+#include "config/base/err.h"
+
+#define KEY SLICE_LIT("restore")
+
+static const struct id128 site_docs = {
+    {'k', 'o', 'f', 'n', ' ', 's', 'i', 't', 'e', ' ', 'o', 'r', 'i', 'g', 'i', 'n'}};
+
+static json_t *record_parse(struct slice text) {
+  json_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
+  if (!json_is_object(record)) json_decref(TAKE(record));
+  return record;
+}
+
+_waits_ int restore_record_read(struct object_layer *o, json_t **ret_record) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &site_docs, KEY, &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  json_t *record = err == 0 ? record_parse(doc.text) : NULL;
+  *ret_record = record ? record : alloc_checked(json_object());
+  return 0;
+}
+
+_waits_ int restore_record_write(struct object_layer *o, struct slice text) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  json_auto_t *record = record_parse(text);
+  if (!record) return ERR_INVALID;
+  const int err = await_doc_read(o, &site_docs, KEY, &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  return await_doc_write(o, &site_docs, KEY, text, doc.etag);
+}

@@ -1,0 +1,123 @@
+"""test_site_restore.py: which catalog and which copies `kofn site restore` takes, from stores that record nothing."""
+import re
+
+import pytest
+
+import real_minio
+import sites
+from drill import Drill, catalog, contents, copied, current
+from program import kofn
+from wire import expect
+
+
+@pytest.fixture
+def d(work):
+    with Drill(work) as d:
+        d.far = d.cluster()
+        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
+        yield d
+
+
+def site_with(d, *buckets):
+    c = d.cluster()
+    for bucket in buckets:
+        c.make_bucket(bucket)
+        expect(c.put(bucket, "k", bucket), 200)
+        kofn(c, "replicate", "add", bucket, f"backup/copy-of-{bucket}")
+    copied(c)
+    return c
+
+
+def test_partial_and_missing_copies(d):
+    c = site_with(d, "whole")
+    for bucket in ("left", "right", "forgotten"):
+        c.make_bucket(bucket)
+        expect(c.put(bucket, f"{bucket}/k", "x"), 200)
+    for bucket in ("left", "right"):
+        kofn(c, "replicate", "add", bucket, "backup/shared", "--prefix", bucket)
+    copied(c)
+    lost, settings = contents(c), catalog(c)
+    c.stop()
+    new = d.cluster()
+    assert "still to restore: 3" in d.restore(new, "--bucket", "whole")
+    assert contents(new) == {"whole": lost["whole"]}
+    expect(new.put("whole", "k", "in use again"), 200)
+    lost |= contents(new)
+    said = d.restore(new, ends=1)
+    assert "bucket forgotten: it has no copy" in said and 'only the keys that begin with "left"' in said
+    assert contents(new) == lost | {"forgotten": {}} and catalog(new) == settings
+    d.restore(new, ends=1)
+
+
+def test_refusals(d):
+    c, new = site_with(d, "one"), d.cluster()
+    before = catalog(new)
+    for words, reason in ((["--at", "2020-01-01"], "give a later --at"), (["--at", "2999-01-01"], "future"),
+                          (["--at", "2020-01-01", "--bucket", "a/b"], "--prefix"), (["--bucket", "two"], "no bucket"),
+                          (["--catalog", "catalogs/other"], "no copy of a catalog"), (["--delete"], "needs --bucket"),
+                          (["--new-secrets", d.work / "no/file"], "cannot write")):
+        assert reason in d.restore(new, *words, ends=2)
+    assert "would replace nothing" in d.restore(c, "--bucket", "one", "--new-secrets", d.work / "file", ends=2)
+    assert "--key-file" in kofn(new, *d.command[:4], env=d.env, ends=2)
+    assert "not the catalog_key" in kofn(new, *d.command[:5], c.dir / "secret", env=d.env, ends=2)
+    assert catalog(new) == before
+
+
+def test_two_clusters_and_more_than_a_page_of_copies(d):
+    site_with(d, "ours").stop()
+    far = sites.client_of(d.far)
+    old = far.get_object(Bucket="catalogs", Key=d.far.list_keys("catalogs")[0])
+    body, headers = old["Body"].read(), {f"x-amz-meta-{name}": value for name, value in old["Metadata"].items()}
+    for n in range(1050):
+        expect(d.far.put("catalogs", f"test/2025-01-01T00-00-{n / 1000:06.3f}Z.catalog", body, headers=headers), 200)
+    site_with(d, "theirs").stop()
+    new = d.cluster(connected=False)
+    choices = re.findall(r"--catalog (\S+)\n +buckets: (\w+)", d.restore(new, ends=2))
+    assert [bucket for _, bucket in choices] == ["ours", "theirs"]
+    d.restore(new, "--catalog", choices[0][0])
+    assert list(contents(new)) == ["ours"] and new.get("ours", "k").body == b"ours"
+
+
+def test_a_lost_copy_needs_force(d):
+    kofn(d.far, "bucket", "create", "copy-of-gone")
+    site_with(d, "gone", "kept").stop()
+    for path in ("/copy-of-gone/k", "/copy-of-gone"):
+        expect(d.far.request("DELETE", path), 204)
+    new = d.cluster()
+    assert "unfinished" in d.restore(new, ends=1) and "replication" not in catalog(new)
+    assert "NoSuchBucket" in d.restore(new, "--force", ends=1) and "replication" in catalog(new)
+    assert new.get("kept", "k").body == b"kept"
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_from_minio(work):
+    def write(text):
+        for bucket in buckets:
+            for key in ("k", "dir/ü +", text, "deleted"):
+                s3.put_object(Bucket=bucket, Key=key, Body=text, Metadata={"by": text}, Tagging=f"by={text}",
+                              ContentType=f"text/{text}")
+            s3.delete_object(Bucket=bucket, Key="deleted")
+        return copied(c), state(c)
+
+    def state(cluster):
+        return [current(cluster, bucket) for bucket in buckets]
+
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        c, buckets = d.cluster(), ("plain", "photos")
+        s3 = sites.client_of(c)
+        kofn(c, "catalog", "apply", "-", text="buckets: {plain: {}, photos: {versioning: enabled}}")
+        kofn(c, "replicate", "add", "--all", "backup", "--bucket-prefix", "ours-", "--force")
+        then, good = write("good")
+        write("evil")
+        d.restore(c, "--bucket", "plain", "--bucket", "photos", "--at", then, "--delete", "--yes")
+        assert state(c) == good
+        _, last = write("last")
+        for words, expected in (((), last), (("--at", then), good), ((), good)):
+            c.stop()
+            c = d.cluster()
+            d.restore(c, *words)
+            assert state(c) == expected
+            copied(c)
+            kofn(c, "replicate", "verify", "--deep")
