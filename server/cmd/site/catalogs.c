@@ -106,7 +106,7 @@ static _waits_ int places_list(struct search *s) {
 static _waits_ bool copy_read(struct search *s, const json_t *copy, struct remote_call *call) {
   const char *name = text_of(copy, "name"), *version = text_of(copy, "version");
   call->bucket = slice_of(name, strcspn(name, "/"));
-  call->key = slice_str(name + call->bucket.len + 1);
+  call->key = slice_str(name + call->bucket.len + (name[call->bucket.len] == '/'));
   if (version[0]) remote_call_param(call, "versionId", slice_str(version));
   if (s->failure[0]) return false;
   if (await_remote_read(s->r->run.source, call)) return true;
