@@ -1,9 +1,11 @@
 /* delete_objects.c: DeleteObjects: POST ?delete.
  *
- * Up to DELETE_AT_ONCE keys are deleted at a time; each has its own outcome, and the answer says
- * them in the order of the request. Source: Amazon S3 API reference, DeleteObjects. */
+ * Many keys are deleted at a time, so that they share the syncs of the drives. Each has its own
+ * outcome, and the answer says them in the order of the request. Source: Amazon S3 API reference,
+ * DeleteObjects. */
 #include <stdlib.h>
 
+#include "codec/sum/crc32c.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/lock_state.h"
@@ -15,12 +17,16 @@
 #include "server/s3/request/outcome.h"
 #include "server/s3/request/slow_answer.h"
 
-#define DELETE_AT_ONCE 16
+#define DELETE_AT_ONCE 256u    /* one batch of a drive */
+#define DELETE_AT_ONCE_MIN 16u /* Each request may run so many, whatever the others do. */
+/* With the COMMITs that follow them, so many calls leave room for others on a host's connection. */
+#define DELETE_HOST_CALLS_MAX 96u
 
 struct delete_op;
 struct delete_slot {
   struct delete_op *d;
   unsigned item;
+  uint32_t key_crc;
   struct object_version version;
   bool busy;
   bool bypass; /* may pass over governance */
@@ -36,7 +42,7 @@ struct delete_op {
   struct s3_op *op;
   struct s3_delete_list list;
   struct delete_outcome outcomes[S3_DELETE_KEYS_MAX];
-  unsigned next, running;
+  unsigned next, running, width;
   bool starting;
   struct delete_slot slots[DELETE_AT_ONCE];
 };
@@ -88,6 +94,7 @@ static void delete_over(struct delete_slot *slot) {
   delete_log(d->op, &d->list.items[slot->item]);
   slot->busy = false;
   d->running--;
+  d->op->s3->deletes_running--;
   delete_advance(d);
 }
 
@@ -180,7 +187,9 @@ static void delete_start(struct delete_op *d, struct delete_slot *slot) {
     return;
   }
   slot->busy = true;
+  slot->key_crc = crc32c(0, item->key.data, item->key.len);
   d->running++;
+  d->op->s3->deletes_running++;
   struct object_version version;
   bool named = item->version.data && s3_version_parse(item->version, &version) == 0 &&
                d->op->bucket.versioning != VERSIONING_OFF;
@@ -189,13 +198,52 @@ static void delete_start(struct delete_op *d, struct delete_slot *slot) {
                   item->conditions.if_match, action, delete_allowed, slot);
 }
 
+/* Returns how many keys the requests of this loop may delete at a time in the bucket's pool. */
+static unsigned delete_width(const struct s3_op *op) {
+  const struct object_layer *o = op->s3->objects;
+  const struct map_pool *pool = &o->map->pools[op->bucket.pool];
+  unsigned drives[MAP_HOSTS_MAX] = {0}, most = 0;
+  for (unsigned i = 0; i < pool->drive_count; i++) {
+    const unsigned drive = pool->drives[i], host = o->map->drives[drive].host;
+    drives[host] += !o->peers[drive]->local;
+    most = MAX(most, drives[host]);
+  }
+  return most ? DELETE_HOST_CALLS_MAX * pool->drive_count / (pool->n * most) : DELETE_AT_ONCE;
+}
+
+/* Writes leave out a drive that is behind, so more of them would only give the heal more to do. */
+static bool delete_outruns_a_drive(const struct s3_op *op) {
+  const struct object_layer *o = op->s3->objects;
+  const struct map_pool *pool = &o->map->pools[op->bucket.pool];
+  for (unsigned i = 0; i < pool->drive_count; i++)
+    if (o->peers[pool->drives[i]]->lag_ops >= OBJECT_LAG_OPS_MAX) return true;
+  return false;
+}
+
+/* Deletes of one key's versions contend with each other, so more of them would only collide. */
+static bool delete_may_start(const struct delete_op *d) {
+  if (d->next == d->list.count) return false;
+  if (d->running < DELETE_AT_ONCE_MIN) return true;
+  if (d->op->s3->deletes_running >= MIN(d->width, DELETE_AT_ONCE)) return false;
+  if (delete_outruns_a_drive(d->op)) return false;
+  const struct slice key = d->list.items[d->next].key;
+  const uint32_t crc = crc32c(0, key.data, key.len);
+  unsigned same = 0;
+  for (unsigned i = 0; i < DELETE_AT_ONCE; i++)
+    same += d->slots[i].busy && d->slots[i].key_crc == crc;
+  return same < DELETE_AT_ONCE_MIN;
+}
+
 /* Results that come at once must not make this function recurse for each key. */
 static void delete_advance(struct delete_op *d) {
   if (d->starting) return;
   d->starting = true;
   if (d->op->gone) d->next = d->list.count; /* what was begun ends; nothing more is begun */
-  for (unsigned i = 0; i < DELETE_AT_ONCE; i++)
-    while (d->next < d->list.count && !d->slots[i].busy) delete_start(d, &d->slots[i]);
+  while (delete_may_start(d)) {
+    struct delete_slot *slot = d->slots;
+    while (slot->busy) slot++;
+    delete_start(d, slot);
+  }
   d->starting = false;
   if (d->running == 0) delete_answer(d);
 }
@@ -212,6 +260,7 @@ static void delete_read(struct s3_op *op, struct slice body) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
+  d->width = delete_width(op);
   delete_advance(d);
 }
 

@@ -31,6 +31,7 @@ struct s3 {
   struct sigv4_keys keys;
   sigv2_sub_resource_fn sub_resource; /* set by s3_handler */
   unsigned unnamed_bodies;            /* S3_UNNAMED_BODIES_MAX */
+  unsigned deletes_running;           /* keys of all DeleteObjects requests */
   /* s3_report_start sets these. */
   struct s3_report *report;
   void (*ended)(struct s3_outcome *outcome);
