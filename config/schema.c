@@ -268,7 +268,7 @@ const struct field schema_fields[] = {
     {SECTION_DRIVE, "inline_max", FIELD_SIZE, IN_CONFIG(drive.inline_max_bytes), false, 0, MIB,
      "16KiB", 0, "largest chunk that is stored in the index"},
     {SECTION_DRIVE, "append_max", FIELD_SIZE, IN_CONFIG(drive.append_max_bytes), false, 0, MIB,
-     "1MiB", 0, "largest chunk that is appended to a segment; a larger one is a file"},
+     "1MiB", 0, "largest chunk in a segment; at the default, hard disks go up to 4MiB"},
     {SECTION_DRIVE, "direct_writes", FIELD_BOOL, IN_CONFIG(drive.direct_writes), false, 0, 1,
      "true", 0, "make large writes past the page cache, where the file system allows it"},
     {SECTION_DRIVE, "rotational", FIELD_SWITCH, IN_CONFIG(drive.rotational), false, 0, 0, "auto", 0,
@@ -280,7 +280,7 @@ const struct field schema_fields[] = {
     {SECTION_DRIVE, "trash_delay", FIELD_TIME, IN_CONFIG(drive.trash_delay_ms), false, 0, 30 * DAY,
      "60s", 0, "time for which replaced chunks are kept"},
     {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_CONFIG(drive.reader_threads), false, 1, 64,
-     "2", 0, "threads that read, for each drive; up to 16 run if its disk seeks"},
+     "2", 0, "readers of each drive; at least 4 with 8 CPUs, and up to 16 if its disk seeks"},
     {SECTION_DRIVE, "allow_any_filesystem", FIELD_BOOL, IN_CONFIG(drive.allow_any_filesystem),
      false, 0, 1, "false", 0, "format new drives also on NFS, SMB, FUSE, tmpfs and ramfs"},
 

@@ -52,6 +52,9 @@ enum sim_mutant {
   MUTANT_NO_SEGMENT_SYNC,        /* a segment is not synced before its rows */
   MUTANT_NO_SEGMENT_NAME,        /* a new segment's directory is not synced */
   MUTANT_FULL_SEGMENT_UNSYNCED,  /* a batch syncs only the last of its segments */
+  MUTANT_APPENDED_UNSYNCED,      /* what a reader lane has appended is not synced */
+  MUTANT_APPENDED_UNNAMED,       /* the directory of its segment is not synced */
+  MUTANT_PENDING_UNLINKED,       /* a segment is unlinked while entries are pending in it */
   MUTANT_GATHERED_AFTER_SYNC,    /* gathered entries are written after the sync */
   MUTANT_SEGMENT_GOES_EARLY,     /* a segment is unlinked with its hindmost entry */
   MUTANT_SWEEP_TAKES_NEW,        /* the sweep frees what is being written */

@@ -112,7 +112,7 @@ static void batch_begin_run(void *arg) {
   }
   b->counters = d->counters;
   b->counters_changed = false;
-  b->dirs = 0;
+  b->dirs = d->appender.dirs = 0;
   b->ops = 0;
   b->incarnation = d->incarnation;
   b->dirty = b->tallied = false;
@@ -171,6 +171,13 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
   d->batch.ops++;
 }
 
+void drive_batch_apply_appended(struct drive *d, const struct peer_request *req,
+                                struct pending_entry *entry, struct peer_reply *reply) {
+  if (entry && appender_entry_is_intact(entry)) d->batch.offered = entry;
+  drive_batch_apply(d, req, reply);
+  d->batch.offered = NULL;
+}
+
 /* A busy drive drops what the batch's flags supersede while their pages are dirty anyway. Flag and
  * drop then become durable together. A quiet drive answers first and drops when it is idle. */
 static void batch_drop_early(struct drive *d) {
@@ -202,6 +209,7 @@ static void batch_commit_run(void *arg) {
   if (b->err == 0) (void)batch_put_counters(d);
   if (b->err == 0 && b->dirty) (void)batch_break(d, incarnation_store(d));
   if (b->err == 0) segment_sync(d);
+  if (b->err == 0) appender_sync(d);
   for (unsigned dir = 0; dir < STORE_CHUNK_DIRS && b->err == 0; dir++) {
     if (!(b->dirs & 1u << dir)) continue;
     int err = d->store->ops->dir_sync(d->store, dir);
@@ -227,6 +235,7 @@ enum batch_end { BATCH_COMMITTED, BATCH_ABORTED, BATCH_FAILED };
 static void batch_let_go(struct drive *d, enum batch_end end) {
   struct drive_batch *b = &d->batch;
   segment_batch_end(d, end == BATCH_ABORTED);
+  appender_batch_end(&d->appender, end == BATCH_ABORTED);
   if (end == BATCH_COMMITTED) chunks_free(d, &b->unlinks);
   byte_writer_free(&b->unlinks);
   b->unlinks = (struct byte_writer){.max = PEER_BODY_BYTES_MAX};
@@ -288,6 +297,10 @@ static uint64_t gc_delay(struct drive *d) {
   if (drive_below_reserve(d)) return 0;
   uint64_t now = drive_steady_ms(d);
   return d->trash_due_ms > now ? d->trash_due_ms - now : 0;
+}
+
+void drive_collect_appended(struct drive *d) {
+  appender_collect(d);
 }
 
 uint64_t drive_gc(struct drive *d, unsigned budget) {

@@ -11,7 +11,8 @@
  *   write units -> fdatasync(chunk) -> fsync(directory) -> index commit (full sync) ->
  *   the files still have their names (format.c) -> reply
  *
- * The chunks of a batch that go into a segment share one fdatasync (index/segments.c).
+ * The chunks of a batch that go into a segment share one fdatasync (index/segments.c and
+ * index/appender.h).
  *
  * A failed sync or commit, or a SIGBUS in the index map, takes the drive out of service. The host
  * records that in its state directory. */
@@ -32,6 +33,8 @@ enum drive_state {
   DRIVE_FORMATTED, /* carries drive.id */
   DRIVE_FOREIGN,   /* not empty and not ours */
 };
+
+struct pending_entry;
 
 struct drive_error {
   char text[1536]; /* a sentence that names the directory, what is wrong and what to do */
@@ -58,6 +61,7 @@ struct drive_options {
   uint64_t index_map_bytes, reserve_bytes, trash_delay_ms;
   unsigned marks_max; /* A reply with more marks is thinned. Zero means PEER_KILLED_MAX. */
   bool direct_writes; /* see file_allow_direct in store.h */
+  bool keeps_files;   /* A hard disk moves no staged chunk into a segment. */
   enum config_switch rotational;
   uint64_t warm_bytes; /* so much of an index on a hard disk may be read ahead (index/warmer.h) */
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
@@ -129,6 +133,8 @@ struct slice drive_table(const struct drive *d);
 
 /* Serves the verbs that only read, on any thread. Errors go into `reply`. */
 void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *reply);
+/* Returns true for a FETCH that only asks a hard disk to read ahead. */
+bool drive_is_hint(const struct peer_request *req);
 /* Serves a FETCH of a chunk that is open already, without touching index or disk. It fills in the
  * units' CRCs and shows `take` where their bytes lie. If it returns false, drive_read must serve
  * the request. An entry that is freed meanwhile turns into zeros, which fail the gateway's CRC. */
@@ -139,16 +145,27 @@ void drive_stage(struct drive *d, const struct peer_request *req, struct peer_re
 /* Returns true if a staged file must be finished before the request can be applied. */
 bool drive_needs_seal(const struct peer_request *req, struct id128 *ret_data_id);
 /* Runs the first half of ACCEPT on a reader lane: compares the staged chunk's digest with the
- * row's, writes the trailer and calls fdatasync. Returns 0 or the error to reply with. Inline and
- * empty chunks need no seal. */
+ * row's, writes the trailer and calls fdatasync, or moves a short chunk of a hard disk into a
+ * segment. Returns 0 or the error to reply with. Inline and empty chunks need no seal. */
 int drive_seal(struct drive *d, const struct peer_request *req);
+/* Returns when a hard disk last got units of a chunk that could share the next batch's sync, on the
+ * clock of drive_options.now_ms. Returns 0 if no such chunk is open. */
+uint64_t drive_awaited_ms(const struct drive *d);
+/* Checks the chunk that an ACCEPT carries and writes it to a segment, on a reader lane. If this
+ * returns NULL, the batch does both. Release the entry (chunk/pending_entry.h) after the batch. */
+struct pending_entry *drive_append(struct drive *d, const struct peer_request *req);
 
 /* Only the writer lane calls these, and it may reply only after drive_batch_commit has returned 0.
  * The commit syncs the directories that gained a file, then commits the transaction with a full
  * sync. An error in either step fails the drive permanently. */
 _must_check_ int drive_batch_begin(struct drive *d);
 void drive_batch_apply(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
+/* Does the same with what drive_append has returned for the request. */
+void drive_batch_apply_appended(struct drive *d, const struct peer_request *req,
+                                struct pending_entry *entry, struct peer_reply *reply);
 _must_check_ int drive_batch_commit(struct drive *d);
+/* Gives back the space of appended chunks that were refused or dropped. Call it between batches. */
+void drive_collect_appended(struct drive *d);
 /* These take the drive out of service and return ERR_DRIVE_FAILED, or return 0. They do not sync.
  * The writer lane checks that the files of its last batch, or all files, are still the drive's. Any
  * lane may check that no file was denied to the process, because such a file is not damaged. */

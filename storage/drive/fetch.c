@@ -123,8 +123,22 @@ static int fetch_chunk(struct drive *d, struct peer_request *req, struct chunk_n
   return err;
 }
 
+/* A hint has no room for bytes. Release 0.3.0 reads ahead for it too, and then calls it invalid. */
+bool drive_is_hint(const struct peer_request *req) {
+  return req->unit_count == 1 && req->units[0].len == 0 && req->chunk.units_after > 0;
+}
+
+static void fetch_hint(struct drive *d, struct peer_request *req) {
+  struct chunk_name name = {0};
+  if (d->store->rotates && fetch_lookup(d, req, &name) == 0) fetch_ahead_of_open(d, &name, req);
+}
+
 /* An open file outlives its name, but an entry of a segment turns into zeros under its reader. */
 void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *reply) {
+  if (drive_is_hint(req)) {
+    fetch_hint(d, req);
+    return;
+  }
   parts_note_read(d, req->key);
   for (unsigned tries = 0; tries < FETCH_TRIES_MAX; tries++) {
     struct chunk_name name = {0};

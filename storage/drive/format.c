@@ -455,7 +455,7 @@ static int files_check(struct drive *d, uint64_t files) {
 int drive_check_batch(struct drive *d) {
   const struct chunk_name segment = segment_name(d->segment.id);
   uint64_t dirs = d->batch.dirs | (d->segment.id ? 1u << chunk_name_dir(&segment) : 0);
-  return files_check(d, FILES_OF_EVERY_BATCH | dirs << FILE_DIRS);
+  return files_check(d, FILES_OF_EVERY_BATCH | (dirs | d->appender.dirs) << FILE_DIRS);
 }
 
 bool drive_was_denied(const struct drive *d) {

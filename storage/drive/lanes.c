@@ -1,6 +1,6 @@
 /* lanes.c: queues a drive's jobs and runs them on its threads (see lanes.h).
  *
- *   submit -> shared queue ----------------------> any reader -> done
+ *   submit -> shared queue ----------------------> any reader -> done, or (ACCEPT, appended) ->
  *          -> queue of one reader (by data_id) -> that reader -> done, or (ACCEPT, sealed) ->
  *          -> writer queue, lazy queue ---------> writer: begin, apply all, commit -> done
  *   read_here: a READ on the caller's thread, while the index is in memory
@@ -23,89 +23,15 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/util/clock.h"
+#include "storage/drive/chunk/pending_entry.h"
+#include "storage/drive/lanes_state.h"
 #include "storage/protocol/wire/wire.h"
 
-#define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
 #define LANES_READERS_COLD 16 /* A disk that seeks sorts so many reads into a shorter way. */
 /* Chunks that are sealed side by side share the flushes of the file system's journal. */
 #define LANES_READERS_ROTATING 8u
 #define LANES_SEEK_US 2000
 #define LANES_CROWD 32 /* So many reads ahead take a hard disk more than a second. */
-#define LANES_GC_ITEMS 256
-#define LANES_GC_BUSY_MS 1000 /* longest wait for an idle moment under load */
-/* Each run of drive_gc is a transaction with its own syncs. A pause between runs lets more work
- * share one. */
-#define LANES_GC_PAUSE_MS 100
-#define LANES_INSPECT_MS 1000
-#define LANES_LINGER_US_MAX 3000
-#define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
-#define LANES_LINGER_BYTES_MAX (1u << 20)
-#define LANES_NEVER UINT64_MAX
-
-/* drive_job.lane: the index of a reader, or one of these. */
-enum { LANE_SHARED = LANES_READERS_MAX, LANE_WRITES, LANE_LAZY };
-
-struct lane_reader {
-  struct drive_lanes *lanes;
-  pthread_t thread;
-  pthread_cond_t wake;
-  struct list queue;
-  bool idle, turn; /* turn: the shared queue is asked first next time */
-};
-
-struct drive_lanes {
-  struct drive *drive;
-  void (*failed)(void *arg, struct drive *d);
-  void *failed_arg;
-  atomic_bool failed_told;
-  bool rotates;
-  struct stall_watch stall;
-  atomic_uint_fast64_t cold_until_ms; /* no READ outside the lanes before this */
-
-  pthread_mutex_t mutex;
-  struct list shared;
-  struct list writes;
-  unsigned write_count;
-  unsigned writes_awaited; /* so many wake the writer */
-  struct list lazy;
-  uint64_t lazy_due_ms; /* of the oldest; LANES_NEVER: none waits */
-  pthread_cond_t writer_wake;
-  bool stopping;     /* no more submits: readers exit when their queues are empty */
-  bool readers_gone; /* the writer ends when its queues are empty */
-
-  pthread_t writer;
-  uint64_t gc_ms;      /* when garbage collection is due; writer only */
-  uint64_t inspect_ms; /* the same, of the next look at the drive's files and space */
-  pthread_t sweeper;
-  bool sweeps;
-  atomic_bool sweep_stop;
-  unsigned reader_count; /* those that have a queue of their own */
-  unsigned reader_threads, reader_threads_max;
-  struct lane_reader readers[];
-};
-
-static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
-  return delay_ms > LANES_NEVER - now_ms ? LANES_NEVER : now_ms + delay_ms;
-}
-
-static struct drive_job *job_of(struct list *link) {
-  return container_of(link, struct drive_job, link);
-}
-
-static void lanes_check_failed(struct drive_lanes *l) {
-  if (!drive_failed(l->drive) || atomic_exchange(&l->failed_told, true)) return;
-  log_error("drive", "%s: out of service: %s", drive_identity_of(l->drive)->drive_name,
-            drive_failure(l->drive));
-  if (l->failed) l->failed(l->failed_arg, l->drive);
-}
-
-static void lanes_end_job(struct drive_job *job, int err) {
-  if (err < 0) {
-    free(job->reply->body);
-    *job->reply = (struct peer_reply){.err = err};
-  }
-  job->done(job);
-}
 
 /* The caller holds the mutex. */
 static void submit_write(struct drive_lanes *l, struct drive_job *job) {
@@ -128,8 +54,24 @@ static bool reads_are_crowded(const struct drive_lanes *l) {
 static void reader_fetch_briefly(struct drive_lanes *l, struct drive_job *job) {
   struct peer_request brief = *job->req;
   brief.chunk.units_after = 0;
-  drive_read(l->drive, &brief, job->reply);
+  *job->reply = (struct peer_reply){0};
+  if (!drive_is_hint(job->req)) drive_read(l->drive, &brief, job->reply);
   memcpy(job->req->units, brief.units, sizeof brief.units);
+}
+
+/* Seals or appends the job's chunk. Unless that fails, the job then belongs to the writer. */
+static int reader_prepare(struct drive_lanes *l, struct drive_job *job) {
+  if (job->req->unit_count > 0) job->entry = drive_append(l->drive, job->req);
+  int err = drive_seal(l->drive, job->req);
+  pthread_mutex_lock(&l->mutex);
+  l->chunks_coming--;
+  if (err == 0) {
+    job->lane = LANE_WRITES;
+    job->queued = true;
+    submit_write(l, job);
+  }
+  pthread_mutex_unlock(&l->mutex);
+  return err;
 }
 
 static void reader_run(struct drive_lanes *l, struct drive_job *job, bool briefly) {
@@ -140,17 +82,10 @@ static void reader_run(struct drive_lanes *l, struct drive_job *job, bool briefl
       break;
     case PEER_REPAIR:
     case PEER_ACCEPT: {
-      int err = drive_seal(l->drive, job->req);
-      if (err < 0) {
-        *job->reply = (struct peer_reply){.err = err};
-        break;
-      }
-      pthread_mutex_lock(&l->mutex);
-      job->lane = LANE_WRITES;
-      job->queued = true;
-      submit_write(l, job);
-      pthread_mutex_unlock(&l->mutex);
-      return;
+      int err = reader_prepare(l, job);
+      if (err == 0) return;
+      *job->reply = (struct peer_reply){.err = err};
+      break;
     }
     default:
       if (briefly)
@@ -226,138 +161,19 @@ static void *reader_main(void *arg) {
   return NULL;
 }
 
-/* ---- the writer ---- */
-
-static void writer_run(struct drive_lanes *l, struct list *jobs) {
-  int err = drive_batch_begin(l->drive);
-  if (err == 0) {
-    list_foreach(it, jobs) drive_batch_apply(l->drive, job_of(it)->req, job_of(it)->reply);
-    err = drive_batch_commit(l->drive);
-    if (err == 0) err = drive_check_batch(l->drive);
-    drive_stats_sample(l->drive);
-  } else {
-    list_foreach(it, jobs) * job_of(it)->reply = (struct peer_reply){0};
-  }
-  lanes_check_failed(l);
-  struct drive_serial serial = drive_serial_of(l->drive);
-  for (struct list *it; (it = list_pop_front(jobs));) {
-    struct drive_job *job = job_of(it);
-    if (job->reply->err == 0 && (peer_verb_traits(job->req->verb) & VERB_SERIAL))
-      job->reply->serial = serial;
-    lanes_end_job(job, err);
-  }
-}
-
-static void writer_gc(struct drive_lanes *l) {
-  uint64_t delay = drive_gc(l->drive, LANES_GC_ITEMS);
-  if (delay > 0) delay = MAX(delay, (uint64_t)LANES_GC_PAUSE_MS); /* 0: there is more */
-  l->gc_ms = lanes_later(monotonic_ms(), delay);
-  lanes_check_failed(l);
-}
-
-static void writer_inspect(struct drive_lanes *l) {
-  bool serves = drive_check_all(l->drive) == 0;
-  drive_stats_sample(l->drive);
-  if (drive_gc_is_wanted(l->drive)) l->gc_ms = 0;
-  l->inspect_ms = serves ? monotonic_ms() + LANES_INSPECT_MS : LANES_NEVER;
-  lanes_check_failed(l);
-}
-
-/* Takes at most one batch of waiting jobs, with the COMMITs last. */
-static void writer_take(struct drive_lanes *l, struct list *jobs) {
-  struct list *item;
-  unsigned count = 0;
-  while (count < DRIVE_BATCH_OPS_MAX && (item = list_pop_front(&l->writes))) {
-    job_of(item)->queued = false;
-    list_push_back(jobs, item);
-    count++;
-  }
-  l->write_count -= count;
-  if (!list_empty(&l->writes)) return; /* a COMMIT may refer to a write that still waits */
-  while (count < DRIVE_BATCH_OPS_MAX && (item = list_pop_front(&l->lazy))) {
-    list_push_back(jobs, item);
-    count++;
-  }
-  if (list_empty(&l->lazy)) l->lazy_due_ms = LANES_NEVER;
-}
-
-static void writer_wait(struct drive_lanes *l, uint64_t until_ms) {
-  if (until_ms == LANES_NEVER) {
-    pthread_cond_wait(&l->writer_wake, &l->mutex);
-    return;
-  }
-  struct timespec until = {.tv_sec = (time_t)(until_ms / 1000),
-                           .tv_nsec = (long)(until_ms % 1000) * 1000000};
-  pthread_cond_timedwait(&l->writer_wake, &l->mutex, &until);
-}
-
-/* Returns the number of waiting writes, or 0 if their bytes cost more than a transaction does. */
-static unsigned writer_small_writes(struct drive_lanes *l) {
-  size_t bytes = 0;
-  if (l->write_count > DRIVE_BATCH_OPS_MAX) return 0;
-  list_foreach(it, &l->writes) {
-    const struct peer_request *req = job_of(it)->req;
-    for (unsigned i = 0; i < MIN(req->unit_count, PEER_UNITS_MAX); i++) bytes += req->units[i].len;
-  }
-  return bytes <= LANES_LINGER_BYTES_MAX ? l->write_count : 0;
-}
-
-/* Clients that were just answered often write again at once, and would just miss the next batch.
- * The writer waits for as many new writes as it has answered, but no longer than that batch took.
- * A lone client therefore never waits. */
-static void writer_linger(struct drive_lanes *l, unsigned answered, uint64_t began_us) {
-  uint64_t now_us = monotonic_us();
-  uint64_t until_us = now_us + MIN(now_us - began_us, (uint64_t)LANES_LINGER_US_MAX);
-  struct timespec until = {.tv_sec = (time_t)(until_us / 1000000),
-                           .tv_nsec = (long)(until_us % 1000000) * 1000};
-  l->writes_awaited = MIN(l->write_count + answered, LANES_LINGER_WRITES_MAX);
-  while (l->write_count < l->writes_awaited)
-    if (pthread_cond_timedwait(&l->writer_wake, &l->mutex, &until) != 0) break;
-  l->writes_awaited = 0;
-}
-
-static void *writer_main(void *arg) {
-  struct drive_lanes *l = arg;
-  struct list jobs;
-  list_init(&jobs);
-  pthread_mutex_lock(&l->mutex);
-  for (;;) {
-    uint64_t began_us = monotonic_us(), now = began_us / 1000;
-    unsigned small = writer_small_writes(l);
-    bool busy = !list_empty(&l->writes);
-    if (busy || now >= l->lazy_due_ms || (l->readers_gone && !list_empty(&l->lazy)))
-      writer_take(l, &jobs);
-    else if (l->readers_gone)
-      break;
-    bool collects = now >= l->gc_ms && (!busy || now - l->gc_ms >= LANES_GC_BUSY_MS);
-    if (list_empty(&jobs) && !collects && now < l->inspect_ms) {
-      writer_wait(l, MIN(MIN(l->lazy_due_ms, l->gc_ms), l->inspect_ms));
-      continue;
-    }
-    pthread_mutex_unlock(&l->mutex);
-    const bool writes = !list_empty(&jobs);
-    stall_begin(&l->stall, l->reader_threads_max, now);
-    if (writes) {
-      writer_run(l, &jobs);
-      /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
-      l->gc_ms = MIN(l->gc_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
-    }
-    if (collects) writer_gc(l);
-    if (now >= l->inspect_ms) writer_inspect(l);
-    stall_end(&l->stall, l->reader_threads_max, writes, monotonic_ms());
-    pthread_mutex_lock(&l->mutex);
-    if (small > 1) writer_linger(l, small, began_us);
-  }
-  pthread_mutex_unlock(&l->mutex);
-  return NULL;
-}
-
 /* ---- submitting ---- */
+
+/* Small entries are cheaper on the writer, which gathers them. It keeps up with a hard disk. */
+static bool job_appends(const struct drive_lanes *l, const struct peer_request *req) {
+  return req->verb == PEER_ACCEPT && req->to_segment && !l->rotates &&
+         l->reader_count >= LANES_APPEND_READERS && request_bytes(req) >= STORE_DIRECT_BYTES_MIN;
+}
 
 static uint8_t job_lane(const struct drive_lanes *l, const struct drive_job *job) {
   struct id128 data_id = job->req->chunk.data_id;
   uint8_t verb = job->req->verb;
   if (peer_is_lazy(job->req)) return LANE_LAZY;
+  if (job_appends(l, job->req)) return LANE_SHARED;
   if (verb != PEER_STAGE && verb != PEER_DROP && !drive_needs_seal(job->req, &data_id))
     return peer_verb_traits(verb) & VERB_WRITES ? LANE_WRITES : LANE_SHARED;
   return (uint8_t)(load_be32(data_id.bytes + 8) % l->reader_count);
@@ -380,6 +196,9 @@ static void submit_shared(struct drive_lanes *l, struct drive_job *job) {
 /* The caller holds the mutex. */
 static void submit(struct drive_lanes *l, struct drive_job *job) {
   job->queued = true;
+  job->has_chunk =
+      job->lane <= LANE_SHARED && (job->req->verb == PEER_ACCEPT || job->req->verb == PEER_REPAIR);
+  l->chunks_coming += job->has_chunk;
   switch (job->lane) {
     case LANE_WRITES:
       submit_write(l, job);
@@ -401,7 +220,10 @@ static void submit(struct drive_lanes *l, struct drive_job *job) {
 }
 
 void lanes_submit_all(struct drive_lanes *l, struct list *jobs) {
-  list_foreach(it, jobs) job_of(it)->lane = job_lane(l, job_of(it));
+  list_foreach(it, jobs) {
+    job_of(it)->lane = job_lane(l, job_of(it));
+    job_of(it)->entry = NULL;
+  }
   pthread_mutex_lock(&l->mutex);
   for (struct list *it; !l->stopping && (it = list_pop_front(jobs));) submit(l, job_of(it));
   pthread_mutex_unlock(&l->mutex);
@@ -425,7 +247,11 @@ bool lanes_withdraw(struct drive_lanes *l, struct drive_job *job) {
   if (taken) {
     job->queued = false;
     list_remove(&job->link);
-    if (job->lane == LANE_WRITES) l->write_count--;
+    if (job->lane == LANE_WRITES)
+      l->write_count--;
+    else
+      l->chunks_coming -= job->has_chunk;
+    pending_entry_release(TAKE(job->entry));
   }
   pthread_mutex_unlock(&l->mutex);
   return taken;
@@ -515,7 +341,7 @@ static int lanes_create_threads(struct drive_lanes *l) {
   pthread_mutex_lock(&l->mutex);
   while (err == 0 && l->reader_threads < l->reader_count) err = reader_add(l);
   pthread_mutex_unlock(&l->mutex);
-  if (err == 0) err = -pthread_create(&l->writer, NULL, writer_main, l);
+  if (err == 0) err = -pthread_create(&l->writer, NULL, lanes_writer_main, l);
   if (err < 0) lanes_join_readers(l);
   /* Without this thread, the next start sweeps. */
   l->sweeps = err == 0 && pthread_create(&l->sweeper, NULL, sweeper_main, l) == 0;

@@ -5,9 +5,10 @@
  * reads then pass cold ones. One more thread runs drive_sweep, and ends.
  *
  * A job's verb selects its lane. Reads and stages go to the readers, and the stages of one chunk
- * keep their order. A reader seals an ACCEPT's chunk, and the writer then commits it. PROMISE,
- * DISCARD and BUCKET go to the writer. COMMIT joins the writer's next batch, at most 100 ms later.
- * `done` runs on a lane thread, exactly once per job, and must be quick.
+ * keep their order. A reader seals or appends an ACCEPT's chunk, and the writer then commits it.
+ * PROMISE, DISCARD and BUCKET go to the writer. COMMIT joins the writer's next batch, at most 100
+ * ms later unless a hard disk is waiting for chunks (lanes_writer.c). `done` runs on a lane thread,
+ * exactly once per job, and must be quick.
  *
  * Waking a thread costs several times as much as a READ of cached pages, so lanes_read_here runs
  * such a READ on the caller's thread, which a cold page can block. */
@@ -19,14 +20,20 @@
 #include "storage/drive/store/stall.h"
 
 #define LANES_COMMIT_DELAY_MS 100
+/* With so many readers, they append an SSD's large entries. That costs a PUT up to a tenth more CPU
+ * time, so it pays only on a host that has the CPUs to keep a writer busy. */
+#define LANES_APPEND_READERS 4u
+#define LANES_APPEND_CPUS 8u
 
 struct drive_job {
   struct peer_request *req; /* owned by the submitter; must live until done */
   struct peer_reply *reply;
   void (*done)(struct drive_job *job);
   struct list link;
-  uint8_t lane; /* This and the next are private to lanes.c. */
+  struct pending_entry *entry; /* This and the rest are private to the lanes. */
+  uint8_t lane;
   bool queued;
+  bool has_chunk; /* a reader seals or appends its chunk before the writer gets it */
 };
 
 struct drive_lanes;

@@ -1,7 +1,9 @@
 /* stage.c: serves STAGE and DROP, and seals staged chunk files (see chunk/stage_table.h).
  *
  * A hard disk would seek between the windows of bodies that arrive side by side. There the page
- * cache gathers each file's bytes, so that the file system places and writes them in long runs. */
+ * cache gathers each file's bytes, so that the file system places and writes them in long runs.
+ * A file of its own would still cost a short chunk more time than its bytes do. The seal therefore
+ * copies such a chunk from the cache into a segment, and unlinks the file before it is written. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -99,6 +101,10 @@ static int stage_write_back(struct drive *d, struct stage *stage) {
   return 0;
 }
 
+static bool stage_suits_segment(const struct drive *d, const struct stage *stage) {
+  return d->store->rotates && !d->keeps_files && appender_accepts(d, stage->info.len);
+}
+
 static int stage_append(struct drive *d, struct stage *stage, const struct peer_request *req) {
   struct chunk_info *info = &stage->info;
   uint64_t len = 0;
@@ -123,6 +129,8 @@ static int stage_append(struct drive *d, struct stage *stage, const struct peer_
   for (unsigned i = 0; i < req->unit_count; i++) info->crcs[info->unit_count++] = req->units[i].crc;
   info->len += len;
   atomic_fetch_add_explicit(&d->stats.bytes_written, len, memory_order_relaxed);
+  stage_set_awaited(&d->stages, stage, stage_suits_segment(d, stage));
+  if (stage->awaited) d->stages.awaited_ms = d->now_ms();
   return stage_write_back(d, stage);
 }
 
@@ -200,10 +208,24 @@ static int stage_complete(struct stage *stage, const struct row *row) {
   return row_takes_digest(row, index, &info->digest) ? 0 : ERR_CORRUPT;
 }
 
+static bool stage_move_to_segment(struct drive *d, struct stage *stage,
+                                  const struct peer_request *req) {
+  if (stage_suits_segment(d, stage))
+    stage->entry = appender_write(d, &stage->info, req, stage->file);
+  if (!stage->entry) return false;
+  /* On failure, the next open sweeps it. */
+  (void)d->store->ops->file_unlink(d->store, &stage->name);
+  store_file_close(TAKE(stage->file));
+  stage->state = STAGE_SEALED;
+  return true;
+}
+
 static int stage_seal(struct drive *d, struct stage *stage, const struct peer_request *req,
                       const struct row *row) {
   int err = stage_complete(stage, row);
-  if (err < 0) return err;
+  stage_set_awaited(&d->stages, stage, false);
+  if (err < 0 || stage_move_to_segment(d, stage, req)) return err;
+  if (drive_failed(d)) return ERR_DRIVE_FAILED;
   struct byte_writer w = {.max = CHUNK_TRAILER_BYTES_MAX};
   chunk_trailer_put(&w, &stage->info, &req->bucket, req->key);
   if (w.failed) {
@@ -246,4 +268,21 @@ int drive_seal(struct drive *d, const struct peer_request *req) {
   else
     stage_release(&d->stages, d->store, stage);
   return err;
+}
+
+uint64_t drive_awaited_ms(const struct drive *d) {
+  return d->stages.awaited ? d->stages.awaited_ms : 0;
+}
+
+/* ---- a chunk that comes with its ACCEPT ---- */
+
+struct pending_entry *drive_append(struct drive *d, const struct peer_request *req) {
+  uint32_t crcs[PEER_UNITS_MAX];
+  struct row row;
+  if (drive_failed(d) || !appender_accepts(d, 0) || drive_refuses_data(d, req->pool, false))
+    return NULL;
+  if (row_decode(req->row, &req->bucket, req->key, &row) < 0 || !row_has_data(&row)) return NULL;
+  if (!profile_has_slot(&row.profile, req->slot) || inline_check(req, &row) < 0) return NULL;
+  const struct chunk_info info = carried_chunk_info(req, &row, crcs);
+  return appender_write(d, &info, req, NULL);
 }

@@ -60,6 +60,8 @@ KINDS = ("ext4", "xfs")
 HOSTS = 6
 STATE_ELSEWHERE = (2, 3)  # one on ext4, one on XFS
 HARD_DISKS = (0, 1, 3)  # These hosts write their chunk files through the page cache. Each file system has both kinds.
+APPENDING = (0, 1)  # These move them into segments, and so never sync one.
+MANY_READERS = (4, 5)  # Their readers append the large entries.
 # The load then makes files and entries of segments, and some of each go past the page cache.
 SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
 # The number of cuts within which each must show.
@@ -185,7 +187,8 @@ class PowerCuts:
     # ---- the cut ----
     def victims(self, cut):
         """The host at whose call it happens, first."""
-        spared = HARD_DISKS if cut.how == "write-back" else ()  # No chunk of the load is as long as their runs.
+        # No chunk of the load is as long as the runs of a hard disk.
+        spared = {"write-back": HARD_DISKS, "chunk sync": APPENDING, "directory sync": APPENDING}.get(cut.how, ())
         of_kind = [h for h in self.c.hosts if self.disks[h.id].kind == cut.kind]
         first = self.rng.choice([h for h in of_kind if h.index not in spared])
         rest = [h for h in self.c.hosts if h is not first]
@@ -440,6 +443,10 @@ def configure(cluster, host, state_elsewhere=False):
         text = "".join(f"  {name}: {value}\n" if line.startswith(f"  {name}:") else line + "\n"
                        for line in text.splitlines())
     text += f"  rotational: '{'on' if host.index in HARD_DISKS else 'off'}'\n"
+    if host.index in APPENDING:
+        text = text.replace("append_max: 192KiB", "append_max: 1MiB")
+    if host.index in MANY_READERS:
+        text += "  reader_threads: 4\n"
     text = text.replace("cluster: {", "cluster: {allow_unsafe_layout: true, ")
     host.config.write_text(text)
 

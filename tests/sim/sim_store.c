@@ -473,6 +473,7 @@ static const struct store_ops sim_store_ops = {
     .file_allow_direct = store_sim_file_allow_direct,
     .file_read = store_sim_file_read,
     .file_flush = store_sim_file_hint,
+    .file_read_ahead = store_sim_file_hint,
     .file_evict = store_sim_file_hint,
     .file_edit = store_sim_file_open,
     .file_punch = store_sim_file_punch,

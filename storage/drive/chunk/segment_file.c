@@ -33,6 +33,10 @@ void segment_entry_put(struct byte_writer *w, struct chunk_name *name,
   head_encode(name, (uint32_t)(w->len - SEGMENT_HEAD_BYTES), w->data);
 }
 
+void segment_entry_place(uint8_t head[SEGMENT_HEAD_BYTES], const struct chunk_name *name) {
+  head_encode(name, load_be32(head + 24), head);
+}
+
 int segment_entry_read(struct store_file *f, struct chunk_name *name, struct chunk_info *ret_info) {
   uint8_t block[SEGMENT_BLOCK_BYTES], head[SEGMENT_HEAD_BYTES];
   struct iovec iov = {block, sizeof block};

@@ -20,6 +20,8 @@
 /* Writes head and label into an empty writer, and sets name->span. */
 void segment_entry_put(struct byte_writer *w, struct chunk_name *name,
                        const struct chunk_info *info, const struct id128 *bucket, struct slice key);
+/* Changes such a head to the segment and offset that `name` has now. */
+void segment_entry_place(uint8_t head[SEGMENT_HEAD_BYTES], const struct chunk_name *name);
 
 /* Reads the entry at name->gen and name->offset, and fills in the rest of `name`. The caller frees
  * ret_info->crcs. Returns -ENOENT for a hole, and ERR_CORRUPT for anything else but an entry. */

@@ -26,6 +26,7 @@ struct stage *stage_find(struct stage_table *t, const struct id128 *data_id, uns
 
 static void stage_free(struct stage *stage) {
   store_file_close(stage->file);
+  pending_entry_release(stage->entry);
   free(stage->info.crcs);
   free(stage);
 }
@@ -35,7 +36,8 @@ void stage_table_close(struct stage_table *t, struct store *s) {
     list_foreach_safe(it, &t->buckets[i]) {
       struct stage *stage = container_of(it, struct stage, link);
       INVARIANT(!stage->busy);
-      (void)s->ops->file_unlink(s, &stage->name); /* on failure, the next open sweeps it */
+      /* On failure, the next open sweeps it. */
+      if (!stage->entry) (void)s->ops->file_unlink(s, &stage->name);
       stage_free(stage);
     }
   }
@@ -56,7 +58,8 @@ void stage_end(struct stage_table *t, struct store *s, struct stage *stage, bool
   list_remove(&stage->link);
   t->count--;
   pthread_mutex_unlock(&t->mutex);
-  if (unlink) (void)s->ops->file_unlink(s, &stage->name);
+  stage_set_awaited(t, stage, false);
+  if (unlink && !stage->entry) (void)s->ops->file_unlink(s, &stage->name);
   stage_free(stage);
 }
 
@@ -66,6 +69,12 @@ void stage_release(struct stage_table *t, struct store *s, struct stage *stage) 
   if (!dropped) stage->busy = false;
   pthread_mutex_unlock(&t->mutex);
   if (dropped) stage_end(t, s, stage, true);
+}
+
+void stage_set_awaited(struct stage_table *t, struct stage *stage, bool awaited) {
+  if (awaited && !stage->awaited) t->awaited++;
+  if (!awaited && stage->awaited) t->awaited--;
+  stage->awaited = awaited;
 }
 
 unsigned stage_count(struct stage_table *t) {

@@ -2,6 +2,8 @@
  *
  *   STAGE... -> open -> drive_seal: trailer, fdatasync -> sealed -> taken by an ACCEPT's batch
  *
+ * On a hard disk the seal moves a short chunk into a segment instead, which the batch syncs.
+ *
  * Each drive keeps its stages in a thread-safe table keyed by (data_id, index). A thread holds a
  * stage (`busy`) while it works on it. A DROP that arrives meanwhile takes effect on release. */
 #ifndef KOFN_STORAGE_DRIVE_CHUNK_STAGE_TABLE_H
@@ -11,6 +13,7 @@
 
 #include "config/base/list.h"
 #include "storage/drive/chunk/chunk_file.h"
+#include "storage/drive/chunk/pending_entry.h"
 
 #define STAGES_MAX 1024 /* per drive; each holds a file descriptor */
 #define STAGE_BUCKETS 1024
@@ -25,6 +28,8 @@ struct stage {
   uint64_t crc_cap;
   uint64_t flushed;
   struct store_file *file;
+  struct pending_entry *entry; /* has replaced the file, or NULL */
+  bool awaited;                /* counts in the table's `awaited` */
   enum stage_state state;
   bool busy, dropped;
 };
@@ -33,6 +38,8 @@ struct stage_table {
   pthread_mutex_t mutex;
   struct list buckets[STAGE_BUCKETS];
   unsigned count;
+  atomic_uint awaited;         /* open stages that will move into a segment if they end soon */
+  _Atomic uint64_t awaited_ms; /* when the last of them got units */
 };
 
 void stage_table_init(struct stage_table *t);
@@ -49,6 +56,7 @@ struct stage *stage_hold(struct stage_table *t, const struct id128 *data_id, uns
 void stage_release(struct stage_table *t, struct store *s, struct stage *stage);
 /* Forgets a held stage; its file is unlinked unless a row names it now. */
 void stage_end(struct stage_table *t, struct store *s, struct stage *stage, bool unlink);
+void stage_set_awaited(struct stage_table *t, struct stage *stage, bool awaited);
 unsigned stage_count(struct stage_table *t);
 
 #endif

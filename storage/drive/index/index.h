@@ -215,6 +215,11 @@ _must_check_ int chunk_forget(struct drive *d, const struct id128 *data_id, unsi
 
 /* ---- segments.c ---- */
 
+/* Any thread may ask for the id of a new segment. */
+uint64_t segment_next_id(struct drive *d);
+/* Describes the chunk that a request carries. The result points to `crcs`. */
+struct chunk_info carried_chunk_info(const struct peer_request *req, const struct row *row,
+                                     uint32_t crcs[PEER_UNITS_MAX]);
 /* Writes the request's units, which the caller has checked, and gives them their extent. */
 _must_check_ int segment_append(struct drive *d, const struct peer_request *req,
                                 const struct row *row, struct chunk_name *ret_name);

@@ -11,7 +11,8 @@
  * With direct writes, a batch gathers its small entries and writes them together. Where a
  * hole frees only whole writes, as on btrfs, each entry goes to the disk as a write of its own.
  *
- * Only the writer lane and the start call those of these functions that change anything. */
+ * Only the writer lane and the start call those of these functions that change anything.
+ * Large entries come from the reader lanes instead (appender.h). */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -88,6 +89,7 @@ int extent_drop(struct drive *d, const struct chunk_name *entry) {
       extent_next(d->batch.txn, entry->gen, MUTANT(SEGMENT_GOES_EARLY) ? entry->offset : 0, &other);
   if (err == 0 || err == ERR_CORRUPT) return 0;
   if (err != ERR_NOT_FOUND) return batch_break(d, err);
+  if (!appender_retire(&d->appender, entry->gen)) return 0;
   if (d->segment.id == entry->gen) d->segment.id = 0;
   put_bytes(&d->batch.unlinks, slice_of(&whole, sizeof whole));
   return 0;
@@ -180,10 +182,11 @@ void segment_sync(struct drive *d) {
 
 /* Each boot numbers its segments from a random start. The boot counter could not tell them from
  * older ones, because it begins again after the loss of the index. */
-static uint64_t segment_next_id(struct drive *d) {
+uint64_t segment_next_id(struct drive *d) {
   struct segment_writer *s = &d->segment;
   const uint64_t random = d->store->ops->random(d->store) >> ID_RANDOM_BITS;
-  if (s->created == 0) s->first_number = random / 2 + 1;
+  uint64_t unset = 0;
+  (void)atomic_compare_exchange_strong(&s->first_number, &unset, random / 2 + 1);
   return (s->first_number + s->created++) << ID_RANDOM_BITS | random % (1u << ID_RANDOM_BITS);
 }
 
@@ -247,12 +250,8 @@ static int pieces_write(struct drive *d, struct iovec *iov, unsigned count, uint
   return 0;
 }
 
-static int entry_write(struct drive *d, const struct peer_request *req, const struct row *row,
-                       struct chunk_name *name) {
-  static uint8_t zeros[SEGMENT_BLOCK_BYTES];
-  uint32_t crcs[PEER_UNITS_MAX];
-  struct iovec iov[PEER_UNITS_MAX + 2];
-  struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
+struct chunk_info carried_chunk_info(const struct peer_request *req, const struct row *row,
+                                     uint32_t crcs[PEER_UNITS_MAX]) {
   struct chunk_info info = {.data_id = row->data_id,
                             .index = req->slot,
                             .profile = row->profile,
@@ -260,10 +259,21 @@ static int entry_write(struct drive *d, const struct peer_request *req, const st
                             .crcs = crcs,
                             .digest = row->digests[req->slot]};
   for (unsigned i = 0; i < req->unit_count; i++) {
-    iov[1 + i] = (struct iovec){req->units[i].data, req->units[i].len};
     crcs[i] = req->units[i].crc;
     info.len += req->units[i].len;
   }
+  return info;
+}
+
+static int entry_write(struct drive *d, const struct peer_request *req, const struct row *row,
+                       struct chunk_name *name) {
+  static uint8_t zeros[SEGMENT_BLOCK_BYTES];
+  uint32_t crcs[PEER_UNITS_MAX];
+  struct iovec iov[PEER_UNITS_MAX + 2];
+  struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
+  const struct chunk_info info = carried_chunk_info(req, row, crcs);
+  for (unsigned i = 0; i < req->unit_count; i++)
+    iov[1 + i] = (struct iovec){req->units[i].data, req->units[i].len};
   segment_entry_put(&head, name, &info, &req->bucket, req->key);
   iov[0] = (struct iovec){head.data, head.len};
   iov[1 + req->unit_count] = (struct iovec){zeros, (size_t)(name->span - head.len - info.len)};

@@ -131,13 +131,19 @@ static int stage_take(struct drive *d, const struct peer_request *req, const str
                       bool replaces) {
   struct stage *stage = stage_hold(&d->stages, &row->data_id, req->slot);
   if (!stage) return ERR_NO_CHUNK;
+  if (stage->entry && !appender_entry_is_intact(stage->entry)) {
+    stage_end(&d->stages, d->store, stage, true);
+    return ERR_NO_CHUNK;
+  }
   if (stage->state != STAGE_SEALED || !row_takes_digest(row, req->slot, &stage->info.digest)) {
     stage_release(&d->stages, d->store, stage);
     return ERR_NO_CHUNK;
   }
   list_push_back(&d->batch.taken, &stage->batch_link);
   int err = replaces ? chunk_forget(d, &row->data_id, req->slot) : 0;
+  if (err == 0 && stage->entry) err = appender_take(d, stage->entry);
   if (err < 0) return err;
+  if (stage->entry) return blob_put(d, &stage->entry->name, stage->info.len);
   d->batch.dirs |= 1u << chunk_name_dir(&stage->name);
   return blob_put(d, &stage->name, stage->info.len);
 }
@@ -147,8 +153,9 @@ static int segment_take(struct drive *d, const struct peer_request *req, const s
                         bool replaces) {
   struct stripe_geometry g = row_geometry(row);
   uint64_t len = stripe_chunk_len(&g, req->slot);
-  struct chunk_name name;
-  int err = segment_append(d, req, row, &name);
+  struct pending_entry *entry = TAKE(d->batch.offered);
+  struct chunk_name name = entry ? entry->name : (struct chunk_name){0};
+  int err = entry ? appender_take(d, entry) : segment_append(d, req, row, &name);
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
   if (err < 0) return err;
   atomic_fetch_add_explicit(&d->stats.bytes_written, len, memory_order_relaxed);
@@ -159,6 +166,8 @@ static int segment_take(struct drive *d, const struct peer_request *req, const s
 static int chunk_take(struct drive *d, const struct peer_request *req, const struct row *row,
                       bool replaces) {
   if (req->unit_count == 0) return stage_take(d, req, row, replaces);
+  if (d->batch.offered)
+    return segment_take(d, req, row, replaces); /* drive_append has checked it */
   int err = MUTANT(DIGEST_UNCOMPARED) ? 0 : inline_check(req, row);
   if (err == 0 && !replaces && drive_refuses_data(d, req->pool, !req->to_segment))
     err = ERR_NO_SPACE;

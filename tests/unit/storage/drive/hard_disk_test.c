@@ -79,6 +79,18 @@ Test(hard_disk, reads_ahead_what_is_announced_in_whole_steps) {
   cr_assert_eq(ahead_to, 8 * MIB);
 }
 
+Test(hard_disk, a_hint_reads_ahead_and_returns_nothing) {
+  struct peer_request req = bed_request(PEER_FETCH, "");
+  struct peer_reply reply;
+  start(CONFIG_ON);
+  cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
+  req.chunk = (struct chunk_request){big.data_id, big.row.profile, 0, 2 * UNITS_PER_MIB};
+  req.unit_count = 1;
+  drive_read(bed.drive, &req, &reply);
+  cr_assert(reply.err == 0 && req.units[0].len == 0);
+  cr_assert(ahead_from == 0 && ahead_to > 2 * MIB && ahead_to < 3 * MIB);
+}
+
 #define CROWD 200
 
 static atomic_uint answered;

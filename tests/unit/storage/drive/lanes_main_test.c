@@ -397,12 +397,50 @@ static void check_cold(void) {
   bed_remove(b.path);
 }
 
+#define GROUP 3
+
+/* Stages GROUP chunks on a hard disk, and accepts `count` of them a moment apart. */
+static void check_chunks_share_a_batch(unsigned count) {
+  struct bed b;
+  struct bed_object objects[GROUP];
+  struct waiting accepts[GROUP];
+  struct drive_lanes *lanes;
+  bed_start(&b);
+  b.opt.rotational = CONFIG_ON;
+  b.opt.now_ms = NULL;
+  bed_reopen(&b);
+  b.drive->published.level = b.drive->incarnation.level = LEVEL_REPAIR;
+  for (unsigned i = 0; i < GROUP; i++) {
+    bed_object(&objects[i], (char[]){(char)('a' + i), 0}, ROW_PUT, 1, BIG_BYTES, 1 + i, 1 + i);
+    BED_CHECK(bed_stage(&b, &objects[i]) == 0);
+  }
+  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  for (unsigned i = 0; i < count; i++) {
+    if (i > 0) idle_clock_sleep(1);
+    waiting_init(&accepts[i]);
+    accepts[i].req = bed_accept_request(&objects[i]);
+    accepts[i].req.unit_count = 0;
+    b.drive->stages.awaited_ms = b.drive->now_ms(); /* The others are still arriving. */
+    waiting_submit(lanes, &accepts[i]);
+  }
+  for (unsigned i = 0; i < count; i++) {
+    BED_CHECK(waiting_wait(&accepts[i]) == 0 && bed_fetch(&b, &objects[i]) == 0);
+    BED_CHECK(accepts[i].reply.serial.number == accepts[0].reply.serial.number);
+  }
+  printf("lanes: %u of %u chunks of a hard disk have ended, in one batch\n", count, GROUP);
+  lanes_stop(lanes);
+  for (unsigned i = 0; i < GROUP; i++) bed_object_free(&objects[i]);
+  bed_remove(b.path);
+}
+
 int main(void) {
   idle_clock_start();
   setvbuf(stdout, NULL, _IOLBF, 0);
   log_setup(LOG_ERROR, NULL);
   check_many_threads();
   check_group_commit();
+  check_chunks_share_a_batch(GROUP);
+  check_chunks_share_a_batch(GROUP - 1);
   check_failure();
   check_stop();
   check_refused_seal();

@@ -1,0 +1,207 @@
+/* lanes_writer.c: the writer lane (see lanes.h): when a batch begins, and what it takes. */
+#include <stdlib.h>
+#include <time.h>
+
+#include "config/base/log.h"
+#include "config/util/clock.h"
+#include "storage/drive/chunk/pending_entry.h"
+#include "storage/drive/lanes_state.h"
+#include "storage/protocol/wire/wire.h"
+
+#define LANES_GC_ITEMS 256
+#define LANES_GC_BUSY_MS 1000 /* longest wait for an idle moment under load */
+/* Each run of drive_gc is a transaction with its own syncs. A pause between runs lets more work
+ * share one. */
+#define LANES_GC_PAUSE_MS 100
+#define LANES_LINGER_US_MAX 3000
+#define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
+#define LANES_LINGER_BYTES_MAX (1u << 20)
+#define GROUP_CHUNKS_MAX 8u
+#define GROUP_GAP_MS 100        /* A sender that is silent for so long is not waited for. */
+#define GROUP_CHUNK_MS_MAX 250  /* The first chunk waits no longer, */
+#define GROUP_COMMIT_MS_MAX 500 /* and COMMITs no longer than this. */
+
+static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
+  return delay_ms > LANES_NEVER - now_ms ? LANES_NEVER : now_ms + delay_ms;
+}
+
+void lanes_check_failed(struct drive_lanes *l) {
+  if (!drive_failed(l->drive) || atomic_exchange(&l->failed_told, true)) return;
+  log_error("drive", "%s: out of service: %s", drive_identity_of(l->drive)->drive_name,
+            drive_failure(l->drive));
+  if (l->failed) l->failed(l->failed_arg, l->drive);
+}
+
+void lanes_end_job(struct drive_job *job, int err) {
+  if (err < 0) {
+    free(job->reply->body);
+    *job->reply = (struct peer_reply){.err = err};
+  }
+  pending_entry_release(TAKE(job->entry));
+  job->done(job);
+}
+
+static void writer_run(struct drive_lanes *l, struct list *jobs) {
+  int err = drive_batch_begin(l->drive);
+  if (err == 0) {
+    list_foreach(it, jobs) {
+      struct drive_job *job = job_of(it);
+      drive_batch_apply_appended(l->drive, job->req, job->entry, job->reply);
+    }
+    err = drive_batch_commit(l->drive);
+    if (err == 0) err = drive_check_batch(l->drive);
+    drive_stats_sample(l->drive);
+  } else {
+    list_foreach(it, jobs) * job_of(it)->reply = (struct peer_reply){0};
+  }
+  lanes_check_failed(l);
+  struct drive_serial serial = drive_serial_of(l->drive);
+  for (struct list *it; (it = list_pop_front(jobs));) {
+    struct drive_job *job = job_of(it);
+    if (job->reply->err == 0 && (peer_verb_traits(job->req->verb) & VERB_SERIAL))
+      job->reply->serial = serial;
+    lanes_end_job(job, err);
+  }
+}
+
+static void writer_gc(struct drive_lanes *l) {
+  uint64_t delay = drive_gc(l->drive, LANES_GC_ITEMS);
+  if (delay > 0) delay = MAX(delay, (uint64_t)LANES_GC_PAUSE_MS); /* 0: there is more */
+  l->gc_ms = lanes_later(monotonic_ms(), delay);
+  lanes_check_failed(l);
+}
+
+static void writer_inspect(struct drive_lanes *l) {
+  bool serves = drive_check_all(l->drive) == 0;
+  drive_stats_sample(l->drive);
+  if (drive_gc_is_wanted(l->drive)) l->gc_ms = 0;
+  l->inspect_ms = serves ? monotonic_ms() + LANES_INSPECT_MS : LANES_NEVER;
+  lanes_check_failed(l);
+}
+
+/* Takes at most one batch of waiting jobs, with the COMMITs last. */
+static void writer_take(struct drive_lanes *l, struct list *jobs) {
+  struct list *item;
+  unsigned count = 0;
+  while (count < DRIVE_BATCH_OPS_MAX && (item = list_pop_front(&l->writes))) {
+    job_of(item)->queued = false;
+    list_push_back(jobs, item);
+    count++;
+  }
+  l->write_count -= count;
+  if (!list_empty(&l->writes)) return; /* a COMMIT may refer to a write that still waits */
+  while (count < DRIVE_BATCH_OPS_MAX && (item = list_pop_front(&l->lazy))) {
+    list_push_back(jobs, item);
+    count++;
+  }
+  if (list_empty(&l->lazy)) l->lazy_due_ms = LANES_NEVER;
+}
+
+static void writer_wait(struct drive_lanes *l, uint64_t until_ms) {
+  if (until_ms == LANES_NEVER) {
+    pthread_cond_wait(&l->writer_wake, &l->mutex);
+    return;
+  }
+  struct timespec until = {.tv_sec = (time_t)(until_ms / 1000),
+                           .tv_nsec = (long)(until_ms % 1000) * 1000000};
+  pthread_cond_timedwait(&l->writer_wake, &l->mutex, &until);
+}
+
+/* Returns the number of waiting writes, or 0 if their bytes cost more than a transaction does. */
+static unsigned writer_small_writes(struct drive_lanes *l) {
+  size_t bytes = 0;
+  if (l->write_count > DRIVE_BATCH_OPS_MAX) return 0;
+  list_foreach(it, &l->writes) bytes += request_bytes(job_of(it)->req);
+  return bytes <= LANES_LINGER_BYTES_MAX ? l->write_count : 0;
+}
+
+/* Clients that were just answered often write again at once, and would just miss the next batch.
+ * The writer waits for as many new writes as it has answered, but no longer than that batch took.
+ * A lone client therefore never waits. */
+static void writer_linger(struct drive_lanes *l, unsigned answered, uint64_t began_us) {
+  uint64_t now_us = monotonic_us();
+  uint64_t until_us = now_us + MIN(now_us - began_us, (uint64_t)LANES_LINGER_US_MAX);
+  struct timespec until = {.tv_sec = (time_t)(until_us / 1000000),
+                           .tv_nsec = (long)(until_us % 1000000) * 1000};
+  l->writes_awaited = MIN(l->write_count + answered, LANES_LINGER_WRITES_MAX);
+  while (l->write_count < l->writes_awaited)
+    if (pthread_cond_timedwait(&l->writer_wake, &l->mutex, &until) != 0) break;
+  l->writes_awaited = 0;
+}
+
+static unsigned chunks_among(struct list *jobs) {
+  unsigned count = 0;
+  list_foreach(it, jobs) count += job_of(it)->has_chunk;
+  return count;
+}
+
+/* Returns until when a further chunk is likely to come, or a time in the past. */
+static uint64_t group_open_until_ms(const struct drive_lanes *l, uint64_t now_ms) {
+  if (l->chunks_coming > 0) return now_ms + GROUP_GAP_MS;
+  if (!l->rotates) return 0;
+  uint64_t active_ms = drive_awaited_ms(l->drive);
+  if (l->write_count < l->chunks_expected) active_ms = MAX(active_ms, l->chunks_answered_ms);
+  return active_ms + GROUP_GAP_MS;
+}
+
+/* A batch with a segment takes a hard disk three seeks, which is the time of some 7 MiB. The writer
+ * therefore waits for the chunks that are arriving, and for the next ones of the clients that it
+ * has just answered. Elsewhere it waits only briefly, for those that the readers have already. Any
+ * other write ends the wait, and a lone client never waits. */
+static void writer_await_chunks(struct drive_lanes *l) {
+  if (!l->rotates && l->reader_count < LANES_APPEND_READERS) return;
+  uint64_t end_ms =
+      monotonic_ms() + (l->rotates ? GROUP_COMMIT_MS_MAX : LANES_LINGER_US_MAX / 1000);
+  while (!l->stopping && l->write_count < GROUP_CHUNKS_MAX &&
+         chunks_among(&l->writes) == l->write_count) {
+    const uint64_t now_ms = monotonic_ms(), open_ms = group_open_until_ms(l, now_ms);
+    if (l->write_count > 0) end_ms = MIN(end_ms, now_ms + GROUP_CHUNK_MS_MAX);
+    if (now_ms >= MIN(open_ms, end_ms)) break;
+    l->writes_awaited = l->write_count + 1;
+    writer_wait(l, MIN(open_ms, end_ms));
+  }
+  l->writes_awaited = 0;
+}
+
+void *lanes_writer_main(void *arg) {
+  struct drive_lanes *l = arg;
+  struct list jobs;
+  list_init(&jobs);
+  pthread_mutex_lock(&l->mutex);
+  for (;;) {
+    if (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)) writer_await_chunks(l);
+    uint64_t began_us = monotonic_us(), now = began_us / 1000;
+    unsigned small = writer_small_writes(l);
+    bool busy = !list_empty(&l->writes);
+    if (busy || now >= l->lazy_due_ms || (l->readers_gone && !list_empty(&l->lazy)))
+      writer_take(l, &jobs);
+    else if (l->readers_gone)
+      break;
+    bool collects = now >= l->gc_ms && (!busy || now - l->gc_ms >= LANES_GC_BUSY_MS);
+    if (list_empty(&jobs) && !collects && now < l->inspect_ms) {
+      writer_wait(l, MIN(MIN(l->lazy_due_ms, l->gc_ms), l->inspect_ms));
+      continue;
+    }
+    pthread_mutex_unlock(&l->mutex);
+    const bool writes = !list_empty(&jobs);
+    const unsigned chunks = chunks_among(&jobs);
+    stall_begin(&l->stall, l->reader_threads_max, now);
+    if (writes) {
+      writer_run(l, &jobs);
+      /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
+      l->gc_ms = MIN(l->gc_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
+    }
+    if (collects) writer_gc(l);
+    drive_collect_appended(l->drive);
+    if (now >= l->inspect_ms) writer_inspect(l);
+    stall_end(&l->stall, l->reader_threads_max, writes, monotonic_ms());
+    pthread_mutex_lock(&l->mutex);
+    if (chunks > 0) {
+      l->chunks_expected = chunks + chunks_among(&l->writes);
+      l->chunks_answered_ms = monotonic_ms();
+    }
+    if (small > 1) writer_linger(l, small, began_us);
+  }
+  pthread_mutex_unlock(&l->mutex);
+  return NULL;
+}
