@@ -8,6 +8,7 @@
 #include "codec/unseal.h"
 #include "config/base/err.h"
 #include "storage/object/memory_io.h"
+#include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 #include "storage/protocol/upload_key.h"
@@ -91,6 +92,10 @@ int manifest_read_start(struct object_layer *o, const struct get_stream_args *ar
 
 /* ---- the parts ---- */
 
+#define HINT_TRIP_MS_MIN 8          /* A window that takes so long may have waited for a seek. */
+#define HINT_CHUNK_BYTES (8u << 20) /* Each drive is told of about so much. */
+#define HINT_PARTS_MAX 16
+
 struct parts_stream {
   struct object_layer *o;
   struct key_place place;
@@ -108,6 +113,7 @@ struct parts_stream {
   uint64_t taken;            /* what it was asked for */
   struct get_stream *early;  /* of the next part, or NULL */
   struct flow flow;
+  unsigned hinted; /* the last part that the drives were told of */
   bool sent_any, cancelled;
 };
 
@@ -134,19 +140,53 @@ static void parts_heal(struct parts_stream *s, uint32_t missing) {
   commit_send_damage(s->o, &place, slice_of(key, sizeof key), &ver, missing);
 }
 
+static struct row part_row(const struct parts_stream *s, const struct upload_part *part) {
+  return (struct row){.kind = ROW_PUT,
+                      .sealed = s->cipher_key.sealed,
+                      .data_id = instance_blob(&s->place.bucket, &part->data_id),
+                      .profile = s->profile,
+                      .size = part->size};
+}
+
+static void part_hint(struct parts_stream *s, const struct upload_part *part, uint64_t len) {
+  const struct row row = part_row(s, part);
+  const struct peer_request hint = {
+      .verb = PEER_FETCH,
+      .chunk = {.data_id = row.data_id,
+                .profile = row.profile,
+                .units_after = DIV_UP(len, stripe_data_bytes(&row.profile))},
+      .unit_count = 1};
+  if (len > 0)
+    (void)oneway_send(s->o, &s->place, SLICE_LIT(""), &hint,
+                      s->flow.sources & key_place_awake(&s->place), NULL, NULL);
+}
+
+/* A hard disk reads ahead only within a chunk, and would stand still between two parts. Hints let
+ * it read the next ones into its page cache, which takes no stripe buffer. They go out several at a
+ * time, so that a disk that serves many GETs seeks less often. */
+static void parts_hint(struct parts_stream *s) {
+  const uint64_t reach = (uint64_t)s->profile.k * HINT_CHUNK_BYTES, rest = s->left - s->taken;
+  if (s->flow.slowest_ms < HINT_TRIP_MS_MIN || !s->flow.sources || s->place.background) return;
+  uint64_t ahead = 0;
+  unsigned at = s->at;
+  while (at < s->hinted) ahead += s->parts[++at].size;
+  if (ahead > reach / 2) return;
+  while (ahead < MIN(reach, rest) && at - s->at < HINT_PARTS_MAX) {
+    const struct upload_part *part = &s->parts[s->hinted = ++at];
+    part_hint(s, part, MIN(part->size, rest - ahead));
+    ahead += part->size;
+  }
+}
+
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad);
-static void parts_near_end(void *arg);
+static void parts_step(void *arg, bool asked_all);
 
 /* Starts the stream of the bytes from `skip` on in part `at`. If it is early and its blob is
  * recoded, nothing starts. */
 static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64_t left, bool early,
                       struct get_stream **ret_stream) {
   const struct upload_part *part = &s->parts[at];
-  struct row row = {.kind = ROW_PUT,
-                    .sealed = s->cipher_key.sealed,
-                    .data_id = instance_blob(&s->place.bucket, &part->data_id),
-                    .profile = s->profile,
-                    .size = part->size};
+  const struct row row = part_row(s, part);
   struct get_stream_args args = {.place = &s->place,
                                  .row = &row,
                                  .healthy = slots_all(s->place.n),
@@ -156,7 +196,7 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
                                  .part = part->number,
                                  .flow = &s->flow,
                                  .early = early,
-                                 .near_end = parts_near_end,
+                                 .step = parts_step,
                                  .sink = s->sink,
                                  .cb = parts_streamed,
                                  .arg = s};
@@ -164,8 +204,10 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
 }
 
 /* The next part begins early, so that the line does not stand still between the two. */
-static void parts_near_end(void *arg) {
+static void parts_step(void *arg, bool asked_all) {
   struct parts_stream *s = arg;
+  parts_hint(s);
+  if (!asked_all) return;
   if (s->early)
     get_stream_expect(s->early);
   else if (s->left > s->taken && s->parts[s->at + 1].size > 0)

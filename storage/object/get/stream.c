@@ -23,7 +23,7 @@ struct get_stream {
   struct flow flow;
   struct sink *sink;
   get_stream_cb cb;
-  void (*near_end)(void *arg);
+  void (*step)(void *arg, bool asked_all);
   void *arg;
   uint64_t at, end;                          /* object bytes that are still to be written */
   uint64_t next_stripe, stripes_end;         /* stripes that are still to be read */
@@ -179,8 +179,8 @@ static void stream_advance(struct get_stream *s) {
   }
   stream_write(s);
   stream_read(s);
-  if (s->near_end && (s->next_stripe == s->stripes_end || stripe_reader_has_asked_all(s->reader)))
-    s->near_end(s->arg);
+  if (s->step)
+    s->step(s->arg, s->next_stripe == s->stripes_end || stripe_reader_has_asked_all(s->reader));
 }
 
 static void stream_kick(struct env_timer *t) {
@@ -236,7 +236,7 @@ static int stream_recoded(struct object_layer *o, struct get_stream_args args,
   s->cb = args.cb;
   s->arg = args.arg;
   args.cb = stream_recoded_ended;
-  args.near_end = NULL;
+  args.step = NULL;
   args.arg = s;
   int err = recoded_start(o, &args, &s->recoded);
   if (err < 0)
@@ -261,7 +261,7 @@ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
   s->tag_len = sealed ? SEAL_TAG_LEN : 0;
   s->per_stripe = sealed ? stripe_sealed_bytes(&g.profile) : stripe_data_bytes(&g.profile);
   s->sink = args->sink;
-  s->near_end = args->near_end;
+  s->step = args->step;
   s->cb = args->cb;
   s->arg = args->arg;
   s->at = args->offset;

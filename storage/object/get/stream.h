@@ -29,7 +29,7 @@ struct get_stream_args {
   uint32_t avoid;                      /* slots that count as damaged from the start */
   struct flow *flow; /* that of the blob before this one, which outlives the stream; or NULL */
   bool early;        /* It only fetches ahead until get_stream_go. Not for a recoded blob. */
-  void (*near_end)(void *arg); /* runs at each step after all has been asked for; or NULL */
+  void (*step)(void *arg, bool asked_all); /* runs whenever the stream advances; or NULL */
   struct sink *sink;
   get_stream_cb cb;
   void *arg;

@@ -7,6 +7,7 @@
 
 void flow_trip(struct flow *p, uint64_t took_ms) {
   p->delay_ms = p->trips++ ? MIN(p->delay_ms, took_ms) : took_ms;
+  p->slowest_ms = MAX(p->slowest_ms, took_ms);
 }
 
 void flow_pass(struct flow *p, uint64_t now_ms) {
@@ -15,6 +16,11 @@ void flow_pass(struct flow *p, uint64_t now_ms) {
   else
     p->interval_ms = DIV_UP(3 * p->interval_ms + now_ms - p->passed_ms, 4);
   p->passed_ms = now_ms;
+}
+
+void flow_pass_read(struct flow *p, uint64_t now_ms, uint32_t sources) {
+  flow_pass(p, now_ms);
+  if (sources) p->sources = sources;
 }
 
 /* Until a window has come back, the delay is that of the farthest drive, or of its recent reads. */

@@ -15,16 +15,20 @@
 /* Zero it to begin. */
 struct flow {
   uint64_t delay_ms;    /* the quickest round trip of a window */
+  uint64_t slowest_ms;  /* the longest one */
   uint64_t interval_ms; /* from one window to the next, smoothed */
   uint64_t passed_ms;   /* when the last one passed */
   unsigned trips, passes;
-  unsigned ahead; /* windows that the readers of a GET have ahead, together */
+  uint32_t sources; /* the slots of a GET's last window that needed no hedge */
+  unsigned ahead;   /* windows that the readers of a GET have ahead, together */
 };
 
 /* Notes how long the drives took for a window. */
 void flow_trip(struct flow *p, uint64_t took_ms);
 /* Notes that the transfer has gone on to its next window. */
 void flow_pass(struct flow *p, uint64_t now_ms);
+/* Does the same for a GET, and notes the window's sources unless they are 0. */
+void flow_pass_read(struct flow *p, uint64_t now_ms, uint32_t sources);
 /* Returns whether a transfer that is `ahead` windows ahead may take a buffer for one more. Some
  * buffers always stay for those that need theirs, so working ahead blocks no other. */
 bool flow_allows(const struct flow *p, struct object_layer *o, const struct key_place *place,

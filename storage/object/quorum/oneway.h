@@ -1,4 +1,4 @@
-/* oneway.h: sends COMMIT, HEALED, DISCARD and DROP, whose replies the sender need not wait for.
+/* oneway.h: sends COMMIT, HEALED, DISCARD, DROP and hints, whose replies the sender need not await.
  *
  * A message owns its memory, so the operation that sent it may end first. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_ONEWAY_H

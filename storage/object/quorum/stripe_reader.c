@@ -142,7 +142,7 @@ static void reader_deliver(struct stripe_reader *r) {
   l->window.buf = (struct env_buf){0};
   r->state = READER_IDLE;
   r->started = true;
-  if (r->flow) flow_pass(r->flow, env_now_ms(r->o->env));
+  if (r->flow) flow_pass_read(r->flow, env_now_ms(r->o->env), r->slow ? 0 : l->got);
   if (++r->windows % SLOW_WINDOWS == 0) r->slow = 0;
   r->loads++; /* the callee may close the reader */
   load_drop(l);
