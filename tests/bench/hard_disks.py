@@ -6,9 +6,11 @@
 writing. A load that writes is charged for what follows it, up to kofn's stop, and its rate is at most what the busiest
 disk's time allows. The counts hold on a busy machine, and the rates need a quiet one.
 """
+import base64
 import concurrent.futures
 import contextlib
 import ctypes
+import hashlib
 import mmap
 import pathlib
 import re
@@ -20,21 +22,36 @@ from typing import TYPE_CHECKING
 
 import model_disk
 import repair
+import stores
 import subjects
 from cluster import knows_field
-from hardware_turn import BYTES_S, MINIO, PARTS_AT_ONCE, PER_S, Kofn, Minio, Server, Turn, checked, start_s, upload_s
+from hardware_turn import (
+    BYTES_S,
+    MINIO,
+    PART_BYTES,
+    PARTS_AT_ONCE,
+    PER_S,
+    Kofn,
+    Minio,
+    Server,
+    Turn,
+    checked,
+    start_s,
+    upload_s,
+)
 from page import MIB, Figures
 
 if TYPE_CHECKING:
     from bench import Bench
 
 TITLE = "On hard disks"
-READS = ["get-cached", "get-small", "get-middle", "get-large"]
-WRITES = ["upload", "put-one", "put-small", "delete"]
+READS = ["get-cached", "get-small", "get-middle", "get-large", "get-alone"]
+WRITES = ["upload", "parts", "put-one", "put-small", "delete", "delete-many"]
 LOADS = [*READS, *WRITES, "scrub", "heal", "start", "aged"]
 DISKS, K = 6, 4
 KIB = 1 << 10
 SMALL, LARGE, LARGE_KEYS = 4 * KIB, 100 * MIB, 8
+LONG_PARTS, DELETE_KEYS = 128, 1000
 SCATTER, SCATTER_PRIME = 2**31 - 1, 2654435761  # The second is that of kofn-load.
 NEW_KEYS = 10**8  # are set aside for each load that writes
 CACHED, CACHED_BYTES, CACHED_PAUSE_S = "cached", 100, 0.005
@@ -110,7 +127,7 @@ class Rack:
     def fill(self) -> None:
         if self.turn.wants("get-middle"):
             self.turn.send(self.server, "PUT", MIB, 4, "middle", self.middle_keys)
-        for key in range(LARGE_KEYS if self.turn.wants("get-large") else 0):
+        for key in range(LARGE_KEYS if self.turn.wants("get-large", "get-alone") else 0):
             upload_s(self.server, f"large{key}", self.large)
         if isinstance(self.server, Minio):
             self.copy_small(self.server)
@@ -203,11 +220,16 @@ class Rack:
             with self.counted() as used:
                 got = send(self.server, "GET", self.large, LARGE_KEYS, "large", LARGE_KEYS)
             self.record(f"cold GET {self.large // MIB} MiB x8", got, used, DISKS * model_disk.BYTES_S, self.large)
+        if wants("get-alone"):
+            self.restart()
+            with self.counted() as used:
+                got = send(self.server, "GET", self.large, 1, "large", LARGE_KEYS)
+            self.record(f"cold GET {self.large // MIB} MiB x1", got, used, K * model_disk.BYTES_S, self.large)
 
     # ---- writes ----
 
-    def write(self, load: str, action: Callable[[], Figures], limit: float, size: int = 0) -> float:
-        """Returns the KiB that one request wrote."""
+    def write(self, load: str, action: Callable[[], Figures], limit: float | None, size: int = 0) -> dict[str, float]:
+        """Returns the counts for one request."""
         if not self.server.pids():
             self.start()
         with self.counted() as used, concurrent.futures.ThreadPoolExecutor(1) as thread:
@@ -221,13 +243,14 @@ class Rack:
             for disk in self.disks:
                 disk.sync()
         self.record(load, got, used, limit, size)
-        return each(used, got["requests"])["KiB written"]
+        return each(used, got["requests"])
 
     def put_small(self, connections: int) -> None:
         first = self.keys + NEW_KEYS * (connections > 1)
         written = self.write(f"PUT 4 KiB x{connections}", lambda: self.small("PUT", connections, NEW_KEYS, self.seconds,
                                                                              first=first), connections * FLUSHES_S)
-        self.turn.record(f"written for a PUT of 4 KiB x{connections}", written, "KiB", DISKS * SMALL / KIB)
+        self.turn.record(f"written for a PUT of 4 KiB x{connections}", written["KiB written"], "KiB",
+                         DISKS * SMALL / KIB)
 
     def uploads(self) -> Figures:
         took: list[float] = []
@@ -235,11 +258,45 @@ class Rack:
             took.append(upload_s(self.server, f"upload{len(took)}", self.large))
         return {"requests": len(took), "seconds": sum(took)}
 
+    def parts(self) -> None:
+        """The upload is long, so that its start and its completion count little."""
+        count, limit = LONG_PARTS // (4 if self.turn.args.quick else 1), K * model_disk.BYTES_S
+        load = f"parts of {PART_BYTES // MIB} MiB x{PARTS_AT_ONCE}"
+        cost = self.write(load, lambda: {"requests": count,
+                                         "seconds": upload_s(self.server, "long", count * PART_BYTES)},
+                          limit, PART_BYTES)
+        self.turn.record(f"{load}, by the disks' busy time", 1000 * PART_BYTES / cost["disk ms"], BYTES_S, limit)
+        self.turn.record(f"{load}, for each chunk", cost["flushes"] / DISKS, "flushes")
+
+    def delete_many(self) -> None:
+        keys = min(DELETE_KEYS, self.kept_keys)
+        load = f"DeleteObjects of {keys:,}"
+        listed = "".join(f"<Object><Key>{key * SCATTER_PRIME % SCATTER}</Key></Object>" for key in range(keys))
+        body = f"<Delete>{listed}</Delete>".encode()
+
+        def delete() -> Figures:
+            url = self.server.urls()[0]
+            stores.request(self.server.user, "HEAD", f"{url}{(keys - 1) * SCATTER_PRIME % SCATTER}")
+            with self.counted() as used:
+                begin = time.monotonic()
+                answer = stores.request(self.server.user, "POST", f"{url}?delete=", body,
+                                        {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()})
+                seconds = time.monotonic() - begin
+            if answer.count(b"<Deleted>") != keys:
+                raise RuntimeError(f"DeleteObjects failed: {answer[:200]!r}")
+            self.turn.record(f"{load}, each disk until the answer", each(used, DISKS)["flushes"], "flushes")
+            return {"requests": 1, "seconds": seconds}
+
+        cost = self.write(load, delete, None)
+        self.turn.record(f"{load}, each disk with all that follows", cost["flushes"] / DISKS, "flushes")
+
     def writes(self) -> None:
         self.remount()
         self.pin()
         if self.turn.wants("upload"):
             self.write(f"upload of {self.large // MIB} MiB in parts", self.uploads, K * model_disk.BYTES_S, self.large)
+        if self.turn.wants("parts"):
+            self.parts()
         if self.turn.wants("put-one"):
             self.put_small(1)
         if self.turn.wants("put-small"):
@@ -247,6 +304,8 @@ class Rack:
         if self.turn.wants("delete"):
             self.write("DELETE x1", lambda: self.small("DELETE", 1, max(1, self.keys - self.kept_keys), self.seconds,
                                                        first=self.kept_keys), FLUSHES_S)
+        if self.turn.wants("delete-many"):
+            self.delete_many()
 
     # ---- maintenance ----
 

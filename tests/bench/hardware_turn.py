@@ -143,8 +143,10 @@ def checked(got: Figures) -> Figures:
 def upload_s(server: Server, key: str, size: int) -> float:
     """Sends an object in parts, and returns the seconds that it took."""
     url = server.urls()[0] + key
-    parts = [os.urandom(min(PART_BYTES, size - at)) for at in range(0, size, PART_BYTES)]
-    listed = "".join(f"<Part><PartNumber>{n}</PartNumber><ETag>{hashlib.md5(part).hexdigest()}</ETag></Part>"
+    whole = os.urandom(PART_BYTES)
+    parts = [whole[:size - at] for at in range(0, size, PART_BYTES)]
+    etags = {part: hashlib.md5(part).hexdigest() for part in set(parts)}
+    listed = "".join(f"<Part><PartNumber>{n}</PartNumber><ETag>{etags[part]}</ETag></Part>"
                      for n, part in enumerate(parts, 1))
     begin = time.monotonic()
     upload = re.findall(r"<UploadId>(.*?)<", stores.request(server.user, "POST", f"{url}?uploads=").decode())[0]

@@ -27,14 +27,14 @@ SECOND_ADDRESS = "10.247.94.1"
 START_TIMEOUT_S = 45
 
 
-def request(user: str, method: str, url: str, body: bytes | None = None) -> bytes:
+def request(user: str, method: str, url: str, body: bytes | None = None, more: dict[str, str] | None = None) -> bytes:
     """Sends one signed request and returns the answer's body. It raises RuntimeError unless the request succeeds."""
     to = urllib.parse.urlsplit(url)
     access_key, secret_key = user.split(":")
     target = types.SimpleNamespace(hosts=[types.SimpleNamespace(address=to.hostname, s3_port=to.port)],
                                    access_key=access_key, secret_key=secret_key)
     query = urllib.parse.parse_qsl(to.query, keep_blank_values=True)
-    headers = sign.Signed(target, method, to.path, query).sign(sign.UNSIGNED).headers
+    headers = sign.Signed(target, method, to.path, query).sign(sign.UNSIGNED).headers | (more or {})
     with contextlib.closing(http.client.HTTPConnection(to.netloc, timeout=60)) as connection:
         try:
             connection.request(method, url.partition(to.netloc)[2], body, headers)
