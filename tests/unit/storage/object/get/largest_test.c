@@ -117,6 +117,7 @@ Test(get_largest, the_border_of_two_parts_costs_far_drives_no_time_and_no_buffer
   stripes_store(&b, border, STRIPES);
   for (unsigned slot = 0; slot < 6; slot++) get_bed_slot(&b, slot)->delay_ms = DELAY_MS;
   b.r.sink.delay_ms = 8;
+  (void)far_range_ms(&b, border, len); /* Both timed reads then follow the same idle time. */
   const uint64_t within_ms = far_range_ms(&b, border, len);
   cr_assert_lt(far_range_ms(&b, border - len / 2, len), within_ms + DELAY_MS / 2);
   cr_assert_leq(b.bed.buffer_count_peak, 2 + FLOW_AHEAD_MAX);
