@@ -71,7 +71,7 @@ def test_every_path_exists():
 
 
 def test_the_manual_names_every_suite():
-    page = (SOURCE / "docs/contributing.md").read_text()
+    page = (SOURCE / "docs/internals/contributing.md").read_text()
     assert [suite.name for suite in plan.SUITES if f"| `{suite.name}` |" not in page] == []
 
 

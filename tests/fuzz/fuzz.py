@@ -8,7 +8,7 @@ what earlier campaigns found (build-fuzz/found), and fails on any crash, leak, t
 input is then in build-fuzz/failed.
   --coverage  builds once more with coverage and says which lines of the parsers no input reached
   --grow      times inputs of one shape at 1x, 2x, 4x and 8x the size and fails where time grows faster than size
-  --write     writes the results into docs/evidence.md (with --coverage and --grow)
+  --write     writes the results into docs/internals/evidence.md (with --coverage and --grow)
   --seconds 0 runs no campaign: with --write the figures are those of the last one in the build directory
   --build-only builds the targets and runs nothing
   --minimise  renews corpus/ from seeds.py, the committed corpus and what was found: the fewest inputs for all edges
@@ -413,7 +413,7 @@ def write_results(c):
     if c.growth:
         out += [f"The slowest of {len(c.growth)} shapes of input, grown to eight times its size, takes "
                 f"{max(g[3] for g in c.growth):.2f} CPU seconds."]
-    blocks.write("evidence.md", "fuzz", blocks.wrap(" ".join(out)))
+    blocks.write("internals/evidence.md", "fuzz", blocks.wrap(" ".join(out)))
 
 
 def main():

@@ -1,7 +1,7 @@
 """rooms.py: the rooms of the source tree and the arrows between them.
 
 A room is a folder, without its subfolders. It may include and call the rooms that its row names, and the rooms that
-those may use in turn. A new folder needs a row here and a line in docs/architecture.md.
+those may use in turn. A new folder needs a row here and a line in docs/internals/architecture.md.
 """
 
 FILES_MAX = 32  # in one room

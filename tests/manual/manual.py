@@ -2,7 +2,7 @@
 
 The tables of fields and the list of refused operations must be what the schema and the routes give; --write makes them
 so. Every link, path and metric in the manual must exist. The index must name every page, the architecture every room,
-and the reference every command and admin route. The pages in folders are for operators, and use the operator's words.
+and the reference every command and admin route. The pages in all folders but internals/ use the operator's words.
 """
 import collections
 import os
@@ -62,7 +62,7 @@ def page_faults(page, metrics):
     yield from (f"names the commit {commit}" for commit in COMMIT.findall(text))
     if "/admin/v1" in text and page.name != "admin.md":
         yield "names an admin route outside the reference"
-    if page.parent.parent == blocks.DOCS:
+    if page.parent.parent == blocks.DOCS and page.parent.name != "internals":
         prose = re.sub(r"```.*?```|`[^`]*`", "", text, flags=re.S)
         yield from (f"says `{word}` to an operator" for word in PROTOCOL_WORDS.findall(prose))
         if re.search(r"(?<!\.)\./run\b", re.sub(r"<!--.*", "", text)) and page.name != "performance.md":
@@ -73,7 +73,7 @@ def omissions():
     commands = re.findall(r"^  (\w+)  ", subprocess.check_output([os.environ["KOFN_BIN"], "help"], text=True), re.M)
     for page, form, names in (
             ("README.md", "({}", {str(p.relative_to(blocks.DOCS)) for p in blocks.DOCS.rglob("*.md")} - {"README.md"}),
-            ("architecture.md", "`{}`", rooms.USES),
+            ("internals/architecture.md", "`{}`", rooms.USES),
             ("reference/commands.md", "`kofn {}", commands),
             ("reference/admin.md", " {}", names_in_code(r'"(/(?:admin|health)/[\w/-]+)"', "server/admin"))):
         assert names, page

@@ -3,7 +3,7 @@
 A key of a client's own is written by that client only, one request after another. What it may hold is `sure`, the last
 outcome that was acknowledged or seen, or one of `maybe`: requests since then of which no client knows what became of
 them, in their order. A read decides: the newer value stays, the older ones never come back. An old value may still give
-way to a newer `maybe` as long as a row of the key is undecided (docs/protocol.md 8, C2), never afterwards.
+way to a newer `maybe` as long as a row of the key is undecided (docs/internals/protocol.md 8, C2), never afterwards.
 
 Keys named `once` are created by all clients at a time with If-None-Match: *: at most one of them may be told 200.
 """

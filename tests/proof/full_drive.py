@@ -1,4 +1,4 @@
-"""full_drive.py: drives that are full, again and again (docs/protocol.md 7, ENOSPC).
+"""full_drive.py: drives that are full, again and again (docs/internals/protocol.md 7, ENOSPC).
 
 One host of six drives (4+2), each an ext4, XFS or btrfs of its own in a loop file, with a ballast file. A cycle:
 clients put until they get 507 InsufficientStorage; while it is full GET, HEAD, LIST, DELETE and a restart work and a
@@ -146,7 +146,7 @@ class Full:
 
     def put(self, key, size, where):
         """200 or 507; whether it was stored for sure. Where some drives took the row, the others then had no room, and
-        the row might be chosen, the answer is the honest 503 (docs/protocol.md 6): counted, and at most one
+        the row might be chosen, the answer is the honest 503 (docs/internals/protocol.md 6): counted, and at most one
         beside UNKNOWN_IN clear ones."""
         a = self.last = self.objects.put(key, size, self.host, name=f"{key} {size} {self.rng.random()}")
         if a is not None and a.status == 503 and UNKNOWN in a.body:

@@ -1,4 +1,4 @@
-"""io_errors.py: I/O errors by call index, on one drive of a cluster under load (docs/protocol.md 7).
+"""io_errors.py: I/O errors by call index, on one drive of a cluster under load (docs/internals/protocol.md 7).
 
 libkofn_io_fault.so (io_fault.c) makes the i-th call of a class below n1/d1 fail: for each class and kind of error the
 index i is walked from 1 until a run in which the fault is not reached. Five walks:

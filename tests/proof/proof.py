@@ -7,7 +7,7 @@ KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `--seed`, and ends 
     exit 77, the last line on stdout being the reason:                                               skipped
     anything else:                                                                                   failed
 
-`--write` puts the results into docs/evidence.md; suites that did not run now keep their item there.
+`--write` puts the results into docs/internals/evidence.md; suites that did not run now keep their item there.
 """
 import argparse
 import concurrent.futures
@@ -108,15 +108,15 @@ class Runner:
 
 
 def write_results(outcomes, short):
-    items = {item.split("`")[1]: item for item in re.split(r"\n(?=- )", blocks.read("evidence.md", "proof"))}
+    items = {item.split("`")[1]: item for item in re.split(r"\n(?=- )", blocks.read("internals/evidence.md", "proof"))}
     for o in outcomes:
         if o.state == "skipped" and o.suite in items:
             continue
         words = f"{o.result['done']}. Violations: {o.result['found']}" if o.state == "passed" else \
             f"{o.state}: {o.words}"
         items[o.suite] = blocks.wrap(f"- `{o.suite}`{', short form' if short else ''}: {words}.")
-    blocks.write("evidence.md", "proof", "\n".join(items[s] for s in SUITES if s in items))
-    print("docs/evidence.md is written")
+    blocks.write("internals/evidence.md", "proof", "\n".join(items[s] for s in SUITES if s in items))
+    print("docs/internals/evidence.md is written")
 
 
 def print_table(outcomes):
@@ -131,7 +131,7 @@ def main():
     parser.add_argument("--short", action="store_true", help="the form that CI runs")
     parser.add_argument("--only", metavar="NAME,...", help=f"of {', '.join(SUITES)}")
     parser.add_argument("--seed", help="repeats a run's random choices")
-    parser.add_argument("--write", action="store_true", help="writes the results into docs/evidence.md")
+    parser.add_argument("--write", action="store_true", help="writes the results into docs/internals/evidence.md")
     arguments = parser.parse_args()
     names = arguments.only.split(",") if arguments.only else list(SUITES)
     for name in names:

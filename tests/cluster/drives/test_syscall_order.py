@@ -1,4 +1,4 @@
-"""The system calls of one PUT, recorded with strace, against docs/protocol.md 7.
+"""The system calls of one PUT, recorded with strace, against docs/internals/protocol.md 7.
 
 On every drive: the chunk file is written and synced, then its directory is synced, then the record that holds the row
 is written to the log and synced. Only when that is done on W drives does the 200 leave for the client. A checkpoint

@@ -1,8 +1,8 @@
 """test_clock.py: a host whose wall clock is an hour off serves like any other, and leaves no key behind that is stuck.
 
 Three hosts, 2+1; one of them (then another) is an hour ahead, or behind, from its start on. Everything goes through
-that host too. If it stamped its PUTs by its own clock, the other drives would refuse them (docs/protocol.md 2), the row
-on its own drive could not be decided, and lists would answer 503 for an hour.
+that host too. If it stamped its PUTs by its own clock, the other drives would refuse them
+(docs/internals/protocol.md 2), the row on its own drive could not be decided, and lists would answer 503 for an hour.
 """
 
 import pytest

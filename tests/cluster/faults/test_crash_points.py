@@ -1,4 +1,4 @@
-"""A gateway that dies after exactly n drives have accepted: rows C1 to C4 of docs/protocol.md 8.
+"""A gateway that dies after exactly n drives have accepted: rows C1 to C4 of docs/internals/protocol.md 8.
 
 Seven hosts with one drive each, so that a key's six drives can all lie on other hosts than its gateway. The gateway
 runs with KOFN_TEST_STOP_AFTER_ACCEPTS=n, is killed once n drives hold the row, and never answers its client. The
