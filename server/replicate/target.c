@@ -31,7 +31,7 @@ struct task {
   const struct feed_change *change; /* NULL: it retries a failed key */
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
-  bool failed;
+  bool failed, failed_before;
   struct failure failure;
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
 };
@@ -79,9 +79,10 @@ static bool adds_version(const struct feed_change *c) {
 }
 
 /* Skips versions younger than TARGET_RACE_MS, as the feed does. Their own changes copy them, unless
- * a scan stands in for those. */
+ * a scan or a retry stands in for those. A fast clock can make an old version seem young. */
 static bool task_skips(struct target *t, struct task *task, const struct copy_candidate *version) {
   const uint64_t now_ms = date_of(t);
+  if (task->failed_before && !SITE_MUTANT(retry_skips_young)) return false;
   task->skipped_young |= t->bucket.versioning == VERSIONING_ENABLED && t->versioned &&
                          !t->tracker.record.scan.due_ms && version->time_ms + YOUNG_MS > now_ms &&
                          version->time_ms < now_ms + YOUNG_MS;
@@ -279,14 +280,14 @@ static _waits_ void target_probe(void *arg) {
 
 /* Unless the key has failed or a scan is pending, its older versions are copied already. Those of a
  * gap that the feed has yet to deliver will be put beneath. */
-static _waits_ int task_copy(struct target *t, const struct task *task, bool has_failed) {
+static _waits_ int task_copy(struct target *t, const struct task *task) {
   const struct feed_change *c = task->change;
   const struct slice id = slice_str(task->version_id);
   if (c && c->kind == FEED_KILLED) {
     const int err = SITE_MUTANT(loss_forgotten) ? 0 : copy_loss(&t->copy, c->key, id);
-    if (err < 0 || !has_failed) return err;
+    if (err < 0 || !task->failed_before) return err;
   }
-  if (!c || has_failed) return copy_key(&t->copy, task->key, SLICE_LIT(""));
+  if (!c || task->failed_before) return copy_key(&t->copy, task->key, SLICE_LIT(""));
   if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures ||
       t->tracker.record.scan.due_ms)
     return copy_key(&t->copy, c->key, id);
@@ -308,7 +309,8 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
     if (fiber_cond_wait(&t->key_released, FIBER_FOREVER) < 0) return false;
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
-  const int err = task_copy(t, task, row.found);
+  task->failed_before = row.found;
+  const int err = task_copy(t, task);
   list_remove(&task->link);
   fiber_cond_broadcast(&t->key_released);
   if (fiber_cancelled()) return false;

@@ -50,6 +50,7 @@ static const struct mutant {
     {"verify_trusts_own_clock", "replicate skew", "succeeds, but"},
     {"dates_give_order", "replicate skew flatten", "hidden by the older"},
     {"marker_decoded", "import short_pages raw_markers", "succeeds, but"},
+    {"retry_skips_young", "replicate skew calm", "is not at the target"},
     {"wait_sees_one_window", "replicate calm backlog", "succeeds, but"},
     {"loss_forgotten", "history", "a restore gives"},
     {"scan_skips_losses", "history overflow", "a restore gives"},

@@ -118,7 +118,8 @@ static _waits_ const struct write *original_find(const struct check *c, const st
 static void history_check(const struct check *c, const struct write *w) {
   if (w->erase.began_ms != NEVER || (w->is_delete && !(keeps_ids(c->m) && c->with_deletes))) return;
   for (unsigned i = 0; i < c->target.count; i++) {
-    if (keeps_ids(c->m) && strcmp(c->target.entries[i].id, w->id) != 0) continue;
+    /* The answer to a slow upload begins early, and so names no version id. */
+    if (keeps_ids(c->m) && w->id[0] && strcmp(c->target.entries[i].id, w->id) != 0) continue;
     if (w->is_delete ? !c->target.entries[i].marker : c->originals[i] != w) continue;
     COUNT(copies);
     return;

@@ -72,6 +72,19 @@ static _waits_ void folded_key_remove(struct mirror *m, const char *wait) {
   }
 }
 
+/* Denied keys are retried just when the dates that a fast clock gave them have come. */
+static _waits_ void late_dates_play(struct mirror *m, const char *wait) {
+  foreign_denials++;
+  clock_set(SITE_MAIN, 1, 5 * SECOND_MS);
+  for (unsigned i = 0; i < 12; i++) {
+    write_send(&m->source, write_new(&m->source, text("x/late-%u", i).s, 8));
+    fiber_sleep(700);
+  }
+  clock_set(SITE_MAIN, 1, 0);
+  foreign_denials--;
+  mirror_command_must(m, wait);
+}
+
 static _waits_ int pair_play(void *arg, size_t i) {
   struct mirror *m = &mirrors[i];
   const struct text wait = text("replicate wait %s --timeout 30s", m->source.name);
@@ -90,6 +103,7 @@ static _waits_ int pair_play(void *arg, size_t i) {
     folded_key_remove(m, wait.s);
   mirror_command_must(m, wait.s);
   mirror_command_must(m, text("%s --deep", verify.s).s);
+  if (m->target.site == SITE_OUTSIDE && biased("skew")) late_dates_play(m, wait.s);
   if (m->target.site == SITE_OUTSIDE) damage_play(m, wait.s, verify.s);
   return 0;
 }
