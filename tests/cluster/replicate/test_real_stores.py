@@ -1,4 +1,4 @@
-"""test_real_stores.py: real S3 stores as the source of an import and as the target of replication.
+"""test_real_stores.py: real S3 stores as the source of an import, the target of replication, and a site's backup.
 
 Keys and objects are generated, and boto3 alone judges the result. A store whose programs are not in PATH is skipped.
 """
@@ -92,9 +92,9 @@ def make_bucket(s3, bucket, versioned):
 
 
 @contextlib.contextmanager
-def cluster(work, store, automatic=False):
+def cluster(work, store, automatic=False, **remote):
     with Cluster(work, hosts=1, drives_per_host=3, cipher_keys=["one"]) as c:
-        sites.add_remotes(c, {"name": "far", "url": store.url, "access_key": PAIR[0], "secret_key": PAIR[1]})
+        sites.add_remotes(c, {"name": "far", "url": store.url, "access_key": PAIR[0], "secret_key": PAIR[1]} | remote)
         c.hosts[0].start({"KOFN_ENCRYPTION_AUTOMATIC": "true"} if automatic else {})
         c.wait_ready()
         yield c
@@ -166,10 +166,13 @@ def check_as_target(store, c, versioned):
     assert not (versioned and store.versioning) or histories(store.s3, bucket) == histories(ours, bucket, refused)
 
 
-@pytest.mark.unshare("--net")
-@pytest.mark.parametrize("kind", [
+each_store = pytest.mark.parametrize("kind", [
     pytest.param(kind, marks=pytest.mark.skipif(bool(kind.missing()), reason=f"PATH lacks {', '.join(kind.missing())}"))
     for kind in REFUSED])
+
+
+@each_store
+@pytest.mark.unshare("--net")
 def test_store(work, kind):
     with real_stores.started(kind, work / "store") as store, cluster(work / "kofn", store, kind is MinioKms) as c:
         for versioned in False, True:
@@ -177,3 +180,39 @@ def test_store(work, kind):
                 check_as_source(store, c, versioned)
             check_as_target(store, c, versioned)
         check_pages(store, c)
+
+
+@each_store
+@pytest.mark.unshare("--net")
+def test_backup_and_restore(work, kind):
+    """`late` is created after `add --all`. Not every store can encrypt, hence --force."""
+    (key_file := work / "catalog.key").touch(mode=0o600)
+    key_file.write_text("the key of the catalog")
+    remote, keys = {"catalog_bucket": "catalogs", "catalog_key_file": key_file}, random_keys(20)
+    with real_stores.started(kind, work / "store") as store:
+        with cluster(work / "lost", store, **remote) as c:
+            ours = sites.client_of(c)
+            kofn(c, "catalog", "apply", "-", text=json.dumps({
+                "users": {"app": {"policies": ["readwrite"]}},
+                "keys": {"APPKEY": {"user": "app", "secret_key": "the secret of app"}}}))
+            make_bucket(ours, "early", True)
+            fill(ours, "early", keys)
+            kofn(c, "replicate", "add", "--all", "far", "--bucket-prefix", "main-", "--force")
+            make_bucket(ours, "late", False)
+            fill(ours, "late", keys)
+            kofn(c, "replicate", "wait", "--timeout", "280s")
+            change(ours, "early", keys, deletes=True)
+            change(ours, "late", keys, deletes=store.versioning)
+            kofn(c, "replicate", "wait", "--timeout", "280s")
+            before = {bucket: current(store, ours, bucket) for bucket in ("early", "late")}
+
+        with cluster(work / "new", store, **remote) as c:
+            kofn(c, "site", "restore", "--from", store.url, "--key-file", key_file, env=env_of(c))
+            app = sites.client(c.hosts[0].s3, "APPKEY", "the secret of app")
+            assert {bucket: current(store, app, bucket) for bucket in before} == before
+            for bucket in before:
+                put(app, bucket, "after", 8)
+                settle(c, bucket, set())
+                kofn(c, "replicate", "verify", bucket)
+                assert current(store, store.s3, f"main-{bucket}") == current(store, app, bucket)
+            assert int(versions_sent(c).split()[-1]) <= len(before), "restored objects are sent back"
