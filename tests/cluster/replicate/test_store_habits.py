@@ -61,7 +61,8 @@ class Pair:
 
     def imports(self, *words, ends=0):
         """Imports twice and verifies. Returns what the first run has printed."""
-        env = PAIR | {"HOME": self.c.dir}
+        (home := self.c.dir / self.name).mkdir(exist_ok=True)
+        env = PAIR | {"HOME": home}
         said = [kofn(self.c, "import", "--from", self.odd.url, *words, *more, env=env, ends=ends)
                 for more in ([], [], ["--verify=bytes"])]
         assert all(self.c.get(self.name, v.key).body == v.body for v in self.far.versions)
