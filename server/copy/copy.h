@@ -140,6 +140,8 @@ struct copy {
   void (*key_used)(struct copy *copy, struct slice name);
   /* Returns whether the permanent deletions of a key are to be recorded. */
   bool (*follows_losses)(struct copy *copy, struct slice key);
+  /* Returns whether an undelete or a rollback by id is to reach a target that is no kofn. */
+  bool (*follows_current)(struct copy *copy);
   /* While it returns false, copies at another store get no stamp (format/align.h). */
   bool (*may_stamp)(const struct copy *copy);
 
@@ -164,7 +166,8 @@ _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_i
 /* Is copy_key for a version that is probably the key's newest, and whose older ones are copied. If
  * a read of the source confirms that, a small one goes to a kofn without any list. */
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size);
-/* Records a permanent deletion, if the target keeps history. It copies no new version. */
+/* Records a permanent deletion, if the target keeps history. It copies no new version, except
+ * with `follows_current`. */
 _waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id);
 _waits_ int copy_walk(struct copy *copy);
 

@@ -30,7 +30,8 @@ struct key {
   struct key_history source, target;
 
   /* What earlier attempts have shown. */
-  bool needs_target_list, needs_all_stamps;
+  bool needs_target_list, needs_all_stamps, current_only;
+  char current_id[PLAN_ID_BYTES]; /* the source's newest version when current_only was set */
   unsigned retries, source_retries;
   struct key_report report;
   struct amount total;
@@ -138,6 +139,7 @@ static void rules_set(struct key *k) {
                                                                          : PLAN_COMPARE,
                                       .replica = copy->replica,
                                       .deletes = copy->deletes,
+                                      .current_only = k->current_only,
                                       .source = s->source.traits,
                                       .target = s->target.traits,
                                       .key = k->name,
@@ -165,6 +167,9 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
   if (k->lists == LISTS_OWN) {
     outcome = history_read_newest(&k->source, why);
     if (outcome) return outcome;
+    /* A version that has come since must not overtake others. */
+    const struct copy_version *newest = versions_newest(&k->source.versions);
+    k->current_only &= newest && slice_eq(newest->id, slice_str(k->current_id));
     rules_set(k);
   }
   if (r->goal != PLAN_COUNT && newest_only(r)) older_versions_drop(k);
@@ -356,14 +361,49 @@ static _waits_ enum step losses_run(struct key *k) {
   return outcome_handle(k, &t, losses_record(&t));
 }
 
+static bool follows_current(const struct key *k) {
+  return !k->copy->state->target.traits.exact && k->copy->follows_current &&
+         k->copy->follows_current(k->copy);
+}
+
+/* Another store keeps what the source has deleted permanently. If that is current there, the key is
+ * planned once more as if it had no history, which sends the source's current version again. */
+static _waits_ enum step current_run(struct key *k) {
+  const struct align *a = &k->plan.align;
+  const struct copy_version *theirs = versions_newest(k->plan.target);
+  struct plan_rules *r = &k->plan.rules;
+  if (!theirs || !follows_current(k) || newest_only(r) || key_is_folder(r)) return STEP_NEXT;
+  if (k->has_sent || (k->plan.source->count ? a->reached < a->seen : theirs->marker))
+    return STEP_NEXT;
+  if (a->reached && a->last + 1 == a->count && !k->only_loss) return STEP_NEXT;
+  if (r->stale) return STEP_RESTART;
+
+  TRANSFER t = transfer_of(k, NULL, theirs);
+  if (!k->plan.source->count) {
+    r->current_only = true;
+    t.source.id = SLICE_LIT("null"); /* The source knows no id of the target. */
+    return outcome_handle(k, &t, send_deletion(&t));
+  }
+  /* What a client has written at the target stays current. */
+  struct copy_candidate origin = {0};
+  const enum outcome outcome = theirs->marker ? OUTCOME_OK : proof_read_origin(&t, &origin);
+  if (outcome || (origin.hides.exact && !origin.hides.imported))
+    return outcome_handle(k, &t, outcome);
+  k->current_only = true;
+  snprintf(k->current_id, sizeof k->current_id, "%.*s",
+           (int)versions_newest(k->plan.source)->id.len,
+           (const char *)versions_newest(k->plan.source)->id.data);
+  return STEP_RESTART;
+}
+
 static _waits_ enum step key_attempt(struct key *k) {
   char why[WHY_BYTES];
   plan_free(&k->plan);
   k->plan = (struct plan){.source = &k->source.versions, .target = &k->target.versions};
   k->done = k->compared = (struct amount){0};
   k->filled_gaps = k->has_sent = k->change_is_new = false;
-  if (k->only_loss) {
-    k->copy->state->source.traits.versioned = true; /* The survey may be older. */
+  k->copy->state->source.traits.versioned |= k->only_loss; /* The survey may be older. */
+  if (k->only_loss && !follows_current(k)) {
     rules_set(k);
     return STEP_NEXT;
   }
@@ -402,6 +442,7 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
   for (enum step step = STEP_RESTART; ready && step == STEP_RESTART; k->lists = LISTS_OWN) {
     step = key_attempt(k);
     if (step == STEP_NEXT) step = losses_run(k);
+    if (step == STEP_NEXT) step = current_run(k);
   }
   quirks_note(copy);
 

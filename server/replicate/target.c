@@ -102,7 +102,10 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   struct target *t = container_of(copy, struct target, copy);
   struct task *task = task_find(t, version->key);
   const struct feed_change *change = task ? task->change : NULL;
-  if (task && task_skips(t, task, version)) return false;
+  /* All versions of the key are deleted permanently, unless a rebuilt cluster never had them. */
+  const bool emptied = version->hides.time_ms && t->bucket.versioning != VERSIONING_OFF;
+  if (emptied && marker_hides(t, version) > (task ? HIDES_OLD_COPY : HIDES_NEW_COPY)) return false;
+  if (task && !emptied && task_skips(t, task, version)) return false;
   if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
       !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
     return false;
@@ -116,6 +119,14 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
 static bool loss_wanted(struct copy *copy, struct slice key) {
   const struct target *t = container_of(copy, struct target, copy);
   return s3_replication_follows(t->settings->replication, t->index, FEED_KILLED, key);
+}
+
+static bool has_backup_rule(struct copy *copy) {
+  const struct target *t = container_of(copy, struct target, copy);
+  const struct s3_replication *all = t->settings->replication;
+  for (const struct s3_replication_rule *r = all->rules; r < all->rules + all->rule_count; r++)
+    if (r->target == t->index && slice_starts_with(r->id, SLICE_LIT(S3_BACKUP_RULE))) return true;
+  return false;
 }
 
 static uint64_t version_hash(struct slice key, struct slice version_id) {
@@ -535,6 +546,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.wanted = version_wanted;
   t->copy.sender = bucket_identity(&bucket->uuid);
   t->copy.follows_losses = loss_wanted;
+  t->copy.follows_current = has_backup_rule;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   copy_open(&t->copy);

@@ -280,6 +280,11 @@ void plan_versions(struct plan *p, const struct list *source_window) {
     p->planned = p->align.seen - left; /* Older windows may have shrunk since the alignment. */
     align_pair(&p->align, source_window, copies);
     p->unproven = unproven_count(p, copies);
+    /* After an undelete, another store has two copies of the current version. The newer counts. */
+    const struct copy_version *theirs = versions_newest(p->target);
+    if (left && copies[0] && !p->rules.target.exact &&
+        plan_is_copy(p, versions_newest(p->source), theirs))
+      copies[0] = theirs;
   }
   for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev)
     action_add(p, version_action(p, version_of(it), copies[--left]));

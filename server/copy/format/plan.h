@@ -29,6 +29,7 @@ struct store_traits {
 struct plan_rules {
   enum { PLAN_COUNT, PLAN_WRITE, PLAN_COMPARE } goal;
   bool replica, deletes; /* as in struct copy */
+  bool current_only;     /* The older versions are in order, but the current ones may differ. */
   struct store_traits source, target;
   struct slice key, changed_id; /* as for copy_key */
   bool stale;                   /* The lists come from a walk, and may be minutes old. */
@@ -128,7 +129,7 @@ const struct copy_version *plan_find_copy(const struct plan *p, const struct cop
 
 /* Only the newest version of a key counts, and it has no id at the target. */
 static inline bool newest_only(const struct plan_rules *r) {
-  return !r->source.versioned || !r->target.versioned;
+  return !r->source.versioned || !r->target.versioned || r->current_only;
 }
 static inline bool keeps_ids(const struct plan_rules *r) {
   return r->target.exact && !newest_only(r);

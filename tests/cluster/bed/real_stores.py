@@ -111,7 +111,8 @@ class Ceph(Store):
             "log_file": f"{self.work}/$name.log", "mon_cluster_log_file": "/dev/null", "mon_data_avail_crit": 0,
             "osd_objectstore": "memstore", "memstore_device_bytes": 4 << 30, "osd_pool_default_size": 1,
             "osd_pool_default_pg_num": 1, "osd_crush_chooseleaf_type": 0, "paxos_propose_interval": 0.05,
-            "rgw_frontends": f"beast endpoint=127.0.0.1:{PORT}", "rgw_thread_pool_size": 32, "ms_mon_client_mode": "crc",
+            "rgw_frontends": f"beast endpoint=127.0.0.1:{PORT}", "rgw_thread_pool_size": 32,
+            "ms_mon_client_mode": "crc",
             **{f"auth_{part}_required": "none" for part in ("cluster", "service", "client")}}
         for name in "mon_data", "osd_data", "rgw_data", "run_dir", "crash_dir":
             settings[name] = self.work / name

@@ -59,6 +59,16 @@ def change(s3, bucket, keys, deletes):
         s3.delete_object(Bucket=bucket, Key=key)
 
 
+def undo(s3, bucket, keys, last_too):
+    """Permanently deletes the current version of some keys, which undeletes, rolls back or empties them."""
+    page = s3.list_object_versions(Bucket=bucket)
+    versions = page["Versions"] + page["DeleteMarkers"]
+    chosen = {v["Key"] for v in versions if last_too or not v["IsLatest"]} & set(keys[4:])
+    for v in versions:
+        if v["IsLatest"] and v["Key"] in chosen:
+            s3.delete_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"])
+
+
 def keys_of(s3, bucket):
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket)
     return {o["Key"] for page in pages for o in page.get("Contents", [])}
@@ -204,6 +214,9 @@ def test_backup_and_restore(work, kind):
             change(ours, "early", keys, deletes=True)
             change(ours, "late", keys, deletes=store.versioning)
             kofn(c, "replicate", "wait", "--timeout", "280s")
+            undo(ours, "early", keys, last_too=store.versioning)
+            kofn(c, "replicate", "wait", "--timeout", "280s")
+            kofn(c, "replicate", "verify", "early")
             before = {bucket: current(store, ours, bucket) for bucket in ("early", "late")}
 
         with cluster(work / "new", store, **remote) as c:

@@ -2,6 +2,7 @@
 import dataclasses
 import gzip
 import itertools
+import json
 import os
 import posixpath
 import re
@@ -340,6 +341,34 @@ def test_target_ignores_case_and_normalization(p):
         p.put(key, key.encode())
     p.run("add", "wait", ends=1)
     assert len(p.refused()) == 3 and p.copies() == sorted((key, key.encode()) for key in keys - p.refused().keys())
+
+
+def test_a_backup_follows_the_current_version(p):
+    """First by the changes, and then by a scan, because the target refuses the bucket meanwhile."""
+    def erase(key):
+        version = p.c.head(p.name, key).headers["x-amz-version-id"]
+        expect(p.c.request("DELETE", f"/{p.name}/{key}?versionId={version}"), 204)
+    p.use_versions()
+    # This is the rule of `add --all`, which would copy the buckets of the other tests too.
+    rule = {"id": "kofn-all:odd:", "to": f"odd/{p.name}", "delete_markers": True, "existing_objects": True}
+    bucket = {"versioning": "enabled", "replication": [rule]}
+    kofn(p.c, "catalog", "apply", "-", text=json.dumps({"buckets": {p.name: bucket}}))
+    for n, refuses in enumerate([False, True]):
+        keys = [f"{name}{n}" for name in ("undeleted", "rolled-back", "emptied", "deleted-again", "failover")]
+        for key, bodies in zip(keys, ["a-", "ab", "a", "a-b", "a"], strict=True):
+            for body in bodies:
+                expect(p.c.delete(p.name, key), 204) if body == "-" else p.put(key, body)
+        p.run("wait")
+        p.far.add(Version(keys[4], [b"c"]))
+        p.habit = lambda r, refuses=refuses: refuses and error(403, "AccessDenied")
+        for key in keys[:4]:
+            erase(key)
+        p.run("wait", ends=int(refuses))
+        p.habit = lambda r: None
+        for steps in [["wait"]] * (not refuses) + [["resync", "wait", "verify"]]:
+            p.run(*steps)
+            assert [b"".join(v.body or b"-" for v in p.far.of(key)) for key in keys] == [
+                b"a-a", b"aba", b"a-", b"a-b-", b"ac"]
 
 
 def test_probe_that_cannot_be_deleted(p):
