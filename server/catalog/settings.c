@@ -506,6 +506,13 @@ int catalog_settings_load(json_t *bucket, struct slice document) {
   return err;
 }
 
+int catalog_settings_load_sections(json_t *bucket, const struct slice *texts) {
+  int err = 0;
+  for (const struct setting *s = settings; err == 0 && s < settings + ARRAY_LEN(settings); s++)
+    err = setting_read(s, bucket, texts[s->section]);
+  return err;
+}
+
 static bool setting_is_same(const struct setting *s, const json_t *bucket, const char *stored) {
   _cleanup_(catalog_unrefp) json_t *is = json_pack("{s:s}", "owner", catalog_text(bucket, "owner"));
   bool same = is && setting_read(s, is, slice_str(stored)) == 0;

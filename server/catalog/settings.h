@@ -15,6 +15,8 @@ _must_check_ int catalog_settings_settle(json_t *bucket, struct catalog_fault *r
 /* Adds the settings of a document to an entry. Its "owner" is a canonical id, and so are the users
  * of the grants that it gets. The errors are ERR_CORRUPT and -ENOMEM. */
 _must_check_ int catalog_settings_load(json_t *bucket, struct slice document);
+/* Does the same with the texts of a struct s3_settings. */
+_must_check_ int catalog_settings_load_sections(json_t *bucket, const struct slice *texts);
 
 /* Writes `document` with the settings of an entry that names users by their canonical ids. It
  * leaves alone each section that means the same already, and those that a catalog does not hold. */

@@ -33,6 +33,7 @@ struct cmd_args {
   const char *context, *dialect, *expires, *group, *key_name;
   const char *drop_key, *pid;
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
+  const char *min_duration, *status;
   const char *deletes, *from_drives, *objects_only, *plan, *verify, *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */
@@ -55,8 +56,10 @@ cmd_fn cmd_policy_create, cmd_policy_list, cmd_policy_show, cmd_policy_rm, cmd_p
 cmd_fn cmd_policy_explain, cmd_policy_set, cmd_user_set;
 cmd_fn cmd_bucket_move, cmd_bucket_status, cmd_quota, cmd_log, cmd_support, cmd_rescue, cmd_cert;
 cmd_fn cmd_catalog_export, cmd_catalog_change, cmd_minio_remove;
+cmd_fn cmd_trace, cmd_drive_list, cmd_heal_status;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 
+#define CMD_CONFIG_PATH "/etc/kofn/kofn.yaml"
 #define CMD_ADMIN_PORT "9002"
 #define CMD_ADMIN_LOCAL "127.0.0.1:" CMD_ADMIN_PORT
 

@@ -246,7 +246,7 @@ static int catalog_check(const struct config *s, struct config_error *err) {
 }
 
 int cmd_config(const struct cmd_args *a) {
-  const char *path = a->words[0];
+  const char *path = a->words[0] ? a->words[0] : CMD_CONFIG_PATH;
   const bool check = strcmp(a->verb, "check") == 0;
   struct config *s = NULL;
   struct cluster_map *map = NULL;

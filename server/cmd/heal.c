@@ -1,4 +1,4 @@
-/* heal.c: `kofn heal list`, `kofn heal watch` and `kofn heal bandwidth`. */
+/* heal.c: `kofn heal list`, `status`, `watch` and `bandwidth`. */
 #include <stdio.h>
 #include <unistd.h>
 #include <uv.h>
@@ -21,7 +21,7 @@ const char *drive_down(const json_t *status) {
 }
 
 /* Prints what keeps a cluster from being whole, apart from the queues. */
-static void print_obstacle(const json_t *status) {
+static void print_obstacle(const json_t *status, bool watching) {
   size_t i;
   json_t *pool;
   if (text_of(json_object_get(status, "moves"), "stranded")[0]) {
@@ -37,6 +37,8 @@ static void print_obstacle(const json_t *status) {
     printf("; %s", text_of(pool, "not_known"));
     return;
   }
+  /* A queue can name more missing chunks than there are. A real loss is set aside at its turn. */
+  if (watching && !number_of(json_object_get(status, "heal"), "set_aside")) return;
   json_array_foreach(json_object_get(status, "pools"), i, pool) {
     if (!number_of(pool, "unreadable")) continue;
     printf("; see `kofn lost list`, and `kofn heal list` for damaged chunks");
@@ -63,7 +65,7 @@ void add_heal(struct sentence *s, const json_t *status) {
     add_time_left(s, number_of(heal, "seconds_left"));
 }
 
-void print_heal(const json_t *status) {
+static void print_progress(const json_t *status, bool watching) {
   const json_t *heal = json_object_get(status, "heal");
   struct sentence s = {""};
   if (flag_of(heal, "whole")) {
@@ -73,7 +75,25 @@ void print_heal(const json_t *status) {
   add_heal(&s, status);
   fputs(s.text, stdout);
   if (number_of(json_object_get(status, "moves"), "slots_left")) printf("; data is moving");
-  print_obstacle(status);
+  print_obstacle(status, watching);
+}
+
+void print_heal(const json_t *status) {
+  print_progress(status, false);
+}
+
+int cmd_heal_status(const struct cmd_args *a) {
+  json_auto_t *status = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
+  json_t *heal = json_object_get(status, "heal");
+  if (status && !heal) fprintf(stderr, "kofn heal: this host runs a release that does not heal\n");
+  if (!heal) return CMD_FAILED;
+  if (a->json) {
+    print_json(heal);
+  } else {
+    print_heal(status);
+    putchar('\n');
+  }
+  return CMD_OK;
 }
 
 /* ---- list ---- */
@@ -168,7 +188,7 @@ int heal_watch(const char *address, uint64_t timeout_ms) {
     if (terminal) print_bar(number_of(heal, "queued"), most, whole);
     if (terminal || over || ms >= next_line_ms) {
       if (heal)
-        print_heal(status);
+        print_progress(status, !over);
       else
         printf("this host runs a release that does not heal");
       if (over || !terminal) putchar('\n');

@@ -374,7 +374,6 @@ static void print_table(const json_t *doc) {
   size_t width = strlen("NAME");
   foreach_drive(doc, host, drive) width = MAX(width, 2 + columns_of(text_of(drive, "name")));
   width = MIN(width, COLUMNS_MAX - FIGURES_COLUMNS);
-  putchar('\n');
   print_row("", "NAME", "STATE", width);
   print_figures("STATE", "SIZE", "USED", "FREE");
   for (size_t h = 0; (host = json_array_get(json_object_get(doc, "hosts"), h)); h++) {
@@ -443,6 +442,7 @@ static void print_glance(const struct cmd_args *a, const json_t *doc, const json
   print_uncopied(json_object_get(json_object_get(doc, "replication"), "uncopied"));
   print_list("warning", warnings);
   print_notes(doc);
+  putchar('\n');
   print_table(doc);
 }
 
@@ -478,6 +478,19 @@ static void print_check(const json_t *doc, const json_t *summary, const json_t *
   else if (summary)
     add_tolerance(&s, doc, summary);
   puts(s.text);
+}
+
+int cmd_drive_list(const struct cmd_args *a) {
+  json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
+  if (!doc) return CMD_FAILED;
+  json_auto_t *hosts = json_pack("{s:O?}", "hosts", json_object_get(doc, "hosts"));
+  if (a->json)
+    print_json(hosts);
+  else if (json_object_get(doc, "summary"))
+    print_table(doc);
+  else /* A host of an earlier release does not name the states. */
+    print_status_detail(doc);
+  return CMD_OK;
 }
 
 int cmd_status(const struct cmd_args *a) {

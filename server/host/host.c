@@ -22,6 +22,8 @@
 #include "server/host/reload.h"
 #include "server/host/supervisor.h"
 #include "server/host/worker_run.h"
+#include "server/s3/report/trace.h"
+#include "storage/cluster/report.h"
 
 static void sum_objects(struct object_layer_stats *to, const struct object_layer_stats *from) {
   _Static_assert(sizeof(struct object_layer_stats) % sizeof(uint64_t) == 0, "counters only");
@@ -168,6 +170,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   struct clock_watch clocks;
   clock_watch_open(&clocks, cluster, s->server.state_dir);
   if (fronts->reload) reload_attach(fronts->reload, &host);
+  cluster_set_trace_answer(cluster, s3_trace_poll, host.logs.trace);
   unsigned started = 0;
   for (; started < host.worker_count; started++) {
     host.workers[started].host = &host;
@@ -193,6 +196,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   for (unsigned i = 0; i < started; i++)
     worker_run_stop(&runs[i], err < 0 ? 0 : s->server.shutdown_grace_ms);
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
+  cluster_set_trace_answer(cluster, NULL, NULL);
   free(host.workers);
   free(runs);
   s3_logs_close(&host.logs);

@@ -15,6 +15,8 @@
 
 #define DIFFERENCE_BYTES_MAX 640
 #define DIFFERENCE_LINES_MAX 6
+#define SAME_DIRECTORIES \
+  "Start with the same directories as before; `kofn help server` says how to add one"
 
 /* ---- membership texts ---- */
 
@@ -57,8 +59,37 @@ void canonical_difference(const char *theirs, const char *ours, const char *thei
   out[cap - 1] = 0;
 }
 
+struct drive_lines {
+  unsigned count;
+  struct slice unmatched; /* the first drive that the other text lacks, or empty */
+};
+
+static struct drive_lines drive_lines_of(const char *text, const char *other) {
+  const struct slice prefix = SLICE_LIT("drive ");
+  struct drive_lines found = {0};
+  while (*text) {
+    const struct slice line = next_line(&text);
+    if (!slice_starts_with(line, prefix)) continue;
+    found.count++;
+    if (!found.unmatched.len && !has_line(other, line))
+      found.unmatched = slice_of(line.data + prefix.len, line.len - prefix.len);
+  }
+  return found;
+}
+
 static int membership_differs(struct cluster *c, const char *stored, const char *where,
                               struct drive_error *e) {
+  const struct drive_lines before = drive_lines_of(stored, c->canonical);
+  const struct drive_lines now = drive_lines_of(c->canonical, stored);
+  const struct slice drive = before.unmatched.len ? before.unmatched : now.unmatched;
+  /* Without a file the pools follow from the directories, so their difference explains nothing. */
+  if (!c->config->file && drive.len)
+    return error_words(e, ERR_CONFIG,
+                       "drive %.*s is %s: this store has %u director%s, and the command names %u "
+                       "(recorded in %s). " SAME_DIRECTORIES,
+                       (int)drive.len, (const char *)drive.data,
+                       before.unmatched.len ? "missing" : "new", before.count,
+                       before.count == 1 ? "y" : "ies", now.count, where);
   char words[DIFFERENCE_BYTES_MAX];
   canonical_difference(stored, c->canonical, "stored is", DIFFERENCE_LINES_MAX, words,
                        sizeof words);
@@ -66,7 +97,7 @@ static int membership_differs(struct cluster *c, const char *stored, const char 
       c->config->file
           ? "Start with the old file, and change it by `kofn cluster apply FILE`; addresses may "
             "change freely"
-          : "Start with the same directories as before; `kofn help server` says how to add one";
+          : SAME_DIRECTORIES;
   return error_words(e, ERR_CONFIG,
                      "the membership of cluster %s differs from the one stored in %s: %s. %s",
                      c->map->name, where, words, advice);

@@ -32,6 +32,7 @@
 #define CONTROL_IN_USE 5 /* The answer is a u32: cluster_layout_in_use. */
 #define CONTROL_REPORT 6 /* report.h */
 #define CONTROL_RUNS 7   /* The answer is that of runs_put_list. */
+#define CONTROL_TRACE 8  /* report.h */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -152,6 +153,8 @@ struct cluster {
   bool share_disk;
   char *config_summary;        /* under the state's lock; may be NULL */
   bool silent[MAP_DRIVES_MAX]; /* at the start, by the file's order of this host's drives */
+  int (*trace_answer)(void *arg, struct byte_reader *request, struct byte_writer *reply);
+  void *trace_arg;
   struct hello_policy policy;
   struct serials serials;
   struct runs runs;

@@ -169,3 +169,12 @@ struct slice report_config_summary(struct slice answer) {
   get_u64(&r);
   return get_str16(&r);
 }
+
+void trace_request_begin(struct byte_writer *request) {
+  put_u8(request, CONTROL_TRACE);
+}
+
+void cluster_set_trace_answer(struct cluster *c, trace_answer_fn *answer, void *arg) {
+  c->trace_answer = answer;
+  c->trace_arg = arg;
+}

@@ -69,6 +69,12 @@ void cluster_set_config_summary(struct cluster *c, char *text);
 /* Finds that text in an answer. It is empty if the host has none. */
 struct slice report_config_summary(struct slice answer);
 
+/* Begins the CONTROL request of `kofn trace` with its one byte. The server defines the rest. */
+void trace_request_begin(struct byte_writer *request);
+typedef int trace_answer_fn(void *arg, struct byte_reader *request, struct byte_writer *reply);
+/* Sets the function that answers that request on any loop. No loop may run during this call. */
+void cluster_set_trace_answer(struct cluster *c, trace_answer_fn *answer, void *arg);
+
 /* Returns true if every pool of the drive has other drives that hold its rows too. */
 bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);
 

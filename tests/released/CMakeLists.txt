@@ -27,4 +27,5 @@ kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided cost:tes
   quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights events:test_events)
 kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrade level:test_level
   dialects:test_upgrade_dialects import:test_import_again leap:test_upgrade_leap clone:test_mixed_clone
-  failed_keys:test_failed_keys stamps:test_stamps site_restore:test_site_restore sites:test_mixed_sites)
+  failed_keys:test_failed_keys stamps:test_stamps site_restore:test_site_restore sites:test_mixed_sites
+  trace:test_mixed_trace)

@@ -5,6 +5,7 @@
 #include "server/admin/request/gate.h"
 
 admin_handler_fn admin_bucket_make, admin_bucket_set, admin_bucket_remove; /* make.c */
+admin_handler_fn admin_bucket_settings;                                    /* settings.c */
 admin_keyed_handler_fn admin_bucket_access;                                /* access.c */
 admin_keyed_handler_fn admin_bucket_restore;                               /* restore.c */
 

@@ -207,10 +207,12 @@ int cmd_key_list(const struct cmd_args *a) {
   json_array_foreach(json_object_get(doc, "keys"), i, k) {
     if (a->json) break;
     printf("%-24s %-20s %-8s %s (%s)", text_of(k, "access_key"), text_of(k, "user"),
-           !flag_of(k, "enabled")  ? "DISABLED"
-           : flag_of(k, "expired") ? "EXPIRED"
-                                   : "enabled",
+           !flag_of(k, "enabled") || flag_of(k, "user_disabled") ? "DISABLED"
+           : flag_of(k, "expired")                               ? "EXPIRED"
+                                                                 : "enabled",
            text_of(k, "policy"), text_of(k, "source"));
+    if (flag_of(k, "user_disabled"))
+      printf("  its user is disabled%s", flag_of(k, "enabled") ? "" : " too");
     if (text_of(k, "name")[0]) printf("  \"%s\"", text_of(k, "name"));
     if (number_of(k, "created"))
       printf("  made %s", time_words((uint64_t)number_of(k, "created"), "%F").text);

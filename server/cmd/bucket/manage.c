@@ -144,6 +144,73 @@ static void add_quota(const struct cmd_args *a, json_t *b) {
   }
 }
 
+/* Adds the bucket's `settings`, or null and a `settings_error`. */
+static void add_settings(const struct cmd_args *a, json_t *b) {
+  char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?bucket=";
+  json_auto_t *doc = NULL;
+  const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
+                     cmd_ask(a->address, "GET", path, NULL, &doc) == 200 && doc;
+  const char *why = route_is_unknown(doc) ? "the host runs an older release"
+                    : doc                 ? text_of(doc, "error")
+                                          : "the host does not answer";
+  json_object_set(b, "settings", known ? doc : json_null());
+  if (!known) json_object_set_new(b, "settings_error", json_string(why));
+}
+
+static void print_value(const json_t *value) {
+  char *text = json_dumps(value, JSON_ENCODE_ANY);
+  print_text(text ? text : "?");
+  free(text);
+}
+
+/* Prints one rule or statement on one line. */
+static void print_rule(json_t *rule) {
+  const char *name, *gap = "";
+  const json_t *value;
+  if (json_is_string(rule))
+    print_text(json_string_value(rule));
+  else if (!json_is_object(rule))
+    print_value(rule);
+  json_object_foreach(rule, name, value) {
+    fputs(gap, stdout);
+    print_text(name);
+    fputs(": ", stdout);
+    print_value(value);
+    gap = ", ";
+  }
+  putchar('\n');
+}
+
+static void print_settings(const json_t *b) {
+  static const struct {
+    const char *label, *field;
+    bool always;
+  } rows[] = {{"retention:", "retention"},
+              {"encryption:", "encryption", true},
+              {"lifecycle:", "lifecycle", true},
+              {"replication:", "replication", true},
+              {"policy:", "policy", true},
+              {"CORS:", "cors"},
+              {"events:", "notifications"},
+              {"logging:", "logging"},
+              {"tags:", "tags"}};
+  const json_t *settings = json_object_get(b, "settings");
+  if (!json_is_object(settings)) {
+    printf("settings:    not known: %s\n", text_of(b, "settings_error"));
+    return;
+  }
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    json_t *value = json_object_get(settings, rows[i].field);
+    json_t *statements = json_object_get(value, "Statement");
+    if (json_array_size(statements)) value = statements;
+    if (!value && rows[i].always) printf("%-13snone\n", rows[i].label);
+    for (size_t n = 0; value && (n == 0 || n < json_array_size(value)); n++) {
+      printf("%-13s", n ? "" : rows[i].label);
+      print_rule(json_array_size(value) ? json_array_get(value, n) : value);
+    }
+  }
+}
+
 static void print_info(const json_t *b) {
   const json_t *lock = json_object_get(b, "lock"), *bytes = json_object_get(b, "quota_bytes");
   const json_t *objects = json_object_get(b, "quota_objects");
@@ -160,6 +227,7 @@ static void print_info(const json_t *b) {
   printf("size:        %s\n", count_words(b, "bytes").text);
   printf("versioning:  %s\n", text_of(b, "versioning"));
   printf("object lock: %s\n", !json_is_boolean(lock) ? "?" : json_is_true(lock) ? "on" : "off");
+  print_settings(b);
   printf("quota:       %s", !bytes                                         ? "?"
                             : json_is_null(bytes) && json_is_null(objects) ? "none"
                                                                            : "");
@@ -178,6 +246,7 @@ int cmd_bucket_info(const struct cmd_args *a) {
   json_t *buckets = json_object_get(doc, "buckets"), *b = json_array_get(buckets, 0);
   name_owners(a, buckets);
   add_quota(a, b);
+  add_settings(a, b);
   const int checked = anonymous_check(a, buckets);
   if (a->json)
     print_json(b);

@@ -2,6 +2,7 @@
  * so that the text, the man pages and the completion cannot differ. */
 #include <stdlib.h>
 
+#include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/line/table.h"
 
@@ -146,7 +147,7 @@ static void print_items(const json_t *items) {
   }
 }
 
-void cmd_help_print(const struct cmd *c) {
+static void print_help(const struct cmd *c) {
   size_t i;
   json_t *doc = describe(c), *text;
   json_array_foreach(json_object_get(doc, "usage"), i, text) {
@@ -163,11 +164,31 @@ void cmd_help_print(const struct cmd *c) {
   json_decref(doc);
 }
 
+void cmd_help_print(const struct cmd *c, const char *verb) {
+  struct cmd_form forms[CMD_FORMS_MAX + 1] = {0};
+  struct cmd part = *c;
+  size_t count = 0;
+  for (const struct cmd_form *f = c->forms; verb && f->verb && count < CMD_FORMS_MAX; f++)
+    if (strcmp(f->verb, verb) == 0) forms[count++] = *f;
+  if (count == 0 || !c->forms[count].verb) {
+    print_help(c);
+    return;
+  }
+  part.forms = forms;
+  part.about = NULL; /* It is often about other verbs. */
+  print_help(&part);
+  printf("\n`kofn help %s` has the overview and the other verbs.\n", c->name);
+}
+
 int cmd_help(const struct cmd_args *a) {
   if (a->word_count > 0) {
     const struct cmd *c = cmd_find(a->words[0]);
-    if (!c) return cmd_misused("help", "there is no command `%s`", a->words[0]);
-    cmd_help_print(c);
+    if (!c) {
+      fprintf(stderr, "kofn help: there is no command `%s`\n", a->words[0]);
+      cmd_suggest_command(a->words[0]);
+      return advice_help("help");
+    }
+    cmd_help_print(c, cmd_verb_find(c, a->words[1]));
   } else if (a->json) {
     json_auto_t *all = json_array();
     for (const struct cmd *c = cmd_table; c->name; c++) json_array_append_new(all, describe(c));

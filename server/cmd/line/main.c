@@ -22,6 +22,8 @@ int main(int argc, char **argv) {
   if (strcmp(name, "--version") == 0) name = "version";
   const struct cmd *c = cmd_find(name);
   if (c) return cmd_run(c, argc - 2, argv + 2);
-  fprintf(stderr, "kofn: there is no command `%s`\n`kofn help` lists them.\n", name);
+  fprintf(stderr, "kofn: there is no command `%s`\n", name);
+  cmd_suggest_command(name);
+  fprintf(stderr, "`kofn help` lists them.\n");
   return CMD_REFUSED;
 }

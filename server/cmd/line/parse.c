@@ -6,6 +6,24 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/line/table.h"
 
+const struct cmd *cmd_find(const char *name) {
+  for (const struct cmd *c = cmd_table; c->name; c++)
+    if (strcmp(c->name, name) == 0) return c;
+  return NULL;
+}
+
+const struct cmd_option *cmd_option_of(const struct cmd *c, size_t at) {
+  for (const struct cmd_option *o = c->options; o && o->name; o++)
+    if (o->at == at) return o;
+  return NULL;
+}
+
+bool cmd_form_lists(const struct cmd_form *f, size_t at) {
+  for (const size_t *listed = f->options; *listed; listed++)
+    if (*listed == at) return true;
+  return f->either[0] == at || f->either[1] == at;
+}
+
 const char **cmd_member_of(struct cmd_args *a, size_t option) {
   return (const char **)(void *)((char *)a + option);
 }
@@ -64,8 +82,9 @@ static bool same_verb(const struct cmd_form *f, const struct cmd_form *other) {
 /* Takes the verb out of the words. Returns NULL if no form has it. */
 static const struct cmd_form *choose_form(const struct cmd *c, struct cmd_args *a) {
   const struct cmd_form *chosen = NULL;
+  const char *verb = cmd_verb_find(c, a->words[0]);
   for (const struct cmd_form *f = c->forms; f->verb; f++) {
-    if (f->verb[0] && (a->word_count == 0 || strcmp(f->verb, a->words[0]) != 0)) continue;
+    if (f->verb[0] && (!verb || strcmp(f->verb, verb) != 0)) continue;
     if (!chosen || (f->needed ? either_count(f, a) : !either_count(chosen, a))) chosen = f;
   }
   if (!chosen) return NULL;
@@ -103,8 +122,8 @@ static void print_verbs(const struct cmd *c, size_t option) {
   if (held) fprintf(stderr, "%s`%s`", first ? "" : " or ", held->verb);
 }
 
-/* Names the forms of `like`'s verb, or all verbs without one. */
-static int refuse_form(const struct cmd *c, const struct cmd_form *like) {
+/* Names the forms of `like`'s verb, or all verbs without one. `unknown_verb` may be NULL. */
+static int refuse_form(const struct cmd *c, const struct cmd_form *like, const char *unknown_verb) {
   const char *before = "`";
   fprintf(stderr, "kofn %s: wants ", c->name);
   if (!like) print_verbs(c, 0);
@@ -116,6 +135,8 @@ static int refuse_form(const struct cmd *c, const struct cmd_form *like) {
     before = " or `";
   }
   fputc('\n', stderr);
+  if (like && like->missing) fprintf(stderr, "%s\n", like->missing);
+  if (unknown_verb) cmd_suggest_verb(c, unknown_verb);
   return advice_help(c->name);
 }
 
@@ -131,13 +152,19 @@ static int refuse_option(const struct cmd *c, const struct cmd_form *f,
   return advice_help(c->name);
 }
 
+static int refuse_unknown_option(const struct cmd *c, const struct cmd_form *f, const char *typed) {
+  fprintf(stderr, "kofn %s: there is no option `%s`\n", c->name, typed);
+  cmd_suggest_option(c, f, typed);
+  return advice_help(c->name);
+}
+
 static int check_options(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
   for (const struct cmd_option *o = c->options; !c->lenient && o && o->name; o++)
     if (*cmd_member_of(a, o->at) && !cmd_form_lists(f, o->at)) return refuse_option(c, f, o);
   for (unsigned i = 0; i < a->word_count; i++)
     if (a->words[i][0] == '-' && a->words[i][1] &&
         !(traits_at(f, i) & (WORD_DASHED | WORD_LITERAL)))
-      return cmd_misused(c->name, "there is no option `%s`", a->words[i]);
+      return refuse_unknown_option(c, f, a->words[i]);
   const unsigned count = either_count(f, a);
   if (count == 1 || (count == 0 && !f->needed)) return CMD_OK;
   const struct cmd_option *o = cmd_option_of(c, f->either[0]);
@@ -168,7 +195,7 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
       return cmd_misused(c->name, "`%s` wants %s, which has no colon, not `%s`", f->verb, w->name,
                          word);
     else if (!(w->traits & WORD_OPTIONAL))
-      return refuse_form(c, f);
+      return refuse_form(c, f, NULL);
   }
   if (f->surplus && a->words[taken] && !is_address(a->words[taken]))
     return cmd_misused(c->name, "`%s` is a word too many for `%s`; %s", a->words[taken], f->verb,
@@ -187,10 +214,10 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
 static int check_and_run(const struct cmd *c, struct cmd_args *a) {
   const struct cmd_form *f = choose_form(c, a);
   if (asks_for_help(f, a)) {
-    cmd_help_print(c);
+    cmd_help_print(c, a->verb);
     return CMD_OK;
   }
-  if (!f) return refuse_form(c, NULL);
+  if (!f) return refuse_form(c, NULL, a->words[0]);
   if (check_options(c, f, a) != CMD_OK || check_words(c, f, a) != CMD_OK) return CMD_REFUSED;
   return f->run(a);
 }

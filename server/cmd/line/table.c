@@ -17,6 +17,8 @@
   { AT(json), "--json", NULL, "prints JSON" }
 #define DRIVE \
   { "DRIVE", WORD_DASHED, "a name that `kofn status` shows, such as n3/data/d1" }
+#define CONFIG_FILE \
+  { "FILE", WORD_OPTIONAL | WORD_DASHED, CMD_CONFIG_PATH " unless given" }
 #define IGNORED \
   { "", WORD_OPTIONAL | WORD_MANY | WORD_LITERAL }
 #define ANY_HOST "any host"
@@ -115,12 +117,12 @@ const struct cmd cmd_table[] = {
    .example = "  kofn init n1 n2 n3 /srv/kofn/d1\n"},
 
   {"config", "check or print a configuration",
-   FORMS({"check", cmd_config, {{"FILE", WORD_DASHED}}, {AT(user)},
+   FORMS({"check", cmd_config, {CONFIG_FILE}, {AT(user)},
           "reads FILE as `kofn server` would and says what it describes, with the losses that each "
           "pool survives; or the first error with file, line, field and allowed range (exit status "
           "2). The losses are those of the layout that this host has stored, or of a first start. "
           "On the host's machine it also tries directories, logs and addresses."},
-         {"print", cmd_config, {{"FILE", WORD_DASHED}}, .help =
+         {"print", cmd_config, {CONFIG_FILE}, .help =
           "writes the whole configuration with defaults filled in; secrets are shown as "
           "\"(set)\"."},
          {"fields", cmd_config_fields, {{"WORD", WORD_OPTIONAL}}, {AT(json)},
@@ -166,6 +168,7 @@ const struct cmd cmd_table[] = {
   {"heal", "list, watch and pace what is being healed",
    FORMS({"list", cmd_heal_list, .options = {AT(json)},
           "names every key that a drive lacks, and why it cannot be healed if it was set aside."},
+         {"status", cmd_heal_status, .options = {AT(json)}, "says how much is left to repair."},
          {"watch", cmd_heal_watch, .options = {AT(timeout)},
           "shows the progress, and exits 0 when every drive has all its rows and chunks."},
          {"bandwidth", cmd_heal_bandwidth, {{"SIZE|auto|0", WORD_DASHED}}, .help =
@@ -187,7 +190,7 @@ const struct cmd cmd_table[] = {
    "repair.scrub_every.",
    .admin = ANY_HOST},
 
-  {"drive", "check, replace or give up a drive, or compact its index",
+  {"drive", "list, check, replace or give up a drive, or compact its index",
    FORMS({"check", cmd_drive_job, {DRIVE}, {AT(yes)}, .either = {AT(rebuild), AT(trust)}, .help =
           "reads the drive's index from its disk, takes the drive back into service and scrubs it. "
           "A drive that has lost anything first copies its rows from its peers. If its log is "
@@ -203,7 +206,9 @@ const struct cmd cmd_table[] = {
          {"destroyed", cmd_drive_destroyed, {DRIVE}, {AT(wait), AT(yes)},
           "declares that the drive will never answer again, so that its data moves to other drives "
           "even where too few answer for that to be safe by itself. It names the risks and asks "
-          "first, unless --yes is given."}),
+          "first, unless --yes is given."},
+         {"list", cmd_drive_list, .options = {AT(json)},
+          "shows every host and drive with its state and space."}),
    OPTIONS({AT(rebuild), "--rebuild", NULL,
             "also replaces an index that cannot be read for bad sectors, and makes the missing "
             "directories of chunks."},
@@ -218,7 +223,7 @@ const struct cmd cmd_table[] = {
             "when the data of a destroyed drive has moved."},
            {AT(force), "--force", NULL,
             "takes the directory even if no disk is mounted where the old one was."},
-           {AT(cancel), "--cancel", NULL, "takes the order back."}, {AT(yes), "--yes"}),
+           {AT(cancel), "--cancel", NULL, "takes the order back."}, {AT(yes), "--yes"}, JSON),
    "The drive is out of service during check and compact, and heals what it has missed afterwards.",
    .admin = ANY_HOST},
 
@@ -294,6 +299,21 @@ const struct cmd cmd_table[] = {
    "Changes how one host logs until it stops, and prints what holds now.",
    .admin = "the host"},
 
+  {"trace", "show the S3 requests of all hosts live",
+   FORMS({"", cmd_trace, .options = {AT(bucket), AT(user), AT(status), AT(min_duration),
+          AT(timeout), AT(json)}}),
+   OPTIONS({AT(bucket), "--bucket", "NAME", "only requests for this bucket"},
+           {AT(user), "--user", "NAME", "only requests with an access key of this user"},
+           {AT(status), "--status", "LIST", "only these HTTP statuses, such as 403 or 4xx,5xx"},
+           {AT(min_duration), "--min-duration", "TIME",
+            "only requests that took at least this long, such as 500ms"},
+           {AT(timeout), "--timeout", "TIME", "stops after this time, such as 30s."},
+           {AT(json), "--json", NULL, "prints all fields of the access log, one object a line."}),
+   "Prints each request when it ends, with the reason for each 403, until you press Ctrl-C. "
+   "Standard error names the hosts that are not traced and counts dropped records. The exit status "
+   "is 1 if anything may be missing.",
+   .admin = OWN_HOST},
+
   {"support", "pack status, settings, log and metrics into one file",
    FORMS({"", cmd_support, .options = {AT(output)}}),
    OPTIONS({AT(output), "--output", "FILE",
@@ -357,7 +377,8 @@ const struct cmd cmd_table[] = {
    FORMS({"add", cmd_group_add, {{"GROUP"}, {"USER", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},
           {AT(json)}, "makes the group if there is none, and puts the users into it."},
          {"remove", cmd_group_leave, {{"GROUP"}, {"USER", WORD_MANY | WORD_NO_COLON}}, {AT(json)},
-          "takes the users out of the group."},
+          "takes the users out of the group.",
+          .missing = "`kofn group rm GROUP` removes the group itself."},
          {"list", cmd_group_list, .options = {AT(json)}},
          {"show", cmd_group_list, {{"GROUP"}}, {AT(json)}, "also lists the members."},
          {"disable", cmd_group_change, {{"GROUP"}}, {AT(json)},
@@ -407,7 +428,9 @@ const struct cmd cmd_table[] = {
           "also shows which buckets anonymous callers can reach, by policy or by ACL."},
          {"create", cmd_bucket_create, {{"BUCKET", WORD_NO_COLON}},
           {AT(owner), AT(pool), AT(versioning), AT(lock), AT(dialect), AT(json)}},
-         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(scan), AT(json)}},
+         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(scan), AT(json)},
+          "shows a bucket's size, quota, policy, encryption, lifecycle rules, object lock and "
+          "replication."},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "changes the dialect. With minio, a Deny of the bucket's policy no longer holds for "
           "signed users. With aws, stored ACLs take effect again.", NEEDS(AT(dialect))},
@@ -672,21 +695,3 @@ const struct cmd cmd_table[] = {
   {0},
 };
 /* clang-format on */
-
-const struct cmd *cmd_find(const char *name) {
-  for (const struct cmd *c = cmd_table; c->name; c++)
-    if (strcmp(c->name, name) == 0) return c;
-  return NULL;
-}
-
-const struct cmd_option *cmd_option_of(const struct cmd *c, size_t at) {
-  for (const struct cmd_option *o = c->options; o && o->name; o++)
-    if (o->at == at) return o;
-  return NULL;
-}
-
-bool cmd_form_lists(const struct cmd_form *f, size_t at) {
-  for (const size_t *listed = f->options; *listed; listed++)
-    if (*listed == at) return true;
-  return f->either[0] == at || f->either[1] == at;
-}

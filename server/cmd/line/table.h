@@ -15,6 +15,7 @@
 #include "server/bench/bench.h"
 #include "server/cmd/cmd.h"
 
+#define CMD_FORMS_MAX 15
 #define CMD_FORM_WORDS_MAX 3
 #define CMD_FORM_OPTIONS_MAX 14
 #define CMD_NOTES_MAX 3
@@ -53,6 +54,7 @@ struct cmd_form {
   bool needed;
   const struct bench_option *bench; /* A benchmark reads its words as options of this table. */
   const char *surplus;              /* is the advice for a word too many */
+  const char *missing;              /* is the advice for a word too few */
 };
 
 struct cmd {
@@ -81,7 +83,15 @@ bool cmd_form_lists(const struct cmd_form *f, size_t at);
 /* Prints what must follow the command in this form, such as "move --all POOL". With `whole` it adds
  * what may follow. */
 void cmd_form_print(FILE *out, const struct cmd *c, const struct cmd_form *f, bool whole);
-void cmd_help_print(const struct cmd *c);
+/* Prints the help of one verb, or of the whole command if `verb` is NULL or empty. */
+void cmd_help_print(const struct cmd *c, const char *verb);
+
+/* Returns the command's verb that `typed` is or stands for, or NULL. `typed` may be NULL. */
+const char *cmd_verb_find(const struct cmd *c, const char *typed);
+/* These print "Did you mean ...?" to standard error if a known word is close to `typed`. */
+void cmd_suggest_command(const char *typed);
+void cmd_suggest_verb(const struct cmd *c, const char *typed);
+void cmd_suggest_option(const struct cmd *c, const struct cmd_form *f, const char *typed);
 
 const char **cmd_member_of(struct cmd_args *a, size_t option);
 /* Takes the options of `minio server` out of the words. Returns the exit status. */

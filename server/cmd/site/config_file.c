@@ -14,8 +14,6 @@
 #include "config/schema.h"
 #include "server/cmd/advice.h"
 
-#define USUAL_PATH "/etc/kofn/kofn.yaml"
-
 /* The new file gets the owner and mode of `like`. */
 static bool file_replace(const char *path, const char *text, struct stat like) {
   char fresh[PATH_MAX + 8];
@@ -52,7 +50,7 @@ bool config_file_open(struct config_file *f, const char *path) {
   struct config_error e;
   size_t len = 0;
   _cleanup_free_ char *bytes = NULL;
-  if (!path) path = USUAL_PATH;
+  if (!path) path = CMD_CONFIG_PATH;
   const int err = realpath(path, f->path)
                       ? value_read_file(f->path, CONFIG_FILE_BYTES_MAX, &bytes, &len)
                       : -errno;

@@ -99,9 +99,25 @@ static void list_configured(struct txn *t, enum reach reach, json_t *list) {
   }
 }
 
+/* A key that is enabled itself does not work while its user is disabled. */
+static _waits_ bool list_mark_disabled_users(struct txn *t, json_t *list, size_t first_stored) {
+  json_t *entry;
+  for (size_t i = first_stored; (entry = json_array_get(list, i)); i++)
+    txn_want(t, USER_KEY_PREFIX, json_string_value(json_object_get(entry, "user")));
+  if (!txn_fetch(t)) return false;
+  for (size_t i = first_stored; (entry = json_array_get(list, i)); i++) {
+    const char *name = json_string_value(json_object_get(entry, "user"));
+    struct user_record u;
+    if (user_record_parse(txn_doc(t, USER_KEY_PREFIX, name), &u) == 0 && !u.enabled)
+      json_object_set_new(entry, "user_disabled", json_true());
+  }
+  return true;
+}
+
 static _waits_ bool list_fill(struct txn *t, enum reach reach, json_t *list) {
   list_configured(t, reach, list);
-  if (t->r.name && json_array_size(list) > 0) return true;
+  const size_t configured = json_array_size(list);
+  if (t->r.name && configured > 0) return true;
   json_auto_t *names = txn_scan(t, ACCESS_KEY_PREFIX, t->r.name);
   const char *name;
   NAMES_FOREACH(name, names) {
@@ -109,7 +125,7 @@ static _waits_ bool list_fill(struct txn *t, enum reach reach, json_t *list) {
     if (key_record_parse(txn_doc(t, ACCESS_KEY_PREFIX, name), &k) == 0)
       list_add(t, reach, &k, true, list);
   }
-  return names != NULL;
+  return names && list_mark_disabled_users(t, list, configured);
 }
 
 static bool has_name(struct txn *t) {

@@ -5,6 +5,7 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "server/s3/report/trace.h"
 
 static int logs_open_one(const char *field, const char *to, struct log_file **ret_file) {
   int err = to ? log_file_open(to[0] == '/' ? to : NULL, ret_file) : 0;
@@ -15,6 +16,7 @@ static int logs_open_one(const char *field, const char *to, struct log_file **re
 }
 
 int s3_logs_open(struct s3_logs *logs, const struct config *config) {
+  logs->trace = s3_trace_new();
   logs->access_json = strcmp(config->server.access_log_format, "json") == 0;
   int err = logs_open_one("server.access_log", config->server.access_log, &logs->access);
   return err < 0 ? err : logs_open_one("server.audit_log", config->server.audit_log, &logs->audit);
@@ -23,6 +25,7 @@ int s3_logs_open(struct s3_logs *logs, const struct config *config) {
 void s3_logs_close(struct s3_logs *logs) {
   log_file_close(TAKE(logs->access));
   log_file_close(TAKE(logs->audit));
+  s3_trace_free(TAKE(logs->trace));
 }
 
 void s3_logs_audit(struct s3_logs *logs, const struct log_event *e) {

@@ -1,4 +1,4 @@
-/* logs.h: the access log and the audit log of a host, which all its loops share. */
+/* logs.h: the access log, the audit log and the trace of a host, which all its loops share. */
 #ifndef KOFN_SERVER_S3_REPORT_LOGS_H
 #define KOFN_SERVER_S3_REPORT_LOGS_H
 
@@ -11,6 +11,7 @@
 struct s3_logs {
   struct log_file *access, *audit; /* NULL: not configured */
   _Atomic bool access_json;        /* changes while the host runs */
+  struct s3_trace *trace;
 };
 
 /* Opens the configured files, and logs its errors. The caller closes `logs` also after one. */

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "server/s3/report/access_log.h"
+#include "server/s3/report/trace.h"
 
 #define STATUS_CLIENT_GONE 499 /* as nginx has it */
 
@@ -13,6 +14,7 @@ static bool client_left(const struct s3_outcome *o) {
 }
 
 static void report_access(struct s3_report *r, const struct s3_outcome *o) {
+  s3_trace_add(r->logs->trace, o);
   if (r->logs->access) {
     struct s3_log_line line = {.json = atomic_load(&r->logs->access_json)};
     log_file_add(r->logs->access, s3_access_line(o, true, &line));

@@ -1,6 +1,6 @@
 /* report.h: counts and logs the answers of one loop.
  *
- *   struct s3_outcome -> counts -> failures and audit -> access log -> the log of its bucket */
+ *   struct s3_outcome -> counts -> failures and audit -> trace -> access log -> its bucket's log */
 #ifndef KOFN_SERVER_S3_REPORT_REPORT_H
 #define KOFN_SERVER_S3_REPORT_REPORT_H
 

@@ -560,7 +560,7 @@ def test_command_line(cfg, text):
     cfg.write(text)
     for args in ([], ["frobnicate"], ["server"], ["server", "--config"], ["server", "--config", cfg.path, "more"],
                  ["server", "--conf", "x"],
-                 ["config"], ["config", "check"], ["config", "frob", cfg.path], ["config", "check", cfg.path, "more"],
+                 ["config"], ["config", "frob", cfg.path], ["config", "check", cfg.path, "more"],
                  ["help", "frob"],
                  ["where"], ["where", "b"], ["heal"], ["heal", "frob"], ["status", "--frob"], ["status", "a", "b"]):
         r = kofn(*args, ends=None)

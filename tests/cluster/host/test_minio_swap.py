@@ -299,7 +299,7 @@ def test_a_failed_move_cannot_be_accepted(work):
         put("/box/late", b"2")
     (work / "data").rename(work / "elsewhere")
     said = Swapped(work, "elsewhere").refusal(KOFN_MOVE_LATER="on")
-    assert "membership" in said and "KOFN_MOVE_" not in said
+    assert "the same directories" in said and "KOFN_MOVE_" not in said
     (work / "elsewhere").rename(work / "data")
 
     (work / "data/.minio.sys/format.json").rename(work / "aside")

@@ -38,6 +38,7 @@ def test_set_up(pair):
     c.make_bucket("late")
     expect(c.put("late", "key", "y"), 200)
     wait(c)
+    assert 'to: "far/' in kofn(c, "bucket", "info", "late")
     assert far.get("late", "key").body == b"y"
     assert far.get("vault", "secret").headers["x-amz-server-side-encryption"] == "AES256"
     assert b"<NoncurrentDays>9<" in far.request("GET", "/late?lifecycle").body

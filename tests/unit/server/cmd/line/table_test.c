@@ -27,8 +27,9 @@ static int parse(const char *line) {
     if (*(argv[argc] = strsep(&rest, " "))) argc++;
   argv[argc] = NULL;
   struct cmd c = *cmd_find(argv[0]);
-  struct cmd_form forms[16] = {0};
+  struct cmd_form forms[CMD_FORMS_MAX + 1] = {0};
   for (size_t i = 0; c.forms[i].verb; i++) {
+    cr_assert_lt(i, CMD_FORMS_MAX);
     forms[i] = c.forms[i];
     forms[i].run = record;
   }
@@ -64,9 +65,16 @@ Test(cmd_table, every_form_has_help_that_names_its_options) {
       for (const struct bench_option *o = f->bench; o && o->name; o++)
         cr_assert(o->help && !o->value == (o->kind == BENCH_FLAG), "%s", o->name);
     }
+    snprintf(line, sizeof line, "%s --help", c->name);
+    cr_assert_eq(parse(line), CMD_OK);
     for (const struct cmd_option *o = c->options; o && o->name; o++)
       cr_assert(c->lenient || strstr(said, o->name), "no form of %s has %s", c->name, o->name);
   }
+}
+
+Test(cmd_table, the_help_of_a_verb_leaves_out_the_others) {
+  cr_assert_eq(parse("drive replace --help"), CMD_OK);
+  cr_assert(strstr(said, "--cancel") && !strstr(said, "--trust") && !strstr(said, "compact"));
 }
 
 Test(cmd_table, lines_that_are_taken) {
@@ -93,6 +101,16 @@ Test(cmd_table, lines_that_are_taken) {
       {"scrub start --drive --wait d", "start() --wait d @127.0.0.1:9002"},
       {"server --config -f", "() -f"},
       {"server d1 d2", "(d1 d2)"},
+      {"config check", "check()"},
+      {"user create u a:1", "add(u) @a:1"},
+      {"key add u a:1", "create(u) @a:1"},
+      {"user remove u a:1", "rm(u) @a:1"},
+      {"bucket ls a:1", "list() @a:1"},
+      {"bucket show ls a:1", "info(ls) @a:1"},
+      {"group remove g u a:1", "remove(g u) @a:1"},
+      {"group delete g a:1", "rm(g) @a:1"},
+      {"replicate remove --all r a:1", "rm(r) --all @a:1"},
+      {"server ls", "(ls)"},
       {"config print -f", "print(-f)"},
       {"bench codec -k 2 --json f", "codec(-k 2 --json f)"},
       {"version --x -h", "(--x -h)"},
@@ -106,7 +124,7 @@ Test(cmd_table, lines_that_are_taken) {
 
 Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
   static const char *const rows[][2] = {
-      {"drive eject d", "wants `check`, `compact`, `replace` or `destroyed`\n"},
+      {"drive eject d", "wants `check`, `compact`, `replace`, `destroyed` or `list`\n"},
       {"cert", "wants `self-signed`\n"},
       {"server", "wants `--config FILE` or `DIR...`\n"},
       {"server --config f d", "too many words for `server --config FILE`"},
@@ -123,6 +141,14 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"where b k nowhere", "`nowhere` is not an admin address"},
       {"group rm staff ben", "`kofn group remove GROUP USER`"},
       {"group rm staff ben eve", "`kofn group remove GROUP USER`"},
+      {"group remove staff", "`kofn group rm GROUP`"},
+      {"group delete staff ben", "`kofn group remove GROUP USER`"},
+      {"user lsit", "Did you mean `kofn user list`?"},
+      {"user REMOVE u", "Did you mean `kofn user remove`?"},
+      {"user frobnicate", "`rm`\n`kofn help user`"},
+      {"drive remove d", "Did you mean `kofn cluster apply`?"},
+      {"status -json", "Did you mean `--json`?"},
+      {"trace --bukcet=b", "Did you mean `--bucket`?"},
       {"catalog export all.yaml", "--output FILE names the file"},
   };
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
