@@ -11,6 +11,7 @@
 #include "config/base/invariant.h"
 #include "server/s3/format/sse_seal.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/object/copy.h"
 #include "storage/await/open.h"
@@ -332,9 +333,9 @@ static _waits_ int version_write(const struct restore_key *k, const struct sourc
   const int err = source->manifest.parts ? 0 : rewrite_retain(&r, r.attrs, &r.attr_count);
   if (err < 0) return err;
   if (r.attr_count > ATTR_COUNT_MAX) return ERR_TOO_LARGE;
-  if (source->manifest.parts) return rewrite_in_parts(&r);
   if (source->foreign_etag && r.attr_count < ATTR_COUNT_MAX)
     r.attrs[r.attr_count++] = (struct attr){SLICE_LIT(S3_FOREIGN_ETAG_ATTR), SLICE_LIT("1")};
+  if (source->manifest.parts) return rewrite_in_parts(&r);
   return copy_run(&(struct copy){&r, .long_sum = CHECKSUM_KINDS});
 }
 

@@ -6,6 +6,7 @@
 #include "server/s3/format/long_name.h"
 #include "server/s3/format/sse_seal.h"
 #include "server/s3/format/tags.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/versions.h"
 #include "storage/await/open.h"
@@ -287,7 +288,7 @@ static _waits_ int describe_once(struct copy_object *o, unsigned flags) {
   copy_object_clear(o);
   int err = reader_open(&reader, flags & DESCRIBE_IF_NEWEST, small);
   if (err == 0) err = facts_from_row(reader.row, &reader.sse, &o->facts);
-  if (err == 0) o->foreign_etag = row_attr_find(reader.row, ATTR_FOREIGN).data != NULL;
+  if (err == 0) o->foreign_etag = s3_etag_is_foreign(reader.row);
   if (err < 0 || !small) return err;
   o->bytes.max = o->size;
   struct ring ring = {alloc_checked(put_space(&o->bytes, o->size)), o->size};

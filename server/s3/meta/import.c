@@ -193,6 +193,10 @@ static struct s3_lock retention_sent(const struct s3_op *op) {
   return (struct s3_lock){S3_LOCK_NONE};
 }
 
+bool s3_etag_is_foreign(const struct row *row) {
+  return row_attr_find(row, ATTR_FOREIGN).data || row_attr_find(row, S3_FOREIGN_ETAG_ATTR).data;
+}
+
 enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
   if (!op->import.on) return S3E_NONE;
   const struct s3_lock sent = retention_sent(op);

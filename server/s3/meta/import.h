@@ -21,6 +21,12 @@
 #define S3_BACKUP_HEADER "x-kofn-backup"
 bool s3_caller_is_backup(const struct s3_op *op);
 
+/* Marks a version that has taken over the ETag of an imported one. */
+#define S3_FOREIGN_ETAG_ATTR ATTR_FOREIGN ":etag"
+
+/* Returns whether the ETag may be another store's, which need not be an MD5. */
+bool s3_etag_is_foreign(const struct row *row);
+
 /* Fills op->import once the route is known. An error has its message in op->refusal. */
 _must_check_ enum s3_error s3_import_read(struct s3_op *op);
 /* Returns whether the cluster's level allows foreign versions. */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "server/s3/format/sse.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "storage/object/pipe.h"
 
@@ -156,10 +157,6 @@ static void copy_parts_known(void *arg, int err, const struct upload_part *parts
   for (unsigned i = 0; i < count && at <= c->offset; at += parts[i++].size)
     if (at == c->offset && parts[i].size == c->len) c->put_args.etag = slice_str(parts[i].md5);
   copy_write(c);
-}
-
-bool s3_etag_is_foreign(const struct row *row) {
-  return row_attr_find(row, ATTR_FOREIGN).data || row_attr_find(row, S3_FOREIGN_ETAG_ATTR).data;
 }
 
 static bool etag_is_md5(const struct row *row) {

@@ -20,12 +20,6 @@
 
 #define S3_COPY_WAITING_MAX 1000 /* of one loop; beyond: SlowDown */
 
-/* Marks a version that has taken over the ETag of an imported one. */
-#define S3_FOREIGN_ETAG_ATTR ATTR_FOREIGN ":etag"
-
-/* Returns whether the ETag may be another store's, which need not be an MD5. */
-bool s3_etag_is_foreign(const struct row *row);
-
 /* The copy is a part of an upload. All of it lives until `done`. */
 struct s3_copy_part {
   const struct id128 *upload;

@@ -7,6 +7,7 @@ import os
 import posixpath
 import re
 import threading
+import time
 import types
 import unicodedata
 import urllib.parse
@@ -156,6 +157,24 @@ def test_random_etags(p):
     p.far.versions.clear()
     p.run("add", "wait", "verify")
     assert p.copies() == originals
+
+
+def test_random_etags_after_a_restore(p):
+    """A version that `kofn bucket restore` writes keeps such an ETag, and must replicate as well."""
+    shapes = {"whole": ([b"x"], ""), "parts": ([b"x", b"y"], "-2")}
+    for key, (parts, ending) in shapes.items():
+        p.far.add(Version(key, parts, etag=os.urandom(16).hex() + ending))
+    p.imports()
+    originals = p.copies()
+    p.far.versions.clear()
+    p.use_versions()
+    then = f"@{time.time():.3f}"
+    time.sleep(0.003)
+    for key in shapes:
+        expect(p.c.delete(p.name, key), 204)
+    kofn(p.c, "bucket", "restore", p.name, "--at", then)
+    p.run("add", "wait", "verify")
+    assert all(p.copies().count(original) == 2 for original in originals)
 
 
 def test_empty_ownership(p):
