@@ -279,8 +279,8 @@ const struct field schema_fields[] = {
      16 * MIB, 16 * TIB, "auto", 0, "limit of a drive's index; auto: the size of its file system"},
     {SECTION_DRIVE, "trash_delay", FIELD_TIME, IN_CONFIG(drive.trash_delay_ms), false, 0, 30 * DAY,
      "60s", 0, "time for which replaced chunks are kept"},
-    {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_CONFIG(drive.reader_threads), false, 1, 64,
-     "2", 0, "readers of each drive; at least 4 with 8 CPUs, and up to 16 if its disk seeks"},
+    {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_CONFIG(drive.reader_threads), false, 0, 64,
+     "0", 0, "readers of each drive, up to 16 if its disk seeks; 0: 2, or 4 from 8 CPUs on"},
     {SECTION_DRIVE, "allow_any_filesystem", FIELD_BOOL, IN_CONFIG(drive.allow_any_filesystem),
      false, 0, 1, "false", 0, "format new drives also on NFS, SMB, FUSE, tmpfs and ramfs"},
 

@@ -5,6 +5,7 @@
 
 #include "config/config.h"
 #include "server/s3/object/copy.h"
+#include "storage/drive/lanes.h"
 #include "storage/drive/store/store.h"
 #include "storage/net/chunk_server.h"
 
@@ -16,6 +17,7 @@
 #define LOOP_BUFFER_BYTES_FAR (24ull << 20) /* all windows of a transfer over a long line */
 #define RESERVE_PART 6
 #define WORKERS_AUTO_MAX 64u /* Each has connections to all other hosts. */
+#define DRIVE_READERS_AUTO_MIN 2u
 
 #define CONNECTIONS_AUTO_MIN 4096u
 #define CONNECTIONS_AUTO_MAX 1000000u
@@ -76,6 +78,10 @@ static unsigned connections_for(const struct machine *machine) {
   return (unsigned)MIN(MAX(fit, CONNECTIONS_AUTO_MIN), CONNECTIONS_AUTO_MAX);
 }
 
+static unsigned drive_readers_for(const struct machine *machine) {
+  return machine_cpus(machine) >= LANES_APPEND_CPUS ? LANES_APPEND_READERS : DRIVE_READERS_AUTO_MIN;
+}
+
 void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret) {
   uint64_t all = s->server.buffer_bytes;
@@ -87,6 +93,8 @@ void capacity_plan(const struct config *s, const struct cluster_map *map,
   ret->buffer_bytes = all;
   ret->workers = s->server.workers ? s->server.workers : MIN(loops, workers_for(map, machine, all));
   ret->cpu_threads = s->server.cpu_threads ? s->server.cpu_threads : machine_cpus(machine);
+  ret->drive_readers =
+      s->drive.reader_threads ? s->drive.reader_threads : drive_readers_for(machine);
   ret->reserve_bytes = reserve_for(map, all, ret->workers);
   ret->loop_buffer_bytes = MAX((all - ret->reserve_bytes) / ret->workers, loop_least(map));
   ret->connections_max =

@@ -13,7 +13,7 @@
 #define CAPACITY_WORDS_BYTES_MAX 512
 
 struct capacity {
-  unsigned workers, cpu_threads, connections_max;
+  unsigned workers, cpu_threads, drive_readers, connections_max;
   uint64_t buffer_bytes;        /* of all loops: as configured, or by the CPUs and memory */
   uint64_t loop_buffer_bytes;   /* of each */
   uint64_t reserve_bytes;       /* what any of them may borrow */

@@ -369,7 +369,7 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   return 0;
 }
 
-int cluster_open(const struct config *s, const struct cluster_map *map,
+int cluster_open(const struct config *s, const struct cluster_map *map, unsigned drive_readers,
                  struct cluster **ret_cluster, struct drive_error *ret_error) {
   struct cluster *c = NULL;
   bool first_start = false;
@@ -377,6 +377,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map,
   int err = cluster_new(s, map, &c, ret_error);
   if (err < 0) return err;
   assert(c);
+  c->drive_readers = drive_readers;
   if (!s->server.state_dir) err = error_words(ret_error, ERR_CONFIG, "server.state_dir is not set");
   if (err == 0) err = state_dir_open(s->server.state_dir, &c->dir, ret_error);
   if (err == 0) knock_drives(config_self(s), c->silent);

@@ -21,7 +21,8 @@ struct peer_host;
  * with ERR_CONFIG or ERR_BUSY and a message. After success, cluster_ready says whether the drives
  * are open or the first start is still to be done. */
 _must_check_ int cluster_open(const struct config *s, const struct cluster_map *map,
-                              struct cluster **ret_cluster, struct drive_error *ret_error);
+                              unsigned drive_readers, struct cluster **ret_cluster,
+                              struct drive_error *ret_error);
 bool cluster_ready(const struct cluster *c);
 
 /* Runs the first start (bootstrap.c) and blocks until this host's drives are open, then returns 0.

@@ -133,6 +133,7 @@ struct layouts {
 
 struct cluster {
   const struct config *config;
+  unsigned drive_readers;
   const struct cluster_map *file, *first; /* of the configuration, and of the first start */
   /* Once the host serves, these three change under the state's lock, and only grow. */
   const struct cluster_map *_Atomic map;

@@ -209,7 +209,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   struct host_console *console = NULL;
   struct drive_error why = {""};
   int result = CMD_REFUSED;
-  if (cluster_open(s, map, &cluster, &why) < 0) {
+  if (cluster_open(s, map, capacity->drive_readers, &cluster, &why) < 0) {
     advice_log("%s", why.text);
     return CMD_REFUSED;
   }

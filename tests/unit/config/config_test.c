@@ -90,7 +90,7 @@ Test(config, what_is_not_given_gets_its_default) {
   cr_assert_eq(s->drive.reserve_bytes, UINT64_MAX);
   cr_assert_eq(s->drive.index_map_bytes, UINT64_MAX);
   cr_assert_eq(s->drive.trash_delay_ms, 60000u);
-  cr_assert_eq(s->drive.reader_threads, 2u);
+  cr_assert_eq(s->drive.reader_threads, 0u);
   cr_assert_not(s->server.anonymous);
   cr_assert_str_eq(s->default_pool, "default");
   cr_assert_str_eq(s->pools[0].technique, "xor");

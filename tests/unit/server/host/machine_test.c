@@ -220,6 +220,17 @@ Test(capacity, buffers_and_connections_grow_with_the_machine) {
   cr_assert(c.workers == 64 && c.loop_buffer_bytes == 24 * MIB && c.connections_max == 1000000);
 }
 
+Test(capacity, drive_readers_follow_the_quota_or_the_configuration) {
+  static struct cluster_map map;
+  const struct machine whole = {32, MACHINE_NO_LIMIT, 64 * GIB}, limited = {32, 2000, 64 * GIB};
+  const struct config s = {.server.buffer_bytes = UINT64_MAX, .drive.reader_threads = 1};
+  struct capacity c;
+  cr_assert_eq(plan(&small, 6, 0, UINT64_MAX, &whole, false).drive_readers, 4);
+  cr_assert_eq(plan(&small, 6, 0, UINT64_MAX, &limited, false).drive_readers, 2);
+  capacity_plan(&s, &map, &whole, &c);
+  cr_assert_eq(c.drive_readers, 1);
+}
+
 Test(capacity, explicit_workers_count) {
   const struct machine m = {4, MACHINE_NO_LIMIT, 8 * GIB, false};
   struct capacity c = plan(&small, 6, 64, 96 * MIB, &m, false);
