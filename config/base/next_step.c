@@ -40,7 +40,7 @@ static const struct {
     [NEXT_FREE_SPACE] = {"df -h", "shows the free space"},
     [NEXT_MOUNT] = {"findmnt -T",
                     "shows its mount; the service needs ReadWritePaths (`systemctl edit kofn`)"},
-    [NEXT_MAKE_PRIVATE] = {"chmod 600", "mends that"},
+    [NEXT_MAKE_PRIVATE] = {"chmod 600", "fixes that"},
     [NEXT_SET_ASIDE] = {"mv -n", "does that"},
     [NEXT_BRACES] = {"d{1...4}", "works, but kofn expands only ranges of numbers"},
     [NEXT_CONFIG_OPTION] = {"kofn server --config FILE", "reads a configuration"},

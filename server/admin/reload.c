@@ -15,7 +15,9 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
   json_auto_t *answer = reload ? reload_request(reload, drop_keys) : NULL;
   if (!answer) return admin_error(503, ERR_SHUTDOWN);
   const char *refusal = json_string_value(json_object_get(answer, "refusal"));
-  if (refusal) return admin_message(409, "the old configuration stays: %s", refusal);
+  if (refusal)
+    return admin_message(409, "the old configuration stays: %s; after a fix, repeat `kofn reload`",
+                         refusal);
   json_object_set_new(answer, "host", json_string(w->objects.map->hosts[w->objects.map->self].id));
   json_t *refused = json_array();
   for (unsigned i = 0; i < w->config->server.tls_count; i++) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "server/cmd/advice.h"
+#include "config/base/alloc.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/line/table.h"
 
@@ -45,11 +46,12 @@ void cmd_form_print(FILE *out, const struct cmd *c, const struct cmd_form *f, bo
 /* ---- the document ---- */
 
 static void add_usage(json_t *doc, const struct cmd *c, const struct cmd_form *f) {
-  char rest[2 * HELP_COLUMNS] = "";
-  FILE *out = fmemopen(rest, sizeof rest - 1, "w");
+  _cleanup_free_ char *rest = NULL;
+  size_t len;
+  FILE *out = open_memstream(&rest, &len);
   if (!out) return;
   cmd_form_print(out, c, f, true);
-  fclose(out);
+  if (fclose(out) != 0 || !rest) return;
   json_array_append_new(json_object_get(doc, "usage"),
                         json_sprintf("kofn %s%s%s", c->name, rest[0] ? " " : "", rest));
 }

@@ -342,10 +342,10 @@ static int standing_tell(const struct state *s) {
   if (s->behind)
     sentence_add(&next, "`kofn replicate status` says how it goes on");
   else if (s->bucket)
-    sentence_add(&next, "once the cause is mended, `kofn replicate resync %s` tries again at once",
+    sentence_add(&next, "once the cause is fixed, `kofn replicate resync %s` tries again at once",
                  s->bucket);
   else
-    sentence_add(&next, "once the cause is mended, run `kofn replicate wait` again");
+    sentence_add(&next, "once the cause is fixed, run `kofn replicate wait` again");
   const char *cause = s->cause ? s->cause : "";
   int len = (int)strlen(cause);
   if (len && cause[len - 1] == '.') len--; /* The sentence goes on. */

@@ -105,9 +105,10 @@ static int removal_verify(struct removal *r, bool resumes) {
   fflush(stdout);
   if (r->differences && !r->args->force)
     return refuse(
-        "MinIO's files may have the only copy of what the lines above name. If you need none of "
-        "it, for instance because clients have deleted or replaced it in kofn, run `kofn minio "
-        "remove --force`");
+        "MinIO's files may have the only copy of what the lines above name. If MinIO had "
+        "MINIO_KMS_SECRET_KEY, this command needs it too. If you need none of what is named, for "
+        "instance because clients have deleted or replaced it in kofn, run `kofn minio remove "
+        "--force`");
   return CMD_OK;
 }
 

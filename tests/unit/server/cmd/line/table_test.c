@@ -156,3 +156,9 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
     cr_assert(strstr(said, rows[i][1]) && strstr(said, "`kofn help "), "%s: %s", rows[i][0], said);
   }
 }
+
+Test(cmd_table, a_long_usage_line_is_complete) {
+  cr_assert(parse("site --help") == CMD_OK);
+  const char *line = strstr(said, "kofn site restore --from");
+  cr_assert(line && memmem(line, strcspn(line, "\n"), "[ADMIN]", 7), "%s", said);
+}
