@@ -89,6 +89,25 @@ json_t *reload_expected_items(const struct host *h, const struct config *s, cons
   return NULL;
 }
 
+_waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
+                                       uint64_t timeout_ms) {
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h]) ||
+        w->objects.map->hosts[h].gone)
+      continue;
+    _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
+    if (cluster_control(w->host->cluster, w->peer_hosts[h], drive_reports_request(), timeout_ms,
+                        &report) < 0)
+      return (int)h;
+    const struct slice text = report_config_summary(slice_of(report.data, report.len));
+    json_auto_t *summary = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_auto_t *expected = reload_expected_items(w->host, w->config, summary);
+    if (!fingerprints_same_item(expected, json_object_get(summary, "items"), kind, name))
+      return (int)h;
+  }
+  return -1;
+}
+
 /* ---- encryption keys ---- */
 
 /* Returns the place of a key with the same bytes, or -1. */
@@ -123,31 +142,12 @@ static int keys_check(const struct config *old, struct candidate *c, const char 
   return 0;
 }
 
-/* An offline host does not count, because it reads its file when it starts. */
-static _waits_ bool all_hosts_have_first_key(struct worker *w, const struct config *s) {
-  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
-    if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h]) ||
-        w->objects.map->hosts[h].gone)
-      continue;
-    _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
-    if (cluster_control(w->host->cluster, w->peer_hosts[h], drive_reports_request(), ASK_MS,
-                        &report) < 0)
-      return false;
-    const struct slice text = report_config_summary(slice_of(report.data, report.len));
-    json_auto_t *summary = json_loadb((const char *)text.data, text.len, 0, NULL);
-    json_auto_t *expected = reload_expected_items(w->host, s, summary);
-    if (!fingerprints_same_item(expected, json_object_get(summary, "items"), LABEL_KEY,
-                                s->encryption.keys[0].name))
-      return false;
-  }
-  return true;
-}
-
-/* New objects keep getting the present default until every host could read them with the new. */
-static _waits_ unsigned default_key_choose(struct worker *w, const struct config *s) {
-  const struct config_cipher_key *present = s3_sse_key_find(w->config, SLICE_LIT(""));
+/* New objects keep getting the present default until every worker of every host could read them
+ * with the new one. */
+static unsigned default_key_keep(const struct config *old, const struct config *s) {
+  const struct config_cipher_key *present = s3_sse_key_find(old, SLICE_LIT(""));
   const int place = present ? key_place(s, present) : -1;
-  return place > 0 && !all_hosts_have_first_key(w, s) ? (unsigned)place : 0;
+  return place > 0 ? (unsigned)place : 0;
 }
 
 /* ---- remotes ---- */
@@ -182,9 +182,18 @@ static _waits_ int other_workers_switch(struct reload *r) {
   return r->host->stopping ? ERR_CANCELLED : 0;
 }
 
+static _waits_ int default_key_advance(struct reload *r, struct worker *w) {
+  const char *name = waiting_key(r);
+  if (!name || reload_find_differing_host(w, LABEL_KEY, name, ASK_MS) >= 0) return 0;
+  r->default_key = w->config->encryption.default_key = 0;
+  const int err = other_workers_switch(r);
+  if (err == 0) log_info("reload", "new objects now get the key %s", name);
+  return err;
+}
+
 static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct candidate *c) {
   const bool new_remotes = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_REMOTE);
-  const unsigned default_key = default_key_choose(w, c->config);
+  const unsigned default_key = default_key_keep(w->config, c->config);
   struct replicator *replicator = NULL;
   if (new_remotes && replicator_new(&w->s3, c->config, &replicator) < 0) {
     snprintf(c->error.text, sizeof c->error.text, "a remote cannot be set up; the log says why");
@@ -208,7 +217,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   remotes_scan_moved(r, w);
   if (new_remotes) watch_refresh(&w->replicator->watch);
   services_resume(w);
-  return 0;
+  return default_key_advance(r, w);
 }
 
 static void json_replace(json_t **place, json_t *value) {
@@ -263,11 +272,7 @@ static _waits_ void candidate_run(struct reload *r, struct worker *w, struct can
 
 /* Finishes what a reload had to leave open, because it depends on other hosts. */
 static _waits_ void reload_retry(struct reload *r, struct worker *w) {
-  if (r->default_key && all_hosts_have_first_key(w, r->loaded)) {
-    r->default_key = w->config->encryption.default_key = 0;
-    if (other_workers_switch(r) < 0) return;
-    log_info("reload", "new objects now get the key %s", r->loaded->encryption.keys[0].name);
-  }
+  if (default_key_advance(r, w) < 0) return;
   remotes_scan_moved(r, w);
   summary_publish(r);
 }

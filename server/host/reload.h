@@ -50,5 +50,9 @@ _waits_ json_t *reload_request(struct reload *r, const char *drop_keys);
  * This returns the `items` that `summary` would have with the configuration `s`, or NULL if the
  * other host has told nothing that can be compared. */
 json_t *reload_expected_items(const struct host *h, const struct config *s, const json_t *summary);
+/* Returns the first host that does not report this host's item of that kind (fingerprint.h) and
+ * name, or -1. An offline host does not count, because it reads its file when it starts. */
+_waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
+                                       uint64_t timeout_ms);
 
 #endif
