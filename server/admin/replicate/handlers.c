@@ -4,6 +4,8 @@
 #include "config/base/hex.h"
 #include "config/config.h"
 #include "server/catalog/model.h"
+#include "server/host/fingerprint.h"
+#include "server/host/reload.h"
 #include "server/replicate/rules.h"
 #include "server/replicate/verify.h"
 #include "server/s3/meta/replication.h"
@@ -165,6 +167,17 @@ static _waits_ struct admin_reply prefix_read(struct worker *w, const struct htt
                        "letters, digits, dots and hyphens, such as acme-");
 }
 
+/* Any host may copy the catalog, and only its own catalog_key would open that copy. */
+static _waits_ void hosts_check(struct worker *w, const char *remote, json_t *problems) {
+  const int host = reload_find_differing_host(w, LABEL_REMOTE, remote, BACKUP_REQUEST_MS);
+  const struct cluster_map *map = w->objects.map;
+  if (host < 0) return;
+  json_array_append_new(
+      problems, admin_words("host %s does not report the same remote %s as host %s; give all hosts "
+                            "the same entry and catalog key, and run `kofn reload` on each",
+                            map->hosts[host].id, remote, map->hosts[map->self].id));
+}
+
 _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_request *req) {
   struct s3_replication_target to = {0};
   char prefix[BACKUP_PREFIX_BYTES_MAX + 1];
@@ -187,6 +200,7 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   json_auto_t *problems = json_array(), *notes = json_array();
   struct backup_findings found = {prefix, problems, notes};
   int err = backup_check(site, &found);
+  if (err == 0) hosts_check(w, to.remote, problems);
   const bool refused = found.fatal || (json_array_size(problems) && !force);
   if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
   if (err < 0) return admin_error(503, err);

@@ -624,11 +624,11 @@ const struct cmd cmd_table[] = {
 
   {"site", "keep a backup of the whole cluster at a second site",
    FORMS({"prepare", cmd_site_prepare, {{"NAME", WORD_NO_COLON}},
-          {AT(keep), AT(encryption), AT(output), AT(config)},
+          {AT(keep), AT(encryption), AT(key_file), AT(output), AT(config)},
           "lets this cluster keep the backup of the site NAME. It writes NAME.site, with a key "
           "that can add buckets and versions but delete none.", NEEDS(AT(url))},
          {"connect", cmd_site_connect, {{"REMOTE", WORD_NO_COLON}, {"FILE"}},
-          {AT(ca_file), AT(config)},
+          {AT(key_file), AT(ca_file), AT(config)},
           "adds that file, or - for standard input, to this host's configuration as REMOTE."},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
@@ -643,7 +643,9 @@ const struct cmd cmd_table[] = {
             "adds an encryption key to the configuration if it has none."},
            {AT(output), "--output", "FILE", "in place of NAME.site"},
            {AT(from), "--from", "URL", "the store that has the backup"},
-           {AT(key_file), "--key-file", "FILE", "has the lost cluster's catalog_key."},
+           {AT(key_file), "--key-file", "FILE",
+            "has the lost cluster's catalog_key. For prepare and connect, it has the key that "
+            "the same command has made on the first host."},
            {AT(bucket), "--bucket", "NAME", "only this bucket; it may be given again", true},
            {AT(at), "--at", "TIME", "the state of that time, such as \"2h ago\" or 14:30"},
            {AT(plan), "--plan", NULL, "only shows what would be restored."},

@@ -14,14 +14,19 @@
 #include "config/schema.h"
 #include "server/cmd/advice.h"
 
+/* A file that stayed with the caller could be unreadable for the server at its next start. */
+static bool owner_set(int fd, struct stat like) {
+  return fchown(fd, like.st_uid, like.st_gid) == 0 ||
+         (like.st_uid == geteuid() && (like.st_mode >> 3 & 7) == (like.st_mode & 7));
+}
+
 /* The new file gets the owner and mode of `like`. */
 static bool file_replace(const char *path, const char *text, struct stat like) {
   char fresh[PATH_MAX + 8];
   snprintf(fresh, sizeof fresh, "%.*s.XXXXXX", PATH_MAX - 1, path);
   const int fd = mkstemp(fresh);
-  bool ok = fd >= 0 && (geteuid() != 0 || fchown(fd, like.st_uid, like.st_gid) == 0) &&
-            fchmod(fd, like.st_mode & 0777) == 0 && dprintf(fd, "%s", text) >= 0 &&
-            fsync(fd) == 0 && rename(fresh, path) == 0;
+  bool ok = fd >= 0 && owner_set(fd, like) && fchmod(fd, like.st_mode & 0777) == 0 &&
+            dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0 && rename(fresh, path) == 0;
   int err = -errno;
   if (fd >= 0) close(fd);
   if (fd >= 0 && !ok) unlink(fresh);
@@ -37,7 +42,7 @@ static bool file_replace(const char *path, const char *text, struct stat like) {
 }
 
 bool private_file_write(const char *path, const char *text) {
-  return file_replace(path, text, (struct stat){.st_mode = 0600});
+  return file_replace(path, text, (struct stat){.st_uid = geteuid(), .st_mode = 0600});
 }
 
 void secret_draw(char out[SECRET_HEX_BYTES]) {
@@ -66,14 +71,23 @@ void config_file_free(struct config_file *f) {
   config_free(f->config);
 }
 
+static json_t *secret_path(const struct config_file *f, const char *name) {
+  return json_sprintf("%.*s/%s.key", (int)(strrchr(f->path, '/') - f->path), f->path, name);
+}
+
+bool config_file_provides_key(const struct config_file *f, const char *name) {
+  json_auto_t *path = secret_path(f, name);
+  return config_self(f->config) == &f->config->hosts[0] ||
+         (path && access(json_string_value(path), F_OK) == 0);
+}
+
 json_t *config_file_secret(const struct config_file *f, const char *name, const char *secret,
                            bool replaces) {
-  json_auto_t *made =
-      json_sprintf("%.*s/%s.key", (int)(strrchr(f->path, '/') - f->path), f->path, name);
+  json_auto_t *made = secret_path(f, name);
   const char *path = json_string_value(made);
   char drawn[SECRET_HEX_BYTES];
   uint8_t old[CONFIG_SECRET_BYTES_MAX + 1];
-  struct stat owner = {0};
+  struct stat owner = {.st_uid = geteuid()};
   const int len = path ? value_read_secret(path, old) : ERR_INVALID;
   if (len >= 0 && (!secret || slice_eq(slice_of(old, (size_t)len), slice_str(secret))))
     return TAKE(made);
@@ -136,11 +150,5 @@ bool config_file_add(const struct config_file *f, const char *section, const cha
     return false;
   }
   config_free(checked);
-  if (!file_replace(f->path, text, was)) return false;
-  if (f->config->host_count > 1)
-    printf("Give the other hosts the same `%s` and key files, with their owner and mode.\n",
-           section);
-  printf("Run `systemctl reload kofn` or `kofn reload`%s.\n",
-         f->config->host_count > 1 ? " on every host" : "");
-  return true;
+  return file_replace(f->path, text, was);
 }

@@ -23,7 +23,10 @@ void config_file_free(struct config_file *f);
  * error unless `replaces` is set. */
 json_t *config_file_secret(const struct config_file *f, const char *name, const char *secret,
                            bool replaces);
-/* Puts `lines` at the top of a section, which it adds if needed, and names the next step. */
+/* Returns whether this host has NAME.key or may draw it. Only the first host of the configuration
+ * draws a key that all hosts need, so that a command on each host cannot make several. */
+bool config_file_provides_key(const struct config_file *f, const char *name);
+/* Puts `lines` at the top of a section, which it adds if needed. */
 _must_check_ bool config_file_add(const struct config_file *f, const char *section,
                                   const char *lines);
 

@@ -65,6 +65,7 @@ static int options_read(struct prepare *p) {
   if (a->keep && (config_parse_time(a->keep, &keep_ms) < 0 || keep_ms == 0 || keep_ms % DAY_MS ||
                   keep_ms / DAY_MS > KEEP_DAYS_MAX))
     return cmd_misused("site", "--keep wants whole days from 1d to 36500d, not `%s`", a->keep);
+  if (a->key_file && !a->encryption) return cmd_misused("site", "--key-file needs --encryption");
   p->keep_days = (long long)(keep_ms / DAY_MS);
   const bool exists = lstat(p->output, &is) == 0;
   json_auto_t *old = exists && S_ISREG(is.st_mode) ? json_load_file(p->output, 0, NULL) : NULL;
@@ -179,12 +180,39 @@ static bool lines_add(const struct config_file *f, const char *section, struct b
   return config_file_add(f, section, alloc_checked(w->failed ? NULL : w->data));
 }
 
-static bool encryption_prepare(const struct config_file *f) {
+/* Returns the path of NAME.key, which must be the same on all hosts, or prints why not. */
+static json_t *shared_key(const struct config_file *f, const struct cmd_args *a, const char *name) {
+  uint8_t given[CONFIG_SECRET_BYTES_MAX + 1];
+  const int len = a->key_file ? value_read_secret(a->key_file, given) : 0;
+  if (a->key_file && (len <= 0 || memchr(given, 0, (size_t)len)))
+    cmd_misused("site", "%s: %s", a->key_file,
+                len < 0 ? err_words(len) : "it holds no key as text");
+  else if (!a->key_file && !config_file_provides_key(f, name))
+    cmd_misused("site",
+                "all hosts need the same %s.key; run this command on %s first, and then here with "
+                "--key-file and a copy of that file",
+                name, f->config->hosts[0].id);
+  else
+    return config_file_secret(f, name, a->key_file ? (const char *)given : NULL, false);
+  return NULL;
+}
+
+static void next_steps_print(const struct config_file *f, const struct cmd_args *a,
+                             const json_t *key_path) {
+  const bool several = f->config->host_count > 1;
+  if (several && !a->key_file)
+    printf("Repeat this on the other hosts, with --key-file and a copy of %s.\n",
+           json_string_value(key_path));
+  printf("Run `systemctl reload kofn` or `kofn reload`%s.\n", several ? " on every host" : "");
+}
+
+static bool encryption_prepare(const struct config_file *f, const struct cmd_args *a) {
   _cleanup_(byte_writer_free) struct byte_writer lines = {.max = CONFIG_FILE_BYTES_MAX};
   if (f->config->encryption.key_count) return true;
-  json_auto_t *path = config_file_secret(f, "encryption", NULL, false);
+  json_auto_t *path = shared_key(f, a, "encryption");
   field_put(&lines, "keys:\n  - name: backups\n    file", path);
   if (!path || !lines_add(f, "encryption", &lines)) return false;
+  next_steps_print(f, a, path);
   printf("Keep a copy of %s elsewhere. Only it opens the encrypted objects here.\n",
          json_string_value(path));
   return true;
@@ -205,7 +233,7 @@ int cmd_site_prepare(const struct cmd_args *a) {
       "The key %s can add buckets and versions here, and can delete none.\n"
       "A version stays for %lld day%s after %s has lost it.\n",
       p.user, p.keep_days, p.keep_days == 1 ? "" : "s", a->words[0]);
-  if (a->encryption && !encryption_prepare(&f)) return CMD_FAILED;
+  if (a->encryption && !encryption_prepare(&f, a)) return CMD_FAILED;
   printf("Take %s, which holds that key, to %s. There, run `kofn site connect backup FILE`.\n",
          p.output, a->words[0]);
   return CMD_OK;
@@ -214,11 +242,10 @@ int cmd_site_prepare(const struct cmd_args *a) {
 /* ---- connect ---- */
 
 static bool remote_add(const struct config_file *f, const struct cmd_args *a, const json_t *site,
-                       const json_t *key_path) {
+                       const json_t *key_path, const json_t *catalog_key) {
   _cleanup_(byte_writer_free) struct byte_writer lines = {.max = SIZE_MAX / 2};
   _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, NULL) : NULL;
   json_auto_t *name = json_string(a->words[0]), *ca = json_string(ca_path ? ca_path : a->ca_file);
-  json_auto_t *catalog_key = config_file_secret(f, "catalog", NULL, false);
   field_put(&lines, "- name", name);
   field_put(&lines, "  url", json_object_get(site, "url"));
   field_put(&lines, "  ca_file", ca);
@@ -226,7 +253,8 @@ static bool remote_add(const struct config_file *f, const struct cmd_args *a, co
   field_put(&lines, "  secret_key_file", key_path);
   field_put(&lines, "  catalog_bucket", json_object_get(site, "catalog_bucket"));
   field_put(&lines, "  catalog_key_file", catalog_key);
-  if (!catalog_key || !lines_add(f, "remotes", &lines)) return false;
+  if (!lines_add(f, "remotes", &lines)) return false;
+  next_steps_print(f, a, catalog_key);
   printf(
       "Then `kofn replicate add --all %s` starts the backup.\n"
       "Keep a copy of %s at a third place. Only it opens the copy of users and settings.\n",
@@ -254,12 +282,15 @@ int cmd_site_connect(const struct cmd_args *a) {
     return cmd_misused(
         "site", "%s has a remote %s with another url or key; edit it, or choose another name",
         f.path, name);
+  const bool needs_key = !known || a->key_file;
+  json_auto_t *catalog_key = needs_key ? shared_key(&f, a, "catalog") : NULL;
+  if (needs_key && !catalog_key) return CMD_REFUSED;
   /* Only the file that has this remote's present secret may get its new one. */
   json_auto_t *present = known ? config_file_secret(&f, name, known->secret_key, false) : NULL;
   if (known && !present) return CMD_REFUSED;
   json_auto_t *key_path = config_file_secret(&f, name, text_of(site, "secret_key"), known != NULL);
   if (!key_path) return CMD_FAILED;
-  if (!known) return remote_add(&f, a, site, key_path) ? CMD_OK : CMD_FAILED;
+  if (!known) return remote_add(&f, a, site, key_path, catalog_key) ? CMD_OK : CMD_FAILED;
   printf(
       "%s has the remote %s already. Every host needs %s as its secret_key_file, and a reload.\n",
       f.path, name, json_string_value(key_path));

@@ -16,9 +16,8 @@ def connect(c, far, name="main", *options, url=None):
     """Makes `far` the remote `far` of `c`, and returns what the site's file holds."""
     kofn(far, "site", "prepare", name, "--url", url or far.hosts[0].s3, *options, cwd=far.dir)
     for host in c.hosts:
-        if host is not c.hosts[0]:
-            (host.dir / "catalog.key").hardlink_to(c.hosts[0].dir / "catalog.key")
-        kofn("site", "connect", "far", far.dir / f"{name}.site", "--config", host.config)
+        shared = [] if host is c.hosts[0] else ["--key-file", c.hosts[0].dir / "catalog.key"]
+        kofn("site", "connect", "far", far.dir / f"{name}.site", "--config", host.config, *shared)
     reload(c)
     return json.loads((far.dir / f"{name}.site").read_text())
 
