@@ -14,6 +14,22 @@ static const char *const rows[ROWS][3] = {
     {"kofn_replication_failures_total", "counter", "Attempts of this host that failed"},
 };
 
+/* A rule may name a remote that has left the configuration. The alert on lag must see that too. */
+static void missing_remotes_sample(const struct replicator *r, struct byte_writer *out) {
+  json_auto_t *lags = json_object();
+  struct report_cursor at = {0};
+  const char *name;
+  json_t *lag;
+  for (struct target_report t; report_next(r, &at, &t);) {
+    if (!t.to->enabled || s3_remote_find(r->s3->config, t.to->remote)) continue;
+    const json_int_t most = json_integer_value(json_object_get(lags, t.to->remote));
+    json_object_set_new(lags, t.to->remote, json_integer(MAX(most, (json_int_t)t.lag_seconds)));
+  }
+  json_object_foreach(lags, name, lag) {
+    metric_sample(out, rows[LAG][0], "remote", name, (uint64_t)json_integer_value(lag));
+  }
+}
+
 void admin_replication_metrics(struct worker *w, struct byte_writer *out) {
   const struct replicator *r = w->replicator;
   const struct config *config = w->s3.config;
@@ -41,5 +57,6 @@ void admin_replication_metrics(struct worker *w, struct byte_writer *out) {
     metric_head(out, rows[row][0], rows[row][1], rows[row][2]);
     for (unsigned i = 0; r && i < r->remote_count; i++)
       metric_sample(out, rows[row][0], "remote", config->remotes[i].name, values[i][row]);
+    if (r && row == LAG) missing_remotes_sample(r, out);
   }
 }
