@@ -142,12 +142,22 @@ static _waits_ int rule_remove(struct job *j) {
   return err < 0 ? err : await_bucket_settings_change(o, &j->bucket, rule_edit, j);
 }
 
+/* Some stores answer BucketAlreadyExists to the owner too. */
+static _waits_ bool was_made_before(struct site *site, const struct remote_call *creation,
+                                    const char *bucket) {
+  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = BACKUP_REQUEST_MS};
+  bool versioned;
+  return strcmp(creation->code, "BucketAlreadyOwnedByYou") == 0 ||
+         (strcmp(creation->code, "BucketAlreadyExists") == 0 &&
+          site_probe(site, &call, bucket, NULL, &versioned));
+}
+
 _waits_ bool backup_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
                                 bool lock) {
   bool versioned = false, made = site_make_backup_bucket(site, call, bucket, lock);
   if (!made && lock && site_lacks_feature(call))
     made = site_make_backup_bucket(site, call, bucket, false);
-  if (!made && strcmp(call->code, "BucketAlreadyOwnedByYou") != 0) return false;
+  if (!made && !was_made_before(site, call, bucket)) return false;
   if (site_probe(site, call, bucket, NULL, &versioned) && versioned) return true;
   return site_enable_versioning(site, call, bucket) || site_lacks_feature(call);
 }
@@ -203,8 +213,7 @@ static _waits_ int target_create(struct job *j, bool lock) {
     if (versioned) return 0;
     err = reservation_set(p->site->o, &j->bucket, p->remote, j->to.name);
     if (err < 0 || backup_make_bucket(p->site, &call, j->to.bucket, lock)) return err;
-    if (strcmp(call.code, "BucketAlreadyExists") != 0) return call_failed(j, &call);
-    if (exists) return 0; /* Some stores answer so to the owner too. */
+    if (exists || strcmp(call.code, "BucketAlreadyExists") != 0) return call_failed(j, &call);
     j->to = unique;
   }
   return backup_make_bucket(p->site, &call, j->to.bucket, lock) ? 0 : call_failed(j, &call);

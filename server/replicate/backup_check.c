@@ -1,19 +1,26 @@
 /* backup_check.c: tries whether a remote can take a backup, and says what to change if not.
  *
- *   the catalog's bucket -> a trial bucket -> lists -> a write -> an encrypted write
+ *   the catalog's bucket -> a trial bucket -> lists -> a write -> other rights -> encryption
  *
  * Each write is one part of an upload that is aborted, so no object remains. The key of `kofn site
  * prepare` has known rights and could not delete a trial bucket, so it gets none. */
 #include "codec/sum/digest.h"
 #include "config/config.h"
 #include "server/catalog/model.h"
+#include "server/copy/format/facts.h"
 #include "server/replicate/backup.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/settings_document.h"
+#include "server/xml/write.h"
 
 #define TRIAL_KEY "kofn-check"
 #define SSE_HEADER "x-amz-server-side-encryption"
 #define ANSWER_ELEMENTS_MAX 64
+#define RETENTION_MS 3600000
+#define TAGS_XML "<Tagging xmlns=\"" XML_S3_NAMESPACE "\"><TagSet></TagSet></Tagging>"
+#define HOLD_XML "<LegalHold xmlns=\"" XML_S3_NAMESPACE "\"><Status>OFF</Status></LegalHold>"
+
+enum write_kind { WRITE_PLAIN, WRITE_ENCRYPTED, WRITE_RETAINED };
 
 struct check {
   struct site *site;
@@ -21,7 +28,12 @@ struct check {
   struct remote_call call;
   char locked[S3_BUCKET_NAME_MAX + 1]; /* a bucket of ours with object lock, or "" */
   bool imports;                        /* Writes take the import path of a kofn. */
+  bool abort_denied;
 };
+
+static bool is_denied(const struct remote_call *call) {
+  return strcmp(call->code, "AccessDenied") == 0;
+}
 
 static void call_begin(struct check *c, const char *bucket) {
   remote_call_reset(&c->call);
@@ -30,7 +42,7 @@ static void call_begin(struct check *c, const char *bucket) {
 
 /* Reports the failed call, and returns false. `rights` are what the request needs. */
 static bool fail(struct check *c, const char *doing, const char *bucket, const char *rights) {
-  const bool denied = strcmp(c->call.code, "AccessDenied") == 0;
+  const bool denied = is_denied(&c->call);
   const char *advice = denied ? "give the remote's key " : "";
   if (c->call.err < 0 || !c->call.code[0] || (c->call.status == 403 && !denied))
     advice = "`kofn config print` shows the remote's url and key";
@@ -68,14 +80,23 @@ static void upload_request(const struct check *c, struct remote_call *call, cons
   remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
 }
 
+static void kind_headers(enum write_kind kind, struct remote_call *call) {
+  char until[S3_LOCK_DATE_BYTES];
+  if (kind == WRITE_ENCRYPTED) remote_call_header(call, SSE_HEADER, SLICE_LIT("AES256"));
+  if (kind != WRITE_RETAINED) return;
+  s3_lock_date(env_date_ms(fiber_env()) + RETENTION_MS, until);
+  remote_call_header(call, FACT_LOCK_MODE, SLICE_LIT("GOVERNANCE"));
+  remote_call_header(call, FACT_LOCK_UNTIL, slice_str(until));
+}
+
 /* Leaves the answer to the part, or the failure, in c->call. */
-static _waits_ bool write_try(struct check *c, const char *bucket, bool encrypted) {
+static _waits_ bool write_try(struct check *c, const char *bucket, enum write_kind kind) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   _cleanup_(remote_call_reset) struct remote_call end = {slice_str(bucket),
                                                          .timeout_ms = BACKUP_REQUEST_MS};
   call_begin(c, bucket);
   upload_request(c, &c->call, "uploads", SLICE_LIT(""));
-  if (encrypted) remote_call_header(&c->call, SSE_HEADER, SLICE_LIT("AES256"));
+  kind_headers(kind, &c->call);
   if (!await_remote_write(c->site->remote, REMOTE_POST, &c->call) ||
       xml_read(slice_of(c->call.answer.data, c->call.answer.len), ANSWER_ELEMENTS_MAX, &doc) < 0)
     return false;
@@ -87,13 +108,14 @@ static _waits_ bool write_try(struct check *c, const char *bucket, bool encrypte
   const bool written = site_send(c->site, &c->call, bucket, SLICE_LIT("0"));
   upload_request(c, &end, "uploadId", slice_str(id));
   await_remote_write(c->site->remote, REMOTE_DELETE, &end);
+  c->abort_denied = is_denied(&end);
   return written;
 }
 
 /* Any client can have an object encrypted while the cluster has a key. */
 static _waits_ void encryption_check(struct check *c, const char *bucket) {
   if (c->site->s3->config->encryption.key_count == 0) return;
-  const bool written = write_try(c, bucket, true);
+  const bool written = write_try(c, bucket, WRITE_ENCRYPTED);
   if (written && remote_call_answer(&c->call, SSE_HEADER).len) return;
   json_array_append_new(
       c->found->problems,
@@ -101,6 +123,56 @@ static _waits_ void encryption_check(struct check *c, const char *bucket) {
                     "kofn, run `kofn site prepare` with --encryption and reload it, and at another "
                     "store enable SSE-S3",
                     c->site->config->name, written ? "it ignores the header" : c->call.words));
+}
+
+/* ---- the other rights ---- */
+
+static void right_report(struct check *c, const char *effect, const char *right) {
+  json_array_append_new(c->found->problems, catalog_words("%s; give the key of the remote %s %s",
+                                                          effect, c->site->config->name, right));
+}
+
+static void object_call_begin(struct check *c, const char *bucket) {
+  call_begin(c, bucket);
+  c->call.key = SLICE_LIT(TRIAL_KEY);
+  c->call.once = true; /* SeaweedFS answers 500 to a change of a missing object. */
+}
+
+static _waits_ bool change_is_denied(struct check *c, const char *bucket, const char *subresource,
+                                     const char *xml) {
+  object_call_begin(c, bucket);
+  remote_call_param(&c->call, subresource, SLICE_LIT(""));
+  return !site_send(c->site, &c->call, bucket, slice_str(xml)) && is_denied(&c->call);
+}
+
+static _waits_ void deletion_check(struct check *c, const char *bucket) {
+  object_call_begin(c, bucket);
+  await_remote_write(c->site->remote, REMOTE_DELETE, &c->call);
+  if (is_denied(&c->call)) right_report(c, "deletions would not be copied", "s3:DeleteObject");
+  const struct slice marker = remote_call_answer(&c->call, "x-amz-version-id");
+  if (!marker.len) return;
+  _cleanup_free_ char *id = xmemdup(marker.data, marker.len);
+  object_call_begin(c, bucket);
+  remote_call_param(&c->call, "versionId", slice_str(id));
+  await_remote_write(c->site->remote, REMOTE_DELETE, &c->call);
+}
+
+/* Only a denial counts, because the object does not exist, and a store may lack tags or locks. */
+static _waits_ void rights_check(struct check *c, const char *bucket) {
+  if (c->abort_denied)
+    right_report(c, "interrupted uploads would keep their space", "s3:AbortMultipartUpload");
+  object_call_begin(c, bucket);
+  await_remote_read(remote_of(c->site->remote), &c->call);
+  if (is_denied(&c->call))
+    right_report(c, "the copies could not be verified or restored", "s3:GetObject*");
+  if (change_is_denied(c, bucket, "tagging", TAGS_XML))
+    right_report(c, "tags would not be copied",
+                 "s3:PutObjectTagging and s3:PutObjectVersionTagging");
+  if (c->locked[0] && !write_try(c, bucket, WRITE_RETAINED) && is_denied(&c->call))
+    right_report(c, "objects with a retention would not be copied", "s3:PutObjectRetention");
+  if (c->locked[0] && change_is_denied(c, bucket, "legal-hold", HOLD_XML))
+    right_report(c, "legal holds would not be copied", "s3:PutObjectLegalHold");
+  deletion_check(c, bucket);
 }
 
 /* ---- the buckets ---- */
@@ -117,7 +189,7 @@ static _waits_ bool catalog_check(struct check *c, bool *ret_prepared) {
     return fail(c, "read", bucket, "s3:Get* and s3:List*");
   if (!exists && !backup_make_bucket(c->site, &c->call, bucket, false))
     return fail(c, "create", bucket, "s3:CreateBucket and s3:PutBucketVersioning");
-  return write_try(c, bucket, false) || fail(c, "write to", bucket, "s3:PutObject");
+  return write_try(c, bucket, WRITE_PLAIN) || fail(c, "write to", bucket, "s3:PutObject");
 }
 
 static _waits_ bool trial_use(struct check *c, const char *bucket) {
@@ -143,8 +215,10 @@ static _waits_ bool trial_use(struct check *c, const char *bucket) {
   if (!await_remote_read(remote_of(c->site->remote), &c->call))
     return fail(c, "list", bucket, "s3:List*");
   c->imports = remote_call_answer(&c->call, S3_IMPORT_LIST).len > 0;
-  return write_try(c, bucket, false) ||
-         fail(c, "write to", bucket, c->imports ? "kofn:ImportObject" : "s3:PutObject*");
+  if (!write_try(c, bucket, WRITE_PLAIN))
+    return fail(c, "write to", bucket, c->imports ? "kofn:ImportObject" : "s3:PutObject*");
+  if (!c->imports) rights_check(c, bucket); /* At a kofn, one right covers every write. */
+  return true;
 }
 
 /* The name is always the same, so a key that cannot delete buckets leaves at most one. */
@@ -163,9 +237,8 @@ static _waits_ void trial_run(struct check *c) {
     encryption_check(c, bucket);
   call_begin(c, bucket);
   if (!await_remote_write(c->site->remote, REMOTE_DELETE, &c->call) && !c->found->fatal)
-    json_array_append_new(
-        c->found->notes,
-        catalog_words("the check has left the empty bucket %s/%s", remote->name, bucket));
+    json_array_append_new(c->found->notes, catalog_words("the check has left the bucket %s/%s",
+                                                         remote->name, bucket));
 }
 
 _waits_ int backup_check(struct site *site, struct backup_findings *f) {

@@ -1,5 +1,6 @@
 """real_stores.py: other S3 stores from the PATH, each on one node, in a network namespace with loopback alone."""
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
@@ -74,6 +75,8 @@ class Seaweed(Store):
     def launch(self):
         (self.work / "s3.json").write_text(json.dumps({"identities": [{
             "name": "test", "actions": ["Admin"], "credentials": [{"accessKey": PAIR[0], "secretKey": PAIR[1]}]}]}))
+        # Its sockets have fixed paths in /tmp, which a network namespace does not separate.
+        fcntl.flock(self.stack.enter_context(pathlib.Path(shutil.which("weed") or "").open()), fcntl.LOCK_EX)
         for kind, port in ("s3", PORT), ("master", 9333), ("filer", 8888), ("volume", 8080):
             self.stack.callback(pathlib.Path(f"/tmp/seaweedfs-{kind}-grpc-{port + 10000}.sock").unlink, missing_ok=True)
         self.spawn("weed -logtostderr server -ip=127.0.0.1 -dir=. -master.telemetry=false -volume.max=200 "

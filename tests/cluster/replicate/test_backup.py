@@ -1,12 +1,15 @@
 """test_backup.py: `kofn site prepare`, `site connect` and `replicate add --all`, and the rights of the backup's key."""
 import base64
 import json
+import types
 
 import pytest
 
 import sites
 from backup_bed import backups, connected, reload, wait
+from madmin import Admin
 from program import kofn
+from providers import sts
 from wire import expect
 
 SSE = {"x-amz-server-side-encryption": "AES256"}
@@ -77,6 +80,10 @@ def test_key_destroys_nothing(pair):
     many = f"<Delete><Object><Key>secret</Key><VersionId>{version}</VersionId></Object></Delete>"
     assert b"AccessDenied" in ask("POST", "/vault?delete", body=many).body
     assert b"local" not in ask("GET", "/").body
+    # A second credential would outlast `kofn key rm`.
+    expect(sts(far, "AssumeRole", types.SimpleNamespace(key=site["access_key"], secret=site["secret_key"])), 403)
+    admin = Admin(far, site["access_key"], site["secret_key"])
+    assert admin.ask("PUT", "add-service-account", sealed={}) == "AccessDenied"
 
     for name in ("null", "named"):
         same = REPLICA | {"x-kofn-import-version-id": name}

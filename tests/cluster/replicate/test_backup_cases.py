@@ -1,5 +1,6 @@
 """test_backup_cases.py: the backup of all buckets with taken names, faults and other stores, and the verdict."""
 import concurrent.futures
+import hmac
 import os
 import re
 
@@ -11,6 +12,7 @@ import real_stores
 import sites
 from backup_bed import backups, connect, connected, reload, wait
 from cluster import LONG, free_ports
+from policies import allow, deny
 from program import kofn
 from wire import eventually, expect, running
 
@@ -94,6 +96,26 @@ def test_offline_refusing_and_killed():
         eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
 
 
+def test_hosts_share_their_keys():
+    with running("3 hosts") as c, running("1 host") as far:
+        first, second, third = c.hosts
+        kofn(far, "site", "prepare", "main", "--url", far.hosts[0].s3, cwd=far.dir)
+        commands = {"catalog.key": ["site", "connect", "far", far.dir / "main.site"],
+                    "encryption.key": [c, "site", "prepare", "other", "--url", first.s3, "--encryption"]}
+        for key, command in commands.items():
+            refusal = kofn(*command, "--config", second.config, cwd=c.dir, ends=None)
+            assert f"the same {key}" in refusal and not (second.dir / key).exists()
+            assert "--key-file" in kofn(*command, "--config", first.config, cwd=c.dir)
+            for host in (second, third):
+                kofn(*command, "--config", host.config, "--key-file", first.dir / key, cwd=c.dir)
+                assert (host.dir / key).read_text() == (first.dir / key).read_text()
+        for key, differs in [("another-key-for-the-catalog", True), ((first.dir / "catalog.key").read_text(), False)]:
+            (third.dir / "catalog.key").write_text(key)
+            reload(c)
+            said = kofn(c, "replicate", "add", "--all", "far", "--force", "--dry-run")
+            assert ("does not report the same remote" in " ".join(said.split())) == differs
+
+
 def test_mutual_and_shared():
     with running("1 host") as a, running("1 host") as b, running("1 host") as third:
         ways = {"a": (a, b), "b": (b, a), "third": (third, b)}
@@ -131,6 +153,8 @@ def test_remote_leaves_the_configuration():
         c.stop()
         c.start()
         eventually("the verdict", lambda: "no remote of that name" in (summary(c.hosts[0])["problem"] or ""))
+        lag = rb'kofn_replication_lag_seconds{remote="far"} [1-9]'
+        eventually("the alert's metric", lambda: re.search(lag, c.hosts[0].request_admin("GET", "/metrics")[1]))
         kofn(c, "replicate", "rm", "--all", "far")
         eventually("the rows go", lambda: "dropped the state" in c.hosts[0].log_text())
         eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
@@ -189,6 +213,22 @@ def test_minio(work):
         assert b"kofn-check" not in minio.ask("GET", "/")
 
 
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_check_names_each_missing_right(work):
+    rights = ["GetObject", "PutObjectTagging", "PutObjectRetention", "PutObjectLegalHold", "DeleteObject",
+              "AbortMultipartUpload"]
+    with real_minio.started(work) as minio, running("1 host") as c:
+        sites.add_remotes(c, *({"name": right.lower(), "url": minio.url, "access_key": right,
+                                "secret_key": real_minio.SECRET, **CATALOG} for right in rights))
+        reload(c)
+        kofn(c, "bucket", "create", "vault", "--lock")
+        for right in rights:
+            minio.add_user(right, [allow(Resource="arn:aws:s3:::*"), deny(f"s3:{right}", Resource="arn:aws:s3:::*")])
+            said = kofn(c, "replicate", "add", "--all", right.lower(), ends=2)
+            assert [named for named in rights if f"s3:{named}" in said] == [right]
+
+
 @pytest.mark.unshare("--net")
 @pytest.mark.parametrize("kind", [
     pytest.param(kind, marks=pytest.mark.skipif(bool(kind.missing()), reason=f"needs {kind.programs[0]}"))
@@ -199,6 +239,8 @@ def test_other_store(work, kind):
                               "secret_key": real_stores.PAIR[1], **CATALOG})
         reload(c)
         kofn(c, "bucket", "create", "vault", "--lock")
+        trial = hmac.digest(real_stores.PAIR[0].encode(), b"catalogs", "sha256")[:4].hex()
+        store.s3.create_bucket(Bucket=f"kofn-check-{trial}", ObjectLockEnabledForBucket=True)  # of an earlier check
         if not kind.versioning:
             said = " ".join(kofn(c, "replicate", "add", "--all", "far", ends=2).split())
             assert "no object lock" in said and "keeps no versions" in said
