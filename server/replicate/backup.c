@@ -205,7 +205,10 @@ static _waits_ int target_create(struct job *j, bool lock) {
   const bool ours = err == 0 && s3_replication_target_parse(reserved.text, &j->to) == 0;
   bool versioned = false;
   const bool exists = site_probe(p->site, &call, j->to.bucket, &j->bucket, &versioned);
-  if (!exists && (call.err < 0 || remote_call_may_pass(&call))) return call_failed(j, &call);
+  const bool bad_key = strcmp(call.code, "InvalidAccessKeyId") == 0 ||
+                       strcmp(call.code, "SignatureDoesNotMatch") == 0;
+  if (!exists && (call.err < 0 || remote_call_may_pass(&call) || bad_key))
+    return call_failed(j, &call);
   if ((!ours && call.status != 404) || is_target_of_another(j, j->to.name) ||
       slice_eq(slice_str(j->to.bucket), slice_str(p->site->config->catalog_bucket))) {
     j->to = unique;

@@ -251,6 +251,9 @@ _waits_ int backup_check(struct site *site, struct backup_findings *f) {
     else
       trial_run(&c);
   }
+  if (!f->fatal)
+    json_array_append_new(
+        f->notes, json_string("the ACLs of objects, and objects with SSE-C, are not backed up"));
   remote_call_reset(&c.call);
   return err;
 }

@@ -62,10 +62,17 @@ static json_t *target_warning(const struct target_report *t) {
                      bucket, to, (unsigned long long)t->lag_seconds / 60);
 }
 
+/* A remote that is offline fails all its buckets, which needs only one warning. */
+static bool has_same_cause(const struct target_report *a, const struct target_report *b) {
+  return a->to && a->error[0] && strcmp(a->error, b->error) == 0 &&
+         strcmp(a->to->remote, b->to->remote) == 0;
+}
+
 static json_t *copies_json(const struct replicator *r, json_t *summary) {
   struct report_cursor at = {0};
   json_int_t count = 0, unfinished = 0, lag_seconds = 0;
   unsigned troubled = 0;
+  struct target_report shown = {0};
   if (!r || watch_is_unused(&r->watch)) return json_null();
   json_t *warnings = json_array();
   for (struct target_report t; report_next(r, &at, &t);) {
@@ -73,10 +80,14 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
     unfinished += strcmp(t.state, "pending") == 0 || strcmp(t.state, "comparing") == 0;
     lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
     json_auto_t *warning = target_warning(&t);
-    if (warning) degrade(summary, t.error[0] || t.refused ? &copy_failing : &copy_lagging, warning);
-    if (warning && ++troubled <= WARNINGS_MAX) json_array_append(warnings, warning);
+    if (!warning) continue;
+    troubled++;
+    degrade(summary, t.error[0] || t.refused ? &copy_failing : &copy_lagging, warning);
+    if (json_array_size(warnings) == WARNINGS_MAX || has_same_cause(&shown, &t)) continue;
+    json_array_append(warnings, warning);
+    shown = t;
   }
-  if (troubled > WARNINGS_MAX)
+  if (troubled > json_array_size(warnings))
     json_array_append_new(
         warnings,
         admin_words("%u targets need attention; `kofn replicate status` names all", troubled));

@@ -234,8 +234,9 @@ int cmd_site_prepare(const struct cmd_args *a) {
       "A version stays for %lld day%s after %s has lost it.\n",
       p.user, p.keep_days, p.keep_days == 1 ? "" : "s", a->words[0]);
   if (a->encryption && !encryption_prepare(&f, a)) return CMD_FAILED;
-  printf("Take %s, which holds that key, to %s. There, run `kofn site connect backup FILE`.\n",
-         p.output, a->words[0]);
+  printf(
+      "Take %s, which holds the access key, to %s. There, run `kofn site connect backup FILE`.\n",
+      p.output, a->words[0]);
   return CMD_OK;
 }
 

@@ -96,6 +96,16 @@ def test_offline_refusing_and_killed():
         eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
 
 
+def test_removed_key_is_one_warning():
+    with connected() as (c, far, _, _):
+        kofn(c, "replicate", "add", "--all", "far")
+        kofn(far, "key", "rm", "backup-main")
+        fill(c, "one", "two")
+        eventually("both fail", lambda: "2 targets need attention" in kofn(c, "status"))
+        warnings = c.hosts[0].admin_json("/admin/v1/status")["replication"]["warnings"]
+        assert len(re.findall("cannot set up far/(one|two): ", " ".join(warnings))) == 1, warnings
+
+
 def test_hosts_share_their_keys():
     with running("3 hosts") as c, running("1 host") as far:
         first, second, third = c.hosts
