@@ -21,7 +21,10 @@
 #define OPENSSL_PREFIX "SSL routines::" /* ends the codes in a message, which are not shown */
 #define SIGNED_REGION "us-east-1"       /* The admin port takes any. */
 
-static struct { const char *host, *ca_file; /* NULL: not given */ } options;
+static struct {
+  const char *host, *ca_file; /* NULL: not given */
+  uint64_t timeout_ms;        /* 0: the default */
+} options;
 
 struct target {
   bool tls;
@@ -147,6 +150,10 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
     advice_print(ADVICE_ADMIN, "kofn: no answer from %s: %s", t->address, err_words(err));
 }
 
+void cmd_set_timeout(uint64_t timeout_ms) {
+  options.timeout_ms = timeout_ms;
+}
+
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,
             json_t **ret_doc) {
   struct target t;
@@ -164,6 +171,7 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
       .content_type = body ? "application/json" : NULL,
       .ca_file = options.ca_file ? options.ca_file : env_text("AWS_CA_BUNDLE"),
       .body = slice_str(body),
+      .timeout_ms = options.timeout_ms,
       .answer_bytes_max = ADMIN_REPLY_BYTES_MAX};
   _cleanup_(byte_writer_free) struct byte_writer headers = {NULL};
   remote_headers_add(&headers, SLICE_LIT("host"), slice_str(t.address));

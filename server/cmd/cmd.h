@@ -68,6 +68,8 @@ cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 _must_check_ int cmd_address_choose(struct cmd_args *a, const char *typed);
 /* Returns the address that a command asks if it is given none. */
 const char *cmd_address_default(void);
+/* Sets how long cmd_ask waits for each later answer. */
+void cmd_set_timeout(uint64_t timeout_ms);
 /* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
  * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,

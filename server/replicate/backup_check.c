@@ -135,7 +135,6 @@ static void right_report(struct check *c, const char *effect, const char *right)
 static void object_call_begin(struct check *c, const char *bucket) {
   call_begin(c, bucket);
   c->call.key = SLICE_LIT(TRIAL_KEY);
-  c->call.once = true; /* SeaweedFS answers 500 to a change of a missing object. */
 }
 
 static _waits_ bool change_is_denied(struct check *c, const char *bucket, const char *subresource,
@@ -145,16 +144,13 @@ static _waits_ bool change_is_denied(struct check *c, const char *bucket, const 
   return !site_send(c->site, &c->call, bucket, slice_str(xml)) && is_denied(&c->call);
 }
 
-static _waits_ void deletion_check(struct check *c, const char *bucket) {
+/* Returns the id of the delete marker, or NULL. The caller frees it. */
+static _waits_ char *deletion_check(struct check *c, const char *bucket) {
   object_call_begin(c, bucket);
   await_remote_write(c->site->remote, REMOTE_DELETE, &c->call);
   if (is_denied(&c->call)) right_report(c, "deletions would not be copied", "s3:DeleteObject");
   const struct slice marker = remote_call_answer(&c->call, "x-amz-version-id");
-  if (!marker.len) return;
-  _cleanup_free_ char *id = xmemdup(marker.data, marker.len);
-  object_call_begin(c, bucket);
-  remote_call_param(&c->call, "versionId", slice_str(id));
-  await_remote_write(c->site->remote, REMOTE_DELETE, &c->call);
+  return marker.len ? xmemdup(marker.data, marker.len) : NULL;
 }
 
 /* Only a denial counts, because the object does not exist, and a store may lack tags or locks. */
@@ -165,6 +161,8 @@ static _waits_ void rights_check(struct check *c, const char *bucket) {
   await_remote_read(remote_of(c->site->remote), &c->call);
   if (is_denied(&c->call))
     right_report(c, "the copies could not be verified or restored", "s3:GetObject*");
+  /* Without a delete marker, SeaweedFS looks for the object for 12 seconds in each change. */
+  _cleanup_free_ char *marker = deletion_check(c, bucket);
   if (change_is_denied(c, bucket, "tagging", TAGS_XML))
     right_report(c, "tags would not be copied",
                  "s3:PutObjectTagging and s3:PutObjectVersionTagging");
@@ -172,7 +170,10 @@ static _waits_ void rights_check(struct check *c, const char *bucket) {
     right_report(c, "objects with a retention would not be copied", "s3:PutObjectRetention");
   if (c->locked[0] && change_is_denied(c, bucket, "legal-hold", HOLD_XML))
     right_report(c, "legal holds would not be copied", "s3:PutObjectLegalHold");
-  deletion_check(c, bucket);
+  if (!marker) return;
+  object_call_begin(c, bucket);
+  remote_call_param(&c->call, "versionId", slice_str(marker));
+  await_remote_write(c->site->remote, REMOTE_DELETE, &c->call);
 }
 
 /* ---- the buckets ---- */

@@ -8,6 +8,7 @@
 #include "server/cmd/answer.h"
 #include "server/cmd/replicate/commands.h"
 
+#define CHECK_MS 600000 /* The check of a backup makes up to 30 requests to the remote. */
 #define ROUTE "/admin/v1/replication"
 #define NO_REMOTES "this host's configuration has no remotes, so it serves no targets"
 #define LINE_EVERY_MS 10000
@@ -155,6 +156,7 @@ int cmd_replicate_add_all(const struct cmd_args *a) {
   path_add(&p, "dry_run", a->dry_run ? "true" : NULL);
   path_add(&p, "bucket_prefix", a->bucket_prefix);
   path_add(&p, "remote", a->words[0]);
+  cmd_set_timeout(CHECK_MS);
   const int result = ask(a, "POST", &p, &doc);
   const json_t *problems = json_object_get(doc, "problems");
   if (a->json && problems) print_json(doc);

@@ -170,6 +170,7 @@ def test_remote_leaves_the_configuration():
         eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
 
 
+@pytest.mark.skipif(not clock_fault.preload_path(), reason="libkofn_clock_fault.so was not built")
 def test_backlog_and_lag(work):
     with running("1 host") as c, running("1 host") as far:
         host, clock = c.hosts[0], clock_fault.ClockFault(work / "clock")
