@@ -85,12 +85,12 @@ static json_t *s3_json(const struct config *s) {
     json_array_append_new(webhooks, admin_text(s->webhooks[i].name));
     json_object_set_new(formats, s->webhooks[i].name, admin_text(s->webhooks[i].format));
   }
-  return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:s}", "url", url, "own_url", own,
+  return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:s, s:b}", "url", url, "own_url", own,
                    "region", admin_text(s->server.region), "encryption_keys", keys, "webhooks",
                    webhooks, "webhook_formats", formats, "encryption_automatic",
                    s->encryption.automatic, "cors_origins",
                    admin_text(s->server.cors_origins ? s->server.cors_origins : ""), "dialect",
-                   dialect_name(s->server.dialect));
+                   dialect_name(s->server.dialect), "acls", s->server.acls);
 }
 
 /* ---- the route ---- */

@@ -655,7 +655,7 @@ const struct cmd cmd_table[] = {
            {AT(prefix), "--prefix", "TEXT", "repairs only the keys that begin with TEXT."},
            {AT(deletes), "--delete", NULL, "has a repair delete the keys that the copy lacks."},
            {AT(yes), "--yes", NULL, "repairs without asking."},
-           {AT(force), "--force", NULL, "finishes a restore without what has failed or is left."},
+           {AT(force), "--force", NULL, "finishes a restore without what has failed or expired."},
            {AT(profile), "--profile", "NAME", "takes the key pair from the aws cli or mc."},
            {AT(bandwidth), "--bandwidth", "SIZE", "reads at most SIZE a second, such as 100MiB."},
            {AT(from_cacert), "--from-cacert", "FILE", "the certificates to trust for --from"},

@@ -164,12 +164,16 @@ static json_t *cluster_of(struct search *s, const json_t *copy) {
   return json_object_get(s->clusters, key);
 }
 
-static bool follows(struct search *s, const json_t *copies, const json_t *predecessor) {
-  const json_t *upgraded =
-      json_object_get(s->copies, text_of(json_array_get(copies, 0), "previous"));
-  const json_t *restored = json_object_get(s->copies, text_of(last_of(copies), "restored"));
-  return (upgraded && cluster_of(s, upgraded) == predecessor) ||
-         (restored && cluster_of(s, restored) == predecessor);
+/* Follows restores and upgrades back to the first cluster. Forged links may form a cycle. */
+static const json_t *ancestor_of(struct search *s, const json_t *copies) {
+  for (size_t i = 0; i < json_object_size(s->clusters); i++) {
+    const json_t *earlier = json_object_get(s->copies, text_of(last_of(copies), "restored"));
+    if (!earlier)
+      earlier = json_object_get(s->copies, text_of(json_array_get(copies, 0), "previous"));
+    if (!earlier) break;
+    copies = cluster_of(s, earlier);
+  }
+  return copies;
 }
 
 /* A cluster is replaced by one that was restored from it, and the copies of 0.3.0 by those after
@@ -183,8 +187,8 @@ static void predecessor_mark(struct search *s, const json_t *copy, const char *l
   const char *name;
   json_t *copies;
   json_object_foreach(strcmp(link, "restored") == 0 ? s->clusters : NULL, name, copies) {
-    /* With --at, a restore may reach back over an upgrade or over an earlier restore. */
-    if (follows(s, copies, cluster_of(s, earlier)) &&
+    /* With --at, a restore may reach back over an upgrade or over earlier restores. */
+    if (ancestor_of(s, copies) == ancestor_of(s, cluster_of(s, earlier)) &&
         number_of(last_of(copies), "ms") < number_of(copy, "ms"))
       json_object_set(last_of(copies), "replaced", json_true());
   }

@@ -9,6 +9,8 @@
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/history.h"
+#include "server/copy/store/request.h"
+#include "server/s3/format/lifecycle.h"
 
 /* One copy at the second site. It must not move while it is read. */
 struct view {
@@ -64,6 +66,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      {r->run.source, r->at_ms, store.traits.history},
                      store.traits.kofn && store.traits.versioned};
   v->ops.list = view_list;
+  r->has_history |= store.traits.history;
   copy->source =
       v->of_kofn ? copy_source_history(&v->history) : (struct copy_source){&v->ops, r->run.source};
   copy->source_bucket = store.bucket;
@@ -83,6 +86,11 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
         catalog_words("%s has not recorded permanent deletions, so these are undone%s",
                       text_of(source, "target"),
                       flag_of(entry, "object_lock") ? "; locks are as they are there" : ""));
+  const char *ownership = text_of(entry, "ownership");
+  if (ownership[0] ? strcmp(ownership, "BucketOwnerEnforced") != 0 : flag_of(r->run.s3, "acls"))
+    restore_report(r, "note", bucket,
+                   json_string("a copy has no ACLs or owners of objects, so what comes back is "
+                               "private and belongs to the bucket's owner"));
   if (v->history.late_ms)
     restore_report(r, "note", bucket,
                    catalog_words("versions with a date before --at are left out, because they "
@@ -117,6 +125,51 @@ static _waits_ int source_walk(struct restore *r, const json_t *source, struct c
   return CMD_OK;
 }
 
+/* Returns for how many days a copy keeps old versions, or UINT32_MAX without a known limit. */
+static _waits_ uint32_t kept_days(struct restore *r, const json_t *source) {
+  REQUEST call = {.bucket = bucket_of(source)};
+  const struct slice prefix = slice_str(text_of(source, "prefix"));
+  struct s3_lifecycle *rules;
+  const char *why = call.words;
+  uint32_t days = UINT32_MAX;
+  remote_call_param(&call, "lifecycle", SLICE_LIT(""));
+  if (!await_remote_read(r->run.source, &call) ||
+      s3_lifecycle_parse(slice_of(call.answer.data, call.answer.len), &rules, &why) < 0) {
+    if (!code_is(&call, "NoSuchLifecycleConfiguration"))
+      restore_report(
+          r, "note", text_of(source, "bucket"),
+          catalog_words("cannot tell whether versions of that time have expired in %s: %s",
+                        text_of(source, "target"), why));
+    return days;
+  }
+  for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
+    const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
+    if (rule->enabled && rule->noncurrent_days &&
+        (slice_starts_with(prefix, rule->prefix) || slice_starts_with(rule->prefix, prefix)))
+      days = MIN(days, rule->noncurrent_days);
+  }
+  s3_lifecycle_free(rules);
+  return days;
+}
+
+_waits_ int restore_expiry_check(struct restore *r) {
+  const uint64_t age_days = r->at_ms ? (MAX(r->began_ms, r->at_ms) - r->at_ms) / DAY_MS : 0;
+  bool expired = false;
+  const json_t *source;
+  size_t i;
+  json_array_foreach(age_days ? r->sources : NULL, i, source) {
+    const uint32_t days = kept_days(r, source);
+    if (age_days < days) continue;
+    expired = true;
+    restore_report(r, "missing", text_of(source, "bucket"),
+                   catalog_words("%s keeps deleted and overwritten versions only for %u day%s",
+                                 text_of(source, "target"), days, days == 1 ? "" : "s"));
+  }
+  if (!expired || r->run.a->force) return CMD_OK;
+  return REFUSE(
+      r, "versions of that time may have expired; give a later --at, or --force for what is left");
+}
+
 /* ---- filling ---- */
 
 _waits_ int restore_empty_check(struct restore *r) {
@@ -147,6 +200,28 @@ static bool is_only_source(const struct restore *r, size_t index) {
           strcmp(bucket, text_of(json_array_get(r->sources, index - 1), "bucket")) != 0);
 }
 
+/* Names the backups of buckets that the catalog lacks. */
+static _waits_ int strays_report(struct restore *r) {
+  json_auto_t *strays = json_object();
+  const int status = import_buckets_list(&r->run, strays);
+  const char *name = text_of(r->copy, "name");
+  json_t *entry, *rule;
+  size_t i;
+  json_object_deln(strays, name, strcspn(name, "/"));
+  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      json_object_del(strays, strchr(text_of(rule, "to"), '/') + 1);
+    }
+  }
+  json_object_foreach(strays, name, entry) {
+    restore_report(r, "note", name,
+                   json_string("the second site has it, but the catalog does not, so it stays out. "
+                               "If it was deleted or lost, --bucket with an earlier --at gets it; "
+                               "if it is newer than the catalog, `kofn import` does"));
+  }
+  return status;
+}
+
 /* A repeated run deletes what clients have deleted at the second site since the last one. */
 _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   int status = CMD_OK;
@@ -160,7 +235,7 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
           (struct copy){.mode = mode,
                         .deletes = flag_of(source, "complete") || is_only_source(r, i)});
   }
-  return status;
+  return status == CMD_OK && r->has_history && !r->run.a->bucket ? strays_report(r) : status;
 }
 
 /* Without this, a later restore would bring back what came after --at. */

@@ -8,6 +8,7 @@
  *
  *   copy, at, at_ms, new_secrets   what was chosen
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
+ *   done_findings                  what those runs could not restore
  *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
  *                                  are being created again */
 #include "server/cmd/site/restore.h"
@@ -79,10 +80,13 @@ static size_t buckets_left(const struct restore *r) {
 }
 
 static int record_end(struct restore *r) {
-  const size_t left = r->rebuilds && !r->run.a->force ? buckets_left(r) : 0;
+  const size_t left = r->rebuilds ? buckets_left(r) : 0;
+  const long long earlier = number_of(r->record, "done_findings");
   if (!r->rebuilds) {
     json_object_del(r->record, "deleted");
-  } else if (left) {
+  } else if (left && !(r->run.a->force && r->run.a->yes)) {
+    json_object_set_new(r->record, "done_findings",
+                        json_integer(earlier + (json_int_t)r->run.report.findings));
     names_add(r->record, "done", buckets_of(r->wanted));
     printf(
         "Buckets still to restore: %zu. Until a run without --bucket has done that, the catalog\n"
@@ -90,6 +94,12 @@ static int record_end(struct restore *r) {
         left);
   } else {
     if (restore_backup_resume(r) != CMD_OK) return CMD_FAILED;
+    if (left)
+      restore_report(r, "missing", "*", catalog_words("buckets that are given up: %zu", left));
+    if (earlier)
+      restore_report(r, "missing", "*",
+                     catalog_words("things that earlier runs could not restore: %lld", earlier));
+    json_object_del(r->record, "done_findings");
     json_object_del(r->record, "unfinished");
     json_object_del(r->record, "done");
     json_object_set_new(r->record, "findings", json_integer((json_int_t)r->run.report.findings));
@@ -249,6 +259,20 @@ static uint64_t repair_print(const struct copy_repair *repair, const char *lead)
   return n[COPY_OVERWRITE] + n[COPY_CREATE] + n[COPY_DELETE] + n[COPY_PUT_BACK];
 }
 
+/* An object that has lost its chunks is still listed, so the comparison takes it for intact. */
+static void unreadable_report(struct restore *r) {
+  const json_t *pool;
+  long long count = 0;
+  size_t i;
+  json_array_foreach(json_object_get(r->run.status, "pools"), i, pool) {
+    count += number_of(pool, "unreadable");
+  }
+  if (count)
+    restore_report(r, "missing", "*",
+                   json_string("this cluster has unreadable objects, which a repair brings back "
+                               "only after `kofn lost forget`"));
+}
+
 static _waits_ int buckets_repair(struct restore *r) {
   const struct cmd_args *a = r->run.a;
   struct copy_repair repair;
@@ -256,6 +280,7 @@ static _waits_ int buckets_repair(struct restore *r) {
   if (status != CMD_OK) return status;
   if (r->has_failures && !a->force)
     return FAIL(r, "nothing is changed, because the comparison is incomplete; --force goes on");
+  unreadable_report(r);
   const uint64_t changes = repair_print(&repair, "The plan: ");
   if (repair.counts[COPY_KEEP])
     printf("Keys that stay although the copy lacks them: %llu. --delete deletes them.\n",
@@ -358,6 +383,7 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = import_target_open(&r->run);
   if (status == CMD_OK) status = catalog_choose(r, names);
   if (status == CMD_OK) status = work_choose(r, names);
+  if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
   if (status == CMD_OK && fills) status = restore_settings_send(r, RESTORE_PLAN);

@@ -26,6 +26,7 @@ struct restore {
    * `wanted` has is filled, and any other is repaired. */
   json_t *sources;
   struct copy_progress sum;
+  bool has_history;  /* Some copy is in a bucket of `kofn site prepare`. */
   bool has_failures; /* that another run may not have */
 };
 
@@ -50,6 +51,8 @@ _must_check_ int restore_backup_resume(struct restore *r);
 
 /* objects.c: refuses a cluster that has objects. */
 _must_check_ _waits_ int restore_empty_check(struct restore *r);
+/* Refuses an --at whose versions may have expired. With --force that is only a finding. */
+_must_check_ _waits_ int restore_expiry_check(struct restore *r);
 /* Counts or copies the versions of the wanted buckets into r->sum. */
 _must_check_ _waits_ int restore_fill(struct restore *r, enum copy_mode mode);
 /* Shows (COPY_COMPARE) or makes the changes of the other buckets, and counts them in `repair`. */

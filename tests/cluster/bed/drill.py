@@ -1,5 +1,6 @@
 """drill.py: a second site, first sites that are lost and rebuilt, and `kofn site restore` between them."""
 import contextlib
+import json
 import time
 
 import sites
@@ -32,6 +33,13 @@ class Drill(contextlib.ExitStack):
                        "catalog_bucket": catalogs, "catalog_key_file": self.key_file}
         self.env = {"KOFN_IMPORT_ACCESS_KEY": access_key, "KOFN_IMPORT_SECRET_KEY": secret_key}
         self.command = ["site", "restore", "--from", url, "--key-file", self.key_file]
+
+    def prepare(self, *words, **options):
+        """Starts a second site that keeps history, as `far` behind `link`."""
+        self.far, file = self.cluster(**options), self.work / "main.site"
+        self.link = self.enter_context(contextlib.closing(sites.Link([self.far.hosts[0].s3_port])))
+        kofn(self.far, "site", "prepare", "main", "--url", self.link.url, "--output", file, *words)
+        self.connect(self.link.url, "backup-main", json.loads(file.read_text())["secret_key"], "main-catalogs")
 
     def restore(self, c, *words, **options):
         return kofn(c, *self.command, *words, env=self.env, **options)

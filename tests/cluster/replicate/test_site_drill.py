@@ -1,7 +1,5 @@
 """test_site_drill.py: loses a site, rebuilds it from a prepared second one, and compares the two with boto3."""
-import contextlib
 import datetime
-import json
 import random
 import re
 import signal
@@ -43,11 +41,7 @@ buckets:
 @pytest.fixture
 def d(work):
     with Drill(work) as d:
-        d.far = d.cluster()
-        d.link = d.enter_context(contextlib.closing(sites.Link([d.far.hosts[0].s3_port])))
-        kofn(d.far, "site", "prepare", "main", "--url", d.link.url, "--output", work / "main.site")
-        secret = json.loads((work / "main.site").read_text())["secret_key"]
-        d.connect(d.link.url, "backup-main", secret, "main-catalogs")
+        d.prepare()
         yield d
 
 

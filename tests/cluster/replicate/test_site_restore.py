@@ -78,6 +78,15 @@ def test_two_clusters_and_more_than_a_page_of_copies(d):
     assert list(contents(new)) == ["ours"] and new.get("ours", "k").body == b"ours"
 
 
+def test_a_restore_that_reaches_back_over_two_others(d):
+    c = site_with(d, "one")
+    for words in ((), (), ("--at", copied(c)), ()):
+        c.stop()
+        c = d.cluster()
+        d.restore(c, *words)
+        copied(c)
+
+
 def test_a_lost_copy_needs_force(d):
     kofn(d.far, "bucket", "create", "copy-of-gone")
     site_with(d, "gone", "kept").stop()
@@ -87,6 +96,19 @@ def test_a_lost_copy_needs_force(d):
     assert "unfinished" in d.restore(new, ends=1) and "replication" not in catalog(new)
     assert "NoSuchBucket" in d.restore(new, "--force", ends=1) and "replication" in catalog(new)
     assert new.get("kept", "k").body == b"kept"
+
+
+def test_force_gives_up_no_other_bucket_unasked(d):
+    c = site_with(d, "one", "two")
+    c.make_bucket("bare")
+    copied(c)
+    c.stop()
+    new, small = d.cluster(connected=False), d.cluster(connected=False)
+    assert "still to restore: 2" in d.restore(new, "--bucket", "one", "--force")
+    d.restore(new, "--bucket", "bare", ends=1)
+    assert "earlier runs" in d.restore(new, ends=1) and new.get("two", "k").body == b"two"
+    assert "given up: 2" in d.restore(small, "--bucket", "one", "--force", "--yes", ends=1)
+    assert "has finished before" in d.restore(small, ends=1)
 
 
 @real_minio.needed
