@@ -21,6 +21,7 @@ set(mutated
   replicate/verify.c
   s3/history/journal.c)
 list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
+list(APPEND mutated ${CMAKE_SOURCE_DIR}/storage/object/put/foreign.c)
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 add_executable(kofn-sites EXCLUDE_FROM_ALL ${sources} ${mutated} $<TARGET_OBJECTS:sim_parts>)
 set_target_properties(kofn-sites PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

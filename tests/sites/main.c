@@ -60,6 +60,7 @@ static const struct mutant {
     {"replaced_null_restored", "history", "a restore gives"},
     {"own_lock_restored", "history", "a restore gives"},
     {"history_expires_all", "history", "a restore gives"},
+    {"repair_yields", "history", "a repair"},
     {"no_stand_in", "history", "clients get"},
     {"scan_loses_anything", "history", "an empty bucket"},
     {"sender_dates_arrival", "history", "before the theft"},

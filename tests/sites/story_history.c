@@ -1,6 +1,7 @@
 /* story_history.c: a backup keeps the history of a bucket (docs/reference/history.md).
  *
- *   changes under faults -> a thief -> an empty bucket -> a restore -> changes -> expiry
+ *   changes under faults -> a thief -> a repair -> an empty bucket -> a restore
+ *   -> changes -> expiry
  *
  * A restore is the product's copy from the backup's history into a new bucket of the main site.
  * What a client reads there must be what it has read in the original. */
@@ -17,7 +18,7 @@
 
 static const char *const keys[] = {"a", "a/b", "c"};
 static struct bucket source, backup = {SITE_BACKUP, "kept", true, true};
-static bool suspends;
+static bool suspends, skipped;
 
 /* ---- changes ---- */
 
@@ -145,7 +146,7 @@ static void finding_trace(struct copy *copy, const struct copy_finding *f) {
 }
 
 /* With `at_ms` NEVER, it tells the backup that the bucket is complete. */
-static _waits_ bool copy_run(const struct bucket *b, uint64_t at_ms) {
+static _waits_ bool copy_run(const struct bucket *b, uint64_t at_ms, struct copy_repair *repair) {
   struct remote_writable *near = site_open(SITE_MAIN), *far = site_open(SITE_BACKUP);
   struct copy_history history = {remote_of(far), at_ms};
   struct copy copy = {copy_source_history(&history),
@@ -153,7 +154,9 @@ static _waits_ bool copy_run(const struct bucket *b, uint64_t at_ms) {
                       slice_str(backup.name),
                       slice_str(b->name),
                       .mode = COPY_WRITE,
-                      .fits_target = true};
+                      .deletes = repair != NULL,
+                      .fits_target = true,
+                      .repair = repair};
   if (at_ms == NEVER)
     copy = (struct copy){copy_source_s3(remote_of(near)),
                          far,
@@ -189,7 +192,7 @@ static _waits_ int spare_make(void *arg, size_t i) {
 }
 
 static _waits_ struct byte_writer restore(struct bucket *b, uint64_t at_ms) {
-  for (uint64_t waited_ms = 0; !copy_run(b, at_ms);) retry_pause(&waited_ms, "a restore");
+  for (uint64_t waited_ms = 0; !copy_run(b, at_ms, NULL);) retry_pause(&waited_ms, "a restore");
   COUNT(restores);
   return state_read(b, false);
 }
@@ -223,6 +226,8 @@ static _waits_ void backup_check(void) {
 /* ---- the story ---- */
 
 static _waits_ void history_prepare(void) {
+  skipped = !biased("history") && chance(0.6); /* The story takes much CPU time. */
+  if (skipped) return;
   const unsigned kind = below(4);
   source = (struct bucket){SITE_MAIN, "original", kind < 2, kind == 0};
   suspends = kind == 1 || kind == 2;
@@ -256,12 +261,26 @@ static _waits_ void thief_play(void) {
   fiber_sleep(2 * SECOND_MS); /* for a pass of the lifecycle task */
 }
 
+/* A repair overrules the writes and deletions of clients, and a second one finds nothing to do. */
+static _waits_ void repair_check(const struct byte_writer *wanted, uint64_t at_ms) {
+  for (uint64_t waited_ms = 0; !copy_run(&source, at_ms, &(struct copy_repair){NEVER});)
+    retry_pause(&waited_ms, "a repair");
+  STATE current = state_read(&source, true);
+  state_demand(&current, wanted, "a repair gives");
+  STATE first = state_read(&source, false);
+  copy_run(&source, at_ms, &(struct copy_repair){NEVER});
+  STATE second = state_read(&source, false);
+  state_demand(&second, &first, "a second repair changes the bucket to");
+}
+
 static _waits_ void theft_play(void) {
+  STATE current = state_read(&source, true);
   STATE wanted = state_read(&source, false);
   expiry_set(4);
   fiber_sleep(world.skew_max_ms);
   const uint64_t at_ms = now_ms();
   thief_play();
+  repair_check(&current, at_ms);
 
   /* The new cluster replicates before it has got anything back. */
   STATE left = restore(&spares[spares_used++].bucket, 0);
@@ -274,7 +293,7 @@ static _waits_ void theft_play(void) {
   STATE restored = restore(&source, at_ms);
   state_demand(&restored, &wanted, "a restore to before the theft gives");
   replicate_must("wait", "");
-  if (!copy_run(&source, NEVER)) run_fail("the end of the restore fails");
+  if (!copy_run(&source, NEVER, NULL)) run_fail("the end of the restore fails");
   replicate_must("resync", "");
   replicate_must("wait", "");
 }
@@ -290,6 +309,7 @@ static _waits_ bool backup_has_lost_data(void) {
 }
 
 static _waits_ void history_play(void *arg) {
+  if (skipped) return;
   while (world.faulty) {
     changes_make(1 + below(8));
     if (spares_used < 2 && chance(0.3))

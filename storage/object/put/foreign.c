@@ -6,6 +6,7 @@
  * it finds and the ACCEPT. */
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "config/util/site_mutant.h"
 #include "storage/object/put/put.h"
 
 int put_foreign_begin(struct object_put *put) {
@@ -113,8 +114,8 @@ int put_foreign_condition(struct object_put *put, const struct classification *b
     unmet = f->found;
   }
   if (unmet == CONDITION_NONE && foreign_hides_client(put, base)) unmet = CONDITION_FOREIGN_WRITTEN;
-  if ((f->version.replica || f->version.repair) && unmet != CONDITION_FOREIGN_THERE)
-    unmet = CONDITION_NONE;
+  const bool repairs = f->version.repair && !SITE_MUTANT(repair_yields);
+  if ((f->version.replica || repairs) && unmet != CONDITION_FOREIGN_THERE) unmet = CONDITION_NONE;
   put->result.unmet = unmet;
   if (unmet == CONDITION_NONE && f->null_taken && foreign_may_be_below(put, base))
     return ERR_REFUSED;
