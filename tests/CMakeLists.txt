@@ -194,7 +194,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
   cluster.minio_swap cluster.real_stores cluster.store_habits
-  cluster.site_drill cluster.site_restore
+  cluster.site_damage cluster.site_drill cluster.site_restore
   cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
   cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
   cluster.import_access cluster.import_drives cluster.full_drives cluster.remedies cluster.clones_admitted

@@ -3,6 +3,7 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/advice.h"
+#include "server/replicate/damage.h"
 #include "storage/cluster/report.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/maintain/operator/order.h"
@@ -75,8 +76,10 @@ _waits_ struct admin_reply admin_lost_accept(struct worker *w, struct http_reque
   _cleanup_(health_freep) struct health *health = admin_health_explain(w, POLL_PROBING);
   json_t *obstacle = admin_stranded_obstacle(health->poll);
   if (obstacle) return admin_json(409, json_pack("{s:o}", "error", obstacle));
-  if (req->method == HTTP_M_POST)
+  if (req->method == HTTP_M_POST) {
+    if (damage_record_soon(&w->s3) < 0) return admin_error(503, ERR_SLOW_DOWN);
     return order_send(w, req, (struct operator_order){OPERATOR_WRITE_OFF});
+  }
   const uint64_t bytes = advice_bytes_at_stake(health);
   return admin_json(200,
                     json_pack("{s:o, s:i, s:o, s:o}", "drives", admin_stranded_drives(health->poll),
@@ -97,8 +100,7 @@ static json_t *lines_of(struct slice text) {
   return lines;
 }
 
-/* Returns true if the drive could not rejoin even if every silent drive came back. */
-static _waits_ bool drive_lacks_sources(struct object_layer *o, unsigned drive) {
+_waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive) {
   _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(o, POLL_PROBING);
   const struct placement *p = c->placement;
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
@@ -137,7 +139,7 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
     return admin_message(
         400, "wants ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
 
-  const bool irreplaceable = action == DRIVE_TRUST && drive_lacks_sources(&w->objects, drive);
+  const bool irreplaceable = action == DRIVE_TRUST && admin_drive_lacks_sources(&w->objects, drive);
   const struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);
   _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX +
                                                                  SALVAGE_REPORT_BYTES_MAX};

@@ -11,6 +11,7 @@
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
+#include "server/replicate/damage.h"
 #include "storage/await/layout.h"
 #include "storage/cluster/survey.h"
 #include "storage/maintain/rebalance/removal.h"
@@ -316,5 +317,9 @@ _waits_ struct admin_reply admin_drive_destroyed(struct worker *w, struct http_r
   struct plan plan = {w, .stores = req->method == HTTP_M_POST, .force = true};
   const struct admin_reply refusal = admin_drive_param(w, req, &plan.destroyed);
   if (refusal.status) return refusal;
-  return plan.destroyed == ALL_DRIVES ? admin_message(400, "wants ?drive=NAME") : plan_run(&plan);
+  if (plan.destroyed == ALL_DRIVES) return admin_message(400, "wants ?drive=NAME");
+  if (plan.stores && admin_drive_lacks_sources(&w->objects, plan.destroyed) &&
+      damage_record_soon(&w->s3) < 0)
+    return admin_error(503, ERR_SLOW_DOWN);
+  return plan_run(&plan);
 }

@@ -127,10 +127,12 @@ struct copy {
   struct id128 sender;
   bool complete;
 
-  /* Each hook may be NULL, and only the first two may wait.
+  /* Each hook may be NULL, and only the first three may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
   void (*found)(struct copy *copy, const struct copy_finding *finding);
+  /* Returns 1 if the source may have lost a version of that date by damage, 0, or an error. */
+  int (*damaged_since)(struct copy *copy, uint64_t time_ms);
   /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Returns whether a version that the target lacks has `arrived` in an earlier run.

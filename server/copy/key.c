@@ -358,7 +358,7 @@ static _waits_ enum step losses_run(struct key *k) {
     return STEP_NEXT;
   if (k->change_is_new || (r->stale && losses_are_settled(&t))) return STEP_NEXT;
   if (SITE_MUTANT(scan_skips_losses) && k->of_walk) return STEP_NEXT;
-  return outcome_handle(k, &t, losses_record(&t));
+  return outcome_handle(k, &t, losses_record(&t, k->only_loss));
 }
 
 static bool follows_current(const struct key *k) {
@@ -379,6 +379,10 @@ static _waits_ enum step current_run(struct key *k) {
   if (r->stale) return STEP_RESTART;
 
   TRANSFER t = transfer_of(k, NULL, theirs);
+  bool damaged = false;
+  const enum outcome asked =
+      k->only_loss || theirs->marker ? OUTCOME_OK : damage_ask(&t, theirs->time_ms, &damaged);
+  if (asked || damaged) return outcome_handle(k, &t, asked);
   if (!k->plan.source->count) {
     r->current_only = true;
     t.source.id = SLICE_LIT("null"); /* The source knows no id of the target. */

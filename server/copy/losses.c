@@ -4,7 +4,8 @@
  *   one version, or all of the target's -> does the source have it? -> record -> the stand-in
  *
  * A scan takes a version for lost only if this very bucket has sent or held it. So a cluster that
- * is new, or half restored, records nothing about what it has yet to get. */
+ * is new, or half restored, records nothing about what it has yet to get. Nor is a version recorded
+ * that the source may have lost by damage, unless its deletion has been reported. */
 #include <inttypes.h>
 
 #include "codec/sum/digest.h"
@@ -18,6 +19,7 @@
 /* What a pass has seen of the target's versions, from the newest down. */
 struct pass {
   struct transfer *key;
+  bool null_deleted; /* The feed has reported that. */
   bool knows_null;
   struct copy_version *null; /* the source's "null" version, or NULL */
   bool null_settled;         /* The copies of "null" versions from here on count as replaced. */
@@ -81,6 +83,12 @@ static _waits_ enum outcome source_has(struct transfer *key, struct slice id, bo
   return outcome == OUTCOME_GONE ? OUTCOME_OK : outcome;
 }
 
+_waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged) {
+  const int result = key->copy->damaged_since ? key->copy->damaged_since(key->copy, time_ms) : 0;
+  *ret_damaged = result != 0;
+  return result < 0 ? explain(OUTCOME_FAILED, key->why, "%s", err_words(result)) : OUTCOME_OK;
+}
+
 static _waits_ void version_report(const struct transfer *key, struct slice id,
                                    enum outcome outcome, const char *words) {
   struct transfer t = *key;
@@ -132,10 +140,18 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
     p->null_settled = true;
     return OUTCOME_OK;
   }
-  if (!was_ours(key->copy, v) && !(is_null && p->null_lost)) {
+  const bool ours = was_ours(key->copy, v) || (is_null && p->null_lost);
+  const bool certain = is_null && (p->null_deleted || p->null || p->postponed);
+  bool damaged = false;
+  const enum outcome outcome =
+      ours && !certain ? damage_ask(key, v->time_ms, &damaged) : OUTCOME_OK;
+  if (outcome) return outcome;
+  if (!ours || damaged) {
     if (compares && v->replica && !p->has_spared)
-      version_report(key, v->id, OUTCOME_NOTE,
-                     "an earlier bucket has sent this version, and a restore would bring it back");
+      version_report(
+          key, v->id, OUTCOME_NOTE,
+          damaged ? "it may have been lost by damage, so a restore would bring it back"
+                  : "an earlier bucket has sent this version, and a restore would bring it back");
     p->has_spared |= v->replica;
     return OUTCOME_OK;
   }
@@ -157,8 +173,10 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
 }
 
-static _waits_ enum outcome versions_visit(struct transfer *key, struct copy_store *target) {
-  _cleanup_(pass_free) struct pass p = {key, .null_lost = key->rules->changed_id.len > 0};
+static _waits_ enum outcome versions_visit(struct transfer *key, struct copy_store *target,
+                                           bool null_deleted) {
+  _cleanup_(pass_free) struct pass p = {key, null_deleted,
+                                        .null_lost = key->rules->changed_id.len > 0};
   LISTER lister = {target, key->source.key, .one_key = true};
   enum outcome outcome = OUTCOME_OK;
   /* A page also has the keys that begin with this one, and each version costs the target a read. */
@@ -221,17 +239,18 @@ static _waits_ enum outcome current_follow(struct transfer *key, struct copy_sto
   return current->marker && !follows_losses(key) ? OUTCOME_OK : stand_in_send(key, current, top);
 }
 
-_waits_ enum outcome losses_record(struct transfer *key) {
+_waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
   const struct slice id = key->rules->changed_id;
   struct copy_store target = *key->target.store;
   enum outcome outcome;
   target.lists_history = true;
   if (!id.len || slice_eq(id, SLICE_LIT("null"))) {
-    outcome = versions_visit(key, &target);
+    outcome = versions_visit(key, &target, of_deletion);
   } else {
-    bool held;
+    bool held, damaged = false;
     outcome = source_has(key, id, &held);
-    if (!outcome) outcome = record(key, id, !held);
+    if (!outcome && !held && !of_deletion) outcome = damage_ask(key, 0, &damaged);
+    if (!outcome && !damaged) outcome = record(key, id, !held);
     /* A copy that was listed has expired since. Any other was not to be sent. */
     if (outcome == OUTCOME_NO_COPY && !versions_find(key->plan->target, id)) outcome = OUTCOME_OK;
   }

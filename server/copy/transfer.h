@@ -101,7 +101,9 @@ _waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_ve
 /* Returns whether the lists of a walk show that losses_record has nothing to do. */
 bool losses_are_settled(const struct transfer *key);
 /* Deals with the rules' changed version, or else with all. */
-_waits_ enum outcome losses_record(struct transfer *key);
+_waits_ enum outcome losses_record(struct transfer *key, bool of_deletion);
+/* Asks whether the source may have lost a version of that date by damage. */
+_waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged);
 
 /* ---- proof.c ---- */
 

@@ -8,6 +8,7 @@
 #include "config/util/backoff.h"
 #include "config/util/site_mutant.h"
 #include "server/replicate/backup.h"
+#include "server/replicate/damage.h"
 #include "server/s3/meta/replication.h"
 #include "storage/protocol/instance.h"
 
@@ -98,6 +99,22 @@ static enum hides marker_hides(const struct target *t, const struct copy_candida
   return marker->hides.time_ms < since_ms ? HIDES_OLD_COPY : HIDES_NEW_COPY;
 }
 
+static _waits_ int damaged_since(struct copy *copy, uint64_t time_ms) {
+  return damage_since(container_of(copy, struct target, copy)->site->o, time_ms);
+}
+
+/* Returns whether a key that a bucket without versions lacks may have been lost by damage. */
+static _waits_ bool may_be_damage(struct target *t, const struct feed_change *change,
+                                  const struct copy_candidate *marker) {
+  if (change && change->kind == FEED_DELETED) return false;
+  const int result = damaged_since(&t->copy, marker->hides.time_ms);
+  if (!result || tracker_may_hide(&t->tracker, marker->key, HIDES_ANYTHING, false)) return false;
+  if (result < 0)
+    t->copy.found(&t->copy,
+                  &(struct copy_finding){COPY_FAILED, marker->key, .words = err_words(result)});
+  return true;
+}
+
 static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
   struct task *task = task_find(t, version->key);
@@ -106,12 +123,15 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   const bool emptied = version->hides.time_ms && t->bucket.versioning != VERSIONING_OFF;
   if (emptied && marker_hides(t, version) > (task ? HIDES_OLD_COPY : HIDES_NEW_COPY)) return false;
   if (task && !emptied && task_skips(t, task, version)) return false;
-  if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
-      !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
-    return false;
   /* An imported version may be of any age, and is new all the same. */
   const bool is_new = change && change->kind <= FEED_MARKER &&
                       slice_eq(slice_str(task->version_id), version->version_id);
+  if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
+      !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
+    return false;
+  if (version->marker && t->bucket.versioning == VERSIONING_OFF &&
+      may_be_damage(t, change, version))
+    return false;
   return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
                     version);
 }
@@ -547,6 +567,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.sender = bucket_identity(&bucket->uuid);
   t->copy.follows_losses = loss_wanted;
   t->copy.follows_current = has_backup_rule;
+  t->copy.damaged_since = damaged_since;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   copy_open(&t->copy);

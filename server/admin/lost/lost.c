@@ -8,6 +8,7 @@
 #include "config/base/hex.h"
 #include "server/admin/lost/handlers.h"
 #include "server/admin/lost/search.h"
+#include "server/replicate/damage.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/settings_document.h"
 
@@ -44,7 +45,7 @@ static void lost_add(struct lost_scan *scan, const struct loss *loss) {
   json_array_append_new(container_of(scan, struct lost_search, scan)->entries, entry);
 }
 
-/* The note is of a permanent deletion, which no replica follows. Settings that cannot be read may
+/* Webhooks hear of a permanent deletion, but no remote does. Settings that cannot be read may
  * be lost too, and must not keep the version from being given up. */
 static _waits_ int lost_note(struct lost_scan *scan, const struct bucket_info *bucket,
                              struct slice key, struct byte_writer *ret) {
@@ -53,7 +54,9 @@ static _waits_ int lost_note(struct lost_scan *scan, const struct bucket_info *b
   _cleanup_(s3_note_free) struct s3_note note = {0};
   struct slice bytes = {0};
   if (await_settings(s3, bucket, &settings) < 0) return 0;
-  const struct s3_change change = {s3, NULL, bucket, settings, key, S3_EVENT_DELETE, "kofn:lost"};
+  struct s3_settings local = *settings;
+  local.replication = NULL;
+  const struct s3_change change = {s3, NULL, bucket, &local, key, S3_EVENT_DELETE, "kofn:lost"};
   const int err = s3_change_note(&change, FEED_KILLED, &note, &bytes);
   if (bytes.len) put_bytes(ret, bytes);
   return ret->failed ? -ENOMEM : err;
@@ -117,6 +120,8 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
   if (object_layer_level(&w->objects) < LEVEL_REPAIR)
     return admin_message(409, "this works once every host has been seen to run this release");
   if (s.scan.action == SCAN_REPAIR) s.scan.at.drive = SCAN_BUCKETS;
+  if (s.scan.action == SCAN_FORGET && damage_record(&w->s3) < 0 && damage_record_soon(&w->s3) < 0)
+    return admin_error(503, ERR_SLOW_DOWN);
 
   _cleanup_(state_poll_closep) struct state_poll *poll = state_poll_take(&w->objects, POLL_PROBING);
   search_set_poll(&s, poll);

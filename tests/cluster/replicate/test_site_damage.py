@@ -1,0 +1,103 @@
+"""test_site_damage.py: what the first site loses by damage is no deletion, so its backup keeps it and gives it back."""
+import time
+
+import pytest
+
+import real_minio
+import sites
+from drill import Drill, contents, copied, current
+from heal_bed import says
+from program import kofn
+from stranding import accept, destroy, replace
+from wire import eventually, expect
+
+BUCKETS = "plain", "photos"
+
+
+@pytest.fixture
+def d(work):
+    with Drill(work) as d:
+        d.prepare()
+        yield d
+
+
+def damaged_site(d):
+    """Returns a cluster that has lost every object, and the versions and current objects that it had."""
+    c = d.cluster("3 hosts")
+    kofn(c, "catalog", "apply", "-", text="buckets: {plain: {}, photos: {}}")
+    kofn(c, "replicate", "add", "--all", "backup", "--force")
+    s3 = sites.client_of(c)
+    for key in ("before versioning", "one", "two", "two"):
+        for bucket in BUCKETS:
+            s3.put_object(Bucket=bucket, Key=key, Body=key * 100_000)
+        copied(c)
+        s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
+    good, objects = contents(c), [current(c, bucket) for bucket in BUCKETS]
+    dead = "n2/d1", "n3/d1"
+    destroy(c, dead)
+    replace(c, dead)
+    accept(c)
+    return c, good, objects
+
+
+def test_objects_that_are_given_up(d):
+    c, good, objects = damaged_site(d)
+    s3 = sites.client_of(c)
+    says(c, "kofn lost list", "status")
+    repair = "--bucket", "plain", "--bucket", "photos", "--yes"
+    assert "kofn lost forget" in d.restore(c, *repair, ends=1)
+    kofn(c, "lost", "forget", "--yes")
+    assert contents(c) == {"plain": {}, "photos": {}}
+
+    for bucket in BUCKETS:
+        expect(c.put(bucket, "later", "x"), 200)
+    copied(c)
+    # The target refuses these deletions, so that a scan stands in for them.
+    kofn(d.far, "key", "disable", "backup-main")
+    expect(c.delete("plain", "later"), 204)
+    s3.delete_object(Bucket="photos", Key="later", VersionId=s3.head_object(Bucket="photos", Key="later")["VersionId"])
+    for bucket in BUCKETS:
+        kofn(c, "replicate", "wait", bucket, ends=1)
+    kofn(d.far, "key", "enable", "backup-main")
+    for bucket in BUCKETS:
+        kofn(c, "replicate", "resync", bucket)
+    eventually("the target takes copies again", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
+    copied(c)
+    assert "lost by damage" in kofn(c, "replicate", "verify")
+
+    new = d.cluster(connected=False)
+    d.restore(new)
+    assert contents(new) == good
+    d.restore(c, *repair)
+    assert contents(c)["photos"] == good["photos"] and [current(c, bucket) for bucket in BUCKETS] == objects
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_at_another_store(work):
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        c, _, objects = damaged_site(d)
+        kofn(c, "lost", "forget", "--yes")
+        for bucket in BUCKETS:
+            kofn(c, "replicate", "resync", bucket)
+        copied(c)
+        d.restore(c, "--bucket", "plain", "--bucket", "photos", "--yes")
+        assert [current(c, bucket) for bucket in BUCKETS] == objects
+
+
+def test_a_time_that_has_expired(d):
+    c = d.cluster()
+    c.make_bucket("plain")
+    kofn(c, "replicate", "add", "--all", "backup")
+    expect(c.put("plain", "k", "x"), 200)
+    copied(c)
+
+    def repair(days, *words, ends):
+        return kofn(c, *d.command[:4], "--bucket", "plain", "--at", f"@{time.time() - days * 86400:.0f}", *words,
+                    env=d.env, ends=ends)
+
+    assert "only for 30 days" not in repair(29, ends=1)
+    assert "only for 30 days" in repair(31, "--delete", "--yes", ends=2)
+    assert "only for 30 days" in repair(31, "--force", ends=1)
+    expect(c.get("plain", "k"), 200)
