@@ -106,6 +106,7 @@ static _waits_ int source_walk(struct restore *r, const json_t *source, struct c
     return CMD_OK;
   }
   struct copy back = copy;
+  const uint64_t deletions = copy.repair ? copy.repair->counts[COPY_DELETE] : 0;
   const bool goes_back = r->at_ms && !v.history.recorded && !copy.repair;
   if (goes_back) v.history.at_ms = 0;
   int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &r->has_failures);
@@ -117,11 +118,14 @@ static _waits_ int source_walk(struct restore *r, const json_t *source, struct c
   if (status != CMD_OK) return status;
   if (!copy.repair || copy.mode != COPY_WRITE) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
-  if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings)
+  if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
+    /* A time before the first copy must not empty the bucket. */
+    r->has_failures |= copy.repair->counts[COPY_DELETE] > deletions;
     restore_report(r, "missing", bucket,
                    catalog_words("%s has no key%s %s", text_of(source, "target"),
                                  copy.prefix.len ? " with that prefix" : "",
                                  r->at_ms ? "at that time" : "now; --at chooses an earlier time"));
+  }
   return CMD_OK;
 }
 

@@ -97,7 +97,7 @@ def test_a_time_that_has_expired(d):
         return kofn(c, *d.command[:4], "--bucket", "plain", "--at", f"@{time.time() - days * 86400:.0f}", *words,
                     env=d.env, ends=ends)
 
-    assert "only for 30 days" not in repair(29, ends=1)
+    assert "nothing is changed" in repair(29, "--delete", "--yes", ends=1)
     assert "only for 30 days" in repair(31, "--delete", "--yes", ends=2)
     assert "only for 30 days" in repair(31, "--force", ends=1)
     expect(c.get("plain", "k"), 200)
