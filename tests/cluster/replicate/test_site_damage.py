@@ -54,6 +54,8 @@ def test_objects_that_are_given_up(d):
     copied(c)
     # The target refuses these deletions, so that a scan stands in for them.
     kofn(d.far, "key", "disable", "backup-main")
+    d.far.stop()  # Its workers may still have the access key in their caches.
+    d.far.start()
     expect(c.delete("plain", "later"), 204)
     s3.delete_object(Bucket="photos", Key="later", VersionId=s3.head_object(Bucket="photos", Key="later")["VersionId"])
     for bucket in BUCKETS:
