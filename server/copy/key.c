@@ -376,7 +376,9 @@ static _waits_ enum step current_run(struct key *k) {
   if (k->has_sent || (k->plan.source->count ? a->reached < a->seen : theirs->marker))
     return STEP_NEXT;
   if (a->reached && a->last + 1 == a->count && !k->only_loss) return STEP_NEXT;
-  if (r->stale) return STEP_RESTART;
+  if (k->plan.source->count && SITE_MUTANT(undelete_ignored)) return STEP_NEXT;
+  if (!k->plan.source->count && SITE_MUTANT(emptied_key_stays)) return STEP_NEXT;
+  if (r->stale) return SITE_MUTANT(scan_ignores_undelete) ? STEP_NEXT : STEP_RESTART;
 
   TRANSFER t = transfer_of(k, NULL, theirs);
   bool damaged = false;

@@ -337,7 +337,8 @@ static int store_sim_file_punch(struct store_file *file, uint64_t offset, uint64
   struct disk *d = disk_of(file->store);
   int err = d->no_holes ? -EOPNOTSUPP : disk_step(d, DISK_WRITE);
   SIM_CHECK(offset % SEGMENT_BLOCK_BYTES == 0 && len % SEGMENT_BLOCK_BYTES == 0);
-  SIM_CHECK(f->len / SEGMENT_BLOCK_BYTES < 64);
+  /* `holes` has bits only for the first 64 blocks. */
+  if (err == 0 && MIN(offset + len, f->len) > 64 * (uint64_t)SEGMENT_BLOCK_BYTES) err = -EOPNOTSUPP;
   for (uint64_t at = offset; err == 0 && at < MIN(offset + len, f->len); at += SEGMENT_BLOCK_BYTES)
     f->holes |= 1ull << at / SEGMENT_BLOCK_BYTES;
   return err;

@@ -13,6 +13,6 @@ struct story {
 };
 
 extern const struct story story_replicate, story_import, story_lifecycle, story_users,
-    story_history;
+    story_history, story_undelete;
 
 #endif

@@ -11,8 +11,8 @@ struct world world;
 enum sim_mutant sim_mutant;
 const char *const site_names[SITES] = {"main", "backup", "foreign"};
 
-static const struct story *const stories[] = {&story_replicate, &story_import, &story_lifecycle,
-                                              &story_users, &story_history};
+static const struct story *const stories[] = {&story_replicate, &story_import,  &story_lifecycle,
+                                              &story_users,     &story_history, &story_undelete};
 
 struct text text(const char *format, ...) {
   struct text t;
