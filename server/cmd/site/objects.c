@@ -16,7 +16,7 @@
 struct view {
   struct copy_store_ops ops; /* for another store */
   struct copy_history history;
-  bool of_kofn;
+  bool of_kofn, versioned;
 };
 
 static struct slice bucket_of(const json_t *source) {
@@ -64,7 +64,8 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   }
   *v = (struct view){copy_store_s3,
                      {r->run.source, r->at_ms, store.traits.history},
-                     store.traits.kofn && store.traits.versioned};
+                     store.traits.kofn && store.traits.versioned,
+                     store.traits.versioned};
   v->ops.list = view_list;
   r->has_history |= store.traits.history;
   copy->source =
@@ -91,6 +92,11 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
     restore_report(r, "note", bucket,
                    json_string("a copy has no ACLs or owners of objects, so what comes back is "
                                "private and belongs to the bucket's owner"));
+  if (!v->versioned && !json_object_get(entry, "versioning"))
+    restore_report(r, "note", bucket,
+                   catalog_words("%s has no versioning and therefore got no deletions, so deleted "
+                                 "objects come back",
+                                 text_of(source, "target")));
   if (v->history.late_ms)
     restore_report(r, "note", bucket,
                    catalog_words("versions with a date before --at are left out, because they "
