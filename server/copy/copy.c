@@ -180,7 +180,8 @@ _waits_ enum outcome transfer_read_layout(struct transfer *t, struct copy_object
 _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
   struct copy *copy = t->copy;
   const struct copy_version *v = t->source.listed;
-  const enum outcome outcome = v->marker ? OUTCOME_OK : transfer_describe(t, &t->source, flags);
+  enum outcome outcome = quirks_check_folder(t);
+  if (!outcome && !v->marker) outcome = transfer_describe(t, &t->source, flags);
   if (outcome) return outcome;
   const struct copy_candidate candidate = transfer_candidate(t);
   const bool is_replica =

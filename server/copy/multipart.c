@@ -249,6 +249,7 @@ static _waits_ void upload_prepare(struct multipart *u) {
                     "its parts cannot be kept, so its ETag does not check the copy");
   else if (send_etag_digest(t, u->stated_md5))
     u->verify = u->own_parts ? VERIFY_WHOLE : VERIFY_PARTS;
+  t->etag_is_unused = u->verify == VERIFY_NOTHING;
   t->checksum_is_redundant =
       u->checksum.value.data && u->verify != VERIFY_NOTHING && !t->read_twice;
   sum_begin(&u->md5, CHECKSUM_MD5);

@@ -4,9 +4,12 @@
  *
  * The probe runs only when a key needs an answer, and its result holds until the next walk. A probe
  * object that cannot be deleted is used again, and the lists of s3.c leave it out. */
+#include <inttypes.h>
+
 #include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 
+#define FALSE_ETAGS_FEW 10 /* So many may be damaged objects, even if no ETag is true. */
 #define TAGS_DENIED "probe-without-tags" /* its stamp, if the access key may not write tags */
 
 _waits_ void quirks_note(struct copy *copy) {
@@ -27,8 +30,8 @@ _waits_ void quirks_note(struct copy *copy) {
        "such folder markers are not copied"},
       {false, LACKS_ACLS, "the source has no ACLs for objects, so the copies get none"},
       {false, LACKS_TRUE_ETAGS,
-       "many ETags of the source are not the MD5 of the bytes; further objects are checked by "
-       "reading them twice, and are not named"},
+       "many ETags of the source are not the MD5 of the bytes; further objects are read twice, and "
+       "are not named while they are the majority"},
   };
   struct copy_state *s = copy->state;
   for (unsigned i = 0; i < ARRAY_LEN(notes); i++) {
@@ -59,6 +62,41 @@ void quirks_forget(struct copy_state *s) {
   if (s->quirks.probing) return;
   s->quirks.probed = s->quirks.probe_denied = false;
   s->target.lacks &= ~(unsigned)(LACKS_TAGS | LACKS_METADATA);
+}
+
+/* ---- ETags that are not the MD5 of the bytes ---- */
+
+_waits_ void quirks_count_etag(struct transfer *t) {
+  struct quirks *q = &t->copy->state->quirks;
+  uint8_t md5[MD5_LEN];
+  if (!t->etag_is_false) {
+    q->true_etags += t->source.size && !t->etag_is_unused && send_etag_digest(t, md5);
+    return;
+  }
+  /* A kofn checks what it reads, and has such ETags only from an earlier import. */
+  q->unchecked += !t->copy->replica && !t->rules->source.kofn && !send_checksum(t).value.data;
+  q->false_etags++;
+  if (q->false_etags > MAX(FALSE_ETAGS_FEW, q->true_etags))
+    t->source.store->lacks |= LACKS_TRUE_ETAGS;
+  else
+    transfer_report(t, OUTCOME_NOTE,
+                    "its ETag is not the MD5 of its bytes, so the source makes other ETags or has "
+                    "damaged it; the copy has the bytes that two reads gave");
+}
+
+/* Two reads of a damaged object agree too. Only many false ETags without any true one show that the
+ * store makes no MD5s. */
+_waits_ void quirks_judge_etags(struct copy *copy) {
+  const struct quirks *q = &copy->state->quirks;
+  char words[WHY_BYTES];
+  if (!q->unchecked || (q->false_etags > FALSE_ETAGS_FEW && !q->true_etags)) return;
+  snprintf(words, sizeof words,
+           "the source may have damaged objects: the ETag does not match the bytes in %" PRIu64
+           " of %" PRIu64
+           " copied versions; check those that the notes name, because a later run "
+           "does not report them again",
+           q->false_etags, q->false_etags + q->true_etags);
+  copy_report_once(copy, COPY_DIFFERS, words);
 }
 
 /* ---- the probe ---- */
@@ -194,6 +232,47 @@ static _waits_ enum outcome twin_check(struct transfer *t) {
                  "as one that differs only in case or in Unicode normalization");
 }
 
+/* Refuses the transfer's key if the target lists that key, or any key with that prefix. */
+static _waits_ enum outcome path_clash_check(struct transfer *t, struct slice name, bool one_key) {
+  _cleanup_(lister_free) struct lister lister = {t->target.store, name, .one_key = one_key};
+  _cleanup_(versions_free) struct list page;
+  enum outcome outcome = OUTCOME_OK;
+  list_init(&page);
+  while (!outcome && !lister.count && !lister.ended)
+    outcome = lister_fetch(&lister, 1, &page, t->why);
+  if (outcome || !lister.count) return outcome;
+  return explain(OUTCOME_UNLISTED, t->why,
+                 "the target cannot hold it; SeaweedFS needs versioning to keep an object and a "
+                 "folder of the same name");
+}
+
+/* Without versioning, SeaweedFS turns the object a into a folder when it gets a/b, and no longer
+ * lists a. It answers 500 to a write of a after that. A HEAD also finds some folders. */
+static _waits_ enum outcome path_check(struct transfer *t) {
+  const struct slice key = t->target.key;
+  _cleanup_(byte_writer_free) struct byte_writer folder = probe_name("", key, "/");
+  enum outcome outcome =
+      key_is_bare_folder(t->rules) ? OUTCOME_OK : path_clash_check(t, written(&folder), false);
+  for (size_t len = 1; !outcome && len < key.len; len++) {
+    if (key.data[len] != '/') continue;
+    REQUEST call = {.key = slice_of(key.data, len)};
+    if (request_send(t->target.store, REMOTE_HEAD, &call))
+      outcome = path_clash_check(t, call.key, true);
+    else if (call.err < 0 || remote_call_may_pass(&call))
+      outcome = request_outcome(t->target.store, &call, t->why);
+  }
+  return outcome;
+}
+
+enum outcome quirks_check_folder(struct transfer *t) {
+  const struct slice key = t->source.key;
+  if (!t->rules->source.seaweed || key.data[key.len - 1] != '/' || !t->source.size)
+    return OUTCOME_OK;
+  return explain(OUTCOME_UNSUPPORTED, t->why,
+                 "SeaweedFS lists this folder in place of the object without the last slash, which "
+                 "is not copied");
+}
+
 static bool may_have_twin(const struct transfer *t) {
   const struct quirks *q = &t->copy->state->quirks;
   const struct slice key = t->target.key;
@@ -214,6 +293,7 @@ _waits_ enum outcome quirks_check_key(struct transfer *t) {
   enum outcome outcome = shapes ? target_probe(t, t->why) : OUTCOME_OK;
   const char *refusal = shapes_refusal(shapes & t->copy->state->quirks.folds);
   if (!outcome && refusal) outcome = explain(OUTCOME_UNLISTED, t->why, "%s", refusal);
+  if (!outcome && target->seaweed && !target->versioned) outcome = path_check(t);
   if (!outcome && may_have_twin(t)) outcome = twin_check(t);
   t->report->key_fits = !outcome;
   return outcome;

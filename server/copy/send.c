@@ -7,8 +7,6 @@
 #include "server/copy/transfer.h"
 #include "server/s3/history/history.h"
 
-#define FALSE_ETAGS_NAMED 10 /* A few may be damaged objects. More are a habit of the store. */
-
 /* ---- the headers of a write ---- */
 
 static bool is_kms(const struct transfer *t) {
@@ -132,15 +130,6 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
   return explain(OUTCOME_BAD_DIGEST, why, "its bytes do not match the source's ETag or checksum");
 }
 
-static _waits_ void false_etag_note(struct transfer *t) {
-  if (++t->copy->state->quirks.false_etags > FALSE_ETAGS_NAMED)
-    t->source.store->lacks |= LACKS_TRUE_ETAGS;
-  else
-    transfer_report(t, OUTCOME_NOTE,
-                    "its ETag is not the MD5 of its bytes, so the source makes other ETags or has "
-                    "damaged it; the copy has the bytes that two reads gave");
-}
-
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
   t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
@@ -153,7 +142,7 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
   if (t->rules->target.exact && checksum_is_wrong(t))
     transfer_report(t, OUTCOME_NOTE,
                     "its checksum at the source is not that of its bytes, and is left out");
-  if (t->etag_is_false) false_etag_note(t);
+  quirks_count_etag(t);
   if (t->in_even_parts) t->target.store->lacks |= LACKS_UNEVEN_PARTS;
   if (t->without_tags && !(t->target.store->lacks & LACKS_TAGS))
     transfer_report(t, OUTCOME_UNSUPPORTED, "the target refuses its tags, so the copy has none");

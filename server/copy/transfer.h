@@ -14,8 +14,10 @@ struct quirks {
   struct fiber_cond probe_ended;
   unsigned folds; /* the shapes of keys (format/names.h) that the target does not keep */
   enum { CASE_UNKNOWN, CASE_KEPT, CASE_IGNORED } letter_case;
-  bool tags_read;         /* The tags of one copy have been read back. */
-  unsigned false_etags;   /* how many the source has shown */
+  bool tags_read; /* The tags of one copy have been read back. */
+  /* Copied versions whose ETags are the MD5s of their bytes, and those whose ETags are not. */
+  uint64_t true_etags, false_etags;
+  uint64_t unchecked;     /* Those of the latter that no checksum has confirmed either. */
   unsigned noted, unread; /* the notes and the groups of facts that have been reported */
 };
 
@@ -57,7 +59,8 @@ struct transfer {
   unsigned checksum_refusals;
   /* How the version is sent after a refusal; see send_version. */
   bool without_tags, in_even_parts, read_twice;
-  bool etag_is_false; /* Two reads agree with each other, and not with the ETag. */
+  bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
+  bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };
@@ -128,6 +131,12 @@ _waits_ enum outcome quirks_check_key(struct transfer *t);
 /* Finds out whether the target lacks tags or metadata. If it denies the test, it lacks neither. */
 _waits_ enum outcome quirks_learn(const struct transfer *t, char *why);
 _waits_ void quirks_learn_from_copy(const struct transfer *t, const struct remote_call *write);
+/* Counts whether the ETag of a copied version was true, and names a false one. */
+_waits_ void quirks_count_etag(struct transfer *t);
+/* At the end of a walk, reports the false ETags that may be due to damage. */
+_waits_ void quirks_judge_etags(struct copy *copy);
+/* Names an object that the source lists only as this folder. */
+enum outcome quirks_check_folder(struct transfer *t);
 /* Has the target tested again when a key needs it. */
 void quirks_forget(struct copy_state *s);
 /* These report each lack of a store, and each group of facts that the source denies, once. */

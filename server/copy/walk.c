@@ -127,6 +127,7 @@ _waits_ int copy_walk(struct copy *copy) {
     fiber_spawn(&keys, s->source.keys_max ? MIN(s->source.keys_max, width) : width, walk_key, &w);
   }
   fiber_join(&keys);
+  quirks_judge_etags(copy);
   place_free(&w.highest);
   side_close(&w.source);
   side_close(&w.target);

@@ -84,7 +84,12 @@ static bool may_differ_in_case(struct slice a, struct slice b) {
   return true;
 }
 
+static bool is_folder_of(struct slice folder, struct slice key) {
+  return key.len > folder.len && key.data[folder.len] == '/' && slice_starts_with(key, folder);
+}
+
 bool names_may_collide(struct slice a, struct slice b) {
+  if (is_folder_of(a, b) || is_folder_of(b, a)) return true;
   if (a.len == b.len) return may_differ_in_case(a, b);
   return !name_is_ascii(a) && !name_is_ascii(b) && is_decomposed(a) != is_decomposed(b);
 }

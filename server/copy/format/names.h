@@ -36,7 +36,8 @@ const char *shapes_refusal(unsigned shapes);
 struct slice name_plain_folder(struct slice key);
 bool name_is_probe(struct slice key);
 bool name_is_ascii(struct slice key);
-/* Returns true if two keys may differ only in case or in Unicode normalization. */
+/* Returns true if two keys may differ only in case or in Unicode normalization, or are like a and
+ * a/b. */
 bool names_may_collide(struct slice a, struct slice b);
 
 /* These return why that store would accept the key and then not list it, or NULL. */

@@ -12,7 +12,7 @@ import pytest
 
 import real_stores
 import sites
-from cluster import Cluster
+from cluster import LONG, Cluster
 from program import kofn
 from real_stores import PAIR, Ceph, Garage, Minio, MinioKms, Rclone, Seaweed
 
@@ -176,9 +176,37 @@ def check_as_target(store, c, versioned):
     assert not (versioned and store.versioning) or histories(store.s3, bucket) == histories(ours, bucket, refused)
 
 
+def needs(kind):
+    return pytest.mark.skipif(bool(kind.missing()), reason=f"PATH lacks {', '.join(kind.missing())}")
+
+
+ONLY_LONG = pytest.mark.skipif(not LONG, reason="Ceph takes minutes, and runs only with KOFN_TEST_LONG=1")
 each_store = pytest.mark.parametrize("kind", [
-    pytest.param(kind, marks=pytest.mark.skipif(bool(kind.missing()), reason=f"PATH lacks {', '.join(kind.missing())}"))
-    for kind in REFUSED])
+    pytest.param(kind, marks=[needs(kind)] + [ONLY_LONG] * (kind is Ceph)) for kind in REFUSED])
+
+
+@needs(Seaweed)
+@pytest.mark.unshare("--net")
+def test_object_and_folder_of_one_name(work):
+    """SeaweedFS without versioning lists only one of them. The scan copies `s` and `s/t` at the same time."""
+    with real_stores.started(Seaweed, work / "store") as store, cluster(work / "kofn", store) as c:
+        ours = sites.client_of(c)
+        make_bucket(store.s3, "source", False)
+        for key in "a", "a/b":
+            put(store.s3, "source", key, 8)
+        said = kofn(c, "import", "--from", store.url, "--bucket", "source", env=env_of(c), ends=1)
+        assert "in place of the object" in said, said
+
+        for s3 in ours, store.s3:
+            make_bucket(s3, "target", False)
+        for key in "a", "c/d", "e", "s", "s/t":
+            put(ours, "target", key, 8 * (key != "e"))
+        kofn(c, "replicate", "add", "target", "far")
+        settle(c, "target", {"s/t"})
+        for key in "a/b", "c", "c/x", "e/x/y":
+            put(ours, "target", key, 8)
+        settle(c, "target", refused := {"a/b", "c", "e/x/y", "s/t"})
+        assert current(store, store.s3, "target") == current(store, ours, "target", refused)
 
 
 @each_store
@@ -207,7 +235,8 @@ def test_backup_and_restore(work, kind):
                 "keys": {"APPKEY": {"user": "app", "secret_key": "the secret of app"}}}))
             make_bucket(ours, "early", True)
             fill(ours, "early", keys)
-            kofn(c, "replicate", "add", "--all", "far", "--bucket-prefix", "main-", "--force")
+            said = kofn(c, "replicate", "add", "--all", "far", "--bucket-prefix", "main-", "--force")
+            assert ("a restore brings" in said) != store.versioning, said
             make_bucket(ours, "late", False)
             fill(ours, "late", keys)
             kofn(c, "replicate", "wait", "--timeout", "280s")
@@ -220,7 +249,8 @@ def test_backup_and_restore(work, kind):
             before = {bucket: current(store, ours, bucket) for bucket in ("early", "late")}
 
         with cluster(work / "new", store, **remote) as c:
-            kofn(c, "site", "restore", "--from", store.url, "--key-file", key_file, env=env_of(c))
+            said = kofn(c, "site", "restore", "--from", store.url, "--key-file", key_file, env=env_of(c))
+            assert ("deleted objects come back" in said) != store.versioning, said
             app = sites.client(c.hosts[0].s3, "APPKEY", "the secret of app")
             assert {bucket: current(store, app, bucket) for bucket in before} == before
             for bucket in before:

@@ -1,6 +1,7 @@
 """test_store_habits.py: a mock store with one habit of a real one at a time, as a source and as a target."""
 import dataclasses
 import gzip
+import hashlib
 import itertools
 import json
 import os
@@ -164,7 +165,7 @@ def test_random_etags_after_a_restore(p):
     shapes = {"whole": ([b"x"], ""), "parts": ([b"x", b"y"], "-2")}
     for key, (parts, ending) in shapes.items():
         p.far.add(Version(key, parts, etag=os.urandom(16).hex() + ending))
-    p.imports()
+    kofn(p.c, "import", "--from", p.odd.url, env=PAIR | {"HOME": p.c.dir}, ends=1)
     originals = p.copies()
     p.far.versions.clear()
     p.use_versions()
@@ -175,6 +176,16 @@ def test_random_etags_after_a_restore(p):
     kofn(p.c, "bucket", "restore", p.name, "--at", then)
     p.run("add", "wait", "verify")
     assert all(p.copies().count(original) == 2 for original in originals)
+
+
+@pytest.mark.parametrize(("sound", "damaged"), [(0, 1), (5, 1), (1, 12)])
+def test_damaged_objects_are_no_success(p, sound, damaged):
+    """Every read gives the same wrong bytes. They are copied, because no better ones exist."""
+    for n in range(sound + damaged):
+        p.far.add(Version(f"k{n}", [b"bytes" if n < sound else b"bytez"], etag=hashlib.md5(b"bytes").hexdigest()))
+    said = kofn(p.c, "import", "--from", p.odd.url, env=PAIR | {"HOME": p.c.dir}, ends=1)
+    assert f"in {damaged} of {sound + damaged} copied" in said and "its ETag is not the MD5" in said, said
+    p.imports()
 
 
 def test_empty_ownership(p):
