@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "config/base/base.h"
 
@@ -23,6 +25,15 @@ static inline void *alloc_checked(void *allocated) {
 
 static inline void *xcalloc(size_t count, size_t size) {
   return alloc_checked(calloc(MAX(count, 1u), MAX(size, 1u)));
+}
+
+/* Works like calloc, and returns to the kernel the pages that calloc has touched to clear them. */
+static inline void *calloc_sparse(size_t count, size_t size) {
+  uint8_t *data = calloc(count, size);
+  const size_t page = (size_t)getpagesize(), before = -(uintptr_t)data % page;
+  if (data && count * size >= before + page)
+    (void)madvise(data + before, (count * size - before) / page * page, MADV_DONTNEED);
+  return data;
 }
 
 /* The copy is followed by a NUL. */

@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
+
 struct cache_entry {
   uint64_t read_ms;
   size_t name_len;                       /* 0: the entry is free */
@@ -62,7 +64,7 @@ int cache_new(const struct cache_args *args, struct cache **ret_cache) {
   if (!cache) return -ENOMEM;
   cache->args = *args;
   cache->entry_bytes = DIV_UP(bytes, align) * align;
-  cache->entries = calloc((size_t)args->sets * CACHE_WAYS, cache->entry_bytes);
+  cache->entries = calloc_sparse((size_t)args->sets * CACHE_WAYS, cache->entry_bytes);
   if (!cache->entries) {
     free(cache);
     return -ENOMEM;

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/config.h"
@@ -156,7 +157,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   host.connections_max = capacity->connections_max;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
   host.buffer_reserve.bytes = capacity->reserve_bytes;
-  host.workers = calloc(host.worker_count, sizeof *host.workers);
+  host.workers = calloc_sparse(host.worker_count, sizeof *host.workers);
   struct worker_run *runs = calloc(host.worker_count, sizeof *runs);
   host.started_wall_ms = realtime_ms();
   int err = host.workers && runs ? s3_logs_open(&host.logs, s) : -ENOMEM;
