@@ -285,7 +285,7 @@ void pool_set_copies(struct map_pool *p, unsigned copies) {
   (void)err; /* k = 1 and n <= MAP_SLOTS_MAX: cannot fail */
 }
 
-/* A majority of 2m + 1 outlasts what the strongest pool does (docs/protocol.md 12). */
+/* A majority of 2m + 1 outlasts what the strongest pool does (docs/internals/protocol.md 12). */
 unsigned cluster_map_copies_due(const struct cluster_map *map) {
   unsigned m_max = 0;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++)

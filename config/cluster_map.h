@@ -2,8 +2,9 @@
  *
  * The map is a pure function of the config and is the same on every host. Drives are numbered by
  * host id and then by drive name, so the order in the file does not matter. Pool 0 is the system
- * pool, with k = 1 and N = min(2 * largest m + 1, drives); see docs/protocol.md 12. The configured
- * pools follow, sorted by name. cluster_members.h makes the maps that follow this first one. */
+ * pool, with k = 1 and N = min(2 * largest m + 1, drives); see docs/internals/protocol.md 12. The
+ * configured pools follow, sorted by name. cluster_members.h makes the maps that follow this first
+ * one. */
 #ifndef KOFN_CONFIG_CLUSTER_MAP_H
 #define KOFN_CONFIG_CLUSTER_MAP_H
 
@@ -91,7 +92,7 @@ enum pool_state {
 struct map_pool {
   const char *name;
   struct profile profile;
-  unsigned n, d, q, w, r; /* docs/protocol.md 1 */
+  unsigned n, d, q, w, r; /* docs/internals/protocol.md 1 */
   unsigned w_first;       /* the W that the pool was made with, which decides rows of level 2 */
   uint8_t state;          /* enum pool_state */
   uint16_t drives[MAP_DRIVES_MAX];

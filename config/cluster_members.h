@@ -1,4 +1,4 @@
-/* cluster_members.h: the maps that follow the first one (docs/members.md).
+/* cluster_members.h: the maps that follow the first one (docs/internals/members.md).
  *
  * Rows, tables and frames name hosts, drives and pools by number, so a later map keeps every number
  * and only adds new ones. Each map made here owns its strings, and ends with cluster_map_free. */

@@ -37,7 +37,7 @@ struct config_pool {
   char *technique; /* "reed_sol_van", "cauchy", "xor", "xor3p", "none" (m = 0) */
   unsigned k, m;
   uint32_t stripe_unit_bytes; /* 4 KiB .. 1 MiB, a multiple of 64 */
-  unsigned write_quorum;      /* 0: the default of docs/protocol.md 1 */
+  unsigned write_quorum;      /* 0: the default of docs/internals/protocol.md 1 */
   char **drives;              /* "host/drive name"; NULL: all drives of the map */
   unsigned drive_count;
   int line;

@@ -1,4 +1,5 @@
-/* site_mutant.h: deliberate faults that the simulator of sites must catch (docs/sites.md).
+/* site_mutant.h: deliberate faults that the simulator of sites must catch
+ * (docs/internals/sites.md).
  *
  * In the product a mutant is the constant false. tests/sites/main.c lists their names. */
 #ifndef KOFN_CONFIG_UTIL_SITE_MUTANT_H

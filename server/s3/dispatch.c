@@ -24,7 +24,8 @@ static enum s3_error route_key(struct s3_op *op, struct slice raw) {
   if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
   if (len < 0) return S3E_INVALID_URI;
   op->key = slice_of(op->key_bytes, (size_t)len);
-  /* Keys are bytes to us; but a drive's index ends a key with a zero (docs/protocol.md 3). */
+  /* Keys are bytes to us; but a drive's index ends a key with a zero
+   * (docs/internals/protocol.md 3). */
   return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI : S3E_NONE;
 }
 

@@ -1,4 +1,5 @@
-/* bootstrap.c: runs the first start of several hosts on a private loop (docs/protocol.md 10).
+/* bootstrap.c: runs the first start of several hosts on a private loop
+ * (docs/internals/protocol.md 10).
  *
  * The first host of the map coordinates. When all hosts are connected and empty, it records a new
  * cluster id durably and sends INIT to the others. Each records the id, formats its drives and

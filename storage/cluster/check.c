@@ -1,4 +1,5 @@
-/* check.c: checks that the configured directories are this host's drives (docs/protocol.md 10).
+/* check.c: checks that the configured directories are this host's drives
+ * (docs/internals/protocol.md 10).
  *
  * A finding is either trouble or a conflict. Trouble means that a drive is missing, empty, replaced
  * or unusable, and the host starts without it. A conflict means that a directory is another drive.

@@ -1,4 +1,5 @@
-/* clones.c: what this host does about a second copy of a host (docs/members.md#a-cloned-host).
+/* clones.c: what this host does about a second copy of a host
+ * (docs/internals/members.md#a-cloned-host).
  *
  * storage/net/runs finds the clone. Either copy may have acknowledged writes that the other
  * lacks, and no heal queue names those. The other holders do have the rows, so every host makes its

@@ -4,7 +4,7 @@
  * cluster_open compares the drives, the state directory and the config before it changes anything.
  * A refusal names the difference and leaves everything as it was. The slot table is computed once,
  * at the first start, and stored on every drive with its digest and epoch 1; only the stored table
- * counts. See docs/protocol.md 10 for membership and boot counters. */
+ * counts. See docs/internals/protocol.md 10 for membership and boot counters. */
 #ifndef KOFN_STORAGE_CLUSTER_CLUSTER_H
 #define KOFN_STORAGE_CLUSTER_CLUSTER_H
 

@@ -6,8 +6,8 @@
  *   close it -> read its index from the disk -> damaged: salvage or renew it -> open it -> serve
  *
  * The open compares its transactions with what the hosts remember, and the repair does the rest
- * (docs/repair.md). A check that fails doubles the pause. Each check has a thread of its own,
- * because its disk may hang. */
+ * (docs/internals/repair.md). A check that fails doubles the pause. Each check has a thread of its
+ * own, because its disk may hang. */
 #include <errno.h>
 #include <stdlib.h>
 #include <uv.h>

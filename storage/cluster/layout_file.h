@@ -1,4 +1,4 @@
-/* layout_file.h: a layout as hosts store it and hand it on (docs/members.md).
+/* layout_file.h: a layout as hosts store it and hand it on (docs/internals/members.md).
  *
  *   format u8 | cluster id | the first membership text with its NUL, str32 | layout str32 | CRC32C
  *

@@ -1,4 +1,4 @@
-/* layouts.c: receives, stores and hands on the newest layout (docs/members.md).
+/* layouts.c: receives, stores and hands on the newest layout (docs/internals/members.md).
  *
  *   the register, or a peer -> newest -> peers that have an older one
  *                                     -> the state directory -> members_adopt -> the loops

@@ -1,4 +1,5 @@
-/* members.c: decides which map holds, at the start and with each layout (docs/members.md).
+/* members.c: decides which map holds, at the start and with each layout
+ * (docs/internals/members.md).
  *
  * The members of the newest layout hold. Without any, those of the first start hold, and the file
  * may only add to them. Any other file gets its own map, which check.c then refuses.

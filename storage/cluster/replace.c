@@ -1,4 +1,5 @@
-/* replace.c: formats a new disk in a drive's place, and keeps the old one out (docs/members.md).
+/* replace.c: formats a new disk in a drive's place, and keeps the old one out
+ * (docs/internals/members.md).
  *
  * An empty directory may also be the mount point of a disk that is not mounted. The hosts therefore
  * remember how far each drive lay below its mount point, and take no directory that lies deeper.

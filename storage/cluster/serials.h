@@ -1,4 +1,5 @@
-/* serials.h: the last transaction that this host has heard of, for every drive (docs/repair.md).
+/* serials.h: the last transaction that this host has heard of, for every drive
+ * (docs/internals/repair.md).
  *
  * The numbers stand in the file `serials` of the state directory. They change with every write, so
  * the host never syncs that file: it survives kill -9, and a power cut can only lower a number,

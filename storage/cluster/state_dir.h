@@ -1,9 +1,9 @@
 /* state_dir.h: the state that a host keeps outside its drives, in server.state_dir/state.json.
  *
  * The state records the host's cluster, an interrupted first start, the drives that are out of
- * service, and the last known ids and boot counters of all drives (docs/protocol.md 10). An flock
- * admits one process at a time. To replace the file, the host writes a temporary file, syncs it,
- * renames it and syncs the directory. */
+ * service, and the last known ids and boot counters of all drives (docs/internals/protocol.md 10).
+ * An flock admits one process at a time. To replace the file, the host writes a temporary file,
+ * syncs it, renames it and syncs the directory. */
 #ifndef KOFN_STORAGE_CLUSTER_STATE_DIR_H
 #define KOFN_STORAGE_CLUSTER_STATE_DIR_H
 

@@ -1,4 +1,4 @@
-/* drive.h: one drive: its format on disk and the rules of docs/protocol.md 4 to 7.
+/* drive.h: one drive: its format on disk and the rules of docs/internals/protocol.md 4 to 7.
  *
  * All calls are synchronous and do not use libuv. Reads, and stages of different chunks, may run on
  * any number of threads at once. Mutations run in batches on one thread, the writer lane:

@@ -1,4 +1,4 @@
-/* buf_pool.h: one loop's stripe buffers under a budget (docs/architecture.md).
+/* buf_pool.h: one loop's stripe buffers under a budget (docs/internals/architecture.md).
  *
  * The budget counts buffers that are handed out and buffers that are cached. Sizes are rounded up
  * to classes (4 KiB, then powers of two and one and a half times them); a buffer that comes back is

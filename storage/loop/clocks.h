@@ -1,5 +1,5 @@
 /* clocks.h: what time it is, judged by the clocks of all hosts and by the time that the cluster has
- * already reached (docs/protocol.md 2). It reads no clock and does no I/O.
+ * already reached (docs/internals/protocol.md 2). It reads no clock and does no I/O.
  *
  * Each host keeps two marks, which advance with its monotonic clock and outlast a restart:
  *

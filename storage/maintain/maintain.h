@@ -1,4 +1,4 @@
-/* maintain.h: the background work that keeps objects protected (docs/repair.md).
+/* maintain.h: the background work that keeps objects protected (docs/internals/repair.md).
  *
  * Each host works for its own drives alone, and maintain.c lists the tasks. All progress is stored
  * on the drives, so the work goes on after any crash. */

@@ -8,7 +8,7 @@
 
 #define BUCKET_CACHE_SETS 256
 #define BUCKET_CACHE_WAYS CACHE_WAYS
-#define BUCKET_CACHE_FRESH_MS 1000 /* docs/protocol.md 12: believed without asking */
+#define BUCKET_CACHE_FRESH_MS 1000 /* docs/internals/protocol.md 12: believed without asking */
 #define BUCKET_REVIVES_MAX 4
 #define BUCKET_CACHE_STALE_MS 60000 /* and for reads, while no quorum answers */
 

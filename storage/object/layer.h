@@ -10,14 +10,14 @@
 #include "storage/protocol/peer.h"
 #include "storage/protocol/placement.h"
 
-/* An answer waits at most this long for the drives beyond W (docs/protocol.md 1). */
+/* An answer waits at most this long for the drives beyond W (docs/internals/protocol.md 1). */
 #define OBJECT_SUSPECT_MS 1000
 /* If W acks leave a spare chunk, it waits as long again as W took, but at least this long. */
 #define OBJECT_PATIENCE_MS_MIN 20
 /* One loop leaves at most this much work pending at a drive that PUTs no longer wait for. */
 #define OBJECT_LAG_OPS_MAX 64
 #define OBJECT_LAG_BYTES_MAX (8u << 20)
-/* A read waits this long for a PUT in flight (docs/protocol.md 6). */
+/* A read waits this long for a PUT in flight (docs/internals/protocol.md 6). */
 #define OBJECT_UNDETERMINED_MS 50
 #define OBJECT_RESOLVE_TRIES 6
 #define OBJECT_HEALED_MAX 64
@@ -132,7 +132,8 @@ struct key_place {
   struct id128 bucket;
   struct id128 reading; /* the upload whose parts are read one after the other; zero: none */
   struct peer *peers[MAP_SLOTS_MAX]; /* by slot */
-  /* A round sends each drive the epoch that it had when the round began (docs/repair.md). */
+  /* A round sends each drive the epoch that it had when the round began
+   * (docs/internals/repair.md). */
   uint64_t epochs[MAP_SLOTS_MAX];
   bool background; /* the requests are not for a client */
 };
@@ -146,7 +147,7 @@ struct key_place object_layer_place_in(struct object_layer *o, const struct clus
 struct codec *object_layer_codec(const struct object_layer *o, const struct key_place *place);
 
 /* Returns whether the slot's acks and promises count, while its lack of a row proves nothing. That
- * holds for the last of an even number while it comes or goes (docs/moves.md). */
+ * holds for the last of an even number while it comes or goes (docs/internals/moves.md). */
 static inline bool key_place_is_witness(const struct key_place *place, unsigned slot) {
   return place->resizing && slot == place->n - 1 && place->n % 2 == 0;
 }

@@ -1,4 +1,4 @@
-/* mint.c: makes new versions, and adopts those that drives report (docs/protocol.md 2).
+/* mint.c: makes new versions, and adopts those that drives report (docs/internals/protocol.md 2).
  *
  * Below LEVEL_VERSION_CLOCK, drives refuse a version that is far ahead of their wall clock. A
  * gateway then ignores its version clock, and goes above such a version only for that one key. */

@@ -2,8 +2,8 @@
  *
  * A *_start function begins an operation. If it returns 0, the callback runs exactly once, later,
  * and the operation then frees itself. Where there is a *_cancel function, the caller may use it at
- * any time before the callback. The rules are in docs/protocol.md 5, 6 and 8, and the errors in
- * config/base/err.h. */
+ * any time before the callback. The rules are in docs/internals/protocol.md 5, 6 and 8, and the
+ * errors in config/base/err.h. */
 #ifndef KOFN_STORAGE_OBJECT_OBJECT_H
 #define KOFN_STORAGE_OBJECT_OBJECT_H
 
@@ -23,7 +23,8 @@ _Static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_
 
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
-/* The steps of a move to another pool (docs/instances.md). Registers store these values. */
+/* The steps of a move to another pool (docs/internals/instances.md). Registers store these
+ * values. */
 enum move_phase {
   MOVE_NONE,
   MOVE_COPYING,  /* The other instance is the new one. */
@@ -138,8 +139,8 @@ struct object_put_args {
   char *proof;
   /* Only storage/object/upload sets this, for a part or a manifest. */
   const struct put_upload *upload;
-  /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/instances.md).
-   * The row is borrowed until the callback. */
+  /* If not NULL, the PUT imports this chosen row, with the body as its blob
+   * (docs/internals/instances.md). The row is borrowed until the callback. */
   const struct row *import;
   struct slice note; /* for the feed (storage/protocol/feed/note.h), or empty; it is copied */
   /* The PUT writes the foreign version that ATTR_FOREIGN among `attrs` describes. With
@@ -371,7 +372,7 @@ _must_check_ int object_versions_start(struct object_layer *o,
                                        struct object_versions **ret_list);
 void object_versions_cancel(struct object_versions *list);
 
-/* ---- Buckets (docs/protocol.md 12) ---- */
+/* ---- Buckets (docs/internals/protocol.md 12) ---- */
 typedef void (*bucket_cb)(void *arg, int err, const struct bucket_info *info);
 /* Finds an ACTIVE bucket, or reports ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING or ERR_UNAVAILABLE.
  * The answer may be a second old, or 60 s without a quorum unless `for_write` is set. The name need

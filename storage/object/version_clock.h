@@ -1,4 +1,4 @@
-/* version_clock.h: the clock from which a host makes versions (docs/protocol.md 2).
+/* version_clock.h: the clock from which a host makes versions (docs/internals/protocol.md 2).
  *
  * It advances with a monotonic clock, and jumps to the highest version that the host hears of. It
  * never goes back, so its value is no date. Any thread may use it. */

@@ -1,4 +1,4 @@
-/* copies.h: the layouts by which the system pool gains and drops copies (docs/moves.md).
+/* copies.h: the layouts by which the system pool gains and drops copies (docs/internals/moves.md).
  *
  * A tranche changes N by one, in all partitions at once, and always at the last slot:
  *

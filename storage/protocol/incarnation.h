@@ -1,5 +1,5 @@
 /* incarnation.h: which disk serves as a drive now, and whether it is to be replaced
- * (docs/members.md).
+ * (docs/internals/members.md).
  *
  * A disk's term says when it became that drive. It is 0 for the disks of the first start, and
  * stands in the id of any later one, so a disk knows it without a state directory. Terms and orders

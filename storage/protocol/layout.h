@@ -1,4 +1,4 @@
-/* layout.h: the placements that follow the first one (docs/moves.md).
+/* layout.h: the placements that follow the first one (docs/internals/moves.md).
  *
  * A layout is a placement with a number. It has the members, the table that holds now, and the
  * target that the table moves towards. A tranche moves at most one slot of each partition. Each

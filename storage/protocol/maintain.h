@@ -1,6 +1,6 @@
 /* maintain.h: the cursors and reply bodies of the verbs that heal, scrub, purge and rejoin use
- * (docs/repair.md). Decoded structs borrow from the body, and decoders return ERR_PROTOCOL for
- * anything that an encoder would not have written. */
+ * (docs/internals/repair.md). Decoded structs borrow from the body, and decoders return
+ * ERR_PROTOCOL for anything that an encoder would not have written. */
 #ifndef KOFN_STORAGE_PROTOCOL_MAINTAIN_H
 #define KOFN_STORAGE_PROTOCOL_MAINTAIN_H
 
@@ -108,7 +108,7 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *ret_tally);
 #define BANDWIDTH_AUTO UINT64_MAX
 #define BANDWIDTH_UNSET (UINT64_MAX - 1)
 
-/* Each of these is the number of a tranche (docs/moves.md). */
+/* Each of these is the number of a tranche (docs/internals/moves.md). */
 struct drive_tranches {
   uint32_t low;     /* the drive refuses older ones */
   uint32_t arrived; /* it has the rows of all slots that it has got up to this one */

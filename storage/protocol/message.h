@@ -1,4 +1,4 @@
-/* message.h: the requests that a drive takes, and its replies (docs/protocol.md 4).
+/* message.h: the requests that a drive takes, and its replies (docs/internals/protocol.md 4).
  *
  * A request begins with the fields that mean the same for every verb. The rest is a union, of which
  * only the verb's own member counts, and a reply is built likewise. The table in wire/wire.c says
@@ -52,8 +52,9 @@ struct drive_serial {
   uint64_t number, boot_nonce;
 };
 
-/* Above the drive's epoch, req.epoch holds this bit and the sender's tranche (docs/moves.md). The
- * bit says that the drive may serve the request only if it has arrived in that tranche. */
+/* Above the drive's epoch, req.epoch holds this bit and the sender's tranche
+ * (docs/internals/moves.md). The bit says that the drive may serve the request only if it has
+ * arrived in that tranche. */
 #define EPOCH_ARRIVING (1ull << 32)
 #define EPOCH_LEAVING (~0ull << 32) /* It asks for an arrival in a tranche that never comes. */
 #define EPOCH_TRANCHE_SHIFT 33
@@ -107,7 +108,7 @@ struct read_request {
   bool by_op;        /* the reply has only the rows of the version `op_id` */
   bool by_name;      /* with by_op: `op_id` is a version_id_name, and may be a foreign version's */
   /* With by_op: that version is to be written beneath `ver`. The reply has only the highest row or
-   * mark that it must stand above (docs/foreign.md). */
+   * mark that it must stand above (docs/internals/foreign.md). */
   bool beneath;
   struct id128 op_id; /* zero: the "null" version */
 };

@@ -1,5 +1,5 @@
 /* peer.h: how to reach one drive, wherever it is: local lanes, TCP, or a simulator
- * (docs/protocol.md 4).
+ * (docs/internals/protocol.md 4).
  *
  * One async contract. The caller embeds a struct peer_call, fills `req` and `done`, and calls
  * peer_send. `done` runs exactly once, later, on the caller's loop, never inside peer_send, with

@@ -1,4 +1,4 @@
-/* placement.h: decides which drives hold a key (docs/protocol.md 10).
+/* placement.h: decides which drives hold a key (docs/internals/protocol.md 10).
  *
  * The first slot table is a pure function of the map. For every partition it ranks the drives by a
  * rendezvous hash of "host id/drive name", with equal weights, and takes N so that no zone and then

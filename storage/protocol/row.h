@@ -1,4 +1,4 @@
-/* row.h: a version's metadata, and its bytes on disk and wire (docs/protocol.md 3).
+/* row.h: a version's metadata, and its bytes on disk and wire (docs/internals/protocol.md 3).
  *
  * A row is the same on all N drives, and only its confirmation changes it. Its encoding ends with
  * the CRC32C of bucket uuid, key and the bytes before, so that a row under another key fails too.
@@ -30,10 +30,10 @@
 #define MANIFEST_BYTES_MAX (1u << 20)
 
 /* ROW_KILLED: the version `op_id` of this key is deleted for good, wherever else rows of it may
- * stand (docs/protocol.md 6, versions). It stands at the version that op_id names. */
+ * stand (docs/internals/versioning.md). It stands at the version that op_id names. */
 enum row_kind { ROW_PUT = 1, ROW_TOMB = 2, ROW_KILLED = 3 };
 
-/* What makes a row chosen (docs/protocol.md 5). All but the first need LEVEL_HOLDERS. */
+/* What makes a row chosen (docs/internals/protocol.md 5). All but the first need LEVEL_HOLDERS. */
 enum row_rule {
   RULE_FIRST_W,   /* as many drives have it as the pool's first W says */
   RULE_CONFIRMED, /* Q drives have it with this rule */
@@ -95,8 +95,8 @@ struct slice row_listed_sum(const struct row *row);
 struct slice row_listed_foreign(const struct row *row);
 
 /* A *foreign* version was first written at another store, and has come by an import or by
- * replication (docs/foreign.md). Its row has this as ATTR_FOREIGN, and so has its mark once it is
- * killed. It needs LEVEL_HOLDERS. */
+ * replication (docs/internals/foreign.md). Its row has this as ATTR_FOREIGN, and so has its mark
+ * once it is killed. It needs LEVEL_HOLDERS. */
 struct foreign {
   bool replica;
   bool repair;    /* Like a replica, it is written in spite of what clients have done. */

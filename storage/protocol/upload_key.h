@@ -1,5 +1,5 @@
-/* upload_key.h: where the uploads of a bucket and their parts stand in the index (docs/protocol.md
- * 6).
+/* upload_key.h: where the uploads of a bucket and their parts stand in the index
+ * (docs/internals/multipart.md).
  *
  * The last byte of a bucket's uuid names one of three separate spaces (instance.h), whose keys
  * lie on the same drives as the object that they are for:

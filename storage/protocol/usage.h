@@ -1,4 +1,4 @@
-/* usage.h: what a bucket holds, and how a drive reports it (docs/quota.md).
+/* usage.h: what a bucket holds, and how a drive reports it (docs/internals/quota.md).
  *
  * WORK_USAGE names some buckets, and in `slots` the partitions to add up. The reply has one byte of
  * USAGE_ flags and a struct peer_usage for each bucket. Without `slots` the drive adds up no

@@ -54,7 +54,8 @@ static bool merge_unbury(struct merge *m) {
 /* Moves all drives past the version, and returns whether it still exists.
  *
  * A version that was proposed again has rows from its newest place down to the place that its op_id
- * names, where its mark would stand. No other version lives in between (docs/protocol.md 6). */
+ * names, where its mark would stand. No other version lives in between
+ * (docs/internals/protocol.md 6). */
 static bool merge_pass(struct merge *m) {
   struct rescue_version *v = &m->version;
   struct version lowest = version_of_id(&v->row.op_id);

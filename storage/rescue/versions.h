@@ -1,8 +1,9 @@
 /* versions.h: merges the drives' rows of a bucket into the versions that its keys have.
  *
- * A rescue may have fewer drives than a quorum, so it cannot run CLASSIFY (docs/protocol.md 5). It
- * believes every mark and every C flag on any drive. A row with no flag is undecided, unless all N
- * drives have it: the walk reports it, and also what it would replace. */
+ * A rescue may have fewer drives than a quorum, so it cannot run CLASSIFY
+ * (docs/internals/protocol.md 5). It believes every mark and every C flag on any drive. A row with
+ * no flag is undecided, unless all N drives have it: the walk reports it, and also what it would
+ * replace. */
 #ifndef KOFN_STORAGE_RESCUE_VERSIONS_H
 #define KOFN_STORAGE_RESCUE_VERSIONS_H
 

@@ -1,4 +1,5 @@
-/* main.c: campaigns of seeds, one seed with its trace, and the mutants. See docs/sites.md. */
+/* main.c: campaigns of seeds, one seed with its trace, and the mutants. See
+ * docs/internals/sites.md. */
 #include <ftw.h>
 #include <getopt.h>
 #include <sys/mman.h>

@@ -1,4 +1,5 @@
-/* alias.h: finds a few rows of a key without a walk through its history (docs/protocol.md 3).
+/* alias.h: finds a few rows of a key without a walk through its history
+ * (docs/internals/protocol.md 3).
  *
  * Rows stand in the order of their versions, but the rules also ask for them by *name*. A row has
  * the names of its op_id, its data_id, its upload and its foreign version, and those below that

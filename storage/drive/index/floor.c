@@ -1,4 +1,4 @@
-/* floor.c: keeps the drive's highest version and its floor (docs/repair.md, Floors).
+/* floor.c: keeps the drive's highest version and its floor (docs/internals/repair.md, Floors).
  *
  * The floor follows the highest version at a distance of purge_after, by the monotonic clock. The
  * samples for that are kept in memory, so a start begins the wait again. Below LEVEL_VERSION_CLOCK,

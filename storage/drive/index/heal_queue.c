@@ -1,4 +1,5 @@
-/* heal_queue.c: the slots that lack a chosen row or its chunk (docs/repair.md, the queue).
+/* heal_queue.c: the slots that lack a chosen row or its chunk (docs/internals/repair.md, the
+ * queue).
  *
  * The queue may hold every row of the drive, so the drive also keeps a tally of it in memory: how
  * many entries of each partition miss which slots. Healers and the status read the tally and not

@@ -1,4 +1,4 @@
-/* incarnation.c: whether a drive may vote, and in which epochs (docs/repair.md).
+/* incarnation.c: whether a drive may vote, and in which epochs (docs/internals/repair.md).
  *
  * Every transaction has a serial number, and the hosts remember the last one that they have seen.
  * A drive that starts with a lower number has lost writes. It then begins a new incarnation, which

@@ -1,5 +1,5 @@
 /* journal.c: records the rows that a migrating bucket gains after its copy has begun, and how far
- * the copy has come (docs/instances.md). WATCH reads it.
+ * the copy has come (docs/internals/instances.md). WATCH reads it.
  *
  *   "watch" uuid          struct journal
  *   "watch" uuid number   an entry, for each number from `first` to below `next`

@@ -1,5 +1,5 @@
 /* keys.h: maps S3 keys of up to 1024 bytes to index keys of at most 511 (LMDB's limit), preserving
- * byte order (docs/protocol.md 3).
+ * byte order (docs/internals/protocol.md 3).
  *
  *   ctx(8) tail(<= 480) 00 ~ver(16)      a row
  *   ctx(8) tail(<= 480) 00 ~ver(16) c1   its C (chosen) flag

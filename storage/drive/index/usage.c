@@ -1,4 +1,5 @@
-/* usage.c: counts what the flagged rows of a drive hold, by bucket and partition (docs/quota.md).
+/* usage.c: counts what the flagged rows of a drive hold, by bucket and partition
+ * (docs/internals/quota.md).
  *
  *   a row is flagged or dropped -> SYS_RECENT -> a block of STORE_USAGE_LOG -> STORE_USAGE
  *

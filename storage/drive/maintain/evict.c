@@ -1,4 +1,5 @@
-/* evict.c: drops what a drive has of a key whose slot has gone to another drive (docs/moves.md).
+/* evict.c: drops what a drive has of a key whose slot has gone to another drive
+ * (docs/internals/moves.md).
  *
  * Nothing may stay, because the slot can come back after the key's tombstone has been purged.
  * Chunks go through the trash, so that readers can finish. */

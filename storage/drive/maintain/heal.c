@@ -1,5 +1,5 @@
 /* heal.c: applies REPAIR, by which a drive's own host gives it a row or chunk that it lacks, and
- * HEALED, which takes slots off the heal queue (docs/repair.md).
+ * HEALED, which takes slots off the heal queue (docs/internals/repair.md).
  *
  * REPAIR stores only what is chosen, so it ignores promises and the floor. That is why it needs a
  * ticket (look.c): without one, a late REPAIR could store a row whose tombstone has been purged. */

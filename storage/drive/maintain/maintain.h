@@ -1,4 +1,5 @@
-/* maintain.h: a drive's side of maintenance (docs/repair.md). It is internal to storage/drive/.
+/* maintain.h: a drive's side of maintenance (docs/internals/repair.md). It is internal to
+ * storage/drive/.
  *
  * The host's tasks decide what to do, and these functions serve their verbs. Those that take a
  * drive and no transaction change the open batch. */

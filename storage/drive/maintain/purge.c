@@ -1,4 +1,5 @@
-/* purge.c: serves SURVEY, which asks whether a record may be purged, and PURGE (docs/repair.md).
+/* purge.c: serves SURVEY, which asks whether a record may be purged, and PURGE
+ * (docs/internals/repair.md).
  *
  * A tombstone, a mark or the end of an upload exists to refuse something. It may go when no holder
  * has what it refuses and the floors refuse whatever is still on its way. */

@@ -1,5 +1,5 @@
 /* rejoin.c: serves INSTALL and MAINTAIN, by which a host steers the maintenance of its drive. Most
- * of that is the return of a drive which has lost something (docs/repair.md):
+ * of that is the return of a drive which has lost something (docs/internals/repair.md):
  *
  *   VOTES -> a host remembers a later transaction -> LOST -> wipe -> SYNCING -> join -> VOTES
  *

@@ -1,5 +1,5 @@
-/* accept.c: applies ACCEPT and PROMISE (docs/protocol.md 4), and checks that a chunk matches the
- * row that names it. */
+/* accept.c: applies ACCEPT and PROMISE (docs/internals/protocol.md 4), and checks that a chunk
+ * matches the row that names it. */
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
@@ -371,7 +371,7 @@ static int mark_store(struct drive *d, const struct peer_request *req, const str
 }
 
 /* Accepts a kill mark regardless of promises. A mark only removes data, and every gateway that sees
- * it passes it on (docs/protocol.md 6). */
+ * it passes it on (docs/internals/protocol.md 6). */
 static int accept_mark(struct drive *d, const struct peer_request *req, const struct row *row,
                        struct key_state *ks) {
   if (ks->killed) return 0;

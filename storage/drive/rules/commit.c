@@ -1,4 +1,4 @@
-/* commit.c: applies COMMIT, DISCARD and BUCKET (docs/protocol.md 4 and 12). */
+/* commit.c: applies COMMIT, DISCARD and BUCKET (docs/internals/protocol.md 4 and 12). */
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/rules/rules.h"

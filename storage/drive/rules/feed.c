@@ -1,4 +1,5 @@
-/* feed.c: keeps the entries of the feed, and serves FEED_LIST and FEED_ACK (docs/feed.md).
+/* feed.c: keeps the entries of the feed, and serves FEED_LIST and FEED_ACK
+ * (docs/internals/feed.md).
  *
  *   consumer 00 'c'          how many entries it has
  *   consumer 00 'e' id       struct feed_entry

@@ -1,4 +1,4 @@
-/* feed.h: a drive's part of the feed (docs/feed.md). It is internal to storage/drive/.
+/* feed.h: a drive's part of the feed (docs/internals/feed.md). It is internal to storage/drive/.
  *
  * Functions that take a drive and no transaction change the open batch. */
 #ifndef KOFN_STORAGE_DRIVE_RULES_FEED_H

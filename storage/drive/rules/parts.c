@@ -1,4 +1,5 @@
-/* parts.c: decides when a drive drops the parts of a multipart upload (docs/protocol.md 6).
+/* parts.c: decides when a drive drops the parts of a multipart upload
+ * (docs/internals/multipart.md).
  *
  * An upload is over when an abort's tombstone is chosen in its register, or when its object is
  * superseded or killed. The drive then accepts no more parts. Once no row of the object names the

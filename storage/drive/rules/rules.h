@@ -1,4 +1,5 @@
-/* rules.h: the rules of docs/protocol.md 4 to 7 on one drive. It is internal to storage/drive/.
+/* rules.h: the rules of docs/internals/protocol.md 4 to 7 on one drive. It is internal to
+ * storage/drive/.
  *
  * Functions that take a drive and no transaction change the open batch. */
 #ifndef KOFN_STORAGE_DRIVE_RULES_RULES_H

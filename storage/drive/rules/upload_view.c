@@ -1,4 +1,4 @@
-/* upload_view.c: looks at an upload in all three spaces, for its purge (docs/repair.md).
+/* upload_view.c: looks at an upload in all three spaces, for its purge (docs/internals/repair.md).
  *
  * The register's tombstone goes first. From then on the fence refuses parts and objects of the
  * upload, so its end and its traces can go too. */

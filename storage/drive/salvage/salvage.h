@@ -4,7 +4,8 @@
  *     -> report -> keep the log as `index/log.damaged.SALT` -> commit
  *
  * All changes are one transaction of LMDB, which a preview aborts. A salvaged drive has no vote. It
- * keeps its rows and the report until it rejoins, or until an operator trusts it (docs/repair.md).
+ * keeps its rows and the report until it rejoins, or until an operator trusts it
+ * (docs/internals/repair.md).
  */
 #ifndef KOFN_STORAGE_DRIVE_SALVAGE_SALVAGE_H
 #define KOFN_STORAGE_DRIVE_SALVAGE_SALVAGE_H

@@ -1,4 +1,4 @@
-/* heal.c: one pass of a drive over the queues that name it (docs/repair.md).
+/* heal.c: one pass of a drive over the queues that name it (docs/internals/repair.md).
  *
  *   rows:   the other drives' queues -> the row, with its chunk if that is small
  *   chunks: its own queue            -> the chunk file

@@ -1,4 +1,5 @@
-/* heal.h: the tasks that bring back the rows and chunks that a drive lacks (docs/repair.md). */
+/* heal.h: the tasks that bring back the rows and chunks that a drive lacks
+ * (docs/internals/repair.md). */
 #ifndef KOFN_STORAGE_MAINTAIN_HEAL_HEAL_H
 #define KOFN_STORAGE_MAINTAIN_HEAL_HEAL_H
 

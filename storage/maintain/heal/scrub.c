@@ -1,4 +1,4 @@
-/* scrub.c: reads every row and chunk of a drive again (docs/repair.md).
+/* scrub.c: reads every row and chunk of a drive again (docs/internals/repair.md).
  *
  * Disks lose sectors that no client reads, and such a loss would show only when another drive has
  * gone too. A scrub finds it while the others can still make up for it. It also asks the other

@@ -1,4 +1,4 @@
-/* sweep.c: finds undecided rows and has them resolved (docs/protocol.md 6).
+/* sweep.c: finds undecided rows and has them resolved (docs/internals/protocol.md 6).
  *
  *   every SWEEP_PERIOD_MS (and jitter), for each local drive, a page at a time:
  *     UNDECIDED -> keys -> object_resolve, SWEEP_RESOLVES_MAX at a time -> next page, next drive
@@ -10,7 +10,7 @@
 
 #define SWEEP_FIRST_MS 1000 /* the peers' connections come up first */
 #define SWEEP_PERIOD_MS 2000
-#define SWEEP_AGE_MS 5000 /* docs/protocol.md 6 */
+#define SWEEP_AGE_MS 5000 /* docs/internals/protocol.md 6 */
 #define SWEEP_ANY_HOST_MS 15000
 #define SWEEP_KEYS_MAX 64
 #define SWEEP_RESOLVES_MAX 4

@@ -11,8 +11,8 @@
  * Fewer than R are enough where a person has written off all the rest.
  *
  * A sleeping gateway may still count a vote of the slot's earlier holder, so the sources must
- * refuse that round before they are read (docs/repair.md, docs/moves.md). A run that loses its
- * sources begins again. */
+ * refuse that round before they are read (docs/internals/repair.md, docs/internals/moves.md). A run
+ * that loses its sources begins again. */
 #include "config/base/invariant.h"
 #include "config/base/log_limit.h"
 #include "storage/await/layout.h"

@@ -1,4 +1,5 @@
-/* migrate.c: takes buckets through the phases of their move to another pool (docs/instances.md).
+/* migrate.c: takes buckets through the phases of their move to another pool
+ * (docs/internals/instances.md).
  *
  *   read the register -> tell the drives its states -> copy, or change the register -> rest
  *

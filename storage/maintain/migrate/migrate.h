@@ -1,4 +1,4 @@
-/* migrate.h: the task that moves buckets to another pool (docs/instances.md). */
+/* migrate.h: the task that moves buckets to another pool (docs/internals/instances.md). */
 #ifndef KOFN_STORAGE_MAINTAIN_MIGRATE_MIGRATE_H
 #define KOFN_STORAGE_MAINTAIN_MIGRATE_MIGRATE_H
 

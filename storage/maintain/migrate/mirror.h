@@ -1,4 +1,5 @@
-/* mirror.h: copies the chosen rows of a bucket into its other instance (docs/instances.md).
+/* mirror.h: copies the chosen rows of a bucket into its other instance
+ * (docs/internals/instances.md).
  *
  * An instance is one whole copy of a bucket, in one pool. mirror.c finds the rows, and import.c
  * copies one. Each drive keeps how far it has been read, so a new mirror goes on where the last one

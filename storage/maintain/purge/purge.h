@@ -1,4 +1,4 @@
-/* purge.h: the task that drops tombstones, marks and ends of uploads (docs/repair.md). */
+/* purge.h: the task that drops tombstones, marks and ends of uploads (docs/internals/repair.md). */
 #ifndef KOFN_STORAGE_MAINTAIN_PURGE_PURGE_H
 #define KOFN_STORAGE_MAINTAIN_PURGE_PURGE_H
 

@@ -1,4 +1,4 @@
-/* evict.c: drops a drive's rows of the slots that it has given away (docs/moves.md).
+/* evict.c: drops a drive's rows of the slots that it has given away (docs/internals/moves.md).
  *
  *   INSTALL here, so that no late write brings one back -> rows -> ends of uploads -> EVICTED
  *

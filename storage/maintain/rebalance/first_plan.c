@@ -1,4 +1,5 @@
-/* first_plan.c: gives the drives of a new cluster their shares by size (docs/protocol.md 10).
+/* first_plan.c: gives the drives of a new cluster their shares by size
+ * (docs/internals/protocol.md 10).
  *
  *   all drives vote -> their sizes -> assign the slots, on a CPU thread -> layout 1
  *

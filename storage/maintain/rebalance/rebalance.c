@@ -1,4 +1,4 @@
-/* rebalance.c: takes the layout a step towards its target (docs/moves.md).
+/* rebalance.c: takes the layout a step towards its target (docs/internals/moves.md).
  *
  *   all are ready -> a tranche begins -> its drives have arrived -> they have the chunks -> it ends
  *

@@ -1,4 +1,4 @@
-/* rebalance.h: the tasks that move slots from drive to drive (docs/moves.md). */
+/* rebalance.h: the tasks that move slots from drive to drive (docs/internals/moves.md). */
 #ifndef KOFN_STORAGE_MAINTAIN_REBALANCE_REBALANCE_H
 #define KOFN_STORAGE_MAINTAIN_REBALANCE_REBALANCE_H
 

@@ -62,7 +62,7 @@ static inline bool state_poll_restored(const struct state_poll *c, unsigned driv
   return d->heard && d->state.vote_state == VOTE_STATE_LOST && d->state.rows;
 }
 
-/* Returns true if a person has given up what the drive had (docs/repair.md). */
+/* Returns true if a person has given up what the drive had (docs/internals/repair.md). */
 static inline bool state_poll_written_off(const struct state_poll *c, unsigned drive) {
   const struct polled_drive *d = &c->drives[drive];
   if (state_poll_votes(c, drive) || state_poll_restored(c, drive)) return false;

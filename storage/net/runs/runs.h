@@ -1,4 +1,4 @@
-/* runs.h: admits one process of each host at a time (docs/members.md#a-cloned-host).
+/* runs.h: admits one process of each host at a time (docs/internals/members.md#a-cloned-host).
  *
  * A run is one process of a host, from its start to its end. A HELLO with another run than the
  * admitted one comes from a restart or from a clone. To tell which, the handshake waits while the

@@ -1,4 +1,4 @@
-/* delete.c: deletes a bucket, or brings it back if it is not empty (docs/protocol.md 12).
+/* delete.c: deletes a bucket, or brings it back if it is not empty (docs/internals/protocol.md 12).
  *
  *   read -> [ACTIVE: look if empty -> CAS to DELETING] -> push DELETING to W of every partition
  *        -> look again -> empty: abort open uploads -> CAS to a tombstone

@@ -1,4 +1,5 @@
-/* move.h: orders the move of a bucket to another pool, and reads how far it is (docs/instances.md).
+/* move.h: orders the move of a bucket to another pool, and reads how far it is
+ * (docs/internals/instances.md).
  *
  * The order only changes the bucket's register. storage/maintain/migrate/migrate.c carries it
  * out. */

@@ -1,4 +1,4 @@
-/* push.h: tells the drives of a pool a bucket's state (docs/protocol.md 12).
+/* push.h: tells the drives of a pool a bucket's state (docs/internals/protocol.md 12).
  *
  * A push carries the version of the register's row, and a drive keeps the state with the highest
  * version. A push may therefore come late, twice, or from any gateway that has read the register.

@@ -1,4 +1,4 @@
-/* feed.h: the changes that wait for one consumer (docs/feed.md).
+/* feed.h: the changes that wait for one consumer (docs/internals/feed.md).
  *
  *   a write with a note -> an entry on each drive that votes -> feed_take -> feed_done
  *

@@ -1,4 +1,4 @@
-/* scan.c: see scan.h, and docs/feed.md for the rules of the verdict. */
+/* scan.c: see scan.h, and docs/internals/feed.md for the rules of the verdict. */
 #include "storage/object/feed/scan.h"
 
 #include <errno.h>

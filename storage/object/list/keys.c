@@ -1,4 +1,4 @@
-/* keys.c: one page of a listing (docs/protocol.md 12).
+/* keys.c: one page of a listing (docs/internals/protocol.md 12).
  *
  *   streams of all drives -> smallest key -> CLASSIFY at its slots -> live | dead | read it
  *

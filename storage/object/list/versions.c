@@ -1,4 +1,4 @@
-/* versions.c: makes one page of a list of versions (docs/protocol.md 6, 12).
+/* versions.c: makes one page of a list of versions (docs/internals/protocol.md 6, 12).
  *
  *   streams of all drives -> smallest key, newest row -> CLASSIFY there -> version | none | read it
  *

@@ -1,5 +1,5 @@
 /* beneath.c: finds the place of a foreign version that goes directly beneath a newer one
- * (docs/foreign.md); see put.h.
+ * (docs/internals/foreign.md); see put.h.
  *
  *   promises of all N -> READ the newer version by name -> READ the row below it at all N
  *                     -> a version between the two -> ACCEPT with BELOW

@@ -1,4 +1,4 @@
-/* between.h: chooses a version between two others (docs/foreign.md). It does no I/O.
+/* between.h: chooses a version between two others (docs/internals/foreign.md). It does no I/O.
  *
  * A version never moves, so each choice must leave room for later ones. Halving the gap would use
  * it up within 64 choices. The gap is therefore divided as the dates of the three versions divide

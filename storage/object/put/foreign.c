@@ -1,4 +1,5 @@
-/* foreign.c: what a PUT does differently for a foreign version (docs/foreign.md); see put.h.
+/* foreign.c: what a PUT does differently for a foreign version (docs/internals/foreign.md); see
+ * put.h.
  *
  *   promises -> READ by name, unless the base tells -> (READ of "null" ->) the condition
  *

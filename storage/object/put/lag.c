@@ -2,10 +2,10 @@
  * put.h.
  *
  * An object shall have all its chunks when it is acknowledged, but a host at a tenth of its speed
- * must not slow every PUT down to its own (docs/protocol.md 1). So a PUT whose W acks leave a spare
- * chunk waits for the others as long again as W took, and goes on behind the answer. What goes on
- * holds buffers: a drive that lags behind with too much is left out of new PUTs until it has caught
- * up, like one that is away, and the heal queue has its chunks. */
+ * must not slow every PUT down to its own (docs/internals/protocol.md 1). So a PUT whose W acks
+ * leave a spare chunk waits for the others as long again as W took, and goes on behind the answer.
+ * What goes on holds buffers: a drive that lags behind with too much is left out of new PUTs until
+ * it has caught up, like one that is away, and the heal queue has its chunks. */
 #include "storage/object/put/put.h"
 
 /* An object without a spare chunk at W acks is worth the longer wait. A tombstone has no chunks. */

@@ -1,4 +1,4 @@
-/* note.h: lets a PUT renew its note for the feed once its body has ended (docs/feed.md).
+/* note.h: lets a PUT renew its note for the feed once its body has ended (docs/internals/feed.md).
  *
  * A body may take hours, and the bucket may gain a consumer meanwhile. */
 #ifndef KOFN_STORAGE_OBJECT_PUT_NOTE_H

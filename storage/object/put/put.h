@@ -1,4 +1,5 @@
-/* put.h: the state that the files of a PUT share. They follow docs/protocol.md 2, 6 and 7.
+/* put.h: the state that the files of a PUT share. They follow docs/internals/protocol.md 2, 6
+ * and 7.
  *
  *   put.c        start, cancel, put_advance, the end of an operation
  *   body.c       the body -> windows: buffers, reading
@@ -83,8 +84,8 @@ struct put_window {
 };
 
 /* Says that the body is a part of an upload, or the manifest of an object in parts. Such an object
- * has one version, however many requests complete the upload (docs/protocol.md 6). `first` names
- * that version, and stands in the upload's register before the first ACCEPT. */
+ * has one version, however many requests complete the upload (docs/internals/protocol.md 6).
+ * `first` names that version, and stands in the upload's register before the first ACCEPT. */
 struct put_upload {
   bool is_part;
   struct slice register_key; /* of the upload; copied */

@@ -1,4 +1,4 @@
-/* classify.c: docs/protocol.md 5, from the newest version in sight to the oldest.
+/* classify.c: docs/internals/protocol.md 5, from the newest version in sight to the oldest.
  *
  * Votes are rows, whatever has become of their chunks since: one rotten chunk must not make an
  * acknowledged version "provably not chosen". A row has two ways to be chosen: by the rule of its

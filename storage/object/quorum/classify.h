@@ -1,4 +1,5 @@
-/* classify.h: decides whether a version is chosen (docs/protocol.md 5). It does no I/O. */
+/* classify.h: decides whether a version is chosen (docs/internals/protocol.md 5). It does no
+ * I/O. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_CLASSIFY_H
 #define KOFN_STORAGE_OBJECT_QUORUM_CLASSIFY_H
 

@@ -1,8 +1,8 @@
 /* gather.h: READ or PROMISE of one key at its slots, until the caller has enough.
  *
- * One gather is one round: its replies can never mix with those of another (docs/protocol.md 4).
- * The caller looks at `replies` in `step`, asks more slots, or closes. Late replies are absorbed
- * here.
+ * One gather is one round: its replies can never mix with those of another
+ * (docs/internals/protocol.md 4). The caller looks at `replies` in `step`, asks more slots, or
+ * closes. Late replies are absorbed here.
  *
  *   start -> step (after each reply, failure, hedge) -> gather_ask_more | gather_close
  */

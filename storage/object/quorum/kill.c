@@ -1,4 +1,4 @@
-/* kill.c: deletes one version of a key (docs/protocol.md 6, versioned buckets).
+/* kill.c: deletes one version of a key (docs/internals/versioning.md).
  *
  *   READ the version -> its mark to W drives -> COMMIT of the mark: the answer is known
  *                    -> is it on top of what the key holds? RESOLVE lifts that above it -> answer

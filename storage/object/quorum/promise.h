@@ -1,4 +1,5 @@
-/* promise.h: the promise round of RESOLVE (docs/protocol.md 6), with its retries. Internal.
+/* promise.h: the promise round of RESOLVE (docs/internals/protocol.md 6), with its retries.
+ * Internal.
  *
  *   promise_start -> PROMISE(b) to all -> Q grants -> CLASSIFY -> done(0)
  *                      ^ NACK: higher b, jittered backoff, <= OBJECT_RESOLVE_TRIES

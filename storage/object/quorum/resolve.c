@@ -1,4 +1,4 @@
-/* resolve.c: RESOLVE(key) of docs/protocol.md 6, for the sweep and for lists.
+/* resolve.c: RESOLVE(key) of docs/internals/protocol.md 6, for the sweep and for lists.
  *
  *   promise round -> CLASSIFY -> undetermined: settle at the promised version; the mark of a killed
  *                                version goes to its own place, and the round begins again
@@ -301,7 +301,7 @@ static bool twin_was_killed(const struct gather *g, const struct version *ver) {
 }
 
 /* A *twin* is another write of the same foreign version. One that was chosen above this row proves
- * that this row was not, which silent drives may hide now (docs/foreign.md). */
+ * that this row was not, which silent drives may hide now (docs/internals/foreign.md). */
 static void twin_decide(struct object_resolve *r) {
   struct gather *g = r->twin.look;
   struct classification c;

@@ -1,5 +1,5 @@
 /* settle.h: makes an undetermined version chosen, by sending ACCEPT with rebuilt chunks to the
- * drives that lack it (docs/protocol.md 6).
+ * drives that lack it (docs/internals/protocol.md 6).
  *
  * A roll-forward keeps the row's version, and drives apply their promises to it. A new proposal
  * under a promise has a higher version with the same op_id and data_id. Both send the row

@@ -1,4 +1,4 @@
-/* account.h: one event loop's share of one quota (docs/quota.md).
+/* account.h: one event loop's share of one quota (docs/internals/quota.md).
  *
  *   a round:  write the claim -> list the other claims -> read the limits -> measure -> decide
  *

@@ -1,4 +1,4 @@
-/* measure.h: adds up what buckets hold from the counters of the drives (docs/quota.md).
+/* measure.h: adds up what buckets hold from the counters of the drives (docs/internals/quota.md).
  *
  * The first round asks all drives of a pool for their heal tallies and undecided rows. The second
  * takes each partition's figure from the holder that lacks least. A write that was acknowledged

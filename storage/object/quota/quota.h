@@ -1,5 +1,5 @@
 /* quota.h: holds the PUTs of one event loop to the quotas of their bucket and its owner
- * (docs/quota.md).
+ * (docs/internals/quota.md).
  *
  *   quota.c    which quotas apply to a write     limits.c     the stored quotas
  *   account.c  the loop's share of one quota     claims.c     the shares of the other loops

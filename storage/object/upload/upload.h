@@ -1,4 +1,4 @@
-/* upload.h: multipart uploads, as the server knows them (docs/protocol.md 6).
+/* upload.h: multipart uploads, as the server knows them (docs/internals/multipart.md).
  *
  *   create -> OPEN --complete--> COMPLETING --> the object, and the register is gone
  *               \--abort--> gone, and its parts with it

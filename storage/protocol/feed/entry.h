@@ -1,4 +1,4 @@
-/* entry.h: the records of the feed, on a drive and on the wire (docs/feed.md).
+/* entry.h: the records of the feed, on a drive and on the wire (docs/internals/feed.md).
  *
  * Decoded structs borrow from their bytes. Every function here is pure. */
 #ifndef KOFN_STORAGE_PROTOCOL_FEED_ENTRY_H

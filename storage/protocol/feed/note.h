@@ -1,4 +1,4 @@
-/* note.h: what a write says about itself to the consumers of the feed (docs/feed.md).
+/* note.h: what a write says about itself to the consumers of the feed (docs/internals/feed.md).
  *
  * A write that a consumer wants carries a note in its row. Every drive that votes for the row keeps
  * an entry for each consumer that the note names. A write without a note costs the feed nothing.

@@ -1,5 +1,5 @@
-/* fake_drive.h: one drive in memory, obeying the node rules of docs/protocol.md 4 with no disk at
- * all.
+/* fake_drive.h: one drive in memory, obeying the node rules of docs/internals/protocol.md 4 with no
+ * disk at all.
  *
  * Synchronous: fake_peer.c brings requests here and takes replies away. Rows, C flags, promises,
  * floors, stages, whole chunks, bucket states and the heal queue survive anything the peer side

@@ -1,5 +1,5 @@
-/* parts_test.c: when a drive lets go of an upload's parts, and when it does not (docs/protocol.md
- * 6, multipart). */
+/* parts_test.c: when a drive lets go of an upload's parts, and when it does not
+ * (docs/internals/multipart.md). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

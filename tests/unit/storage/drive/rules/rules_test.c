@@ -1,4 +1,4 @@
-/* rules_test.c: each rule of a node, and what it refuses (docs/protocol.md 4, 11, 12). */
+/* rules_test.c: each rule of a node, and what it refuses (docs/internals/protocol.md 4, 11, 12). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* versions_test.c: what a node does with rows that are to be kept, with the "null" version
- * beside them, and with the marks of killed versions (docs/protocol.md 4, 6). */
+ * beside them, and with the marks of killed versions (docs/internals/protocol.md 4, 6). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -415,7 +415,7 @@ Test(bucket, a_create_does_not_swallow_a_predecessor_with_objects, .init = setup
   cr_assert_eq(put(o, &first.info, "k2"), 0);
 }
 
-/* docs/protocol.md 12: no object is acknowledged in a bucket that is then gone. */
+/* docs/internals/protocol.md 12: no object is acknowledged in a bucket that is then gone. */
 Test(bucket, a_put_and_a_delete_of_its_bucket_never_both_succeed) {
   unsigned put_won = 0, delete_won = 0;
   for (uint64_t seed = 1; seed <= 150; seed++) {

@@ -199,7 +199,8 @@ Test(object_get, head_asks_r_drives_and_no_chunks) {
   get_bed_close(&b);
 }
 
-/* docs/protocol.md 8, C1 to C5: what a reader makes of a coordinator's death after s ACCEPTs. */
+/* docs/internals/protocol.md 8, C1 to C5: what a reader makes of a coordinator's death after s
+ * ACCEPTs. */
 struct crash {
   uint32_t rows, chosen, down;
   int err;

@@ -289,7 +289,7 @@ Test(object_list, corrupt_rows_are_no_absence, .init = setup, .fini = teardown) 
   cr_assert_eq(page.count, 1);
 }
 
-/* Row C2 of docs/protocol.md 8: four of six accepted, one drive down. */
+/* Row C2 of docs/internals/protocol.md 8: four of six accepted, one drive down. */
 Test(object_list, an_undetermined_key_is_resolved_and_then_stays, .init = setup, .fini = teardown) {
   uint8_t data[3000] = {7};
   struct slice key = SLICE_LIT("maybe");

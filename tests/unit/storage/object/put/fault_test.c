@@ -465,8 +465,8 @@ Test(put_fault, cancel_at_every_step) {
   }
 }
 
-/* As if the gateway died after so many ACCEPTs: what the next reader makes of it (docs/protocol.md
- * 8).
+/* As if the gateway died after so many ACCEPTs: what the next reader makes of it
+ * (docs/internals/protocol.md 8).
  */
 Test(put_fault, coordinator_dies_after_so_many_accepts) {
   for (unsigned accepts = 1; accepts <= 6; accepts++) {

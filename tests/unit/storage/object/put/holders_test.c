@@ -1,4 +1,5 @@
-/* holders_test.c: whom a PUT names as holders, and what a silent one costs (docs/protocol.md 6). */
+/* holders_test.c: whom a PUT names as holders, and what a silent one costs
+ * (docs/internals/protocol.md 6). */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* lag_test.c: a drive that is late but not silent: how long a PUT waits for it, what goes on
- * behind the answer, and when it is left out (docs/protocol.md 1). */
+ * behind the answer, and when it is left out (docs/internals/protocol.md 1). */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

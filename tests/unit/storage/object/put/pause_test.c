@@ -1,4 +1,5 @@
-/* pause_test.c: a long PUT waits for a drive that pauses, within limits (docs/protocol.md 1). */
+/* pause_test.c: a long PUT waits for a drive that pauses, within limits
+ * (docs/internals/protocol.md 1). */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

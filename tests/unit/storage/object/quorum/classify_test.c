@@ -1,4 +1,4 @@
-/* classify_test.c: the rule of docs/protocol.md 5 against histories whose truth is known.
+/* classify_test.c: the rule of docs/internals/protocol.md 5 against histories whose truth is known.
  *
  * A history is drawn, a part of the drives is asked, and what CLASSIFY says of their replies must
  * never contradict what was really acknowledged. A second test restates the rule by sets. */
@@ -19,7 +19,7 @@ static unsigned random_below(unsigned bound) {
   return (unsigned)(random_state >> 20) % MAX(bound, 1u);
 }
 
-/* N, W of the table in docs/protocol.md 1. */
+/* N, W of the table in docs/internals/protocol.md 1. */
 static const struct {
   unsigned n, d, w;
 } shapes[] = {{2, 1, 2}, {3, 2, 2}, {4, 2, 3}, {6, 4, 5}, {6, 2, 4},
@@ -136,7 +136,7 @@ Test(classify, never_contradicts_what_was_acknowledged) {
   for (unsigned v = 0; v < ARRAY_LEN(seen); v++) cr_assert_gt(seen[v], 1000, "verdict %u", v);
 }
 
-/* The words of docs/protocol.md 5, one version at a time, over plain sets. */
+/* The words of docs/internals/protocol.md 5, one version at a time, over plain sets. */
 static enum verdict restate(const struct history *h, uint32_t asked, unsigned *ret_ver,
                             uint32_t *ret_acked) {
   unsigned r = (unsigned)__builtin_popcount(asked);

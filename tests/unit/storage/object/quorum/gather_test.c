@@ -164,7 +164,7 @@ Test(gather, a_slow_drive_is_asked_behind_the_others, .init = setup, .fini = tea
   latencies(now, (const uint32_t[6]){0});
 }
 
-/* docs/protocol.md 2: above the clock, above everything seen, and never equal. */
+/* docs/internals/protocol.md 2: above the clock, above everything seen, and never equal. */
 Test(gather, minted_versions_rise_while_the_clock_is_set_back_a_little, .init = setup,
      .fini = teardown) {
   struct object_layer *o = &cluster->objects;

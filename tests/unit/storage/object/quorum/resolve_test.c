@@ -57,7 +57,7 @@ Test(object_resolve, nothing_there) {
 }
 
 /* Rows on s drives above a chosen older version, all drives in sight: below W it goes, from W on it
- * stays and gets its flags; docs/protocol.md 8, C1 to C3, "after heal". */
+ * stays and gets its flags; docs/internals/protocol.md 8, C1 to C3, "after heal". */
 Test(object_resolve, decided_by_counting) {
   for (unsigned s = 1; s <= 6; s++) {
     for (unsigned tomb = 0; tomb <= 1; tomb++) {
