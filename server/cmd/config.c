@@ -151,7 +151,7 @@ static void print_all(const struct config *s, const struct cluster_map *map) {
   machine_now(&machine);
   capacity_plan(s, map, &machine, &capacity);
   capacity_words(&capacity, &machine, words);
-  printf("# %s\n", words);
+  printf("# %s\n# it accepts up to %u client connections\n", words, capacity.connections_max);
   if (capacity_warning(&capacity, &machine, words)) printf("# warning: %s\n", words);
 }
 

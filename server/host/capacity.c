@@ -114,10 +114,8 @@ void capacity_words(const struct capacity *c, const struct machine *machine,
   if (c->reserve_bytes)
     snprintf(common, sizeof common, ", and %.1f MiB in common", mib(c->reserve_bytes));
   snprintf(out, CAPACITY_WORDS_BYTES_MAX,
-           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each%s; up to %u "
-           "client connections",
-           found, c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes), common,
-           c->connections_max);
+           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each%s", found,
+           c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes), common);
 }
 
 bool capacity_warning(const struct capacity *c, const struct machine *machine,
