@@ -7,6 +7,7 @@
 #include "server/catalog/model.h"
 #include "server/notify/message.h"
 #include "server/replicate/report.h"
+#include "server/replicate/restore_record.h"
 
 #define COPY_LAG_S 900
 #define WEBHOOK_LAG_S 300
@@ -22,6 +23,9 @@ static const struct remedy copy_failing = {"copy_failing", "fix the cause that i
 static const struct remedy copy_lagging = {
     "copy_lagging", "check the remote's bandwidth, and follow the progress with",
     "kofn replicate status"};
+static const struct remedy restore_unfinished = {
+    "restore_unfinished", "if the restore has stopped, repeat its command; see",
+    "kofn site restore --help"};
 static const struct remedy webhook_backlog = {
     "webhook_backlog", "make the receiver accept events; its url is shown by", "kofn config print"};
 
@@ -104,6 +108,16 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
                    warnings, "uncopied", r->watch.buckets.uncopied);
 }
 
+static _waits_ void restore_judge(struct worker *w, json_t *summary) {
+  json_auto_t *record = NULL;
+  if (restore_record_read(&w->objects, &record) < 0 ||
+      !json_is_true(json_object_get(record, "unfinished")))
+    return;
+  json_decref(
+      degrade(summary, &restore_unfinished,
+              json_string("a restore has not finished, so objects and settings may be missing")));
+}
+
 /* ---- webhooks ---- */
 
 /* It asks the drives, because only one host delivers to each webhook. */
@@ -134,6 +148,7 @@ _waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
   const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0 &&
                     object_layer_level(&w->objects) >= LEVEL_HOLDERS;
   json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
+  if (asks && w->s3.config->remote_count) restore_judge(w, summary);
   if (asks && w->replicator && !watch_is_unused(&w->replicator->watch)) copies_refresh(w);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
   json_object_set_new(status, "webhooks", asks ? webhooks_json(w) : json_null());

@@ -408,6 +408,7 @@ export const words = {
     },
     codes: {
       copy_failing: 'Replication is failing.',
+      restore_unfinished: 'A restore has not finished.',
       copy_lagging: 'Replication is behind.',
       webhook_backlog: 'Events are not being delivered.',
     },

@@ -135,6 +135,7 @@ def test_the_drill(d):
     assert not catalog_round(half)
     kill_at(d, half, b"/of-main-photos/parts", lambda: half.get("photos", "secret").status == 200)
     assert "unfinished" in catalog_round(half)
+    assert "a restore has not finished" in kofn(half, "status", "--check", ends=1)
     assert not re.search("lifecycle|quota|ALICEKEY", catalog(half))
     half.stop(signal.SIGKILL)
 
@@ -152,6 +153,7 @@ def test_the_drill(d):
     s3 = sites.client(new.hosts[0].s3, "ALICEKEY", SECRET, 5)
     assert not s3.list_multipart_uploads(Bucket="photos").get("Uploads")
     assert "has finished before" in d.restore(new)
+    assert "a restore has not finished" not in kofn(new, "status")
 
     put(s3, "photos", "after")
     assert [event.key for event in hook.wait("photos", 1)] == ["after"]
