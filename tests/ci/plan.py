@@ -17,7 +17,7 @@ SERIES_S = 4 * 3600  # Without an upstream to compare with, commits that are thi
 
 # All estimates are seconds on two cores of an AMD EPYC, in a fresh clone.
 TESTS_S = 300
-ALWAYS_CPU_S = 555  # the steps after `./run test` that every change gets
+ALWAYS_CPU_S = 620  # the steps after `./run test` that every change gets
 LINT_CPU_S = 0.5  # for each changed C file
 
 
@@ -44,7 +44,7 @@ MAIN = (
           "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md"),
     Suite("console", 90, 250, "tests/console/ tests/cluster/bed/cluster.py server/console/"),
     Suite("long", 170, 300, "tests/cluster/ storage/"),
-    Suite("slow", 340, 520, "tests/cluster/ tests/manual/ server/ storage/ codec/ config/ docs/start/ docs/deploy/ "
+    Suite("slow", 600, 800, "tests/cluster/ tests/manual/ server/ storage/ codec/ config/ docs/start/ docs/deploy/ "
           "docs/use/ docs/run/ docs/recover/"),
 )
 EXTRA = (

@@ -83,8 +83,9 @@ def test_the_rotation_reaches_every_suite():
     assert sorted(running(["LICENSE"], turn) for turn in range(len(HEAVY))) == [[name] for name in sorted(HEAVY)]
 
 
-def test_all_main_suites_fit_on_two_cores():
-    assert set(running(None)) >= {suite.name for suite in plan.MAIN}
+def test_two_cores_have_time_for_the_slow_suite_or_for_all_other_main_ones():
+    assert "slow" in running(["tests/cluster/s3/test_a.py"])
+    assert set(running(None)) >= {suite.name for suite in plan.MAIN} - {"slow"}
 
 
 def test_many_files_to_lint_leave_less_time():
