@@ -116,7 +116,8 @@ const char *disk_waste(const struct disk *d) {
   size_t named = 0, entries = 0;
   list_foreach(it, &d->files) {
     const struct disk_file *f = container_of(it, struct disk_file, link);
-    uint64_t blocks = (uint64_t)__builtin_popcountll(f->holes);
+    uint64_t blocks = 0;
+    for (unsigned i = 0; i < HOLE_WORDS; i++) blocks += (uint64_t)__builtin_popcountll(f->holes[i]);
     size_t before = named;
     if (f->unlinked) continue;
     for (size_t i = 0; i < blobs->count; i++) {
@@ -150,7 +151,9 @@ static void file_crash(struct disk *d, struct disk_file *f) {
     return;
   }
   f->name_durable = true;
-  if (f->holes != f->holes_synced) f->holes = f->holes_synced |= f->holes & sim_random(s);
+  for (unsigned i = 0; i < HOLE_WORDS; i++)
+    if (f->holes[i] != f->holes_synced[i])
+      f->holes[i] = f->holes_synced[i] |= f->holes[i] & sim_random(s);
   if (f->synced < f->len) {
     size_t keep = f->synced + (size_t)sim_below(s, f->len - f->synced + 1);
     if (sim_chance(s, 0.3)) keep = f->synced;
@@ -161,7 +164,8 @@ static void file_crash(struct disk *d, struct disk_file *f) {
     } else {
       f->len = keep;
       size_t blocks = DIV_UP(keep, SEGMENT_BLOCK_BYTES); /* No hole lies behind the end. */
-      if (blocks < 64) f->holes = f->holes_synced &= (1ull << blocks) - 1;
+      for (size_t i = blocks / 64; i < HOLE_WORDS; i++)
+        f->holes[i] = f->holes_synced[i] &= i == blocks / 64 ? (1ull << blocks % 64) - 1 : 0;
     }
   }
   f->synced = f->len;

@@ -328,7 +328,8 @@ static int store_sim_file_write(struct store_file *file, struct iovec *iov, unsi
 }
 
 static bool is_hole(const struct disk_file *f, uint64_t offset) {
-  return offset / SEGMENT_BLOCK_BYTES < 64 && f->holes >> offset / SEGMENT_BLOCK_BYTES & 1;
+  const uint64_t block = offset / SEGMENT_BLOCK_BYTES;
+  return block / 64 < HOLE_WORDS && f->holes[block / 64] >> block % 64 & 1;
 }
 
 /* The bytes stay, because a hole that was not synced may be gone after a power cut. */
@@ -337,10 +338,9 @@ static int store_sim_file_punch(struct store_file *file, uint64_t offset, uint64
   struct disk *d = disk_of(file->store);
   int err = d->no_holes ? -EOPNOTSUPP : disk_step(d, DISK_WRITE);
   SIM_CHECK(offset % SEGMENT_BLOCK_BYTES == 0 && len % SEGMENT_BLOCK_BYTES == 0);
-  /* `holes` has bits only for the first 64 blocks. */
-  if (err == 0 && MIN(offset + len, f->len) > 64 * (uint64_t)SEGMENT_BLOCK_BYTES) err = -EOPNOTSUPP;
+  SIM_CHECK(f->len / SEGMENT_BLOCK_BYTES / 64 < HOLE_WORDS);
   for (uint64_t at = offset; err == 0 && at < MIN(offset + len, f->len); at += SEGMENT_BLOCK_BYTES)
-    f->holes |= 1ull << at / SEGMENT_BLOCK_BYTES;
+    f->holes[at / SEGMENT_BLOCK_BYTES / 64] |= 1ull << at / SEGMENT_BLOCK_BYTES % 64;
   return err;
 }
 
@@ -384,7 +384,7 @@ static int store_sim_file_sync(struct store_file *file) {
   if (MUTANT(NO_FILE_SYNC) && !f->name.in_segment) return 0;
   int err = disk_step(disk_of(file->store), DISK_SYNC);
   if (err == 0) f->synced = f->len;
-  if (err == 0) f->holes_synced = f->holes;
+  if (err == 0) memcpy(f->holes_synced, f->holes, sizeof f->holes);
   return err;
 }
 
