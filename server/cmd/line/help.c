@@ -2,8 +2,8 @@
  * so that the text, the man pages and the completion cannot differ. */
 #include <stdlib.h>
 
-#include "server/cmd/advice.h"
 #include "config/base/alloc.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/line/table.h"
 
