@@ -208,6 +208,7 @@ def fields(c):
     defaults = printed(release.TODAY, given)
     # The default 0 allows at least the released number.
     defaults = defaults.replace("connections_max: 0", "connections_max: 4096")
+    defaults = defaults.replace("reader_threads: 0", "reader_threads: 2")
     if release.LEVEL < 3:
         # A host that is known by name now listens for its peers on IPv6 too.
         defaults = defaults.replace('peer_listen: ":9001"', 'peer_listen: "0.0.0.0:9001"')
