@@ -17,7 +17,7 @@ SERIES_S = 4 * 3600  # Without an upstream to compare with, commits that are thi
 
 # All estimates are seconds on two cores of an AMD EPYC, in a fresh clone.
 TESTS_S = 300
-ALWAYS_CPU_S = 620  # the steps after `./run test` that every change gets
+ALWAYS_CPU_S = 720  # the steps after `./run test` that every change gets
 LINT_CPU_S = 0.9  # for each changed C file
 
 
