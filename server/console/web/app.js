@@ -2,20 +2,20 @@
 //
 // A page is a function of the address's values and a signal, which fires when the person leaves the page.
 import { may, readRights, session, sessionRequest } from './api.js';
-import { bucketsPage } from './buckets.js';
-import { clusterPage } from './cluster.js';
-import { groupsPage } from './groups.js';
-import { warning, watchHealth } from './health.js';
-import { keysPage } from './keys.js';
-import { objectPage } from './object.js';
-import { objectsPage } from './objects.js';
+import { bucketsPage } from './buckets/buckets.js';
+import { clusterPage } from './cluster/cluster.js';
+import { groupsPage } from './access/groups.js';
+import { warning, watchHealth } from './cluster/health.js';
+import { keysPage } from './access/keys.js';
+import { objectPage } from './objects/object.js';
+import { objectsPage } from './objects/objects.js';
 import { returnFromProvider, visitProvider } from './openid.js';
 import { here, linkTo } from './places.js';
-import { policiesPage } from './policies.js';
-import { settingsPage } from './settings.js';
+import { policiesPage } from './access/policies.js';
+import { settingsPage } from './buckets/settings.js';
 import { button, fault, field, fill, form, h, icon, input } from './ui.js';
-import { forgetUploads, uploadsPanel } from './uploads.js';
-import { usersPage } from './users.js';
+import { forgetUploads, uploadsPanel } from './objects/uploads.js';
+import { usersPage } from './access/users.js';
 import { words } from './words.js';
 
 const PAGES = [

@@ -49,9 +49,10 @@ def root(c):
 
 
 def test_files(c):
-    assert sum(path.stat().st_size for path in WEB.iterdir()) < 300_000
-    for path in WEB.iterdir():
-        a = Visitor(c).send("GET", f"/{path.name}")
+    files = [path for path in WEB.rglob("*") if path.is_file()]
+    assert sum(path.stat().st_size for path in files) < 300_000
+    for path in files:
+        a = Visitor(c).send("GET", f"/{path.relative_to(WEB)}")
         assert a.body == path.read_bytes(), path
         assert "default-src 'none'" in a.headers["Content-Security-Policy"]
         assert "unsafe" not in a.headers["Content-Security-Policy"]

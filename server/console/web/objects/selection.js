@@ -1,11 +1,11 @@
 // selection.js: what a person can do with the ticked entries of a folder, or with the folder if none is ticked.
-import { zipUrl } from './api.js';
+import { zipUrl } from '../api.js';
 import { askTransfer } from './copy.js';
-import { decode, nameOf } from './format.js';
+import { decode, nameOf } from '../format.js';
 import { askRemove } from './remove.js';
 import { askRestore } from './restore.js';
-import { button, dialog, fault, h } from './ui.js';
-import { words } from './words.js';
+import { button, dialog, fault, h } from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.objects;
 let downloads = 0;

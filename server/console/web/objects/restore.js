@@ -2,12 +2,12 @@
 //
 // A deleted file returns when the delete markers above its newest version go, so it keeps its date, tags and ACL.
 // An older version returns as a copy. No version is deleted.
-import { head, pages } from './api.js';
+import { head, pages } from '../api.js';
 import { copyObject } from './copy.js';
-import { shown } from './format.js';
+import { shown } from '../format.js';
 import { removeBatch } from './remove.js';
-import { ask, field, fill, h, nameList, notify, select } from './ui.js';
-import { words } from './words.js';
+import { ask, field, fill, h, nameList, notify, select } from '../ui.js';
+import { words } from '../words.js';
 
 const BATCH_KEYS = 250;
 const say = words.restore;

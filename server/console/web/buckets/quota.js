@@ -1,8 +1,8 @@
 // quota.js: what buckets and users hold, and their quotas. Operators set them, and other users see their own.
-import { admin, may, ownQuota, queryOf } from './api.js';
-import { bytes, encode, number } from './format.js';
-import { ask, badge, field, fill, form, h, input, progress, refresh } from './ui.js';
-import { words } from './words.js';
+import { admin, may, ownQuota, queryOf } from '../api.js';
+import { bytes, encode, number } from '../format.js';
+import { ask, badge, field, fill, form, h, input, progress, refresh } from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.quota;
 

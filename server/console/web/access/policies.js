@@ -1,11 +1,11 @@
 // policies.js: named policies, and the choice with which they are attached to users and groups.
-import { admin, may, putPolicy } from './api.js';
+import { admin, may, putPolicy } from '../api.js';
 import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
-import { encode } from './format.js';
+import { encode } from '../format.js';
 import { switches } from './keys.js';
-import { filtered } from './places.js';
-import { ask, badge, button, dialog, field, h, heading, hidden, input, later, refresh, select, table } from './ui.js';
-import { words } from './words.js';
+import { filtered } from '../places.js';
+import { ask, badge, button, dialog, field, h, heading, hidden, input, later, refresh, select, table } from '../ui.js';
+import { words } from '../words.js';
 
 const NAMES_SHOWN = 6;
 const FILTER_FROM = 8;

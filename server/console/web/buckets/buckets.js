@@ -1,13 +1,13 @@
 // buckets.js: the list of buckets, the space that is left for them, and the form for a new one.
-import { admin, all, leaf, may, pools, queryOf, s3, s3Xml, tag, text } from './api.js';
-import { bytes, day, encode } from './format.js';
-import { readStatus } from './health.js';
-import { filtered, linkTo } from './places.js';
+import { admin, all, leaf, may, pools, queryOf, s3, s3Xml, tag, text } from '../api.js';
+import { bytes, day, encode } from '../format.js';
+import { readStatus } from '../cluster/health.js';
+import { filtered, linkTo } from '../places.js';
 import { allUse, use } from './quota.js';
 import {
   ask, badge, button, checkbox, empty, field, fill, h, heading, icon, input, later, progress, table,
-} from './ui.js';
-import { words } from './words.js';
+} from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.buckets;
 

@@ -1,8 +1,8 @@
 // remove.js: deletes objects, versions and whole folders, after asking.
-import { all, leaf, pages, s3, s3Xml, tag, text } from './api.js';
-import { decode, shown } from './format.js';
-import { ask, fill, h, nameList, notify } from './ui.js';
-import { words } from './words.js';
+import { all, leaf, pages, s3, s3Xml, tag, text } from '../api.js';
+import { decode, shown } from '../format.js';
+import { ask, fill, h, nameList, notify } from '../ui.js';
+import { words } from '../words.js';
 
 const BATCH_KEYS = 250;
 const say = words.remove;

@@ -1,13 +1,13 @@
 // users.js: users, with their groups, policies, quotas and access keys.
-import { admin, may } from './api.js';
+import { admin, may } from '../api.js';
 import { dialectBadge, dialectField } from './dialects.js';
-import { encode } from './format.js';
+import { encode } from '../format.js';
 import { askKey, keyTable, stateOf, switches } from './keys.js';
-import { filtered } from './places.js';
+import { filtered } from '../places.js';
 import { attached, mayAttach, picker } from './policies.js';
-import { allUse, askUserQuota, use, useOfUser } from './quota.js';
-import { ask, badge, button, checkbox, field, h, heading, input, later, refresh } from './ui.js';
-import { words } from './words.js';
+import { allUse, askUserQuota, use, useOfUser } from '../buckets/quota.js';
+import { ask, badge, button, checkbox, field, h, heading, input, later, refresh } from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.users;
 

@@ -1,9 +1,9 @@
 // health.js: the warning above every page while the cluster is not healthy, for whoever may read its status.
-import { admin, may } from './api.js';
-import { sentence } from './format.js';
-import { linkTo } from './places.js';
-import { fill, h, icon, sleep } from './ui.js';
-import { words } from './words.js';
+import { admin, may } from '../api.js';
+import { sentence } from '../format.js';
+import { linkTo } from '../places.js';
+import { fill, h, icon, sleep } from '../ui.js';
+import { words } from '../words.js';
 
 const POLL_MS = 5000;
 const say = words.health;

@@ -1,11 +1,11 @@
 // cluster.js: how safe the data is, what is being mended, and the hosts and their drives.
-import { admin, may } from './api.js';
-import { bytes, date, duration, number, sentence } from './format.js';
+import { admin, may } from '../api.js';
+import { bytes, date, duration, number, sentence } from '../format.js';
 import { readStatus, toneOf } from './health.js';
 import { movesCard, planChange } from './moves.js';
 import { plotter } from './plots.js';
-import { badge, button, card, facts, fault, fill, h, heading, icon, notify, progress, sleep } from './ui.js';
-import { words } from './words.js';
+import { badge, button, card, facts, fault, fill, h, heading, icon, notify, progress, sleep } from '../ui.js';
+import { words } from '../words.js';
 
 const POLL_MS = 2000;
 const say = words.cluster;

@@ -1,7 +1,7 @@
 // transfer.js: sends one file, in parts if it is large. After a pause or a failure it keeps the parts that arrived.
-import { leaf, s3, s3Xml, tag, text } from './api.js';
-import { encode } from './format.js';
-import { sleep } from './ui.js';
+import { leaf, s3, s3Xml, tag, text } from '../api.js';
+import { encode } from '../format.js';
+import { sleep } from '../ui.js';
 
 const PART_BYTES = 8 << 20;
 const PARTS_MAX = 10000;

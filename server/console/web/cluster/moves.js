@@ -1,8 +1,8 @@
 // moves.js: what a planned change of hosts and drives would move, and how far a running one is.
-import { admin, planOf } from './api.js';
-import { bytes, duration, number } from './format.js';
-import { card, dialog, fault, field, fill, form, h, progress, table } from './ui.js';
-import { words } from './words.js';
+import { admin, planOf } from '../api.js';
+import { bytes, duration, number } from '../format.js';
+import { card, dialog, fault, field, fill, form, h, progress, table } from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.moves;
 

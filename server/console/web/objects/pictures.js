@@ -1,10 +1,10 @@
 // pictures.js: the thumbnails of a folder, and the way from one picture to the next.
-import { list, urlOf } from './api.js';
-import { folderOf, rawOf } from './format.js';
-import { linkTo } from './places.js';
+import { list, urlOf } from '../api.js';
+import { folderOf, rawOf } from '../format.js';
+import { linkTo } from '../places.js';
 import { endingOf, isPicture } from './preview.js';
-import { h } from './ui.js';
-import { words } from './words.js';
+import { h } from '../ui.js';
+import { words } from '../words.js';
 
 // The server stores no thumbnails, so each costs its whole picture. Only the small copy stays in memory.
 const THUMBNAIL_SOURCE_BYTES_MAX = 16 << 20;

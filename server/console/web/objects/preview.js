@@ -1,8 +1,8 @@
 // preview.js: shows an object if its type is safe. HTML and SVG are shown as their source text.
-import { s3, urlOf } from './api.js';
-import { bytes, nameOf, shown } from './format.js';
-import { empty, h, later } from './ui.js';
-import { words } from './words.js';
+import { s3, urlOf } from '../api.js';
+import { bytes, nameOf, shown } from '../format.js';
+import { empty, h, later } from '../ui.js';
+import { words } from '../words.js';
 
 const TEXT_BYTES_MAX = 128 << 10;
 const TEXT_TYPES = /^text\/|[/+](json|xml|yaml|javascript|x-sh)\b/;

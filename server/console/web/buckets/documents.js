@@ -1,9 +1,9 @@
 // documents.js: the editors of lifecycle, policy and CORS. Each holds S3's own document, and the server judges it.
 // A small form writes the usual rules, so that a person need not know the syntax.
-import { admin, leaf, may, queryOf, s3, tag } from './api.js';
-import { sentence } from './format.js';
-import { ask, button, field, fill, form, h, input, select } from './ui.js';
-import { words } from './words.js';
+import { admin, leaf, may, queryOf, s3, tag } from '../api.js';
+import { sentence } from '../format.js';
+import { ask, button, field, fill, form, h, input, select } from '../ui.js';
+import { words } from '../words.js';
 
 const indentJson = value => JSON.stringify(value, null, 2);
 

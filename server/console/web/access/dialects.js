@@ -1,6 +1,6 @@
 // dialects.js: shows and chooses the dialect of a user or policy, and shows a policy's warnings.
-import { badge, dialog, field, h, select } from './ui.js';
-import { words } from './words.js';
+import { badge, dialog, field, h, select } from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.dialects;
 

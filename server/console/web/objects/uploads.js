@@ -2,10 +2,10 @@
 //
 //   waiting -> running -> done
 //      ^---------+-> failed, or existing (the key is taken) -> the person decides
-import { bytes, shown } from './format.js';
+import { bytes, shown } from '../format.js';
 import { Transfer } from './transfer.js';
-import { button, fault, fill, h, progress } from './ui.js';
-import { words } from './words.js';
+import { button, fault, fill, h, progress } from '../ui.js';
+import { words } from '../words.js';
 
 const RUNNING_MAX = 3; // A browser opens six connections, and the pages need some of them.
 const TROUBLES_SHOWN = 20;

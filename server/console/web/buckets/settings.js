@@ -1,13 +1,13 @@
 // settings.js: the settings of one bucket.
-import { admin, leaf, may, queryOf, s3, tag, text } from './api.js';
+import { admin, leaf, may, queryOf, s3, tag, text } from '../api.js';
 import { documentEditor, readSetting, writeSetting } from './documents.js';
-import { duration, encode, sentence } from './format.js';
-import { linkTo, trail } from './places.js';
+import { duration, encode, sentence } from '../format.js';
+import { linkTo, trail } from '../places.js';
 import { quota } from './quota.js';
 import {
   ask, badge, button, checkbox, field, fill, form, h, heading, input, later, nameList, notify, select,
-} from './ui.js';
-import { words } from './words.js';
+} from '../ui.js';
+import { words } from '../words.js';
 
 const REFRESH_MS = 2000;
 

@@ -2,10 +2,10 @@
 //
 // No step can lose an object. A copy never replaces one. A move deletes its source only after the server has confirmed
 // the copy, and only if the source is still what was copied.
-import { all, head, leaf, pages, queryOf, s3, s3Xml, tag, text } from './api.js';
-import { bytes, decode, encode, rawOf, shown } from './format.js';
-import { ask, field, fill, h, input, nameList, notify } from './ui.js';
-import { words } from './words.js';
+import { all, head, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
+import { bytes, decode, encode, rawOf, shown } from '../format.js';
+import { ask, field, fill, h, input, nameList, notify } from '../ui.js';
+import { words } from '../words.js';
 
 const PART_BYTES = 1 << 30;
 const PARTS_MAX = 10000;

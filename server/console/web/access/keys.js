@@ -1,11 +1,11 @@
 // keys.js: access keys. Operators manage everybody's on the page of the users, and each user their own here.
-import { admin, may, session } from './api.js';
+import { admin, may, session } from '../api.js';
 import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
-import { date, day, encode } from './format.js';
+import { date, day, encode } from '../format.js';
 import {
   ask, badge, button, copyField, dialog, field, h, heading, hidden, input, later, refresh, select, table,
-} from './ui.js';
-import { words } from './words.js';
+} from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.keys;
 

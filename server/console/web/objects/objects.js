@@ -1,13 +1,13 @@
 // objects.js: one folder of a bucket, which also takes the files to upload.
-import { list, s3 } from './api.js';
-import { bytes, date, encode, nameOf, shown } from './format.js';
+import { list, s3 } from '../api.js';
+import { bytes, date, encode, nameOf, shown } from '../format.js';
 import { thumbnails } from './pictures.js';
-import { linkTo, pager, trail } from './places.js';
+import { linkTo, pager, trail } from '../places.js';
 import { isPicture } from './preview.js';
 import { selectionButtons } from './selection.js';
-import { ask, badge, button, dialog, empty, fault, field, fill, h, heading, icon, input, table } from './ui.js';
+import { ask, badge, button, dialog, empty, fault, field, fill, h, heading, icon, input, table } from '../ui.js';
 import { upload } from './uploads.js';
-import { words } from './words.js';
+import { words } from '../words.js';
 
 const PAGE_KEYS = 100;
 const TYPING_MS = 200;

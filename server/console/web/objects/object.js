@@ -1,17 +1,17 @@
 // object.js: one object or version, with its link, tags, metadata and history.
-import { all, head, leaf, list, s3, s3Xml, session, shareLink, tag, text, urlOf } from './api.js';
+import { all, head, leaf, list, s3, s3Xml, session, shareLink, tag, text, urlOf } from '../api.js';
 import { askTransfer, copyObject } from './copy.js';
-import { bytes, date, decode, folderOf, fromHeader, nameOf, shown, toHeader } from './format.js';
+import { bytes, date, decode, folderOf, fromHeader, nameOf, shown, toHeader } from '../format.js';
 import { neighbours } from './pictures.js';
-import { linkTo, pager, trail } from './places.js';
+import { linkTo, pager, trail } from '../places.js';
 import { isPicture, preview } from './preview.js';
 import { askRemove } from './remove.js';
 import { restoreVersion } from './restore.js';
 import {
   badge, button, card, copyField, dialog, facts, field, fill, form, h, heading, hidden, input, later, notify, refresh,
   select, table,
-} from './ui.js';
-import { words } from './words.js';
+} from '../ui.js';
+import { words } from '../words.js';
 
 const PAGE_VERSIONS = 20;
 const META = 'x-amz-meta-';

@@ -1,11 +1,11 @@
 // groups.js: groups, which give their policies to their members.
-import { admin, may } from './api.js';
-import { encode } from './format.js';
+import { admin, may } from '../api.js';
+import { encode } from '../format.js';
 import { stateOf, switches } from './keys.js';
-import { filtered } from './places.js';
+import { filtered } from '../places.js';
 import { mayAttach, picker, someOf } from './policies.js';
-import { ask, button, empty, field, h, heading, hidden, input, later, refresh, table } from './ui.js';
-import { words } from './words.js';
+import { ask, button, empty, field, h, heading, hidden, input, later, refresh, table } from '../ui.js';
+import { words } from '../words.js';
 
 const say = words.groups;
 

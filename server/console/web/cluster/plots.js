@@ -1,8 +1,8 @@
 // plots.js: live plots of this host's traffic, from the differences between readings of its metrics.
-import { metrics } from './api.js';
-import { bytes, duration, number } from './format.js';
-import { card, h, svg } from './ui.js';
-import { words } from './words.js';
+import { metrics } from '../api.js';
+import { bytes, duration, number } from '../format.js';
+import { card, h, svg } from '../ui.js';
+import { words } from '../words.js';
 
 const SPAN_MS = 120000;
 const SPAN_LEAST_MS = 10000;
