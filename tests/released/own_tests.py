@@ -1,7 +1,8 @@
 """own_tests.py: runs the last release's cluster tests, with their own test bed, against today's programs.
 
 KOFN_BIN names kofn. kofn-switches and the preload tools lie beside it, unless KOFN_SWITCHES_BIN and KOFN_TOOLS_DIR name
-other places. Every test must pass, except those that own_tests.toml lists.
+other places. Every test must pass, except those that own_tests.toml lists. reworded.toml updates the messages
+that the tests expect.
 """
 import argparse
 import collections
@@ -21,6 +22,7 @@ import history
 COMMIT = list(history.RELEASES)[-1]
 LIST = pathlib.Path(__file__).with_suffix(".toml")
 LISTED = tomllib.loads(LIST.read_text())
+REWORDED = LIST.with_name("reworded.toml")
 HANG_S = 1800  # for one file
 
 
@@ -35,6 +37,17 @@ def environment():
     return {name: value for name, value in os.environ.items() if name not in unwanted} | {
         "KOFN_BIN": binary, "KOFN_SWITCHES_BIN": switches, "KOFN_TOOLS_DIR": tools,
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+
+
+def reword(folder):
+    for entries in tomllib.loads(REWORDED.read_text()).values():
+        for file, old, new in entries:
+            text = (folder / file).read_text() if (folder / file).is_file() else ""
+            if not old or old not in text:
+                sys.exit(f"failed: {REWORDED.name}: {file} of {COMMIT} does not contain {old!r}")
+            if old.count("\n") != new.count("\n"):
+                sys.exit(f"failed: {REWORDED.name}: {new!r} would shift the line numbers that {LIST.name} refers to")
+            (folder / file).write_text(text.replace(old, new))
 
 
 def function_of(test):
@@ -117,6 +130,7 @@ def main():
     threads = concurrent.futures.ThreadPoolExecutor(args.jobs)
     try:
         history.extract(COMMIT, top / "source")
+        reword(top / "source/tests/cluster")
         files, env = chosen_files(top / "source/tests/cluster", args.filters), environment()
         jobs = {threads.submit(run_file, top, file, env): file for file in files}
         for number, job in enumerate(concurrent.futures.as_completed(jobs), 1):
