@@ -1,7 +1,7 @@
 """own_tests.py: runs the last release's cluster tests, with their own test bed, against today's programs.
 
 KOFN_BIN names kofn. kofn-switches and the preload tools lie beside it, unless KOFN_SWITCHES_BIN and KOFN_TOOLS_DIR name
-other places. Every test must pass, except those that own_tests.toml lists. reworded.toml updates the messages
+other places. Every test must pass, except those that own_tests.toml lists. That file also updates the messages
 that the tests expect.
 """
 import argparse
@@ -22,7 +22,7 @@ import history
 COMMIT = list(history.RELEASES)[-1]
 LIST = pathlib.Path(__file__).with_suffix(".toml")
 LISTED = tomllib.loads(LIST.read_text())
-REWORDED = LIST.with_name("reworded.toml")
+REWORDED = LISTED.pop("reworded")
 HANG_S = 1800  # for one file
 
 
@@ -40,13 +40,13 @@ def environment():
 
 
 def reword(folder):
-    for entries in tomllib.loads(REWORDED.read_text()).values():
+    for entries in REWORDED.values():
         for file, old, new in entries:
             text = (folder / file).read_text() if (folder / file).is_file() else ""
             if not old or old not in text:
-                sys.exit(f"failed: {REWORDED.name}: {file} of {COMMIT} does not contain {old!r}")
+                sys.exit(f"failed: {LIST.name}: {file} of {COMMIT} does not contain {old!r}")
             if old.count("\n") != new.count("\n"):
-                sys.exit(f"failed: {REWORDED.name}: {new!r} would shift the line numbers that {LIST.name} refers to")
+                sys.exit(f"failed: {LIST.name}: {new!r} would shift the line numbers of {file}")
             (folder / file).write_text(text.replace(old, new))
 
 
