@@ -14,18 +14,20 @@
 #define OR "|" /* begins a step that is an alternative to all steps before it */
 #define CHECK "`{kofn} drive check {drive}`"
 #define REPLACE "`{kofn} drive replace {drive}`"
-#define MAKE_DIRECTORY "give the new disk its directory{as_root} with `{make_directory}`"
-#define WAIT "wait until the cluster is whole with `{kofn} heal watch`"
+#define MAKE_DIRECTORY "create the directory on the new disk{as_root} with `{make_directory}`"
+#define WAIT "wait until the cluster has healed with `{kofn} heal watch`"
 #define RESCUE "unless you have done so, first save the objects: {rescue}", "{start_after_rescue}"
 
-#define RISK_REPLACED                                                                        \
-  "the other drives cannot rebuild everything, so bring back all that you can. A disk that " \
-  "is given up never serves again; keep it, because kofn rescue can still read it"
-#define RISK_INDEX                                                                   \
-  "the other drives cannot rebuild everything, so first try the alternative below. " \
-  "Without its indexes, only kofn rescue can read an object, and not a small or encrypted one"
-#define RISK_ERASES                                                                          \
-  "the last step erases every chunk that no remaining index names: {at_stake}. Until then, " \
+#define RISK_REPLACED                                                                            \
+  "the other drives cannot rebuild everything, so bring back as many drives as you can. A disk " \
+  "that you replace or declare destroyed can never rejoin; keep it, because kofn rescue can "    \
+  "still read it"
+#define RISK_INDEX                                                                                \
+  "the other drives cannot rebuild everything, so first try the alternative below. An object "    \
+  "whose indexes are lost can be recovered only with kofn rescue, and not at all if it is small " \
+  "or encrypted"
+#define RISK_ERASES                                                                              \
+  "the last step erases every chunk that no remaining index refers to: {at_stake}. Until then, " \
   "kofn rescue can rebuild objects from these chunks"
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): steps are joined from shared phrases. */
@@ -36,10 +38,10 @@ static const struct {
 } remedies[PROBLEMS] = {
     [PROBLEM_SECRET_DIFFERS] =
         {"secret_differs",
-         {"give every host the same secret; if that changes {host}, restart it{with_restart}"}},
+         {"give every host the same secret; if you change it on {host}, restart it{with_restart}"}},
     [PROBLEM_MOVE_BLOCKED] =
         {"move_blocked",
-         {"bring it back; if it is lost for good, run `{kofn} drive destroyed {drive}`"},
+         {"bring it back; if it is permanently lost, run `{kofn} drive destroyed {drive}`"},
          RISK_REPLACED},
     [PROBLEM_HOST_DOWN] =
         {"host_down",
@@ -49,7 +51,7 @@ static const struct {
           "set up a new {replaceable_host} with empty disks, and start it{with_start}"},
          RISK_REPLACED},
     [PROBLEM_ACCESS_DENIED] = {"access_denied",
-                               {"give the drive back to the server's user{as_root} with `{fix}`",
+                               {"restore the server's access to the drive{as_root} with `{fix}`",
                                 "run " CHECK}},
     [PROBLEM_DISK_MISSING] = {"disk_missing",
                               {"put it back, or mount a new disk and run " REPLACE, MAKE_DIRECTORY,
@@ -78,28 +80,28 @@ static const struct {
                              "them. The log is kept, and no chunk is erased"},
     [PROBLEM_NO_REDUNDANCY] = {"no_redundancy",
                                {"no other drive has its data; once the cause is fixed, run " CHECK,
-                                OR "save what is left for a new store: {rescue}"}},
+                                OR "save the remaining objects for a new store: {rescue}"}},
     [PROBLEM_DRIVE_HANGS] = {"drive_hangs",
                              {"look for disk errors on the machine of {host} with `dmesg`",
                               "once the disk answers again, " WAIT}},
-    [PROBLEM_NEW_DISK_NOT_MOUNTED] =
-        {"new_disk_not_mounted",
-         {"mount an empty disk, and " MAKE_DIRECTORY,
-          OR "do without a disk of its own with `{kofn} drive replace {drive} --force`"}},
+    [PROBLEM_NEW_DISK_NOT_MOUNTED] = {"new_disk_not_mounted",
+                                      {"mount an empty disk, and " MAKE_DIRECTORY,
+                                       OR "to use the directory without a separate disk, run "
+                                          "`{kofn} drive replace {drive} --force`"}},
     [PROBLEM_NEW_DISK_NEEDED] = {"new_disk_needed",
                                  {"once an empty disk is mounted, " MAKE_DIRECTORY}},
     [PROBLEM_DRAINING] =
         {"draining",
-         {"to follow its data to the other drives, run `{kofn} cluster status --wait`"}},
+         {"to watch its data move to the other drives, run `{kofn} cluster status --wait`"}},
     [PROBLEM_ONLY_OLD_COPIES] =
         {"only_old_copies",
          {RESCUE, "if no newer copy is left, run `{kofn} drive check {drive} --trust`"},
          RISK_ERASES},
-    [PROBLEM_TOO_FEW_DRIVES] =
-        {"too_few_drives",
-         {RESCUE,
-          "too few drives are left; to go on with what they have, run `{kofn} lost accept`"},
-         RISK_ERASES},
+    [PROBLEM_TOO_FEW_DRIVES] = {"too_few_drives",
+                                {RESCUE,
+                                 "too few drives are left; to continue with the data that they "
+                                 "have, run `{kofn} lost accept`"},
+                                RISK_ERASES},
     [PROBLEM_HEALING] = {"healing", {"none is needed; you can " WAIT}},
     [PROBLEM_HOST_CLONED] = {"host_cloned",
                              {"on the refused machine, stop kofn permanently{with_disable}",
@@ -109,18 +111,19 @@ static const struct {
     [PROBLEM_OBJECTS_UNREADABLE] =
         {"objects_unreadable",
          {"to see which are lost, and how to save or erase them, run `{kofn} lost list`",
-          OR "if none is lost, upload again the damaged ones that are in `{kofn} heal list`"}},
+          OR "if none is lost, re-upload the damaged objects listed by `{kofn} heal list`"}},
     [PROBLEM_DRIVE_FULL] =
         {"drive_full",
          {"add drives or delete objects; to see what the buckets hold, run `{kofn} quota list`"}},
     [PROBLEM_FEW_DESCRIPTORS] = {"few_descriptors",
                                  {"unless clients can use fewer connections, raise the hard limit "
                                   "of open files of {host} and restart it{with_restart}"}},
-    [PROBLEM_HEAL_PAUSED] = {"heal_paused",
-                             {"repairs are paused; to go on, run `{kofn} heal bandwidth auto`"}},
-    [PROBLEM_HEAL_BLOCKED] = {"heal_blocked",
-                              {"some cannot be rebuilt now; to see why, run `{kofn} heal list`",
-                               "once the cause is fixed, " WAIT}},
+    [PROBLEM_HEAL_PAUSED] =
+        {"heal_paused", {"repairs are paused; to resume them, run `{kofn} heal bandwidth auto`"}},
+    [PROBLEM_HEAL_BLOCKED] =
+        {"heal_blocked",
+         {"some data cannot be rebuilt now; to see why, run `{kofn} heal list`",
+          "once the cause is fixed, " WAIT}},
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */
 
@@ -256,7 +259,7 @@ static void set_clone(json_t *variables) {
 static void set_at_stake(json_t *variables, uint64_t bytes) {
   json_object_set_new(variables, "at_stake",
                       bytes == CHUNK_BYTES_UNKNOWN
-                          ? json_string("up to all that the waiting drives hold")
+                          ? json_string("up to all data on the drives that are waiting to rejoin")
                           : admin_words("up to about %s", bytes_words((long long)bytes).text));
 }
 

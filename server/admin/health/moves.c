@@ -75,13 +75,15 @@ static const char *obstacle_of(const struct moves *m, unsigned d) {
   const bool kept = m->p->drives[d].status == PLACED_IN;
   const bool changes_n = m->p->copies && !m->running && !m->map->drives[d].removed;
   if (changes_n && !s && !(m->used[d] && kept))
-    return "does not answer, and the pool system may need it for its copies";
+    return "does not answer, and the system pool may need it for a copy of the metadata";
   if (changes_n && s && m->p->copies > m->p->n[MAP_POOL_SYSTEM] && (s->full || s->index_full))
     return "is full";
   if (!m->used[d]) return NULL;
   if (!s && md->gets)
-    return "does not answer, and has yet to get its data; bring it back, or see `kofn status`";
-  if (!s && !md->slots && md->will_get) return "has not joined; start its host with the new file";
+    return "does not answer, and has not received its data yet; bring it back, or see `kofn "
+           "status`";
+  if (!s && !md->slots && md->will_get)
+    return "has not joined; start its host with the new configuration file";
   if (!s) return kept ? "does not answer, and no more data moves without it" : NULL;
   if ((md->gets || md->will_get) && (s->full || s->index_full)) return "is full";
   return md->aside ? "cannot rebuild some chunks; `kofn heal list` says why" : NULL;
@@ -91,7 +93,8 @@ static json_t *waits_json(const struct worker *w, const struct moves *m) {
   json_t *list = json_array();
   if (!layout_slots_left(m->p)) return list;
   if (w->maintenance && runner_bandwidth(w->maintenance) == 0)
-    json_array_append_new(list, json_string("moves are paused until `kofn heal bandwidth auto`"));
+    json_array_append_new(list,
+                          json_string("moves are paused until you run `kofn heal bandwidth auto`"));
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     const char *words = obstacle_of(m, d), *name = m->map->drives[d].name;
     if (!words && m->drives[d].stuck && !m->running) words = "has data that cannot move";
@@ -106,19 +109,19 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
   const bool destroyed = m->p->drives[d].status == PLACED_DESTROYED;
   if (m->frozen && (md->stuck || (destroyed && m->used[d] && !state_of(m->c, d))))
     return admin_words(
-        "the data of %s cannot move, because too few drives of the layout's own record answer; "
-        "bring drives back, or see `kofn drive replace %s`",
+        "the data of %s cannot move, because too few of the drives that store the cluster layout "
+        "answer; bring drives back, or see `kofn drive replace %s`",
         name, name);
   if (md->stuck && destroyed)
     return admin_words(
-        "some data of %s cannot move until the other drives that are away are back or declared "
-        "destroyed too",
+        "some data of %s cannot move until the other offline drives are back or declared destroyed "
+        "too",
         name);
   /* Most outages end by themselves, so the command that gives up data is not named at once. */
   if (md->stuck && m->p->drives[d].status == PLACED_IN)
     return admin_words(
-        "some data of %s could not be rebuilt on other drives while so many are away; "
-        "bring drives back",
+        "some data of %s could not be rebuilt on other drives while so many are offline; bring "
+        "drives back",
         name);
   if (md->stuck)
     return admin_words(
@@ -133,7 +136,7 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
         "no other drive can take some of the data of %s; add one, or see `kofn drive replace %s`",
         name, name);
   if (!m->used[d] && !m->map->drives[d].removed && state_of(m->c, d))
-    return admin_words("%s holds no data; " APPLY_AGAIN " gives it its share", name);
+    return admin_words("%s holds no data; " APPLY_AGAIN " rebalances data onto it", name);
   return NULL;
 }
 
@@ -148,8 +151,8 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   }
   const unsigned copies = m->p->n[MAP_POOL_SYSTEM], due = cluster_map_copies_due(m->map);
   if (!m->p->copies && copies < due && object_layer_level(&w->objects) >= LEVEL_HOLDERS)
-    json_array_append_new(warnings, admin_words("buckets and users have %u of the %u copies that "
-                                                "the pools call for; run " APPLY_AGAIN,
+    json_array_append_new(warnings, admin_words("bucket and user metadata has %u of the %u copies "
+                                                "that the pools require; run " APPLY_AGAIN,
                                                 copies, due));
   /* The count changes when the tranche is over. */
   const unsigned whole = copies - (m->p->resize == RESIZE_GAIN);

@@ -60,7 +60,7 @@ json_t *admin_drive_reason(const struct worker *w, const struct health *health, 
   if (r->cause.len) return admin_words("%.*s", (int)r->cause.len, (const char *)r->cause.data);
   if (admin_drive_suspect(w, drive)) return json_string("it does not answer");
   if (r->heard) return json_string("it is coming back into service");
-  return json_string("its host does not say why; `kofn status` on that host does");
+  return json_string("run `kofn status` on its host to see the reason");
 }
 
 /* A drive that is removed or destroyed is missed only while it has slots. */

@@ -44,12 +44,13 @@ json_t *admin_stranded_obstacle(const struct state_poll *c) {
     if (state_poll_restored(c, d))
       return admin_words(
           "%s has older data; save the objects with kofn rescue as `kofn status` shows, and then "
-          "`kofn drive check %s --trust` lets it serve that",
+          "`kofn drive check %s --trust` puts it back in service with that data",
           drive->name, shell_word(drive->name).text);
     if (!state_of(c, d))
       return admin_words(
-          "%s is away; bring it back, or if it is destroyed, run `kofn drive replace %s` for a new "
-          "disk or `kofn host replace %s` for a new machine. Keep the old disks for kofn rescue",
+          "%s is offline; bring it back, or if it is destroyed, run `kofn drive replace %s` for a "
+          "new disk or `kofn host replace %s` for a new machine. Keep the old disks for kofn "
+          "rescue",
           drive->name, shell_word(drive->name).text, c->map->hosts[drive->host].id);
   }
   return NULL;
@@ -69,7 +70,8 @@ json_t *admin_stranded(const struct state_poll *c) {
   if (!count) return json_string("");
   json_auto_t *obstacle = admin_stranded_obstacle(c);
   return admin_words(
-      "some data has too few drives left to fill a new one: %s",
-      obstacle ? json_string_value(obstacle)
-               : "`kofn lost accept` says what to rescue first, and goes on with what is left");
+      "some data has too few drives left to be rebuilt: %s",
+      obstacle
+          ? json_string_value(obstacle)
+          : "`kofn lost accept` says what to rescue first, and continues with the remaining data");
 }

@@ -374,7 +374,7 @@ def test_destroyed_drives(t):
         assert "`kofn help rescue`" in t.follow("move_blocked", words=f"destroyed {name}")
     t.read("heal_paused")
     kofn(t.c, "heal", "bandwidth", "1")
-    t.follow("draining", by_hand={"to follow": lambda: kofn(t.c, "heal", "bandwidth", "auto")})
+    t.follow("draining", by_hand={"to watch": lambda: kofn(t.c, "heal", "bandwidth", "auto")})
 
 
 @case("disk_missing", **ONE_HOST)

@@ -126,4 +126,4 @@ def test_one_host():
         assert "drive destroyed" not in kofn(c, "status", "--verbose")
         host.kill(signal.SIGTERM)
         start(c, host, env={"KOFN_CLUSTER_REPLACE_AFTER": "1s"})
-        eventually("the last resort", lambda: "lost for good, run `kofn drive destroyed n1/d" in kofn(c, "status"))
+        eventually("the last resort", lambda: "permanently lost, run `kofn drive destroyed n1/d" in kofn(c, "status"))

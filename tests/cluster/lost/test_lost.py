@@ -53,7 +53,7 @@ def test_more_than_m_drives_die():
         assert "lost for good" in said and "nothing was changed" in said, said
         for drive in DEAD[:2]:
             kofn(c, "drive", "destroyed", drive, text="yes\n")
-        says(c, "cannot move until the other drives", "cluster", "status")
+        says(c, "cannot move until the other offline drives", "cluster", "status")
         assert in_parts in listed(c, "waiting") and not listed(c, "lost")
         assert "forgotten" not in kofn(c, "lost", "forget", "--yes")
         print("ok nothing is lost while a drive that is not declared destroyed may have it")
