@@ -193,12 +193,14 @@ int cmd_help(const struct cmd_args *a) {
     cmd_help_print(c, cmd_verb_find(c, a->words[1]));
   } else if (a->json) {
     json_auto_t *all = json_array();
-    for (const struct cmd *c = cmd_table; c->name; c++) json_array_append_new(all, describe(c));
+    for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
+      json_array_append_new(all, describe(c));
     print_json(all);
   } else {
     printf("kofn " KOFN_VERSION ": an erasure-coded object store with an S3 front\n\n");
     printf("usage: kofn COMMAND [ARGUMENT...]\n\n");
-    for (const struct cmd *c = cmd_table; c->name; c++) printf("  %-10s %s\n", c->name, c->summary);
+    for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
+      printf("  %-10s %s\n", c->name, c->summary);
     printf("\n`kofn help COMMAND` says more.\n");
   }
   return CMD_OK;

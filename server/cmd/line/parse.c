@@ -7,7 +7,7 @@
 #include "server/cmd/line/table.h"
 
 const struct cmd *cmd_find(const char *name) {
-  for (const struct cmd *c = cmd_table; c->name; c++)
+  for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
     if (strcmp(c->name, name) == 0) return c;
   return NULL;
 }

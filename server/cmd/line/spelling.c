@@ -102,7 +102,7 @@ static bool suggest_elsewhere(const char *command, const char *typed) {
 void cmd_suggest_command(const char *typed) {
   struct nearest n = {without_dashes(typed)};
   if (suggest_elsewhere("", typed)) return;
-  for (const struct cmd *c = cmd_table; c->name; c++) consider(&n, c->name);
+  for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c)) consider(&n, c->name);
   if (n.word) fprintf(stderr, "Did you mean `kofn %s`?\n", n.word);
 }
 

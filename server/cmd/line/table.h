@@ -1,8 +1,8 @@
 /* table.h: the table of commands, with their forms, words and options.
  *
- *   table.c -> parse.c: checks a command line, and says what is wrong with it
- *           -> help.c: `kofn help`, and its JSON, of which config/package/pages.py makes the man
- *              pages and the completion
+ *   rows_*.c -> parse.c: checks a command line, and says what is wrong with it
+ *            -> help.c: `kofn help`, and its JSON, of which config/package/pages.py makes the man
+ *               pages and the completion
  *
  * A form is one line of usage: kofn COMMAND [VERB] WORD... OPTION... [ADMIN]. Options may stand
  * anywhere after the command. Forms and options refer to an option by CMD_AT of its member. Every
@@ -70,7 +70,8 @@ struct cmd {
   bool minio_options; /* It also takes the options of `minio server`. */
 };
 
-extern const struct cmd cmd_table[];
+/* Walks the commands in the order of `kofn help`. NULL precedes the first and follows the last. */
+const struct cmd *cmd_next(const struct cmd *after);
 /* A command that asks an admin port also has these. */
 extern const struct cmd_option cmd_admin_options[];
 extern const char cmd_admin_note[];

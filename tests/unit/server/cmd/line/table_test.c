@@ -53,7 +53,7 @@ static int parse(const char *line) {
 
 Test(cmd_table, every_form_has_help_that_names_its_options) {
   char line[256];
-  for (const struct cmd *c = cmd_table; c->name; c++) {
+  for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c)) {
     for (const struct cmd_form *f = c->forms; f->verb; f++) {
       for (int brief = 0; brief < 2; brief++) {
         snprintf(line, sizeof line, "%s %s %s", c->name, f->verb, brief ? "-h" : "--help");

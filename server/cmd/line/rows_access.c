@@ -1,0 +1,108 @@
+/* rows_access.c: the commands for users, access keys, groups and policies. See table.h. */
+#include "server/cmd/line/rows.h"
+
+static const struct cmd_option account_options[] = {
+    {AT(display_name), "--display-name", "TEXT", .repeats = true},
+    {AT(email), "--email", "TEXT", .repeats = true},
+    {AT(canonical_id), "--canonical-id", "HEX", .repeats = true},
+    {AT(policy), "--policy", "POLICY",
+     "readwrite (whatever the user may; the default), readonly, or buckets: "
+     "photos=readwrite,logs=readonly makes a key for these alone, of any owner. An IAM policy in "
+     "JSON, as \"$(cat FILE)\", takes away whatever it does not allow.",
+     true},
+    {AT(dialect), "--dialect", "DIALECT",
+     "aws or minio: whose rules the user, or the key's policy in JSON, follows"},
+    {AT(key_name), "--name", "TEXT", "says what the key is for"},
+    {AT(expires), "--expires", "WHEN",
+     "ends the key: after a span such as 30d, 2w or 1y, at a UTC date or time such as "
+     "\"2030-01-31 12:00\", or never"},
+    {AT(access_key), "--access-key", "KEY", "with --secret-file, stores a key that you have", true},
+    {AT(secret_file), "--secret-file", "FILE", .repeats = true},
+    {AT(user), "--user", "USER", .repeats = true},
+    {AT(client), "--for", "CLIENT", "prints the key as the configuration for aws, rclone or env"},
+    {AT(endpoint), "--endpoint", "URL", "with --for, where clients reach S3, if not at this host"},
+    JSON,
+    {0},
+};
+
+/* clang-format off */
+const struct cmd cmd_rows_access[] = {
+  {"user", "add, list, disable, enable and remove users",
+   FORMS({"add", cmd_user_add, {{"NAME"}},
+          {AT(display_name), AT(email), AT(canonical_id), AT(dialect), AT(json)}},
+         {"list", cmd_user_list, .options = {AT(json)}},
+         {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
+         {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
+          "stops the user's keys within about a second, at every host."},
+         {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},
+         {"rm", cmd_user_change, {{"NAME"}}, {AT(json)},
+          "removes the user's keys too; its buckets stay, and are root's to deal with."}),
+   account_options, "Users own buckets; `root` may do everything.",
+   .admin = OWN_HOST, .any_values = true, .lenient = true},
+
+  {"key", "make, list, change and remove access keys",
+   FORMS({"create", cmd_key_create, {{"USER"}},
+          {AT(key_name), AT(expires), AT(policy), AT(dialect), AT(access_key), AT(secret_file),
+           AT(client), AT(endpoint), AT(json)},
+          "prints the secret, this once."},
+         {"list", cmd_key_list, .options = {AT(user), AT(json)}},
+         {"set", cmd_key_set, {{"ACCESS-KEY"}},
+          {AT(key_name), AT(expires), AT(policy), AT(dialect), AT(secret_file), AT(json)}},
+         {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
+         {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
+         {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}}),
+   account_options, "A key that is disabled or removed stops within about a second, at every host.",
+   .admin = OWN_HOST, .any_values = true, .lenient = true},
+
+  {"group", "put users into groups, which share policies",
+   FORMS({"add", cmd_group_add, {{"GROUP"}, {"USER", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},
+          {AT(json)}, "makes the group if there is none, and puts the users into it."},
+         {"remove", cmd_group_leave, {{"GROUP"}, {"USER", WORD_MANY | WORD_NO_COLON}}, {AT(json)},
+          "takes the users out of the group.",
+          .missing = "`kofn group rm GROUP` removes the group itself."},
+         {"list", cmd_group_list, .options = {AT(json)}},
+         {"show", cmd_group_list, {{"GROUP"}}, {AT(json)}, "also lists the members."},
+         {"disable", cmd_group_change, {{"GROUP"}}, {AT(json)},
+          "keeps the members, but its policies neither allow nor deny."},
+         {"enable", cmd_group_change, {{"GROUP"}}, {AT(json)}},
+         {"rm", cmd_group_change, {{"GROUP"}}, {AT(json)},
+          "removes the group. A new one of that name has no members.",
+          .surplus = "`kofn group remove GROUP USER` takes a user out of a group"}),
+   OPTIONS(JSON), "`kofn policy attach POLICY --group GROUP` gives a group its rights.",
+   .admin = OWN_HOST},
+
+  {"policy", "say who may do what, and explain why",
+   FORMS({"create", cmd_policy_create, {{"NAME"}, {"FILE", .help = "an IAM policy in JSON, or -"}},
+          {AT(dialect), AT(json)}, "stores the policy, or replaces it for all who have it."},
+         {"list", cmd_policy_list, .options = {AT(json)}},
+         {"show", cmd_policy_show, {{"NAME"}}, {AT(json)}},
+         {"set", cmd_policy_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
+         {"attach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
+          NEEDS(AT(user), AT(group))},
+         {"detach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
+          NEEDS(AT(user), AT(group))},
+         {"rm", cmd_policy_rm, {{"NAME"}}, {AT(force), AT(json)},
+          "removes a policy that no user or group has."},
+         {"explain", cmd_policy_explain,
+          {{"USER"}, {"ACTION"}, {"ARN", WORD_OPTIONAL | WORD_NO_COLON}},
+          {AT(access_key), AT(context), AT(json)},
+          "says allowed or denied, and by which statement."}),
+   OPTIONS({AT(user), "--user", "USER"}, {AT(group), "--group", "GROUP"},
+           {AT(access_key), "--access-key", "KEY", "adds the limit of this key of the user"},
+           {AT(dialect), "--dialect", "DIALECT",
+            "aws or minio: by whose rules the policy is read. Without it, a new policy gets "
+            "server.dialect, and a replaced one keeps its own."},
+           {AT(context), "--context", "KEY=VALUE",
+            "gives a condition key a value, such as aws:SourceIp=192.0.2.7; may be repeated", true},
+           {AT(force), "--force", NULL,
+            "removes the policy from all who have it, and so lifts its Deny statements."},
+           JSON),
+   "A Deny in any policy outweighs every Allow. readwrite, readonly, writeonly, diagnostics and "
+   "consoleAdmin are built in. A change takes effect within about a second, at every host.",
+   .example = "  kofn policy create photos photos.json\n"
+              "  kofn policy attach photos --user anna\n"
+              "  kofn policy explain anna s3:GetObject arn:aws:s3:::photos/a.jpg\n",
+   .admin = OWN_HOST},
+  {0},
+};
+/* clang-format on */
