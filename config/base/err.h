@@ -17,16 +17,16 @@
   X(ERR_TIMEOUT, "no answer within the deadline")                                             \
   X(ERR_CANCELLED, "cancelled by the caller")                                                 \
   X(ERR_PEER_DOWN, "the drive's host cannot be reached")                                      \
-  X(ERR_PROTOCOL, "bytes that the chunk protocol does not allow")                             \
+  X(ERR_PROTOCOL, "a message violates the protocol between hosts")                            \
   X(ERR_PROMISED, "refused: a higher version was promised or stored")                         \
-  X(ERR_FLOOR, "refused: at or below the partition's floor")                                  \
-  X(ERR_STALE_EPOCH, "refused: an older epoch of the slot table")                             \
+  X(ERR_FLOOR, "refused: the write's version is too old for this drive")                      \
+  X(ERR_STALE_EPOCH, "refused: the request used an outdated layout")                          \
   X(ERR_CLOCK, "refused: the clocks of the hosts are in doubt")                               \
   X(ERR_VER_REUSED, "refused: the version is stored with another operation")                  \
   X(ERR_BUCKET_DELETING, "refused: the bucket is being deleted")                              \
   X(ERR_UPLOAD_OVER, "refused: the multipart upload was aborted or its object is gone")       \
-  X(ERR_NO_SPACE, "the drive is full: it lacks space, inodes or index room")                  \
-  X(ERR_NO_CHUNK, "the drive has no whole chunk of this blob")                                \
+  X(ERR_NO_SPACE, "the drive is full: it is out of space, inodes or index space")             \
+  X(ERR_NO_CHUNK, "the drive has no intact chunk of this data")                               \
   X(ERR_DRIVE_FAILED, "the drive is out of service after an I/O error")                       \
   X(ERR_TOO_LARGE, "a limit was exceeded")                                                    \
   X(ERR_INVALID, "an argument that is not allowed")                                           \
@@ -52,8 +52,8 @@
   X(ERR_REFUSED, "refused: membership, identity or version differs")                          \
   X(ERR_BUSY, "in use by another process")                                                    \
   X(ERR_SHUTDOWN, "the host is stopping")                                                     \
-  X(ERR_NO_VOTE, "the drive has lost something and is copying it from its peers")             \
-  X(ERR_TICKET, "refused: a purge may have run since the healer looked")                      \
+  X(ERR_NO_VOTE, "the drive has lost data and is copying it from its peers")                  \
+  X(ERR_TICKET, "refused: garbage collection may have run since the heal began")              \
   X(ERR_NO_REGISTER, "refused: the drive knows no such upload")                               \
   X(ERR_BUCKET_QUOTA, "the quota of the bucket is reached")                                   \
   X(ERR_USER_QUOTA, "the quota of the bucket's owner is reached")                             \
