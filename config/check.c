@@ -124,7 +124,7 @@ static int fill_default_pool(struct raw *raw, struct config *s) {
     return schema_refuse(raw, &p, "is missing: there are %u pools, none named default",
                          s->pool_count);
   }
-  return schema_refuse(raw, &p, "\"%s\" is none of the pools", wanted);
+  return schema_refuse(raw, &p, "\"%s\" is not one of the pools", wanted);
 }
 
 static const char *user_key(const struct config_user *u, unsigned i) {
@@ -214,10 +214,10 @@ static int fill_self(struct raw *raw, struct config *s) {
   if (!s->server.host) {
     return schema_refuse(raw, &p,
                          "is missing (one of %s; or KOFN_SERVER_HOST), and this machine's hostname "
-                         "and addresses do not tell",
+                         "and addresses do not identify the host",
                          known);
   }
-  return schema_refuse(raw, &p, "\"%s\" is none of the hosts (%s)", s->server.host, known);
+  return schema_refuse(raw, &p, "\"%s\" is not one of the hosts (%s)", s->server.host, known);
 }
 
 /* By default a host listens for peers on the port of its own address. It binds a loopback address
@@ -249,8 +249,8 @@ static int check_secret(struct raw *raw, const struct config *s) {
   if (s->host_count == 1 || s->cluster.secret_len > 0) return 0;
   struct place p = single_place(raw, SECTION_CLUSTER, "secret");
   return schema_refuse(raw, &p,
-                       "is missing: %u hosts share one (%d to %d printable characters; or "
-                       "secret_file, or KOFN_CLUSTER_SECRET)",
+                       "is missing: %u hosts need a shared secret (%d to %d printable characters; "
+                       "or secret_file, or KOFN_CLUSTER_SECRET)",
                        s->host_count, 16, CONFIG_SECRET_BYTES_MAX);
 }
 
@@ -324,7 +324,7 @@ static int check_access_log(struct raw *raw, struct config *s) {
   if (is_off(to))
     free(TAKE(s->server.access_log));
   else if (to && to[0] != '/' && strcmp(to, "stderr") != 0)
-    return schema_refuse(raw, &p, "must be a path from /, stderr or off");
+    return schema_refuse(raw, &p, "must be an absolute path, stderr or off");
   if (strcmp(format, "text") == 0 || strcmp(format, "json") == 0) return 0;
   p = single_place(raw, SECTION_SERVER, "access_log_format");
   return schema_refuse(raw, &p, "must be text or json");
@@ -383,7 +383,7 @@ static int check_buckets(struct raw *raw, const struct config *s) {
     for (unsigned j = 0; !pool_known && j < s->pool_count; j++)
       pool_known = strcmp(b->pool, s->pools[j].name) == 0;
     struct place p = item_place(raw, SECTION_BUCKETS, i, "pool");
-    if (!pool_known) return schema_refuse(raw, &p, "\"%s\" is none of the pools", b->pool);
+    if (!pool_known) return schema_refuse(raw, &p, "\"%s\" is not one of the pools", b->pool);
     for (size_t j = 0; j < ARRAY_LEN(grants); j++)
       grant_known |= strcmp(b->anonymous, grants[j]) == 0;
     p = item_place(raw, SECTION_BUCKETS, i, "anonymous");
@@ -407,12 +407,13 @@ static int check_provider_rules(struct raw *raw, const struct config_provider *p
   struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
   if (!provider->audiences && !provider->client_id)
     return schema_refuse(
-        raw, &p, "needs audiences or client_id, or it would take tokens that are meant for others");
+        raw, &p,
+        "needs audiences or client_id, or it would accept tokens that are meant for others");
   if (provider->client_secret && !provider->client_id)
     return schema_refuse(raw, &p, "has a client_secret, but no client_id");
   if (!provider->policy_claim && !provider->groups_claim && provider->rule_count == 0)
-    return schema_refuse(raw, &p,
-                         "needs policy_claim, groups_claim or rules, or its users may do nothing");
+    return schema_refuse(
+        raw, &p, "needs policy_claim, groups_claim or rules, or its users would have no rights");
   for (unsigned i = 0; i < provider->rule_count; i++) {
     p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, NULL,
                        item->sub.items[i].line, NULL};
@@ -443,7 +444,8 @@ static int check_log(struct raw *raw, struct config *s) {
   if (is_off(audit))
     free(TAKE(s->server.audit_log));
   else if (audit && audit[0] != '/')
-    return schema_refuse(raw, &p, "must be a path from / or off; stderr always has the audit");
+    return schema_refuse(
+        raw, &p, "must be an absolute path or off; the audit log always goes to stderr too");
   if (strcmp(format, "text") == 0 || strcmp(format, "json") == 0) return 0;
   p = single_place(raw, SECTION_SERVER, "log_format");
   return schema_refuse(raw, &p, "must be text or json");

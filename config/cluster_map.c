@@ -225,7 +225,7 @@ static int pool_drives(const struct cluster_map *map, const struct config *s,
     int at = cluster_map_find_drive(map, sp->drives[i]);
     if (at < 0) {
       return map_refuse(e, s, sp->line,
-                        "pools[%s].drives: %s is no drive of the hosts (\"host id/drive name\")",
+                        "pools[%s].drives: %s is not a drive of any host (\"host id/drive name\")",
                         sp->name, sp->drives[i]);
     }
     if (used[at]) {
@@ -345,7 +345,7 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
   if (err >= 0 && !(s->server.host == NULL && map->host_count == 1)) {
     int self = s->server.host ? cluster_map_find_host(map, s->server.host) : ERR_NOT_FOUND;
     if (self < 0) {
-      err = map_refuse(ret_error, s, 0, "server.host: \"%s\" is none of the hosts",
+      err = map_refuse(ret_error, s, 0, "server.host: \"%s\" is not one of the hosts",
                        s->server.host ? s->server.host : "");
     } else {
       map->self = (unsigned)self;

@@ -71,8 +71,8 @@ int spread_check(const struct cluster_map *map, const struct cluster_map *before
         "pools[%s]: one host would hold %u of the %u chunks, more than %s%u, and losing it "
         "would lose data (%s, or set cluster.allow_unsafe_layout: true)",
         p->name, spread_host_max(map, p), p->n,
-        p->n - p->d == p->profile.m ? "m = " : "the losses it survives, ", p->n - p->d,
-        p->profile.m ? "add hosts" : "more hosts do not help: have a pool with a larger m");
+        p->n - p->d == p->profile.m ? "m = " : "its failure tolerance of ", p->n - p->d,
+        p->profile.m ? "add hosts" : "more hosts do not help: use a pool with a larger m");
   }
   return 0;
 }
@@ -155,7 +155,7 @@ void survival_words(const struct cluster_map *map, unsigned pool, struct surviva
                 : snprintf(out, cap, "reads survive the loss of %s, writes of %s", dr, dw);
   if (len > 0 && (size_t)len < cap && p->profile.m > 0 && p->w == p->d) {
     snprintf(out + len, cap - (size_t)len,
-             "; an object written while %s away has no spare chunk until it is healed",
+             "; an object written while %s offline has no spare chunk until it is healed",
              p->n - p->w > 1 ? "that many drives are" : "a drive is");
   }
 }

@@ -75,7 +75,7 @@ static int env_set(struct raw *raw, enum section section, struct raw_item *item,
   int at = schema_field_find(section, field, strlen(field));
   if (at < 0) return schema_refuse(raw, p, "there is no such field");
   const struct field *f = schema_field_at(section, (unsigned)at);
-  if (f->type == FIELD_LIST) return schema_refuse(raw, p, "a list is set in the file only");
+  if (f->type == FIELD_LIST) return schema_refuse(raw, p, "a list can be set only in the file");
   const struct slice meant = field_trim(f, slice_str(text));
   if (raw_set(&item->values[at], (const char *)meant.data, meant.len, 0, p->env) < 0)
     return schema_no_memory(raw);

@@ -184,7 +184,7 @@ static int fill_switch(struct fill *fl, const struct field *f, const struct plac
   else if (value_parse_bool(text, &on) == 0)
     *at = on ? CONFIG_ON : CONFIG_OFF;
   else
-    return refuse_value(fl, f, p, text, "is none of the choices");
+    return refuse_value(fl, f, p, text, "is not one of the choices");
   return 0;
 }
 
@@ -204,10 +204,13 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
     case FIELD_SECRET_FILE:
       return 0; /* the callers handle these types */
     case FIELD_BOOL:
-      return value_parse_bool(text, at) < 0 ? refuse_value(fl, f, p, text, "is neither") : 0;
+      return value_parse_bool(text, at) < 0
+                 ? refuse_value(fl, f, p, text, "is not one of the choices")
+                 : 0;
     case FIELD_DIALECT:
-      return dialect_parse(slice_str(text), at) < 0 ? refuse_value(fl, f, p, text, "is neither")
-                                                    : 0;
+      return dialect_parse(slice_str(text), at) < 0
+                 ? refuse_value(fl, f, p, text, "is not one of the choices")
+                 : 0;
     case FIELD_SWITCH:
       return fill_switch(fl, f, p, text, at);
     case FIELD_NETWORKS:
@@ -401,7 +404,8 @@ static int fill_user(struct fill *fl, unsigned index, const struct raw_item *ite
     schema_range(
         schema_field_at(SECTION_USERS, (unsigned)schema_field_find(SECTION_USERS, p.field, 4)),
         range);
-    return schema_refuse(fl->raw, &p, "is missing, and the access key is no name (%s)", range);
+    return schema_refuse(fl->raw, &p,
+                         "is missing, and the access key is not a valid user name (%s)", range);
   }
   u->name = alloc_checked(strdup(u->access_key));
   return 0;
@@ -417,7 +421,7 @@ static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigne
   p.line = item->values[schema_field_find(SECTION_CIPHER_KEYS, p.field, strlen(p.field))].line;
   err = value_read_cipher_key(k->file, k->key);
   if (err == ERR_REFUSED)
-    return schema_refuse(fl->raw, &p, "%s: others than its owner may read it%s", k->file,
+    return schema_refuse(fl->raw, &p, "%s: users other than its owner can read it%s", k->file,
                          next_step_words(NEXT_MAKE_PRIVATE, k->file).text);
   if (err == ERR_INVALID)
     return schema_refuse(fl->raw, &p, "%s: holds no key (32 bytes, as base64 or 64 hex digits)",

@@ -93,7 +93,7 @@ static void file_flush(struct log_file *f, struct slice lines) {
   if (err == 0) err = not_followed;
   if ((err == 0 && lost == f->lost_told) || llabs(now - f->warned_s) < WARN_EVERY_S) return;
   log_warn("log", "%s: %s; %llu lines lost so far", f->path[0] ? f->path : "standard error",
-           err < 0 ? err_words(err) : "it takes lines too slowly", (unsigned long long)lost);
+           err < 0 ? err_words(err) : "the destination is too slow", (unsigned long long)lost);
   f->lost_told = lost;
   f->warned_s = now;
 }

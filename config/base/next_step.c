@@ -33,7 +33,7 @@ static const struct {
   const char *effect;
 } steps[NEXT_STEPS] = {
     [NEXT_MISSING_PART] = {"namei -l", "shows which part is missing"},
-    [NEXT_MAKE_DIRECTORY] = {"mkdir -p", "makes it"},
+    [NEXT_MAKE_DIRECTORY] = {"mkdir -p", "creates it"},
     [NEXT_PERMISSIONS] = {"namei -l", "shows who may use it"},
     [NEXT_KIND_OF_FILE] = {"namei -l", "shows what it is"},
     [NEXT_CONTENTS] = {"ls -A", "shows what it holds"},
@@ -49,7 +49,7 @@ static const struct {
     [NEXT_HOSTS_RUNNING] = {"pgrep -a kofn", "shows the hosts that run"},
     [NEXT_OWN_STATE] = {"kofn config fields state_dir", "says how each host gets one of its own"},
     [NEXT_BYTES_OF_FILE] = {"od -c FILE", "shows every byte of a file"},
-    [NEXT_PORT_OWNER] = {"ss -ltnp", "shows which"},
+    [NEXT_PORT_OWNER] = {"ss -ltnp", "shows which process"},
     [NEXT_ADDRESSES] = {"ip address", "lists those of this machine"},
     [NEXT_LISTEN_FIELDS] = {"kofn config fields listen", "lists the fields that choose the ports"},
     [NEXT_SERVICE] = {"systemctl status kofn",
@@ -77,7 +77,7 @@ struct next_text next_step_words(enum next_step step, const char *path) {
     return (struct next_text){"; mount a writable volume there"};
   /* What root makes with mkdir would be closed to this user. */
   if (step == NEXT_MAKE_DIRECTORY && geteuid() != 0) {
-    next_text_add(&t, NEXT_STEP_MARK "%s` makes it", next_make_directory(path).text);
+    next_text_add(&t, NEXT_STEP_MARK "%s` creates it", next_make_directory(path).text);
     return t;
   }
   next_text_add(&t, NEXT_STEP_MARK "%s", steps[step].command);

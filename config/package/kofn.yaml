@@ -5,7 +5,7 @@
 #   kofn config check /etc/kofn/kofn.yaml     checks this file, and says which losses the layout survives
 #   systemctl enable --now kofn               starts the host, now and at every boot
 #
-# A pool keeps its k and m, so choose them before the first start. To change hosts or drives or add a pool after it,
+# A pool's k and m are permanent, so choose them before the first start. To change hosts or drives or add a pool later,
 # edit this file and run `kofn cluster apply /etc/kofn/kofn.yaml`.
 
 cluster:

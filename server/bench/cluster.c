@@ -178,7 +178,7 @@ static void say_log(const struct bench_cluster *c, unsigned h) {
   size_t n = fread(text, 1, LOG_TAIL_BYTES, f);
   text[n] = 0;
   fclose(f);
-  fprintf(stderr, "kofn bench: host n%u ended or does not serve:\n%s", h + 1, text);
+  fprintf(stderr, "kofn bench: host n%u exited or is not ready:\n%s", h + 1, text);
 }
 
 static bool host_ended(struct bench_cluster *c, unsigned h) {
@@ -216,7 +216,7 @@ int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned ho
   const char *tmp = parent ? parent : getenv("TMPDIR");
   snprintf(c->dir, sizeof c->dir, "%s/kofn-bench-XXXXXX", tmp ? tmp : "/tmp");
   if (!mkdtemp(c->dir)) {
-    fprintf(stderr, "kofn bench: no directory can be made at %s: %s\n", c->dir, err_words(-errno));
+    fprintf(stderr, "kofn bench: cannot create a directory at %s: %s\n", c->dir, err_words(-errno));
     c->dir[0] = 0;
     return ERR_INVALID;
   }
@@ -240,7 +240,7 @@ int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned ho
   if (!env) err = -ENOMEM;
   free(env);
   if (err < 0)
-    fprintf(stderr, "kofn bench: no cluster can be started: %s\n", err_words(err));
+    fprintf(stderr, "kofn bench: cannot start a cluster: %s\n", err_words(err));
   else
     err = wait_ready(c);
   return err;
@@ -263,7 +263,8 @@ void bench_cluster_stop_host(struct bench_cluster *c, unsigned h) {
 }
 
 static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at) {
-  if (remove(path) < 0) fprintf(stderr, "kofn bench: %s stays: %s\n", path, err_words(-errno));
+  if (remove(path) < 0)
+    fprintf(stderr, "kofn bench: cannot remove %s: %s\n", path, err_words(-errno));
   return 0;
 }
 

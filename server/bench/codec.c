@@ -102,7 +102,7 @@ static int sample_run(struct bench_bed *bed, const struct sample *model, double 
   }
   for (unsigned i = 1; i < count; i++) {
     if (pthread_create(&threads[i], NULL, sample_main, &samples[i]) == 0) continue;
-    fprintf(stderr, "kofn bench: no thread can be made\n");
+    fprintf(stderr, "kofn bench: cannot create a thread\n");
     exit(1); /* the others wait at the barrier for ever */
   }
   sample_main(&samples[0]);
@@ -274,8 +274,8 @@ int bench_cell_verify(struct bench_bed *bed, const struct bench_cell *cell,
       if (memcmp(slot.out[out], slot.units[__builtin_ctz(left)], slot.len) != 0) err = ERR_CORRUPT;
   }
   if (err < 0)
-    snprintf(why, BENCH_WHY_BYTES, "%s rebuilds other bytes than were encoded: %s", plugin->name,
-             err_words(err));
+    snprintf(why, BENCH_WHY_BYTES, "%s rebuilt data that differs from the original: %s",
+             plugin->name, err_words(err));
   plugin->close(self);
   return err;
 }

@@ -225,8 +225,8 @@ int bench_codec_grid(const struct bench_codec_options *o, json_t *doc) {
   result = grid_all(g);
   bench_bed_close(&g->bed);
   if (result == BENCH_OK && g->done < g->cells && !bench_stop) {
-    printf("\nThe time (--seconds %" PRIu64 ") was over after %u of %u cells.\n", o->seconds,
-           g->done, g->cells);
+    printf("\nThe time limit (--seconds %" PRIu64 ") was reached after %u of %u cells.\n",
+           o->seconds, g->done, g->cells);
     json_object_set_new(doc, "cells_left_out", json_integer(g->cells - g->done));
   }
 out:

@@ -210,8 +210,9 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
   if (err == 0)
     printf(
         "\nEncode and CRC32C of all units, reed_sol_van, ns a stripe: ISA-L's encode alone; ours "
-        "alone%s;\nall checksums behind it; block after block; what the server does, and what that "
-        "takes beyond the first two\n"
+        "alone%s;\n"
+        "checksums in a second pass; checksums block by block; the server's method, and its "
+        "overhead over the first two\n"
         "k+m\tunit\tcache\tisal\tencode\tpasses\tblocks\tchosen\tover isal\tover encode\n",
         codec_uses_gfni() ? " (GFNI)" : " (the same here)");
   for (size_t s = 0; s < ARRAY_LEN(pass_shapes) && err == 0; s++)

@@ -13,41 +13,41 @@
 #define AT(field) offsetof(struct bench_codec_options, field)
 const struct bench_option bench_codec_table[] = {
     {"plugin", 'p', BENCH_TEXTS, AT(plugins), 0, 0, "LIST",
-     "isa (kofn's own), isal-direct (ISA-L without kofn), liberasurecode, jerasure (where their "
+     "isa (kofn's own), isal-direct (ISA-L without kofn), liberasurecode, jerasure (if their "
      "Debian packages are installed)"},
     {"technique", 0, BENCH_TEXTS, AT(techniques), 0, 0, "LIST", "reed_sol_van, cauchy, xor, xor3p"},
     {"k", 'k', BENCH_NUMBER, AT(k), 1, MAP_SLOTS_MAX - 1, "N", "data chunks (4)"},
     {"m", 'm', BENCH_NUMBER, AT(m), 1, MAP_SLOTS_MAX - 1, "N", "parity chunks (2)"},
-    {"size", 's', BENCH_SIZES, AT(sizes), 64, BENCH_SIZE_MAX, "LIST", "of the object (1MiB)"},
+    {"size", 's', BENCH_SIZES, AT(sizes), 64, BENCH_SIZE_MAX, "LIST", "object size (1MiB)"},
     {"iterations", 'i', BENCH_NUMBER, AT(iterations), 1, ITERATIONS_MAX, "N",
      "objects in a round (1)"},
     {"workload", 'w', BENCH_TEXT, AT(workload), 0, 0, "WHAT", "encode or decode"},
     {"erasures", 'e', BENCH_NUMBER, AT(erasures), 0, MAP_SLOTS_MAX - 1, "N", "lost chunks (1)"},
     {"erased", 0, BENCH_NUMBERS, AT(erased), 0, MAP_SLOTS_MAX - 1, "LIST",
-     "loses just these chunks"},
+     "erases exactly these chunks"},
     {"erasures-generation", 'E', BENCH_TEXT, AT(generation), 0, 0, "HOW", "random or exhaustive"},
     {"parameter", 'P', BENCH_TEXTS, AT(parameters), 0, 0, "N=V",
      "as Ceph's: k, m, technique, packetsize; others are ignored"},
-    {"verify", 0, BENCH_FLAG, AT(verify), 0, 0, NULL, "compares what was rebuilt"},
-    {"verbose", 'v', BENCH_FLAG, AT(verbose), 0, 0, NULL, "says so"},
+    {"verify", 0, BENCH_FLAG, AT(verify), 0, 0, NULL, "verifies the rebuilt data"},
+    {"verbose", 'v', BENCH_FLAG, AT(verbose), 0, 0, NULL, "reports what was verified"},
     {"threads", 't', BENCH_NUMBERS, AT(threads), 1, BENCH_THREADS_MAX, "LIST",
-     "that code side by side (1)"},
-    {"cold", 0, BENCH_FLAG, AT(cold), 0, 0, NULL, "on buffers that are not in the caches"},
+     "numbers of concurrent threads (1)"},
+    {"cold", 0, BENCH_FLAG, AT(cold), 0, 0, NULL, "uses buffers that are not in the CPU caches"},
     {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX, "N",
      "paired rounds in rotating order (1; 5 with --grid)"},
     {"grid", 0, BENCH_FLAG, AT(grid), 0, 0, NULL,
-     "the table of Ceph's xor_gen change with 4 KiB to 64 MiB, threads, warm and cold, beside "
-     "every plugin; CRC32C by length; checksums in the encoder's pass; XOR kernels; MD5"},
+     "runs all benchmarks: the table of Ceph's xor_gen change for every plugin (4 KiB to 64 MiB, "
+     "threads, warm and cold); CRC32C by length; encoding with checksums; XOR kernels; MD5"},
     {"only", 0, BENCH_TEXTS, AT(only), 0, 0, "LIST",
      "parts of the grid: table, crc, passes, xor, md5"},
-    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "less work"},
+    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "runs a shorter benchmark"},
     {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 86400, "N",
-     "bounds the table (600; 20 with --quick)"},
+     "time limit for the table (600; 20 with --quick)"},
     {"json", 0, BENCH_TEXT, AT(json), 0, 0, "FILE", "writes the results as JSON"},
     {"html", 0, BENCH_TEXT, AT(html), 0, 0, "FILE",
-     "writes them as one page, which needs nothing outside it"},
+     "writes the results as a self-contained HTML page"},
     {"against", 0, BENCH_TEXT, AT(against), 0, 0, "FILE",
-     "on that page, shows them beside the JSON of another run"},
+     "adds the JSON results of another run to that page"},
     {NULL, 0, BENCH_FLAG, 0, 0, 0},
 };
 
@@ -158,20 +158,22 @@ static int options_check(const struct bench_codec_options *o, char *why) {
   }
   const char *stranger = bench_texts_stranger(&o->only, parts);
   if (stranger)
-    return bench_refuse(why, "--only: `%.40s` is none of table, crc, passes, xor, md5", stranger);
+    return bench_refuse(why, "--only: `%.40s` is not one of table, crc, passes, xor, md5",
+                        stranger);
   if (strcmp(o->workload, "encode") != 0 && strcmp(o->workload, "decode") != 0)
     return bench_refuse(why, "--workload is encode or decode, not `%.40s`", o->workload);
   if (strcmp(o->generation, "random") != 0 && strcmp(o->generation, "exhaustive") != 0)
     return bench_refuse(why, "--erasures-generation is random or exhaustive, not `%.40s`",
                         o->generation);
-  if (o->against && !o->html) return bench_refuse(why, "--against wants --html");
+  if (o->against && !o->html) return bench_refuse(why, "--against needs --html");
   if (!o->grid) {
-    if (o->only.count) return bench_refuse(why, "--only wants --grid");
+    if (o->only.count) return bench_refuse(why, "--only needs --grid");
     return options_check_shape(o, why);
   }
   stranger = bench_texts_stranger(&o->techniques, techniques);
   if (stranger) return bench_refuse(why, "there is no technique `%.60s`", stranger);
-  if ((o->k != 0) != (o->m != 0)) return bench_refuse(why, "-k and -m go together with --grid");
+  if ((o->k != 0) != (o->m != 0))
+    return bench_refuse(why, "with --grid, give both -k and -m or neither");
   return 0;
 }
 

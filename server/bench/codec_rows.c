@@ -153,11 +153,11 @@ static int plain_run(const struct bench_codec_options *o, json_t *doc) {
             .threads = (unsigned)o->threads.at[h],
         };
         if (decode && plain_patterns(o, &cell, patterns) < 0) {
-          fprintf(
-              stderr,
-              "kofn bench codec: %s %u+%u rebuilds no loss of %u chunks, or there are more than "
-              "%d of them\n",
-              cell.shape.technique, cell.shape.k, cell.shape.m, cell.erasures, BENCH_PATTERNS_MAX);
+          fprintf(stderr,
+                  "kofn bench codec: %s %u+%u cannot rebuild %u lost chunks, or there are more "
+                  "than %d erasure patterns\n",
+                  cell.shape.technique, cell.shape.k, cell.shape.m, cell.erasures,
+                  BENCH_PATTERNS_MAX);
           return BENCH_REFUSED;
         }
         struct bench_bed bed;

@@ -122,7 +122,7 @@ int bench_options_parse(const struct bench_option *table, int argc, char **argv,
       return ERR_INVALID;
     }
     if (o->kind == BENCH_FLAG ? value != NULL : !value && i + 1 == argc) {
-      snprintf(why, BENCH_WHY_BYTES, "--%s wants %s", o->name,
+      snprintf(why, BENCH_WHY_BYTES, "--%s needs %s", o->name,
                o->kind == BENCH_FLAG ? "no value" : "a value");
       return ERR_INVALID;
     }

@@ -156,7 +156,7 @@ static int own_pools(struct bench *b, struct bench_pool *pools, unsigned *ret_co
   }
   *ret_count = kept;
   if (kept == 0) {
-    fail("--hosts, --drives", "no technique fits so few; name one with --pool");
+    fail("--hosts, --drives", "too few drives for the default pools; choose one with --pool");
     return BENCH_REFUSED;
   }
   return BENCH_OK;
@@ -263,7 +263,7 @@ static void remove_buckets(struct bench *b) {
     bucket_path(b, p, "", path);
     int status = bench_http(&b->s3[0], "DELETE", path, b->auth, NULL, 0, b->answer, ANSWER_BYTES);
     if (result != BENCH_OK || status != 204)
-      fprintf(stderr, "kofn bench system: the bucket %s stays behind\n", path + 1);
+      fprintf(stderr, "kofn bench system: the bucket %s could not be removed\n", path + 1);
   }
   bench_stop = stopped ? stopped : bench_stop;
 }
@@ -454,7 +454,7 @@ static int workload_run(struct bench *b, const char *workload, json_t *rows) {
 static int degrade(struct bench *b) {
   unsigned last = b->own.hosts - 1;
   char answer[16];
-  if (b->own.hosts < 2) return fail("degraded", "wants more than one host");
+  if (b->own.hosts < 2) return fail("degraded", "needs more than one host");
   bench_progress("stopping host n%u", last + 1);
   bench_cluster_stop_host(&b->own, last);
   b->pids[last] = 0;

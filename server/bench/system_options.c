@@ -8,33 +8,37 @@
 #define AT(field) offsetof(struct bench_system_options, field)
 const struct bench_option bench_system_table[] = {
     {"url", 'u', BENCH_TEXTS, AT(urls), 0, 0, "URL",
-     "each host's, of a running cluster; without it a cluster is started on loopback and removed "
-     "again"},
-    {"admin", 'a', BENCH_TEXTS, AT(admins), 0, 0, "ADDRESS", "each host's, of a running cluster"},
-    {"user", 0, BENCH_TEXT, AT(user), 0, 0, "KEY:SECRET", "of a running cluster"},
+     "S3 address of each host of a running cluster; without it, a temporary cluster is started on "
+     "loopback"},
+    {"admin", 'a', BENCH_TEXTS, AT(admins), 0, 0, "ADDRESS",
+     "admin address of each host of a running cluster"},
+    {"user", 0, BENCH_TEXT, AT(user), 0, 0, "KEY:SECRET", "credentials for a running cluster"},
     {"pid", 0, BENCH_NUMBERS, AT(pids), 1, 1u << 22, "PID",
-     "each host's, of a running cluster; optional"},
+     "process id of each host of a running cluster; optional"},
     {"hosts", 0, BENCH_NUMBER, AT(hosts), 1, BENCH_HOSTS_MAX, "N",
-     "of the cluster that is started (3)"},
-    {"drives", 0, BENCH_NUMBER, AT(drives), 1, 16, "N", "of each of its hosts (2)"},
-    {"dir", 0, BENCH_TEXT, AT(dir), 0, 0, "DIR", "holds its drives"},
-    {"pool", 0, BENCH_TEXTS, AT(pools), 0, 0, "LIST", "running: names; started: TECHNIQUE:K+M"},
+     "hosts of the temporary cluster (3)"},
+    {"drives", 0, BENCH_NUMBER, AT(drives), 1, 16, "N",
+     "drives per host of the temporary cluster (2)"},
+    {"dir", 0, BENCH_TEXT, AT(dir), 0, 0, "DIR",
+     "directory for the drives of the temporary cluster"},
+    {"pool", 0, BENCH_TEXTS, AT(pools), 0, 0, "LIST",
+     "pool names of a running cluster, or TECHNIQUE:K+M for the temporary one"},
     {"kernels", 0, BENCH_TEXTS, AT(kernels), 0, 0, "LIST",
-     "all unless given; none: only the pools"},
+     "XOR kernels to compare (all); none compares only the pools"},
     {"workload", 'w', BENCH_TEXTS, AT(workloads), 0, 0, "LIST", "put, get, degraded"},
-    {"size", 's', BENCH_SIZE, AT(size), 1, UINT64_C(1) << 30, "N", "of an object (1MiB)"},
-    {"objects", 'n', BENCH_NUMBER, AT(objects), 1, 1000000, "N", "how many (128)"},
-    {"passes", 0, BENCH_NUMBER, AT(passes), 1, 1000, "N", "a step is every object so often (4)"},
+    {"size", 's', BENCH_SIZE, AT(size), 1, UINT64_C(1) << 30, "N", "object size (1MiB)"},
+    {"objects", 'n', BENCH_NUMBER, AT(objects), 1, 1000000, "N", "number of objects (128)"},
+    {"passes", 0, BENCH_NUMBER, AT(passes), 1, 1000, "N", "requests per object in each step (4)"},
     {"connections", 'c', BENCH_NUMBER, AT(connections), 1, BENCH_CONNECTIONS_MAX, "N",
-     "side by side (8)"},
+     "concurrent connections (8)"},
     {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX, "N", "paired rounds (6)"},
-    {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 3600, "N", "of a step at most (30)"},
-    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "less work"},
+    {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 3600, "N", "time limit for each step (30)"},
+    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "runs a shorter benchmark"},
     {"json", 0, BENCH_TEXT, AT(json), 0, 0, "FILE", "writes the results as JSON"},
     {"html", 0, BENCH_TEXT, AT(html), 0, 0, "FILE",
-     "writes them as one page, which needs nothing outside it"},
+     "writes the results as a self-contained HTML page"},
     {"against", 0, BENCH_TEXT, AT(against), 0, 0, "FILE",
-     "on that page, shows them beside the JSON of another run"},
+     "adds the JSON results of another run to that page"},
     {NULL, 0, BENCH_FLAG, 0, 0, 0},
 };
 
@@ -64,32 +68,33 @@ static int options_check(struct bench_system_options *o, char *why) {
   struct http_address address;
   struct bench_pool pool;
   if (stranger)
-    return bench_refuse(why, "--workload: `%.40s` is none of put, get, degraded", stranger);
-  if (o->against && !o->html) return bench_refuse(why, "--against wants --html");
+    return bench_refuse(why, "--workload: `%.40s` is not one of put, get, degraded", stranger);
+  if (o->against && !o->html) return bench_refuse(why, "--against needs --html");
   if (o->pools.count > BENCH_POOLS_MAX)
     return bench_refuse(why, "--pool: at most %d", BENCH_POOLS_MAX);
   if ((o->urls.count > 0) != (o->admins.count > 0))
-    return bench_refuse(why, "--url and --admin go together");
+    return bench_refuse(why, "--url and --admin must be given together");
   if (o->urls.count > BENCH_HOSTS_MAX || o->admins.count > BENCH_HOSTS_MAX)
     return bench_refuse(why, "--url, --admin: at most %d", BENCH_HOSTS_MAX);
   if (o->urls.count == 0) {
     if (o->user || o->pids.count)
-      return bench_refuse(why, "--user and --pid are of a running cluster: --url is missing");
+      return bench_refuse(why, "--user and --pid apply to a running cluster: --url is missing");
     for (unsigned i = 0; i < o->pools.count; i++) {
       int err = bench_pool_parse(o->pools.at[i], &pool, why);
       if (err < 0) return err;
     }
     return 0;
   }
-  if (!o->user || !strchr(o->user, ':')) return bench_refuse(why, "--user wants KEY:SECRET");
+  if (!o->user || !strchr(o->user, ':')) return bench_refuse(why, "--user needs KEY:SECRET");
   if (strlen(o->user) >= 512) return bench_refuse(why, "--user is too long");
   if (o->hosts || o->drives || o->dir)
-    return bench_refuse(why,
-                        "--hosts, --drives and --dir are of a cluster that is started: no --url");
+    return bench_refuse(
+        why,
+        "--hosts, --drives and --dir apply to a temporary cluster, and cannot be used with --url");
   if (bench_texts_has(&o->workloads, "degraded"))
     return bench_refuse(why,
-                        "--workload degraded stops a host, which is done to a cluster of its own "
-                        "alone: stop one, then measure get");
+                        "--workload degraded stops a host, so it needs a temporary cluster; with "
+                        "--url, stop a host yourself and measure get");
   for (unsigned i = 0; i < o->urls.count + o->admins.count; i++) {
     const char *text = i < o->urls.count ? o->urls.at[i] : o->admins.at[i - o->urls.count];
     if (http_address_parse(text, &address) < 0)

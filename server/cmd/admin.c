@@ -21,18 +21,18 @@ static void status_spares(const json_t *p) {
     snprintf(but, sizeof but, ", but a read needs %lld of their %lld drives",
              number_of(p, "read_quorum"), number_of(p, "k") + number_of(p, "m"));
   if (degraded)
-    printf("%s%lld objects have too few intact chunks in sight; see `kofn lost list`\n", indent,
+    printf("%s%lld objects have too few intact chunks online; see `kofn lost list`\n", indent,
            degraded);
   json_array_foreach(json_object_get(p, "degraded_by_spare"), spare, count) {
     long long objects = json_integer_value(count);
     degraded += objects;
     if (objects)
-      printf("%s%lld objects lack a chunk and have %zu to spare\n", indent, objects, spare);
+      printf("%s%lld objects are missing a chunk and have %zu to spare\n", indent, objects, spare);
   }
   if (text_of(p, "not_known")[0])
     printf("%sthis is a lower bound, because %s\n", indent, text_of(p, "not_known"));
   else if (number_of(p, "whole") && others >= 0)
-    printf("%s%lld objects are whole and have at least %lld to spare%s\n", indent,
+    printf("%s%lld objects have all their chunks and have at least %lld to spare%s\n", indent,
            number_of(p, "whole"), others, but);
   else if (degraded && others >= 0)
     printf("%sall other objects have at least %lld to spare%s\n", indent, others, but);
@@ -85,12 +85,13 @@ static void status_bucket_moves(const json_t *moves) {
     const json_t *b = json_array_get(moves, i);
     const char *name = text_of(b, "name"), *pool = text_of(b, "pool");
     if (strcmp(pool, text_of(b, "target")) == 0)
-      printf("bucket %s is in pool %s, and its other copy is being cleared\n", name, pool);
+      printf("bucket %s is in pool %s, and its other copy is being deleted\n", name, pool);
     else
       printf("bucket %s moves from pool %s to %s\n", name, pool, text_of(b, "target"));
   }
   if (count > STATUS_BUCKETS_MAX) printf("  and %zu more\n", count - STATUS_BUCKETS_MAX);
-  if (count) printf("  `kofn bucket status` says how far each move is, and what it waits for\n");
+  if (count)
+    printf("  `kofn bucket status` shows the progress of each move, and what it waits for\n");
 }
 
 bool same_release(const json_t *a, const json_t *b) {

@@ -66,7 +66,7 @@ int cmd_address_choose(struct cmd_args *a, const char *typed) {
   options.ca_file = a->cacert;
   a->address = a->host ? a->host : typed ? typed : cmd_address_default();
   if (a->host && typed)
-    return cmd_misused(a->command, "wants --host or the address `%s`, but not both", typed);
+    return cmd_misused(a->command, "takes --host or the address `%s`, but not both", typed);
   if (!target_parse(a->address, &t))
     return cmd_misused(a->command, "`%s` is not an admin address such as " CMD_ADMIN_LOCAL,
                        a->address);
@@ -145,7 +145,7 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
                  err_words(err),
                  next_step_words(err == -ECONNREFUSED ? NEXT_SERVICE : NEXT_NONE, NULL).text);
   else if (err == ERR_INVALID)
-    advice_print(ADVICE_ADMIN, "kofn: %s does not answer as an admin port does", t->address);
+    advice_print(ADVICE_ADMIN, "kofn: %s does not respond like an admin port", t->address);
   else
     advice_print(ADVICE_ADMIN, "kofn: no answer from %s: %s", t->address, err_words(err));
 }
@@ -187,7 +187,8 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
     return status;
   }
   if (status == 401)
-    fprintf(stderr, "kofn: set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY to a key of root\n");
+    fprintf(stderr,
+            "kofn: set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY to an access key of root\n");
   if (slice_starts_with(slice_of(answer.body.data, answer.body.len), SLICE_LIT("<?xml"))) {
     advice_print(ADVICE_ADMIN, "kofn: %s is an S3 port, not an admin port such as 9002", address);
     return ERR_INVALID;

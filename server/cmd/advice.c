@@ -25,7 +25,7 @@ void advice_print(const char *otherwise, const char *fmt, ...) {
 }
 
 int advice_help(const char *command) {
-  fprintf(stderr, "`kofn help %s` says how it is used.\n", command);
+  fprintf(stderr, "Run `kofn help %s` for usage.\n", command);
   return CMD_REFUSED;
 }
 
@@ -46,5 +46,5 @@ void advice_log(const char *fmt, ...) {
   vsnprintf(text, sizeof text, fmt, ap);
   va_end(ap);
   log_error("server", "%s%s", text,
-            has_next_step(text) ? "" : "; `kofn help server` says how a host starts");
+            has_next_step(text) ? "" : "; `kofn help server` explains how to start a host");
 }

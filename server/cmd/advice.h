@@ -8,8 +8,8 @@
 #include "config/base/base.h"
 
 #define ADVICE_FIELDS "`kofn config fields` lists the fields and their values"
-#define ADVICE_ADMIN "`kofn help status` says how to ask a host"
-#define ADVICE_STATUS "`kofn status` says how the cluster is"
+#define ADVICE_ADMIN "`kofn help status` explains how to connect to a host"
+#define ADVICE_STATUS "`kofn status` shows the cluster's health"
 
 /* Prints a line on standard error. Unless it names a step already, it ends with `otherwise`. */
 void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);

@@ -26,7 +26,7 @@ bool cmd_confirmed(const char *command) {
   if (!fgets(line, sizeof line, stdin)) line[0] = 0;
   const char *word = line + strspn(line, " ");
   if (strncasecmp(word, "yes", 3) == 0 && !word[3 + strspn(word + 3, " \r\n")]) return true;
-  fprintf(stderr, "\nkofn %s: nothing was changed; --yes answers in advance\n", command);
+  fprintf(stderr, "\nkofn %s: nothing was changed; --yes skips the confirmation\n", command);
   return false;
 }
 

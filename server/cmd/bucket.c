@@ -137,7 +137,7 @@ static void bucket_wait(const struct order *o, json_t **doc) {
     json_decref(TAKE(*doc));
     usleep(ANSWER_POLL_US);
     if (bucket_ask(o, NULL, WAIT_TRIES, doc) == CMD_FAILED)
-      fprintf(stderr, "kofn: the move goes on; `kofn bucket status %s --wait` waits again\n",
+      fprintf(stderr, "kofn: the move continues; `kofn bucket status %s --wait` waits again\n",
               o->bucket);
   }
 }
@@ -158,7 +158,7 @@ static int bucket_one(const struct order *o) {
   else
     print_bucket(first_of(doc));
   if (o->pool && !o->json && !has_phase(first_of(doc), "none"))
-    printf("The order is stored; `kofn bucket status %s` says how far it is.\n", o->bucket);
+    printf("The move is scheduled; `kofn bucket status %s` shows its progress.\n", o->bucket);
   if (o->pool && !o->json && has_phase(first_of(doc), "copying"))
     printf("Buckets are copied one at a time. `kofn bucket move %s %s` cancels this move.\n",
            o->bucket, text_of(first_of(doc), "pool"));
@@ -278,12 +278,13 @@ static int buckets_report(const struct order *o, json_t *all, json_t *refusals) 
   size_t i;
   if (!o->json) buckets_print(all, o->pool);
   if (!o->json && t.moving)
-    printf("The orders are stored; `kofn bucket status` says how far they are.\n");
+    printf("The moves are scheduled; `kofn bucket status` shows their progress.\n");
   fflush(stdout);
   json_array_foreach(json_object_get(all, "buckets"), i, b) {
     const char *why = text_of(refusals, text_of(b, "name"));
     if (is_bound_for(b, o->pool)) continue;
-    if (!why[0]) why = "it was made or ordered elsewhere meanwhile; run this command again";
+    if (!why[0])
+      why = "meanwhile it was created, or scheduled to move elsewhere; run this command again";
     json_object_set_new(b, "error", json_string(why));
     fprintf(stderr, "kofn: bucket %s does not move to %s: %s\n", text_of(b, "name"), o->pool, why);
   }
@@ -309,7 +310,7 @@ static int buckets_move(const struct order *o) {
   if (result == CMD_OK) result = buckets_read(o, WAIT_TRIES, &all);
   if (result == CMD_OK && o->wait) result = buckets_wait(o, &all);
   if (result == CMD_OK) return buckets_report(o, all, refusals);
-  fprintf(stderr, "kofn: the moves that are ordered go on; run this command again for the rest\n");
+  fprintf(stderr, "kofn: the scheduled moves continue; run this command again for the rest\n");
   return result;
 }
 
@@ -323,6 +324,6 @@ int cmd_bucket_move(const struct cmd_args *a) {
 
 int cmd_bucket_status(const struct cmd_args *a) {
   const struct order o = {a->address, a->words[0], NULL, a->json, a->wait};
-  if (o.wait && !o.bucket) return cmd_misused("bucket", "--wait wants a BUCKET");
+  if (o.wait && !o.bucket) return cmd_misused("bucket", "--wait needs a BUCKET");
   return o.bucket ? bucket_one(&o) : buckets_status(&o);
 }

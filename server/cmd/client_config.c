@@ -44,7 +44,7 @@ int client_config_check(const struct cmd_args *a) {
   if (!a->client) return a->endpoint ? cmd_misused("key", "--endpoint needs --for") : CMD_OK;
   if (!client_find(a->client))
     return cmd_misused("key", "--for takes aws, rclone or env, and not `%s`", a->client);
-  if (a->json) return cmd_misused("key", "wants either --for or --json, not both");
+  if (a->json) return cmd_misused("key", "takes either --for or --json, not both");
   const char *fault = a->endpoint ? url_parse(a->endpoint, &url) : NULL;
   if (fault) return cmd_misused("key", "--endpoint `%s`: %s", a->endpoint, fault);
   return CMD_OK;
@@ -77,6 +77,6 @@ void client_config_print(const struct cmd_args *a, const char *access_key, const
   }
   fflush(stdout);
   if (!s3 && !a->endpoint)
-    fprintf(stderr, "kofn: the host does not tell its S3 address, so the endpoint is a guess.\n");
-  fprintf(stderr, "The secret is shown this once.\n%s\n", c->note);
+    fprintf(stderr, "kofn: the host does not report its S3 address, so the endpoint is a guess.\n");
+  fprintf(stderr, "The secret is shown only once.\n%s\n", c->note);
 }

@@ -208,7 +208,7 @@ static int wait_for_moves(const char *address, long long layout, bool quiet) {
     fflush(stdout);
     usleep(ANSWER_POLL_US);
   }
-  fprintf(stderr, "kofn: the moves go on; `kofn cluster status --wait` waits for them again\n");
+  fprintf(stderr, "kofn: rebalancing continues; `kofn cluster status --wait` waits for it again\n");
   return CMD_FAILED;
 }
 
@@ -239,7 +239,7 @@ static int cluster_status(const char *address, bool json) {
 /* ---- the commands ---- */
 
 static int follow(const struct cmd_args *a, long long layout) {
-  if (!a->json) printf("The change is stored; `kofn cluster status` says how far it is.\n");
+  if (!a->json) printf("The change is stored; `kofn cluster status` shows its progress.\n");
   int result = a->wait ? wait_for_moves(a->address, layout, a->json) : CMD_OK;
   return result == CMD_OK && a->wait && !a->json ? cluster_status(a->address, false) : result;
 }
@@ -289,7 +289,7 @@ int cmd_drive_destroyed(const struct cmd_args *a) {
   if (text_of(plan, "refusal")[0]) printf("WARNING: %s\n", text_of(plan, "refusal"));
   printf(
       "\nDeclare %s destroyed only if it will never answer again. The risks:\n"
-      "  - Objects that need its chunks are lost for good; `kofn lost list` will name them.\n"
+      "  - Objects that need its chunks are permanently lost; `kofn lost list` will name them.\n"
       "    If the disk can still be read, first save them (`kofn help rescue`): once its data\n"
       "    has moved, a drive that comes back erases all that it holds.\n"
       "  - Where only destroyed drives have seen a change, it is undone: keys, buckets and\n"

@@ -40,7 +40,7 @@ static int check_xor_kernel(const struct config *s, struct config_error *err) {
   }
   if (s->codec.xor_kernel_line > 0)
     snprintf(place, sizeof place, "%d: codec.xor_kernel", s->codec.xor_kernel_line);
-  snprintf(err->text, sizeof err->text, "%s%s%s: \"%s\" is no XOR kernel of this CPU (%s)",
+  snprintf(err->text, sizeof err->text, "%s%s%s: \"%s\" is not an XOR kernel of this CPU (%s)",
            s->codec.xor_kernel_line > 0 ? s->file : "", s->codec.xor_kernel_line > 0 ? ":" : "",
            place, name, known);
   return ERR_CONFIG;
@@ -76,14 +76,14 @@ static void describe_first_start(const struct config *s, const struct cluster_ma
     describe_pool(&map->pools[i], words);
   }
   printf(
-      "These figures are those of a first start. A cluster that has grown to this file may survive "
-      "less, and `kofn status` says what.\n");
+      "These figures apply to a new cluster. A cluster that has grown to this layout may survive "
+      "fewer failures; see `kofn status`.\n");
   for (unsigned i = MAP_POOL_SYSTEM + 1; spread_is_asked(s) && i < map->pool_count; i++)
     if (!spread_is_safe(map, &map->pools[i]))
       printf(
-          "Pool `%s` does not survive the loss of a host, so only a cluster that has this pool "
-          "already takes the file. "
-          "The pool then stays on its drives, unless the file lists others.\n",
+          "Pool `%s` does not survive the loss of a host, so only a cluster that already has this "
+          "pool accepts the file. The pool then stays on its drives, unless the file lists "
+          "others.\n",
           map->pools[i].name);
 }
 
@@ -97,7 +97,7 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
     survival_describe(map, layout, i, words);
     describe_pool(&map->pools[i], words);
   }
-  printf("These figures are those of the cluster as this host has stored it.\n");
+  printf("These figures apply to the layout that this host has stored.\n");
   if (cluster_map_merge(map, s, &wanted, &why) < 0) {
     printf("warning: `kofn cluster apply` would refuse the file: %s\n", why.text);
     return;

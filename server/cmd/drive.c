@@ -94,12 +94,13 @@ int cmd_drive_job(const struct cmd_args *a) {
             text_of(job, "failure"));
   else if (!flag_of(job, "votes") && too_few_are_left(a->address))
     printf(
-        "%s needs metadata from the other drives, but some data has too few in service;\n"
+        "%s needs metadata from the other drives, but too few of them are in service for some "
+        "data;\n"
         "`kofn status` has the next step\n",
         drive);
   else
     printf(
-        "%s %s; `kofn heal watch` waits until it is whole\n", drive,
+        "%s %s; `kofn heal watch` waits until it is fully healed\n", drive,
         flag_of(job, "votes") ? "is in service" : "is copying its metadata from the other drives");
   return failed ? CMD_FAILED : CMD_OK;
 }
@@ -142,12 +143,13 @@ static void replace_explain(const char *address, const json_t *progress, struct 
   if (!order || cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
   const json_t *drive = status_drive(status, text_of(order, "name"));
   sentence_add(&why, "%s cannot be replaced yet: %s", text_of(order, "name"),
-               flag_of(drive, "up") ? "its old disk still serves; stop its host and swap the disk"
-                                    : text_of(drive, "reason"));
+               flag_of(drive, "up")
+                   ? "its old disk is still in service; stop its host and swap the disk"
+                   : text_of(drive, "reason"));
   if (flag_of(drive, "to_be_replaced") && strcmp(why.text, said->text) != 0) {
     sentence_print("problem: ", &why);
     print_advice(json_object_get(drive, "advice"));
-    printf("The replacement then goes on by itself, also if this command has ended.\n");
+    printf("The replacement then continues automatically, even after this command exits.\n");
     fflush(stdout);
     *said = why;
   }
@@ -167,10 +169,12 @@ static int replace_run(const char *command, const char *address, const char *pat
     waiting = replace_print(doc, before);
   }
   if (!doc) return CMD_FAILED;
-  if (!waits && ordered) printf("`kofn heal watch` waits until the cluster is whole\n");
+  if (!waits && ordered) printf("`kofn heal watch` waits until the cluster is fully healed\n");
   if (!waits) return CMD_OK;
   if (waiting == 0) return heal_watch(address, UINT64_MAX);
-  fprintf(stderr, "kofn %s: the order was cancelled or has expired; `kofn %s replace` renews it\n",
+  fprintf(stderr,
+          "kofn %s: the pending replacement was cancelled or has expired; run `kofn %s replace` "
+          "again\n",
           command, command);
   return CMD_FAILED;
 }

@@ -144,7 +144,7 @@ static void list_print(const json_t *doc) {
            text_of(entry, "set_aside"));
   }
   printf("%zu to be healed%s\n", json_array_size(entries),
-         flag_of(doc, "truncated") ? " (the list is cut)" : "");
+         flag_of(doc, "truncated") ? " (the list is truncated)" : "");
   json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
     printf("not heard: %s\n", json_string_value(drive));
   }
@@ -199,7 +199,7 @@ int heal_watch(const char *address, uint64_t timeout_ms) {
     if (whole) return CMD_OK;
     if (!over) continue;
     fprintf(stderr,
-            "kofn heal: the cluster is not whole yet; `kofn heal list` says what is left\n");
+            "kofn heal: the cluster is not fully healed yet; `kofn heal list` says what is left\n");
     break;
   }
   return CMD_FAILED;
@@ -208,7 +208,7 @@ int heal_watch(const char *address, uint64_t timeout_ms) {
 int cmd_heal_watch(const struct cmd_args *a) {
   uint64_t timeout_ms = UINT64_MAX;
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
-    return cmd_misused("heal", "--timeout wants a time such as 90s or 2h, not `%s`", a->timeout);
+    return cmd_misused("heal", "--timeout needs a time such as 90s or 2h, not `%s`", a->timeout);
   return heal_watch(a->address, timeout_ms);
 }
 
@@ -217,7 +217,7 @@ int cmd_heal_bandwidth(const struct cmd_args *a) {
   char path[256] = "/admin/v1/repair-bandwidth?bytes=";
   size_t i;
   json_t *drive;
-  if (!cmd_path_append(path, sizeof path, size)) return cmd_misused("heal", "that is no size");
+  if (!cmd_path_append(path, sizeof path, size)) return cmd_misused("heal", "that is not a size");
   json_auto_t *doc = cmd_ask_ok(a->address, "PUT", path);
   if (!doc) return CMD_FAILED;
   printf("the bandwidth of heal and scrub is now %s\n", size);

@@ -77,7 +77,7 @@ static void tally_add(struct tally *t, const json_t *e) {
 
 static void tally_print(const struct tally *t, bool json) {
   if (t->forgotten) printf("%lld forgotten, ", t->forgotten);
-  if (!json) printf("%lld lost, %lld waiting for drives that are away\n", t->lost, t->waiting);
+  if (!json) printf("%lld lost, %lld waiting for drives that are offline\n", t->lost, t->waiting);
   if (t->undecided && !json) printf(UNDECIDED_WORDS "\n");
   if (t->outdated && !json)
     printf("`kofn lost mend` corrects what is outdated; list again after that\n");
@@ -144,7 +144,7 @@ static void accept_print_erasure(const json_t *doc) {
   } else if (advice) {
     printf("They hold no chunks, so this erases none. Keep the old disks for `kofn rescue`.\n");
   } else { /* A host of release 0.3.0 does not measure it. */
-    printf("  - They erase every chunk that no index names. First see `kofn help rescue`.\n");
+    printf("  - They erase every chunk that no index refers to. First see `kofn help rescue`.\n");
   }
 }
 
@@ -153,7 +153,7 @@ static int accept_all(const char *address, const json_t *doc, bool yes) {
   size_t i;
   json_t *drives = json_object_get(doc, "drives"), *drive;
   if (!json_array_size(drives)) {
-    printf("No drive waits for this.\n");
+    printf("No drive needs `kofn lost accept`.\n");
     return CMD_OK;
   }
   printf("%lld partitions have too few drives left. This gives up what these drives had:\n",
@@ -169,7 +169,9 @@ static int accept_all(const char *address, const json_t *doc, bool yes) {
   json_array_foreach(drives, i, drive) {
     if (!accept_for(address, json_string_value(drive))) return CMD_FAILED;
   }
-  printf("They copy what is left. When `kofn status` shows them up, run `kofn lost list`.\n");
+  printf(
+      "The drives now copy the remaining data. When `kofn status` shows them up, run `kofn lost "
+      "list`.\n");
   return CMD_OK;
 }
 
@@ -222,7 +224,7 @@ int cmd_lost_forget(const struct cmd_args *a) {
   if (!lost_walk(a->address, "DELETE", false, &t)) return CMD_FAILED;
   if (t.lost)
     fprintf(stderr,
-            "kofn lost: a delete needs W drives; `kofn cluster status` says whether the data of "
-            "the destroyed drives has moved\n");
+            "kofn lost: a delete needs a write quorum; `kofn cluster status` says whether the data "
+            "of the destroyed drives has moved\n");
   return t.lost ? CMD_FAILED : CMD_OK;
 }

@@ -227,7 +227,7 @@ static int check_drive(const struct config *s, const char *path, bool *ret_forei
   *ret_foreign = false;
   if (drive_probe(path, &state, &id, &why) < 0) return say(e, "%s", why.text);
   if (state == DRIVE_FOREIGN)
-    return say(e, "drive directory %s is not empty and is no drive of kofn%s", path,
+    return say(e, "drive directory %s is not empty and is not a kofn drive%s", path,
                next_step_words(NEXT_CONTENTS, path).text);
   *ret_foreign = state == DRIVE_FORMATTED && strcmp(id.cluster_name, s->cluster.name) != 0;
   if (*ret_foreign)

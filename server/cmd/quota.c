@@ -18,7 +18,7 @@ static bool is_reached(const json_t *entry, const char *used, const char *most) 
 }
 
 static const char *remark_of(const json_t *e) {
-  if (json_is_null(json_object_get(e, "bytes"))) return "  drives are away or still counting";
+  if (json_is_null(json_object_get(e, "bytes"))) return "  drives are offline or still counting";
   if (is_reached(e, "bytes", "quota_bytes") || is_reached(e, "objects", "quota_objects"))
     return "  full";
   return flag_of(e, "exact") ? "" : "  changing";
@@ -67,6 +67,6 @@ int cmd_quota(const struct cmd_args *a) {
   }
   const bool set = strcmp(a->verb, "set") == 0, list = strcmp(a->verb, "list") == 0;
   if (set && !a->bytes && !a->objects)
-    return cmd_misused("quota", "`set` wants --bytes SIZE, --objects N or both");
+    return cmd_misused("quota", "`set` needs --bytes SIZE, --objects N or both");
   return quota_ask(a->address, list ? "GET" : set ? "PUT" : "DELETE", path, a->json);
 }

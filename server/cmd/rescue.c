@@ -24,7 +24,7 @@ static int key_file_read(struct rescue_options *opt, const char *path) {
   uint8_t key[CONFIG_CIPHER_KEY_LEN];
   int err = value_read_cipher_key(path, key);
   if (err == ERR_REFUSED)
-    return cmd_misused("rescue", "%s: others than its owner may read it (chmod 600)", path);
+    return cmd_misused("rescue", "%s: users other than its owner can read it (chmod 600)", path);
   if (err == ERR_INVALID)
     return cmd_misused("rescue", "%s: holds no key (32 bytes, as base64 or 64 hex digits)", path);
   return err < 0 ? cmd_misused("rescue", "%s: %s", path, err_words(err)) : key_add(opt, key);

@@ -30,10 +30,10 @@ static void scrub_print(const char *name, const json_t *s) {
   if (!json_is_object(s))
     printf("does not answer\n");
   else if (flag_of(s, "runs"))
-    printf("is being scrubbed: %lld of %lld rows, %lld to mend\n", number_of(s, "rows_read"),
+    printf("is being scrubbed: %lld of %lld rows, %lld to repair\n", number_of(s, "rows_read"),
            number_of(s, "rows"), number_of(s, "findings"));
   else if (finished)
-    printf("was scrubbed until %s: %lld rows, %lld to mend\n",
+    printf("was scrubbed until %s: %lld rows, %lld to repair\n",
            time_words(finished, "%Y-%m-%d %H:%M UTC").text, number_of(s, "rows_read"),
            number_of(s, "findings"));
   else
@@ -77,6 +77,6 @@ int cmd_scrub_start(const struct cmd_args *a) {
     good = scrub_wait(a->address, json_string_value(drive)) && good;
   }
   if (!a->wait && json_array_size(told))
-    printf("the scrub has begun; `kofn scrub status` says how far it is\n");
+    printf("the scrub has begun; `kofn scrub status` shows its progress\n");
   return good ? CMD_OK : CMD_FAILED;
 }

@@ -276,11 +276,10 @@ static json_t *warnings_of(const json_t *doc) {
 
 static void print_order(const char *drive) {
   struct sentence s = {""};
-  sentence_add(
-      &s,
-      "an order to replace %s still waits, and would format an empty directory in its place; "
-      "to take it back, run `kofn drive replace %s --cancel`",
-      drive, shell_word(drive).text);
+  sentence_add(&s,
+               "a replacement of %s is still pending, and would format an empty directory in its "
+               "place; to cancel it, run `kofn drive replace %s --cancel`",
+               drive, shell_word(drive).text);
   print_labelled("note", &s);
 }
 
@@ -301,10 +300,11 @@ static void print_slow_drives(const json_t *doc) {
 static void print_minio_files(const json_t *files) {
   struct sentence s = {""};
   if (!files) return;
-  sentence_add(&s, "MinIO's files still take %s%s", bytes_words(number_of(files, "bytes")).text,
-               flag_of(files, "all_copied")
-                   ? "; `kofn minio remove` frees that, and ends the way back"
-                   : ", and have objects that kofn could not take over");
+  sentence_add(
+      &s, "MinIO's files still take %s%s", bytes_words(number_of(files, "bytes")).text,
+      flag_of(files, "all_copied")
+          ? "; `kofn minio remove` frees that space, after which you cannot return to MinIO"
+          : ", and have objects that kofn could not migrate");
   print_labelled("note", &s);
 }
 
@@ -412,7 +412,7 @@ static void print_copies(const json_t *replication) {
   if (!number_of(replication, "targets")) return;
   sentence_add_count(&s, number_of(replication, "targets"), "target");
   if (flag_of(replication, "stale"))
-    sentence_add(&s, ", state unknown: this host cannot read what waits to be copied");
+    sentence_add(&s, ", state unknown: this host cannot read the replication queue");
   else if (lag)
     sentence_add(&s, ", at most %lld s behind", lag);
   else if (json_array_size(json_object_get(replication, "warnings")) ||

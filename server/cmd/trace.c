@@ -180,7 +180,7 @@ static bool filter_append(struct trace *t, const char *name, const char *value) 
 
 static bool time_parse(const char *option, const char *text, uint64_t *ret_ms) {
   if (!text || config_parse_time(text, ret_ms) == 0) return true;
-  cmd_misused("trace", "%s wants a time such as 500ms or 2s, not `%s`", option, text);
+  cmd_misused("trace", "%s needs a time such as 500ms or 2s, not `%s`", option, text);
   return false;
 }
 

@@ -48,7 +48,7 @@ static int take_port(struct translation *t, const char *field, struct minio_valu
 /* MinIO starts with a URL here, and then matches no request with it. */
 static int take_domain(struct translation *t, const char *field, struct minio_value *v) {
   if (!strpbrk(v->text, ":/_*")) return take_text(t, field, v);
-  start_note(t->notes, "%s is no list of hostnames, and has no effect", v->name);
+  start_note(t->notes, "%s is not a list of hostnames, and has no effect", v->name);
   return 0;
 }
 
@@ -187,7 +187,8 @@ static int volume_add_buckets(struct translation *t, const char *volume) {
       err = bucket_add(t, name, "none", NULL);
       /* The notes on root's key come later, and need room. */
       if (t->notes->count < START_NOTES_MAX / 2 && has_files(path))
-        start_note(t->notes, "the files in %s/%s are no objects; upload them to the bucket %s",
+        start_note(t->notes,
+                   "the files in %s/%s are not served as objects; upload them to the bucket %s",
                    volume, name, name);
     }
     free(entries[i]);
@@ -282,7 +283,7 @@ static int root_add(struct config *s, struct start_notes *notes, struct config_e
     return start_refuse(e, "environment: %s: %s is missing", user.text ? user.name : secret.name,
                         user.text ? "MINIO_ROOT_PASSWORD" : "MINIO_ROOT_USER");
   if (strchr(user.text, ','))
-    return start_refuse(e, "environment: %s: a signature cannot name a key with a comma",
+    return start_refuse(e, "environment: %s: an access key with a comma cannot sign requests",
                         user.name);
   if (strcmp(secret.text, "minioadmin") == 0 || strcmp(secret.text, "miniosecret") == 0)
     start_note(notes,

@@ -10,22 +10,22 @@
 #include "server/start/minio_value.h"
 
 static const char no_cluster[] =
-    "a cluster of several hosts needs a file, as in `kofn server --config FILE`; "
+    "a cluster of several hosts needs a configuration file, as in `kofn server --config FILE`; "
     "docs/deploy/docker.md has one for Compose";
 static const char no_key_service[] =
     "kofn takes its key only from MINIO_KMS_SECRET_KEY; set that instead";
 static const char no_sign_in[] =
-    "kofn has no such sign-in; remove the variable, and create users with `kofn user add` or use "
-    "an OpenID provider";
+    "kofn does not support this sign-in method; remove the variable, and create users with `kofn "
+    "user add` or use an OpenID provider";
 static const char no_openid[] =
     "kofn has its own fields for a provider; set KOFN_OPENID_0_ISSUER and the others of `kofn "
     "config fields openid` instead";
 static const char no_plugin[] =
-    "kofn asks no other service whether a request is allowed; write its rules as policies, and "
+    "kofn does not support an external authorization service; write its rules as policies, and "
     "remove the variable";
 static const char no_audit[] =
-    "kofn sends its logs to no service; set KOFN_SERVER_ACCESS_LOG and KOFN_SERVER_AUDIT_LOG "
-    "instead, and collect those files";
+    "kofn does not send logs to an external service; set KOFN_SERVER_ACCESS_LOG and "
+    "KOFN_SERVER_AUDIT_LOG instead, and collect those files";
 static const char less_parity[] =
     "must be EC:N with no more parity than the pool has; choose the pool with KOFN_POOLS_0_K and "
     "KOFN_POOLS_0_M before the first start, or remove the variable";
@@ -90,8 +90,8 @@ const struct minio_variable minio_variables[] = {
     {"MINIO_AUDIT_KAFKA_ENABLE*", STOP_UNLESS_OFF, no_audit},
     {"MINIO_AUDIT_LOGGER_HTTP_ENDPOINT*", STOP_IF_SET, no_audit},
     {"MINIO_LAMBDA_WEBHOOK_ENABLE*", STOP_UNLESS_OFF,
-     "kofn runs no function that could redact an object; remove the variable once no client "
-     "relies on it"},
+     "kofn does not run Object Lambda functions, which could redact an object; remove the variable "
+     "once no client relies on it"},
     {"MINIO_WORM", STOP_UNLESS_OFF,
      "kofn locks objects by bucket; use Object Lock with a default retention instead"},
     {"MINIO_API_STALE_UPLOADS_EXPIRY", STOP_IF_OVER_A_DAY,

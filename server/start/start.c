@@ -154,7 +154,9 @@ static int start_listeners(const struct start *st, struct config *s) {
   const bool asked = o->address || o->console_address || st->minio;
   if (err < 0 || !asked || getenv("KOFN_SERVER_ADMIN_LISTEN")) return err;
   if (admin != s3 && admin != port_of(*console)) return 0;
-  start_note(st->notes, "the admin port gives way: ask with `kofn status " SPARE_ADMIN "`");
+  start_note(st->notes,
+             "the default admin port is taken by S3 or the console: use `kofn status " SPARE_ADMIN
+             "`");
   return replace(&s->server.admin_listen, SPARE_ADMIN, st->error);
 }
 

@@ -33,9 +33,8 @@ static int place_open(struct place *p, struct config_error *e) {
   else if (home && home[0] == '/')
     len = snprintf(p->path, sizeof p->path, "%s/.local/state/kofn/", home);
   if (len < 0)
-    snprintf(
-        e->text, sizeof e->text,
-        "neither KOFN_SERVER_STATE_DIR, XDG_STATE_HOME nor HOME says where the state is to stand");
+    snprintf(e->text, sizeof e->text,
+             "cannot choose a state directory: set KOFN_SERVER_STATE_DIR, XDG_STATE_HOME or HOME");
   else if (len + NAME_LEN > CONFIG_PATH_BYTES_MAX)
     snprintf(e->text, sizeof e->text, "the state directory's path is longer than %d bytes",
              CONFIG_PATH_BYTES_MAX);

@@ -72,8 +72,8 @@ static int dirs_expand(struct dirs *dirs, unsigned at, const struct range *r,
 int dirs_add(struct dirs *dirs, const char *word, struct config_error *ret_error) {
   if (strncmp(word, "http://", 7) == 0 || strncmp(word, "https://", 8) == 0)
     return start_refuse(ret_error,
-                        "%s: a cluster of several hosts needs a file, as in `kofn server --config "
-                        "FILE`; docs/deploy/docker.md has one for Compose",
+                        "%s: a cluster of several hosts needs a configuration file, as in `kofn "
+                        "server --config FILE`; docs/deploy/docker.md has one for Compose",
                         word);
   unsigned at = dirs->count;
   struct range r;
@@ -166,7 +166,7 @@ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_er
     if (minio_find(dir, minio) || (is_first_start && minio_find_below(dir, minio)))
       return start_refuse(ret_error,
                           "%s holds MinIO's data (" MINIO_SYSTEM
-                          "), which kofn has not touched. To take it over, give `kofn server` "
+                          "), which kofn has not touched. To migrate it, give `kofn server` "
                           "exactly the directories that MinIO had. Or give it an empty directory "
                           "outside them, and run `kofn import`",
                           minio[0] ? minio : "/");

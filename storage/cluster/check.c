@@ -190,7 +190,7 @@ static int probe_drive(struct own_drive *o, struct drive_error *e) {
   }
   if (o->state == DRIVE_FOREIGN)
     error_words(&o->trouble, ERR_CONFIG,
-                "drive directory %s is not empty and is no drive of kofn (it has no "
+                "drive directory %s is not empty and is not a kofn drive (it has no "
                 "drive.id): give %s a directory of its own%s",
                 own_path(o), own_name(o), next_step_words(NEXT_CONTENTS, own_path(o)).text);
   return o->state == DRIVE_FORMATTED ? check_formatted(o, e) : 0;

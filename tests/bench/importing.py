@@ -229,7 +229,7 @@ def serving(work: pathlib.Path, binary: pathlib.Path, drives: list[pathlib.Path]
 
 
 def check_moved(host: Any, versions: int) -> None:
-    if f"everything is taken over and verified: {versions} versions" not in host.log_text():
+    if f"everything is migrated and verified: {versions} versions" not in host.log_text():
         raise RuntimeError(host.log_text()[-1000:])
 
 

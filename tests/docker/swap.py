@@ -43,7 +43,7 @@ def check_swap(work, minio, mc):
         client(FILL)
         original = versions()
         assert len(original) == 5, original
-        assert "taken over and verified" in log_of(start("kofn:minio")) and versions() == original
+        assert "migrated and verified" in log_of(start("kofn:minio")) and versions() == original
         start(MINIO_IMAGE)
         assert versions() == original
         store = start("kofn:minio")

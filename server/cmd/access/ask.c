@@ -39,7 +39,7 @@ static const char *next_step(const struct cmd_args *a, int status, const char *c
       {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", NULL}};
   if (status >= 500 || strcmp(code, "NeedsUpgrade") == 0) return ADVICE_STATUS;
   if (strcmp(code, "PolicyAttached") == 0)
-    return "`kofn policy detach` takes it from a user or group";
+    return "`kofn policy detach` removes it from a user or group";
   if (strcmp(code, "NoOverride") == 0 && strcmp(a->verb, "set") == 0)
     return "it follows each user's dialect, which `kofn user set NAME --dialect` changes";
   if (strcmp(code, "BuiltInPolicy") == 0 && strcmp(a->verb, "set") == 0)

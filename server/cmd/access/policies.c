@@ -81,7 +81,7 @@ int cmd_policy_show(const struct cmd_args *a) {
   if (shown)
     print_json(a->json ? doc : document);
   else if (doc)
-    fprintf(stderr, "kofn: the policy cannot be read; remove it and make it anew\n");
+    fprintf(stderr, "kofn: the policy cannot be read; remove it and create it again\n");
   if (shown && !a->json) { /* stdout stays a document that `policy create` takes. */
     const bool is_stored = !flag_of(entry, "builtin") || flag_of(entry, "overridden");
     if (is_stored && strcmp(access_dialect_of(entry), "minio") == 0)
@@ -137,7 +137,7 @@ int cmd_policy_explain(const struct cmd_args *a) {
   for (unsigned i = 0; i < a->given_count && fits; i++)
     if (a->given[i].option == CMD_AT(context))
       fits = route_add(route, sizeof route, "context", a->given[i].value);
-  if (!fits) return cmd_misused("policy", "the question is too long");
+  if (!fits) return cmd_misused("policy", "the arguments are too long");
   json_auto_t *doc = access_ask(a, "GET", route, NULL, NULL);
   if (!doc) return CMD_FAILED;
   if (a->json)

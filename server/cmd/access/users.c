@@ -80,7 +80,7 @@ int cmd_user_add(const struct cmd_args *a) {
   if (a->json)
     print_json(doc);
   else
-    printf("user %s: canonical id %s\n`kofn key create %s` makes a key for it.\n", name,
+    printf("user %s: canonical id %s\n`kofn key create %s` creates an access key for it.\n", name,
            text_of(doc, "canonical_id"), name);
   return CMD_OK;
 }
@@ -141,12 +141,12 @@ static bool end_set(const struct cmd_args *a, json_t *body) {
     return json_object_set_new(body, "expires", json_null()) == 0;
   if (!moment_parse_end(a->expires, now_ms, &ms)) {
     cmd_misused("key",
-                "--expires is a span such as 12h, 30d, 2w or 1y, a date or time in UTC such as "
+                "--expires is a duration such as 12h, 30d, 2w or 1y, a date or time in UTC such as "
                 "2030-01-31 or \"2030-01-31 12:00\", or never");
     return false;
   }
   if (ms > now_ms) return access_set_text(a, body, "expires", moment_utc(ms).text);
-  cmd_misused("key", "--expires has passed; `kofn key disable` stops a key now");
+  cmd_misused("key", "--expires is in the past; `kofn key disable` blocks a key immediately");
   return false;
 }
 
@@ -167,7 +167,7 @@ static json_t *key_fields(const struct cmd_args *a) {
 
 int cmd_key_set(const struct cmd_args *a) {
   if (!a->policy && !a->key_name && !a->expires && !a->secret_file && !a->dialect)
-    return cmd_misused("key", "wants --name, --expires, --policy, --dialect or --secret-file");
+    return cmd_misused("key", "needs --name, --expires, --policy, --dialect or --secret-file");
   json_t *body = key_fields(a);
   if (!body) return CMD_REFUSED;
   return access_finish(a, access_ask(a, "PUT", "keys?access_key=", a->words[0], body), "key",
@@ -177,7 +177,7 @@ int cmd_key_set(const struct cmd_args *a) {
 int cmd_key_create(const struct cmd_args *a) {
   const char *user = a->words[0];
   if (!a->access_key != !a->secret_file)
-    return cmd_misused("key", "--access-key and --secret-file go together");
+    return cmd_misused("key", "--access-key and --secret-file must be given together");
   if (client_config_check(a) != CMD_OK) return CMD_REFUSED;
   json_auto_t *body = key_fields(a);
   if (!body || !access_set_text(a, body, "user", user) ||
@@ -190,10 +190,10 @@ int cmd_key_create(const struct cmd_args *a) {
   else if (a->client)
     client_config_print(a, text_of(doc, "access_key"), text_of(doc, "secret_key"));
   else
-    printf("access key: %s\nsecret key: %s\n(of user %s, %s; the secret is shown this once)\n",
+    printf("access key: %s\nsecret key: %s\n(of user %s, %s; the secret is shown only once)\n",
            text_of(doc, "access_key"), text_of(doc, "secret_key"), user, text_of(doc, "policy"));
   if (!a->json && text_of(doc, "expires")[0])
-    fprintf(stderr, "The key ends at %s.\n", text_of(doc, "expires"));
+    fprintf(stderr, "The key expires at %s.\n", text_of(doc, "expires"));
   warn_of_missing_buckets(a->address, text_of(doc, "policy"));
   return CMD_OK;
 }

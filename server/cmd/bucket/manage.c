@@ -127,7 +127,7 @@ int cmd_bucket_list(const struct cmd_args *a) {
   else if (result == CMD_OK && json_array_size(buckets))
     print_table(buckets);
   else if (result == CMD_OK)
-    printf("There are no buckets; `kofn bucket create NAME` makes one.\n");
+    printf("There are no buckets; `kofn bucket create NAME` creates one.\n");
   json_decref(all);
   return checked;
 }
@@ -221,7 +221,8 @@ static void print_info(const json_t *b) {
   printf("created:     %s\n", moment_local(number_of(b, "created")).text);
   printf("pool:        %s", text_of(b, "pool"));
   if (strcmp(text_of(b, "phase"), "none") != 0)
-    printf(" (a move is under way; `kofn bucket status %s` says how far)", text_of(b, "name"));
+    printf(" (a move is under way; `kofn bucket status %s` shows its progress)",
+           text_of(b, "name"));
   printf("\nobjects:     %s%s\n", count_words(b, "objects").text,
          versions ? ", counting older versions" : "");
   printf("size:        %s\n", count_words(b, "bytes").text);
@@ -288,14 +289,14 @@ static void print_dialect_change(const json_t *b, enum dialect dialect) {
   if (!flag_of(b, "changed")) return;
   if (dialect == DIALECT_MINIO)
     printf(
-        "- Its policy applies only to anonymous callers. A Deny no longer holds for signed users,\n"
-        "  and an Allow gives them nothing.\n"
+        "- Its policy applies only to anonymous callers. A Deny no longer affects authenticated\n"
+        "  users, and an Allow gives them nothing.\n"
         "- ACLs and ownership have no effect, so its owner needs a policy too.\n"
         "- CORS is open by default, and incomplete uploads expire after a day.\n");
   else if (strcmp(text_of(b, "previous"), "minio") == 0)
     printf(
         "- Stored ACLs of the bucket and its objects take effect again, public ones too.\n"
-        "- Its policy also applies to signed users, and its owner has full access.\n"
+        "- Its policy also applies to authenticated users, and its owner has full access.\n"
         "- CORS and the expiry of incomplete uploads need rules.\n");
   else
     printf(

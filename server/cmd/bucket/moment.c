@@ -11,8 +11,8 @@
 #include <strings.h>
 #include <time.h>
 
-#define UNREADABLE                                                                      \
-  "is no time; write it like \"2h ago\", \"yesterday 18:00\", \"2026-03-01 14:30\" or " \
+#define UNREADABLE                                                                         \
+  "is not a time; write it like \"2h ago\", \"yesterday 18:00\", \"2026-03-01 14:30\" or " \
   "2026-03-01T13:30:00Z"
 #define TOO_EARLY "is before 1970"
 #define HOUR_S 3600
@@ -206,7 +206,8 @@ static const char *local_instant(const struct typed *t, time_t as_utc, time_t *r
     *ret_s = s;
     found++;
   }
-  if (found == 2) return "came twice when the clocks were changed; add its offset, such as +02:00";
+  if (found == 2)
+    return "occurred twice when the clocks were changed; add its offset, such as +02:00";
   if (found == 1) return NULL;
   return t->zone.len
              ? "does not end with this machine's time zone; give UTC or an offset such as +02:00"
@@ -230,7 +231,7 @@ static const char *instant_parse(const char *text, int64_t now_ms, bool is_end, 
     struct tm carried = t.tm;
     const time_t as_utc = timegm(&carried);
     time_t s = as_utc - t.offset_s;
-    if (!same_reading(&carried, &t.tm)) return "is not in the calendar or on the clock";
+    if (!same_reading(&carried, &t.tm)) return "is not a valid date or time";
     const char *fault =
         t.has_offset || (t.utc && !t.zone.len) ? NULL : local_instant(&t, as_utc, &s);
     if (fault) return fault;

@@ -85,7 +85,7 @@ static int print_summary(const struct restore *r, int result) {
   if (changed && !a->dry_run) print_undo(r);
   fflush(stdout);
   if (result == CMD_FAILED || (result != CMD_OK && r->began_ms)) {
-    fprintf(stderr, "kofn: the restore has not come to its end; run it again with --at %s\n",
+    fprintf(stderr, "kofn: the restore has not finished; run it again with --at %s\n",
             moment_utc(r->at_ms).text);
     return CMD_FAILED;
   }
@@ -109,14 +109,14 @@ int cmd_bucket_restore(const struct cmd_args *a) {
   const int64_t now_ms = (int64_t)realtime_ms();
   if (a->word_count > 1 || moment_is_split(a->address))
     return cmd_misused("bucket",
-                       "too many words; a TIME with spaces needs quotes: --at \"2h ago\"");
+                       "too many arguments; a TIME with spaces needs quotes: --at \"2h ago\"");
   if (strchr(a->words[0], '/'))
-    return cmd_misused("bucket", "wants only the bucket's name; a folder goes after --prefix");
+    return cmd_misused("bucket", "takes only the bucket's name; a folder goes after --prefix");
   const char *fault = moment_parse(a->at, now_ms, &r.at_ms);
   if (fault) return cmd_misused("bucket", "--at `%s` %s", a->at, fault);
   if (a->prefix && strlen(a->prefix) > OBJECT_KEY_BYTES_MAX)
     return cmd_misused("bucket", "--prefix is longer than any key");
-  fprintf(r.notes, "Back to %s, which is %s, %s.\n", moment_local(r.at_ms).text,
+  fprintf(r.notes, "Restoring to %s, which is %s, %s.\n", moment_local(r.at_ms).text,
           moment_utc(r.at_ms).text, moment_age(r.at_ms, now_ms).text);
   fflush(stdout);
   return print_summary(&r, restore_pages(&r));

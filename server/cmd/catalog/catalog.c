@@ -150,7 +150,7 @@ static int problems_refuse(const struct cmd_args *a, json_t *problems) {
   problems_print(problems, file);
   advice_print(
       ADVICE_CATALOG, "kofn: the file is refused%s",
-      json_array_size(problems) < CATALOG_PROBLEMS_MAX ? "" : ", and may have more faults");
+      json_array_size(problems) < CATALOG_PROBLEMS_MAX ? "" : ", and may have more errors");
   return CMD_REFUSED;
 }
 
@@ -169,7 +169,7 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
   }
   if (a->json) print_json(report);
   if (report_is(report, "done")) return CMD_OK;
-  advice_print("`kofn status` says how the cluster is; the same command then does the rest",
+  advice_print("`kofn status` shows the cluster's health; repeat the command to apply the rest",
                "kofn: %s", text_of(report, "error"));
   return CMD_FAILED;
 }
@@ -210,7 +210,7 @@ int cmd_catalog_change(const struct cmd_args *a) {
   if (err < 0 || text.failed) {
     advice_print(
         ADVICE_CATALOG, "kofn: %s: %s", a->words[0],
-        text.failed ? "with its aliases written out it is larger than 32 MiB" : err_words(err));
+        text.failed ? "with its aliases expanded it is larger than 32 MiB" : err_words(err));
     return CMD_REFUSED;
   }
   const int status = catalog_send(a, &parsed, (const char *)text.data);

@@ -97,8 +97,9 @@ void import_drives_users_read(struct import_run *r) {
   struct config_error e;
   if (root && root_is_disabled(r)) {
     import_leave(&r->found, CATALOG_KEYS, root,
-                 "MinIO has root access off, so root's keys are not imported. A host that starts "
-                 "with this pair accepts it, and needs a password that no application has");
+                 "MinIO has root access disabled, so root's keys are not imported. A kofn host "
+                 "that is started with these credentials accepts them, so give it a root password "
+                 "that no application knows");
     root = NULL;
   }
   if (minio_iam_read(r->volume, files, &e) < 0) {
@@ -128,7 +129,7 @@ int import_drives_config_read(struct import_run *r) {
   if (err == -ENOKEY && !r->a->force && !r->a->verify && !r->a->verify_bytes)
     return import_report_error(r, CMD_REFUSED,
                                "%s. With an external KMS, import from a running MinIO. --force "
-                               "takes what is not encrypted",
+                               "imports what is not encrypted",
                                e.text);
   if (r->a->objects_only) return CMD_OK;
   if (err < 0 && err != -ENOENT) import_leave(&r->found, CATALOG_BUCKETS, "*", "%s", e.text);

@@ -57,7 +57,7 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
-    sentence_add(s, " Notes on what may not be the same: %llu; see above.",
+    sentence_add(s, " Notes on possible differences: %llu; see above.",
                  (unsigned long long)r->report.notes);
   else
     sentence_add(s, " %s.", none);
@@ -112,7 +112,7 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes, json_t 
   keys_check(r, &whole);
   if (r->refusal[0]) return refuse(r, &s, totals);
   const int status =
-      verdict(r, &s, "Everything has a counterpart", "Things that will stay behind", totals);
+      verdict(r, &s, "Everything can be imported", "Things that will stay behind", totals);
   return known && needed <= room ? status : CMD_FAILED;
 }
 
@@ -168,7 +168,7 @@ static _waits_ int run_import(struct import_run *r, json_t *totals) {
   if (r->refusal[0]) return refuse(r, NULL, totals);
   if (status == CMD_OK && may_refuse && r->report.findings)
     status = import_report_error(r, CMD_FAILED,
-                                 "nothing is copied, because what cannot be read may be encrypted");
+                                 "nothing is copied, because the unreadable data may be encrypted");
   if (status == CMD_OK) status = import_target_open(r);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
   if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : NULL, &sum);
@@ -185,7 +185,7 @@ static int options_check(struct import_run *r) {
   const bool verifies = a->verify || a->verify_bytes;
   char size[64];
   if (verifies && (a->plan || a->deletes || a->force))
-    return cmd_misused("import", "--verify only compares, and does not go with %s",
+    return cmd_misused("import", "--verify only compares, and cannot be used with %s",
                        a->plan      ? a->plan
                        : a->deletes ? a->deletes
                                     : a->force);
@@ -197,7 +197,7 @@ static int options_check(struct import_run *r) {
   snprintf(size, sizeof size, "%s", a->bandwidth);
   if (strlen(size) > 2 && strcmp(size + strlen(size) - 2, "/s") == 0) size[strlen(size) - 2] = 0;
   if (config_parse_size(size, &r->bytes_per_second) == 0 && r->bytes_per_second > 0) return CMD_OK;
-  return cmd_misused(r->command, "--bandwidth takes bytes a second such as 100MiB, and not `%s`",
+  return cmd_misused(r->command, "--bandwidth takes bytes per second such as 100MiB, and not `%s`",
                      a->bandwidth);
 }
 

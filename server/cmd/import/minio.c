@@ -46,8 +46,9 @@ static _waits_ json_t *json_read(struct import_run *r, const char *path) {
 /* ---- the configuration ---- */
 
 #define NO_PLUGIN \
-  "kofn asks no other service whether a request is allowed; write its rules as policies"
-#define NO_AUDIT "kofn sends its logs to no service; collect server.access_log and server.audit_log"
+  "kofn does not support an external authorization service; write its rules as policies"
+#define NO_AUDIT \
+  "kofn does not send logs to an external service; collect server.access_log and server.audit_log"
 
 /* The external services that MinIO may use. Without one that decides access, rights differ. */
 static const struct service {
@@ -126,8 +127,8 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
   if (counted > (long long)listed)
     import_note(&r->found, CATALOG_BUCKETS, bucket,
                 "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
-                "lately, they are hidden, as a/b is behind a key a, and stay behind; the manual's "
-                "page on the import says how to find them",
+                "recently, they are hidden (MinIO does not list a/b if a key a exists) and are not "
+                "imported; the manual's page on the import says how to find them",
                 counted, (unsigned long long)listed);
 }
 

@@ -148,8 +148,8 @@ static void walk_ledger_close(struct walk *w) {
   ledger_close(&w->ledger);
   if (w->ledger.err < 0)
     import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
-                "what clients delete in kofn may be copied again, because the file of the copied "
-                "versions cannot be kept: %s",
+                "objects that clients delete in kofn may be imported again, because the record of "
+                "imported versions cannot be saved: %s",
                 err_words(w->ledger.err));
 }
 
@@ -195,7 +195,7 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (import_stopped)
     return import_report_error(r, CMD_FAILED, "interrupted%s",
-                               r->watch ? "" : "; the same `kofn import` goes on from here");
+                               r->watch ? "" : "; the same `kofn import` resumes from here");
   if (import_drives_check(r) != CMD_OK) return CMD_FAILED;
   if (err < 0 && r->report.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));

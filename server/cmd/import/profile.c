@@ -100,7 +100,8 @@ int import_profile_read(struct import_run *r) {
         r->command, "--from takes no key; set KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY");
   const char *slash = strchr(is_url ? strstr(a->from, "://") + 3 : a->from, '/');
   if (slash && slash[1])
-    return cmd_misused(r->command, "--from names a store, and no path; --bucket chooses a bucket");
+    return cmd_misused(r->command,
+                       "--from takes the store's URL without a path; --bucket chooses a bucket");
   if (is_url) profile_set(p, "url", slice_str(a->from));
   profile_set(p, "ca_file", slice_str(a->from_cacert));
   if (a->profile && !aws_read(a->profile, p) && !(is_url && mc_read(a->profile, p)))

@@ -130,7 +130,7 @@ int import_report_error(struct import_run *r, int status, const char *fmt, ...) 
   fflush(stdout);
   sentence_add(&s, "%s", r->report.error);
   char advice[64];
-  snprintf(advice, sizeof advice, "`kofn help %s` says how it is used", r->command);
+  snprintf(advice, sizeof advice, "run `kofn help %s` for usage", r->command);
   if (r->watch)
     fprintf(stderr, "%s\n", s.text);
   else

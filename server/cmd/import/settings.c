@@ -74,7 +74,7 @@ static void base_keep(struct import_run *r, json_t *next) {
   const int err = has_path ? base_write(next, path) : -ENOENT;
   if (err < 0)
     import_note(&r->found, CATALOG_USERS, "*",
-                "a later run will not follow changed users and settings%s, because %s%s%s",
+                "a later run will not update changed users and settings%s, because %s%s%s",
                 r->watch ? "" : " without --force", has_path ? path : "HOME is not set",
                 has_path ? ": " : "", has_path ? err_words(err) : "");
 }
@@ -160,7 +160,7 @@ static struct import_merge merge_of(const struct import_run *r, enum import_stag
 static int report_failed(struct import_run *r, const json_t *report) {
   const json_t *problem = json_array_get(json_object_get(report, "problems"), 0);
   if (!report) return CMD_FAILED;
-  return import_report_error(r, CMD_FAILED, "kofn does not take the users and settings: %s%s%s",
+  return import_report_error(r, CMD_FAILED, "kofn rejects the users and settings: %s%s%s",
                              text_of(problem, "where"), problem ? ": " : "",
                              problem ? text_of(problem, "cause") : text_of(report, "error"));
 }
@@ -219,12 +219,13 @@ static _waits_ bool problems_drop(struct import_run *r, const json_t *problems) 
 
 static void lost_base_note(struct import_run *r) {
   char path[PATH_MAX];
-  import_note(&r->found, CATALOG_USERS, "*",
-              "the state file (%s) is missing or does not know all that differs in kofn. If an "
-              "earlier import has set that up, run this one as the same user on the same machine, "
-              "with the same --from. If that file is gone, --plan --force lists what would change, "
-              "and --force takes the source's users and settings; it overwrites no object",
-              state_path(r, ".json", path) ? path : "HOME is not set");
+  import_note(
+      &r->found, CATALOG_USERS, "*",
+      "the state file (%s) is missing or does not explain all differences in kofn. If an earlier "
+      "import created these users and settings, run this one as the same user on the same machine, "
+      "with the same --from. If that file is gone, --plan --force lists what would change, and "
+      "--force imports the source's users and settings; it overwrites no object",
+      state_path(r, ".json", path) ? path : "HOME is not set");
 }
 
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */

@@ -101,8 +101,7 @@ static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
     const size_t len = call.bucket.len;
     if (!s3_bucket_name_valid(call.bucket))
       return import_report_error(
-          r, CMD_REFUSED, "`%s` is no name that a bucket can have: a name has " S3_BUCKET_NAME_RULE,
-          name);
+          r, CMD_REFUSED, "`%s` is not a valid bucket name: a name has " S3_BUCKET_NAME_RULE, name);
     if (r->volume ? !json_object_getn(listed, name, len)
                   : !await_remote_read(r->source, &call) && call.status == 404)
       return import_report_error(r, CMD_REFUSED, "the source has no bucket `%s`", name);
@@ -330,8 +329,8 @@ static int buckets_name(struct import_run *r, json_t *names) {
   json_object_foreach(names, name, unused) {
     if (!catalog_entry(r->cluster, CATALOG_BUCKETS, name))
       return import_report_error(r, CMD_REFUSED,
-                                 "kofn has no bucket `%s`, and --objects-only makes none; "
-                                 "`kofn bucket create` does, or --bucket chooses others",
+                                 "kofn has no bucket `%s`, and --objects-only creates none; `kofn "
+                                 "bucket create` does, or --bucket chooses others",
                                  name);
     import_put(&r->found, catalog_entries(r->found.catalog, CATALOG_BUCKETS), name, json_object());
   }

@@ -100,8 +100,8 @@ static int key_make(struct import_run *r) {
   free(body);
   if (status / 100 != 2)
     return import_report_error(r, CMD_FAILED,
-                               "cannot make a key of root: %s; set KOFN_ROOT_ACCESS_KEY and "
-                               "KOFN_ROOT_SECRET_KEY to one",
+                               "cannot create an access key for root: %s; set KOFN_ROOT_ACCESS_KEY "
+                               "and KOFN_ROOT_SECRET_KEY to one",
                                status < 0 ? err_words(status) : text_of(answer, "error"));
   r->own_key = TAKE(answer);
   return CMD_OK;

@@ -197,11 +197,11 @@ int cmd_help(const struct cmd_args *a) {
       json_array_append_new(all, describe(c));
     print_json(all);
   } else {
-    printf("kofn " KOFN_VERSION ": an erasure-coded object store with an S3 front\n\n");
+    printf("kofn " KOFN_VERSION ": an erasure-coded S3 object store\n\n");
     printf("usage: kofn COMMAND [ARGUMENT...]\n\n");
     for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
       printf("  %-10s %s\n", c->name, c->summary);
-    printf("\n`kofn help COMMAND` says more.\n");
+    printf("\nRun `kofn help COMMAND` for details.\n");
   }
   return CMD_OK;
 }

@@ -125,7 +125,7 @@ static void print_verbs(const struct cmd *c, size_t option) {
 /* Names the forms of `like`'s verb, or all verbs without one. `unknown_verb` may be NULL. */
 static int refuse_form(const struct cmd *c, const struct cmd_form *like, const char *unknown_verb) {
   const char *before = "`";
-  fprintf(stderr, "kofn %s: wants ", c->name);
+  fprintf(stderr, "kofn %s: needs ", c->name);
   if (!like) print_verbs(c, 0);
   for (const struct cmd_form *f = c->forms; like && f->verb; f++) {
     if (!same_verb(f, like)) continue;
@@ -169,7 +169,7 @@ static int check_options(const struct cmd *c, const struct cmd_form *f, struct c
   if (count == 1 || (count == 0 && !f->needed)) return CMD_OK;
   const struct cmd_option *o = cmd_option_of(c, f->either[0]);
   if (!f->either[1]) return cmd_misused(c->name, "%s %s is missing", o->name, o->value);
-  return cmd_misused(c->name, "wants either %s or %s%s", o->name,
+  return cmd_misused(c->name, "needs either %s or %s%s", o->name,
                      cmd_option_of(c, f->either[1])->name, count ? ", not both" : "");
 }
 
@@ -192,16 +192,16 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
     if (word && !(w->traits & WORD_NO_COLON && is_address(word)))
       taken = w->traits & WORD_MANY ? a->word_count - admin_last : taken + 1;
     else if (word && !(w->traits & WORD_OPTIONAL) && !is_host_and_port(word))
-      return cmd_misused(c->name, "`%s` wants %s, which has no colon, not `%s`", f->verb, w->name,
+      return cmd_misused(c->name, "`%s` needs %s, which has no colon, not `%s`", f->verb, w->name,
                          word);
     else if (!(w->traits & WORD_OPTIONAL))
       return refuse_form(c, f, NULL);
   }
   if (f->surplus && a->words[taken] && !is_address(a->words[taken]))
-    return cmd_misused(c->name, "`%s` is a word too many for `%s`; %s", a->words[taken], f->verb,
-                       f->surplus);
+    return cmd_misused(c->name, "`%s` is one argument too many for `%s`; %s", a->words[taken],
+                       f->verb, f->surplus);
   if (a->word_count > taken + (c->admin != NULL)) {
-    fprintf(stderr, "kofn %s: too many words for `%s ", c->name, c->name);
+    fprintf(stderr, "kofn %s: too many arguments for `%s ", c->name, c->name);
     cmd_form_print(stderr, c, f, true);
     fputs("`\n", stderr);
     return advice_help(c->name);

@@ -8,7 +8,7 @@
 
 /* clang-format off */
 const struct cmd cmd_rows_tools[] = {
-  {"cert", "make a certificate for trying TLS out",
+  {"cert", "create a self-signed certificate for testing TLS",
    FORMS({"self-signed", cmd_cert, {{"NAME", WORD_OPTIONAL | WORD_MANY,
           "a hostname, a wildcard such as '*.s3.example.com', or an IP address; unless given: "
           "localhost, 127.0.0.1, ::1 and the name of this machine"}}, {AT(dir), AT(days)}}),
@@ -16,15 +16,16 @@ const struct cmd cmd_rows_tools[] = {
             "where the files go (the current directory unless given); none is overwritten"},
            {AT(days), "--days", "N",
             "how long the certificate is valid: 1 to 3650 (365 unless given)"}),
-   "Writes cert.pem and key.pem for trying TLS out, and prints the lines that use them."},
+   "Writes cert.pem and key.pem for testing TLS, and prints the settings that use them."},
 
   {"bench", "measure the erasure code, or a whole cluster",
    FORMS({"codec", cmd_bench_codec, {{"OPTION", WORD_OPTIONAL | WORD_MANY | WORD_DASHED}},
-          .help = "measures the erasure code, in the options and columns of Ceph's benchmark:",
+          .help = "measures the erasure code, with the options and columns of Ceph's benchmark:",
           .bench = bench_codec_table},
          {"system", cmd_bench_system, {{"OPTION", WORD_OPTIONAL | WORD_MANY | WORD_DASHED}},
-          .help = "puts a cluster under PUT, GET and degraded GET, once for each XOR kernel and "
-                  "pool, and says which differences are more than noise:",
+          .help =
+          "measures PUT, GET and degraded GET on a cluster, once for each XOR kernel and pool, and "
+          "says which differences are more than noise:",
           .bench = bench_system_table}),
    .notes = {"Exit status: 0 done, 1 failed, 2 refused."}},
 
@@ -32,10 +33,10 @@ const struct cmd cmd_rows_tools[] = {
    FORMS({"", cmd_version, {{"", WORD_OPTIONAL | WORD_DASHED}, IGNORED}}),
    .about = "Prints the version."},
 
-  {"help", "say how a command is used",
+  {"help", "show the usage of a command",
    FORMS({"", cmd_help, {{"COMMAND", WORD_OPTIONAL}, IGNORED}, {AT(json)}}),
    OPTIONS({AT(json), "--json", NULL, "without COMMAND, describes all commands as JSON."}),
-   "Says how a command is used, as --help or -h after the command does."},
+   "Shows the usage of a command, as --help or -h after the command does."},
   {0},
 };
 /* clang-format on */

@@ -5,16 +5,15 @@
 
 const struct cmd_option cmd_admin_options[] = {
     {AT(host), "--host", "H",
-     "in place of ADMIN, asks a host on another machine over TLS: NAME or NAME:PORT of its admin "
-     "port (" CMD_ADMIN_PORT " unless given)"},
+     "instead of ADMIN, connects to a host on another machine over TLS: NAME or NAME:PORT of its "
+     "admin port (" CMD_ADMIN_PORT " unless given)"},
     {AT(cacert), "--cacert", "FILE",
-     "the certificates to trust (AWS_CA_BUNDLE, or the system's, unless given)"},
+     "the CA certificates to trust (default: AWS_CA_BUNDLE, or the system's)"},
     {0},
 };
 const char cmd_admin_note[] =
-    "Over TLS, a key of root or of an operator comes from KOFN_ROOT_ACCESS_KEY and "
-    "KOFN_ROOT_SECRET_KEY, or else "
-    "from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
+    "Over TLS, the credentials of root or of an operator are read from KOFN_ROOT_ACCESS_KEY and "
+    "KOFN_ROOT_SECRET_KEY, or else from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
 
 const struct cmd *cmd_next(const struct cmd *after) {
   static const struct cmd *const parts[] = {cmd_rows_cluster, cmd_rows_access, cmd_rows_data,

@@ -91,20 +91,22 @@ int cmd_replicate_add(const struct cmd_args *a) {
   }
   const char *to = text_of(doc, "to");
   if (flag_of(doc, "made")) printf("Made the bucket %s.\n", to);
-  printf("%s now copies itself to %s. `kofn replicate status` says how far it is.\n",
+  printf("%s now copies itself to %s. `kofn replicate status` shows its progress.\n",
          text_of(doc, "bucket"), to);
   rules_print("copies", json_object_get(doc, "rules"));
   rules_print("in place of", json_object_get(doc, "replaced"));
   if (flag_of(doc, "unmatched"))
     printf(
-        "note: no key of %s begins with that prefix so far. It is no pattern, and case counts.\n",
+        "note: no key of %s begins with that prefix so far. A prefix is case-sensitive, and has no "
+        "wildcards.\n",
         text_of(doc, "bucket"));
   if (flag_of(doc, "loses_locks"))
-    printf("note: %s has no object lock, so the copies get no retention and no legal hold.\n", to);
+    printf("note: %s has no object lock, so the replicas get no retention and no legal hold.\n",
+           to);
   if (!flag_of(doc, "versioned"))
     printf(
         "note: %s keeps no versions, so what is overwritten here is lost there too, and a delete "
-        "marker that is copied removes the object.\n",
+        "marker that is replicated removes the object.\n",
         to);
   return CMD_OK;
 }
@@ -116,7 +118,7 @@ int cmd_replicate_remove(const struct cmd_args *a) {
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json)
     printf(
-        "%s no longer copies itself to %s. What is there stays, and changes that still waited are "
+        "%s is no longer replicated to %s. Existing replicas are kept, and pending changes are "
         "dropped.\n",
         text_of(doc, "bucket"), text_of(doc, "to"));
   return result;
@@ -129,8 +131,9 @@ int cmd_replicate_resync(const struct cmd_args *a) {
   const int result = ask(a, "POST", &p, &doc);
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json)
-    printf("%s is being compared with its targets. `kofn replicate wait %s` waits for that.\n",
-           text_of(doc, "bucket"), text_of(doc, "bucket"));
+    printf(
+        "A full scan of %s and its targets has started. `kofn replicate wait %s` waits for it.\n",
+        text_of(doc, "bucket"), text_of(doc, "bucket"));
   return result;
 }
 
@@ -145,7 +148,7 @@ static void sentences_print(const char *lead, const json_t *list) {
 }
 
 static void backup_print(const char *remote, const json_t *plan) {
-  printf("Every bucket, present and future, is copied to %s/%sNAME.\n", remote,
+  printf("Every bucket, present and future, is replicated to %s/%sNAME.\n", remote,
          text_of(plan, "bucket_prefix"));
 }
 
@@ -172,7 +175,9 @@ int cmd_replicate_add_all(const struct cmd_args *a) {
     printf("The check has passed. A dry run starts no backup.\n");
   } else {
     backup_print(text_of(doc, "remote"), doc);
-    printf("So is the catalog. `kofn replicate wait` returns when all has arrived.\n");
+    printf(
+        "The catalog is replicated too. `kofn replicate wait` returns when everything has "
+        "arrived.\n");
   }
   return result;
 }
@@ -190,8 +195,8 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
   while (result == CMD_OK && number_of(doc, "removed")) result = ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK)
     printf(
-        "The backup to %s has stopped. What is there stays. The buckets' own rules stay too, and\n"
-        "the catalog is copied as long as the remote has a catalog_bucket.\n",
+        "The backup to %s has stopped. Existing replicas and the buckets' own rules are kept, and\n"
+        "the catalog is replicated as long as the remote has a catalog_bucket.\n",
         a->words[0]);
   return result;
 }
@@ -301,7 +306,8 @@ int cmd_replicate_status(const struct cmd_args *a) {
     return CMD_OK;
   }
   json_array_foreach(targets, i, item) target_print(item);
-  if (i == 0) printf("No bucket has a target. `kofn help replicate` shows how to give it one.\n");
+  if (i == 0)
+    printf("No bucket has a replication target. `kofn help replicate` shows how to add one.\n");
   json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item, targets);
   const char *remote;
   json_object_foreach(json_object_get(doc, "backups"), remote, item) backup_print(remote, item);
@@ -326,7 +332,7 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
     s->hopeless = "the remote refuses a bucket";
   else if (refused_ms || (number_of(copy, "through_ms") < goal_ms && !flag_of(copy, "stuck")))
     s->behind = true;
-  if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be copied";
+  if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be replicated";
   if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
   if (!s->bucket && text_of(copy, "to")[0] && !flag_of(copy, "pending") &&
       (refused_ms || number_of(copy, "refused")))
@@ -337,12 +343,11 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
   if (!s->behind && !s->hopeless) {
-    if (s->failing)
-      puts("All that was written before has arrived. Later changes may have to wait.");
+    if (s->failing) puts("All earlier writes are replicated. Later changes may still be pending.");
     return CMD_OK;
   }
   if (s->behind)
-    sentence_add(&next, "`kofn replicate status` says how it goes on");
+    sentence_add(&next, "`kofn replicate status` shows the progress");
   else if (s->bucket)
     sentence_add(&next, "once the cause is fixed, `kofn replicate resync %s` tries again at once",
                  s->bucket);
@@ -351,8 +356,9 @@ static int standing_tell(const struct state *s) {
   const char *cause = s->cause ? s->cause : "";
   int len = (int)strlen(cause);
   if (len && cause[len - 1] == '.') len--; /* The sentence goes on. */
-  advice_print(next.text, "kofn: %s%s%.*s", s->behind ? "not all is copied yet" : s->hopeless,
-               s->cause ? ": " : "", len, cause);
+  advice_print(next.text, "kofn: %s%s%.*s",
+               s->behind ? "not everything is replicated yet" : s->hopeless, s->cause ? ": " : "",
+               len, cause);
   return CMD_FAILED;
 }
 
@@ -361,7 +367,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
   const uint64_t began_ns = uv_hrtime();
   uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
-    return cmd_misused("replicate", "--timeout wants a time such as 90s or 2h, not `%s`",
+    return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
                        a->timeout);
   for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
     const int result = targets_ask(a, catalog_ms, &doc);
@@ -422,24 +428,24 @@ static void causes_advise(const struct causes *c, const json_t *target) {
   const char *bucket = text_of(target, "bucket");
   struct sentence s = {""};
   if (c->failed)
-    sentence_add(&s, "mend what has failed, and run `kofn replicate verify %s` again", bucket);
+    sentence_add(&s, "fix what has failed, and run `kofn replicate verify %s` again", bucket);
   else if (c->missing && number_of(target, "refused"))
     sentence_add(&s,
-                 "`kofn replicate status %s` says why objects are refused, and once that is "
-                 "mended, `kofn replicate resync %s` copies them",
+                 "`kofn replicate status %s` says why objects are refused, and once that is fixed, "
+                 "`kofn replicate resync %s` copies them",
                  bucket, bucket);
   else if (c->missing && strcmp(text_of(target, "state"), "current") != 0)
-    sentence_add(&s, "the copying is behind, so run `kofn replicate wait %s` and verify again",
+    sentence_add(&s, "replication is behind, so run `kofn replicate wait %s` and verify again",
                  bucket);
   else if (c->missing)
     sentence_add(&s, "`kofn replicate resync %s` copies what is missing", bucket);
   else if (c->differs)
     sentence_add(&s,
                  "`kofn replicate resync %s` sends tags and locks again, but shortens no lock; if "
-                 "an object's bytes or metadata differ, write it anew",
+                 "an object's bytes or metadata differ, write it again",
                  bucket);
   else
-    sentence_add(&s, "copying again will not change that, for the reasons above");
+    sentence_add(&s, "a resync will not change that, for the reasons above");
   fflush(stdout);
   fprintf(stderr, "kofn: %s is not known to be complete; %s\n", text_of(target, "to"), s.text);
 }
@@ -513,7 +519,8 @@ static int target_print_failed(const struct cmd_args *a, const json_t *target) {
   } while (text_of(page, "next")[0]);
   fflush(stdout);
   if (strcmp(text_of(target, "state"), "current") != 0)
-    fprintf(stderr, "note: %s -> %s is %s, so changes may still wait, and the list may grow\n",
+    fprintf(stderr,
+            "note: %s -> %s is %s, so changes may still be pending, and the list may grow\n",
             bucket, to, text_of(target, "state"));
   return CMD_OK;
 }

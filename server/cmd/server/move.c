@@ -156,7 +156,7 @@ static void record_load(struct attempt *a) {
 
 static bool record_store(struct attempt *a) {
   const int err = move_record_store(a->move->volumes, &a->record);
-  if (err < 0) log_error("move", "cannot write the record of the move: %s", err_words(err));
+  if (err < 0) log_error("move", "cannot write the record of the migration: %s", err_words(err));
   return err == 0;
 }
 
@@ -184,8 +184,8 @@ static void volumes_survey(struct attempt *a) {
   if (!changed) return;
   if (r->served)
     log_warn("move",
-             "MinIO's files have changed since the move. kofn adds what is new there, and keeps "
-             "all that its own clients have written or deleted");
+             "MinIO's files have changed since the migration. kofn adds what is new there, and "
+             "keeps all that its own clients have written or deleted");
   r->concluded = false;
   json_decref(r->fingerprints);
   r->fingerprints = json_incref(now);
@@ -209,7 +209,7 @@ static int attempt_copy(struct attempt *a, struct child count) {
   if (!count.pid) count = child_start(a, "count", transfer_count);
   if (step_wait(a, count, NULL) != CMD_OK || stopping(a)) return CMD_REFUSED;
   if (!space_suffices(a)) return CMD_REFUSED;
-  log_info("move", "taking over %llu version%s with %s; clients get 503 until all is verified",
+  log_info("move", "migrating %llu version%s with %s; clients get 503 until all is verified",
            (unsigned long long)counted->versions, counted->versions == 1 ? "" : "s",
            bytes_words((long long)counted->bytes).text);
   return record_store(a) ? transfer_with_host(a) : CMD_FAILED;
@@ -228,7 +228,7 @@ static int record_serving(struct attempt *a) {
 static int attempt_failed(struct attempt *a, int status, bool has_source) {
   const bool may_wait = (a->record.served || !has_source) && !a->host_refused;
   if (may_wait && is_on(LATER)) {
-    log_warn("move", "serving although the move has failed, as " LATER
+    log_warn("move", "serving although the migration has failed, as " LATER
                      " says. Objects of MinIO "
                      "may be missing, and every start that finds its files tries again");
     a->record.concluded = false;
@@ -237,7 +237,7 @@ static int attempt_failed(struct attempt *a, int status, bool has_source) {
   }
   log_error("move",
             "kofn does not serve, because the move has failed; see above. MinIO's data is as it "
-            "was, and the next `kofn server` goes on from here%s",
+            "was, and the next `kofn server` resumes from here%s",
             may_wait ? ". To serve only what kofn has meanwhile, set " LATER "=on" : "");
   return status;
 }
@@ -255,20 +255,20 @@ static int attempt_run(struct attempt *a) {
     return CMD_OK;
   }
   if (!is_accepted(r) || is_on(AGAIN)) {
-    if (!has_source) log_error("move", "MinIO's files are gone, and the move has not ended");
+    if (!has_source) log_error("move", "MinIO's files are gone, and the migration has not ended");
     status = has_source ? attempt_copy(a, count) : CMD_REFUSED;
   }
   if (stopping(a)) return CMD_OK;
   if (status != CMD_OK) return attempt_failed(a, status, has_source);
   if (!is_accepted(r)) {
     log_error("move",
-              "kofn does not serve, because it has not taken over what the lines above name. "
-              "MinIO's files are untouched. Remove the cause and start again, or set " ACCEPT
-              "=%s to serve without it",
+              "kofn does not serve, because it has not migrated the items listed above. MinIO's "
+              "files are untouched. Remove the cause and start again, or set " ACCEPT
+              "=%s to serve without them",
               r->code);
     return CMD_REFUSED;
   }
-  if (r->code[0]) log_warn("move", "serving without what was not taken over, as " ACCEPT " says");
+  if (r->code[0]) log_warn("move", "serving without what was not migrated, as " ACCEPT " says");
   return record_serving(a);
 }
 
@@ -289,10 +289,10 @@ static int attempt_run_locked(struct attempt *a) {
     close(lock);
   } else {
     log_error("move", "%s: %s", m->volumes->paths[0],
-              lock == -EWOULDBLOCK ? "another kofn is moving or removing MinIO's files"
+              lock == -EWOULDBLOCK ? "another kofn is migrating or remigrating MinIO's files"
                                    : err_words(lock));
   }
-  if (stopping(a)) log_info("move", "stopped; the next start goes on from here");
+  if (stopping(a)) log_info("move", "stopped; the next start resumes from here");
   munmap(a->shared, sizeof *a->shared);
   return status;
 }

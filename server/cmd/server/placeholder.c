@@ -9,7 +9,7 @@
 #include "server/xml/write.h"
 #include "storage/loop/env_uv_fiber.h"
 
-#define MOVING "kofn is taking over MinIO's data, and serves when that is verified"
+#define MOVING "kofn is migrating MinIO's data, and serves when that is verified"
 #define BUFFER_BYTES (1u << 20)
 #define ANSWER_BYTES_MAX 4096
 #define CONNECTIONS_MAX 1024

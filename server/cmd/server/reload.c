@@ -47,7 +47,7 @@ static bool print_labels(const json_t *doc, const char *member, const char *titl
 int cmd_reload(const struct cmd_args *a) {
   char path[8192] = "/admin/v1/reload?drop_keys=";
   if (a->pid && (a->drop_key || a->json))
-    return cmd_misused("reload", "--pid goes with no other option");
+    return cmd_misused("reload", "--pid cannot be used with other options");
   if (a->pid) return reload_by_signal(a->pid);
   for (const struct cmd_given *g = a->given; g < a->given + a->given_count; g++)
     if (g->option == CMD_AT(drop_key) &&

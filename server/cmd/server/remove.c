@@ -17,7 +17,7 @@
 #include "server/cmd/server/steps.h"
 #include "server/minio/drives/volume.h"
 
-#define HELP "`kofn help minio` says how it is used"
+#define HELP "run `kofn help minio` for usage"
 #define refuse(...) \
   (advice_print(HELP, "kofn minio: nothing is removed: " __VA_ARGS__), CMD_REFUSED)
 
@@ -44,8 +44,8 @@ static int files_check(struct removal *r) {
     if (survey.err < 0) return refuse("cannot read all of %s: %s", volume, err_words(survey.err));
     if (!hash_set_has(r->record.fingerprints, survey.fingerprint))
       return refuse(
-          "MinIO's files in %s have changed since the move. Stop MinIO, and start `kofn server` "
-          "once with KOFN_MOVE_AGAIN=on to take the changes over",
+          "MinIO's files in %s have changed since the migration. Stop MinIO, and start `kofn "
+          "server` once with KOFN_MOVE_AGAIN=on to take the changes over",
           volume);
   }
   return CMD_OK;
@@ -105,10 +105,9 @@ static int removal_verify(struct removal *r, bool resumes) {
   fflush(stdout);
   if (r->differences && !r->args->force)
     return refuse(
-        "MinIO's files may have the only copy of what the lines above name. If MinIO had "
-        "MINIO_KMS_SECRET_KEY, this command needs it too. If you need none of what is named, for "
-        "instance because clients have deleted or replaced it in kofn, run `kofn minio remove "
-        "--force`");
+        "MinIO's files may have the only copy of the items listed above. If MinIO had "
+        "MINIO_KMS_SECRET_KEY, this command needs it too. If you need none of them, for instance "
+        "because clients have deleted or replaced them in kofn, run `kofn minio remove --force`");
   return CMD_OK;
 }
 
@@ -118,7 +117,7 @@ static int removal_check(struct removal *r) {
     resumes |= minio_files_state(r->volumes.paths[i]) == MINIO_FILES_RETIRED;
   if (!r->record.served || !r->record.concluded || r->record.code[0] || r->record.uncopied)
     return refuse(
-        "MinIO's files have objects that kofn could not take over. A `kofn server` with "
+        "MinIO's files have objects that kofn could not migrate. A `kofn server` with "
         "KOFN_MOVE_AGAIN=on names them, and tries again");
   int status = health_check(r);
   if (status == CMD_OK) status = files_check(r);
@@ -132,7 +131,7 @@ static int removal_check(struct removal *r) {
 /* ---- the removal ---- */
 
 static int removal_failed(const char *volume, int err) {
-  advice_print(HELP, "kofn minio: %s: %s; `kofn minio remove` goes on from here", volume,
+  advice_print(HELP, "kofn minio: %s: %s; `kofn minio remove` resumes from here", volume,
                err_words(err));
   return CMD_FAILED;
 }
@@ -167,7 +166,7 @@ int cmd_minio_remove(const struct cmd_args *a) {
   if (!host) return CMD_FAILED;
   const json_t *files = json_object_get(host, "minio_files"), *path;
   if (!json_is_object(files)) {
-    puts("This host knows of no files of MinIO.");
+    puts("This host has no record of any MinIO files.");
     return CMD_OK;
   }
   struct removal r = {.args = a, .unverified = buckets};
@@ -181,7 +180,7 @@ int cmd_minio_remove(const struct cmd_args *a) {
   move_record_load(&r.volumes, &r.record);
   int status;
   if (lock == -EWOULDBLOCK)
-    status = refuse("another kofn is moving or removing MinIO's files");
+    status = refuse("another kofn is migrating or remigrating MinIO's files");
   else if (lock < 0 || r.record.serial == 0 || r.record.id != number_of(files, "move_id"))
     status = refuse("run this on the host's machine or in its container, as its user or as root");
   else

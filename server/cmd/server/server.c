@@ -124,7 +124,7 @@ static int server_local_keys(struct config *s) {
     bool ok = fgets(line, sizeof line, f) && sscanf(line, "%20s %40s", access_key, secret_key) == 2;
     fclose(f);
     if (!ok) {
-      advice_log("%s holds no key pair; move it away to have a new one made%s", path,
+      advice_log("%s holds no key pair; move it away to generate a new one%s", path,
                  next_step_words(NEXT_SET_ASIDE, path).text);
       return ERR_CONFIG;
     }
@@ -141,7 +141,7 @@ static int server_local_keys(struct config *s) {
     advice_log("cannot write %s: %s", path, next_file_error(err, path).text);
     return err;
   }
-  printf("access key: %s\nsecret key: %s\n(shown this once; kept in %s)\n", access_key, secret_key,
+  printf("access key: %s\nsecret key: %s\n(shown only once; kept in %s)\n", access_key, secret_key,
          path);
   fflush(stdout);
   return config_add_user(s, "root", access_key, secret_key);

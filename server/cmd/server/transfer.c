@@ -229,7 +229,7 @@ static int transfer_conclude(struct transfer *t) {
   struct attempt *a = t->attempt;
   struct move_record *r = &a->record;
   if (!volumes_match_stamps(a->move->volumes, r)) {
-    log_error("move", "MinIO has run on these volumes during the move; stop it");
+    log_error("move", "MinIO has run on these volumes during the migration; stop it");
     return CMD_REFUSED;
   }
   buckets_check(t);
@@ -244,9 +244,9 @@ static int transfer_conclude(struct transfer *t) {
   int err = file_system_sync(a->move->config->server.state_dir);
   if (err == 0) err = move_record_store(a->move->volumes, r);
   if (err < 0)
-    log_error("move", "cannot write the record of the move: %s", err_words(err));
+    log_error("move", "cannot write the record of the migration: %s", err_words(err));
   else if (!t->findings)
-    log_info("move", "everything is taken over and verified: %llu version%s",
+    log_info("move", "everything is migrated and verified: %llu version%s",
              (unsigned long long)r->versions, r->versions == 1 ? "" : "s");
   return err < 0 ? CMD_FAILED : CMD_OK;
 }

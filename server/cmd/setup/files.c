@@ -77,11 +77,10 @@ bool files_need_consent(struct files *f) {
   const bool has_run = members != NULL;
   free(members);
   if (has_run)
-    snprintf(
-        f->error.text, sizeof f->error.text,
-        "this machine has been a host already, as %.300s shows, and will not start as part of a "
-        "new cluster (`kofn help cluster` says how the present one changes)",
-        state_dir);
+    snprintf(f->error.text, sizeof f->error.text,
+             "this machine has been a host already, as %.300s shows, and will not start as part of "
+             "a new cluster (`kofn help cluster` explains how to change the existing one)",
+             state_dir);
   else
     snprintf(f->error.text, sizeof f->error.text, "%.500s exists", f->config);
   return has_run || (lstat(f->config, &st) == 0 && !is_sample(f->config));
@@ -111,7 +110,7 @@ static bool secret_write(struct files *f, const char *path) {
   char text[2 * SECRET_BYTES + 2] = "";
   struct stat st;
   if (stat(path, &st) == 0) {
-    printf("Kept %s, which was there.\n", path);
+    printf("Kept the existing %s.\n", path);
     if (st.st_mode & (S_IROTH | S_IWOTH))
       printf("WARNING: every user can use it; run `chmod o-rw` on it.\n");
     return true;

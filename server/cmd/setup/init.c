@@ -132,7 +132,8 @@ static int init_choose_pool(struct init *in) {
     shown =
         shown || (offers[i].shape.k == in->pool.shape.k && offers[i].shape.m == in->pool.shape.m);
   if (!shown) offers_print(&in->pool, 1, "");
-  printf("The pool is %u+%u, which its first start fixes%s.\n", in->pool.shape.k, in->pool.shape.m,
+  printf("The pool is %u+%u, which cannot be changed after the first start%s.\n", in->pool.shape.k,
+         in->pool.shape.m,
          in->a->pool || in->asked || count == 1 ? "" : "; --pool chooses another");
   if (!in->pool.shape.m) printf("WARNING: it has no redundancy, so a failed disk loses data.\n");
   return CMD_OK;
@@ -152,7 +153,7 @@ static char *init_text(const struct init *in, const char *host_id, const char *s
   for (size_t i = 0; i < json_array_size(in->sketch.hosts); i++)
     v6 = v6 || strchr(text_of(json_array_get(in->sketch.hosts, i), "name"), ':');
   fputs(
-      "# All hosts have this same file. `kofn config fields` lists what else it can say.\n"
+      "# Use this same file on all hosts. `kofn config fields` lists all settings.\n"
       "# After the first start, change hosts and pools here and run `kofn cluster apply` on it.\n"
       "cluster: {name: ",
       out);
@@ -231,7 +232,7 @@ static bool same_drives(const struct config_host *a, const struct config_host *b
 static void print_directories(const struct init *in, const struct config *c) {
   bool alike = true;
   for (unsigned i = 1; i < c->host_count; i++) alike = alike && same_drives(c->hosts, &c->hosts[i]);
-  printf("\nMount the disks%s, and make the drives' directories unless they are there:\n",
+  printf("\nMount the disks%s, and create the drives' directories if they are missing:\n",
          c->host_count > 1 ? " on every host" : "");
   for (const struct config_host *h = c->hosts; h < c->hosts + (alike ? 1 : c->host_count); h++) {
     printf(in->files.for_service ? "  install -d -o kofn -g kofn -m 750" : "  mkdir -p");
@@ -262,12 +263,12 @@ static void print_next(const struct init *in, const struct config *c) {
   else
     print_word("  kofn server --config ", f->config);
   printf("\nS3 is then on port 9000 of all addresses, with the access key " FILES_ROOT_KEY
-         " and the secret in\n%s. `kofn status` says how it is.\n",
+         " and the secret in\n%s. `kofn status` shows the cluster's health.\n",
          f->root_key);
   if (!own)
     printf(
         "\nNo host has the address or the hostname of this machine, %s. A host that does not find\n"
-        "itself by one of these needs a line `  host: ID` at the end of its copy.\n",
+        "itself by one of these needs a line `  host: ID` at the end of its kofn.yaml.\n",
         in->machine);
 }
 

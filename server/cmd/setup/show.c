@@ -10,7 +10,7 @@ int cmd_cluster_show(const struct cmd_args *a) {
   const char *topology = text_of(doc, "topology");
   if (topology[0])
     printf(
-        "# The hosts and pools that run, for `kofn cluster plan` and `kofn cluster apply`.\n"
+        "# The current hosts and pools, for `kofn cluster plan` and `kofn cluster apply`.\n"
         "# The file that a host starts with also needs its secrets, users and `server`.\n%s",
         topology);
   else

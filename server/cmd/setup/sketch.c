@@ -68,7 +68,7 @@ static bool add_drive(struct sketch *s, json_t *drives, const char *path) {
   json_t *other;
   size_t i;
   if (value_clean_path(path, clean) < 0)
-    return refuse(s, "the drive `%.300s` is no path from /, such as /srv/kofn/d1", path);
+    return refuse(s, "the drive `%.300s` is not an absolute path, such as /srv/kofn/d1", path);
   json_array_foreach(drives, i, other) {
     if (strcmp(json_string_value(other), clean) == 0)
       return refuse(s, "the drive %.300s is named twice", clean);
@@ -126,7 +126,7 @@ static bool add_host(struct sketch *s, const char *text, bool has_drives, json_t
   json_t *host = host_parse(text), *other;
   size_t i;
   if (!host)
-    return refuse(s, "`%.300s` is no host, such as n1, n1.example.com or 10.0.0.1:9001%s", text,
+    return refuse(s, "`%.300s` is not a host, such as n1, n1.example.com or 10.0.0.1:9001%s", text,
                   strchr(text, '/') ? ", and a drive begins with /" : "");
   json_array_foreach(s->hosts, i, other) {
     if (strcasecmp(text_of(other, "name"), text_of(host, "name")) != 0 ||
@@ -147,7 +147,7 @@ static bool refuse_url(struct sketch *s, const char *url) {
   const char *host = strstr(url, "://") + strlen("://"), *path = strchrnul(host, '/');
   const size_t len = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":/");
   const bool has_path = path[0] && path[1];
-  return refuse(s, "`%.300s` is no host but a URL; write `%.*s%s%.300s`", url, (int)len, host,
+  return refuse(s, "`%.300s` is a URL, not a host; write `%.*s%s%.300s`", url, (int)len, host,
                 has_path ? ":" : "", has_path ? path : "");
 }
 

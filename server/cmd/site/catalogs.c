@@ -282,7 +282,7 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
   json_array_foreach(candidates, i, copy) {
     const json_t *catalog = json_object_get(copy, "catalog");
     struct sentence line = {""};
-    sentence_add(&line, catalog ? "buckets:" : "It is damaged, or has another key.");
+    sentence_add(&line, catalog ? "buckets:" : "It is damaged, or encrypted with another key.");
     json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
       sentence_add(&line, " %s", name);
     }
@@ -317,7 +317,7 @@ static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret
     s->locked++;
   if (s->failure[0]) return FAIL(s->r, "%s", s->failure);
   if (json_array_size(candidates) != 1) return candidates_refuse(s, candidates);
-  if (s->locked) puts("Copies of the catalog that the key does not open are left out.");
+  if (s->locked) puts("Copies of the catalog that the key does not decrypt are left out.");
   *ret_copy = json_incref(json_array_get(candidates, 0));
   return CMD_OK;
 }

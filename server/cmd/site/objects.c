@@ -82,16 +82,17 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
   const json_t *entry =
       catalog_entry(is_filled(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS, bucket);
   if (!v->history.recorded && json_object_get(entry, "versioning"))
-    restore_report(
-        r, "note", bucket,
-        catalog_words("%s has not recorded permanent deletions, so these are undone%s",
-                      text_of(source, "target"),
-                      flag_of(entry, "object_lock") ? "; locks are as they are there" : ""));
+    restore_report(r, "note", bucket,
+                   catalog_words("%s has not recorded permanent deletions, so these are undone%s",
+                                 text_of(source, "target"),
+                                 flag_of(entry, "object_lock")
+                                     ? "; object locks are restored as they are in the backup"
+                                     : ""));
   const char *ownership = text_of(entry, "ownership");
   if (ownership[0] ? strcmp(ownership, "BucketOwnerEnforced") != 0 : flag_of(r->run.s3, "acls"))
     restore_report(r, "note", bucket,
-                   json_string("a copy has no ACLs or owners of objects, so what comes back is "
-                               "private and belongs to the bucket's owner"));
+                   json_string("replicas have no object ACLs or owners, so restored objects are "
+                               "private and belong to the bucket's owner"));
   if (!v->versioned && !json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has no versioning and therefore got no deletions, so deleted "
@@ -225,9 +226,9 @@ static _waits_ int strays_report(struct restore *r) {
   }
   json_object_foreach(strays, name, entry) {
     restore_report(r, "note", name,
-                   json_string("the second site has it, but the catalog does not, so it stays out. "
-                               "If it was deleted or lost, --bucket with an earlier --at gets it; "
-                               "if it is newer than the catalog, `kofn import` does"));
+                   json_string("it is at the second site but not in the catalog, so it is not "
+                               "restored. If it was deleted or lost, use --bucket with an earlier "
+                               "--at; if it is newer than the catalog, use `kofn import`"));
   }
   return status;
 }
@@ -264,8 +265,8 @@ _waits_ int restore_backup_rewind(struct restore *r) {
       continue;
     if (!restore_is_source(r, remote)) {
       restore_report(r, "note", text_of(source, "bucket"),
-                     catalog_words("its copy keeps the changes after --at, because the remote %s "
-                                   "has another url than --from",
+                     catalog_words("its replica keeps the changes after --at, because the remote "
+                                   "%s has another url than --from",
                                    text_of(remote, "name")));
       continue;
     }
@@ -315,7 +316,7 @@ _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_r
   json_array_foreach(r->sources, i, source) {
     if (status != CMD_OK || is_filled(r, source)) continue;
     if (r->run.a->deletes && !flag_of(source, "complete"))
-      return REFUSE(r, "--delete needs a complete copy, and the rule for %s leaves changes out",
+      return REFUSE(r, "--delete needs a complete replica, and the rule for %s leaves changes out",
                     text_of(source, "target"));
     status = source_walk(
         r, source, (struct copy){.mode = mode, .deletes = r->run.a->deletes, .repair = repair});

@@ -59,12 +59,12 @@ static int options_read(struct prepare *p) {
     return cmd_misused("site", "a site's name has up to 40 lower-case letters, digits and hyphens");
   if (url_parse(a->url, &url) || strcmp(url.target, "/") != 0)
     return cmd_misused("site",
-                       "--url wants this cluster's S3 address without a path, such as "
+                       "--url needs this cluster's S3 address without a path, such as "
                        "https://backup.example.org:9000, not `%s`",
                        a->url);
   if (a->keep && (config_parse_time(a->keep, &keep_ms) < 0 || keep_ms == 0 || keep_ms % DAY_MS ||
                   keep_ms / DAY_MS > KEEP_DAYS_MAX))
-    return cmd_misused("site", "--keep wants whole days from 1d to 36500d, not `%s`", a->keep);
+    return cmd_misused("site", "--keep needs whole days from 1d to 36500d, not `%s`", a->keep);
   if (a->key_file && !a->encryption) return cmd_misused("site", "--key-file needs --encryption");
   p->keep_days = (long long)(keep_ms / DAY_MS);
   const bool exists = lstat(p->output, &is) == 0;
@@ -213,7 +213,7 @@ static bool encryption_prepare(const struct config_file *f, const struct cmd_arg
   field_put(&lines, "keys:\n  - name: backups\n    file", path);
   if (!path || !lines_add(f, "encryption", &lines)) return false;
   next_steps_print(f, a, path);
-  printf("Keep a copy of %s elsewhere. Only it opens the encrypted objects here.\n",
+  printf("Keep a copy of %s elsewhere. Without it, the objects here cannot be decrypted.\n",
          json_string_value(path));
   return true;
 }
@@ -231,7 +231,7 @@ int cmd_site_prepare(const struct cmd_args *a) {
   if (result != CMD_OK) return result;
   printf(
       "The key %s can add buckets and versions here, and can delete none.\n"
-      "A version stays for %lld day%s after %s has lost it.\n",
+      "A version is kept for %lld day%s after %s has deleted or overwritten it.\n",
       p.user, p.keep_days, p.keep_days == 1 ? "" : "s", a->words[0]);
   if (a->encryption && !encryption_prepare(&f, a)) return CMD_FAILED;
   printf(
@@ -258,7 +258,8 @@ static bool remote_add(const struct config_file *f, const struct cmd_args *a, co
   next_steps_print(f, a, catalog_key);
   printf(
       "Then `kofn replicate add --all %s` starts the backup.\n"
-      "Keep a copy of %s at a third place. Only it opens the copy of users and settings.\n",
+      "Keep a copy of %s at a third place. Without it, the backup of users and settings cannot be "
+      "decrypted.\n",
       a->words[0], json_string_value(catalog_key));
   return true;
 }

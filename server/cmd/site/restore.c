@@ -90,7 +90,7 @@ static int record_end(struct restore *r) {
     names_add(r->record, "done", buckets_of(r->wanted));
     printf(
         "Buckets still to restore: %zu. Until a run without --bucket has done that, the catalog\n"
-        "and new buckets are not copied to the second site.\n",
+        "and new buckets are not replicated to the second site.\n",
         left);
   } else {
     if (restore_backup_resume(r) != CMD_OK) return CMD_FAILED;
@@ -123,7 +123,7 @@ static int names_read(struct restore *r, json_t *names) {
     if (a->given[i].option != CMD_AT(bucket)) continue;
     const struct slice name = import_bucket_name(a->given[i].value);
     if (!s3_bucket_name_valid(name))
-      return REFUSE(r, "`%s` is no name that a bucket can have; a folder goes after --prefix",
+      return REFUSE(r, "`%s` is not a valid bucket name; a folder goes after --prefix",
                     a->given[i].value);
     json_object_setn(names, (const char *)name.data, name.len, json_true());
   }
@@ -230,7 +230,7 @@ static int work_choose(struct restore *r, const json_t *names) {
       alloc_checked(catalog_sorted_keys(a->bucket ? names : buckets_of(r->catalog)));
   int status = CMD_OK;
   if (r->at_ms)
-    printf("Back to %s, which is %s.\n", moment_local((int64_t)r->at_ms).text,
+    printf("Restoring to %s, which is %s.\n", moment_local((int64_t)r->at_ms).text,
            moment_utc((int64_t)r->at_ms).text);
   if (r->copy) {
     printf("The catalog is ");
@@ -279,14 +279,17 @@ static _waits_ int buckets_repair(struct restore *r) {
   int status = restore_repair(r, COPY_COMPARE, &repair);
   if (status != CMD_OK) return status;
   if (r->has_failures && !a->force)
-    return FAIL(r, "nothing is changed, because the comparison is incomplete; --force goes on");
+    return FAIL(
+        r, "nothing is changed, because the comparison is incomplete; --force continues anyway");
   unreadable_report(r);
   const uint64_t changes = repair_print(&repair, "The plan: ");
   if (repair.counts[COPY_KEEP])
-    printf("Keys that stay although the copy lacks them: %llu. --delete deletes them.\n",
+    printf("Keys that are kept although they are not in the backup: %llu. --delete deletes them.\n",
            (unsigned long long)repair.counts[COPY_KEEP]);
   if (!changes && !r->at_ms)
-    puts("The copy follows every change, also a wrong one. --at chooses a time before the damage.");
+    puts(
+        "The backup receives every change, including mistakes. --at chooses a time before the "
+        "damage.");
   if (!changes || a->plan) return CMD_OK;
   signal(SIGINT, SIG_DFL);
   signal(SIGTERM, SIG_DFL);
@@ -323,7 +326,7 @@ static _waits_ int fill_plan(struct restore *r) {
   printf("There is room for %s.\n", bytes_words(json_integer_value(room)).text);
   if (r->sum.bytes <= (uint64_t)json_integer_value(room) || flag_of(r->record, "unfinished"))
     return CMD_OK;
-  return FAIL(r, "the copies are larger than the free space");
+  return FAIL(r, "the backup is larger than the free space");
 }
 
 static _waits_ int fill_steps(struct restore *r) {
@@ -354,7 +357,7 @@ static _waits_ int fill_run(struct restore *r) {
   if (replaces)
     printf(
         "Every restored access key and password has a new secret, which is in %s.\n"
-        "The secrets of the configuration, such as root.key, are yours to replace.\n",
+        "You must replace the secrets in the configuration, such as root.key, yourself.\n",
         r->run.a->new_secrets);
   return CMD_OK;
 }
@@ -367,7 +370,9 @@ static int finished_report(struct restore *r) {
     return REFUSE(r,
                   "this cluster has been restored with other options; --bucket repairs a bucket, "
                   "and a whole restore needs empty drives");
-  puts("This restore has finished before, so nothing is compared or changed. --bucket does that.");
+  puts(
+      "This restore has already finished, so nothing is compared or changed. --bucket repairs a "
+      "bucket.");
   return findings ? FAIL(r, "things that it could not restore: %lld", findings) : CMD_OK;
 }
 
@@ -411,7 +416,7 @@ int cmd_site_restore(const struct cmd_args *a) {
     return cmd_misused("site", "a TIME with spaces needs quotes: --at \"2h ago\"");
   const char *fault = a->at ? moment_parse(a->at, now_ms, &at_ms) : NULL;
   if (!fault && a->at && at_ms <= 0) fault = "is before any backup";
-  if (!fault && at_ms > now_ms) fault = "lies in the future";
+  if (!fault && at_ms > now_ms) fault = "is in the future";
   if (fault) return cmd_misused("site", "--at `%s` %s", a->at, fault);
   if (!a->bucket && (a->prefix || a->deletes))
     return cmd_misused("site", "%s needs --bucket", a->prefix ? "--prefix" : "--delete");

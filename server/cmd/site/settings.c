@@ -29,7 +29,8 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
     if (restore_remote_find(r, to)) continue;
     restore_report(
         r, "note", bucket,
-        catalog_words("it will not be copied to %s, because that remote is not configured", to));
+        catalog_words("it will not be replicated to %s, because that remote is not configured",
+                      to));
     json_array_remove(rules, i);
   }
   if (!json_array_size(rules)) json_object_del(entry, "replication");
@@ -109,7 +110,7 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
     sentence_add(&s, "%s: %s", text_of(item, "where"), text_of(item, "cause"));
     puts(s.text);
   }
-  if (i > 0) return REFUSE(r, "this cluster cannot take the catalog, for the reasons above");
+  if (i > 0) return REFUSE(r, "this cluster cannot apply the catalog, for the reasons above");
   if (strcmp(text_of(report, "state"), "done") == 0) return CMD_OK;
   return FAIL(r, "cannot apply the catalog: %s", text_of(report, "error"));
 }
@@ -123,9 +124,10 @@ static int remote_resume_all(struct restore *r, const char *remote, const char *
   if (cmd_path_append(path, sizeof path, prefix) &&
       cmd_ask(r->run.a->address, "POST", path, NULL, &answer) == 200)
     return CMD_OK;
-  restore_report(r, "failed", "*",
-                 catalog_words("new buckets are not copied; see `kofn replicate add --all %s`: %s",
-                               remote, text_of(answer, "error")));
+  restore_report(
+      r, "failed", "*",
+      catalog_words("new buckets are not replicated; see `kofn replicate add --all %s`: %s", remote,
+                    text_of(answer, "error")));
   return r->run.a->force ? CMD_OK : CMD_FAILED;
 }
 

@@ -83,10 +83,10 @@ static bool is_covered(const json_t *rules, size_t index) {
 
 static void source_add(struct restore *r, const char *bucket, json_t *rule) {
   static const char *const words[] = {
-      [FLAW_DISABLED] = "was disabled, so the copy may be out of date",
-      [FLAW_TAGS] = "copied only objects with certain tags",
-      [FLAW_NEW_ONLY] = "did not copy objects that were older than the rule",
-      [FLAW_NO_DELETES] = "copied no deletions, so deleted objects come back"};
+      [FLAW_DISABLED] = "was disabled, so the replica may be out of date",
+      [FLAW_TAGS] = "replicated only objects with certain tags",
+      [FLAW_NEW_ONLY] = "did not replicate objects that were older than the rule",
+      [FLAW_NO_DELETES] = "replicated no deletions, so deleted objects come back"};
   const char *to = text_of(rule, "to"), *prefix = text_of(rule, "prefix");
   const char *chosen = r->run.a->prefix ? r->run.a->prefix : "";
   const enum flaw flaw = flaw_of(rule);
@@ -110,8 +110,8 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     const int there = target_is_there(r, text_of(rule, "to"));
     if (there < 0)
       return REFUSE(r,
-                    "cannot tell whether %s lies at %s; give --from the url that this remote has "
-                    "in the configuration",
+                    "cannot tell whether %s is stored at %s; give --from the url that this remote "
+                    "has in the configuration",
                     text_of(rule, "to"), r->run.a->from);
     if (there) json_array_append(rules, rule);
   }
@@ -122,10 +122,11 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     source_add(r, bucket, rule);
   }
   if (!json_array_size(rules))
-    restore_report(r, "missing", bucket,
-                   catalog_words("it has no copy at %s, so no object comes back", r->run.a->from));
+    restore_report(
+        r, "missing", bucket,
+        catalog_words("it has no replica at %s, so no object comes back", r->run.a->from));
   else if (!whole)
     restore_report(r, "missing", bucket,
-                   catalog_words("only the keys that begin with %s have a copy", prefixes.text));
+                   catalog_words("only the keys that begin with %s have a replica", prefixes.text));
   return CMD_OK;
 }

@@ -93,8 +93,8 @@ def test_commands(c, work):
     assert f'"backup"  made {made["expires"][:2]}' in kofn(c, "key", "list", "--user", anna)
     kofn(c, "key", "set", made["access_key"], "--expires", "never")
     assert " ends " not in kofn(c, "key", "list", "--user", anna)
-    assert "has passed" in kofn(c, "key", "create", anna, "--expires", "2020-01-01", ends=2)
-    assert "a span such as" in kofn(c, "key", "create", anna, "--expires", "soon", ends=2)
+    assert "is in the past" in kofn(c, "key", "create", anna, "--expires", "2020-01-01", ends=2)
+    assert "a duration such as" in kofn(c, "key", "create", anna, "--expires", "soon", ends=2)
     assert "CreatePolicy" in c.hosts[0].log_text()
 
 
@@ -132,7 +132,7 @@ def test_ends_as_people_type_them(c, monkeypatch):
     for when, hour in (("2130-01-31 12:00", 12), ("2130-01-31 12:00 +02:00", 10), ("2130-01-31", 0)):
         assert end(when) == datetime.datetime(2130, 1, 31, hour, tzinfo=datetime.UTC)
     for when in ("2w ago", "-2w"):
-        assert "has passed" in kofn(c, "key", "create", "root", "--expires", when, ends=2)
+        assert "is in the past" in kofn(c, "key", "create", "root", "--expires", when, ends=2)
 
 
 def test_changes_reach_every_host(c):

@@ -72,15 +72,15 @@ def test_refusals(work):
                         (["codec", "-k", "22", "-m", "4"], "k=21"),
                         (["codec", "-w", "decode", "-e", "3"], "erasures are a number from 1 to 2, not 3"),
                         (["codec", "--size", "1"], "--size"),
-                        (["codec", "--against", "x.json"], "--against wants --html"),
+                        (["codec", "--against", "x.json"], "--against needs --html"),
                         (["codec", "--html", "x", "--against", str(work / "none.json")], "none.json"),
                         (["codec", "--technique", "xor", "-k", "4", "-m", "1", "--plugin", "jerasure"], "jerasure"),
                         (["codec", "--technique", "xor3p", "-w", "decode", "--erased", "0,1,3,4"], "erasures are"),
                         (["system", "--pool", "xor:4+2"], "--pool"),
                         (["system", "--url", "http://127.0.0.1:1", "--admin", "127.0.0.1:1"],
-                         "--user wants KEY:SECRET"),
-                        (["system", "--workload", "list"], "none of put, get, degraded"),
-                        (["disk"], "wants `codec` or `system`"), ([], "wants `codec` or `system`")):
+                         "--user needs KEY:SECRET"),
+                        (["system", "--workload", "list"], "not one of put, get, degraded"),
+                        (["disk"], "needs `codec` or `system`"), ([], "needs `codec` or `system`")):
         r = subprocess.run([KOFN, "bench", *args], capture_output=True, text=True, timeout=60)
         # A library that is not installed is no misuse: exit status 1, and the package's name.
         missing = "is not installed (Debian package" in r.stderr
@@ -109,7 +109,7 @@ def test_own_cluster(work, tmp):
     r = bench("system", *TINY, "--kernels", "sse9", "--hosts", "1", "--drives", "3", tmp=tmp, status=2)
     assert "sse9: this machine has no such XOR kernel" in r.stderr, r.stderr
     r = bench("system", *TINY, "--hosts", "2", "--drives", "1", "--pool", "reed_sol_van:4+2", tmp=tmp, status=1)
-    assert "does not serve" in r.stderr, r.stderr
+    assert "is not ready" in r.stderr, r.stderr
     nothing_left(tmp)
 
 

@@ -82,7 +82,7 @@ def test_set_dialect(c):
     declare(c, turned={"policy": policy(deny("s3:DeleteObject", Principal="*", Resource="arn:aws:s3:::turned/*"))})
     put(c, "/turned/a", PUBLIC)
     said = kofn(c, "bucket", "set", "turned", "--dialect", "minio")
-    assert "Deny no longer holds" in said and "anonymous:   private" in said and "warning:" in said
+    assert "Deny no longer affects" in said and "anonymous:   private" in said and "warning:" in said
     assert "warning: the policy of turned" in kofn(c, "bucket", "list")
     assert "dialect:     minio" in kofn(c, "bucket", "info", "turned")
     expect(c.request("GET", "/turned/a", auth=False), 403)

@@ -124,7 +124,7 @@ def test_refusals_and_failures(c):
     c.make_bucket("unversioned")
     for words, bucket, at in (("no versioning", "unversioned", "now"), ("no such bucket", "none", "now"),
                               ("did not exist", b, "2h ago"), ("still to come", b, "2999-01-01"),
-                              ("is no time", b, "last week"), ("after --prefix", f"{b}/folder", "now")):
+                              ("is not a time", b, "last week"), ("after --prefix", f"{b}/folder", "now")):
         assert words in restore(c, bucket, at, ends=2)
     said = restore(c, b, "2026-03-01 14:30", env={"TZ": "CET-1"}, ends=2)
     assert "14:30:00 CET, which is 2026-03-01T13:30:00Z" in said, said

@@ -97,7 +97,8 @@ def wrong_values(kind, low, high):
         return [(v, f"{low} to {high} of A-Z a-z 0-9")
                 for v in plain + ['""', '"a b"', '"a/b"', '"-a"', "x" * (high + 1)]]
     if kind == "PATH":
-        return [(v, "a path from /") for v in plain + ['""', "relative/path", "/a/../b", "/" + "x" * high, '"/a\\nb"']]
+        return [(v, "an absolute path")
+                for v in plain + ['""', "relative/path", "/a/../b", "/" + "x" * high, '"/a\\nb"']]
     if kind in ("ADDRESS", "LISTEN"):
         bad = (plain + ['""', "host", '"host:"', "host:x", "host:65536", "host:99999999999", '"[::1"', '"a b:1"',
                         "1:2:3"])
@@ -106,7 +107,7 @@ def wrong_values(kind, low, high):
         return [(v, f"{low} to {high} printable")
                 for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tbcdefghijklmnopq"']]
     if kind == "SECRET_FILE":
-        return [("[]", "a path from /"), ("relative", "a path from /"), ("/no/such/file", "No such")]
+        return [("[]", "an absolute path"), ("relative", "an absolute path"), ("/no/such/file", "No such")]
     if kind == "ACCESS_KEY":
         return [(v, f"{low} to {high} printable")
                 for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a bc"', '"a:bc"']]
@@ -321,7 +322,7 @@ def test_every_field(cfg, text, table):
     at = len(lines) + 2
     tries = [(f, v, f"encryption.keys[0].{f}: ", w) for f in good
              for v, w in wrong_values(*[table["CIPHER_KEYS", f][i] for i in (0, 2, 3)])]
-    tries += [("file", cfg.path, "encryption.keys[0].file: ", "may read it"),
+    tries += [("file", cfg.path, "encryption.keys[0].file: ", "can read it"),
               ("file", "/no/such/key", "encryption.keys[0].file: ", "No such")]
     for field, value, path, words in tries:
         keys = "[{" + ", ".join(f"{f}: {v}" for f, v in ({**good, field: value}).items()) + "}]"
@@ -331,7 +332,7 @@ def test_every_field(cfg, text, table):
                          ("[{name: k1}]", "keys[0].file: is missing")]:
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {value}"])).refused(at, "encryption.keys", words)
         count += 1
-    for value, words in (("perhaps", "is neither"), ("true", "needs a key")):
+    for value, words in (("perhaps", "is not one of the choices"), ("true", "needs a key")):
         cfg.write("\n".join([*lines, "encryption:", f"  automatic: {value}"])).refused(at, "automatic", words)
     seen |= {("ENCRYPTION", "keys"), ("ENCRYPTION", "automatic")} | {("CIPHER_KEYS", f) for f in good}
     at = lines.index("server:") + 1
@@ -461,7 +462,8 @@ def test_meanings(cfg, text):
         (pool("    k: 2\n    m: 2").replace("write_quorum: 0", "write_quorum: 5"), None, "write_quorum", "3 to 4"),
         (text.replace('xor_kernel: "auto"', "xor_kernel: avx9"), line_of("xor_kernel"), "codec.xor_kernel", "avx9",
          "auto, isal, portable64"),
-        (text.replace("default_pool: \"default\"", "default_pool: none"), line_of("default_pool"), "none of the pools"),
+        (text.replace("default_pool: \"default\"", "default_pool: none"), line_of("default_pool"),
+         "not one of the pools"),
         (text.replace("    host: \"n1\"", "").replace('  host: "n1"', '  host: "n7"'), line_of('  host: "n1"'), "n7",
          "n1, n2, n3"),
         (text.replace('  host: "n1"\n', ""), None, "server.host", "is missing", "KOFN_SERVER_HOST"),
@@ -547,8 +549,8 @@ def test_environment(cfg, text):
                                 ("KOFN_SERVER_WORKERS", "many", "0 to 256"), ("KOFN_SERVER_WORKERS", "257", "0 to 256"),
                                 ("KOFN_SERVER_WORKERS", "", "0 to 256"), ("KOFN_DRIVE_TRASH_DELAY", "5", "0ms to 30d"),
                                 ("KOFN_POOLS_K", "2", "no such field"), ("KOFN_POOLS_7_K", "2", "out of range"),
-                                ("KOFN_HOSTS_0_DRIVES", "/x", "in the file only"),
-                                ("KOFN_SERVER_HOST", "n9", "none of the hosts")]:
+                                ("KOFN_HOSTS_0_DRIVES", "/x", "only in the file"),
+                                ("KOFN_SERVER_HOST", "n9", "not one of the hosts")]:
         r = kofn("config", "check", cfg.path, env={name: value}, ends=None)
         assert r.returncode == 2 and r.stderr.count("\n") == 1, (name, r)
         assert name in r.stderr and all(w in r.stderr for w in words), f"{name}={value}: {r.stderr}, expected {words}"

@@ -214,7 +214,7 @@ def test_missing_configuration(work):
 
         minio.attach("worker", "consoleAdmin")
         minio.mc("admin", "config", "set", "m", "api", "root_access=off")
-        assert "MinIO has root access off" in minio.import_into(c, "--plan", pair=("worker", SECRET))
+        assert "MinIO has root access disabled" in minio.import_into(c, "--plan", pair=("worker", SECRET))
 
 
 def test_a_cluster_in_use(work):

@@ -82,9 +82,9 @@ def test_an_order_that_still_waits(c):
     kofn(c, "drive", "replace", "n2/d1", ends=None)
     shelf.rename(disk)
     kofn(c, "drive", "check", "n2/d1")
-    text = glance(c, r"state: healthy.*note: an order to replace n2/d1 still waits")
+    text = glance(c, r"state: healthy.*note: a replacement of n2/d1 is still pending")
     kofn(c, *shlex.split(re.search(r"`kofn ([^`]*--cancel)`", text)[1]))
-    glance(c, "state: healthy(?!.*still waits)")
+    glance(c, "state: healthy(?!.*still pending)")
 
 
 def test_another_secret(c):

@@ -71,7 +71,8 @@ def test_queue():
             paths = store.fill("k", 1100, (2000,))
             assert "waiting for drive n3/d1" in kofn(c, "heal", "watch", "--timeout", "0s", ends=1)
             assert "not heard: n3/d1" in kofn(c, "heal", "list")
-        says(c, r"(?s)reads survive 0 more.* 1100 objects lack a chunk and have 0 to spare", "status", "--verbose")
+        says(c, r"(?s)reads survive 0 more.* 1100 objects are missing a chunk and have 0 to spare",
+             "status", "--verbose")
         eventually("the metric", lambda: metric(n3, "kofn_pool_objects_degraded", 'spare="0"') == 1100)
         assert metric(n2, "kofn_heal_whole") == metric(n2, "kofn_pool_reads_survive", "default") == 0
         listed = json.loads(kofn(c, "heal", "list", "--json"))["entries"]
@@ -136,12 +137,12 @@ def test_refusals():
     """Commands and routes name what is wrong with their input"""
     with stored("1 host") as (c, store):
         for line, ends, words in (
-                ("heal mend", 2, "wants `list`"), ("heal watch --timeout soon", 2, "`soon`"),
+                ("heal mend", 2, "needs `list`"), ("heal watch --timeout soon", 2, "`soon`"),
                 ("heal list --timeout 1s", 2, "only `watch`"), ("heal bandwidth fast", 1, "such as 50MiB"),
-                ("heal bandwidth 2TiB", 1, "up to 1TiB"), (f"heal bandwidth {'9' * 400}", 2, "no size"),
-                ("scrub stop", 2, "wants `start`"), ("scrub status --wait", 2, "only `start`"),
+                ("heal bandwidth 2TiB", 1, "up to 1TiB"), (f"heal bandwidth {'9' * 400}", 2, "not a size"),
+                ("scrub stop", 2, "needs `start`"), ("scrub status --wait", 2, "only `start`"),
                 ("scrub start --drive n9/d1", 1, "no drive"), ("drive check n1", 1, "no drive"),
-                ("drive eject n1/d1", 2, "wants `check`"), ("drive compact n1/d1 --trust", 2, "only `check`"),
+                ("drive eject n1/d1", 2, "needs `check`"), ("drive compact n1/d1 --trust", 2, "only `check`"),
                 ("drive check n1/d1 --trust --rebuild", 2, "not both"), (f"drive check {'x' * 9000}", 2, "too long")):
             assert words in kofn(c, *line.split(), ends=ends), line
         for method, path in (("GET", "heal?from=zz"), ("GET", "heal?from=" + "f" * 3000), ("PUT", "repair-bandwidth"),

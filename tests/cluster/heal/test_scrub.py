@@ -69,7 +69,7 @@ def test_on_scrub(c, store):
     for i in range(6):
         wait_mended(c, f"parity{i}")
     whole(c)
-    assert kofn(c, "scrub", "start", "--drive", "n2/d1", "--wait").count(" 0 to mend") == 1
+    assert kofn(c, "scrub", "start", "--drive", "n2/d1", "--wait").count(" 0 to repair") == 1
     assert eventually("an answer", lambda: drives(c.hosts[0])["n1/d1"].get("scrub")) == scrubs["n1/d1"]
     assert metric(c.hosts[0], "kofn_scrub_finished_timestamp_seconds") > 0
 
@@ -146,7 +146,7 @@ def test_in_index(c, store):
         index = c.dir / slot["drive"] / "index" / "data.mdb"
         index.write_bytes(index.read_bytes().replace(b"a-mark-in", b"A-mark-in"))
     whole(c)
-    assert " 2 to mend" in kofn(c, "scrub", "start", "--drive", slot["drive"], "--wait")
+    assert " 2 to repair" in kofn(c, "scrub", "start", "--drive", slot["drive"], "--wait")
     wait_mended(c, "row")
     store.check_without(c.hosts[host.index - 1])
 

@@ -105,7 +105,7 @@ def test_the_log_names_what_has_no_effect(host):
     log = host.log_text()
     assert "kofn does not know them: MINIO_TYPO\n" in log
     assert "kofn has no such setting: MINIO_PROMETHEUS_AUTH_TYPE\n" in log and "not-for-the-log" not in log
-    assert "data1/seeded are no objects" in log and "index are no" not in log
+    assert "data1/seeded are not served as objects" in log and "index are no" not in log
     assert "pool default: 2+2" in log
 
 
@@ -258,11 +258,11 @@ def test_many_directories_do_not_hide_the_default_password(work):
         (work / f"d/bucket{i}/file").mkdir(parents=True)
     said = kofn("server", work / "d", ends=2, env={
         "MINIO_ROOT_USER": "minioadmin", "MINIO_ROOT_PASSWORD": "minioadmin", "MINIO_DEFAULT_BUCKETS": "No_Name"})
-    assert "are no objects" in said and "default password" in said
+    assert "are not served as objects" in said and "default password" in said
 
 
 @pytest.mark.parametrize(("words", "env", "said"), [
-    (["http://minio{1...4}/data"], {}, "needs a file"),
+    (["http://minio{1...4}/data"], {}, "needs a configuration file"),
     (["d{4...1}"], {}, "must go upwards"),
     (["d{1...40}/{1...40}"], {}, "out of range"),
     (["d{1-4}"], {}, "`d{1...4}`"),
@@ -286,10 +286,11 @@ def test_refusals_name_their_cause(work, words, env, said):
 
 @pytest.mark.parametrize(("name", "value", "said"), [
     ("API_ROOT_ACCESS", "off", "root's key"), ("API_ROOT_ACCESS", "true", "any value but `on`"),
-    ("DISTRIBUTED_MODE_ENABLED", "Yes", "needs a file"), ("ARGS", "http://n{1...4}/d", "needs a file"),
+    ("DISTRIBUTED_MODE_ENABLED", "Yes", "needs a configuration file"),
+    ("ARGS", "http://n{1...4}/d", "needs a configuration file"),
     ("KMS_AUTO_ENCRYPTION", "Enabled", "needs a key"), ("KMS_AUTO_ENCRYPTION", "perhaps", "on or off"),
     ("KMS_KES_ENDPOINT", "https://kes.invalid", "MINIO_KMS_SECRET_KEY"), ("WORM", "T", "Object Lock"),
-    ("IDENTITY_LDAP_SERVER_ADDR", "ldap.invalid:636", "no such sign-in"), ("SCHEME", "HTTPS", "public.crt"),
+    ("IDENTITY_LDAP_SERVER_ADDR", "ldap.invalid:636", "this sign-in method"), ("SCHEME", "HTTPS", "public.crt"),
     ("IDENTITY_OPENID_CONFIG_URL_SSO", "https://sso.invalid", "KOFN_OPENID_0_ISSUER"),
     ("POLICY_PLUGIN_URL", "http://opa.invalid", "as policies"), ("AUDIT_WEBHOOK_ENABLE_a", "1", "AUDIT_LOG"),
     ("STORAGE_CLASS_STANDARD", "EC:3", "KOFN_POOLS_0_M"), ("BROWSER_SESSION_DURATION", "5", "such as 1h30m"),

@@ -122,7 +122,7 @@ def test_swap_and_way_back(work, volumes):
             damage(part)
     files = host.minio_files()
     with host.serving():
-        assert "taken over and verified" in host.log_text() and host.log_text().count("serving S3") == 1
+        assert "migrated and verified" in host.log_text() and host.log_text().count("serving S3") == 1
         assert walk(PORT) == original
         assert host.children() == [] and "kofn import" not in host.run("key", "list")
         assert re.search(r"MinIO's files still take [\d.]+ MiB", host.run("status"))
@@ -192,7 +192,7 @@ def test_liveness_progress_and_a_kill(work):
     host.prefix = []
 
     (work / "data/.minio.sys").rename(work / "aside")
-    assert "the move has not ended" in host.refusal()
+    assert "the migration has not finished" in host.refusal()
     (work / "aside").rename(work / "data/.minio.sys")
     with host.minio():  # kofn has not served yet, so it follows MinIO in everything.
         s3(PORT, "DELETE", "/box/k1")
@@ -236,8 +236,8 @@ def test_what_cannot_be_taken_over(work):
     with host.serving(**accepting(said)):
         assert contents() == {"good": b"1", "secret": b"2"}
     with host.serving():
-        assert "could not take over" in host.run("status")
-        assert "could not take over" in host.run("minio", "remove", "--force", ends=2)
+        assert "could not migrate" in host.run("status")
+        assert "could not migrate" in host.run("minio", "remove", "--force", ends=2)
     assert "box/rotten" in host.refusal(KOFN_MOVE_AGAIN="on")
     with host.minio(**KMS):
         put("/box/rotten", b"3")
@@ -257,7 +257,7 @@ def test_both_sides_have_written(work):
     with host.minio():
         contents()
     with host.serving():
-        assert "taking over" not in host.log_text()
+        assert "migrating" not in host.log_text()
     with host.minio() as minio:
         put("/box/minio-adds", b"minio")
         put("/box/minio-writes", b"minio")
@@ -305,7 +305,7 @@ def test_a_failed_move_cannot_be_accepted(work):
     (work / "data/.minio.sys/format.json").rename(work / "aside")
     with host.serving(KOFN_MOVE_LATER="on"):
         assert contents() == {"early": b"1"}
-        assert "could not take over" in host.run("minio", "remove", "--force", ends=2)
+        assert "could not migrate" in host.run("minio", "remove", "--force", ends=2)
     assert re.findall(r"KOFN_MOVE_\w+", host.refusal()) == ["KOFN_MOVE_LATER"]
     (work / "aside").rename(work / "data/.minio.sys/format.json")
     with host.serving(KOFN_MOVE_LATER="on"):
@@ -345,7 +345,7 @@ def test_removal(work):
     imports = ["import", "--delete", "--from-drives", *sorted(work.glob("data?"))]
     with host.serving():
         late = shutil.copytree(work / "data4/box/dir/k1", work / "data4/box/late")
-        assert "have changed since the move" in host.run("minio", "remove", "--force", ends=2)
+        assert "have changed since the migration" in host.run("minio", "remove", "--force", ends=2)
         shutil.rmtree(late)
         files = host.minio_files()
         s3(PORT, "DELETE", "/box/dir/k0")

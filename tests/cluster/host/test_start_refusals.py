@@ -149,7 +149,7 @@ def test_wrong_directories(c):
     shutil.rmtree(state)
     os.rename(c.dir / "state-aside", state)
     (da / "holiday.jpg").write_bytes(b"x")
-    refused_or_without(c, a, da, "no drive of kofn")
+    refused_or_without(c, a, da, "not a kofn drive")
     shutil.rmtree(da)
     da.write_text("a file")
     refused_or_without(c, a, da, "not a directory")
@@ -161,7 +161,7 @@ def test_wrong_directories(c):
     (da / "drive.id").write_bytes(identity.replace(b"host n1", b"host n2"))
     refused_or_without(c, a, da, "checksum")
     (da / "drive.id").unlink()
-    refused_or_without(c, a, da, "no drive of kofn")
+    refused_or_without(c, a, da, "not a kofn drive")
     (da / "drive.id").write_bytes(identity)
 
     (da / "drive.id").write_bytes((d2 / "drive.id").read_bytes())
@@ -349,7 +349,7 @@ def test_first_start(work):
         c.hosts[0].start()
         c.hosts[2].start()
         r = run_command(c.hosts[1].command)
-        assert r.returncode == 2 and "no drive of kofn" in r.stdout + r.stderr, r
+        assert r.returncode == 2 and "not a kofn drive" in r.stdout + r.stderr, r
         eventually("the others wait", lambda: "waiting for n2" in c.hosts[0].log_text())
         assert c.hosts[0].alive() and c.hosts[2].alive()
         c.hosts[0].kill(signal.SIGTERM)

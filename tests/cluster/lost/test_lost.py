@@ -40,7 +40,7 @@ def test_more_than_m_drives_die():
         in_parts = store.complete(*store.begin(doomed_key(c, "parts"), [200_000]))
         upload, _ = store.begin(doomed_key(c, "open"), [200_000])
         whole(c)
-        assert kofn(c, "lost", "forget") == "0 lost, 0 waiting for drives that are away\n"
+        assert kofn(c, "lost", "forget") == "0 lost, 0 waiting for drives that are offline\n"
 
         c.hosts[0].kill(signal.SIGTERM)
         for drive in DEAD:
@@ -50,7 +50,7 @@ def test_more_than_m_drives_die():
         says(c, "data of n1/d3 could not be rebuilt", "cluster", "status")
         assert metric(c.hosts[0], "kofn_move_warnings") == 3
         said = kofn(c, "drive", "destroyed", DEAD[0], text="no\n", ends=2)
-        assert "lost for good" in said and "nothing was changed" in said, said
+        assert "permanently lost" in said and "nothing was changed" in said, said
         for drive in DEAD[:2]:
             kofn(c, "drive", "destroyed", drive, text="yes\n")
         says(c, "cannot move until the other offline drives", "cluster", "status")
@@ -71,7 +71,7 @@ def test_more_than_m_drives_die():
 
         assert "nothing was changed" in kofn(c, "lost", "forget", ends=2)
         if not LONG:
-            assert "a delete needs W drives" in kofn(c, "lost", "forget", "--yes", ends=1)
+            assert "a delete needs a write quorum" in kofn(c, "lost", "forget", "--yes", ends=1)
             return
         assert not any(slots(c)[drive] for drive in DEAD)
         store.bodies |= dict.fromkeys(lost)

@@ -48,7 +48,7 @@ def recovers(c, store, upload):
     store.fill("new", 20, SIZES[:4], "later")
     store.check()
     whole(c)
-    assert "No drive waits" in kofn(c, "lost", "accept")
+    assert "No drive needs" in kofn(c, "lost", "accept")
     return len(lost) / len(paths)
 
 

@@ -42,10 +42,10 @@ def grow(c):
     c.pools = [FIRST, SAFE]
     new = add_hosts(c, 2)
     said = check(c, new[0].config)
-    assert "those of a first start" in said and "only a cluster that has this pool already" in said, said
+    assert "apply to a new cluster" in said and "only a cluster that already has this pool" in said, said
     assert "allow_unsafe_layout" not in said, said
     said = check(c, file_of(c))
-    assert "as this host has stored it" in said and "The file differs" in said and "any 1" not in said, said
+    assert "that this host has stored" in said and "The file differs" in said and "any 1" not in said, said
     c.pools = [FIRST, SAFE, ("bare", "2+0", "")]
     said = apply(c, status=2)
     assert "pools[bare]: one host would hold 1 of the 2 chunks" in said and "add hosts" not in said, said

@@ -23,7 +23,7 @@ def calls(c):
 def work(c):
     """Lets the hosts work until the next kill is due. Returns whether the move has ended."""
     due = calls(c) + CALLS_PER_KILL
-    eventually("the move goes on", lambda: calls(c) >= due or state(c)["phase"] == "none", 120)
+    eventually("the move continues", lambda: calls(c) >= due or state(c)["phase"] == "none", 120)
     return state(c)["phase"] == "none"
 
 

@@ -78,7 +78,7 @@ def test_refusals(c):
         refuses("no such pool", "move", B, name)
     refuses("own records", "move", B, "system")
     refuses("move BUCKET POOL", "move", B)
-    refuses("wants a BUCKET", "status", "--wait")
+    refuses("needs a BUCKET", "status", "--wait")
     refuses("no option", "status", "--quick")
     assert c.hosts[0].request_admin("POST", f"/admin/v1/buckets/move?bucket={B}")[0] == 400
     n3 = c.hosts[2]

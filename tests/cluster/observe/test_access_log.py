@@ -139,7 +139,7 @@ def test_trouble(c, work):
         assert host.kill(signal.SIGTERM) == 0
     os.close(reader)
     assert "1 lines lost" in host.log_text()
-    for setting, words in (("access_log: here.log", "a path from /"), ("access_log_format: xml", "text or json"),
+    for setting, words in (("access_log: here.log", "an absolute path"), ("access_log_format: xml", "text or json"),
                            (f"access_log: {c.dir}/no/log", f"cannot open {c.dir}/no/log")):
         configure(c, setting)
         ended = subprocess.run(host.command, capture_output=True, text=True, timeout=60, check=False)

@@ -116,7 +116,7 @@ def test_wait_ends_when_objects_are_refused(c):
             expect(c.put(bucket, key, "x"), 200)
     for bucket in keys:
         said = wait(c, bucket, ends=1)
-        assert "some objects cannot be copied" in said and f"`kofn replicate resync {bucket}`" in said
+        assert "some objects cannot be replicated" in said and f"`kofn replicate resync {bucket}`" in said
     eventually("all have FAILED", lambda: {status(c, "many", key) for key in keys["many"]} == {"FAILED"})
     for bucket in ("names", "few"):
         eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
@@ -187,7 +187,7 @@ def test_the_advice_of_verify_keeps_the_filter(c):
     expect(c.delete("copy", "chosen"), 204)
     expect(c.request("DELETE", "/copy"), 204)
     said = kofn(c, "replicate", "verify", "tagged", ends=1)
-    assert "0 differences; not all could be compared" in said and "mend what has failed" in said
+    assert "0 differences; not all could be compared" in said and "fix what has failed" in said
 
 
 def test_missing_buckets(c):
@@ -202,13 +202,13 @@ def test_wait_explains_a_failing_target_that_lacks_nothing(work):
         sites.add_remotes(c, sites.remote("far", c, url=link.url))
         c.start().make_bucket("papers")
         kofn(c, "replicate", "add", "papers", "far/copy")
-        assert "has arrived" not in wait(c, "papers")
+        assert "are replicated" not in wait(c, "papers")
         with link.cut():
             c.stop()
             c.start()
             eventually("it fails", lambda: targets(c.hosts[0], "papers")[0]["state"] == "failing")
             assert "to copy; 1 target failing" in kofn(c, "replicate", "status")
-            assert "All that was written before has arrived" in wait(c, "papers")
+            assert "All earlier writes are replicated" in wait(c, "papers")
 
 
 def test_status_counts_the_targets_that_it_does_not_name(remotes, work):

@@ -151,7 +151,7 @@ def test_long_outage():
             sites.client_of(c).put_object_tagging(Bucket=B, Key="tagged",
                                                   Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
             assert other.admin_json("/admin/v1/replication")["remotes"][0]["waiting"] < 20
-            assert "not all is copied" in kofn(other, "replicate", "wait", "--timeout", "1s", ends=1)
+            assert "not everything is replicated" in kofn(other, "replicate", "wait", "--timeout", "1s", ends=1)
             victim.kill()
         kofn(other, "replicate", "wait", "--timeout", "200s")
         c.wait_ready([victim.start()])

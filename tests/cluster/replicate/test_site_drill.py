@@ -152,7 +152,7 @@ def test_the_drill(d):
     assert (contents(new), catalog(new)) == lost
     s3 = sites.client(new.hosts[0].s3, "ALICEKEY", SECRET, 5)
     assert not s3.list_multipart_uploads(Bucket="photos").get("Uploads")
-    assert "has finished before" in d.restore(new)
+    assert "has already finished" in d.restore(new)
     assert "a restore has not finished" not in kofn(new, "status")
 
     put(s3, "photos", "after")
@@ -206,7 +206,7 @@ def test_a_theft(d):
 
     copied(new)
     third = d.cluster(connected=False)
-    assert "will not be copied" in d.restore(third)
+    assert "will not be replicated" in d.restore(third)
     assert contents(third) == good and secret in catalog(third)
 
 

@@ -44,7 +44,7 @@ def test_partial_and_missing_copies(d):
     expect(new.put("whole", "k", "in use again"), 200)
     lost |= contents(new)
     said = d.restore(new, ends=1)
-    assert "bucket forgotten: it has no copy" in said and 'only the keys that begin with "left"' in said
+    assert "bucket forgotten: it has no replica" in said and 'only the keys that begin with "left"' in said
     assert contents(new) == lost | {"forgotten": {}} and catalog(new) == settings
     d.restore(new, ends=1)
 
@@ -108,7 +108,7 @@ def test_force_gives_up_no_other_bucket_unasked(d):
     d.restore(new, "--bucket", "bare", ends=1)
     assert "earlier runs" in d.restore(new, ends=1) and new.get("two", "k").body == b"two"
     assert "given up: 2" in d.restore(small, "--bucket", "one", "--force", "--yes", ends=1)
-    assert "has finished before" in d.restore(small, ends=1)
+    assert "has already finished" in d.restore(small, ends=1)
 
 
 @real_minio.needed

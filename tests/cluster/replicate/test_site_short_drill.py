@@ -29,5 +29,5 @@ def test_the_way_back(work):
         new = d.cluster()
         said = d.restore(new)
         assert (contents(new), catalog(new)) == lost
-        assert "plain: a copy has no ACLs" in said and "gone: the second site has it" in said
+        assert "plain: replicas have no object ACLs" in said and "gone: it is at the second site" in said
         assert said.stdout.count("note") == 2

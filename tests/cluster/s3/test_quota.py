@@ -35,7 +35,7 @@ def test_counting(c, store):
     expect(store.ask("PUT", "/kept/a?tagging", TAGS), 200)
     store.delete("/kept/a")
     holds(host, 120, 2, "kept")
-    says(c, "2 objects are whole and have at least 1 to spare", "status", "--verbose")
+    says(c, "2 objects have all their chunks and have at least 1 to spare", "status", "--verbose")
     done, dropped = store.begin("b", [3000], "kept"), store.begin("c", [40000, 500000], "kept")[0]
     holds(host, 543120, 4, "kept")
     store.complete(*done)
@@ -102,7 +102,7 @@ def test_bad_input(c):
                                ("no such bucket", 1, "list", "--bucket", "a&b"),
                                ("no such user", 1, "clear", "--user", "bob"),
                                ("either --bucket", 2, "set", B, "1GB"),
-                               ("wants --bytes", 2, "set", "--bucket", B)):
+                               ("needs --bytes", 2, "set", "--bucket", B)):
         assert words in kofn(c, "quota", *args, ends=ends), args
     for query in ("", "bytes=1", f"bucket={B}", f"bucket={B}&byte=1", f"bucket={B}%00&bytes=1", f"bucket={B}&bytes"):
         assert c.hosts[0].request_admin("PUT", f"/admin/v1/quota?{query}")[0] == 400, query

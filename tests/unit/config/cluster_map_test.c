@@ -236,7 +236,7 @@ Test(cluster_map, layouts_that_are_refused) {
   cr_assert_str_eq(refusal(b), "f: default_pool: names no pool of this file");
   b->s.default_pool = NULL;
   b->s.server.host = (char *)"h7";
-  cr_assert_str_eq(refusal(b), "f: server.host: \"h7\" is none of the hosts");
+  cr_assert_str_eq(refusal(b), "f: server.host: \"h7\" is not one of the hosts");
   free(b);
 }
 
@@ -302,7 +302,7 @@ Test(cluster_map, survival_in_words) {
   cr_assert_str_eq(
       words,
       "reads survive the loss of any 1 drive, writes of any 1 drive; an object written while a "
-      "drive is away has no spare chunk until it is healed");
+      "drive is offline has no spare chunk until it is healed");
   cluster_map_free(map);
   free(b);
 }

@@ -135,10 +135,11 @@ Test(config, what_is_listed_twice_is_refused) {
 /* The name that a user has for want of one becomes the owner of buckets. */
 Test(config, an_access_key_that_is_no_name_needs_one) {
 #define KEY64 "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk"
-  cr_assert_str_eq(refusal(CLUSTER HOSTS POOLS "users: [{access_key: " KEY64
-                                               ", secret_key: rootsecret}]\n" SERVER),
-                   "kofn.yaml:7: users[0].name: is missing, and the access key is no name "
-                   "(1 to 63 of A-Z a-z 0-9 . _ -)");
+  cr_assert_str_eq(
+      refusal(CLUSTER HOSTS POOLS "users: [{access_key: " KEY64
+                                  ", secret_key: rootsecret}]\n" SERVER),
+      "kofn.yaml:7: users[0].name: is missing, and the access key is not a valid user name "
+      "(1 to 63 of A-Z a-z 0-9 . _ -)");
   cr_assert_not_null(strstr(
       refusal(CLUSTER HOSTS POOLS "users: [{access_key: 'a\"c', secret_key: rootsecret}]\n" SERVER),
       "users[0].name: is missing"));
@@ -169,17 +170,18 @@ Test(config, pools_that_cannot_be) {
       "kofn.yaml:7: pools[0].technique: \"liberation\" is not a technique (none, reed_sol_van, "
       "cauchy, xor or xor3p)");
   cr_assert_str_eq(refusal("default_pool: b\n" CLUSTER HOSTS POOLS USERS SERVER),
-                   "kofn.yaml:1: default_pool: \"b\" is none of the pools");
+                   "kofn.yaml:1: default_pool: \"b\" is not one of the pools");
   cr_assert_str_eq(
       refusal(CLUSTER HOSTS "pools: [{name: a, k: 1, m: 1}, {name: b, k: 1, m: 1}]\n" USERS SERVER),
       "kofn.yaml:1: default_pool: is missing: there are 2 pools, none named default");
 }
 
 Test(config, authentication_is_asked_for) {
-  cr_assert_str_eq(refusal(HOSTS POOLS USERS SERVER),
-                   "kofn.yaml:1: cluster.secret: is missing: 3 hosts share one (16 to 256 "
-                   "printable characters; or "
-                   "secret_file, or KOFN_CLUSTER_SECRET)");
+  cr_assert_str_eq(
+      refusal(HOSTS POOLS USERS SERVER),
+      "kofn.yaml:1: cluster.secret: is missing: 3 hosts need a shared secret (16 to 256 "
+      "printable characters; or "
+      "secret_file, or KOFN_CLUSTER_SECRET)");
   cr_assert_str_eq(refusal("cluster: {secret: short}\n" HOSTS POOLS USERS SERVER),
                    "kofn.yaml:1: cluster.secret: has too few characters (16 to 256 "
                    "printable characters)");
@@ -230,7 +232,7 @@ Test(config, users_have_keys_and_keys_have_policies) {
 
 Test(config, this_host_must_be_one_of_the_hosts) {
   cr_assert_str_eq(refusal(CLUSTER HOSTS POOLS USERS "server: {host: n9}\n"),
-                   "kofn.yaml:8: server.host: \"n9\" is none of the hosts (n1, n2, n3)");
+                   "kofn.yaml:8: server.host: \"n9\" is not one of the hosts (n1, n2, n3)");
   cr_assert_not_null(strstr(refusal(CLUSTER HOSTS POOLS USERS),
                             "server.host: is missing (one of n1, n2, n3; or KOFN_SERVER_HOST)"));
   struct config *s = accept_settings(ONE USERS);
@@ -283,7 +285,7 @@ Test(config, secrets_come_from_files) {
   cr_assert_not_null(strstr(refusal("cluster: {secret_file: /nonexistent/secret}\n" HOSTS POOLS),
                             "kofn.yaml:1: cluster.secret_file: /nonexistent/secret: No such file"));
   cr_assert_not_null(
-      strstr(refusal("cluster: {secret_file: secret}\n" HOSTS POOLS), "a path from /"));
+      strstr(refusal("cluster: {secret_file: secret}\n" HOSTS POOLS), "an absolute path"));
   cr_assert_not_null(
       strstr(refusal("cluster: {secret: " SECRET ", secret_file: /s}\n" HOSTS POOLS), "not both"));
 }
@@ -325,7 +327,7 @@ Test(config, keys_of_encryption_come_from_files_of_their_owner) {
   snprintf(want, sizeof want, "%s/key", config_dir);
   for (unsigned mode = 0640; mode; mode = mode == 0640 ? 0604 : 0) {
     cr_assert_eq(chmod(want, mode), 0);
-    cr_assert_not_null(strstr(refusal(text), "others than its owner may read it"));
+    cr_assert_not_null(strstr(refusal(text), "users other than its owner can read it"));
   }
   unlink(want);
   cr_assert_not_null(strstr(refusal(text), "/key: No such file"));
@@ -401,7 +403,7 @@ Test(config, a_wrong_environment_is_named) {
   cr_assert_str_eq(env_refusal("KOFN_SERVER_WORKERS", "-5"),
                    "environment: KOFN_SERVER_WORKERS: \"-5\" is not a whole number (0 to 256)");
   cr_assert_str_eq(env_refusal("KOFN_SERVER_HOST", "n9"),
-                   "environment: KOFN_SERVER_HOST: \"n9\" is none of the hosts (n1, n2, n3)");
+                   "environment: KOFN_SERVER_HOST: \"n9\" is not one of the hosts (n1, n2, n3)");
   cr_assert_str_eq(
       env_refusal("KOFN_POOLS_7_K", "4"),
       "environment: KOFN_POOLS_7_K: 7 is out of range (the file has 1, counted from 0)");
@@ -409,7 +411,7 @@ Test(config, a_wrong_environment_is_named) {
       env_refusal("KOFN_USERS_ACCESS_KEY", "x"),
       "environment: KOFN_USERS_ACCESS_KEY: there is no such field (KOFN_USERS_NUMBER_FIELD)");
   cr_assert_str_eq(env_refusal("KOFN_HOSTS_0_DRIVES", "/d"),
-                   "environment: KOFN_HOSTS_0_DRIVES: a list is set in the file only");
+                   "environment: KOFN_HOSTS_0_DRIVES: a list can be set only in the file");
   cr_assert_str_eq(env_refusal("KOFN_ROOT_PASSWORD", "x"),
                    "environment: KOFN_ROOT_PASSWORD: there is no such field");
   const char *got = env_refusal("KOFN_CLUSTER_SECRET", "tooshort");
