@@ -12,6 +12,7 @@
 
 #define LOG_LINE_BYTES_MAX 2048
 #define LOG_RECENT_BYTES (512u << 10)
+#define LOG_WARNINGS_MAX 32
 
 /* No setting drops a line of LOG_AUDIT. */
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_AUDIT };
@@ -43,6 +44,16 @@ void log_json_set(bool json);
 bool log_is_json(void);
 /* Copies the newest whole lines, and returns their length. */
 size_t log_recent(char out[LOG_RECENT_BYTES]);
+
+/* The latest warning or error with one message. Lines that differ only in their fields share an
+ * entry, so that a flood of failed requests does not displace the rare warnings. */
+struct log_warning {
+  uint64_t time_ms, count;
+  enum log_level level;
+  char text[1000]; /* the component, the message and the fields */
+};
+/* Visits the newest LOG_WARNINGS_MAX entries in any order. `visit` must not log. */
+void log_warnings_visit(void (*visit)(void *arg, const struct log_warning *w), void *arg);
 
 /* Formats a line with its newline, and returns its length. `cap` is at least LOG_LINE_BYTES_MAX. A
  * value that does not fit ends with "...", and the line ends there. */

@@ -19,6 +19,7 @@ admin_handler_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed;
 admin_handler_fn admin_kernel;                                                     /* kernel.c */
 admin_handler_fn admin_log, admin_log_change, admin_support;                       /* logs.c */
 admin_handler_fn admin_trace;                                                      /* trace.c */
+admin_handler_fn admin_traffic, admin_warnings;                                    /* recent.c */
 admin_handler_fn admin_reload;                                                     /* reload.c */
 admin_handler_fn admin_buckets;                                                    /* buckets.c */
 admin_handler_fn admin_quota;                                                      /* quota.c */

@@ -36,6 +36,7 @@ struct host {
   struct tls *tls; /* NULL without server.tls */
   struct s3_logs logs;
   struct throttle *throttle;
+  struct traffic *traffic;
   struct s3_board board;
   struct host_fronts fronts;
   struct worker *workers;
