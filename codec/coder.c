@@ -9,6 +9,7 @@
 #include "codec/codec.h"
 #include "codec/xor/blocks.h"
 #include "codec/xor/kernel.h"
+#include "config/util/cpu.h"
 
 /* ISA-L makes up to six outputs in one pass over the inputs: the call is passed on as it is. More
  * need further passes, which should find the inputs in the cache: k blocks of this size fit a
@@ -102,6 +103,16 @@ void coder_run_summing(const struct coder *c, const uint8_t *const *in, uint8_t 
   gf_kernel_run(c->products, c->k, c->rows, in, out, len, sums);
 }
 
+static void run_isal(const struct coder *c, unsigned char **in, unsigned char **out, size_t len) {
+  __typeof__(ec_encode_data) *encode = ec_encode_data;
+#if defined(__x86_64__)
+  /* These CPUs lack GFNI, so ec_init_tables has made the tables that AVX2 takes. */
+  if (cpu_throttles_512_bits()) encode = ec_encode_data_avx2;
+#endif
+  encode((int)len, (int)c->k, (int)c->rows, c->tables, in, out);
+  cpu_clear_upper_halves();
+}
+
 void coder_run(const struct coder *c, const uint8_t *const *in, uint8_t *const *out, size_t len) {
   if (c->is_sum) {
     xor_blocks(out[0], in, c->k, len);
@@ -117,8 +128,7 @@ void coder_run(const struct coder *c, const uint8_t *const *in, uint8_t *const *
   }
   size_t block = c->rows > CODER_PASS_ROWS ? CODER_BLOCK_BYTES : CODER_CALL_BYTES_MAX;
   if (len <= block) { /* ISA-L writes to no input; its prototype is older than const */
-    ec_encode_data((int)len, (int)c->k, (int)c->rows, c->tables, (unsigned char **)in,
-                   (unsigned char **)out);
+    run_isal(c, (unsigned char **)in, (unsigned char **)out, len);
     return;
   }
   unsigned char *from[MAP_SLOTS_MAX], *to[MAP_SLOTS_MAX];
@@ -126,6 +136,6 @@ void coder_run(const struct coder *c, const uint8_t *const *in, uint8_t *const *
     for (unsigned i = 0; i < c->k; i++) from[i] = (unsigned char *)in[i] + at;
     for (unsigned i = 0; i < c->rows; i++) to[i] = out[i] + at;
     size_t part = MIN(block, len - at);
-    ec_encode_data((int)part, (int)c->k, (int)c->rows, c->tables, from, to);
+    run_isal(c, from, to, part);
   }
 }

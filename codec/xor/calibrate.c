@@ -102,7 +102,10 @@ static void note_round(struct calibration_thread *t, double rate, double *best) 
 
 /* Picks the fastest kernel. Among nearly equal ones with the same kind of store it prefers the
  * widest registers, which do better on short blocks and on other numbers of sources. */
-static const struct xor_kernel *best_of(const double *rates, unsigned count) {
+static const struct xor_kernel *best_of(const double *measured, unsigned count) {
+  double rates[XOR_KERNELS_MAX] = {0};
+  for (unsigned at = 0; at < count; at++)
+    if (!xor_kernel_throttles(xor_kernel_get(at))) rates[at] = measured[at];
   unsigned best = 0, i = count;
   for (unsigned at = 1; at < count; at++)
     if (rates[at] > rates[best]) best = at;

@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_map.h"
+#include "config/util/cpu.h"
 
 /* ISA-L documents 32; its AVX-512 version may use aligned 64-byte moves. */
 #define ISAL_ALIGN 64
@@ -55,6 +56,7 @@ static void xor_isal(uint8_t *dst, const uint8_t *const *src, unsigned n, size_t
       xor_any_address(dst + at, (const uint8_t *const *)array, n, part);
     }
   }
+  cpu_clear_upper_halves();
 }
 
 static const struct xor_kernel kernels[] = {
@@ -82,6 +84,14 @@ const struct xor_kernel *xor_kernel_get(unsigned i) {
     if (i-- == 0) return &kernels[at];
   }
   return NULL;
+}
+
+bool xor_kernel_throttles(const struct xor_kernel *kernel) {
+#if defined(__x86_64__)
+  return cpu_throttles_512_bits() && (kernel->run == xor_isal || kernel->supported == has_avx512);
+#else
+  return false;
+#endif
 }
 
 const char *xor_kernel_at(unsigned i) {

@@ -18,6 +18,8 @@ struct xor_kernel {
 
 /* The i-th kernel that this CPU can run, NULL at the end. */
 const struct xor_kernel *xor_kernel_get(unsigned i);
+/* Returns whether the kernel lowers this CPU's clock. It is then selected only by name. */
+bool xor_kernel_throttles(const struct xor_kernel *kernel);
 /* What calibration found; `large` is taken for calls that touch more than XOR_LARGE_BYTES. */
 void xor_kernel_set(const struct xor_kernel *small, const struct xor_kernel *large);
 

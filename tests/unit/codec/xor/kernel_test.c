@@ -11,6 +11,7 @@
 #include "codec/codec.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
+#include "config/util/cpu.h"
 
 #define SOURCES_MAX 32
 #define LEN_SHORT_MAX 300
@@ -164,4 +165,14 @@ Test(xor_kernel, auto_goes_back_to_what_was_found) {
   cr_assert_eq(xor_kernel_select("auto"), 0);
   cr_assert_str_eq(xor_kernel_name(), small);
   cr_assert_str_eq(xor_kernel_large_name(), large);
+}
+
+Test(xor_kernel, calibration_avoids_kernels_that_lower_the_clock) {
+  if (!cpu_throttles_512_bits()) cr_skip_test("no kernel lowers this CPU's clock");
+  for (unsigned round = 0; round < 10; round++) {
+    xor_kernel_calibrate(4096, 1, NULL);
+    const char *names[] = {xor_kernel_name(), xor_kernel_large_name()};
+    for (unsigned i = 0; i < ARRAY_LEN(names); i++)
+      cr_assert(!strstr(names[i], "512") && strcmp(names[i], "isal") != 0, "%s", names[i]);
+  }
 }
