@@ -1,8 +1,11 @@
 /* calibrate.c: times the kernels, and chooses among them (see kernel.h). */
+#include <stdlib.h>
+
 #include "codec/lanes/kernel.h"
 
 #define CALIBRATE_BLOCKS 32
-#define CALIBRATE_ROUNDS 12 /* The best one counts, because other work disturbed the rest. */
+/* The median round counts. The best one depends on when the core's other thread paused. */
+#define CALIBRATE_ROUNDS 13
 /* A batch delays its streams and takes them off other cores, so it must save this much. */
 #define BATCH_SAVES_PERCENT 15
 
@@ -26,21 +29,30 @@ struct lane_plan lane_plan_of(const struct lane_timing *timings, unsigned count)
   return plan;
 }
 
+static int ns_compare(const void *a, const void *b) {
+  const uint64_t *x = a, *y = b;
+  return (*x > *y) - (*x < *y);
+}
+
 static struct lane_plan plan_measure(enum lane_kind kind, uint64_t (*now_ns)(void)) {
   static const uint8_t bytes[CALIBRATE_BLOCKS * LANE_BLOCK_BYTES];
   struct lane_timing timings[LANE_KERNELS_MAX];
+  uint64_t ns[LANE_KERNELS_MAX][CALIBRATE_ROUNDS];
   struct lane_streams streams = {0};
   unsigned count = 0;
   for (unsigned s = 0; s < LANE_WIDTH_MAX; s++) streams.data[s] = bytes;
   for (; lane_kernel_get(kind, count); count++)
-    timings[count] = (struct lane_timing){lane_kernel_get(kind, count), UINT64_MAX};
+    timings[count].kernel = lane_kernel_get(kind, count);
   for (unsigned round = 0; round < CALIBRATE_ROUNDS; round++) {
-    for (struct lane_timing *t = timings; t < timings + count; t++) {
+    for (unsigned i = 0; i < count; i++) {
       const uint64_t begin_ns = now_ns();
-      t->kernel->run(&streams, CALIBRATE_BLOCKS);
-      const uint64_t ns = now_ns() - begin_ns;
-      t->ns = MIN(t->ns, ns);
+      timings[i].kernel->run(&streams, CALIBRATE_BLOCKS);
+      ns[i][round] = now_ns() - begin_ns;
     }
+  }
+  for (unsigned i = 0; i < count; i++) {
+    qsort(ns[i], CALIBRATE_ROUNDS, sizeof ns[i][0], ns_compare);
+    timings[i].ns = ns[i][CALIBRATE_ROUNDS / 2];
   }
   return lane_plan_of(timings, count);
 }

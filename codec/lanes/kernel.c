@@ -6,6 +6,7 @@
 
 #include "codec/lanes/md5_steps.h"
 #include "codec/lanes/sha256_steps.h"
+#include "config/util/cpu.h"
 
 /* Sanitizers would make every PUT up to twenty times slower. They see the unit test's shapes. */
 #define ANY_CPU __attribute__((no_sanitize("address", "thread", "undefined")))
@@ -35,10 +36,12 @@ static void sha256_openssl_1(struct lane_streams *streams, size_t blocks) {
 
 KERNEL(AVX2, MD5, md5_avx2_8, 8, 1, LANE_PIN_VECTOR)
 KERNEL(AVX2, MD5, md5_avx2_16, 8, 2, LANE_PIN_VECTOR)
+KERNEL(AVX512, MD5, md5_avx512_4, 4, 1, LANE_PIN_VECTOR)
 KERNEL(AVX512, MD5, md5_avx512_8, 8, 1, LANE_PIN_VECTOR)
 KERNEL(AVX512, MD5, md5_avx512_16, 16, 1, LANE_PIN_VECTOR)
 KERNEL(AVX2, SHA256, sha256_avx2_4, 8, SHA256_DOUBLE)
 KERNEL(AVX2, SHA256, sha256_avx2_8, 8, SHA256_SINGLE)
+KERNEL(AVX512, SHA256, sha256_avx512_8, 8, SHA256_SINGLE)
 
 static bool has_avx2(void) {
   return __builtin_cpu_supports("avx2");
@@ -46,6 +49,10 @@ static bool has_avx2(void) {
 
 static bool has_avx512(void) {
   return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl");
+}
+
+static bool has_fast_512_bits(void) {
+  return has_avx512() && !cpu_throttles_512_bits();
 }
 
 #endif
@@ -58,8 +65,9 @@ static const struct lane_kernel md5_kernels[LANE_KERNELS_MAX] = {
 #if defined(__x86_64__)
     {.width = 8, .run = md5_avx2_8, .supported = has_avx2},
     {.width = 16, .run = md5_avx2_16, .supported = has_avx2},
+    {.width = 4, .run = md5_avx512_4, .supported = has_avx512},
     {.width = 8, .run = md5_avx512_8, .supported = has_avx512},
-    {.width = 16, .run = md5_avx512_16, .supported = has_avx512},
+    {.width = 16, .run = md5_avx512_16, .supported = has_fast_512_bits},
 #endif
 };
 
@@ -69,6 +77,7 @@ static const struct lane_kernel sha256_kernels[LANE_KERNELS_MAX] = {
 #if defined(__x86_64__)
     {.width = 4, .run = sha256_avx2_4, .supported = has_avx2},
     {.width = 8, .run = sha256_avx2_8, .supported = has_avx2},
+    {.width = 8, .run = sha256_avx512_8, .supported = has_avx512},
 #endif
 };
 

@@ -4,7 +4,7 @@
 
 #include "codec/lanes/hash.h"
 
-#define LANE_KERNELS_MAX 8
+#define LANE_KERNELS_MAX 9
 
 /* Word w of the state of stream s is state[w][s]. The data may have any alignment. */
 struct lane_streams {
