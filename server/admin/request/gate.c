@@ -199,13 +199,32 @@ static _waits_ struct admin_reply serve_with_key(struct admin_call *call) {
 
 /* ---- before it has one ---- */
 
+static bool is_domain_name(struct slice host) {
+  if (host.len == 0 || host.data[0] == '[' || !memchr(host.data, '.', host.len)) return false;
+  for (size_t i = 0; i < host.len; i++)
+    if (!strchr("0123456789.:", host.data[i])) return true;
+  return false;
+}
+
+/* A page can point its own domain name at this machine (DNS rebinding), and its GETs then have no
+ * Origin. Scripts may use any name, so the other headers must tell a browser from them. Node.js
+ * sends Accept-Language too, but with Sec-Fetch-Mode, which such a page lacks over plain HTTP. */
+static bool comes_from_web_page(const struct http_request *req) {
+  if (http_header_find(req, "origin").data) return true;
+  if (!is_domain_name(http_header_find(req, "host"))) return false;
+  const struct slice agent = http_header_find(req, "user-agent");
+  if (agent.data && memmem(agent.data, agent.len, "Gecko", strlen("Gecko"))) return true;
+  return http_header_find(req, "accept-language").data &&
+         !http_header_find(req, "sec-fetch-mode").data;
+}
+
 /* Decides how a request without a proven key is served. It may also reply at once. */
 static struct admin_reply admit(struct admin_call *call) {
   const struct admin_route *route = call->route;
   struct http_request *req = call->req;
   const bool manages = route->permission == ADMIN_MANAGE;
   /* A browser lends its user id and its remembered passwords to any page. */
-  if (manages && http_header_find(req, "origin").data)
+  if (manages && comes_from_web_page(req))
     return admin_turn_away(req, 403, "a page in a browser may not manage kofn");
   if (admin_route_is_open(route, call->worker->host->config, req)) {
     const int uid = !only_reads(route) || judges_itself(route) ? http_peer_uid(req) : -1;

@@ -278,6 +278,16 @@ def secrets(c, bob):
     con.request("GET", "/admin/v1/keys", headers={"Origin": "http://127.0.0.1:9002"})
     assert con.getresponse().status == 403
     con.close()
+    # After DNS rebinding, a page's GET has no Origin. Scripts may go on using any name.
+    for name, headers, status in (("page.test", {"Accept-Language": "en"}, 403), ("page.test", {}, 200),
+                                  ("127.0.0.1.page.test", {"User-Agent": "Mozilla/5.0 Gecko/20100101"}, 403),
+                                  ("page.test", {"Accept-Language": "*", "Sec-Fetch-Mode": "cors"}, 200),
+                                  ("page.test", {"Accept-Language": "*"}, 403),
+                                  ("localhost", {"Accept-Language": "en"}, 200),
+                                  ("127.0.0.1", {"Accept-Language": "en"}, 200)):
+        con.request("GET", "/admin/v1/keys", headers={"Host": f"{name}:9002", **headers})
+        assert con.getresponse().status == status, (name, headers)
+        con.close()
     if os.geteuid() != 0 or not shutil.which("setpriv"):
         print("\nskipped: the commands of another user: this needs root and setpriv")
         return
