@@ -168,8 +168,8 @@ def notes(result: Figures) -> Iterator[str]:
         yield " ".join(filter(None, (title, program["version"], stores.KINDS[title].words)))
     for title, why in run["skipped"].items():
         yield f"{title} was skipped: {why}."
-    for p in run["problems"]:
-        yield f"{p['product']} ({p['layout']}) had a problem in round {p['round']}: {p['text'].splitlines()[0][:200]}"
+    yield from dict.fromkeys(f"{p['product']} ({p['layout']}) had errors: {p['text'].splitlines()[0][:200]}"
+                             for p in run["problems"])
 
 
 def section(result: Figures) -> Section:
@@ -191,7 +191,7 @@ def section(result: Figures) -> Section:
 
 def other_conditions(run: Figures) -> Table:
     """kofn's figures that have no column in a comparison."""
-    rows = [[f"{subjects.LAYOUTS[layout][0]}: the four GETs with m drives gone, beside whole",
+    rows = [[f"{subjects.LAYOUTS[layout][0]}: the four GETs with m drives offline, relative to none",
              ", ".join(number(degraded_share(run, layout, load)) for load in GETS)]
             for layout in COMPARED if layout in run["layouts"]]
     for product, layout, loads in (("kofn", "six", (PUT_MIDDLE, PUT_MIB)), (IN_MEMORY, "six", (PUT_MIDDLE,)),
@@ -200,10 +200,6 @@ def other_conditions(run: Figures) -> Table:
         if any(rates):
             where = subjects.LAYOUTS[layout][0] + (", drives in memory" if product == IN_MEMORY else "")
             rows.append([f"{where}: {', '.join(loads)}", ", ".join(map(speed_words, loads, rates))])
-    shares = [rate / statistics.median(rates_of_load) for layout in run["layouts"] for load in LOADS
-              for rates_of_load in [values(run, "kofn", layout, load)] for rate in rates_of_load if rate]
-    if shares:
-        rows.append(["single rounds, beside their median", f"{min(shares):.2f} to {max(shares):.2f}"])
     return "More of kofn", ["case", "figure"], rows
 
 
