@@ -39,8 +39,8 @@ await_start() {
 
 await_heal() {
   [ "$option" = --no-heal ] || ask "$1" heal watch --timeout "$heal_time" ||
-    die "the cluster is not known to be whole; \`${compose[*]} exec $1 kofn status\` says why," \
-      "and \`$0 --no-heal\` goes on without that"
+    die "the cluster is not known to be fully healed; \`${compose[*]} exec $1 kofn status\` says why," \
+      "and \`$0 --no-heal\` continues without waiting"
 }
 
 hosts=$("${compose[@]}" config --services | grep -Ex 'n[0-9]+' | sort -V) ||

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. They take one job for one cluster. docs/run/monitoring.md says what to do about each.
+# Alert rules for Prometheus. They assume one job per cluster. docs/run/monitoring.md says what to do about each.
 groups:
   - name: kofn
     rules:
@@ -19,7 +19,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Pool {{ $labels.pool }} has objects that survive no further loss. Stop no other host."
+          summary: "Pool {{ $labels.pool }} has objects with no redundancy left. Do not stop another host."
       - alert: KofnDriveFilling
         expr: 1 - kofn_drive_free_bytes / kofn_drive_size_bytes > 0.8
         for: 15m
@@ -55,13 +55,13 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The p99 of {{ $labels.operation }} is {{ $value | humanizeDuration }}."
+          summary: "The p99 latency of {{ $labels.operation }} is {{ $value | humanizeDuration }}."
       - alert: KofnCertificateExpiring
         expr: kofn_tls_certificate_expiry_seconds - time() < 14 * 86400
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.file }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
+          summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
       - alert: KofnClockOff
         expr: max by (job, peer) (abs(kofn_clock_offset_seconds)) > 30
         for: 5m
@@ -73,19 +73,19 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Lifecycle rules and retentions wait for the clocks. `kofn status` says why."
+          summary: "Lifecycle rules and retention expiry are paused: the clocks are in doubt. See `kofn status`."
       - alert: KofnReplicationBehind
         expr: max by (job, remote) (kofn_replication_lag_seconds) > 900
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The copies at {{ $labels.remote }} are {{ $value | humanizeDuration }} behind."
+          summary: "Replication to {{ $labels.remote }} is {{ $value | humanizeDuration }} behind."
       - alert: KofnReplicationRefused
         expr: max by (job, remote) (kofn_replication_refused_objects) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Objects are not copied to {{ $labels.remote }}. `kofn replicate status` names them."
+          summary: "Objects are not replicated to {{ $labels.remote }}. `kofn replicate status` names them."
       - alert: KofnLogLinesLost
         expr: >-
           rate(kofn_access_log_lost_total[10m]) + rate(kofn_audit_log_lost_total[10m])

@@ -114,13 +114,14 @@ static bool parse_credential(struct sigv4 *a, struct slice text, bool for_sts) {
 static enum sigv4_fault take_date(struct sigv4 *a, struct slice amz_date, struct slice date) {
   if (amz_date.data && sigv4_timestamp_parse(amz_date, &a->wall_ms) < 0 &&
       http_date_parse(amz_date, &a->wall_ms) < 0)
-    return fault(a, SIGV4_NO_DATE, "x-amz-date is no date.");
+    return fault(a, SIGV4_NO_DATE, "x-amz-date is not a valid date.");
   if (!amz_date.data && (!date.data || (sigv4_timestamp_parse(date, &a->wall_ms) < 0 &&
                                         http_date_parse(date, &a->wall_ms) < 0)))
     return fault(a, SIGV4_NO_DATE, "A valid Date or x-amz-date header is required.");
   sigv4_timestamp_format(a->wall_ms, a->timestamp);
   if (!slice_eq(a->date, slice_of(a->timestamp, 8)))
-    return fault(a, SIGV4_MALFORMED, "The date of the credential is not that of the request.");
+    return fault(a, SIGV4_MALFORMED,
+                 "The date of the credential does not match the date of the request.");
   return SIGV4_OK;
 }
 

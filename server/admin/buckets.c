@@ -39,9 +39,10 @@ static struct admin_reply bucket_refusal(int err, const char *bucket) {
         "another move of this bucket must end first; `kofn bucket status %s --wait` waits for it",
         bucket);
   if (err == ERR_TOO_LARGE)
-    return admin_message(
-        409, "a bucket can begin %d moves, and this one has; copy its objects into a new bucket",
-        INSTANCES_MAX);
+    return admin_message(409,
+                         "a bucket can be moved at most %d times, and this one has reached that "
+                         "limit; copy its objects into a new bucket",
+                         INSTANCES_MAX);
   return admin_error(err == ERR_BUCKET_DELETING ? 409 : 503, err);
 }
 
@@ -69,9 +70,9 @@ static struct admin_reply pool_find(const struct object_layer *o, const char *na
                                     unsigned *ret_pool) {
   const int pool = cluster_map_find_pool(o->map, slice_str(name));
   if (object_layer_level(o) < LEVEL_REPAIR)
-    return admin_message(409,
-                         "buckets can move when every host has been seen to run this release; "
-                         "`kofn status` shows the versions");
+    return admin_message(
+        409,
+        "buckets cannot be moved until every host is upgraded; `kofn status` shows the versions");
   if (strcmp(name, o->map->pools[MAP_POOL_SYSTEM].name) == 0)
     return admin_message(409,
                          "that pool holds kofn's own records only; `kofn status` names the others");
@@ -81,8 +82,8 @@ static struct admin_reply pool_find(const struct object_layer *o, const char *na
         name);
   if (!placement_is_open(o->placement, (unsigned)pool))
     return admin_message(409,
-                         "the pool is new, and opens when all its drives serve; `kofn cluster "
-                         "status` says what it waits for");
+                         "the pool is new, and cannot be used until all its drives are in service; "
+                         "`kofn cluster status` says what it waits for");
   *ret_pool = (unsigned)pool;
   return ADMIN_CONTINUE;
 }
@@ -93,7 +94,7 @@ static _waits_ struct admin_reply move_check_space(struct worker *w, const struc
   struct measured size = {.uuid = b->uuid, .pool = b->pool};
   if (buckets_measure(&w->objects, &size, 1) < 0 || !size.known)
     return admin_message(503,
-                         "the bucket's size is not known, because drives are away or still "
+                         "the bucket's size is not known, because drives are offline or still "
                          "counting; `kofn bucket move --force` does not need it");
   _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(&w->objects, POLL_QUICK);
   const uint64_t reserve = w->host->config->drive.reserve_bytes;
@@ -186,7 +187,7 @@ static json_t *page_json(const struct cluster_map *map, const struct page *page)
     const struct bucket_info *b = &row->info;
     const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
     const struct settings_read *read = &page->settings[i];
-    const char *waits = row->move_queued ? "its turn has not come" : row->move_waits;
+    const char *waits = row->move_queued ? "it is queued behind other moves" : row->move_waits;
     json_t *one = json_pack(
         "{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:s}", "name",
         admin_text(b->name), "owner", admin_text(b->owner), "created", (json_int_t)b->created_ms,
@@ -248,7 +249,7 @@ _waits_ struct admin_reply admin_buckets(struct worker *w, struct http_request *
   const bool moves = req->method == HTTP_M_POST;
   name_param(req, "from", from);
   if (moves && (!has_bucket || !has_pool))
-    return admin_message(400, "the parameters are bucket, pool and perhaps force=true");
+    return admin_message(400, "the parameters are bucket, pool and optionally force=true");
   unsigned pool = MAP_POOL_SYSTEM;
   struct admin_reply refusal = has_pool ? pool_find(o, pool_name, &pool) : ADMIN_CONTINUE;
   if (refusal.status) return refusal;

@@ -137,7 +137,7 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
     if (strcmp(names[a], name) == 0) action = a;
   if (drive == ALL_DRIVES || (orders && action == DRIVE_ASK))
     return admin_message(
-        400, "wants ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
+        400, "expected ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
 
   const bool irreplaceable = action == DRIVE_TRUST && admin_drive_lacks_sources(&w->objects, drive);
   const struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);

@@ -79,8 +79,8 @@ static json_t *refusal_of(const struct forecast *f, unsigned drive) {
   if (l->bytes_after <= MAX(room, l->bytes_before)) return NULL;
   if (!f->draft->weight->known)
     return admin_words(
-        "the data may not fit on %s: the buckets cannot be counted now, and all that the file "
-        "systems hold would be too much; bring drives back, or give --force",
+        "the data may not fit on %s: the buckets cannot be counted now, and the used space of the "
+        "file systems, taken as an estimate, is too large; bring drives back, or give --force",
         f->map->drives[drive].name);
   return admin_words(
       "the data would not fit: %s would hold about %.1f MiB, and has room for %.1f MiB; add drives "
@@ -126,8 +126,9 @@ static json_t *changes_json(const struct cluster_map *now, const struct cluster_
   note_change(list, "default pool", map->name, now->pools[now->pool_default].name,
               map->pools[map->pool_default].name);
   if (copies && copies != now->pools[MAP_POOL_SYSTEM].n)
-    json_array_append_new(list, admin_words("the copies of buckets and users change from %u to %u",
-                                            now->pools[MAP_POOL_SYSTEM].n, copies));
+    json_array_append_new(
+        list, admin_words("the number of copies of bucket and user metadata changes from %u to %u",
+                          now->pools[MAP_POOL_SYSTEM].n, copies));
   return list;
 }
 

@@ -117,7 +117,7 @@ _waits_ struct admin_reply admin_heal(struct worker *w, struct http_request *req
   struct heal_cursor cursor = {0};
   unsigned drive = 0;
   if (!heal_resume(req, &drive, &cursor))
-    return admin_message(400, "`from` is the `next` of an earlier answer");
+    return admin_message(400, "`from` must be the `next` value of an earlier response");
   json_auto_t *entries = json_object();
   json_t *silent = json_array();
   while (drive < o->map->drive_count) {

@@ -49,7 +49,7 @@ json_t *admin_stop_obstacle(const struct worker *w) {
       }
       if (!own || !away || left >= map->pools[pool].w) continue;
       return obstacle_of(admin_words(
-          "pool %s: drive %s is away; without this host %u drives are left, %u are needed",
+          "pool %s: drive %s is offline; without this host %u drives are left, %u are needed",
           map->pools[pool].name, away, left, map->pools[pool].w));
     }
   }
@@ -64,7 +64,7 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
     unsigned needed = for_write ? pool->w : MAX(pool->d, pool->r), up = admin_pool_up(w, i);
     if (up >= needed) continue;
     return obstacle_of(
-        admin_words("pool %s: %u drives of its worst partition are in sight, %u are needed",
+        admin_words("pool %s: %u drives of its worst partition are reachable, %u are needed",
                     pool->name, up, needed));
   }
   return NULL;

@@ -101,8 +101,8 @@ static int draft_copies(struct plan *p) {
     copies_aim(p->draft.next, cluster_map_copies_due(p->merged));
   else if (system->drive_count < system->n)
     return map_refuse(&p->error, p->wanted, 0,
-                      "hosts: %u drives are too few for the %u copies of buckets and users, whose "
-                      "number can change once every host has been seen to run this release",
+                      "hosts: %u drives are too few for the %u copies of bucket and user metadata, "
+                      "and that number cannot change until every host is upgraded",
                       system->drive_count, system->n);
   return 0;
 }
@@ -142,8 +142,7 @@ static int draft_members(struct plan *p) {
         object_layer_level(&p->worker->objects) < LEVEL_HOLDERS)
       return map_refuse(
           &p->error, p->wanted, 0,
-          "pools[%s]: %s once every host has been seen to run this release; "
-          "`kofn status --verbose` shows the versions",
+          "pools[%s]: %s once every host is upgraded; `kofn status --verbose` shows the versions",
           p->merged->pools[i].name,
           pool_is_removed(p->merged, i) ? "it can be removed" : "its write_quorum can change");
   err = draft_copies(p);
@@ -187,7 +186,7 @@ static _waits_ bool plan_survey(struct plan *p) {
     if (!found[i].usable)
       map_refuse(&p->error, p->wanted, 0, "drive %s cannot be added: %s%s", d->map->drives[i].name,
                  found[i].trouble,
-                 found[i].heard ? "" : "; start new hosts with the new file first");
+                 found[i].heard ? "" : "; start new hosts with the new configuration file first");
   }
   return all_heard;
 }

@@ -118,9 +118,9 @@ static const char *quota_parse(const struct http_request *req, struct quota_requ
   q->edit = (struct limits_edit){.sets = {!sets, !sets}, .most = QUOTA_UNLIMITED};
   while (http_query_next(&left, &name, &value)) {
     if (slice_eq(name, SLICE_LIT("bucket"))) {
-      if (!param_text(value, q->bucket, sizeof q->bucket)) return "no bucket can have that name";
+      if (!param_text(value, q->bucket, sizeof q->bucket)) return "that is not a valid bucket name";
     } else if (slice_eq(name, SLICE_LIT("user"))) {
-      if (!param_text(value, q->user, sizeof q->user)) return "no user can have that name";
+      if (!param_text(value, q->user, sizeof q->user)) return "that is not a valid user name";
     } else if (sets && slice_eq(name, SLICE_LIT("bytes"))) {
       if (!param_limit(q, QUOTA_BYTES, value))
         return "the quota of bytes is a size such as 500GiB or 1.5TB, up to 4096PiB, or none; see "
@@ -144,7 +144,7 @@ static struct admin_reply quota_check(struct worker *w, const struct http_reques
   const char *wrong = quota_parse(req, q);
   if (wrong) return admin_message(400, "%s", wrong);
   if (object_layer_level(&w->objects) < LEVEL_REPAIR)
-    return admin_message(409, "quotas begin when every host has been seen to run this release");
+    return admin_message(409, "quotas are not available until every host is upgraded");
   return ADMIN_CONTINUE;
 }
 
@@ -173,7 +173,9 @@ _waits_ struct admin_reply admin_quota_own(struct worker *w, struct http_request
   bool sees_all = !key->session && (key->policy.kind == KEY_POLICY_READWRITE ||
                                     key->policy.kind == KEY_POLICY_READONLY);
   if (req->method != HTTP_M_GET || q.user[0] || !sees_all)
-    return admin_message(403, "a key that may read all buckets of its user may read their quotas");
+    return admin_message(403,
+                         "this access key may at most read the quotas of its own user, and only if "
+                         "it may read all of that user's buckets");
   snprintf(q.user, sizeof q.user, "%s", key->principal->name);
   owner_set(&q, key->principal->canonical_id, key->principal->name);
   return quota_report(w, &q);

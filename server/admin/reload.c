@@ -10,7 +10,7 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
   size_t len;
   const int err = admin_param(req, "drop_keys", (uint8_t *)drop_keys, sizeof drop_keys, &len);
   if (err < 0 && err != ERR_NOT_FOUND)
-    return admin_message(400, "the parameter drop_keys has names of keys, with commas between");
+    return admin_message(400, "the parameter drop_keys is a comma-separated list of key names");
   struct reload *reload = w->host->fronts.reload;
   json_auto_t *answer = reload ? reload_request(reload, drop_keys) : NULL;
   if (!answer) return admin_error(503, ERR_SHUTDOWN);

@@ -4,9 +4,9 @@
 #include "server/admin/handlers.h"
 #include "server/host/host.h"
 
-#define REPLACE_USAGE                                                                      \
-  "wants ?drive=NAME or ?host=ID, and with POST &action=replace, force or cancel; a host " \
-  "may get &address=NAME:PORT"
+#define REPLACE_USAGE                                                                             \
+  "expected ?drive=NAME or ?host=ID, and with POST &action=replace, force or cancel; a host may " \
+  "get &address=NAME:PORT"
 
 static struct admin_reply replace_subject(struct worker *w, struct http_request *req,
                                           struct replacement *r, bool *ret_is_host) {
@@ -55,7 +55,7 @@ static json_t *replace_progress(struct worker *w, unsigned drive) {
   static const char *const obstacles[OBSTACLES] = {
       [OBSTACLE_UNKNOWN] = "its host to find an empty directory in its place",
       [OBSTACLE_NOT_EMPTY] = "an empty disk; its directory is not empty",
-      [OBSTACLE_NOT_MOUNTED] = "a disk to be mounted; --force takes the bare directory",
+      [OBSTACLE_NOT_MOUNTED] = "a disk to be mounted; --force uses the directory without one",
       [OBSTACLE_UNUSABLE] = "a directory that can be used",
   };
   const struct incarnation t = cluster_incarnation(w->host->cluster, drive);

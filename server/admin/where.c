@@ -50,7 +50,7 @@ _waits_ struct admin_reply admin_where(struct worker *w, struct http_request *re
   size_t name_len, key_len;
   if (admin_param(req, "bucket", name, sizeof name, &name_len) < 0 ||
       admin_param(req, "key", key, sizeof key, &key_len) < 0 || key_len == 0)
-    return admin_message(400, "wants ?bucket=NAME&key=KEY, percent-encoded");
+    return admin_message(400, "expected ?bucket=NAME&key=KEY, percent-encoded");
   struct bucket_info bucket;
   const int err = await_bucket_lookup(&w->objects, slice_of(name, name_len), false, &bucket);
   if (err < 0) return admin_error(err == ERR_NO_SUCH_BUCKET ? 404 : 503, err);

@@ -47,7 +47,7 @@ static int policy_check(enum catalog_section section, const json_t *document, en
   policy_free(policy);
   if (err == ERR_INVALID)
     return refuse(fault, section == CATALOG_POLICIES ? NULL : "policy", "%s%s",
-                  why ? why : "it is no policy",
+                  why ? why : "it is not a policy",
                   suits_minio ? " (a policy from MinIO needs `dialect: minio`)" : "");
   if (err < 0) return err;
   return catalog_document_write(document, text) < 0 || text->failed ? -ENOMEM : 0;
@@ -95,7 +95,9 @@ static int secret_take(json_t *key, const struct catalog_secrets *secrets,
   if (!path) return 0;
   if (json_object_get(key, "secret_key")) return refuse(fault, field, "secret_key is given too");
   if (!path[0]) return refuse(fault, field, "it names no file");
-  if (!secrets) return refuse(fault, field, "a host reads no file for a request; give secret_key");
+  if (!secrets)
+    return refuse(fault, field,
+                  "the server does not read files on behalf of a request; give secret_key");
   const int len = secrets->read(secrets->arg, path, secret);
   if (len < 0 && len != ERR_TOO_LARGE)
     return refuse(fault, field, "cannot read %.300s: %s", path, err_words(len));
@@ -118,7 +120,7 @@ static int bucket_settle(json_t *bucket, struct catalog_fault *fault) {
   if (err < 0 || !json_is_true(json_object_get(bucket, "object_lock"))) return err;
   const char *versioning = catalog_text(bucket, "versioning");
   if (versioning[0] && strcmp(versioning, "enabled") != 0)
-    return refuse(fault, "versioning", "object lock needs it to be enabled");
+    return refuse(fault, "versioning", "object lock needs versioning to be enabled");
   return json_object_set_new(bucket, "versioning", json_string("enabled")) < 0 ? -ENOMEM : 0;
 }
 

@@ -203,7 +203,7 @@ static const char *why_kept(const struct catalog_case *c, const json_t *is, bool
     return "it is moving to another pool";
   if (c->section == CATALOG_KEYS && !root_keys_go &&
       strcmp(catalog_text(is, "user"), S3_ROOT_NAME) == 0)
-    return "it is root's, and the file has no key of root with a secret";
+    return "it belongs to root, and the file has no access key with a secret for root";
   if (c->section == CATALOG_USERS && catalog_user_stays(c->ground, c->name))
     return "it is root, or a user of the configuration";
   return NULL;
@@ -271,7 +271,7 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
   }
   if (p.random_secrets)
     put(&p, ret->notes, NULL,
-        catalog_words("the file gives no secret for %u new key%s; kofn draws one%s, and `kofn "
+        catalog_words("the file gives no secret for %u new key%s; kofn generates one%s, and `kofn "
                       "catalog export --secrets` shows it",
                       p.random_secrets, p.random_secrets == 1 ? "" : "s",
                       p.random_secrets == 1 ? "" : " for each"));

@@ -74,7 +74,7 @@ static bool is_set_anew(const struct catalog_case *c, const char *field) {
 
 static void level_check(const struct catalog_case *c, const char *field, unsigned level) {
   if (c->ground->level < level && (field ? is_set_anew(c, field) : !c->from))
-    problem(c, field, "this begins when every host has been seen to run this release");
+    problem(c, field, "this is not available until every host is upgraded");
 }
 
 /* ---- references ---- */
@@ -194,7 +194,8 @@ static void user_check(const struct catalog_case *c) {
        !catalog_user_creates_buckets(c->to)))
     refuse(c, NULL, "root may do everything, and takes no policies or groups");
   if (!configured && strcmp(c->name, S3_ROOT_NAME) == 0 && is_set_anew(c, "dialect"))
-    refuse(c, "dialect", "root has none; set server.dialect, or the dialect of its access key");
+    refuse(c, "dialect",
+           "root has no dialect of its own; set server.dialect, or the dialect of its access key");
   if (catalog_dialect(c->to) == DIALECT_MINIO && catalog_user_creates_buckets(c->to))
     refuse(c, "create_buckets", "a user of the dialect minio needs a policy for that");
   if (!user_name_suits_old_hosts(c->name)) level_check(c, NULL, LEVEL_HOLDERS);
@@ -216,10 +217,12 @@ static bool key_is_configured(const struct config *config, const char *access_ke
 
 static void key_check(const struct catalog_case *c) {
   if (key_is_configured(c->ground->config, c->name))
-    refuse(c, NULL, "the configuration has this access key");
+    refuse(c, NULL, "this access key is defined in the configuration file");
   if (c->from && catalog_case_changes(c, "user"))
-    refuse(c, "user", "the key belongs to `%s`; to give it away, `kofn key rm` it first",
-           catalog_text(c->from, "user"));
+    refuse(
+        c, "user",
+        "the key belongs to `%s`; to give it to another user, first remove it with `kofn key rm`",
+        catalog_text(c->from, "user"));
   else
     reference_check(c, "user", CATALOG_USERS, catalog_text(c->to, "user"));
   policy_field_check(c);
@@ -238,7 +241,7 @@ static void pool_check(const struct catalog_case *c) {
     refuse(c, "pool", "the bucket is in the pool `%s`; `kofn bucket move %s %s` moves it",
            catalog_text(c->from, "pool"), c->name, pool);
   else if (json_is_false(open))
-    problem(c, "pool", "the pool is new, and opens when all its drives vote");
+    problem(c, "pool", "the pool is new, and cannot be used until all its drives are in service");
   if (open) return;
   json_object_foreach((json_t *)c->ground->pools, name, open) {
     if (len < sizeof known)
@@ -260,7 +263,7 @@ static void lasting_check(const struct catalog_case *c) {
     refuse(c, "versioning", "once it has been enabled, it can only be `suspended`");
   else if (json_object_get(c->to, "object_lock") && is_set_anew(c, "versioning") &&
            strcmp(catalog_text(c->to, "versioning"), "enabled") != 0)
-    refuse(c, "versioning", "the bucket has object lock, which needs it to be enabled");
+    refuse(c, "versioning", "the bucket has object lock, which needs versioning to be enabled");
 }
 
 /* Users change before buckets. In between, this owner would have the full access that it has
@@ -272,8 +275,8 @@ static void dialect_order_check(const struct catalog_case *c) {
           DIALECT_MINIO &&
       catalog_dialect(catalog_entry(c->wanted, CATALOG_USERS, owner)) == DIALECT_AWS)
     refuse(c, "dialect",
-           "its owner `%s` would turn aws first, and briefly get full access; run `kofn bucket set "
-           "%s --dialect minio` before",
+           "its owner `%s` would switch to the dialect aws before the bucket does, and briefly get "
+           "full access; run `kofn bucket set %s --dialect minio` first",
            owner, c->name);
 }
 

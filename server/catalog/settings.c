@@ -352,8 +352,9 @@ static int logging_check(struct slice xml, struct byte_writer *w, char *why) {
 
 static int lock_write(const json_t *bucket, struct byte_writer *w, char *why) {
   if (json_is_false(json_object_get(bucket, "object_lock")))
-    return json_object_get(bucket, "retention") ? refuse(why, "a retention needs it to be true")
-                                                : 0;
+    return json_object_get(bucket, "retention")
+               ? refuse(why, "it must be true if a retention is set")
+               : 0;
   put_bytes(w,
             SLICE_LIT("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"));
   catalog_xml_write(w, bucket_field("retention"), json_object_get(bucket, "retention"));

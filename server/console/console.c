@@ -19,7 +19,8 @@ static struct admin_reply console_admin(struct console *c, struct http_request *
   const bool allowed =
       key->access_key[0] && (key->principal->is_root || judged ||
                              operator_judge(&asks, "admin:Prometheus", true, NULL) == POLICY_ALLOW);
-  if (!allowed) return admin_message(403, "this needs a key of the user root, or an operator's");
+  if (!allowed)
+    return admin_message(403, "this needs an access key of the user root, or an operator's");
   admin_handle_as(c->worker, req, key);
   return ADMIN_ANSWERED;
 }

@@ -67,7 +67,8 @@ struct admin_reply console_share(struct console *c, struct http_request *req,
   static const char usage[] = "A link needs an object, a host and a time of at most 7 days.";
   struct share s = {0};
   if (c->config->server.anonymous)
-    return admin_message(400, "This server checks no keys, so a link cannot be made to end.");
+    return admin_message(
+        400, "This server does not check access keys, so it cannot create a link that expires.");
   const char *token = console_session_token(c, req);
   if (token && strlen(token) > TOKEN_URL_BYTES_MAX)
     return admin_message(400, "This sign-in has more groups and claims than fit into a link.");
@@ -75,9 +76,10 @@ struct admin_reply console_share(struct console *c, struct http_request *req,
   const uint64_t now_ms = env_wall_ms(c->worker->objects.env);
   const unsigned long long left_s = (key->expires_ms - MIN(key->expires_ms, now_ms)) / 1000;
   if (key->expires_ms && strtoull((const char *)s.seconds, NULL, 10) > left_s)
-    return admin_message(
-        400, "A link cannot last longer than the key of this sign-in, which ends in %llu minutes.",
-        left_s / 60);
+    return admin_message(400,
+                         "A link cannot last longer than the access key of this session, which "
+                         "expires in %llu minutes.",
+                         left_s / 60);
   _cleanup_(byte_writer_free) struct byte_writer query = {.max = HTTP_TARGET_BYTES_MAX};
   share_query(c, &s, key->access_key, token, &query);
   if (!share_sign(&s, req->path, key->secret_key, &query)) return admin_message(400, usage);

@@ -12,7 +12,8 @@
 #define SIGN_IN_BODY_BYTES_MAX 8192 /* The code of a provider may be long. */
 #define WRONG_KEY "The access key or its secret is wrong."
 #define NO_SESSION "The session has ended. Sign in again."
-#define NO_KEYS "Stored keys cannot be read now. A key of the configuration still works."
+#define NO_KEYS \
+  "Stored access keys cannot be read now. A key from the configuration file still works."
 
 static uint64_t now_ms(const struct console *c) {
   return env_now_ms(c->worker->objects.env);

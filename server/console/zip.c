@@ -25,9 +25,9 @@
 #define BUSY_TRIES 3
 #define BUSY_PAUSE_MS 1000
 #define LEFT_OUT_INTRO "These objects are not in this zip, because S3 refused to read them:\n\n"
-#define TOO_MANY                                                                                  \
-  "There are too many names for the zips that this host is sending. Take smaller folders, or an " \
-  "S3 client."
+#define TOO_MANY                                                                                \
+  "The zip downloads in progress on this host have too many files. Choose smaller folders, or " \
+  "use an S3 client."
 
 #define ZIP_BYTES_MIN (2 * (size_t)BUFFER_BYTES_MAX) /* that each zip takes of ZIP_LIST_BYTES_MAX */
 _Static_assert(ZIP_LIST_BYTES_MAX / ZIP_BYTES_MIN <= ADMIN_QUEUE_FIBERS_MAX / 2,

@@ -20,7 +20,8 @@ _waits_ enum outcome check_count(struct transfer *t) {
       !fact(&t->source, "x-amz-restore").data) {
     transfer_report(t, OUTCOME_UNSUPPORTED, WHY_ARCHIVED);
   } else if (!class_is_known(class)) {
-    snprintf(t->why, sizeof t->why, "it lies in the tier %.*s, and will lie in the bucket's pool",
+    snprintf(t->why, sizeof t->why,
+             "it is in the tier %.*s, and will be stored in the bucket's pool",
              (int)MIN(class.len, 64), class.data);
     transfer_report(t, OUTCOME_NOTE, t->why);
   }

@@ -90,8 +90,8 @@ static _waits_ enum outcome stores_survey(struct copy *copy, char *why) {
   if (outcome) return outcome;
   if (imports && !target.exact)
     return explain(OUTCOME_FAILED, why,
-                   "the target takes no imports: all its hosts must run a release that does, and "
-                   "the key needs kofn:ImportObject");
+                   "the target does not accept imports: all its hosts must run a release that "
+                   "does, and the access key needs kofn:ImportObject");
   if (imports && source.versioned && !target.versioned && !copy->fits_target)
     return explain(OUTCOME_FAILED, why,
                    "the bucket has versioning at the source, but not at the target");

@@ -154,7 +154,7 @@ static _waits_ void older_versions_drop(struct key *k) {
   struct transfer whole_key = transfer_of(k, NULL, NULL);
   if (k->source.versions.count > 1 && !k->copy->replica && !k->copy->fits_target)
     transfer_report(&whole_key, OUTCOME_UNSUPPORTED,
-                    "its older versions stay behind, because the target has no versioning");
+                    "its older versions are not copied, because the target has no versioning");
   history_cut(&k->source, 1);
 }
 

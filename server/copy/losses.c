@@ -148,10 +148,10 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
   if (outcome) return outcome;
   if (!ours || damaged) {
     if (compares && v->replica && !p->has_spared)
-      version_report(
-          key, v->id, OUTCOME_NOTE,
-          damaged ? "it may have been lost by damage, so a restore would bring it back"
-                  : "an earlier bucket has sent this version, and a restore would bring it back");
+      version_report(key, v->id, OUTCOME_NOTE,
+                     damaged ? "it may have been lost by damage, so a restore would bring it back"
+                             : "this version was replicated from an earlier bucket, and a restore "
+                               "would bring it back");
     p->has_spared |= v->replica;
     return OUTCOME_OK;
   }
@@ -217,7 +217,7 @@ static _waits_ enum outcome stand_in_send(struct transfer *key, const struct cop
   if (!outcome && key->copy->mode == COPY_WRITE)
     outcome = send_version(&t);
   else if (!outcome && !(outcome = transfer_select(&t, DESCRIBE_TAGS)))
-    outcome = explain(OUTCOME_DIFFERS, t.why, "the target's clients get another current version");
+    outcome = explain(OUTCOME_DIFFERS, t.why, "a different version is current at the target");
   copy_object_clear(&t.source);
   return !outcome || outcome == OUTCOME_MISSING ? OUTCOME_OK
                                                 : explain(outcome, key->why, "%s", t.why);

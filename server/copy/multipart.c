@@ -150,7 +150,7 @@ _waits_ enum outcome multipart_try_encryption(struct transfer *t) {
   if (!request_send(t->target.store, REMOTE_PUT, &put)) return send_refusal(t, &put, t->why);
   if (!remote_call_answer(&put, FACT_SSE).len)
     return explain(OUTCOME_DENIED, t->why,
-                   "it is encrypted, and the target would keep it in clear");
+                   "it is encrypted, and the target would store it unencrypted");
   t->copy->state->target_encrypts = true;
   return OUTCOME_OK;
 }
@@ -246,7 +246,7 @@ static _waits_ void upload_prepare(struct multipart *u) {
   if (u->own_parts && u->checksum.composite) u->checksum = (struct stated_checksum){0};
   if (u->own_parts && etag_parts(fact(&t->source, "etag")))
     transfer_report(t, OUTCOME_NOTE,
-                    "its parts cannot be kept, so its ETag does not check the copy");
+                    "its parts cannot be kept, so its ETag cannot be used to verify the copy");
   else if (send_etag_digest(t, u->stated_md5))
     u->verify = u->own_parts ? VERIFY_WHOLE : VERIFY_PARTS;
   t->etag_is_unused = u->verify == VERIFY_NOTHING;

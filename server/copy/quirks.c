@@ -22,7 +22,8 @@ _waits_ void quirks_note(struct copy *copy) {
       {true, LACKS_METADATA,
        "the target keeps no metadata, so that is not compared, and every full scan reads the "
        "copies back whose ETags differ"},
-      {true, LACKS_UNEVEN_PARTS, "the target takes only parts of one size, so others are cut anew"},
+      {true, LACKS_UNEVEN_PARTS,
+       "the target takes only parts of one size, so other objects are split into new parts"},
       {true, LACKS_FOLDER_FACTS,
        "the target keeps no metadata, tags or locks for a key that ends in a slash"},
       {false, LACKS_FOLDER_FACTS,
@@ -31,7 +32,7 @@ _waits_ void quirks_note(struct copy *copy) {
       {false, LACKS_ACLS, "the source has no ACLs for objects, so the copies get none"},
       {false, LACKS_TRUE_ETAGS,
        "many ETags of the source are not the MD5 of the bytes; further objects are read twice, and "
-       "are not named while they are the majority"},
+       "are not reported individually while most objects are affected"},
   };
   struct copy_state *s = copy->state;
   for (unsigned i = 0; i < ARRAY_LEN(notes); i++) {

@@ -141,7 +141,7 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
     transfer_report(t, OUTCOME_NOTE, "its website redirect is left out");
   if (t->rules->target.exact && checksum_is_wrong(t))
     transfer_report(t, OUTCOME_NOTE,
-                    "its checksum at the source is not that of its bytes, and is left out");
+                    "its checksum at the source does not match its bytes, and is left out");
   quirks_count_etag(t);
   if (t->in_even_parts) t->target.store->lacks |= LACKS_UNEVEN_PARTS;
   if (t->without_tags && !(t->target.store->lacks & LACKS_TAGS))

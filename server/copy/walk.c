@@ -96,7 +96,7 @@ static _waits_ void walk_key(void *arg) {
       w->copy, key, &w->source.gathered, &w->target.gathered);
   w->failed |= err < 0;
   if (err == ERR_PEER_DOWN)
-    walk_stop(w, OUTCOME_UNREACHABLE, "a store does not answer, so the other keys are left");
+    walk_stop(w, OUTCOME_UNREACHABLE, "a store does not answer, so the remaining keys are skipped");
 }
 
 _waits_ int copy_walk(struct copy *copy) {

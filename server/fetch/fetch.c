@@ -168,7 +168,7 @@ static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
   struct run *r = arg;
   r->head_bytes += len;
   if (r->head_bytes > HEADS_BYTES_MAX)
-    run_fail(r, ERR_INVALID, "", "the head of its answer is too long");
+    run_fail(r, ERR_INVALID, "", "its response headers are too long");
   if (r->err < 0) return 0;
   const long status = transfer_info(&r->transfer, CURLINFO_RESPONSE_CODE);
   if (len > 0 && (line[0] == '\r' || line[0] == '\n') && status >= 200) r->status = (int)status;

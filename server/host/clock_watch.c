@@ -19,7 +19,7 @@
 #define FILE_BYTES 40
 #define SAVE_EVERY_MS 45000
 #define SAVE_AHEAD_MS 50000 /* The saved date covers the writes up to the next save. */
-#define WAITING "; lifecycle rules and the end of retentions wait"
+#define WAITING "; lifecycle rules and retention expiry are paused"
 
 /* ---- words ---- */
 
@@ -58,15 +58,15 @@ struct clock_words clock_doubt_words(const struct clocks_verdict *v) {
   struct clock_words w = {""};
   if (v->doubt == CLOCKS_SPLIT)
     snprintf(w.text, sizeof w.text,
-             "clocks are in doubt: no majority of them shows a time that can be right" WAITING);
+             "clocks are in doubt: no majority of them agrees on a plausible time" WAITING);
   if (v->doubt == CLOCKS_BEHIND)
     snprintf(w.text, sizeof w.text,
-             "clocks are in doubt: they are %.32s behind the dates that the cluster has given to "
-             "writes" WAITING " for up to a day",
+             "clocks are in doubt: they are %.32s behind the timestamps that the cluster has given "
+             "to writes" WAITING " for up to a day",
              span_words(v->date_ms - v->now_ms).text);
   if (v->doubt == CLOCKS_LEAPT)
     snprintf(w.text, sizeof w.text,
-             "clocks are in doubt: they have leapt %.32s ahead, or the cluster was off for so "
+             "clocks are in doubt: they have jumped %.32s ahead, or the cluster was off for that "
              "long" WAITING " until all clocks have agreed for an hour",
              span_words(v->leap_ms).text);
   return w;

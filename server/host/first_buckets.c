@@ -80,7 +80,8 @@ static _waits_ int bucket_make(void *arg, size_t i) {
         err == ERR_REFUSED ? "the dialect minio needs all hosts to be upgraded" : err_words(err));
   else if (exists && t->states[i] == FAILED && (b->versioning || b->lock || policy[0]) &&
            info.created_ms >= t->started_wall_ms)
-    log_warn("server", "the bucket %s may be half made: check its versioning, lock and policy",
+    log_warn("server",
+             "the bucket %s may be only partly set up: check its versioning, lock and policy",
              b->name);
   t->states[i] = exists ? EXISTS : FAILED;
   t->missing -= exists;

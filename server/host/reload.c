@@ -134,7 +134,7 @@ static int keys_check(const struct config *old, struct candidate *c, const char 
              "`kofn reload --drop-key %s`",
              key->name,
              has_bytes  ? "has another name, so writes that ask for this name would fail"
-             : has_name ? "has other bytes, so its objects would be unreadable"
+             : has_name ? "has changed, so its objects would be unreadable"
                         : "is missing, so its objects would be unreadable",
              key->name);
     return ERR_CONFIG;

@@ -444,7 +444,7 @@ static void check_request(struct http_conn *conn, uint64_t now) {
 
 void http_conn_check(struct http_conn *conn, uint64_t now) {
   static const struct http_refusal late = {408, "RequestTimeout",
-                                           "The request's head did not arrive in time."};
+                                           "The request's headers did not arrive in time."};
   const struct http_limits *limits = &conn->server->limits;
   uint64_t age = now - conn->since_ms;
   if (conn->dead) return;

@@ -199,7 +199,7 @@ static int split_head(struct http_exchange *ex, size_t len, int count,
   if (err == HPE_INVALID_METHOD)
     return refuse(ret_why, 501, "NotImplemented", "The method is not known.");
   if (err != HPE_PAUSED || split.over || ex->req.header_count != (unsigned)count)
-    return refuse_bad(ret_why, "The request's head is malformed.");
+    return refuse_bad(ret_why, "The request's header section is malformed.");
   ex->http_1_0 = llhttp_get_http_minor(&parser) == 0;
   return 0;
 }
@@ -224,7 +224,7 @@ static int read_method(struct http_exchange *ex, struct http_refusal *ret_why) {
     if (slice_eq(req->method_name, slice_str(method_table[i].name)))
       req->method = method_table[i].method;
   if (slice_eq(req->method_name, SLICE_LIT("CONNECT")))
-    return refuse(ret_why, 405, "MethodNotAllowed", "This is no proxy.");
+    return refuse(ret_why, 405, "MethodNotAllowed", "This server is not a proxy.");
   return 0;
 }
 

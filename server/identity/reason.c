@@ -12,7 +12,7 @@ static const struct {
     [REASON_NO_POLICY] = {"default", "no policy allows"},
     [REASON_NAMED_POLICY] = {"policy", "policy "},
     [REASON_UNREADABLE] = {"unreadable", NULL},
-    [REASON_KEY_POLICY] = {"key policy", "the key's policy"},
+    [REASON_KEY_POLICY] = {"key policy", "the access key's inline policy"},
     [REASON_SESSION_POLICY] = {"session policy", "the session policy"},
     [REASON_BUCKET_POLICY] = {"bucket policy", "the bucket's policy"},
     [REASON_PUBLIC_BLOCKED] = {"public access block",
@@ -21,7 +21,7 @@ static const struct {
     [REASON_OWNER] = {"owner", "the owner may do"},
     [REASON_ROOT] = {"root", "root may do"},
     [REASON_ANY_USER] = {"user", "this user needs no policy for"},
-    [REASON_ANONYMOUS] = {"anonymous", "a request without a key may not do"},
+    [REASON_ANONYMOUS] = {"anonymous", "an anonymous request may not do"},
     [REASON_DISABLED_GROUP] =
         {"disabled group",
          "the user has the dialect minio and is in a disabled group, which denies"},

@@ -11,7 +11,7 @@
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 
-#define WITH_ADVICE(m, why) ((m)->lacks_options ? (why) : why "; --force takes the source's")
+#define WITH_ADVICE(m, why) ((m)->lacks_options ? (why) : why "; --force uses the source's value")
 #define DOCUMENT "document" /* the one field of a policy */
 #define EARLY_FIELDS 6      /* of a bucket */
 
@@ -105,11 +105,11 @@ static const char *held_by(const struct sides *s, const char *field) {
 
 static void held_name(const struct sides *s, const char *field, const char *by) {
   if (locks_owner_out(s, by)) {
-    import_leave(
-        s->f, s->section, s->name,
-        WITH_ADVICE(s->m,
-                    "%s stays, because the owner %s would lose its access in the dialect minio"),
-        field, catalog_text(s->cluster, "owner"));
+    import_leave(s->f, s->section, s->name,
+                 WITH_ADVICE(s->m,
+                             "%s is left unchanged, because the owner %s would lose its access in "
+                             "the dialect minio"),
+                 field, catalog_text(s->cluster, "owner"));
     return;
   }
   if (by == field) {
@@ -118,7 +118,8 @@ static void held_name(const struct sides *s, const char *field, const char *by) 
     return;
   }
   import_leave(s->f, s->section, s->name,
-               WITH_ADVICE(s->m, "%s stays, because %s has another value in kofn"), field, by);
+               WITH_ADVICE(s->m, "%s is left unchanged, because %s has another value in kofn"),
+               field, by);
   if (!json_object_get(s->base, by)) s->m->lacks_base = true;
 }
 

@@ -101,7 +101,8 @@ static void group_add(struct export *e, const char *name, const json_t *group) {
 static void user_add(struct export *e, const char *name, const json_t *record) {
   json_t *groups = json_object_get(e->groups_of, name);
   if (strcmp(name, S3_ROOT_NAME) == 0) {
-    import_leave(e->f, CATALOG_USERS, name, "in kofn, the user of this name may do everything");
+    import_leave(e->f, CATALOG_USERS, name,
+                 "in kofn, this name is reserved for the user who may do everything");
     return;
   }
   json_t *user = holder_of(e, json_object_get(e->files[OF_USERS], name), is_enabled(record));
@@ -132,7 +133,7 @@ static void account_add(struct export *e, const char *name, const json_t *record
   uint64_t expires_ms = 0;
   if (!of_root && !catalog_entry(e->f->named, CATALOG_USERS, parent)) {
     import_put(e->f, catalog_entries(e->f->named, CATALOG_KEYS), name, json_true());
-    import_leave(e->f, CATALOG_KEYS, name, "its user %s is none that can be imported%s", parent,
+    import_leave(e->f, CATALOG_KEYS, name, "its user %s cannot be imported%s", parent,
                  e->root ? "" : "; if it is MinIO's root, import with root's key pair");
     return;
   }

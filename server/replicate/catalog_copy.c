@@ -144,7 +144,8 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
   remote_update(c, &now);
   if (fiber_cancelled()) return ERR_CANCELLED;
   if (now.error[0] && !old.error[0])
-    log_warn("replicate", "the catalog is not copied to %s: %s", c->site->config->name, now.error);
+    log_warn("replicate", "the catalog is not replicated to %s: %s", c->site->config->name,
+             now.error);
   if (now.error[0]) now.failing_since_ms = time_earlier(old.failing_since_ms, c->began_wall_ms);
   catalog_record_encode(&now, &w);
   if (w.failed) return -ENOMEM;

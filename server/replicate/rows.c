@@ -113,7 +113,7 @@ static _waits_ int set_delete(struct object_layer *o, const struct id128 *set) {
     fiber_spawn(&deleters, WIDTH, row_delete, &d);
   fiber_join(&deleters);
   if (d.err < 0 || it.list.err < 0) return d.err < 0 ? d.err : it.list.err;
-  log_info("replicate", "deleted the rows of keys that replication no longer needs: %zu", count);
+  log_info("replicate", "deleted the records of keys that replication no longer needs: %zu", count);
   return 0;
 }
 

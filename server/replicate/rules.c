@@ -220,8 +220,8 @@ _waits_ int replicate_add(struct replicator *r, struct rule_change *c) {
     if (strcmp(other->bucket.name, c->bucket.name) != 0 &&
         rules_collide(site, c, other->settings->replication))
       err = refuse(c, ERR_REFUSED,
-                   "the bucket %s copies to %s already, and the keys of the two would mix there; "
-                   "choose another bucket at the remote, or prefixes that do not overlap",
+                   "the bucket %s already replicates to %s, and the keys of the two would mix "
+                   "there; choose another bucket at the remote, or prefixes that do not overlap",
                    other->bucket.name, c->to.name);
   }
   if (err == 0) err = rules_store(edit);

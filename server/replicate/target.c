@@ -199,9 +199,9 @@ static _waits_ void version_missed(struct target *t, const struct feed_change *c
                                    const struct copy_finding *f) {
   const bool wants_tags = t->settings->replication->targets[t->index].wants_tags;
   if (!adds_version(change) && !(change && change->kind == FEED_TAGS && wants_tags)) return;
-  log_warn("replicate", "bucket %s: version %.*s of %.*s is not copied to %s: %s", t->bucket.name,
-           (int)f->version_id.len, (const char *)f->version_id.data, (int)f->key.len,
-           (const char *)f->key.data, t->to.name, f->words);
+  log_warn("replicate", "bucket %s: version %.*s of %.*s is not replicated to %s: %s",
+           t->bucket.name, (int)f->version_id.len, (const char *)f->version_id.data,
+           (int)f->key.len, (const char *)f->key.data, t->to.name, f->words);
   struct failure failure = {change->time_ms, FAILURE_PERMANENT,
                             .missed_after_scan = t->tracker.record.scan_id};
   error_copy(failure.why, f->words);
@@ -273,7 +273,7 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
   _cleanup_(remote_call_reset) struct remote_call put = {0};
   t->lock_passed_on = true;
   if (site_lacks_lock(t->site, t->to.bucket) && !site_enable_lock(t->site, &put, t->to.bucket))
-    log_warn("replicate", "bucket %s: its copies at %s get no locks: %s", t->bucket.name,
+    log_warn("replicate", "bucket %s: its replicas at %s get no object locks: %s", t->bucket.name,
              t->to.name, put.words);
   return true;
 }

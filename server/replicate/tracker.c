@@ -12,8 +12,8 @@
 
 static void close_on_error(struct tracker *tr, int err) {
   if (err == 0) return;
-  log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, NULL, "replicate", "bucket %s: its record: %s",
-              tr->bucket->name, err_words(err));
+  log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+              "bucket %s: its replication state: %s", tr->bucket->name, err_words(err));
   tr->closed = true;
 }
 
@@ -61,9 +61,10 @@ _waits_ bool tracker_sync(struct tracker *tr) {
 void tracker_set_error(struct tracker *tr, const char *error) {
   if (strncmp(tr->record.error, error, RECORD_ERROR_BYTES - 1) == 0) return;
   if (!tr->record.error[0])
-    log_warn("replicate", "bucket %s: nothing arrives at %s: %s", tr->bucket->name, tr->target,
-             error);
-  if (!error[0]) log_info("replicate", "bucket %s: %s works again", tr->bucket->name, tr->target);
+    log_warn("replicate", "bucket %s: replication to %s is failing: %s", tr->bucket->name,
+             tr->target, error);
+  if (!error[0])
+    log_info("replicate", "bucket %s: replication to %s works again", tr->bucket->name, tr->target);
   error_copy(tr->record.error, error);
   tr->dirty = true;
 }
@@ -140,7 +141,7 @@ void tracker_begin_scan(struct tracker *tr, struct slice prefix, bool deletes) {
 void tracker_end_scan(struct tracker *tr, bool has_gap) {
   struct record *r = &tr->record;
   INVARIANT(!tr->scan_outdated);
-  log_info("replicate", "bucket %s: compared with %s", tr->bucket->name, tr->target);
+  log_info("replicate", "bucket %s: finished the full scan for %s", tr->bucket->name, tr->target);
   if (!r->spared.known || !has_gap) r->spared = tr->scan_spared;
   /* The scan may have copied failed keys. The lag lasts until a retry has removed their rows. */
   if (r->failed.count) failure_totals_add(&r->failed.totals, &(struct failure){r->scan.due_ms});
@@ -258,8 +259,8 @@ _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct fa
   close_on_error(tr, err);
   if (err < 0) return;
   if (!old.found && id128_is_zero(&failure.missed_after_scan))
-    log_warn("replicate", "bucket %s: %.*s is not copied to %s: %s", tr->bucket->name, (int)key.len,
-             (const char *)key.data, tr->target, failure.why);
+    log_warn("replicate", "bucket %s: %.*s is not replicated to %s: %s", tr->bucket->name,
+             (int)key.len, (const char *)key.data, tr->target, failure.why);
   if (tr->record.failed.count == 0) tr->retry.ended_ms = env_now_ms(tr->o->env);
   tr->record.failed.count += !old.found || tr->record.failed.count == 0;
   tr->record.failed.has_deletes |= gone && failure.hides != HIDES_NOTHING;

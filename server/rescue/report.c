@@ -124,6 +124,7 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
   count_print("leftovers with too few chunks", r->lost_leftovers);
   if (r->leftovers)
     printf(
-        "Leftovers are in _leftovers/BUCKET/KEY/. They may be deleted objects, parts of uploads\n"
-        "or still encrypted. Small objects lie only in the indexes, and leave none.\n");
+        "Leftovers are in _leftovers/BUCKET/KEY/. They may be deleted objects, parts of "
+        "uploads\nor still encrypted. Small objects are stored only in the indexes, and have no "
+        "leftovers.\n");
 }

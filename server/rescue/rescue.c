@@ -76,8 +76,8 @@ static int file_write(struct rescue *r, struct report_line *line) {
   if (err == 0) err = target_keep(&r->target, wanted, v->row.mtime_ms);
   target_end(&r->target);
   if (err == ERR_UNAVAILABLE) line->why = r->reader.why;
-  if (err == -EFBIG) line->why = "it is too large for a file of the target";
-  if (err == -EEXIST) line->why = "the target has no free name for it";
+  if (err == -EFBIG) line->why = "it is too large for the target file system";
+  if (err == -EEXIST) line->why = "no unused file name was found for it in the target directory";
   if (err < 0) return line->why ? 0 : err;
   line->path = slice_of(r->target.path.data, r->target.path.len);
   line->renamed = r->target.renamed;
@@ -195,7 +195,7 @@ static int rescue_start(struct rescue *r) {
     return ERR_REFUSED;
   }
   const struct rescue_drive *above = rescue_drive_above(&r->drives, r->opt->to);
-  if (above) return refuse(above->path, "--to lies in this drive, which must stay as it is");
+  if (above) return refuse(above->path, "--to is inside this drive, which must not be modified");
   int err = rescue_buckets_read(&r->buckets, &r->drives);
   if (err < 0) return refuse("listing the buckets", err_words(err));
   if (bucket_check(r) < 0) return ERR_REFUSED;

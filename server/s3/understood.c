@@ -130,7 +130,8 @@ static enum s3_error headers_check(struct s3_op *op, const struct s3_route *rout
   if (strcmp(route->name, "PutObject") != 0) return S3E_NONE;
   struct slice range = http_header_find(op->req, "content-range");
   if (range.len == 0 || range_is_whole(op, range)) return S3E_NONE;
-  op->refusal = "A PUT replaces the whole object, so its Content-Range cannot name a piece.";
+  op->refusal =
+      "A PUT replaces the whole object, so its Content-Range cannot specify a partial range.";
   return S3E_INVALID_REQUEST;
 }
 

@@ -43,9 +43,9 @@ static const struct {
   uint64_t period_ms;
 } limits[THROTTLE_LIMITS] = {
     [THROTTLE_USER_REQUESTS] =
-        LIMIT(user_requests_max, 0, "This user has too many requests under way"),
+        LIMIT(user_requests_max, 0, "This user has too many requests in progress"),
     [THROTTLE_ADDRESS_REQUESTS] =
-        LIMIT(address_requests_max, 0, "This address has too many requests under way"),
+        LIMIT(address_requests_max, 0, "This address has too many requests in progress"),
     [THROTTLE_CONNECTIONS] =
         LIMIT(address_connections_per_second, 1000, "This address opens connections too fast"),
     [THROTTLE_SIGN_INS] =
@@ -87,7 +87,7 @@ static void note_refusal(struct throttle *t, enum throttle_limit limit,
   char ip[IP_TEXT_BYTES];
   __atomic_fetch_add(&t->tables[limit].refusals, 1, __ATOMIC_RELAXED);
   log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, limits[limit].field, "limit",
-              "server.%s slows down %s%s%s", limits[limit].field, client.name ? client.name : "",
+              "server.%s throttles %s%s%s", limits[limit].field, client.name ? client.name : "",
               client.name && client.ip ? " at " : "", client.ip ? ip_format(client.ip, ip) : "");
 }
 

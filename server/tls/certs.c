@@ -82,7 +82,7 @@ static void entry_reload(struct tls_certs *certs, struct entry *e, int64_t now_s
   tls_pair_free(&unused);
   if (good) {
     e->warned_days = INT64_MAX;
-    log_info("tls", "%s: read again; the certificate is valid until %s", e->files->cert_file,
+    log_info("tls", "%s: reloaded; the certificate is valid until %s", e->files->cert_file,
              date_format(pair.not_after_s, date));
   } else if (!retry) {
     log_error("tls", "%s; the old certificate stays in service", why);

@@ -190,8 +190,8 @@ static int probe_drive(struct own_drive *o, struct drive_error *e) {
   }
   if (o->state == DRIVE_FOREIGN)
     error_words(&o->trouble, ERR_CONFIG,
-                "drive directory %s is not empty and is not a kofn drive (it has no "
-                "drive.id): give %s a directory of its own%s",
+                "drive directory %s is not empty and is not a kofn drive (it has no drive.id): "
+                "give %s a directory of its own%s",
                 own_path(o), own_name(o), next_step_words(NEXT_CONTENTS, own_path(o)).text);
   return o->state == DRIVE_FORMATTED ? check_formatted(o, e) : 0;
 }
@@ -334,25 +334,25 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
   placement_digest(table, digest);
   if (memcmp(digest, id->table_digest, SHA256_LEN) != 0)
     return error_words(e, ERR_CONFIG,
-                       "drive directory %s: its slot table does not match its own digest%s",
+                       "drive directory %s: its placement table does not match its own digest%s",
                        own_path(o), next_step_words(NEXT_RESCUE, NULL).text);
   if (!c->table) {
     int err = placement_decode(table, c->first, &c->table);
     if (err < 0)
-      return error_words(e, err, "drive directory %s: its slot table cannot be used: %s%s",
+      return error_words(e, err, "drive directory %s: its placement table cannot be used: %s%s",
                          own_path(o), err_words(err), next_step_words(NEXT_RESCUE, NULL).text);
     memcpy(c->table_digest, digest, SHA256_LEN);
     c->epoch = id->epoch;
   }
   if (id->epoch != c->epoch || id->epoch != c->table->epoch)
     return error_words(e, ERR_CONFIG,
-                       "drive directory %s is at epoch %u of the slot table, another drive of this "
-                       "host at %u: it missed a change%s",
+                       "drive directory %s is at epoch %u of the placement table, another drive of "
+                       "this host at %u: it missed a change%s",
                        own_path(o), id->epoch, c->epoch, next_step_words(NEXT_RESCUE, NULL).text);
   if (memcmp(digest, c->table_digest, SHA256_LEN) != 0)
     return error_words(e, ERR_CONFIG,
-                       "drive directory %s holds another slot table than the other drives of this "
-                       "host, for the same epoch %u%s",
+                       "drive directory %s holds another placement table than the other drives of "
+                       "this host, for the same epoch %u%s",
                        own_path(o), c->epoch, next_step_words(NEXT_RESCUE, NULL).text);
   return 0;
 }
@@ -380,10 +380,10 @@ static int check_boot_counter(struct own_drive *o, struct drive *d, struct drive
   int err = state_save(c->dir); /* logs its error; the refusal holds either way */
   (void)err;
   return error_words(e, ERR_CONFIG,
-                     "drive directory %s (%s) comes with boot counter %llu, this host remembers "
-                     "%llu: a restored snapshot, which has forgotten what it acknowledged. It is "
-                     "kept out of service at the next start. When every host runs this release, it "
-                     "comes back by itself or by `kofn drive check %s`",
+                     "drive directory %s (%s) has boot counter %llu, but this host remembers %llu: "
+                     "a restored snapshot, which lacks writes that the drive has acknowledged. It "
+                     "is kept out of service at the next start. When every host runs this release, "
+                     "it comes back by itself or by `kofn drive check %s`",
                      own_path(o), own_name(o), (unsigned long long)id->boot_counter - 1,
                      (unsigned long long)remembered, own_name(o));
 }

@@ -79,7 +79,7 @@ static int format_all(struct cluster *c, const struct id128 *id, struct drive_er
   int err = founding_table(id, c->first, &placement);
   if (err == 0) err = placement_encode(placement, c->map, &table, &table_len);
   placement_free(placement);
-  if (err < 0) return error_words(e, err, "cannot build the slot table: %s", err_words(err));
+  if (err < 0) return error_words(e, err, "cannot build the placement table: %s", err_words(err));
   for (unsigned i = 0; err == 0 && i < c->own_count; i++)
     if (c->own[i].state == DRIVE_EMPTY)
       err = cluster_format_drive(&c->own[i], id, 0, slice_of(table, table_len), e);
@@ -279,7 +279,7 @@ static void start_without(struct own_drive *o) {
   }
   if (!strstr(why.text, "`kofn "))
     error_words(&o->trouble, 0,
-                "%s. Run `kofn drive check %s` when that is mended, or `kofn drive replace %s` for "
+                "%s. Run `kofn drive check %s` when that is fixed, or `kofn drive replace %s` for "
                 "a new disk",
                 why.text, own_name(o), own_name(o));
   o->trouble.denied = why.denied;
@@ -322,7 +322,7 @@ static int meet_hosts(struct cluster *c, const int *stop, struct drive_error *e)
     c->older.met = false;
     if (err < 0)
       return error_words(
-          e, err, "cannot take the cluster's members: %s; see `kofn cluster status` on a member",
+          e, err, "cannot load the cluster's membership: %s; see `kofn cluster status` on a member",
           err_words(err));
     err = cluster_check(c, &empty, e);
   }

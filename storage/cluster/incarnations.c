@@ -129,7 +129,7 @@ int cluster_replace(struct cluster *c, const struct replacement *r, struct drive
   state_unlock(c->dir);
   int err = state_save(c->dir);
   if (err == 0) return 0;
-  return error_words(e, err, "cannot record the order in state directory %s: %s",
+  return error_words(e, err, "cannot record the pending replacement in state directory %s: %s",
                      c->config->server.state_dir, err_words(err));
 }
 

@@ -42,8 +42,8 @@ static int job_renew(struct own_drive *o, const struct drive_options *opt, struc
   size_t len = 0;
   if (!drive_is_replaceable(c->map, o->drive))
     return error_words(e, ERR_CORRUPT,
-                       "%s: its index is damaged, and no other drive has its rows. `kofn rescue %s "
-                       "--to DIR` saves what is left",
+                       "%s: its index is damaged, and no other drive has its metadata. `kofn "
+                       "rescue %s --to DIR` saves what is left",
                        own_path(o), own_path(o));
   log_warn("drive", "%s gets a new index, and keeps the old one as index.damaged: %s", own_name(o),
            e->text);
@@ -400,12 +400,11 @@ static void keeper_warn(struct own_drive *o) {
     log_warn("drive", "%s is full: its file system has no inodes left (`df -i %s`)", own_name(o),
              own_path(o));
   else if (s.full && !o->said_full)
-    log_warn(
-        "drive",
-        "%s is full: it has %llu MiB free, and drive.reserve_bytes keeps %llu MiB for deletes. "
-        "New objects get no chunk on it, so they have one less to spare or are refused",
-        own_name(o), (unsigned long long)(s.free_bytes >> 20),
-        (unsigned long long)(s.reserve_bytes >> 20));
+    log_warn("drive",
+             "%s is full: it has %llu MiB free, and drive.reserve_bytes keeps %llu MiB for "
+             "deletes. New objects get no chunk on it, so they have less redundancy or are refused",
+             own_name(o), (unsigned long long)(s.free_bytes >> 20),
+             (unsigned long long)(s.reserve_bytes >> 20));
   if (!s.full && o->said_full) log_info("drive", "%s has room again", own_name(o));
   o->said_full = s.full;
 }

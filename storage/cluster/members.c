@@ -112,10 +112,11 @@ static void say_file_difference(const struct cluster *c) {
   if (differs)
     canonical_difference(file, runs, "the file has", DIFFERENCE_LINES_MAX, words, sizeof words);
   if (differs || err < 0)
-    log_warn("cluster",
-             "the configuration differs from the cluster's members, and those hold: %s. Run `kofn "
-             "cluster apply FILE`, or give this host the file that was applied last",
-             differs ? words : why.text);
+    log_warn(
+        "cluster",
+        "the configuration differs from the cluster's stored membership, which takes precedence: "
+        "%s. Run `kofn cluster apply FILE`, or give this host the file that was applied last",
+        differs ? words : why.text);
   free(file);
   free(runs);
   cluster_map_free(wanted);
@@ -134,12 +135,12 @@ int members_adopt(struct cluster *c, const struct placement *p) {
   }
   if (!layout_fits(p, map ? map : had)) return ERR_CORRUPT;
   publish(c, map ? map : had, p);
-  if (applied) log_info("cluster", "layout %u has other members", p->number);
+  if (applied) log_info("cluster", "layout %u changes the cluster's membership", p->number);
   if (resized)
-    log_info("cluster", "the pool system keeps %u copies of buckets and users",
+    log_info("cluster", "the system pool keeps %u copies of bucket and user metadata",
              p->n[MAP_POOL_SYSTEM]);
-  log_debug("cluster", "layout %u, wave %u: %u slots are left to move", p->number, p->tranche,
-            layout_slots_left(p));
+  log_debug("cluster", "layout %u, rebalancing step %u: %u partition shares are left to move",
+            p->number, p->tranche, layout_slots_left(p));
   if (!had->hosts[had->self].gone) say_if_gone(c->map);
   return 0;
 }

@@ -96,7 +96,7 @@ int replace_format(struct own_drive *o, struct drive_error *e) {
   uint8_t *table = NULL;
   size_t len = 0;
   int err = placement_encode(c->table, c->first, &table, &len);
-  if (err < 0) return error_words(e, err, "cannot encode the slot table: %s", err_words(err));
+  if (err < 0) return error_words(e, err, "cannot encode the placement table: %s", err_words(err));
   err = cluster_format_drive(o, &c->id, MAX(now, least), slice_of(table, len), e);
   free(table);
   if (err < 0) {

@@ -24,9 +24,10 @@ static int measure_directory(struct cluster *c, const char *name, const char *pa
   struct statvfs fs;
   int in_file = cluster_map_match_drive(c->file, c->file->self, strchrnul(name, '/'));
   if (in_file >= 0 && strcmp(c->file->drives[in_file].path, path) != 0)
-    return error_words(e, ERR_CONFIG,
-                       "its host was started with the path %s: restart it with the new file",
-                       c->file->drives[in_file].path);
+    return error_words(
+        e, ERR_CONFIG,
+        "its host was started with the path %s: restart it with the new configuration file",
+        c->file->drives[in_file].path);
   int err = drive_probe(path, &state, &id, e);
   if (err < 0) return err;
   if (state == DRIVE_FOREIGN)
@@ -167,7 +168,9 @@ static _waits_ int host_survey(void *arg, size_t i) {
   else if (!host_is_wanted(s->map, host))
     host_failed(s, host, "it is not connected");
   else if (!s->policy.secret.len)
-    host_failed(s, host, "this host runs without cluster.secret; restart it with the new file");
+    host_failed(
+        s, host,
+        "this host runs without cluster.secret; restart it with the new configuration file");
   else
     host_connect_and_ask(s, host);
   return 0;

@@ -311,7 +311,8 @@ int drive_format(const char *path, const struct drive_identity *identity, const 
   if (err == 0 && state == DRIVE_FORMATTED)
     err = say(ret_error, ERR_REFUSED, "%s: is a drive already (%s)", path, found.drive_name);
   else if (err == 0 && state == DRIVE_FOREIGN)
-    err = say(ret_error, ERR_REFUSED, "%s: is not empty, and no kofn drive: choose another", path);
+    err = say(ret_error, ERR_REFUSED, "%s: is not empty, and is not a kofn drive: choose another",
+              path);
   if (err < 0) {
     close(fd);
     return err;

@@ -298,12 +298,12 @@ static void *sweeper_main(void *arg) {
   struct drive_stats stats;
   int err = drive_sweep(l->drive, &l->sweep_stop);
   if (err < 0)
-    log_warn("drive", "%s: files that no row names may stay until the next start: %s",
+    log_warn("drive", "%s: files that no metadata refers to may stay until the next start: %s",
              l->stall.name, err_words(err));
   lanes_check_failed(l);
   drive_stats_get(l->drive, &stats);
   if (stats.orphans_swept > 0)
-    log_info("drive", "%s: removed %llu chunk files that no row names", l->stall.name,
+    log_info("drive", "%s: removed %llu chunk files that no metadata refers to", l->stall.name,
              (unsigned long long)stats.orphans_swept);
   return NULL;
 }

@@ -572,7 +572,7 @@ int chunk_conn_accept(struct chunk_server *s, int fd) {
 
 static void conn_give_up(struct chunk_conn *c, const char *why) {
   log_limited(LOG_WARN, LOG_LIMIT_EVENT_MS, NULL, "peer",
-              "gave up the connection of host %s (%s): %s", conn_host(c), c->stream->from, why);
+              "closed the connection of host %s (%s): %s", conn_host(c), c->stream->from, why);
   stream_reset(c->stream);
   conn_gone(c);
 }

@@ -145,7 +145,7 @@ static int handshake_identity(struct handshake *hs) {
     return ERR_REFUSED;
   }
   if (hs->expect_host >= 0 && host != hs->expect_host) {
-    snprintf(hs->why, sizeof hs->why, "at the address of host %s answers host %s",
+    snprintf(hs->why, sizeof hs->why, "the address of host %s leads to host %s",
              hs->map->hosts[hs->expect_host].id, hs->remote->host_id);
     return ERR_REFUSED;
   }

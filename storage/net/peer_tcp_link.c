@@ -83,7 +83,7 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
     /* A host that shut down cleanly is not reported as lost, but reconnection continues. */
     if (!h->away_logged)
       log_limited(err == ERR_SHUTDOWN ? LOG_INFO : LOG_WARN, LOG_LIMIT_EVENT_MS, key, "peer",
-                  "host %s (%s) is away: %s", host_id(h), host_address(h), why);
+                  "host %s (%s) is offline: %s", host_id(h), host_address(h), why);
   }
   h->away_logged = true;
   next_address(h);

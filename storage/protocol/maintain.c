@@ -8,12 +8,13 @@ const char *heal_reason_words(unsigned reason) {
   static const char *const words[HEAL_REASONS] = {
       [HEAL_WAITS] = "",
       [HEAL_FEW_DRIVES] = "too few drives answer",
-      [HEAL_FEW_CHUNKS] = "too few intact chunks are in reach",
+      [HEAL_FEW_CHUNKS] = "too few intact chunks are reachable",
       [HEAL_NO_SPACE] = "the drive or its index is full",
       [HEAL_UNDECIDED] = "a write of this key is undecided",
       [HEAL_FAILED] = "the drive could not store the chunk",
       [HEAL_NOT_AT_FORMER] =
-          "too few intact chunks are in reach, and the slot's former drive has none",
+          "too few intact chunks are reachable, and the drive that held this chunk before does not "
+          "have it",
   };
   return words[reason < HEAL_REASONS ? reason : HEAL_FAILED];
 }

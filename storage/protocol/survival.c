@@ -23,12 +23,11 @@ void survival_describe(const struct cluster_map *map, const struct placement *p,
   const bool system_is_weaker =
       both.reads.drives != own.reads.drives || both.reads.hosts != own.reads.hosts;
   const size_t len = strlen(out);
-  snprintf(
-      out + len, SURVIVAL_WORDS_BYTES_MAX - len, "%s%s",
-      both.reads.drives < both.reads.chunks
-          ? "; the disk of an index_path counts as one drive, and takes several with it"
-          : "",
-      system_is_weaker
-          ? "; its chunks would survive more, but its buckets and users in the pool system do not"
-          : "");
+  snprintf(out + len, SURVIVAL_WORDS_BYTES_MAX - len, "%s%s",
+           both.reads.drives < both.reads.chunks
+               ? "; the disk of an index_path counts as one drive, but its failure affects several"
+               : "",
+           system_is_weaker ? "; its chunks would survive more, but its bucket and user metadata "
+                              "in the system pool does not"
+                            : "");
 }

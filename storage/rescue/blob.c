@@ -48,7 +48,7 @@ static int reader_prepare(struct rescue_reader *r, const struct profile *p) {
     return 0;
   rescue_reader_close(r);
   if (codec_check(p, r->why, sizeof r->why) < 0) return ERR_UNAVAILABLE;
-  if (!stripe_sealable(p)) return rescue_lose(r, "its stripe unit is not one of a pool");
+  if (!stripe_sealable(p)) return rescue_lose(r, "its stripe unit is not valid");
   r->stripe = calloc(profile_n(p), p->unit_bytes);
   return r->stripe ? codec_new(p, &r->codec) : -ENOMEM;
 }
@@ -146,7 +146,8 @@ static int blob_key(struct blob *b, const struct id128 *bucket, const struct obj
                     unsigned part) {
   const struct id128 id = instance_blob(bucket, &b->row->data_id);
   if (!b->row->sealed) return cipher_begin(&b->cipher, key->bytes, &id);
-  if (!row_may_be_sealed(b->row)) return rescue_lose(b->reader, "its data are not sealed");
+  if (!row_may_be_sealed(b->row))
+    return rescue_lose(b->reader, "its data is not encrypted and authenticated as expected");
   const struct seal_blob place = stripe_seal_blob(&id, part);
   if (!row_is_recoded(b->row)) return seal_begin(&b->seal, key->bytes, &place);
   b->range.size = b->range.end = b->row->size;

@@ -24,7 +24,7 @@ export async function quota(person, page) {
   await person.role('row', /^limited .*1 KiB of 1.5 KiB/).waitFor();
   await person.follow('limited');
   await person.choose('Upload files', file('second', 'x'.repeat(1024)));
-  await person.sees('would pass the quota of the bucket');
+  await person.sees('would exceed the quota of the bucket');
   await person.follow('Settings');
   await save('', '', 'Saved');
   await s3('PUT', '/limited/second', 'x'.repeat(1024));
@@ -53,7 +53,7 @@ export async function quota(person, page) {
   await person.field('Name').fill('quentins');
   await person.confirm('Create');
   await person.choose('Upload files', [file('one', '1'), file('two', '2')]);
-  await person.sees("would pass the quota of the bucket's owner");
+  await person.sees("would exceed the quota of the bucket's owner");
   await person.role('link', /^(one|two)$/).waitFor();
   const [asked] = await Promise.all([page.waitForRequest(/quota\?bucket=/), person.follow('Settings')]);
   await person.sees('1 of 1 object Full', section);

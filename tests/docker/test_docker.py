@@ -269,7 +269,7 @@ def check_one_is_patient(hosts, name):
     others = [n for n in hosts.names if n != name]
 
     def lines(other):
-        return [x for x in hosts.log(name).splitlines() if f"host {other} (" in x and "is away" in x]
+        return [x for x in hosts.log(name).splitlines() if f"host {other} (" in x and "is offline" in x]
 
     for other in others:
         wait(f"{name} says that {other} is away", lambda other=other: bool(lines(other)))

@@ -47,7 +47,7 @@ def refuses_a_snapshot(c, host):
     answer = c.get("bucket", "later", host=host)
     if answer.status != 503:
         assert expect(answer, 200).body == BODY
-        marks.wait(host, "does not vote")
+        marks.wait(host, "does not count towards quorums")
     stop(c, host, signal.SIGTERM)
     back(c, host, "now")
     whole_again(c, host)
@@ -62,11 +62,11 @@ def refuses_what_is_new(c, host):
     expect(c.request("PUT", "/kept?versioning", VERSIONING), 200)
     foreign = {"x-kofn-import-time": "2021-03-01T12:00:00.000Z", "x-kofn-import-version-id": "theirs"}
     for method, query in (("PUT", ""), ("DELETE", ""), ("POST", "?uploads")):
-        assert b"when all hosts run" in expect(c.request(method, f"/kept/k{query}", b"", foreign, host=host), 501).body
+        assert b"until every host" in expect(c.request(method, f"/kept/k{query}", b"", foreign, host=host), 501).body
     assert b"not every host" in expect(sites.set_rules(c, "kept", sites.rule("self/copy"), host=host), 400).body
     said = kofn(host, "catalog", "apply", "-", ends=2,
                 text="buckets: {kept: {versioning: enabled, replication: [{to: self/copy}]}}")
-    assert "when every host" in said, said
+    assert "until every host is upgraded" in said, said
     for other in c.hosts:
         expect(c.request("GET", "/kept?replication", host=other), 404)
 

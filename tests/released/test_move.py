@@ -20,7 +20,7 @@ def main():
         for host in c.hosts:
             if host.index:
                 said = kofn("bucket", "move", B, "wide", c.hosts[0].admin[7:], binary=c.binary, ends=None)
-                assert said.returncode == 2 and "this release" in said.stderr, said
+                assert said.returncode == 2 and "every host is upgraded" in said.stderr, said
             host.kill()
             c.write_config(host)
             start(c, host)

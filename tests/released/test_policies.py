@@ -27,7 +27,7 @@ def main():
         expect(send("PUT", "/box/k"), 403)
         expect(c.request("PUT", "/box/k", user="ann"), 403)
         log = host.log_text()
-        assert log.count("Statement 2 cannot work as written: s3:ListObjects is no action") == 3, log
+        assert log.count("Statement 2 cannot work as written: s3:ListObjects is not an S3 action") == 3, log
         assert "bucket box: Statement 2" in log and "key KEYOFANN: Statement 2" in log, log
 
 

@@ -53,7 +53,7 @@ def main():
 
         c.pools = pools(4)
         assert "once every host runs this release" in kofn(first, "status", "--verbose")
-        assert "once every host has been seen to run this release" in apply(c, status=2)
+        assert "once every host is upgraded" in apply(c, status=2)
         c.pools = pools()
         apply(c, "--wait")
         eventually("the old host has the layout", lambda: last.admin_json("/admin/v1/cluster")["layout"])

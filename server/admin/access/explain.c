@@ -84,7 +84,7 @@ static _waits_ struct admin_reply find_key(struct explain *e) {
   const int err = await_users_find(e->worker->users, slice_str(e->access_key), false, &e->identity);
   if (err == ERR_NOT_FOUND || (err == 0 && strcmp(e->identity->principal->name, e->user) != 0))
     return admin_coded(404, directory_error_code(DIRECTORY_NO_SUCH_KEY),
-                       "the user has no such key that works");
+                       "the user has no such key, or it is disabled or expired");
   return err < 0 ? admin_error(503, err) : ADMIN_CONTINUE;
 }
 
@@ -127,7 +127,7 @@ static struct admin_reply take_action(struct explain *e) {
   if (outside && !strpbrk(typed, "*?") && policy_action_is_elsewhere(slice_str(typed)))
     return ADMIN_CONTINUE;
   return admin_message(400,
-                       "action: no request asks for \"%s\"; name one such as s3:GetObject, "
+                       "action: no request uses the action \"%s\"; name one such as s3:GetObject, "
                        "s3:ListBucket or admin:ServerInfo",
                        typed);
 }
@@ -145,7 +145,7 @@ static struct admin_reply take_resource(struct explain *e) {
   if (e->bucket.len > 0 && e->bucket.len <= S3_BUCKET_NAME_MAX && on_object == (e->key.len > 0) &&
       e->key.len <= OBJECT_KEY_BYTES_MAX)
     return ADMIN_CONTINUE;
-  return admin_message(400, "resource: %s is about %s, such as " ARN_S3 "photos%s", e->action,
+  return admin_message(400, "resource: %s applies to %s, such as " ARN_S3 "photos%s", e->action,
                        on_object ? "an object" : "a bucket", on_object ? "/a.jpg" : "");
 }
 
@@ -159,10 +159,10 @@ static struct admin_reply take_context(struct explain *e) {
     char *equals = strchr(text, '=');
     if (equals) *equals = 0;
     if (!equals || !policy_cond_key_traits(text))
-      return admin_message(400,
-                           "context: \"%s\" is no condition key with a value, such as "
-                           "aws:SourceIp=192.0.2.7",
-                           text);
+      return admin_message(
+          400,
+          "context: \"%s\" is not a condition key with a value, such as aws:SourceIp=192.0.2.7",
+          text);
     for (char *c = text; *c && *c != '/'; c++) *c = (char)http_lower((uint8_t)*c);
     s3_values_add(&e->given, text, slice_str(equals + 1));
   }

@@ -41,7 +41,7 @@ static _waits_ struct admin_reply input_read(struct http_request *req,
               : json_loadb((const char *)body.data, body.len, JSON_REJECT_DUPLICATES, &where);
   if (json_is_object(r->in)) return ADMIN_CONTINUE;
   /* Outside a policy, `where` may quote a secret. */
-  if (r->in || !is_policy) return admin_message(400, "the body is no JSON object");
+  if (r->in || !is_policy) return admin_message(400, "the body is not a JSON object");
   return admin_message(400, "policy: line %d, column %d: %s", where.line, where.column, where.text);
 }
 

@@ -148,10 +148,9 @@ _waits_ struct admin_reply admin_bucket_access(struct worker *w, struct http_req
   size_t len = 0;
   struct access_scan scan = {&w->s3};
   if (admin_param(req, "bucket", name, sizeof name, &len) < 0 || !params_read(&scan, req))
-    return admin_message(
-        400,
-        "the parameters are bucket, and perhaps versions (0 to 1000) and from (the "
-        "last answer's `next`)");
+    return admin_message(400,
+                         "the parameters are bucket, and optionally versions (0 to 1000) and from "
+                         "(the last answer's `next`)");
   _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
   int err = await_bucket_lookup_anew(&w->objects, slice_of(name, len), &scan.bucket);
   if (err == 0) err = await_settings(&w->s3, &scan.bucket, &settings);

@@ -11,9 +11,8 @@
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/params.h"
 
-#define DIALECT_LEVEL_WORDS                                                                       \
-  "a bucket can have a dialect once every host has been seen to run this release; `kofn status` " \
-  "shows the versions"
+#define DIALECT_LEVEL_WORDS \
+  "a bucket cannot have a dialect until every host is upgraded; `kofn status` shows the versions"
 
 /* A bucket for a user is aws by default, because only that dialect gives an owner access. */
 static enum dialect dialect_default(const struct worker *w, const char *owner) {
@@ -79,19 +78,21 @@ _waits_ struct admin_reply admin_bucket_make(struct worker *w, struct http_reque
   int versioning = false, lock = false;
   if (json_unpack(in, "{s:s, s?s, s?s, s?b, s?b, s?s !}", "name", &name, "owner", &owner, "pool",
                   &pool, "versioning", &versioning, "lock", &lock, "dialect", &dialect) < 0)
-    return admin_message(400,
-                         "the body is a JSON object with the text `name`, and perhaps the texts "
-                         "`owner`, `pool` and `dialect` and the booleans `versioning` and `lock`");
+    return admin_message(
+        400,
+        "the body is a JSON object with the string `name`, and optionally the strings `owner`, "
+        "`pool` and `dialect` and the booleans `versioning` and `lock`");
   struct s3_new_bucket wanted = {slice_str(name), .versioning = versioning, .lock = lock};
   if (!s3_bucket_name_valid(wanted.name))
-    return admin_message(400, "no bucket can be called `%.70s`: a name has " S3_BUCKET_NAME_RULE,
+    return admin_message(400, "`%.70s` is not a valid bucket name: a name has " S3_BUCKET_NAME_RULE,
                          name);
   if (dialect && dialect_parse(slice_str(dialect), &wanted.dialect) < 0)
     return admin_message(400, "the dialect is aws or minio, not `%.64s`", dialect);
   const struct cluster_map *map = w->objects.map;
   const int found = pool[0] ? s3_new_bucket_pool(map, slice_str(pool)) : (int)map->pool_default;
   if (found < 0)
-    return admin_message(404, "no pool `%.64s` takes buckets; `kofn status` names them", pool);
+    return admin_message(
+        404, "there is no pool `%.64s` that accepts buckets; `kofn status` names them", pool);
   wanted.pool = (unsigned)found;
   if (!owner[0] && !w->host->config->server.anonymous) owner = S3_ROOT_NAME;
   return make_for(w, req, owner, wanted);
@@ -138,7 +139,6 @@ _waits_ struct admin_reply admin_bucket_remove(struct worker *w, struct http_req
   if (err == ERR_CONFLICT)
     return admin_message(
         409,
-        "the bucket is being moved or changed; `kofn bucket status` says how far a "
-        "move is");
+        "the bucket is being moved or changed; `kofn bucket status` shows the progress of a move");
   return err < 0 ? admin_bucket_failure(err) : admin_message(200, "removed");
 }

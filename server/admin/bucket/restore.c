@@ -148,7 +148,7 @@ static _waits_ struct admin_reply page_restore(struct restore *r) {
   /* Imported versions are older than their bucket. The first page decides for the whole restore. */
   if (r->at_ms < r->scope.bucket.created_ms && !r->from.len && !page.has_imported)
     return admin_message(
-        409, "the bucket did not exist at that time; `kofn bucket list` says since when it does");
+        409, "the bucket did not exist at that time; `kofn bucket list` shows when it was created");
   INVARIANT(r->scope.bucket.versioning == VERSIONING_ENABLED);
   r->scope.settings = settings;
   json_auto_t *changes = r->changes = alloc_checked(json_array());
@@ -216,7 +216,7 @@ static const char *obstacle_of(const struct restore *r) {
   if (r->scope.bucket.versioning == VERSIONING_SUSPENDED)
     return "the bucket's versioning is suspended, so a restore could not be undone; enable it "
            "first";
-  if (r->at_ms > r->scope.began_ms + CLOCK_SLACK_MS) return "that time is still to come";
+  if (r->at_ms > r->scope.began_ms + CLOCK_SLACK_MS) return "that time is in the future";
   return NULL;
 }
 
@@ -258,8 +258,8 @@ _waits_ struct admin_reply admin_bucket_restore(struct worker *w, struct http_re
   if (err == ERR_NOT_FOUND || !params_read(&r, req))
     return admin_message(
         400,
-        "the parameters are bucket and at, in milliseconds since 1970, and perhaps "
-        "prefix, dry_run, and from and began as the last answer had them");
+        "the parameters are bucket and at, in milliseconds since 1970, and optionally prefix, "
+        "dry_run, and from and began from the previous response");
   if (err < 0) return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
   req->user = &r;
   req->gone = client_gone;

@@ -87,7 +87,7 @@ static const char *source_unlock(struct source *s, const struct restore_key *k,
   if (s3_sse_is_client(text))
     return "it is encrypted with a client's key (SSE-C); copy that version with the key";
   if (s3_sse_open(scope->s3->config, text, &no_client_key, &s->sse, &words) != S3E_NONE)
-    return "its key is not among this host's encryption.keys";
+    return "its encryption key is not among this host's encryption.keys";
   if (s->sse.kind == S3_SSE_NONE && !row->sealed) return NULL;
   if (s3_seal_open(&s->sse, &scope->bucket.uuid, k->key, row, &s->cipher) < 0)
     return "its stored attributes fail authentication";

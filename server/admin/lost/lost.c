@@ -116,9 +116,9 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
                               .note = lost_note,
                               .at.pool = MAP_POOL_SYSTEM};
   if (!position_read(req, &s.scan.at))
-    return admin_message(400, "`from` is the `next` of an earlier answer");
+    return admin_message(400, "`from` must be the `next` value of an earlier response");
   if (object_layer_level(&w->objects) < LEVEL_REPAIR)
-    return admin_message(409, "this works once every host has been seen to run this release");
+    return admin_message(409, "this is not available until every host is upgraded");
   if (s.scan.action == SCAN_REPAIR) s.scan.at.drive = SCAN_BUCKETS;
   if (s.scan.action == SCAN_FORGET && damage_record(&w->s3) < 0 && damage_record_soon(&w->s3) < 0)
     return admin_error(503, ERR_SLOW_DOWN);

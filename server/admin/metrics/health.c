@@ -45,17 +45,20 @@ static void metrics_usage(const struct worker *w, const struct health *p, struct
 
 static void metrics_pools(const struct worker *w, const struct health *p, struct byte_writer *out) {
   static const char *const rows[][2] = {
-      {"kofn_pool_reads_survive", "More drives that the least protected object can lose"},
+      {"kofn_pool_reads_survive",
+       "Further drive failures that the least protected object survives"},
       {"kofn_pool_protection_known", "1 unless kofn_pool_reads_survive is only a lower bound"},
-      {"kofn_pool_objects_unreadable", "Queued objects and parts with too few chunks in sight"},
-      {"kofn_pool_new_object_spare", "Chunks that a new object has to spare, given full drives"},
-      {"kofn_heal_queued", "Rows and chunks that drives lack"},
-      {"kofn_heal_set_aside", "Those of them that cannot be healed now"},
+      {"kofn_pool_objects_unreadable", "Queued objects and parts with too few reachable chunks"},
+      {"kofn_pool_new_object_spare",
+       "Redundant chunks that a new object gets, given the full drives"},
+      {"kofn_heal_queued", "Metadata records and chunks that are waiting to be healed"},
+      {"kofn_heal_set_aside", "Metadata records and chunks that cannot be healed now"},
   };
   const struct cluster_map *map = w->objects.map;
   uint64_t values[MAP_POOLS_MAX][ARRAY_LEN(rows)] = {{0}};
   const char *degraded = "kofn_pool_objects_degraded";
-  metric_head(out, degraded, "gauge", "Objects and parts that lack a chunk, by chunks to spare");
+  metric_head(out, degraded, "gauge",
+              "Objects and parts that lack a chunk, by remaining redundancy");
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     const struct pool_health *h = &p->pools[i];
@@ -82,14 +85,15 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
   static const char *const rows[][2] = {
       {"kofn_drive_full", "1 while a drive of this host, or its index, takes no new objects"},
       {"kofn_scrub_running", "1 while the drive is being scrubbed"},
-      {"kofn_scrub_rows", "Rows that its latest scrub has read"},
-      {"kofn_scrub_findings", "Rows of that scrub that had to be mended"},
-      {"kofn_scrub_finished_timestamp_seconds", "When its last scrub finished, or 0"},
+      {"kofn_scrub_rows", "Metadata records that the drive's latest scrub has read"},
+      {"kofn_scrub_findings", "Records that the drive's latest scrub found in need of repair"},
+      {"kofn_scrub_finished_timestamp_seconds", "When the drive's last scrub finished, or 0"},
   };
   const struct cluster_map *map = w->objects.map;
   metrics_pools(w, p, out);
   metrics_usage(w, p, out);
-  metric_head(out, "kofn_heal_whole", "gauge", "1 when every drive has all its rows and chunks");
+  metric_head(out, "kofn_heal_whole", "gauge",
+              "1 when every drive has all its metadata and chunks");
   metric_sample(out, "kofn_heal_whole", NULL, NULL, p->whole);
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
     metric_head(out, rows[r][0], "gauge", rows[r][1]);
@@ -106,12 +110,14 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
 void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
                          struct byte_writer *out) {
   static const char *const rows[][3] = {
-      {"layout", "kofn_layout_number", "The number of the layout that this host has"},
-      {"slots_left", "kofn_move_slots_left", "Slots that are moving or still have to"},
-      {"slots_without_vote", "kofn_move_slots_without_vote", "Slots whose rows are being copied"},
-      {"chunks_left", "kofn_move_chunks_left", "Chunks that the running wave has yet to bring"},
-      {"waits", "kofn_move_waits", "Reasons that hold up the moves"},
-      {"warnings", "kofn_move_warnings", "Drives whose slots need a decision of the operator"},
+      {"layout", "kofn_layout_number", "Version of the cluster layout that this host has"},
+      {"slots_left", "kofn_move_slots_left", "Partition shares that are moving or waiting to move"},
+      {"slots_without_vote", "kofn_move_slots_without_vote",
+       "Partition shares whose metadata is being copied"},
+      {"chunks_left", "kofn_move_chunks_left",
+       "Chunks that the current rebalancing step has yet to copy"},
+      {"waits", "kofn_move_waits", "Obstacles that block rebalancing"},
+      {"warnings", "kofn_move_warnings", "Rebalancing warnings that need the operator's attention"},
   };
   struct moves m;
   admin_moves_count(&m, c);

@@ -55,8 +55,8 @@ static void machine_process(const struct host *h, struct byte_writer *out) {
   metric_head(out, "process_cpu_seconds_total", "counter", "CPU time, the kernel's included");
   metric_seconds(out, "process_cpu_seconds_total",
                  (uint64_t)cpu.tv_sec * 1000000000 + (uint64_t)cpu.tv_nsec);
-  metric_single(out, "process_start_time_seconds", "gauge", "The start, in seconds since 1970",
-                h->started_wall_ms / 1000);
+  metric_single(out, "process_start_time_seconds", "gauge",
+                "Start time of the process, in seconds since 1970", h->started_wall_ms / 1000);
   process_memory(out);
   process_descriptors(out);
 }
@@ -136,9 +136,10 @@ static void machine_clocks(const struct cluster_map *map, struct byte_writer *ou
     if (clock_offset(&clocks, map, h, &offset_ms))
       metric_signed(out, "kofn_clock_offset_seconds", LABELS("peer", map->hosts[h].id),
                     (double)offset_ms / 1000);
-  metric_single(out, "kofn_clocks_in_doubt", "gauge",
-                "1 while lifecycle rules and the end of retentions wait for the clocks",
-                clocks.verdict.doubt != CLOCKS_SURE);
+  metric_single(
+      out, "kofn_clocks_in_doubt", "gauge",
+      "1 while lifecycle rules and retention expiry are paused because the clocks are in doubt",
+      clocks.verdict.doubt != CLOCKS_SURE);
 }
 
 void admin_machine_metrics(struct worker *w, struct byte_writer *out) {

@@ -26,35 +26,37 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
       {"kofn_decoded_stripes_total", "counter", "Stripes rebuilt by the codec while reading",
        o.decoded_stripes},
       {"kofn_unit_crc_failures_total", "counter",
-       "Units that failed their checksum or seal at the gateway", o.crc_failures},
+       "Stripe units that failed their checksum or authentication in a read", o.crc_failures},
       {"kofn_damaged_chunks_total", "counter", "Times that a drive found its chunk damaged or gone",
        o.damaged_chunks},
       {"kofn_confirmed_writes_total", "counter",
        "Writes that took a second round because a drive was slow or had just gone", o.confirms},
-      {"kofn_roll_forwards_total", "counter", "Versions made chosen by a reader", o.roll_forwards},
-      {"kofn_resolves_total", "counter", "Promise rounds that decided a key", o.resolves},
+      {"kofn_roll_forwards_total", "counter", "Interrupted writes that a read has completed",
+       o.roll_forwards},
+      {"kofn_resolves_total", "counter",
+       "Consensus rounds that decided the outcome of a key's writes", o.resolves},
       {"kofn_unavailable_total", "counter", "Requests refused for lack of drives", o.unavailable},
       {"kofn_hedges_total", "counter", "Reads sent to another drive because one was slow",
        o.hedges},
       {"kofn_object_bytes_in_total", "counter", "Object bytes received", o.bytes_in},
       {"kofn_object_bytes_out_total", "counter", "Object bytes sent", o.bytes_out},
       {"kofn_http_connections_open", "gauge", "Open S3 connections", h.connections_open},
-      {"kofn_http_requests_total", "counter", "S3 requests with a valid head", h.requests},
+      {"kofn_http_requests_total", "counter", "S3 requests with valid headers", h.requests},
       {"kofn_http_bad_requests_total", "counter", "Requests refused by the HTTP layer",
        h.bad_requests},
-      {"kofn_s3_errors_4xx_total", "counter", "S3 answers 400 to 499", s.errors_4xx},
-      {"kofn_s3_errors_5xx_total", "counter", "S3 answers 500 to 599", s.errors_5xx},
+      {"kofn_s3_errors_4xx_total", "counter", "S3 responses 400 to 499", s.errors_4xx},
+      {"kofn_s3_errors_5xx_total", "counter", "S3 responses 500 to 599", s.errors_5xx},
       {"kofn_s3_unauthorized_total", "counter", "Requests refused by the authenticator",
        s.unauthorized},
       {"kofn_access_log_lost_total", "counter", "Lines that the access log could not write",
        log_file_lost(w->host->logs.access)},
-      {"kofn_audit_log_lost_total", "counter", "Lines that the audit file could not take",
+      {"kofn_audit_log_lost_total", "counter", "Lines that could not be written to the audit log",
        log_file_lost(w->host->logs.audit)},
       {"kofn_http_received_bytes_total", "counter", "HTTP bytes from S3 clients", h.bytes_in},
       {"kofn_http_sent_bytes_total", "counter", "HTTP bytes to S3 clients", h.bytes_out},
       {"kofn_buffer_bytes", "gauge", "Stripe buffers in memory", e.buffer_bytes},
       {"kofn_buffer_bytes_max", "gauge", "Limit of the stripe buffers", e.buffer_bytes_max},
-      {"kofn_buffer_bytes_peak", "gauge", "Most memory that stripe buffers had since the start",
+      {"kofn_buffer_bytes_peak", "gauge", "Peak memory of the stripe buffers since the start",
        e.buffer_bytes_peak},
       {"kofn_buffer_waits_total", "counter", "Waits for a stripe buffer", e.buffer_waits},
       {"kofn_buffer_timeouts_total", "counter", "Waits for a stripe buffer that ended in SlowDown",
@@ -100,9 +102,9 @@ static void metrics_drives(struct worker *w, struct byte_writer *out) {
     const char *name, *type, *help;
     size_t offset; /* in struct drive_stats */
   } rows[] = {
-      {"kofn_drive_rows", "gauge", "Rows in the index of a drive of this host",
+      {"kofn_drive_rows", "gauge", "Metadata records in the index of a drive of this host",
        offsetof(struct drive_stats, rows)},
-      {"kofn_drive_undecided_rows", "gauge", "Rows that are not known to be chosen",
+      {"kofn_drive_undecided_rows", "gauge", "Writes whose outcome the drive does not know yet",
        offsetof(struct drive_stats, undecided)},
       {"kofn_drive_heal_entries", "gauge", "Keys whose last write missed a drive",
        offsetof(struct drive_stats, heal_entries)},
@@ -110,19 +112,21 @@ static void metrics_drives(struct worker *w, struct byte_writer *out) {
        offsetof(struct drive_stats, free_bytes)},
       {"kofn_drive_index_used_bytes", "gauge", "Pages of the drive's index that are in use",
        offsetof(struct drive_stats, index_used_bytes)},
-      {"kofn_drive_index_limit_bytes", "gauge", "Its limit; new objects end at nine tenths of it",
+      {"kofn_drive_index_limit_bytes", "gauge",
+       "Size limit of the drive's index; new objects are refused at nine tenths of it",
        offsetof(struct drive_stats, index_limit_bytes)},
-      {"kofn_heal_entries_total", "counter", "Rows and chunks that the drive has healed",
+      {"kofn_heal_entries_total", "counter",
+       "Metadata records and chunks that the drive has healed",
        offsetof(struct drive_stats, healed)},
-      {"kofn_heal_bytes_total", "counter", "Bytes of the chunks that it has rebuilt",
+      {"kofn_heal_bytes_total", "counter", "Bytes of the chunks that the drive has rebuilt",
        offsetof(struct drive_stats, healed_bytes)},
       {"kofn_purge_waiting", "gauge", "Records of deletions that the drive still keeps",
        offsetof(struct drive_stats, purge_entries)},
-      {"kofn_purge_rows_total", "counter", "Tombstones and marks that it has purged",
+      {"kofn_purge_rows_total", "counter", "Deletion records that the drive has purged",
        offsetof(struct drive_stats, purged)},
       {"kofn_drive_batches_total", "counter", "Transactions of the drive's index",
        offsetof(struct drive_stats, batches)},
-      {"kofn_drive_batch_ops_total", "counter", "Changes in these transactions",
+      {"kofn_drive_batch_ops_total", "counter", "Changes in the transactions of the drive's index",
        offsetof(struct drive_stats, batch_ops)},
   };
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -154,7 +158,7 @@ static void metrics_pools(struct worker *w, struct byte_writer *out) {
 
 static void metrics_limits(struct worker *w, struct byte_writer *out) {
   metric_head(out, "kofn_limit_refusals_total", "counter",
-              "Refusals by a limit per user or address");
+              "Requests throttled by a per-user or per-address limit");
   for (enum throttle_limit limit = 0; limit < THROTTLE_LIMITS; limit++)
     metric_sample(out, "kofn_limit_refusals_total", "limit", throttle_field(limit),
                   throttle_refusals(w->host->throttle, limit));
@@ -163,10 +167,12 @@ static void metrics_limits(struct worker *w, struct byte_writer *out) {
 static void metrics_codec(struct byte_writer *out) {
   struct codec_stats s;
   codec_stats(&s);
-  metric_head(out, "kofn_codec_encodes_total", "counter", "Stripes encoded, by XOR or in general");
+  metric_head(out, "kofn_codec_encodes_total", "counter",
+              "Stripes encoded, by XOR or by the general codec");
   metric_sample(out, "kofn_codec_encodes_total", "path", "xor", s.encode_xor);
   metric_sample(out, "kofn_codec_encodes_total", "path", "general", s.encode_general);
-  metric_head(out, "kofn_codec_decodes_total", "counter", "Stripes decoded, by XOR or in general");
+  metric_head(out, "kofn_codec_decodes_total", "counter",
+              "Stripes decoded, by XOR or by the general codec");
   metric_sample(out, "kofn_codec_decodes_total", "path", "xor", s.decode_xor);
   metric_sample(out, "kofn_codec_decodes_total", "path", "general", s.decode_general);
   metric_head(out, "kofn_codec_plans_total", "counter",

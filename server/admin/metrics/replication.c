@@ -6,12 +6,13 @@
 enum { LAG, WAITING, REFUSED, VERSIONS, BYTES, FAILURES, ROWS };
 
 static const char *const rows[ROWS][3] = {
-    {"kofn_replication_lag_seconds", "gauge", "Age of the oldest change that is not copied yet"},
-    {"kofn_replication_waiting_changes", "gauge", "Changes that wait for the remote"},
-    {"kofn_replication_refused_objects", "gauge", "Objects that could not be copied"},
-    {"kofn_replication_versions_total", "counter", "Versions that this host has copied"},
-    {"kofn_replication_bytes_total", "counter", "Bytes of those versions"},
-    {"kofn_replication_failures_total", "counter", "Attempts of this host that failed"},
+    {"kofn_replication_lag_seconds", "gauge",
+     "Age of the oldest change that is not replicated yet"},
+    {"kofn_replication_waiting_changes", "gauge", "Changes waiting to be replicated to the remote"},
+    {"kofn_replication_refused_objects", "gauge", "Objects that could not be replicated"},
+    {"kofn_replication_versions_total", "counter", "Versions that this host has replicated"},
+    {"kofn_replication_bytes_total", "counter", "Bytes that this host has replicated"},
+    {"kofn_replication_failures_total", "counter", "Failed replication attempts of this host"},
 };
 
 /* A rule may name a remote that has left the configuration. The alert on lag must see that too. */

@@ -8,8 +8,10 @@ static void metrics_certificates(struct worker *w, struct byte_writer *out) {
   } rows[] = {
       /* promtool refuses a name with the word "days". */
       {"kofn_tls_certificate_daysleft", "Whole days until the certificate in service expires"},
-      {"kofn_tls_certificate_expiry_seconds", "When it expires, in seconds since 1970"},
-      {"kofn_tls_certificate_refused", "1 while the files are refused and the old pair is served"},
+      {"kofn_tls_certificate_expiry_seconds",
+       "When the certificate expires, in seconds since 1970"},
+      {"kofn_tls_certificate_refused",
+       "1 while the new certificate files are refused and the old certificate is served"},
   };
   const struct config *config = w->host->config;
   for (size_t row = 0; row < ARRAY_LEN(rows); row++) {
@@ -32,6 +34,6 @@ void admin_tls_metrics(struct worker *w, struct byte_writer *out) {
   metric_sample(out, "kofn_tls_handshakes_total", "result", "resumed", stats->resumed);
   metric_sample(out, "kofn_tls_handshakes_total", "result", "failed", stats->failed);
   metric_head(out, "kofn_tls_kernel_connections_total", "counter",
-              "Connections whose answers the kernel encrypts");
+              "Connections whose responses the kernel encrypts");
   metric_sample(out, "kofn_tls_kernel_connections_total", NULL, NULL, stats->kernel);
 }

@@ -17,10 +17,11 @@ struct callees {
 
 static void traffic_operations(const struct s3_counts *sum, struct byte_writer *out) {
   const struct s3_operation_counts *first = sum->operations, *end = first + S3_COUNTS_OPERATIONS;
-  metric_head(out, DURATION, "histogram", "Time from a request's head to the end of its answer");
+  metric_head(out, DURATION, "histogram",
+              "Time from a request's headers to the end of its response");
   for (const struct s3_operation_counts *o = first; o < end; o++)
     if (o->name) metric_histogram(out, DURATION, LABELS("operation", o->name), &o->took);
-  metric_head(out, ERRORS, "counter", "S3 answers with an error, by operation");
+  metric_head(out, ERRORS, "counter", "S3 responses with an error, by operation");
   for (const struct s3_operation_counts *o = first; o < end; o++) {
     if (!o->name) continue;
     metric_labelled(out, ERRORS, LABELS("operation", o->name, "class", "4xx"), o->errors_4xx);
@@ -30,7 +31,8 @@ static void traffic_operations(const struct s3_counts *sum, struct byte_writer *
 
 /* Codes that alerts watch are there from the start, because rate() misses a series' first step. */
 static void traffic_statuses(const struct s3_counts *sum, struct byte_writer *out) {
-  metric_head(out, RESPONSES, "counter", "S3 answers by status; 499: the client left first");
+  metric_head(out, RESPONSES, "counter",
+              "S3 responses by status; 499: the client disconnected first");
   for (unsigned s = 0; s < S3_COUNTS_STATUSES; s++) {
     char code[12];
     if (!sum->by_status[s] && s != 200 && s != 403 && s != 500 && s != 503 && s != 507) continue;
@@ -56,15 +58,16 @@ static void traffic_totals(const struct host *h, struct byte_writer *out) {
     const char *name, *type, *help;
     size_t offset;
   } rows[] = {
-      {"kofn_s3_requests_in_flight", "gauge", "S3 requests under way",
+      {"kofn_s3_requests_in_flight", "gauge", "S3 requests in progress",
        offsetof(struct worker, s3.running)},
-      {"kofn_s3_broken_answers_total", "counter", "Answers that failed after their status 2xx",
+      {"kofn_s3_broken_answers_total", "counter",
+       "Responses that failed after a 2xx status was sent",
        offsetof(struct worker, report.events.answers_broken)},
       {"kofn_sign_in_failures_total", "counter", "Requests with wrong or malformed credentials",
        offsetof(struct worker, report.events.sign_ins_failed)},
-      {"kofn_bucket_log_stored_total", "counter", "Lines of buckets' logs that were stored",
+      {"kofn_bucket_log_stored_total", "counter", "Bucket access log lines that were stored",
        offsetof(struct worker, report.bucket_logs.lines_stored)},
-      {"kofn_bucket_log_lost_total", "counter", "Lines of buckets' logs that were given up",
+      {"kofn_bucket_log_lost_total", "counter", "Bucket access log lines that were dropped",
        offsetof(struct worker, report.bucket_logs.lines_lost)},
   };
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
@@ -130,13 +133,13 @@ static void traffic_calls(const struct host *h, const struct callees *c, unsigne
 void admin_traffic_metrics(struct worker *w, struct byte_writer *out) {
   static const struct callees drives = {"drive",
                                         "kofn_drive_operation_duration_seconds",
-                                        "Time of calls to a drive of this host",
+                                        "Latency of calls to a drive of this host",
                                         "kofn_drive_operations_in_flight",
                                         "Calls that the drive has not answered yet",
                                         drive_calls};
   static const struct callees peers = {"peer",
                                        "kofn_peer_operation_duration_seconds",
-                                       "Time of calls to another host's drives",
+                                       "Latency of calls to another host's drives",
                                        "kofn_peer_operations_in_flight",
                                        "Calls that the host has not answered yet",
                                        peer_calls};

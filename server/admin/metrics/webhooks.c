@@ -13,7 +13,8 @@ static const struct {
      offsetof(struct sender_stats, failures)},
     {"kofn_webhook_sending", "gauge", "1 on the host that delivers to the webhook",
      offsetof(struct sender_stats, sending)},
-    {"kofn_webhook_oldest_seconds", "gauge", "Age of the oldest waiting event, on that host",
+    {"kofn_webhook_oldest_seconds", "gauge",
+     "Age of the oldest waiting event, on the host that delivers",
      offsetof(struct sender_stats, oldest_s)},
 };
 

@@ -194,7 +194,7 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
     return admin_message(409, "not every host runs a release that can back up all buckets");
   if (!site->config->catalog_bucket)
     return admin_message(409,
-                         "users, keys and settings would have no copy: give the remote %s a "
+                         "users, keys and settings would not be backed up: give the remote %s a "
                          "catalog_bucket and a catalog_key_file in the configuration",
                          to.remote);
   json_auto_t *problems = json_array(), *notes = json_array();
@@ -226,8 +226,8 @@ _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_req
 
 static struct admin_reply target_error(int err, const char *bucket, const char *to) {
   if (err != ERR_NOT_FOUND) return admin_error(503, err);
-  return admin_message(404, "bucket %s is not copied to %s; see `kofn replicate status`", bucket,
-                       to);
+  return admin_message(404, "bucket %s is not replicated to %s; see `kofn replicate status`",
+                       bucket, to);
 }
 
 _waits_ struct admin_reply admin_replication_verify(struct worker *w, struct http_request *req) {
@@ -241,7 +241,8 @@ _waits_ struct admin_reply admin_replication_verify(struct worker *w, struct htt
   if (!w->replicator || !w->replicator->remote_count)
     return admin_message(404, "the configuration has no remotes");
   const int err = verify_start(w->replicator, bucket, to.name, bytes, id);
-  if (err == ERR_BUSY) return admin_message(503, "this host runs too many comparisons; try again");
+  if (err == ERR_BUSY)
+    return admin_message(503, "this host runs too many verifications; try again");
   return err < 0 ? target_error(err, bucket, to.name)
                  : admin_json(200, verify_poll(w->replicator, id));
 }
@@ -279,12 +280,13 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
   int err = admin_param(req, "after", (uint8_t *)marker, sizeof marker, &len);
   if (err == 0) err = hex_decode(slice_of(marker, len), after, len / 2);
   if (err < 0 && err != ERR_NOT_FOUND)
-    return admin_message(400, "the parameter after is the `next` of an earlier answer");
+    return admin_message(400,
+                         "the parameter after must be the `next` value of an earlier response");
   err = w->replicator ? report_find(w->replicator, bucket, to.name, &t) : ERR_NOT_FOUND;
   if (err == 0 && t.failures->legacy && t.failures->first.more)
     return admin_message(409,
-                         "a host of an earlier release copies this bucket, and keeps only 20 "
-                         "names; `kofn replicate verify` finds the others");
+                         "a host of an earlier release replicates this bucket, and records only 20 "
+                         "failed keys; `kofn replicate verify` finds the others");
   if (err == 0 && t.failures->legacy)
     return admin_json(200, json_pack("{s:o}", "keys", page_json(&t.failures->first)));
   if (err == 0)

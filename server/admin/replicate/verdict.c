@@ -55,15 +55,16 @@ static _waits_ void copies_refresh(struct worker *w) {
 static json_t *target_warning(const struct target_report *t) {
   const char *bucket = t->of->bucket.name, *to = t->to->name;
   if (!t->to->enabled) return NULL;
-  if (t->error[0]) return admin_words("bucket %s is not copied to %s: %s", bucket, to, t->error);
+  if (t->error[0])
+    return admin_words("bucket %s is not replicated to %s: %s", bucket, to, t->error);
   if (t->refused)
     return admin_words(
-        "bucket %s has objects that are not copied to %s; `kofn replicate status` "
-        "names them",
+        "bucket %s has objects that are not replicated to %s; `kofn replicate status` names them",
         bucket, to);
   if (t->lag_seconds < COPY_LAG_S) return NULL;
-  return admin_words("the copy of bucket %s at %s is %llu min behind; see `kofn replicate status`",
-                     bucket, to, (unsigned long long)t->lag_seconds / 60);
+  return admin_words(
+      "the replication of bucket %s to %s is %llu min behind; see `kofn replicate status`", bucket,
+      to, (unsigned long long)t->lag_seconds / 60);
 }
 
 /* A remote that is offline fails all its buckets, which needs only one warning. */
@@ -100,7 +101,7 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
     const char *error = report_catalog(r, i)->error;
     if (error[0] && remote->catalog_bucket)
       json_array_append_new(warnings, degrade(summary, &copy_failing,
-                                              admin_words("the catalog is not copied to %s: %s",
+                                              admin_words("the catalog is not replicated to %s: %s",
                                                           remote->name, error)));
   }
   return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*}", "targets", count, "unfinished", unfinished,

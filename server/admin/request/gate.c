@@ -15,7 +15,7 @@
 #include "server/identity/users.h"
 #include "server/throttle/throttle.h"
 
-#define WEAK_KEY "this needs a key of the user root with the policy readwrite"
+#define WEAK_KEY "this needs an access key of the user root with the policy readwrite"
 #define WRONG_KEY "the access key or its secret is wrong"
 
 struct credentials {
@@ -149,7 +149,8 @@ static _waits_ struct admin_reply authenticate(struct admin_call *call) {
       await_users_find(call->worker->users, c.access_key, only_reads(call->route), &call->key);
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_turn_away(
-        req, 503, "stored keys cannot be read now; a key of the configuration still works");
+        req, 503,
+        "stored access keys cannot be read now; a key from the configuration file still works");
   const bool proven = call->key && secret_is_proven(call, &c, slice_str(call->key->secret_key));
   err = admin_sign_in_check(call->worker, req, "admin", c.access_key, call->key, proven);
   if (err == ERR_SLOW_DOWN) return admin_turn_away(req, 503, throttle_message(THROTTLE_SIGN_INS));

@@ -128,7 +128,7 @@ static void file_log(const struct job *job, const json_t *report) {
   else
     log_line(fiber_cancelled() ? LOG_WARN : LOG_ERROR, "catalog",
              "%s is not applied: %s; `kofn catalog apply` tries it again", file,
-             strcmp(state, "refused") == 0 ? "it has faults" : catalog_text(report, "error"));
+             strcmp(state, "refused") == 0 ? "it has errors" : catalog_text(report, "error"));
 }
 
 static void change_audit(void *arg, const json_t *change) {

@@ -183,9 +183,10 @@ struct action plan_missing(const struct plan *p, const struct copy_version *v) {
     return (struct action){ACTION_MISSING, v, .words = "the target lacks it"};
   /* Another store may have let its old versions expire. */
   if (r->replica && !r->changed_id.len) return (struct action){ACTION_NONE, v};
-  return (struct action){
-      ACTION_MISSING, v,
-      .words = "the target lacks it but has newer versions, beneath which none can be put"};
+  return (struct action){ACTION_MISSING, v,
+                         .words =
+                             "the target lacks it but has newer versions, and an older one cannot "
+                             "be inserted before them"};
 }
 
 /* The target has this version or a newer one. `copy` is NULL unless the alignment has found it. */

@@ -43,7 +43,7 @@ static enum outcome outcome_of(int err, char *why) {
       return explain(OUTCOME_UNSUPPORTED, why, WHY_SSE_C);
     case -ENOKEY:
       return explain(OUTCOME_FAILED, why,
-                     "the source: its key is not among this host's encryption.keys");
+                     "the source: its encryption key is not among this host's encryption.keys");
     case -EBADMSG:
       return explain(OUTCOME_FAILED, why, "the source: its stored attributes fail authentication");
     default:

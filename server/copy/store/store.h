@@ -15,8 +15,8 @@
 #define SMALL_BYTES_MAX (256u << 10) /* Such an object is read into memory with its metadata. */
 #define RING_BYTES (1u << 20)
 #define WHY_SSE_C "it is encrypted with a key that only its client has (SSE-C)"
-#define WHY_ARCHIVED "it lies in an archive, and must be restored first"
-#define WHY_NOT_AS_LISTED "the source's list does not say what a read of it says"
+#define WHY_ARCHIVED "it is archived, and must be restored first"
+#define WHY_NOT_AS_LISTED "the source's listing does not match the object that it returns"
 #define WHY_CHANGED "it has changed while it was read"
 
 /* How a read, a write or a whole action has ended. key.c decides what follows. */

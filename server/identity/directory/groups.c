@@ -68,7 +68,7 @@ _waits_ bool groups_change(struct txn *t) {
   if (text.data && t->r.verb == DIRECTORY_CREATE) return txn_refuse_taken(t);
   if (text.data && group_record_parse(text, &g) < 0)
     return txn_refuse(t, DIRECTORY_NOT_ALLOWED,
-                      "the group cannot be read; remove it and make it anew");
+                      "the group cannot be read; remove it and create it again");
   if (!text.data && t->r.only_existing)
     return txn_refuse(t, DIRECTORY_NO_SUCH_GROUP, "no such group");
   if (!text.data && !txn_needs(t, "admin:AddUserToGroup")) return false;

@@ -49,14 +49,16 @@ static bool reaches(const struct txn *t, enum reach reach, const char *user, con
 static bool needs_user(struct txn *t, enum reach reach, const char *user, const char *action) {
   if (reaches(t, reach, user, NULL)) return true;
   if (reach == REACH_OWN) return txn_needs(t, action);
-  return txn_refuse(t, DIRECTORY_DENIED,
-                    "the keys of root need a key of root without a limit or an end");
+  return txn_refuse(
+      t, DIRECTORY_DENIED,
+      "root's access keys can be managed only with a root key that has no inline policy or expiry");
 }
 
 static bool needs_no_limit(struct txn *t) {
   return !t->r.caller || !s3_identity_is_limited(t->r.caller) ||
          txn_refuse(t, DIRECTORY_DENIED,
-                    "a token, or a key with a limit or an end, cannot make or widen a key");
+                    "temporary credentials and access keys with an inline policy or an expiry "
+                    "cannot create keys or extend their rights");
 }
 
 /* ---- listing ---- */
@@ -130,7 +132,7 @@ static _waits_ bool list_fill(struct txn *t, enum reach reach, json_t *list) {
 
 static bool has_name(struct txn *t) {
   return (t->r.name && access_key_valid(slice_str(t->r.name))) ||
-         txn_refuse(t, DIRECTORY_INVALID, "access_key is missing or none");
+         txn_refuse(t, DIRECTORY_INVALID, "access_key is missing or invalid");
 }
 
 _waits_ bool keys_list(struct txn *t) {
@@ -139,7 +141,7 @@ _waits_ bool keys_list(struct txn *t) {
   const char *user = t->r.user && t->r.user[0] ? t->r.user : NULL;
   if (reach == REACH_NONE || (user && !needs_user(t, reach, user, action))) return false;
   if (user && strlen(user) > CONFIG_NAME_BYTES_MAX)
-    return txn_refuse(t, DIRECTORY_INVALID, "user is no name");
+    return txn_refuse(t, DIRECTORY_INVALID, "user is not a valid name");
   if (t->r.secrets && reach != REACH_ALL)
     return txn_refuse(t, DIRECTORY_DENIED, "only root may see secrets");
   if (t->r.name && !has_name(t)) return false;
@@ -191,7 +193,7 @@ static bool take_policy(struct txn *t, struct key_record *k) {
   const bool had_document = k->policy[0] == '{';
   if (!txn_has(t, "policy") && !txn_has(t, "dialect")) return true;
   if (!txn_take_text(t, "policy", k->policy, sizeof k->policy,
-                     "policy: it is a text of up to 4096 bytes"))
+                     "policy: must be a string of up to 4096 bytes"))
     return false;
   if (!k->policy[0]) snprintf(k->policy, sizeof k->policy, "readwrite");
   key_policy_trim(k->policy);
@@ -215,7 +217,7 @@ static bool take_expiry(struct txn *t, struct key_record *k) {
     return txn_refuse(t, DIRECTORY_INVALID,
                       "expires: a time such as 2030-01-31T12:00:00Z, or null");
   k->expires_ms = MAX(k->expires_ms, UINT64_C(1));
-  return txn_needs_level(t, "a key with an end");
+  return txn_needs_level(t, "an access key with an expiry");
 }
 
 static bool take_fields(struct txn *t, struct key_record *k) {
@@ -256,7 +258,8 @@ static _waits_ bool take_pair(struct txn *t, enum reach reach, struct key_record
     return true; /* The write fails if the access key exists. */
   }
   if (users_configured_key(t->users, slice_str(k->access_key)))
-    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "the configuration has that access key");
+    return txn_refuse(t, DIRECTORY_NOT_ALLOWED,
+                      "this access key is defined in the configuration file");
   struct slice text;
   return txn_read(t, ACCESS_KEY_PREFIX, k->access_key, &text) &&
          (!text.data || txn_refuse_taken(t));
@@ -322,7 +325,8 @@ static _waits_ bool key_existing(struct txn *t, const char *action, struct key_r
   const enum reach reach = reach_of(t, action);
   if (reach == REACH_NONE || !has_name(t)) return false;
   if (reach != REACH_OWN && users_configured_key(t->users, slice_str(t->r.name)))
-    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "the configuration has it: change it there");
+    return txn_refuse(t, DIRECTORY_NOT_ALLOWED,
+                      "it is defined in the configuration file; change it there");
   struct slice text;
   if (!txn_read(t, ACCESS_KEY_PREFIX, t->r.name, &text)) return false;
   const int err = text.data ? key_record_parse(text, k) : ERR_NO_SUCH_KEY;
@@ -337,8 +341,9 @@ static bool may_widen(struct txn *t, const struct key_record *k) {
   const bool opens = key_policy_parse(k->policy, &words) == 0 && words.kind == KEY_POLICY_BUCKETS;
   return needs_no_limit(t) &&
          (!opens || txn_is_root(t) ||
-          txn_refuse(t, DIRECTORY_DENIED,
-                     "root has opened buckets to this key, so only root may renew it"));
+          txn_refuse(
+              t, DIRECTORY_DENIED,
+              "root has granted this access key access to buckets, so only root may renew it"));
 }
 
 _waits_ bool keys_change(struct txn *t) {

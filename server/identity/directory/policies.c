@@ -119,7 +119,7 @@ _waits_ bool policies_change(struct txn *t) {
   if (text.data && t->r.verb == DIRECTORY_CREATE) return txn_refuse_taken(t);
   if (text.data && policy_record_parse(text, &p) < 0)
     return txn_refuse(t, DIRECTORY_NOT_ALLOWED,
-                      "the policy cannot be read; remove it and make it anew");
+                      "the policy cannot be read; remove it and create it again");
   if (!text.data && only_dialect) return refuse_not_stored(t);
   if (!txn_take_dialect(t, &p.dialect) || !check_override(t, p.dialect, only_dialect)) return false;
   if ((!only_dialect && !take_document(t, p.document)) || !check_document(t, &p)) return false;

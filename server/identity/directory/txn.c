@@ -61,7 +61,7 @@ bool txn_refuse(struct txn *t, enum directory_error error, const char *fmt, ...)
 }
 
 bool txn_refuse_taken(struct txn *t) {
-  return txn_refuse(t, DIRECTORY_NAME_TAKEN, "there is one of that name already");
+  return txn_refuse(t, DIRECTORY_NAME_TAKEN, "that name already exists");
 }
 
 bool txn_fail(struct txn *t, int err) {

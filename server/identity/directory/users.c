@@ -58,7 +58,7 @@ static _waits_ bool list_stored(struct txn *t, json_t *list) {
 
 static bool has_name(struct txn *t) {
   return (t->r.name && user_name_valid(t->r.name)) ||
-         txn_refuse(t, DIRECTORY_INVALID, "name is missing or none");
+         txn_refuse(t, DIRECTORY_INVALID, "name is missing or invalid");
 }
 
 _waits_ bool users_list(struct txn *t) {
@@ -97,7 +97,7 @@ static _waits_ bool user_new(struct txn *t, struct user_record *u) {
     hex_encode(id, sizeof id, u->canonical_id);
   }
   if (users_configured(t->users, u->name) || users_configured(t->users, u->canonical_id))
-    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "the configuration has that user");
+    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "this user is defined in the configuration file");
   u->enabled = true;
   u->created_ms = env_wall_ms(t->o->env);
   struct slice text;
@@ -108,9 +108,10 @@ static _waits_ bool user_new(struct txn *t, struct user_record *u) {
 static _waits_ bool user_read(struct txn *t, struct slice *ret_text) {
   if (!has_name(t)) return false;
   if (users_configured(t->users, t->r.name))
-    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "the configuration has it: change it there");
+    return txn_refuse(t, DIRECTORY_NOT_ALLOWED,
+                      "it is defined in the configuration file; change it there");
   if (is_root(t->r.name) && t->r.verb == DIRECTORY_REMOVE)
-    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "root stays; disable it instead");
+    return txn_refuse(t, DIRECTORY_NOT_ALLOWED, "root cannot be removed; disable it instead");
   if (is_root(t->r.name) && !txn_is_root(t))
     return txn_refuse(t, DIRECTORY_DENIED, "only root may change the user root");
   return txn_read(t, USER_KEY_PREFIX, t->r.name, ret_text) &&

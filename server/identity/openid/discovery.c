@@ -48,7 +48,8 @@ const char *discovery_parse(const struct config_provider *provider, struct slice
   if (!issuer)
     fault = "its answer is not a discovery document";
   else if (strcmp(issuer, provider->issuer) != 0)
-    fault = "its document names another issuer than the configuration; even a final / counts";
+    fault =
+        "its document names a different issuer than the configuration; even a trailing / matters";
   else if (!d.jwks_url[0] && !provider->jwks_url)
     fault = tls ? "its document has no jwks_uri with https" : "its document has no jwks_uri";
   else

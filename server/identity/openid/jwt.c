@@ -78,7 +78,7 @@ const char *jwt_parse(struct slice text, struct jwt *jwt) {
   const json_t *not_before = json_object_get(jwt->claims, "nbf");
   if (!json_is_number(json_object_get(jwt->claims, "exp")) ||
       (not_before && !json_is_number(not_before)))
-    return "The token has no valid end or beginning (exp, nbf).";
+    return "The token has no valid expiry or start time (exp, nbf).";
   const char *subject = jwt_text(jwt, "sub");
   if (!jwt_text(jwt, "iss") || !subject || !subject[0])
     return "The token lacks its issuer or subject (iss, sub).";

@@ -113,8 +113,9 @@ static const char *check_sign_in(const struct check *c, const char *wanted_nonce
   const char *nonce = jwt_text(&c->jwt, "nonce"), *party = jwt_text(&c->jwt, "azp");
   if (party && !slice_eq(slice_str(party), c->audience))
     return "The token is for another client (azp).";
-  return nonce && strcmp(nonce, wanted_nonce) == 0 ? NULL
-                                                   : "The token is of another sign-in (nonce).";
+  return nonce && strcmp(nonce, wanted_nonce) == 0
+             ? NULL
+             : "The token belongs to another sign-in (nonce).";
 }
 
 static struct openid_result refusal(enum openid_verdict verdict, const char *words) {

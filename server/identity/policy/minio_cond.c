@@ -210,7 +210,7 @@ const char *minio_condition_warning(const struct minio_condition *c) {
   for (size_t i = 0; c->op->kind <= ADDRESS && (one = one_or_many(c->values, i)); i++) {
     const char *text = json_string_value(one);
     if (c->op->kind == ADDRESS && strchr(text, ':') && !strchr(text, '/'))
-      return "takes an IPv6 address for its whole /32 network; add /128";
+      return "treats an IPv6 address as its whole /32 network; add /128";
     for (; c->op->kind == STRING && c->op->how == MINIO_EQUAL_ANY_CASE && *text; text++)
       if (!isascii(*text)) return "is compared without case only for the letters A to Z";
   }

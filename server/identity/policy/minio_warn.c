@@ -43,7 +43,7 @@ static struct flaw variables_check(const json_t *texts) {
       const struct slice whole = slice_of(at, (size_t)(end + 1 - at));
       const struct minio_key *key = minio_key_find(slice_of(at + 2, whole.len - 3));
       if (!key || !key->source || !(key->flags & MINIO_KEY_VARIABLE))
-        return (struct flaw){whole, "never has a value, and matches only that very text"};
+        return (struct flaw){whole, "never has a value, and matches only that literal text"};
     }
   }
   return no_flaw;
@@ -81,7 +81,7 @@ static struct flaw actions_check(const struct policy *p, const struct statement 
   struct flaw f = no_flaw;
   if (s->minio.unknown_action)
     return (struct flaw){json_slice(s->minio.unknown_action),
-                         "is no action of MinIO, and matches no request"};
+                         "is not an action of MinIO, and matches no request"};
   if (s->minio.has_star && s->resource_count > 0 &&
       (s->not_resource || !(kinds & POLICY_ON_SERVICE)))
     return (struct flaw){

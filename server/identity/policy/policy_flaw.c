@@ -17,7 +17,7 @@
 #define WARNED_BITS (1u << 20)
 
 static const struct flaw no_flaw;
-static const char unknown_claim[] = "is no claim that policies can use";
+static const char unknown_claim[] = "is not a claim that policies can use";
 
 /* ---- variables, principals and values ---- */
 
@@ -43,7 +43,7 @@ static struct flaw variables_check(const struct policy *p, const json_t *texts) 
       struct slice whole = slice_of(at, (size_t)(end + 1 - at));
       if (!p->variables) return (struct flaw){whole, "is a variable only under Version 2012-10-17"};
       if (!policy_variable_known(slice_of(at + 2, whole.len - 3)))
-        return (struct flaw){whole, "is no variable that this server knows"};
+        return (struct flaw){whole, "is not a variable that this server knows"};
       if (is_unknown_claim(slice_of(at + 2, strcspn(at + 2, ",}"))))
         return (struct flaw){whole, unknown_claim};
     }
@@ -154,7 +154,8 @@ static struct flaw action_exists(const json_t *pattern) {
   if (policy_action_is_lacked(json_slice(pattern))) return no_flaw;
   if (policy_action_is_elsewhere(json_slice(pattern))) return no_flaw;
   bool admin = strncasecmp(json_string_value(pattern), "admin:", strlen("admin:")) == 0;
-  return (struct flaw){json_slice(pattern), admin ? "is no admin action" : "is no action of S3"};
+  return (struct flaw){json_slice(pattern),
+                       admin ? "is not an admin action" : "is not an S3 action"};
 }
 
 /* Checks that a statement can hold for at least one of the actions that `patterns` select. If it
@@ -167,7 +168,8 @@ static struct flaw action_can_hold(const struct statement *s, const json_t *patt
     if (action_matches(patterns, a) == s->not_action) continue;
     const char *why = NULL;
     if (s->principal && a->traits & POLICY_KEY_ONLY)
-      why = "is not judged by a bucket's policy; deny it in the policy of a key";
+      why =
+          "is not checked against a bucket's policy; deny it in the inline policy of an access key";
     else if (!(a->traits & kinds))
       why = a->traits & POLICY_ON_OBJECT   ? "needs a Resource such as " ARN_S3 "BUCKET/*"
             : a->traits & POLICY_ON_BUCKET ? "needs a Resource such as " ARN_S3 "BUCKET"

@@ -166,8 +166,8 @@ static bool read_json(struct madmin_call *call, struct slice text) {
   if (text.len && memchr(text.data, 0, text.len))
     return madmin_refuse(call, MADMIN_BAD_JSON,
                          "the body looks like UTF-16; save the file as UTF-8");
-  return madmin_refuse(call, MADMIN_BAD_JSON, "the body is no JSON object: line %d: %s", why.line,
-                       call->body ? "it is a list" : why.text);
+  return madmin_refuse(call, MADMIN_BAD_JSON, "the body is not a JSON object: line %d: %s",
+                       why.line, call->body ? "it is a list" : why.text);
 }
 
 bool madmin_read(struct madmin_call *call) {

@@ -81,7 +81,7 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
   if (access_key[0] && !call->only_own && !madmin_ask_as_root(call, find, &taken)) return false;
   if (strcmp(access_key, user) == 0)
     return madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
-                         "a service account is not named like its user");
+                         "a service account cannot have the same name as its user");
 
   json_auto_t *in = fields_of(call->body, &names);
   if (json_object_set_new(in, "user", json_string(user)) < 0 ||

@@ -21,7 +21,7 @@ static _waits_ bool bucket_find(struct madmin_call *call) {
   const struct slice name = slice_str(madmin_param(call, "bucket"));
   if (object_layer_level(o) < LEVEL_REPAIR)
     return madmin_refuse(call, MADMIN_UNAVAILABLE,
-                         "quotas begin when every host has been seen to run this release");
+                         "quotas are not available until every host is upgraded");
   const int err = s3_bucket_name_valid(name) ? await_bucket_lookup_anew(o, name, &call->op->bucket)
                                              : ERR_NO_SUCH_BUCKET;
   if (err == ERR_NO_SUCH_BUCKET || err == ERR_BUCKET_DELETING)

@@ -108,7 +108,8 @@ static _waits_ bool add_check_request(struct madmin_call *call, const char *name
                          "a service account cannot set its user's secret key");
   if (s3_identity_is_limited(caller))
     return madmin_deny(call,
-                       "a token, or a key with a limit or an end, cannot set a user's secret key");
+                       "temporary credentials and access keys with an inline policy or an expiry "
+                       "cannot set a user's secret key");
   if (!user_name_valid(name) || !access_key_valid(slice_str(name)))
     return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
                          "a user's name is 3 to %d of A-Z a-z 0-9 . _ - @ +",
@@ -182,7 +183,8 @@ _waits_ bool madmin_user_add(struct madmin_call *call) {
                          "%s is an access key of the configuration or of another user", name);
   if (!madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
   if (user && !is_stored(user))
-    return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE, "the configuration has that user");
+    return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
+                         "this user is defined in the configuration file");
 
   /* `kofn user rm` leaves the keys, and they never work for a later user of that name. */
   const bool orphaned = key && (!user || (!call->only_own && created_of(key) < created_of(user)));

@@ -113,7 +113,7 @@ static void vote_take(void *arg, const struct minio_vote *vote) {
     minio_id_format(&vote->record->id, id);
     minio_notice(l->volume, MINIO_NOTICE_REMNANT,
                  "only %u of %u drives have version %s of %s, so MinIO would not serve it; the "
-                 "others have lost it, or it remains of a deletion or a failed write",
+                 "others have lost it, or it is left over from a deletion or a failed write",
                  vote->shard_count, width, id, l->key->path);
     return;
   }

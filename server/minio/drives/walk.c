@@ -81,7 +81,7 @@ static void shards_check(struct minio_walk *w) {
     key->data_dirs = minio_key_data_dirs(
         w->volume, minio_path(dir, "%.*s", (int)key->path_len - 1, w->path), key->sets);
   if (!json_object_getn(key->data_dirs, name, strlen(name) - 1))
-    minio_notice(w->volume, MINIO_NOTICE_ORPHAN, "no xl.meta names the shards in %s", w->path);
+    minio_notice(w->volume, MINIO_NOTICE_ORPHAN, "no xl.meta refers to the shards in %s", w->path);
 }
 
 /* Lists the directory `path` in some sets, or in all if `sets` is NULL. */

@@ -343,7 +343,7 @@ static void authorize_in_bucket(struct s3_op *op) {
                                .arg = op},
               named ? &version : NULL);
   else if (!op->identity && !op->settings->policy)
-    authorize_refuse(op, "the request has no key, and the bucket has no policy");
+    authorize_refuse(op, "the request is anonymous, and the bucket has no policy");
   else
     authorize_done(op, 0);
 }

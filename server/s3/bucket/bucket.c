@@ -256,8 +256,8 @@ void s3_bucket_put(struct s3_op *op) {
   /* Only its owner marks a bucket as a backup. Two sites would copy unmarked ones without end. */
   if (http_header_find(op->req, S3_BACKUP_HEADER).data && op->s3->config->remote_count) {
     s3_answer_error_words(op, S3E_INVALID_REQUEST,
-                          "A kofn that has remotes itself takes a backup only with the key of "
-                          "`kofn site prepare`.");
+                          "A kofn cluster that has its own remotes accepts a backup only with the "
+                          "access key from `kofn site prepare`.");
     return;
   }
   struct slice strange = bucket_put_strange_header(op->req);

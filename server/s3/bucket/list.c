@@ -102,7 +102,7 @@ static enum s3_error list_query_parse(struct list_answer *a, const char **words)
   }
   if (q->token.len > 0) { /* an empty one is echoed, and begins at the front */
     if (token_read(op, q->token, a->from, &a->from_len) < 0) {
-      *words = "The continuation token is not one that this bucket gave.";
+      *words = "The continuation token is not valid for this bucket.";
       return S3E_INVALID_ARGUMENT;
     }
   } else if (q->start.len > 0) {

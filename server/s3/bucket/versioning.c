@@ -20,7 +20,7 @@ void s3_bucket_versioning_get(struct s3_op *op) {
   id128_hex(&identity, uuid);
   if (slice_eq(http_header_find(op->req, S3_SOURCE_BUCKET), slice_str(uuid))) {
     s3_answer_error_words(op, S3E_INVALID_REQUEST,
-                          "The remote is this cluster, and a bucket cannot be its own copy");
+                          "The remote is this cluster, and a bucket cannot replicate to itself");
     return;
   }
   if (s3_caller_is_backup(op)) {

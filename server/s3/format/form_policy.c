@@ -149,7 +149,7 @@ static enum s3_error policy_run(struct policy_run *r, json_t *doc) {
   json_t *conditions = json_object_get(doc, "conditions"), *condition;
   uint64_t until_ms;
   size_t i;
-  if (!json_is_object(doc)) return policy_invalid(r, "it is no JSON object");
+  if (!json_is_object(doc)) return policy_invalid(r, "it is not a JSON object");
   if (!expiration || xml_timestamp(slice_str(expiration), &until_ms) < 0)
     return policy_invalid(r, "it has no expiration like 2030-12-01T12:00:00Z");
   if (!json_is_array(conditions)) return policy_invalid(r, "it has no list of conditions");
@@ -174,7 +174,7 @@ enum s3_error form_policy_check(const struct form_policy_args *args, struct form
   json_error_t error;
   json_auto_t *doc = json_loadb((const char *)args->document.data, args->document.len,
                                 JSON_REJECT_DUPLICATES, &error);
-  if (!doc) return policy_invalid(&r, "it is no JSON");
+  if (!doc) return policy_invalid(&r, "it is not valid JSON");
   enum s3_error refused = policy_run(&r, doc);
   return refused;
 }

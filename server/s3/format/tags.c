@@ -50,7 +50,7 @@ int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
   if (value_chars > S3_TAG_VALUE_CHARS_MAX)
     return tags_refuse(t, "The value of a tag has at most 256 characters of UTF-8.");
   if (slice_starts_with(key, SLICE_LIT("aws:")))
-    return tags_refuse(t, "Keys of tags that begin with aws: are S3's own.");
+    return tags_refuse(t, "Tag keys that begin with aws: are reserved.");
   if (s3_tags_find(t, key).data) return tags_refuse(t, "Two tags have the same key.");
   assert(key.len + value.len <= sizeof t->bytes - t->used);
   struct s3_tag tag = {.key = tags_keep(t, key)};

@@ -25,7 +25,7 @@ static enum s3_error sse_broken(struct s3_op *op, const struct bucket_info *buck
   op->refusal = "The stored attributes of this encrypted object fail authentication.";
   if (!op->s3->seal_broken_ms || now - op->s3->seal_broken_ms >= LACKS_EVERY_MS) {
     op->s3->seal_broken_ms = now;
-    log_error("encryption", "bucket=%s request=%s: an object's row was changed on a drive",
+    log_error("encryption", "bucket=%s request=%s: an object's metadata was changed on a drive",
               bucket->name, op->req->id);
   }
   return S3E_INTERNAL;

@@ -20,14 +20,14 @@ static enum s3_error notification_check(const struct s3 *s3, const struct s3_not
   }
   if (n->rule_count == 0 || object_layer_level(s3->objects) >= LEVEL_REPAIR) return S3E_NONE;
   snprintf(words, S3_NOTIFICATION_WORDS_BYTES,
-           "Notifications begin when all hosts run a release that sends them.");
+           "Notifications are not available until every host is upgraded.");
   return S3E_NOT_IMPLEMENTED;
 }
 
 static void notification_say_unsent(const struct s3_op *op, const struct s3_notification *n) {
   for (const struct s3_notification_rule *r = n->rules; r < n->rules + n->rule_count; r++)
     if (r->unsent.len > 0)
-      log_warn("notify", "bucket %s: reads make no events, so rule %s is kept without %.*s",
+      log_warn("notify", "bucket %s: reads do not trigger events, so rule %s is kept without %.*s",
                op->bucket_name, r->id, (int)r->unsent.len, (const char *)r->unsent.data);
 }
 

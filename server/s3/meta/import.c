@@ -147,10 +147,10 @@ enum s3_error s3_import_check(struct s3_op *op) {
   if (!op->import.on) return S3E_NONE;
   if (s3_caller_is_backup(op) && !backup_may_import(op))
     return s3_refuse(op, S3E_ACCESS_DENIED,
-                     "The key of a backup can only add replicas to its own buckets.");
+                     "A backup's access key can only add replicas to its own buckets.");
   if (!s3_import_is_open(op))
     return s3_refuse(op, S3E_NOT_IMPLEMENTED,
-                     "Versions can be imported when all hosts run a release that can do it.");
+                     "Versions cannot be imported until every host is upgraded.");
   if ((v->id.len || op->import.beneath) && op->bucket.versioning == VERSIONING_OFF)
     return s3_refuse(
         op, S3E_INVALID_REQUEST,
@@ -253,7 +253,7 @@ enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition un
   if (err != ERR_PRECONDITION || unmet < CONDITION_FOREIGN_KILLED) return usual;
   if (unmet == CONDITION_FOREIGN_KILLED) op->refusal = "A client has deleted this version here.";
   if (unmet == CONDITION_FOREIGN_NO_PLACE)
-    op->refusal = "The version cannot stand beneath that one now.";
+    op->refusal = "The version cannot be inserted before the specified version now.";
   return S3E_IMPORT_CONFLICT;
 }
 

@@ -39,7 +39,7 @@ const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replicat
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "the server's configuration has no remote named %s",
              target->remote);
   else if (!target_name_valid(*target))
-    snprintf(words, S3_REPLICATION_WORDS_BYTES, "no bucket can be called %s", target->bucket);
+    snprintf(words, S3_REPLICATION_WORDS_BYTES, "%s is not a valid bucket name", target->bucket);
   else if (remote->catalog_bucket && strcmp(remote->catalog_bucket, target->bucket) == 0)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "%s holds the copies of the catalog", target->name);
   else if (object_layer_level(s3->objects) < LEVEL_HOLDERS)
@@ -108,7 +108,7 @@ static bool remote_is_open_to(const struct s3_op *op, const struct config_remote
 static enum s3_error target_check(struct s3_op *op, const struct s3_replication_target *target) {
   char words[S3_REPLICATION_WORDS_BYTES];
   if (s3_replication_refusal(op->s3, target, words))
-    return s3_refuse(op, S3E_INVALID_REQUEST, "The rules cannot be served: %.200s.", words);
+    return s3_refuse(op, S3E_INVALID_REQUEST, "The rules cannot be applied: %.200s.", words);
   if (remote_is_open_to(op, s3_remote_find(op->s3->config, target->remote))) return S3E_NONE;
   return s3_refuse(op, S3E_ACCESS_DENIED,
                    "The caller is not among the users of the remote %s in the server's "

@@ -72,7 +72,7 @@ enum s3_error s3_copy_source_read(struct s3_op *op, struct s3_copy_source *sourc
   uint8_t id[VERSION_ID_BYTES_MAX]; /* Some clients encode a foreign id, and some leave its '+'. */
   const int len = http_percent_decode(source->version, id, sizeof id);
   if (len >= 0 && s3_version_parse(slice_of(id, (size_t)len), &source->asked) == 0) return S3E_NONE;
-  op->refusal = "The source's versionId is no version id.";
+  op->refusal = "The source's versionId is not a version id.";
   return S3E_INVALID_ARGUMENT;
 }
 

@@ -311,7 +311,7 @@ static enum s3_error post_collect(struct post_op *p) {
   struct s3_op *op = p->op;
   struct slice field = form_field(&p->form, "acl"), acl = {NULL, 0};
   if (!post_names_ok(&p->form)) {
-    op->refusal = "The name of a field is no name of a header.";
+    op->refusal = "A field's name is not a valid header name.";
     return S3E_INVALID_ARGUMENT;
   }
   enum s3_error refused =
@@ -396,7 +396,7 @@ static enum s3_error post_key(struct post_op *p) {
   }
   op->key = slice_of(op->key_bytes, len);
   if (len > 0 && !memchr(op->key_bytes, 0, len)) return S3E_NONE;
-  op->refusal = "The key is empty, or has a zero in it.";
+  op->refusal = "The key is empty, or contains a NUL byte.";
   return S3E_INVALID_ARGUMENT;
 }
 
@@ -445,7 +445,7 @@ static void post_was_read(void *arg, int err, size_t n) {
     post_fields_complete(p);
   else if (err == ERR_NOT_FOUND)
     post_refuse(op, S3E_INVALID_ARGUMENT,
-                "A form brings exactly one file, in a field named 'file'.");
+                "A form must have exactly one file, in a field named 'file'.");
   else if (err == ERR_TOO_LARGE)
     post_refuse(op, S3E_MAX_POST_FIELDS, NULL);
   else if (err < 0 || p->ended)

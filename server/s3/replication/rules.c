@@ -156,9 +156,10 @@ static int destination_parse(struct parse *p, const struct xml_node *node) {
   for (const struct xml_node *n = node->child; n; n = n->next)
     if (xml_is(n, "AccessControlTranslation") || xml_is(n, "EncryptionConfiguration"))
       return refuse(p, -ENOTSUP, n->name,
-                    "is not offered; the target owns and encrypts its copies");
+                    "is not offered; the target owns and encrypts its replicas");
   if (class.len && !slice_eq(class, SLICE_LIT("STANDARD")))
-    return refuse(p, -ENOTSUP, class, "is not offered; copies have the target's usual class");
+    return refuse(p, -ENOTSUP, class,
+                  "is not offered; replicas get the target's default storage class");
   int err = children_check(p, node, " Bucket Account StorageClass Metrics ReplicationTime ");
   if (err == 0)
     err = status_forbid(p, xml_child(node, "ReplicationTime"), "is not offered by this server");
@@ -173,9 +174,9 @@ static int criteria_parse(struct parse *p, const struct xml_node *node) {
   if (err < 0) return err;
   if (!kms)
     return refuse(p, -ENOTSUP, SLICE_LIT("SseKmsEncryptedObjects"),
-                  "cannot be Disabled; encrypted objects are copied too");
+                  "cannot be Disabled; encrypted objects are replicated too");
   return status_forbid(p, xml_child(node, "ReplicaModifications"),
-                       "cannot be Enabled; copies are never passed on");
+                       "cannot be Enabled; replicas are never replicated further");
 }
 
 static int rule_parse(struct parse *p, const struct xml_node *node) {
@@ -195,11 +196,12 @@ static int rule_parse(struct parse *p, const struct xml_node *node) {
     err = status_parse(p, xml_child(node, "ExistingObjectReplication"), &rule->existing);
   if (err == 0) err = criteria_parse(p, xml_child(node, "SourceSelectionCriteria"));
   if (err == 0)
-    err = status_forbid(p, xml_child(node, "DeleteReplication"),
-                        "cannot be Enabled; deleting a version for good is never passed on");
+    err =
+        status_forbid(p, xml_child(node, "DeleteReplication"),
+                      "cannot be Enabled; the permanent deletion of a version is never replicated");
   if (err < 0) return err;
   if (priority.data && xml_number(priority, INT32_MAX, &rule->priority) < 0)
-    return refuse(p, ERR_INVALID, priority, "is no Priority from 0 to 2147483647");
+    return refuse(p, ERR_INVALID, priority, "is not a Priority from 0 to 2147483647");
   if (rule->id.len > ID_BYTES_MAX)
     return refuse(p, ERR_INVALID, SLICE_LIT("ID"), "is longer than 255 bytes");
   if (rule->markers && rule->tag_count)

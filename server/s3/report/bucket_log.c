@@ -89,7 +89,7 @@ static _waits_ void batch_store(struct batch *b) {
   if (trouble)
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "s3",
                 "the log of bucket %s for bucket %s %s: %s", b->source.name, b->logging.target,
-                again ? "has to wait" : "is lost", trouble);
+                again ? "is delayed" : "is lost", trouble);
   if (again) {
     list_push_back(&logs->postponed, &b->link);
     logs_wait_interval(logs);

@@ -123,10 +123,11 @@ void s3_answer_unread(struct s3_op *op, enum s3_error e, struct slice undecided)
     s3_answer_error(op, e);
     return;
   }
-  snprintf(words, sizeof words,
-           "The key \"%.*s\" was being written when drives went away, and those that are left "
-           "cannot tell whether that write took effect. It answers again when a drive returns.",
-           (int)undecided.len, (const char *)undecided.data);
+  snprintf(
+      words, sizeof words,
+      "The key \"%.*s\" was being written when drives went offline, and those that are left cannot "
+      "tell whether that write took effect. It becomes available again when a drive returns.",
+      (int)undecided.len, (const char *)undecided.data);
   s3_detail(op, "Key", undecided);
   s3_answer_error_words(op, e, words);
 }

@@ -71,7 +71,7 @@ static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
   if (!op->req->origin.secure && !op->req->origin.local &&
       !op->s3->config->server.allow_plain_basic)
     return auth_refuse(op, S3E_ACCESS_DENIED,
-                       "HTTP Basic is taken only over TLS or from loopback, unless "
+                       "HTTP Basic is accepted only over TLS or from loopback, unless "
                        "server.allow_plain_basic is set.");
   int len = base64_decode(credentials, a->basic.bytes, sizeof a->basic.bytes);
   const uint8_t *colon = len > 0 ? memchr(a->basic.bytes, ':', (size_t)len) : NULL;
@@ -167,8 +167,8 @@ static enum s3_error auth_v2_query(struct s3_op *op) {
   op->auth.scheme = S3_SCHEME_V2;
   if (!op->s3->config->server.sigv2_query)
     return auth_refuse(op, S3E_INVALID_REQUEST,
-                       "URLs signed with version 2 are not taken here (server.sigv2_query); sign "
-                       "with AWS4-HMAC-SHA256.");
+                       "URLs signed with version 2 are not accepted here (server.sigv2_query); "
+                       "sign with AWS4-HMAC-SHA256.");
   enum sigv4_fault f = sigv2_parse_query(&r, op->s3->sub_resource, a);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
@@ -356,7 +356,7 @@ static enum s3_error auth_hoist(struct s3_op *op) {
   while (http_query_next(&left, &name, &value))
     if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
       return auth_refuse(op, S3E_AUTH_QUERY_PARAMETERS,
-                         "An x-amz- parameter of the query is no header.");
+                         "An x-amz- parameter of the query is not a valid header.");
   return S3E_NONE;
 }
 
@@ -463,8 +463,7 @@ static enum s3_error token_error(int err) {
 static void auth_unknown(struct s3_op *op) {
   struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
   xml_text(&more, "AWSAccessKeyId", op->auth.access_key);
-  s3_op_note_reason(op,
-                    "the access key is unknown, disabled or past its end, or its user is disabled");
+  s3_op_note_reason(op, "the access key is unknown, disabled or expired, or its user is disabled");
   auth_answer(op, S3E_INVALID_ACCESS_KEY, NULL, slice_of(more.data, more.failed ? 0 : more.len));
   byte_writer_free(&more);
 }

@@ -38,10 +38,12 @@ static enum s3_error payload_length(struct s3_op *op, uint64_t *ret_length) {
     return payload_refuse(op, S3E_MISSING_LENGTH,
                           "You must provide the x-amz-decoded-content-length HTTP header.");
   if (text.len == 0 || text.len > 18)
-    return payload_refuse(op, S3E_INVALID_ARGUMENT, "x-amz-decoded-content-length is no length.");
+    return payload_refuse(op, S3E_INVALID_ARGUMENT,
+                          "x-amz-decoded-content-length is not a valid length.");
   for (size_t i = 0; i < text.len; i++) {
     if (!http_is_digit(text.data[i]))
-      return payload_refuse(op, S3E_INVALID_ARGUMENT, "x-amz-decoded-content-length is no length.");
+      return payload_refuse(op, S3E_INVALID_ARGUMENT,
+                            "x-amz-decoded-content-length is not a valid length.");
     value = value * 10 + (text.data[i] - '0');
   }
   if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, NULL);
@@ -56,7 +58,7 @@ static enum s3_error payload_chunked(struct s3_op *op, enum aws_chunked_kind kin
   uint64_t length;
   if (is_signed && !can_check && !op->s3->config->server.anonymous)
     return payload_refuse(op, S3E_INVALID_REQUEST,
-                          "Signed chunks belong to a request that is signed with version 4.");
+                          "Signed chunks require a request that is signed with version 4.");
   enum s3_error refused = payload_length(op, &length);
   if (refused) return refused;
   p->chunked = malloc(sizeof *p->chunked);

@@ -54,7 +54,7 @@ static enum s3_error fields_take(struct field *fields, size_t count, struct slic
     const struct slice name = slice_of(bytes, (size_t)MAX(len, 0));
     if (slice_starts_with(name, SLICE_LIT("PolicyArns")) && value.len > 0)
       return refuse(words, S3E_STS_VALIDATION,
-                    "PolicyArns is not offered. Send the limit as Policy.");
+                    "PolicyArns is not offered. Send the session policy as Policy.");
     for (size_t i = 0; i < count; i++)
       if (slice_eq(name, slice_str(fields[i].name)))
         e = field_take(&fields[i], value.data ? value : SLICE_LIT(""), words);

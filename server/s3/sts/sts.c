@@ -139,7 +139,8 @@ static _waits_ void assume_role(struct s3_op *op) {
   struct reason reason;
   char words[REASON_BYTES];
   if (op->identity->is_temporary) {
-    s3_answer_error_words(op, S3E_ACCESS_DENIED, "A temporary key cannot get another.");
+    s3_answer_error_words(op, S3E_ACCESS_DENIED,
+                          "Temporary credentials cannot be used to request new ones.");
   } else if (assume_role_is_denied(op, &reason)) {
     reason_words(&reason, op->route->action, words);
     s3_op_note_reason(op, words);

@@ -94,7 +94,7 @@ enum s3_error s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
 static enum s3_error part_check(const struct s3_part_listed *listed, const struct upload_part *part,
                                 const struct s3_upload_sum *sum, char *words) {
   if (!slice_eq(s3_etag_bare(xml_child_text(listed->node, "ETag")), slice_str(part->md5))) {
-    snprintf(words, WORDS_BYTES, "The ETag of part %u is not that of the part that was uploaded.",
+    snprintf(words, WORDS_BYTES, "The ETag of part %u does not match the part that was uploaded.",
              listed->number);
     return S3E_INVALID_PART;
   }
@@ -103,7 +103,7 @@ static enum s3_error part_check(const struct s3_part_listed *listed, const struc
     if (!said.data) continue;
     if (kind == sum->kind) {
       if (!s3_part_has_sum(part, sum) || slice_eq(said, slice_str(part->note))) continue;
-      snprintf(words, WORDS_BYTES, "The checksum of part %u is not that of the uploaded part.",
+      snprintf(words, WORDS_BYTES, "The checksum of part %u does not match the uploaded part.",
                listed->number);
       return S3E_INVALID_PART;
     }

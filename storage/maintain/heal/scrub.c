@@ -94,7 +94,7 @@ static _waits_ struct task_result scrub_run(struct task *task, const struct peer
     if (!scrub_page(&w, &kept->pools, &s)) return w.result;
   } while (w.cursor_len && !scrub_is_ahead(r, &s, drive_rows));
   if (!w.cursor_len)
-    log_info("scrub", "%s: the %s has finished: %llu rows, of which %llu had to be mended",
+    log_info("scrub", "%s: the %s has finished: %llu records, of which %llu needed repair",
              task->local->name, s.flags & SCRUB_CHUNKS ? "scrub" : "compare",
              (unsigned long long)s.rows, (unsigned long long)s.findings);
   return w.result;

@@ -287,7 +287,7 @@ static _waits_ const char *sync_store_failed(struct sync *s) {
     s->kept->scrub_again_ms = env_now_ms(s->o->env) + s->o->purge_after_ms;
     sync_maintain(s, 0, scrub);
   }
-  return "it could not store a row";
+  return "it could not store a metadata record";
 }
 
 /* A source that fails is dropped if the others suffice. A copy can take hours, so one silent moment
@@ -353,10 +353,13 @@ static _waits_ const char *sync_vote(struct sync *s) {
   const char *why = sync_check_sources(s);
   if (why || (why = sync_maintain(s, s->walk.req.epoch, maintain))) return why;
   if (s->rejoins)
-    log_info("heal", "%s has all rows and votes again; its chunks follow", s->walk.local->name);
+    log_info("heal",
+             "%s has copied all metadata and is back in service; its chunks are rebuilt next",
+             s->walk.local->name);
   else
-    log_info("move", "%s votes in its slots of wave %u; their chunks follow", s->walk.local->name,
-             s->placement->tranche);
+    log_info("move",
+             "%s has copied the metadata for rebalancing step %u; the chunks are copied next",
+             s->walk.local->name, s->placement->tranche);
   return NULL;
 }
 
@@ -379,7 +382,7 @@ static _waits_ const char *sync_rejoin(struct sync *s) {
   if (!why) why = sync_maintain(s, 0, (struct maintain_request){.op = MAINTAIN_WIPE});
   if (why) return why;
   scrub_forget_pools(s->walk.local); /* The new index may give a scrub the same number again. */
-  log_info("heal", "%s is copying its rows from its peers", s->walk.local->name);
+  log_info("heal", "%s is copying its metadata from its peers", s->walk.local->name);
   why = sync_copy(s);
   return why ? why : sync_vote(s);
 }
@@ -444,7 +447,8 @@ static _waits_ struct task_result sync_run(struct task *task, const struct peer_
     why = s->rejoins ? sync_rejoin(s) : sync_arrive(s);
   if (why && !fiber_cancelled())
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
-                task->local->name, s->rejoins ? "what it has lost" : "its new slots", why);
+                task->local->name,
+                s->rejoins ? "what it has lost" : "the metadata of its new partitions", why);
   round_free(&s->installs);
   bucket_pools_free(&s->pools);
   placement_free(p);

@@ -159,7 +159,7 @@ static _waits_ int row_check(void *rows, size_t i) {
   if (finding != FOUND_LOST || r->scan->action != SCAN_FORGET) return 0;
   const int err = row_forget(r);
   if (err == 0)
-    log_warn("admin", "%s/%.*s could never be read again, and is given up", q->bucket->name,
+    log_warn("admin", "%s/%.*s was permanently unreadable, and has been deleted", q->bucket->name,
              (int)q->key.len, (const char *)q->key.data);
   const bool client_was_faster =
       err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION;
@@ -244,7 +244,9 @@ static _waits_ void bucket_check_move(struct lost_scan *s, const struct bucket_i
   if (!f.found) return;
   const bool repaired = s->action == SCAN_REPAIR && f.err == 0;
   if (repaired)
-    log_warn("admin", "the record of bucket %s had lost a move, and is mended", b->name);
+    log_warn("admin",
+             "the record of bucket %s was missing a move to another pool, and has been repaired",
+             b->name);
   report(s, (struct loss){LOSS_RECORD, repaired ? LOSS_REPAIRED : LOSS_OUTDATED, b->name, f.err});
 }
 
@@ -253,7 +255,7 @@ static _waits_ void bucket_check_settings(struct lost_scan *s, const struct buck
   if (!f.found) return;
   const bool forgotten = s->action == SCAN_FORGET && f.err == 0;
   if (forgotten)
-    log_warn("admin", "the settings of bucket %s were lost, and are given up", b->name);
+    log_warn("admin", "the settings of bucket %s were lost, and have been reset", b->name);
   report(s, (struct loss){LOSS_SETTINGS, forgotten ? LOSS_FORGOTTEN : LOSS_FINAL, b->name, f.err});
 }
 

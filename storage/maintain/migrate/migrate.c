@@ -116,7 +116,7 @@ static _waits_ void migration_write(struct migration *mig, enum move_phase phase
 static _waits_ void migration_say_waits(struct migration *mig) {
   bool whole = pool_votes(mig->runner, mig->row.info.move.pool);
   migration_write(mig, MOVE_COPYING,
-                  whole ? mig->mirror->waits : "a drive of the new pool is away");
+                  whole ? mig->mirror->waits : "a drive of the new pool is offline");
 }
 
 /* ---- the states on the drives ---- */
@@ -177,7 +177,7 @@ static _waits_ const char *migration_tell(struct migration *mig) {
   if (phase != MOVE_CLEARING)
     return own.quorum && other.quorum ? NULL : "too few drives of the two pools answer";
   if (mig->all_know && mig->quota_follows) return NULL;
-  return "a drive that is away has yet to hear that the move is over";
+  return "an offline drive has yet to learn that the move has finished";
 }
 
 /* ---- the phases ---- */
@@ -196,8 +196,9 @@ static _waits_ void migration_tell_and_mirror(struct migration *mig) {
     mirror_start(mig->mirror, phase == MOVE_PAUSED ? &mig->row.ver : NULL);
     migration_rest(mig);
   } else {
-    migration_write(mig, phase,
-                    mig->all_know ? NULL : "its turn has not come, and a drive is away");
+    migration_write(
+        mig, phase,
+        mig->all_know ? NULL : "it is queued behind other moves, and a drive is offline");
   }
 }
 
@@ -288,7 +289,7 @@ static _waits_ bool migration_step(struct migration *mig) {
   else if (phase <= MOVE_PAUSED && state == POOL_REMOVED)
     migration_write(mig, MOVE_CLEARING, "");
   else if (phase == MOVE_COPYING && state == POOL_CLOSED)
-    migration_write(mig, phase, "an apply has closed the new pool; see `kofn status`");
+    migration_write(mig, phase, "the new pool is being removed; see `kofn status`");
   else if (phase == MOVE_COPYING)
     return migration_copy(mig);
   else if (phase == MOVE_PAUSED)

@@ -117,7 +117,8 @@ static _waits_ void mirror_entry(struct mirror *m, const struct peer_work *e) {
   if (m->walk.result.failed || m->filter[part] == WORK_NO_SLOT) return;
   if (e->type != RECORD_UPLOAD && !e->row.len) {
     m->parts[part].spoiled |= 1u << m->filter[part];
-    snprintf(m->waits, sizeof m->waits, "a drive cannot read a row; run `kofn scrub start`");
+    snprintf(m->waits, sizeof m->waits,
+             "a drive cannot read a metadata record; run `kofn scrub start`");
     m->walk.result.failed++;
   } else if (e->chosen || e->type == RECORD_UPLOAD || MUTANT(IMPORT_UNCHOSEN)) {
     import_spawn(m, e);
@@ -217,7 +218,7 @@ static _waits_ bool mirror_catch_up(struct mirror *m) {
 
     if (!mirror_covers(m, READER_QUIET))
       return mirror_fail(m, lap.undecided ? "a write is still undecided"
-                                          : "a drive of its pool has started again or is silent");
+                                          : "a drive of its pool has restarted or does not answer");
     const bool slow = env_now_ms(o->env) - began_ms > MIRROR_LAP_MS + 2 * o->map->drive_count;
     if (slow && version_is_zero(&m->frozen))
       return mirror_fail(m, "it is catching up with the clients' writes");

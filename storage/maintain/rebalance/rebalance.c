@@ -323,7 +323,8 @@ static bool rebalance_observe(struct rebalance *b) {
     due = due || rebalance_is_overdue(b, d) || (votes && p->drives[d].status != PLACED_IN);
     if (p->drives[d].status == PLACED_OUT && !b->said_away[d] && r->o->used[d])
       log_warn("move",
-               "%s is away for long, and its data moves to other drives; see `kofn cluster status`",
+               "%s has been offline for too long, so its data moves to other drives; see `kofn "
+               "cluster status`",
                r->o->map->drives[d].name);
     b->said_away[d] = p->drives[d].status == PLACED_OUT;
   }

@@ -86,7 +86,7 @@ static bool bucket_is_in_the_way(struct removal *r, const struct bucket_info *b)
   if (moves && (removal_takes(r, b->pool) || removal_takes(r, b->move.pool)))
     snprintf(r->why, sizeof r->why,
              "pool %s cannot be removed, because the move of bucket %s uses it; `kofn bucket "
-             "status` says how far that is",
+             "status` shows its progress",
              pools[removal_takes(r, b->pool) ? b->pool : b->move.pool].name, b->name);
   else if (removal_takes(r, b->pool))
     snprintf(r->why, sizeof r->why,
@@ -143,7 +143,7 @@ static enum removal_verdict removal_judge_tranches(struct removal *r) {
     if (!removal_takes(r, i) || !c->placement->moves[i]) continue;
     snprintf(r->why, sizeof r->why,
              "pool %s cannot be removed while its data moves; `kofn cluster status --wait` waits "
-             "for them",
+             "for the moves",
              c->map->pools[i].name);
     return REMOVAL_REFUSED;
   }

@@ -94,7 +94,7 @@ _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_po
 /* ---- what the answers say ---- */
 
 static const char *drive_unknown(const struct polled_drive *d) {
-  if (d->state.level < LEVEL_REPAIR) return "not every host has been seen to run this release";
+  if (d->state.level < LEVEL_REPAIR) return "not every host is known to be upgraded";
   if (d->state.scrub.flags & SCRUB_OWED) return "a drive is being compared with its peers";
   return d->undecided ? "a write is undecided" : NULL;
 }

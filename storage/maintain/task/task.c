@@ -75,7 +75,7 @@ static _waits_ void task_run(void *arg) {
   struct task_result result = t->type->run(t, task_drive_state(t));
   const uint64_t now = env_now_ms(r->o->env);
   if (result.error && !fiber_cancelled())
-    log_debug("maintain", "%s of %s has changed %llu and failed %llu times, last with: %s",
+    log_debug("maintain", "%s of %s has changed %llu items and failed %llu times, last error: %s",
               t->type->name, t->local ? t->local->name : "this host",
               (unsigned long long)result.changed, (unsigned long long)result.failed, result.error);
   if (!result.changed && t->type->backs_off)

@@ -9,7 +9,8 @@
 #include "storage/fiber/fiber.h"
 #include "storage/object/bucket/row.h"
 
-#define MOVE_WAITS_MEND "the bucket's record went back when drives were lost; run `kofn lost mend`"
+#define MOVE_WAITS_MEND \
+  "the bucket's record reverted to an older state when drives were lost; run `kofn lost mend`"
 
 /* It runs once, later. On success `row` is valid until it returns. */
 typedef void (*bucket_move_cb)(void *arg, int err, const struct bucket_row *row);

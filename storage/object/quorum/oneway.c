@@ -89,7 +89,8 @@ void commit_send_damage(struct object_layer *o, const struct key_place *place, s
   slots_foreach(i, missing) {
     const char *name = o->map->drives[place->peers[i]->drive].name;
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, name, "heal",
-                "a read found a chunk missing or damaged on drive %s, and has queued it: key %.*s",
+                "a read found a chunk missing or damaged on drive %s, and has queued it for "
+                "healing: key %.*s",
                 name, (int)key.len, (const char *)key.data);
   }
   commit_send(o, place, key, ver, missing, slots_all(place->n));

@@ -79,8 +79,9 @@ def test_kofn(work):
     assert {"statement 2 of policy explicit-policies-0 denies s3:GetObject",
             "statement 1 of policy group-denies-groups-0, through group group-denies-0, denies s3:GetObject",
             "statement 2 of the bucket's policy denies s3:GetObject",
-            "statement 2 of the key's policy denies s3:GetObject",
-            "the key's policy does not allow s3:PutObject", "no policy, ownership or ACL allows s3:ListBucket",
+            "statement 2 of the access key's inline policy denies s3:GetObject",
+            "the access key's inline policy does not allow s3:PutObject",
+            "no policy, ownership or ACL allows s3:ListBucket",
             "no policy allows s3:CreateBucket"} <= set(reasons.values())
 
 

@@ -56,7 +56,7 @@ def c(field):
     with running("1 host", server=server, users=["ann"]) as c:
         c.make_bucket("bucket")
         yield c
-        assert f"server.{field} slows down" in c.hosts[0].log_text()
+        assert f"server.{field} throttles" in c.hosts[0].log_text()
 
 
 def test_user_requests_max(c, field):

@@ -127,7 +127,7 @@ def test_deny_of_a_claim(c):
                       allow(Condition={"StringNotEquals": {"JWT:department": "x"}})):
         status, text = c.hosts[0].request_admin("PUT", "/admin/v1/policies?name=idle",
                                                 json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
-        assert status == 400 and b"is no claim" in text
+        assert status == 400 and b"is not a claim" in text
     misspelt = {"Version": "2012-10-17", "Statement": [deny_reading("emial", "x")]}
     assert Admin(c).ask("PUT", "add-canned-policy", misspelt, name="idle") == "XMinioMalformedIAMPolicy"
 
@@ -192,7 +192,7 @@ def test_refused(c):
             ("audience", c.k8s.token(aud="kofn")),
             ("issuer", c.sso.token(iss=c.sso.issuer + "/")),
             ("not valid yet", c.sso.token(nbf=time.time() + 3000)),
-            ("no valid end", c.sso.token(exp=None)), ("subject", c.sso.token(sub=None)),
+            ("no valid expiry", c.sso.token(exp=None)), ("subject", c.sso.token(sub=None)),
             ("not a signed", "opaque")):
         assert words in said(expect(exchange(c, token), 400, "InvalidIdentityToken"), "Message"), token
     expect(exchange(c, c.sso.token(policy="readonly", exp=time.time() - 1)), 400, "ExpiredTokenException")

@@ -57,9 +57,10 @@ def test_commands(c, work):
     assert "policy read: changed" in kofn(c, "policy", "create", "read", "-", text=shown)
     assert "line 2, column" in kofn(c, "policy", "create", "bad", "-", text='{\n"Statement": }', ends=2)
     assert "is built in" in kofn(c, "policy", "create", "readonly", file, ends=1)
-    assert "is no admin action" in kofn(c, "policy", "create", "bad", "-", text=policy(deny("admin:Heel")), ends=1)
-    for action, resource, warning in (("s3:ListBucket", "box/*", "needs a Resource"), ("s3:GetObjet", "*", "no action"),
-                                      ("s3:GetObject", "box/${aws:user}", "no variable"), ("s3:*", "box/*", None)):
+    assert "is not an admin action" in kofn(c, "policy", "create", "bad", "-", text=policy(deny("admin:Heel")), ends=1)
+    for action, resource, warning in (("s3:ListBucket", "box/*", "needs a Resource"),
+                                      ("s3:GetObjet", "*", "not an S3 action"),
+                                      ("s3:GetObject", "box/${aws:user}", "not a variable"), ("s3:*", "box/*", None)):
         text = policy(allow(action, Resource=f"arn:aws:s3:::{resource}"), may("Heal"))
         said = kofn(c, "policy", "create", "idle", "-", text=text).stderr
         assert warning in said if warning else not said, (action, said)
@@ -78,14 +79,14 @@ def test_commands(c, work):
         "dialects: user aws, policy aws, bucket aws\n")
     assert kofn(c, "policy", "explain", "ben", "getobject", "box/a").startswith("denied: no policy, ownership or ACL")
     assert kofn(c, "policy", "explain", "root", "admin:Heal").startswith("allowed: root")
-    for words, fault in ((("explain", anna, "s3:GetObject", "box"), "is about an object"),
-                         (("explain", anna, "s3:ListObjects", "box"), "no request asks for"),
+    for words, fault in ((("explain", anna, "s3:GetObject", "box"), "applies to an object"),
+                         (("explain", anna, "s3:ListObjects", "box"), "no request uses the action"),
                          (("explain", anna, "s3:ListBucket", "none"), "no such bucket"),
                          (("explain", "eve", "s3:ListBucket", "box"), "no such user"),
                          (("attach", "raed", "--user", anna), "no such policy: raed"),
                          (("detach", "raed", "--user", anna), "no such policy"),
                          (("attach", "read", "--group", "stuff"), "no such group"),
-                         (("attach", "read", "--user", "bob"), "the configuration has it")):
+                         (("attach", "read", "--user", "bob"), "it is defined in the configuration")):
         assert fault in kofn(c, "policy", *words, ends=1), words
     made = json.loads(kofn(c, "key", "create", anna, "--name", "backup", "--expires", "30d", "--json").stdout)
     left = datetime.datetime.fromisoformat(made["expires"]) - datetime.datetime.now(datetime.UTC)

@@ -1,6 +1,6 @@
 """demo.py: the main job, shown: six host processes, a 4+2 pool, curl, and hosts that die in the middle of writes.
 
-Everything is checked; the account ends with "demo: all of it held" and exit status 0, or with what failed.
+Everything is checked; the account ends with "demo: all checks passed" and exit status 0, or with what failed.
 """
 import argparse
 import hashlib
@@ -132,11 +132,11 @@ def kill_during_writes(cluster: Cluster, objects: dict[str, str], out: pathlib.P
 
 def run(cluster: Cluster, work: pathlib.Path) -> None:
     hosts = cluster.hosts
-    say("1. Six hosts, one drive each, pool 4+2: four data chunks, two parity chunks, W = 5")
+    say("1. Six hosts, one drive each, pool 4+2: four data chunks, two parity chunks, write quorum 5")
     cluster.start()
     for host in hosts:
         cluster.wait_sight(host, hosts)
-    say(f"   they serve; S3 of the first is {hosts[0].s3}")
+    say(f"   all are up; the S3 endpoint of the first is {hosts[0].s3}")
     status, _ = curl(cluster, "-X", "PUT", f"{hosts[0].s3}/{BUCKET}")
     expect("PUT bucket", status, 200)
 
@@ -155,11 +155,11 @@ def run(cluster: Cluster, work: pathlib.Path) -> None:
 
     cluster.wait_whole()  # A small PUT's last chunk may follow its 200, and the next steps need every chunk.
 
-    say("\n3. Where the chunks of the 64 MiB object lie")
+    say("\n3. Where the chunks of the 64 MiB object are stored")
     say(kofn(hosts[0], "where", BUCKET, "64 MiB.bin").stdout.rstrip())
 
     dead, second = hosts[2], hosts[4]
-    say(f"\n4. kill -9 {dead.id}; PUT one object more")
+    say(f"\n4. kill -9 {dead.id}; PUT one more object")
     dead.kill(signal.SIGKILL)
     degraded = work / "degraded"
     make_file(degraded, 5 * MIB, "degraded")
@@ -175,7 +175,7 @@ def run(cluster: Cluster, work: pathlib.Path) -> None:
     expect("PUT with four of six drives", status, 503)
     retry = [line for line in head.splitlines() if line.lower().startswith("retry-after:")]
     expect("Retry-After lines", len(retry), 1)
-    say(f"   a PUT now gets {status} with `{retry[0].strip()}`: W = 5 drives are out of reach")
+    say(f"   a PUT now gets {status} with `{retry[0].strip()}`: a write needs five drives")
 
     say(f"\n6. {dead.id} comes back; PUT")
     dead.start()
@@ -202,16 +202,16 @@ def main() -> int:
     base.mkdir(parents=True, exist_ok=True)
     free = shutil.disk_usage(base).free
     if free < 6 << 30:
-        raise SystemExit(f"demo: {base} has {free >> 20} MiB free; the demo wants 6144 (use --dir)")
+        raise SystemExit(f"demo: {base} has {free >> 20} MiB free; the demo needs 6144 (use --dir)")
     work = base / "files"
     work.mkdir()
     started = time.monotonic()
     cluster = Cluster(base / "cluster", hosts=6, pool="4+2")
     try:
         run(cluster, work)
-        say(f"\ndemo: all of it held ({time.monotonic() - started:.0f} s)")
+        say(f"\ndemo: all checks passed ({time.monotonic() - started:.0f} s)")
         if args.keep:
-            say(f"the cluster goes on; {cluster.write_json()} says where; end it with: "
+            say(f"the cluster keeps running; {cluster.write_json()} has its addresses; stop it with: "
                 f"kill {' '.join(str(h.pid) for h in cluster.hosts)}")
         return 0
     except BaseException:

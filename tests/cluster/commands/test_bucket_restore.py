@@ -123,7 +123,7 @@ def test_refusals_and_failures(c):
     assert "without the first slash" in restore(c, b, then, "--prefix", "/dir/", ends=1)
     c.make_bucket("unversioned")
     for words, bucket, at in (("no versioning", "unversioned", "now"), ("no such bucket", "none", "now"),
-                              ("did not exist", b, "2h ago"), ("still to come", b, "2999-01-01"),
+                              ("did not exist", b, "2h ago"), ("in the future", b, "2999-01-01"),
                               ("is not a time", b, "last week"), ("after --prefix", f"{b}/folder", "now")):
         assert words in restore(c, bucket, at, ends=2)
     said = restore(c, b, "2026-03-01 14:30", env={"TZ": "CET-1"}, ends=2)

@@ -88,7 +88,8 @@ def test_only_a_named_dialect_changes(c):
 
 def test_refusals(c):
     apply(c, "{users: {eve: {dialect: minio}}, buckets: {eves: {owner: eve}}}")
-    for text, words in (("{users: {eve: {dialect: aws}}, buckets: {eves: {dialect: minio}}}", "would turn aws first"),
+    for text, words in (("{users: {eve: {dialect: aws}}, buckets: {eves: {dialect: minio}}}",
+                         "would switch to the dialect aws"),
                         ("users: {eve: {create_buckets: true}}", "needs a policy"),
                         ("policies: {p: {version: '2012-10-17'}}", "needs `dialect: minio`"),
                         ("buckets: {eves: {policy: {dialect: minio}}}", "belongs beside")):
@@ -145,8 +146,8 @@ def test_an_unknown_claim_is_only_a_warning(c):
     claim = deny("s3:*", Resource="arn:aws:s3:::claim/*", Condition={"StringEquals": {"jwt:department": "x"}})
     said = apply(c, {"policies": {"claim": policy(claim)}, "keys": {"claim": {"user": "root", "policy": policy(claim)}},
                      "buckets": {"claim": {"policy": policy(claim | {"Principal": "*"})}}})
-    assert said.count("jwt:department is no claim") == 3
-    assert "is no action" in apply(c, {"policies": {"claim": policy(claim, deny("s3:GetObjct"))}}, ends=2)
+    assert said.count("jwt:department is not a claim") == 3
+    assert "is not an S3 action" in apply(c, {"policies": {"claim": policy(claim, deny("s3:GetObjct"))}}, ends=2)
 
 
 def test_an_acl_without_effect_gets_a_warning(c):

@@ -232,7 +232,7 @@ def test_a_cluster_in_use(work):
         def are_minio():
             return [c.request("HEAD", path).headers.get("x-kofn-dialect") == "minio" for path in ("/hers", "/prepared")]
         for _ in range(2):
-            assert "bucket hers: dialect stays, because the owner native" in minio.import_into(c, ends=1)
+            assert "bucket hers: dialect is left unchanged, because the owner native" in minio.import_into(c, ends=1)
             assert are_minio() == [False, True] and c.request("GET", "/hers?policy").status == 404
         assert "note: server: kofn's configuration has the key pair" in minio.import_into(c, "--force")
         assert are_minio() == [True, True]

@@ -72,7 +72,7 @@ def test_names_what_it_cannot_read(c, work):
     files.write(drive, {"bad/good/xl.meta": b""})
     (drive / "bad/gone/xl.meta").unlink()
     report = import_drives(c, work, drive, "--objects-only", "--delete", ends=1)
-    assert f"no xl.meta names the shards in bad/gone/{DATA_DIR}" in report and "shards in bad/short" not in report
+    assert f"no xl.meta refers to the shards in bad/gone/{DATA_DIR}" in report and "shards in bad/short" not in report
     assert c.list_keys("bad") == ["good"], "a damaged key is not a deleted one"
 
 
@@ -138,7 +138,7 @@ def test_ranges_of_a_compressed_part(c, work):
 def test_history_in_a_bucket_that_has_lost_its_versioning(c, work):
     drive = drive_with(work, "unset", {"key": xl_meta([record(1), record(2, blocks=2)])})
     for words in ([], ["--verify=bytes"]):
-        assert "unset/key: its older versions stay behind" in import_drives(c, work, drive, *words, ends=1)
+        assert "unset/key: its older versions are not copied" in import_drives(c, work, drive, *words, ends=1)
     assert c.get("unset", "key").body == b"abc" * 2
 
 

@@ -273,5 +273,5 @@ def test_replication_writes_each_version_once(c, odd):
         assert [v.body or None for v in far.of(key)] == bodies
         assert all(v.tags == {"a": "b"} for v in far.of(key) if v.parts)
     assert far.of("secret")[0].headers[SSE] == "AES256"
-    eventually("the refusal", lambda: "in clear" in json.dumps(sites.targets(c.hosts[0], "near")))
+    eventually("the refusal", lambda: "unencrypted" in json.dumps(sites.targets(c.hosts[0], "near")))
     assert not flat.of("secret")

@@ -48,7 +48,7 @@ def test_levels():
         n3.kill(signal.SIGKILL)
         for what in ("read", "write"):
             assert becomes(cluster, n1, what, 0) == "ready"
-        assert "n3/d1 is away" in becomes(cluster, n1, "stop", 1)
+        assert "n3/d1 is offline" in becomes(cluster, n1, "stop", 1)
         print("one of three gone: ready for both, as W = k = 2, but not for a stop")
         n2.kill(signal.SIGKILL)
         for what in ("read", "write"):

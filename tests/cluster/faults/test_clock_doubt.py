@@ -111,7 +111,7 @@ def behind(c, hosts):
     hosts.power_cut(-FAR, -FAR, -FAR)
     assert all(date_of(c, "k2", host) >= last for host in c.hosts)
     dates_hold(c, "k2")
-    hosts.say("days behind the dates", -FAR, -FAR, -FAR)
+    hosts.say("days behind the timestamps", -FAR, -FAR, -FAR)
     assert b"clocks" in expect(c.put("vault", "k", "x"), 503).body
     hosts.jump(-FAR, -FAR, 0)
     hosts.say("no majority", -FAR, -FAR, 0)
@@ -127,11 +127,11 @@ def ahead(c, hosts, version):
     parts = (f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{part}</ETag></Part>"
              "</CompleteMultipartUpload>")
     hosts.jump(FAR, FAR, 0)
-    hosts.say("leapt 400 days", 0, 0, -FAR)
+    hosts.say("jumped 400 days", 0, 0, -FAR)
     expect(c.request("POST", f"/vault/parts?uploadId={upload}", parts), 503)
     for go_wrong in (hosts.jump, hosts.power_cut):
         go_wrong(FAR, FAR, FAR)
-        hosts.say("leapt 400 days", 0, 0, 0)
+        hosts.say("jumped 400 days", 0, 0, 0)
         for host in c.hosts:
             assert b"clocks" in expect(c.request("DELETE", version, host=host), 503).body
             expect(c.request("PUT", version + "&retention", "<Retention/>", host=host), 503)

@@ -94,4 +94,4 @@ def test_rows(c):
         for key in (f"{name}-get", f"{name}-parts0", f"{name}-empty"):
             assert b"fail authentication" in expect(c.get(B, key, headers=read), 500).body
             expect(c.head(B, key, headers=read), 500)
-    assert "row was changed" in host.log_text()
+    assert "metadata was changed" in host.log_text()

@@ -168,7 +168,7 @@ def test_keys(c):
     assert used("late") == {"new"} and c.get("sealed", "late", host=2).body == b"data"
 
     one, new = c.hosts[:1], keys(c, "new")["keys"]
-    for why, rest in {"is missing": [], "has other bytes": [{"name": "old", "file": c.cipher_key("third")}],
+    for why, rest in {"is missing": [], "has changed": [{"name": "old", "file": c.cipher_key("third")}],
                       "has another name": [{"name": "older", "file": c.cipher_key("old")}]}.items():
         assert f"the key old {why}" in reload(one, "--drop-key", "new", encryption={"keys": new + rest}, ends=1)
         expect(c.get("sealed", "early", host=0), 200)

@@ -112,7 +112,7 @@ def test_missed_order():
         with away(c, host, sig=signal.SIGTERM):
             host.drives[0].rename(c.dir / "aside")
         kofn(c, "bucket", "move", name, "two", "--force")
-        says(c, "a drive of the new pool is away", "bucket", "status", name)
+        says(c, "a drive of the new pool is offline", "bucket", "status", name)
         assert not entries(c)
         host.kill(signal.SIGTERM)
         (c.dir / "aside").rename(host.drives[0])

@@ -185,7 +185,7 @@ def test_refusals(s):
     refused("needs a value", drive, "--to")
     refused("DIR...", "--to", to)
     refused("not empty", drive, "--to", s.c.dir)
-    refused("lies in this drive", drive, "--to", s.c.dir / "link/new")
+    refused("is inside this drive", drive, "--to", s.c.dir / "link/new")
     for words, *more in (("no option", "--all"), ("twice", "--to=x"), ("same directory", f"{drive}/."),
                          ("not a drive", s.c.dir), ("No such file", to), ("vault", "--bucket", "valut"),
                          ("holds no key", "--key-file", s.c.dir / "secret_key"), ("--key-file", "--config", to)):

@@ -62,7 +62,7 @@ def test_hosts():
             host.kill()
         for host in c.hosts[1:]:
             says(c, f"kofn host replace {host.id}", "cluster", "status")
-            assert f"{host.id}/d1 is away" in kofn(c, "lost", "accept", "--yes", ends=1)
+            assert f"{host.id}/d1 is offline" in kofn(c, "lost", "accept", "--yes", ends=1)
             shutil.rmtree(host.dir)
             host.drives[0].mkdir(parents=True)
             c.write_config(host)

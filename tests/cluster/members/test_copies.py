@@ -48,7 +48,7 @@ def grows_to_five(c):
     after = json.loads(kofn(first, "cluster", "plan", file_of(c), "--json"))["pools"][0]["after"]
     assert after["reads"]["hosts"] == after["writes"]["hosts"] == 2, after
     said = apply(c)
-    assert "the copies of buckets and users change from 3 to 5" in said and "pool system, 1+4" in said, said
+    assert "copies of bucket and user metadata changes from 3 to 5" in said and "pool system, 1+4" in said, said
     assert "the copies of buckets and users go from 3 to 5" in kofn(first, "cluster", "status")
     all_see(c.hosts)
     with creating(c, "grown") as made:
@@ -71,7 +71,7 @@ def shrinks_to_three(c):
     c.hosts[-1].kill()
     c.wait_sight(first, c.hosts[-1:], up=False)
     c.pools = c.pools[:1]
-    assert "the copies of buckets and users change from 5 to 3" in apply(c, hosts=staying)
+    assert "copies of bucket and user metadata changes from 5 to 3" in apply(c, hosts=staying)
     eventually("a copy leaves", lambda: (moves := first.admin_json("/admin/v1/cluster"))["slots_moving"]
                or moves["copies"] < 5)
     first.kill()
@@ -93,7 +93,7 @@ def test_one_directory_and_back():
             directory.mkdir(exist_ok=True)
         c.pools = [("default", "1+0", ", drives: [n1/d3]"), ("safe", "2+1", "")]
         with creating(c, "grown") as made:
-            assert "the copies of buckets and users change from 1 to 3" in apply(c)
+            assert "copies of bucket and user metadata changes from 1 to 3" in apply(c)
             reaches(c, 3)
         kofn(host, "cluster", "status", "--wait")
         c.make_bucket("objects", headers={"x-kofn-pool": "safe"})
@@ -114,7 +114,7 @@ def test_one_directory_and_back():
         expect(c.request("DELETE", "/objects"), 204)
         c.pools, host.drives = [("default", "1+0", "")], host.drives[2:]
         with creating(c, "shrunk") as more:
-            assert "the copies of buckets and users change from 3 to 1" in apply(c, "--wait")
+            assert "copies of bucket and user metadata changes from 3 to 1" in apply(c, "--wait")
         c.wait_whole()
         host.kill(signal.SIGTERM)
         c.write_config(host)

@@ -81,7 +81,7 @@ def remove(c):
     assert "no such pool `first`" in kofn(first, "bucket", "move", "--all", "first", ends=2)
     assert b'"first"' not in first.request_admin("GET", "/metrics")[1]
     assert "first" not in first.admin_json("/admin/v1/cluster")["topology"]
-    assert "differs from the cluster's members" in restart(last)
+    assert "differs from the cluster's stored membership" in restart(last)
     assert "pool `first`" not in check(c, last.config)
     all_see(c.hosts)
     c.wait_whole()
@@ -198,7 +198,8 @@ def test_an_apply_waits_for_a_host_that_is_behind(c):
             expect(create(c, "late", "x", host=last), 200)
             expect(c.put("late", "key", b"x", host=last), 200)
             kofn(last, "bucket", "move", "bucket", "x", "--force")
-            eventually("the move waits", lambda: "has closed the new pool" in kofn(first, "bucket", "status", "bucket"))
+            eventually("the move waits",
+                       lambda: "the new pool is being removed" in kofn(first, "bucket", "status", "bucket"))
             kofn(first, "bucket", "move", "bucket", "default")
         assert "pool x cannot be removed" in refusal.result()
     wait_unmoved(first)

@@ -15,7 +15,7 @@ def test_an_absent_drive_is_given_up_and_returns():
         start(c, mover, env={"KOFN_CLUSTER_REPLACE_AFTER": "4s"})
         c.wait_whole(mover)  # Its purges would wait 10 minutes for a host that it has not met.
         absent.kill()
-        logs(mover, "n4/d1 is away for long")
+        logs(mover, "n4/d1 has been offline for too long")
         c.wait_whole(mover)
         assert slots(c)["n4/d1"] == 0
         for path in paths[::2]:

@@ -37,7 +37,7 @@ def test_other_drives():
         whole(c)
         with away(c, c.hosts[2]):
             kofn(c, "bucket", "move", B, "cold")
-            says(c, "copying to cold.*\n  waiting: a drive of the new pool is away", "bucket", "status")
+            says(c, "copying to cold.*\n  waiting: a drive of the new pool is offline", "bucket", "status")
             store.put("later", FILE)
             store.check()
             queue = c.hosts[0].admin_json("/admin/v1/heal")["entries"]
@@ -62,5 +62,5 @@ def test_missed_states():
         kofn(c, "heal", "bandwidth", "64KiB")
         with away(c, c.hosts[2]):
             kofn(c, "bucket", "move", B, "copies")
-            says(c, "which has [1-9].*\n  waiting: a drive of the new pool is away", "bucket", "status")
+            says(c, "which has [1-9].*\n  waiting: a drive of the new pool is offline", "bucket", "status")
         eventually("it has the states", lambda: states(c.hosts[2]) == states(c.hosts[0]))

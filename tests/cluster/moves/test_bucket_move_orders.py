@@ -58,7 +58,7 @@ def test_turns(c):
     says(c, f"bucket {B} moves from pool default to wide\nbucket next moves from pool default to wide", "status",
          "--verbose")
     says(c, f"work: moving bucket {B} .* to pool wide\n +work: moving bucket next .*`kofn bucket status`", "status")
-    eventually("only the second waits", lambda: not state(c)["waits"] and "its turn" in state(c, "next")["waits"])
+    eventually("only the second waits", lambda: not state(c)["waits"] and "is queued" in state(c, "next")["waits"])
     move(c, "default")
     kofn(c, "heal", "bandwidth", "auto")
     assert "waiting" not in kofn(c, "bucket", "status", "next", "--wait").splitlines()[-1]

@@ -157,7 +157,7 @@ def test_garbage(c, n3):
             raise AssertionError("a silent stranger keeps its connection for more than a minute") from None
         s.close()
     for h in c.hosts:
-        assert not [x for x in marks.lines(h) if "is away" in x], "a peer's connection fell with the garbage's"
+        assert not [x for x in marks.lines(h) if "is offline" in x], "a peer's connection fell with the garbage's"
         assert all(x["connected"] for x in h.admin_json("/admin/v1/status")["hosts"])
         assert len(marks.lines(h)) < len(cases) + 20, f"{h.id} logs {len(marks.lines(h))} lines"
     for h in c.hosts:
@@ -212,8 +212,8 @@ def test_wrong_address(c, n3):
     n1.kill(signal.SIGTERM)
     marks = Marks(c.hosts)
     n1.start()
-    line = marks.wait(n1, "at the address of host n2 answers host n3")
-    marks.wait(n3, "n1", "at the address of host n2 answers host n3")
+    line = marks.wait(n1, "the address of host n2 leads to host n3")
+    marks.wait(n3, "n1", "the address of host n2 leads to host n3")
     n1.kill(signal.SIGTERM)
     n1.config.write_text(text)
     whole_again(c, n1)
@@ -271,7 +271,7 @@ def test_lost_disks(c, n3):
 @pytest.mark.usefixtures("n3_stopped")
 def test_snapshot(c, n3):
     """A restored host is not refused. Its drive gives up its vote until it has copied the rows of its peers."""
-    start_from_snapshot(c, n3).wait(n3, "n3/d1", "lacks transactions", "does not vote")
+    start_from_snapshot(c, n3).wait(n3, "n3/d1", "lacks transactions", "does not count towards quorums")
     c.wait_ready([n3], what="read")
     assert expect(c.get("bucket", "later", host=n3), 200).body == BODY  # It must not answer from what it remembers.
     c.wait_whole(n3)

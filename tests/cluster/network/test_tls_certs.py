@@ -77,7 +77,7 @@ def test_renewal(work):
         host, port, trust = c.hosts[0], c.hosts[0].s3_port, c.trust()
         first, old = served(port), TlsWire(port, trust)
         host.process.send_signal(signal.SIGHUP)
-        eventually("SIGHUP reads unchanged files", lambda: "read again" in host.log_text())
+        eventually("SIGHUP reads unchanged files", lambda: "reloaded; the certificate" in host.log_text())
 
         c.cert_file.write_bytes(short.cert.read_bytes())
         eventually("a refusal", lambda: "the old certificate stays" in host.log_text())

@@ -117,7 +117,7 @@ def test_outage(c):
     for host in c.hosts[1:]:
         host.kill()
     answer = expect(c.get("source", "k", host=0), 503)
-    eventually("an attempt", lambda: "has to wait" in c.hosts[0].log_text())
+    eventually("an attempt", lambda: "is delayed" in c.hosts[0].log_text())
     for host in c.hosts[1:]:
         host.start()
     c.wait_ready()

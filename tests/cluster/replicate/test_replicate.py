@@ -105,10 +105,10 @@ def test_refusals(c):
     """A rule that would not do what it says is refused, with the reason."""
     for body, code, words in (
             (rule("nowhere/b12"), "InvalidRequest", "no remote named nowhere"),
-            (rule("photos"), "InvalidRequest", "REMOTE/BUCKET"), (rule("far/B"), "InvalidRequest", "called B"),
+            (rule("photos"), "InvalidRequest", "REMOTE/BUCKET"), (rule("far/B"), "InvalidRequest", "B is not a valid"),
             (rule("far/catalogs"), "InvalidRequest", "copies of the catalog"),
             (rule("far/b12", more="<DeleteReplication><Status>Enabled</Status></DeleteReplication>"), "NotImplemented",
-             "never passed on"), (rule("far/b12", more="<Colour/>"), "MalformedXML", "Colour"),
+             "never replicated"), (rule("far/b12", more="<Colour/>"), "MalformedXML", "Colour"),
             ("", "MalformedXML", "")):
         answer = set_rules(c, "ruled", body)
         assert answer.code() == code and words in answer.body.decode(), answer
@@ -117,7 +117,7 @@ def test_refusals(c):
     expect(c.request("GET", "/ruled?replication"), 404, "ReplicationConfigurationNotFoundError")
     for words, said in ((["ruled", "nowhere"], "no remote named nowhere"), (["absent", "far"], "no such bucket"),
                         (["ruled", "wrong"], "SignatureDoesNotMatch"), (["ruled", "far/a/b"], "REMOTE/BUCKET"),
-                        (["ruled", "itself"], "its own copy")):
+                        (["ruled", "itself"], "replicate to itself")):
         assert said in kofn(c, "replicate", "add", *words, ends=2)
     assert "ruled has no target" in wait(c, "ruled", ends=2)
     assert "has no target far/ruled" in kofn(c, "replicate", "rm", "ruled", "far", ends=2)
@@ -151,9 +151,9 @@ def test_a_rule_copies_only_what_its_author_may_read(c):
 def test_a_bucket_is_no_copy_of_itself(c):
     expect(c.put("own", "k", "x"), 200)
     expect(set_rules(c, "own", rule("itself/own")), 200)
-    assert "its own copy" in kofn(c, "replicate", "verify", "own", ends=1)
+    assert "replicate to itself" in kofn(c, "replicate", "verify", "own", ends=1)
     said = wait(c, "own", ends=1)
-    assert "its own copy" in said and "the remote refuses" in said
+    assert "replicate to itself" in said and "the remote refuses" in said
     kofn(c, "replicate", "rm", "own", "itself")
 
 
@@ -494,7 +494,7 @@ def test_refused_objects_hold_up_no_other(two, c):
     assert two.far.list_keys("small") == ["fine"]
     assert status(c, "small", "large") == status(c, "small", "own key", headers=CLIENT_KEY) == "FAILED"
     assert b'kofn_replication_refused_objects{remote="far"} 3' in c.hosts[0].request_admin("GET", "/metrics")[1]
-    assert "bucket homeless is not copied" in kofn(c, "status", "--check", ends=1)
+    assert "bucket homeless is not replicated" in kofn(c, "status", "--check", ends=1)
     kofn(two.far, "quota", "clear", "--bucket", "small")
     two.far.make_bucket("homeless")
 

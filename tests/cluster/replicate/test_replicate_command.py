@@ -129,7 +129,7 @@ def test_wait_ends_when_objects_are_refused(c):
 def test_two_buckets_do_not_mix(c):
     expect(set_rules(c, "photos", rule("picky/shared", "a/1"), rule("picky/shared", "b/")), 200)
     for words in (["picky/shared"], ["alias/shared"], *(["picky/shared", "--prefix", p] for p in ("a", "b/c"))):
-        assert "the bucket photos copies to" in kofn(c, "replicate", "add", "other", *words, ends=2)
+        assert "the bucket photos already replicates to" in kofn(c, "replicate", "add", "other", *words, ends=2)
     assert not targets(c.hosts[0], "other")
     kofn(c, "replicate", "add", "other", "picky/shared", "--prefix", "a/2")
 

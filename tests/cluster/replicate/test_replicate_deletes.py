@@ -117,7 +117,7 @@ def test_a_named_delete_lets_no_comparison_hide(work):
 
 def compare(c):
     def count():
-        return c.hosts[0].log_text().count(f"bucket {B}: compared")
+        return c.hosts[0].log_text().count(f"bucket {B}: finished the full scan")
     before = count()
     kofn(c, "replicate", "resync", B)
     eventually("the comparison", lambda: count() > before)

@@ -42,13 +42,13 @@ def test_thousands_of_failed_keys(work):
         assert f"and {len(keys) - 20} more; `kofn replicate failed {B}`" in kofn(c, "replicate", "wait", ends=1)
 
         # One accepted key starts a round of retries, which needs no scan.
-        scans = c.hosts[0].log_text().count("compared with")
+        scans = c.hosts[0].log_text().count("finished the full scan")
         kofn(far, "quota", "clear", "--bucket", B)
         put(keys[0])
         eventually("the retries", lambda: sites.targets(c.hosts[0], B)[0]["refused"] == 0, timeout=300)
         kofn(c, "replicate", "wait")
         assert far.list_keys(B) == ["fine", *keys] and not failed(c)
-        assert c.hosts[0].log_text().count("compared with") == scans
+        assert c.hosts[0].log_text().count("finished the full scan") == scans
         eventually("the status", lambda: status(keys[-1]) == "COMPLETED")
 
 

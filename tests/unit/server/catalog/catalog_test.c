@@ -81,7 +81,7 @@ Test(catalog, a_fault_has_its_line_and_cause) {
       {"keys: {abc: {user: a, secret_key: hunter}}", "secret_key: must be 8 to 256"},
       {"keys: {abc: {user: a, secret_key: }}", "secret_key: must be 8 to 256"},
       {"keys: {abc: {user: a, secret_key:hunter22}}", "a blank must follow the colon"},
-      {"keys: {abc: {user: a, secret_key_file: /etc/passwd}}", "a host reads no file"},
+      {"keys: {abc: {user: a, secret_key_file: /etc/passwd}}", "does not read files"},
       {"keys: {abc: {user: a, policy: writeonly}}", "`writeonly` is not readwrite, readonly"},
       {"keys: {abc: {user: a, policy: }}", "`` is not readwrite, readonly"},
       {"buckets: {abc: {lifecycle: {prefix: , expire_days: 1}}}", "prefix: is empty"},
@@ -99,7 +99,7 @@ Test(catalog, a_fault_has_its_line_and_cause) {
       {"buckets: {abc: {cors: {origins: a, methods: PATCH}}}", "GET, PUT, POST, DELETE or HEAD"},
       {"buckets: {abc: {notifications: {webhook: a, events: put}}}", "'put' is not an event"},
       {"buckets: {abc: {retention: {mode: GOVERNANCE}}}", "either days or years"},
-      {"buckets: {abc: {object_lock: true, versioning: off}}", "needs it to be enabled"},
+      {"buckets: {abc: {object_lock: true, versioning: off}}", "needs versioning to be enabled"},
       {"buckets: {abc: {acl: public-read, ownership: BucketOwnerEnforced}}", "has no ACL"},
       {"buckets: {abc: {grants: {permission: READ}}}", "either a user or a group"},
       {"buckets: {abc: {encryption: {algorithm: AES256, key: a}}}", "needs the algorithm aws:kms"},
@@ -220,7 +220,7 @@ Test(catalog, a_dialect_waits_for_the_upgrade) {
   for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
     _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
     plan_of(texts[i], false, LEVEL_HOLDERS, &plan);
-    problem_is(plan.problems, texts[i], ".dialect: this begins when every host");
+    problem_is(plan.problems, texts[i], ".dialect: this is not available until every host");
     cr_expect(plan.only_early);
   }
   plan_is("users: {a: {dialect: aws, policies: p}}", false, "");
@@ -264,7 +264,7 @@ Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
   problem_is(plan.problems, "prune", "so --prune would delete it");
   catalog_plan_free(&plan);
   plan_of("groups: {g: }", false, LEVEL_REPAIR, &plan);
-  problem_is(plan.problems, "upgrade", "when every host has been seen");
+  problem_is(plan.problems, "upgrade", "until every host is upgraded");
   cr_expect(plan.only_early);
   catalog_plan_free(&plan);
 }

@@ -490,7 +490,7 @@ Test(policy, each_difference_is_named) {
   disbelieves(&p, 2, h, "epoch");
   *h = *p.hello;
   h->table_digest[9] ^= 1;
-  disbelieves(&p, 2, h, "slot table differs");
+  disbelieves(&p, 2, h, "placement table differs");
   *h = *p.hello;
   h->drives[0].drive = 0; /* a drive of n0 */
   disbelieves(&p, 2, h, "not its own");
@@ -541,7 +541,7 @@ Test(policy, the_same_boot_twice_is_refused_also_after_a_restart) {
   believes(&p, 2, p.hello);
   for (unsigned restarted = 0; restarted <= 1; restarted++) {
     p.hello->drives[0].boot_nonce = 4321;
-    disbelieves(&p, 2, p.hello, "n2/d0 comes with boot 7 for the second time");
+    disbelieves(&p, 2, p.hello, "n2/d0 reports boot counter 7 for the second time");
     p.hello->drives[0].boot_nonce = 1234;
     believes(&p, 2, p.hello);
     node_close(&p.n);

@@ -273,7 +273,7 @@ Test(handshake, the_connector_refuses_another_host_at_the_address) {
   struct ends *e = calloc(1, sizeof *e);
   ends_open(e, "s", "s");
   e->p2.host_id = "n7";
-  assert_refused(e, false, "at the address of host n2 answers host n7");
+  assert_refused(e, false, "the address of host n2 leads to host n7");
 }
 
 Test(handshake, a_mirror_is_refused) {

@@ -284,7 +284,7 @@ static void test_comes_back(void) {
   peer_call_release(&a.call);
   client_close(&c);
   toy_host_stop(&n);
-  CHECK(bed_log_count(" is away: ") == 1);
+  CHECK(bed_log_count(" is offline: ") == 1);
   CHECK(bed_log_count(" is connected") == 2);
   bed_log_end();
 }
@@ -326,8 +326,8 @@ static void test_refusals(void) {
   refused(&n, "s3cret", NULL, "n9", ") refused us: no host n9 is known here",
           "refused host n9 from 127.0.0.1: no host n9 is known here");
   n = (struct toy_host){.host_id = "n5"}; /* here it is the connector who refuses */
-  refused(&n, "s3cret", NULL, NULL, "): at the address of host n2 answers host n5",
-          "refused us: at the address of host n2 answers host n5");
+  refused(&n, "s3cret", NULL, NULL, "): the address of host n2 leads to host n5",
+          "refused us: the address of host n2 leads to host n5");
 }
 
 int main(void) {

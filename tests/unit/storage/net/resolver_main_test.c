@@ -152,14 +152,14 @@ static void test_connects(void) {
     CHECK(uv_hrtime() < end && !peer_host_connected(c.host));
     client_turn(&c);
   }
-  CHECK(bed_log_count("is away: its name does not resolve: ") == 1);
+  CHECK(bed_log_count("is offline: its name does not resolve: ") == 1);
   pthread_mutex_lock(&ns.lock);
   ns.late_is_there = true;
   pthread_mutex_unlock(&ns.lock);
   run_connected(&c, true);
   client_close(&c);
   toy_host_stop(&n);
-  CHECK(bed_log_count(" is away: ") == 1);
+  CHECK(bed_log_count(" is offline: ") == 1);
   bed_log_end();
 }
 

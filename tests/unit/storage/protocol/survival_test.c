@@ -38,7 +38,7 @@ Test(survival, enough_copies_leave_the_pool_its_own_figure) {
 
 Test(survival, one_copy_of_the_buckets_survives_nothing) {
   const char *words = words_of(ONE_COPY, false);
-  cr_assert(!strstr(words, "any") && strstr(words, "in the pool system do not"), "%s", words);
+  cr_assert(!strstr(words, "any") && strstr(words, "in the system pool does not"), "%s", words);
 }
 
 Test(survival, copies_count_where_they_lie) {

@@ -140,7 +140,7 @@ Test(minio_policy, warns_of_what_is_ignored) {
       {ALL IF("Null", "s3:versionid", "false"), "never Null"},
       {ALL IF("StringEquals", "aws:groups", "'a'"), "OpenID"},
       {ALLOW("s3:*") ON("b/${aws:Username}"), "${aws:Username} never"},
-      {ALLOW("s3:GetObjekt") ON("*"), "no action"},
+      {ALLOW("s3:GetObjekt") ON("*"), "not an action"},
       {ALLOW("*") ON("b/*"), "MinIO allows it on all"},
       {DENY("s3:DeleteObject") ON("b"), "none of the statement's resources"},
       {DENY("s3:ListBucketVersions") ON("b"), "without s3:ListBucket"},

@@ -42,7 +42,7 @@ Test(replication_rules, what_would_not_work_is_refused_by_name) {
        ERR_INVALID},
       {RULE("<SourceSelectionCriteria>" ON("ReplicaModifications") "</SourceSelectionCriteria>" TO(
            "a/b")),
-       "never passed on", -ENOTSUP},
+       "never replicated", -ENOTSUP},
       {RULE("<Destination><Bucket/><StorageClass>GLACIER</StorageClass></Destination>"), "GLACIER",
        -ENOTSUP},
   };
