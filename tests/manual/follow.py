@@ -113,6 +113,8 @@ def one_machine(m):
         else:
             said = m.sh(variables + (f"python3 <<'END'\n{text}END" if title == "boto3" else text))
             assert ("saved" if title == "restic" else "first") in said, said
+    if "aws cli" not in missing:
+        bucket_settings(m, variables)
 
     m.sh(f"{OBJECTS}/first -X DELETE")
     m.sh(*take("recover/deleted.md", "Without versioning"))
@@ -138,6 +140,17 @@ def users(m):
     m.sh(f"cat >home.json <<'END'\n{policy}END\n" + "".join(steps).replace("ACCESS-KEY", key))
     assert m.sh(explain.replace("\n", " || true\n")).startswith("denied: ")
     m.sh(*take("use/buckets.md", "Quotas"))
+
+
+def bucket_settings(m, variables):
+    titles = ("Lifecycle rules", "Object lock", "Make a bucket public")
+    url = m.sh(variables + "".join(text for title in titles for text in take("use/buckets.md", title))).split()[-1]
+    m.sh(f"curl -fsS '{url}' | cmp - /usr/bin/curl")
+    signed = OBJECTS.removesuffix("/photos")
+    for path, header in (("photos/tmp/a", "x-amz-expiration"), ("vault/a", "x-amz-object-lock-mode: COMPLIANCE")):
+        assert header in m.sh(f"{signed}/{path} -T /etc/hosts; {signed}/{path} -I")
+    m.sh(f"{signed}/downloads/a -T /etc/hosts; curl -fsS http://127.0.0.1:9000/downloads/a | cmp - /etc/hosts")
+    assert "AccessDenied" in m.sh("curl -sS http://127.0.0.1:9000/downloads")
 
 
 def full_drive(m):
