@@ -43,7 +43,7 @@ def test_goals():
                   f"| {middle}, to the best other store | >= 2 | not measured | 2 holds |",
                   f"| CPU-s/GB of {get} | <= 0.5 and 0.9 | 0.7 MISSED | 0.7 holds |",
                   "speed, is missed: 1 of 30", "hosts, is not decided: 1 of 4", "RustFS was skipped: not there",
-                  "Garage (three) had a problem in round 2: it ended"):
+                  "Garage (three) had errors: it ended"):
         assert words in text, (words, text)
     paired = steps("kofn", f"{get}, before drives go", [100, 200, 400]) + steps("kofn", f"{get}, drives gone", [95, 1])
     assert f"| {get} with m drives gone, to whole | >= 0.9 | not measured | 0.47 MISSED |" in page(paired)
