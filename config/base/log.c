@@ -25,6 +25,11 @@ static const char *const level_names[] = {"debug", "info", "warn", "error", "aud
 static pthread_mutex_t recent_lock = PTHREAD_MUTEX_INITIALIZER;
 static char recent[LOG_RECENT_BYTES]; /* a ring */
 static uint64_t recent_total;         /* bytes that were ever added */
+static struct kept_warning {
+  uint64_t position;  /* recent_total at its latest line, or 0 if the entry is free */
+  size_t message_len; /* of the text without the fields */
+  struct log_warning warning;
+} warnings[LOG_WARNINGS_MAX];
 
 /* A line in the making. LOG_TAIL_BYTES stay free behind `end`. */
 struct line {
@@ -162,11 +167,48 @@ size_t log_recent(char out[LOG_RECENT_BYTES]) {
   return len;
 }
 
+/* Returns the entry with this message, or else clears the oldest. The caller holds the lock. */
+static struct kept_warning *warning_entry(const char *message, size_t len) {
+  struct kept_warning *oldest = warnings;
+  for (struct kept_warning *k = warnings; k < warnings + LOG_WARNINGS_MAX; k++) {
+    if (k->message_len == len && memcmp(k->warning.text, message, len) == 0) return k;
+    if (k->position < oldest->position) oldest = k;
+  }
+  oldest->message_len = len;
+  oldest->warning.count = 0;
+  return oldest;
+}
+
+static void warning_add(const struct log_event *e) {
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  struct log_warning w = {(uint64_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000), 1, e->level};
+  struct line l = {.at = w.text, .end = w.text + sizeof w.text - LOG_TAIL_BYTES};
+  line_value(&l, "", slice_str(e->what), false);
+  line_value(&l, ": ", slice_str(e->message), false);
+  const size_t message_len = (size_t)(l.at - w.text);
+  for (size_t i = 0; i < e->field_count; i++) line_field(&l, e->fields[i].name, e->fields[i].value);
+  pthread_mutex_lock(&recent_lock);
+  struct kept_warning *k = warning_entry(w.text, message_len);
+  w.count += k->warning.count;
+  k->warning = w;
+  k->position = recent_total;
+  pthread_mutex_unlock(&recent_lock);
+}
+
+void log_warnings_visit(void (*visit)(void *arg, const struct log_warning *w), void *arg) {
+  pthread_mutex_lock(&recent_lock);
+  for (size_t i = 0; i < LOG_WARNINGS_MAX; i++)
+    if (warnings[i].position) visit(arg, &warnings[i].warning);
+  pthread_mutex_unlock(&recent_lock);
+}
+
 void log_write(const struct log_event *e) {
   if (!log_wants(e->level)) return;
   char line[LOG_LINE_BYTES_MAX];
   size_t len = log_format(e, log_is_json(), line, sizeof line);
   recent_add(line, len);
+  if (e->level == LOG_WARN || e->level == LOG_ERROR) warning_add(e);
   /* There is no other place to report a failed write to the log. */
   ssize_t written = write(STDERR_FILENO, line, len);
   (void)written;

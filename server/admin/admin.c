@@ -61,6 +61,8 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change, .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/reload", admin_reload, .action = "admin:ConfigUpdate"},
     {HTTP_M_GET, "/admin/v1/trace", admin_trace, .action = "admin:ServerTrace"},
+    {HTTP_M_GET, "/admin/v1/traffic", admin_traffic, ADMIN_INSPECT, .action = "admin:Prometheus"},
+    {HTTP_M_GET, "/admin/v1/warnings", admin_warnings, .action = "admin:ConsoleLog"},
     {HTTP_M_GET, "/admin/v1/support", admin_support, .action = "admin:OBDInfo"},
     {HTTP_M_GET, "/admin/v1/buckets", admin_buckets, ADMIN_INSPECT,
      .action = "admin:DataUsageInfo"},

@@ -161,6 +161,8 @@ static json_t *status_host(struct worker *w, const struct health *health, const 
     json_object_set_new(out, "version", admin_text(runs->version));
     json_object_set_new(out, "level", json_integer(runs->level));
   }
+  const uint64_t uptime_ms = health->reports->hosts[h].uptime_ms;
+  json_object_set_new(out, "uptime_seconds", count_or_null(uptime_ms > 0, uptime_ms / 1000));
   int64_t offset_ms;
   if (clock_offset(clocks, map, h, &offset_ms)) {
     json_object_set_new(out, "clock_offset_ms", json_integer(offset_ms));

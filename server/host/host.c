@@ -3,8 +3,8 @@
  *   SIGTERM -> each worker: drain HTTP -> hand over -> stop sweep -> wait for operations
  *           -> stop chunk server -> close peers -> free
  *
- * The main thread waits, reads the files of a reload, renews certificates and watches the clocks.
- * Only a worker's own thread touches its loop. */
+ * The main thread waits, reads the files of a reload, renews certificates, watches the clocks and
+ * records the traffic. Only a worker's own thread touches its loop. */
 #include "server/host/host.h"
 
 #include <errno.h>
@@ -20,10 +20,11 @@
 #include "config/util/clock.h"
 #include "server/host/adopt.h"
 #include "server/host/clock_watch.h"
+#include "server/host/observe.h"
 #include "server/host/reload.h"
 #include "server/host/supervisor.h"
+#include "server/host/traffic.h"
 #include "server/host/worker_run.h"
-#include "server/s3/report/trace.h"
 #include "storage/cluster/report.h"
 
 static void sum_objects(struct object_layer_stats *to, const struct object_layer_stats *from) {
@@ -143,6 +144,7 @@ static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
     got = asked ? sigtimedwait(&stops, NULL, &(struct timespec){0}) : -1;
     if (got < 0) got = sigtimedwait(&set, &cause, &pause);
     clock_watch_tick(clocks);
+    observe_tick(h);
   }
   log_info("server", "%s: stopping", got == SIGINT ? "SIGINT" : "SIGTERM");
 }
@@ -171,7 +173,8 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   struct clock_watch clocks;
   clock_watch_open(&clocks, cluster, s->server.state_dir);
   if (fronts->reload) reload_attach(fronts->reload, &host);
-  cluster_set_trace_answer(cluster, s3_trace_poll, host.logs.trace);
+  host.traffic = traffic_new(monotonic_ms(), realtime_ms());
+  cluster_set_observe_answer(cluster, observe_answer, &host);
   unsigned started = 0;
   for (; started < host.worker_count; started++) {
     host.workers[started].host = &host;
@@ -197,7 +200,8 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   for (unsigned i = 0; i < started; i++)
     worker_run_stop(&runs[i], err < 0 ? 0 : s->server.shutdown_grace_ms);
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
-  cluster_set_trace_answer(cluster, NULL, NULL);
+  cluster_set_observe_answer(cluster, NULL, NULL);
+  traffic_free(host.traffic);
   free(host.workers);
   free(runs);
   s3_logs_close(&host.logs);

@@ -13,6 +13,7 @@
 #include "config/base/next_step.h"
 #include "config/cluster_members.h"
 #include "config/config.h"
+#include "config/util/clock.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/drive/store/spin_up.h"
@@ -363,6 +364,7 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   c->level = LEVEL_FIRST;
   c->bandwidth = BANDWIDTH_UNSET;
   serials_init(&c->serials, map);
+  c->started_ms = monotonic_ms();
   cluster_policy_init(c);
   clones_init(c);
   *ret_cluster = c;

@@ -26,13 +26,13 @@
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
  * a u8 "accepted" and, on refusal, a str16 message and (after 0.3.0) a u8 "permanent". */
 #define CONTROL_INIT 1
-#define CONTROL_DRIVE 2  /* struct drive_order */
-#define CONTROL_LAYOUT 3 /* layouts_put, both ways */
-#define CONTROL_SURVEY 4 /* survey.c */
-#define CONTROL_IN_USE 5 /* The answer is a u32: cluster_layout_in_use. */
-#define CONTROL_REPORT 6 /* report.h */
-#define CONTROL_RUNS 7   /* The answer is that of runs_put_list. */
-#define CONTROL_TRACE 8  /* report.h */
+#define CONTROL_DRIVE 2   /* struct drive_order */
+#define CONTROL_LAYOUT 3  /* layouts_put, both ways */
+#define CONTROL_SURVEY 4  /* survey.c */
+#define CONTROL_IN_USE 5  /* The answer is a u32: cluster_layout_in_use. */
+#define CONTROL_REPORT 6  /* report.h */
+#define CONTROL_RUNS 7    /* The answer is that of runs_put_list. */
+#define CONTROL_OBSERVE 8 /* report.h */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -152,10 +152,11 @@ struct cluster {
   struct state_dir *dir;
   struct own_drive *own; /* has room for MAP_DRIVES_MAX */
   bool share_disk;
+  uint64_t started_ms;         /* monotonic */
   char *config_summary;        /* under the state's lock; may be NULL */
   bool silent[MAP_DRIVES_MAX]; /* at the start, by the file's order of this host's drives */
-  int (*trace_answer)(void *arg, struct byte_reader *request, struct byte_writer *reply);
-  void *trace_arg;
+  int (*observe_answer)(void *arg, struct byte_reader *request, struct byte_writer *reply);
+  void *observe_arg;
   struct hello_policy policy;
   struct serials serials;
   struct runs runs;

@@ -5,6 +5,7 @@
 
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
+#include "config/util/clock.h"
 #include "storage/cluster/impl.h"
 
 #define ENTRY_BYTES_MIN 18
@@ -116,6 +117,7 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
   state_lock(c->dir);
   put_str16(reply, slice_str(c->config_summary));
   state_unlock(c->dir);
+  put_u64(reply, monotonic_ms() - c->started_ms + 1);
   for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++) detail_put(o, reply);
   return 0;
 }
@@ -170,11 +172,11 @@ struct slice report_config_summary(struct slice answer) {
   return get_str16(&r);
 }
 
-void trace_request_begin(struct byte_writer *request) {
-  put_u8(request, CONTROL_TRACE);
+void observe_request_begin(struct byte_writer *request) {
+  put_u8(request, CONTROL_OBSERVE);
 }
 
-void cluster_set_trace_answer(struct cluster *c, trace_answer_fn *answer, void *arg) {
-  c->trace_answer = answer;
-  c->trace_arg = arg;
+void cluster_set_observe_answer(struct cluster *c, observe_answer_fn *answer, void *arg) {
+  c->observe_answer = answer;
+  c->observe_arg = arg;
 }

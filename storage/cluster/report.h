@@ -6,6 +6,7 @@
  *   an entry of zeros, at which release 0.3.0 stops reading
  *   a u64: the host's limit of file descriptors if it is short of them, or 0
  *   a str16: the summary of the host's configuration
+ *   a u64: the host's uptime in ms, at least 1
  *   a detail for each drive
  *
  * A host of a release before 0.3.0 refuses the request. */
@@ -69,11 +70,11 @@ void cluster_set_config_summary(struct cluster *c, char *text);
 /* Finds that text in an answer. It is empty if the host has none. */
 struct slice report_config_summary(struct slice answer);
 
-/* Begins the CONTROL request of `kofn trace` with its one byte. The server defines the rest. */
-void trace_request_begin(struct byte_writer *request);
-typedef int trace_answer_fn(void *arg, struct byte_reader *request, struct byte_writer *reply);
+/* Begins the CONTROL request for traces, traffic or warnings. The server defines the rest. */
+void observe_request_begin(struct byte_writer *request);
+typedef int observe_answer_fn(void *arg, struct byte_reader *request, struct byte_writer *reply);
 /* Sets the function that answers that request on any loop. No loop may run during this call. */
-void cluster_set_trace_answer(struct cluster *c, trace_answer_fn *answer, void *arg);
+void cluster_set_observe_answer(struct cluster *c, observe_answer_fn *answer, void *arg);
 
 /* Returns true if every pool of the drive has other drives that hold its rows too. */
 bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);

@@ -17,6 +17,11 @@ def main():
         said = kofn(c, "trace", "--timeout", "1s", ends=1).stderr
         assert "host n2 is not traced: it runs a release without" in said and "tracing 1 of 3" in said, said
         assert "ask a host that has been upgraded" in kofn(c, "trace", host=1, ends=1).stderr
+        for route in ("traffic", "warnings"):
+            hosts = c.hosts[0].admin_json(f"/admin/v1/{route}")["hosts"]
+            assert [host["state"] for host in hosts] == ["ok", "unsupported", "unsupported"], hosts
+        hosts = c.hosts[0].admin_json("/admin/v1/status")["hosts"]
+        assert [host["uptime_seconds"] is None for host in hosts] == [False, True, True], hosts
         c.make_bucket("photos", host=1)
         assert "not known: the host runs an older release" in kofn(c, "bucket", "info", "photos", host=1)
 

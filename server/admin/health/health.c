@@ -36,6 +36,7 @@ static void report_parse(struct reports *r, const struct cluster_map *map, unsig
     if (drive < map->drive_count && map->drives[drive].host == host) r->drives[drive] = report;
   of->exhausted_fd_limit = get_u64(&reader);
   of->config_summary = get_str16(&reader);
+  of->uptime_ms = get_u64(&reader);
   for (struct drive_detail detail; drive_detail_next(&reader, &drive, &detail);)
     if (drive < map->drive_count && map->drives[drive].host == host)
       r->drives[drive].detail = detail;

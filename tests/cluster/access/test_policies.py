@@ -203,8 +203,8 @@ def test_limits(c):
 def test_operators(c):
     """admin: actions open their routes and no others, and never root's keys"""
     watcher, boss = user(c, "watcher", policies=["diagnostics"]), user(c, "boss", policies=["consoleAdmin"])
-    assert set(admin(c, "GET", "me", key=watcher)["admin_actions"]) == {"admin:ServerInfo", "admin:ConsoleLog",
-                                                                        "admin:OBDInfo", "admin:ServerTrace"}
+    assert set(admin(c, "GET", "me", key=watcher)["admin_actions"]) == {
+        "admin:ServerInfo", "admin:ConsoleLog", "admin:OBDInfo", "admin:ServerTrace", "admin:Prometheus"}
     admin(c, "GET", "trace?session=s&stop=true", key=watcher)
     admin(c, "GET", "trace?session=s", status=403, key=user(c, "writer", policies=["readwrite"]))
     admin(c, "GET", "buckets/settings?bucket=any", status=403, key=watcher)
