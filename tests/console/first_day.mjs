@@ -46,11 +46,11 @@ export async function firstDay(person, page) {
   await person.confirm('Close');
 
   await person.follow('Cluster');
-  await person.sees('Everything is protected');
+  await person.sees('Healthy; can lose');
   await order('pull the disk');
-  await person.sees('1 drive is away');
-  await person.sees('Away', person.role('group', 'n3/d2'));
-  await person.sees(/^install -d .*n3\/d2$/, person.role('group', 'n3/d2'));
+  await person.sees('5 of 6');
+  await person.sees('Down', person.role('group', 'n3/d2'));
+  await person.sees(/^install -d .*n3\/d2$/);
   await linkWorks();
   await person.follow('Buckets');
   await person.sees(/The cluster is degraded. Drive n3\/d2 is down/);
@@ -63,26 +63,27 @@ export async function firstDay(person, page) {
   await person.press('Close');
   await person.follow('Cluster');
   await person.sees(/2\d chunks to rebuild/);
-  await person.sees('survives the loss of 1 more drive.');
-  assert.doesNotMatch(await person.region('Pool default · 4+2').textContent(), /Degraded0/);
+  await person.sees('Degraded; can lose 1 drive');
+  assert.doesNotMatch(await person.region('Pool default · 4+2').textContent(), /Degraded objects0/);
 
+  await person.field('Time range').selectOption('Last 5 minutes');
   const visitors = setInterval(() => linkWorks().catch(error => person.complaints.push(error.stack)), 300);
   try {
-    await person.picture('away', 650);
+    await person.picture('drive-down', 1340);
     await person.audit('cluster');
     await order('return the disk'); // Its host heals slowly, so that there is time to watch.
-    await person.sees('kofn is mending');
+    await person.sees('6 of 6');
     await person.sees(/^1?\d chunks to rebuild/);
-    await person.sees(/About .* left/, person.region('Heal'));
+    await person.sees(/About .* left/, person.region('Healing'));
     await person.sees(/^[1-9].* [KM]iB\/s$/, person.region('Throughput'));
     await person.sees(/^[\d.,]+ ms$/, person.region('Latency'));
-    await person.picture('mending', 930);
+    await person.picture('healing', 1000);
   } finally {
     clearInterval(visitors);
     setBandwidth('auto');
   }
-  await person.sees('Everything is protected');
-  await person.sees('survives the loss of 2 more drives.');
+  await person.sees('Healthy; can lose');
+  await person.sees('can lose 1 host or 2 drives');
   await person.follow('Buckets');
   await person.sees(/free of/, person.region('Capacity'));
   assert.equal(await page.locator('.warn, .bad').count(), 0);

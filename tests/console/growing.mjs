@@ -5,7 +5,7 @@ import { mkdirSync } from 'node:fs';
 import { bed, host, s3, setBandwidth } from './person.mjs';
 
 export async function growing(person) {
-  const [editor, moves] = [person.field('Hosts and pools'), person.region('Moving data')];
+  const [editor, moves] = [person.field('Hosts and pools'), person.region('Rebalancing')];
   const show = text => editor.fill(text).then(() => person.press('Show plan'));
   const disk = `${bed.dir}/n1/d3`;
   mkdirSync(disk);
@@ -30,10 +30,9 @@ export async function growing(person) {
   execFileSync(process.env.KOFN_BIN, ['cluster', 'apply', '-', host.admin], { input });
   await moves.getByRole('progressbar').waitFor();
   await person.sees('moves are paused', moves);
-  await person.sees('kofn is moving data');
   await person.audit('moves');
   setBandwidth('auto');
   await moves.waitFor({ state: 'detached', timeout: 300000 });
-  await person.sees('Everything is protected');
+  await person.sees('Healthy; can lose');
   assert.equal((await s3('GET', '/grown/one')).text, 'chunk');
 }

@@ -1,5 +1,6 @@
 // main.mjs: plays each scene in a fresh browser profile. console.py starts it.
 import assert from 'node:assert/strict';
+import * as cluster from './cluster.mjs';
 import * as firstDay from './first_day.mjs';
 import * as growing from './growing.mjs';
 import * as managing from './managing.mjs';
@@ -11,7 +12,7 @@ import * as replication from './replication.mjs';
 import * as rights from './rights.mjs';
 import * as singleSignOn from './single_sign_on.mjs';
 
-const scenes = [firstDay, objects, organising, managing, rights, quota, replication, singleSignOn, growing]
+const scenes = [firstDay, objects, organising, managing, rights, quota, replication, singleSignOn, cluster, growing]
   .flatMap(Object.entries).filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({

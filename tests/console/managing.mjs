@@ -205,15 +205,15 @@ export async function upkeep(person) {
   setBandwidth('0');
   await person.press('Scrub now');
   await scrub.getByRole('progressbar').waitFor();
-  await person.sees('It is paused', scrub);
+  await person.sees('Paused', scrub);
   setBandwidth('auto');
   await person.sees('Finished', scrub);
   await order('stop the host');
-  await person.sees('Unreachable', person.region('n3'));
-  await person.sees('0 more losses', person.region('Pool default · 4+2'));
+  await person.sees('Offline', person.region('n3'));
+  await person.sees('0 drive failures', person.region('Pool default · 4+2'));
   await person.follow('Users');
   await person.sees(/The cluster is degraded. Host n3 is down/);
   await person.follow('Details');
   await order('start the host');
-  await person.sees('Everything is protected');
+  await person.sees('Healthy; can lose');
 }

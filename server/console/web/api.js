@@ -62,7 +62,6 @@ export const putPolicy = async (query, body) =>
 export const ownQuota = query => json('GET', `api/${session.pass}/quota${query}`);
 export const pools = () => json('GET', `api/${session.pass}/pools`);
 export const zipUrl = (bucket, name) => `api/${session.pass}/zip/${bucket}?name=${encodeURIComponent(name)}`;
-export const metrics = async () => (await send('GET', `api/${session.pass}/host/metrics`)).responseText;
 
 // The pages offer only what the session may do. The server judges each request all the same.
 export async function readRights() {

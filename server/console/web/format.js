@@ -21,10 +21,10 @@ export function bytes(count) {
   return `${number(count / 1024 ** power)} ${words.byteUnits[power]}`;
 }
 
-export function duration(seconds) {
+export function duration(seconds, round = Math.ceil) {
   const units = [['day', 86400], ['hour', 3600], ['minute', 60]];
   const [unit, size] = units.find(([, length]) => seconds >= 2 * length) ?? ['second', 1];
-  return Math.ceil(seconds / size).toLocaleString(words.locale, { style: 'unit', unit, unitDisplay: 'long' });
+  return round(seconds / size).toLocaleString(words.locale, { style: 'unit', unit, unitDisplay: 'long' });
 }
 
 export const encode = text => encodeURIComponent(text).replace(/[!'()*]/g, c => `%${hex(c)}`).replaceAll('%2F', '/');

@@ -1,85 +1,102 @@
-// plots.js: live plots of this host's traffic, from the differences between readings of its metrics.
-import { metrics } from '../api.js';
-import { bytes, duration, number } from '../format.js';
-import { card, h, svg } from '../ui.js';
+// plots.js: the traffic of the whole cluster over time. Missing data is shaded, and never drawn as zero.
+import { admin } from '../api.js';
+import { bytes, number } from '../format.js';
+import { card, fault, h, select, svg } from '../ui.js';
 import { words } from '../words.js';
+import { loading, missingHosts, poll, update } from './live.js';
 
-const SPAN_MS = 120000;
-const SPAN_LEAST_MS = 10000;
-const WIDTH = 300;
+const POLL_MS = 5000;
+const OPEN_INTERVAL_LEAST_MS = 10000; // The rates of a shorter one would be noise.
 const HEIGHT = 80;
 const say = words.plots;
+const RATES = ['bytes_in', 'bytes_out', 'requests', 'errors_5xx'];
+// A few errors in five minutes must not be rounded to zero.
+const precise = n => n < 1 ? n.toLocaleString(words.locale, { maximumSignificantDigits: 2 }) : number(n);
 const PLOTS = [
-  { title: say.throughput, lines: ['written', 'read'], least: 1024, format: value => say.perSecond(bytes(value)) },
-  { title: say.requests, lines: ['all', 'failed'], least: 1, format: value => say.perSecond(number(value)) },
-  { title: say.latency, lines: ['median', 'tail'], least: 0.001, format: value => say.ms(number(value * 1000)) },
+  { title: say.throughput, lines: ['bytes_in', 'bytes_out'], least: 1024, format: n => say.perSecond(bytes(n)) },
+  { title: say.requests, lines: ['requests', 'errors_5xx'], least: 1, format: n => say.perSecond(precise(n)) },
+  { title: say.latency, lines: ['p50_ms', 'p99_ms'], least: 1, format: n => say.ms(precise(n)) },
 ];
 
-function readingOf(page) {
-  const sum = name => [...page.matchAll(new RegExp(`^kofn_${name} (\\S+)$`, 'gm'))]
-    .reduce((total, [, value]) => total + Number(value), 0);
-  const within = new Map();
-  for (const [, bound, count] of page.matchAll(/^kofn_s3_request_duration_seconds_bucket.*le="([\de.-]+)"} (\d+)/gm)) {
-    within.set(Number(bound), (within.get(Number(bound)) ?? 0) + Number(count));
-  }
-  return {
-    time: performance.now(),
-    written: sum('object_bytes_in_total'),
-    read: sum('object_bytes_out_total'),
-    all: sum('s3_request_duration_seconds_count{.*}'),
-    failed: sum('s3_responses_total{code="5.."}'),
-    within,
-  };
+// Turns counts into rates. A point without data has only its time and its `gap`.
+function pointsOf({ start_ms: start, end_ms: end, step_ms: step, hosts, points }) {
+  const clock = new Intl.DateTimeFormat(words.locale,
+    { hour: '2-digit', minute: '2-digit', ...step < 60000 ? { second: '2-digit' } : { weekday: 'short' } });
+  return points.flatMap((point, i) => {
+    const from = start + i * step;
+    const span = Math.min(step, end - from);
+    const time = clock.format(Math.round(from / 1000) * 1000);
+    if (span < Math.min(step, OPEN_INTERVAL_LEAST_MS)) return [];
+    if (!point) return { time, gap: 'absent' };
+    const rates = Object.fromEntries(RATES.map(name => [name, point[name] * 1000 / span]));
+    return { ...point, ...rates, time, gap: point.hosts < hosts.length && 'partial' };
+  });
 }
 
-// Interpolates within the histogram's bucket. Without requests there is no latency, and the result is undefined.
-function quantile(share, before, now) {
-  const rank = share * (now.all - before.all);
-  let [lower, below] = [0, 0];
-  if (rank <= 0) return undefined;
-  for (const [bound, total] of now.within) {
-    const count = total - (before.within.get(bound) ?? 0);
-    if (count >= rank) return lower + (bound - lower) * (rank - below) / (count - below);
-    [lower, below] = [bound, count];
-  }
-  return lower;
-}
-
-function pointOf(before, now) {
-  const point = { time: now.time, median: quantile(0.5, before, now), tail: quantile(0.99, before, now) };
-  for (const name of ['written', 'read', 'all', 'failed']) {
-    point[name] = Math.max(now[name] - before[name], 0) * 1000 / (now.time - before.time);
-  }
-  return point;
-}
-
-function plot({ title, lines, least, format }, points) {
-  const last = points.at(-1) ?? {};
-  const span = Math.max(points.length ? last.time - points[0].time : 0, SPAN_LEAST_MS);
+function plot({ title, lines, least, format }, points, chosen) {
+  const has = (i, name) => Number.isFinite(points[i]?.[name]);
   const top = Math.max(least, ...points.flatMap(point => lines.map(name => point[name] ?? 0)));
-  const path = name => points.map((point, i) => {
-    if (point[name] === undefined) return '';
-    const at = `${WIDTH * (1 - (last.time - point.time) / span)} ${HEIGHT * (1 - point[name] / top)}`;
-    return points[i - 1]?.[name] === undefined ? `M${at}h0` : `L${at}`;
+  const line = name => points.map((point, i) => {
+    if (!has(i, name)) return '';
+    const at = `${i + 0.5} ${(HEIGHT * (1 - point[name] / top)).toFixed(1)}`;
+    return has(i - 1, name) ? `L${at}` : `M${at}h0`;
   }).join('');
-  const scale = say.scale(format(top), duration(span / 1000));
+  const shade = gap => points.map((point, i) => point.gap === gap ? `M${i} 0h1v${HEIGHT}h-1z` : '').join('');
   return card(title,
-    h('div.legend', lines.map((name, i) =>
-      h(`div.line${i}`, h('small', say[name]), h('strong', last[name] === undefined ? '–' : format(last[name]))))),
-    svg('svg.plot', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },
-      svg('path', { d: [0, HEIGHT / 2, HEIGHT].map(y => `M0 ${y}H${WIDTH}`).join('') }),
-      lines.map((name, i) => svg(`path.line${i}`, { d: path(name) }))),
-    h('small', scale));
+    h('div.legend', lines.map((name, i) => h(`div.line${i}`, h('small', say.lines[name]),
+      h('strong', has(chosen, name) ? format(points[chosen][name]) : '–')))),
+    h('div', h('small', format(top)),
+      svg('svg.plot', { viewBox: `0 0 ${points.length} ${HEIGHT}`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },
+        Object.keys(say.gaps).map(gap => svg(`path.${gap}`, { d: shade(gap) })),
+        svg('path', { d: [0, HEIGHT / 2, HEIGHT].map(y => `M0 ${y}H${points.length}`).join('') }),
+        svg('path.cursor', { d: `M${chosen + 0.5} 0V${HEIGHT}` }),
+        lines.map((name, i) => svg(`path.line${i}`, { d: line(name) }))),
+      h('div.heading', [0, points.length >> 1, -1].map(i => h('small', points.at(i).time)))));
 }
 
-// Returns a function that takes one more reading and draws the plots.
-export function plotter() {
-  let points = [];
-  let before;
-  return async () => {
-    const now = readingOf(await metrics());
-    if (before) points = [...points, pointOf(before, now)].filter(({ time }) => now.time - time <= SPAN_MS);
-    before = now;
-    return PLOTS.map(kind => plot(kind, points));
+function plots({ points, hosts }, chosen) {
+  const { time, gap, hosts: complete } = points[chosen];
+  const keys = Object.entries(say.gaps).filter(([kind]) => points.some(point => point.gap === kind));
+  return [h('div.tiles.full', PLOTS.map(kind => plot(kind, points, chosen))),
+    h('div.row.plot-notes', h('small', say.valuesAt(time), gap === 'partial' && say.complete(complete, hosts.length)),
+      keys.map(([kind, text]) => h(`small.${kind}`, text)), missingHosts(hosts))];
+}
+
+export function trafficSection(signal) {
+  const range = select(say.ranges, '24h');
+  const body = h('div.stack', { tabindex: 0, role: 'group', 'aria-label': say.keys }, loading());
+  let data;
+  let back = 0; // how many points the chosen one is before the newest
+
+  function choose(steps) {
+    if (!data) return;
+    const newest = data.points.length - 1;
+    back = Math.min(Math.max(steps, 0), newest);
+    update(body, plots(data, newest - back));
+  }
+
+  async function read() {
+    const asked = range.value;
+    try {
+      const answer = await admin('GET', `traffic?range=${asked}`);
+      if (asked !== range.value) return;
+      data = { points: pointsOf(answer), hosts: answer.hosts };
+      choose(back);
+    } catch (error) {
+      data = undefined;
+      update(body, fault(error));
+    }
+  }
+
+  body.onpointermove = body.onpointerdown = ({ target, clientX }) => {
+    const box = target.closest('.plot')?.getBoundingClientRect();
+    if (box) choose(Math.floor((box.right - clientX) / box.width * data.points.length));
   };
+  body.onpointerleave = ({ pointerType }) => pointerType === 'mouse' && choose(0);
+  body.onblur = () => choose(0);
+  body.onkeydown = ({ key }) => choose(back + (key === 'ArrowLeft') - (key === 'ArrowRight'));
+  range.ariaLabel = say.range;
+  range.onchange = read;
+  poll(signal, POLL_MS, read);
+  return h('section.stack', { 'aria-label': say.title }, h('div.heading', h('h2', say.title), range), body);
 }
