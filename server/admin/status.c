@@ -6,6 +6,7 @@
 #include "config/cluster_spread.h"
 #include "config/config.h"
 #include "server/admin/handlers.h"
+#include "server/admin/health/headline.h"
 #include "server/admin/health/summary.h"
 #include "server/admin/health/usage.h"
 #include "server/admin/lost/handlers.h"
@@ -303,6 +304,9 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   status_work(w, health, &space, &m, doc);
   json_object_set_new(doc, "undecided", admin_undecided_json(w, health->poll));
   admin_status_add_deliveries(w, doc);
+  json_object_set_new(json_object_get(doc, "summary"), "tolerance",
+                      json_string(headline_tolerance(doc).text));
+  json_object_set_new(doc, "warnings", headline_warnings(doc));
   return admin_json(200, doc);
 }
 

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "config/base/next_step.h"
+#include "server/admin/health/headline.h"
 #include "server/cmd/answer.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */
@@ -41,50 +42,7 @@ static void print_plain(const char *label, const char *text) {
   print_labelled(label, &s);
 }
 
-static bool has_drive_down(const json_t *doc) {
-  const json_t *host, *drive;
-  foreach_drive(doc, host, drive) if (is(drive, "state", "down")) return true;
-  return false;
-}
-
 /* ---- the verdict and its advice ---- */
-
-static bool drives_are_healthy(const json_t *summary) {
-  return is(summary, "verdict", "healthy") || is(summary, "storage_verdict", "healthy");
-}
-
-static void add_losses(struct sentence *s, const json_t *doc, long long hosts, long long drives) {
-  if (hosts) sentence_add_count(s, hosts, "host");
-  if (hosts) sentence_add(s, " or ");
-  sentence_add_count(s, drives, "drive");
-  if (!hosts && json_array_size(json_object_get(doc, "hosts")) > 1) sentence_add(s, " but no host");
-}
-
-static void add_tolerance(struct sentence *s, const json_t *doc, const json_t *summary) {
-  const long long hosts = number_of(summary, "hosts_may_fail"),
-                  drives = number_of(summary, "drives_may_fail"),
-                  hosts_writes = number_of(summary, "hosts_may_fail_writes"),
-                  drives_writes = number_of(summary, "drives_may_fail_writes");
-  const bool read_only = is(summary, "verdict", "read-only");
-  if (is(summary, "verdict", "data unavailable")) {
-    sentence_add(s, "some objects cannot be read");
-    return;
-  }
-  if (read_only) sentence_add(s, "writes fail; ");
-  if (!drives && number_of(json_object_get(doc, "moves"), "slots_moving")) {
-    sentence_add(s, "cannot lose a drive while data moves");
-    return;
-  }
-  if (!drives) {
-    sentence_add(s, "cannot lose %s drive", drives_are_healthy(summary) ? "a" : "another");
-    return;
-  }
-  sentence_add(s, "can lose ");
-  add_losses(s, doc, hosts, drives);
-  if (read_only || (hosts_writes >= hosts && drives_writes >= drives)) return;
-  sentence_add(s, drives_writes ? "; writes survive " : ", but writes would stop");
-  if (drives_writes) add_losses(s, doc, MIN(hosts, hosts_writes), MIN(drives, drives_writes));
-}
 
 static void print_step(const char *label, const json_t *step) {
   struct sentence s = {""};
@@ -114,7 +72,7 @@ static void print_verdict(const json_t *doc, const json_t *summary) {
   const char *verdict = text_of(summary, "verdict");
   sentence_add(&state, "%s; ",
                is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text);
-  add_tolerance(&state, doc, summary);
+  sentence_add(&state, "%s", headline_tolerance(doc).text);
   print_labelled("state", &state);
   sentence_add(&problem, "%s", text_of(summary, "problem"));
   sentence_cut(&problem, COLUMNS_MAX - LABEL_COLUMNS); /* The table has the whole reason. */
@@ -213,8 +171,8 @@ static void print_list(const char *label, const json_t *texts) {
 /* An error tells something only while work is left, and no absent drive explains it. */
 static void print_task_errors(const json_t *doc) {
   const json_t *tasks = json_object_get(doc, "tasks"), *task;
-  if (has_drive_down(doc) || (flag_of(json_object_get(doc, "heal"), "whole") &&
-                              !json_array_size(json_object_get(doc, "bucket_moves"))))
+  if (status_has_drive_down(doc) || (flag_of(json_object_get(doc, "heal"), "whole") &&
+                                     !json_array_size(json_object_get(doc, "bucket_moves"))))
     return;
   for (size_t i = 0; (task = json_array_get(tasks, i)); i++) {
     struct sentence s = {""};
@@ -230,7 +188,7 @@ static void print_work(const json_t *doc, const json_t *summary) {
   const json_t *moves = json_object_get(doc, "moves");
   struct sentence heal = {""}, move = {""};
   /* In a healthy cluster, the queues have only what a move is bringing. */
-  if (!drives_are_healthy(summary) && number_of(json_object_get(doc, "heal"), "queued"))
+  if (!status_drives_are_healthy(summary) && number_of(json_object_get(doc, "heal"), "queued"))
     add_heal(&heal, doc);
   print_labelled("work", &heal);
   add_moves(&move, moves);
@@ -241,38 +199,7 @@ static void print_work(const json_t *doc, const json_t *summary) {
   print_task_errors(doc);
 }
 
-/* ---- warnings, which a check reports, and notes, which it does not ---- */
-
-static void warn(json_t *list, const char *before, const char *text) {
-  if (text[0]) json_array_append_new(list, json_sprintf("%s%s", before, text));
-}
-
-static json_t *warnings_of(const json_t *doc) {
-  json_t *list = json_array(), *item;
-  size_t i;
-  if (json_array_size(json_object_get(json_object_get(doc, "undecided"), "keys")))
-    warn(list, "", "some keys answer 503 until a drive is back; `kofn lost list` names them");
-  json_array_foreach(json_object_get(doc, "certificates"), i, item) {
-    struct sentence about = {""};
-    sentence_add(&about, "certificate %s: ", text_of(item, "file"));
-    warn(list, about.text, text_of(item, "warning"));
-    sentence_add(&about, "the new files are refused: ");
-    warn(list, about.text, text_of(item, "refusal"));
-  }
-  json_array_foreach(json_object_get(doc, "hosts"), i, item) {
-    warn(list, "", text_of(item, "clock_warning"));
-  }
-  warn(list, "", text_of(doc, "clock_doubt"));
-  json_array_extend(list, json_object_get(json_object_get(doc, "configuration"), "warnings"));
-  json_array_extend(list, json_object_get(json_object_get(doc, "replication"), "warnings"));
-  json_array_foreach(json_object_get(doc, "webhooks"), i, item) {
-    warn(list, "", text_of(item, "warning"));
-  }
-  /* While a drive is down, the action says what comes first. */
-  if (!has_drive_down(doc))
-    json_array_extend(list, json_object_get(json_object_get(doc, "moves"), "warnings"));
-  return list;
-}
+/* ---- notes, which a check does not report ---- */
 
 static void print_order(const char *drive) {
   struct sentence s = {""};
@@ -476,7 +403,7 @@ static void print_check(const json_t *doc, const json_t *summary, const json_t *
   if (text_of(summary, "problem")[0] || warning)
     sentence_add(&s, "%s", text_of(summary, "problem")[0] ? text_of(summary, "problem") : warning);
   else if (summary)
-    add_tolerance(&s, doc, summary);
+    sentence_add(&s, "%s", headline_tolerance(doc).text);
   puts(s.text);
 }
 
@@ -498,7 +425,7 @@ int cmd_status(const struct cmd_args *a) {
   if (!doc && a->check && !a->json) printf("CRITICAL: no status from %s\n", a->address);
   if (!doc) return a->check ? CHECK_CRITICAL : CMD_FAILED;
   const json_t *summary = json_object_get(doc, "summary");
-  json_auto_t *warnings = warnings_of(doc);
+  json_auto_t *warnings = headline_warnings(doc);
   if (a->json) {
     print_json(doc);
   } else if (a->check && !a->verbose) {

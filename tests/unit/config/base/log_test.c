@@ -136,3 +136,23 @@ Test(list, items_come_out_as_they_went_in) {
   cr_assert_eq(list_pop_front(&a), &items[3].link);
   cr_assert_null(list_pop_front(&a));
 }
+
+static void warning_append(void *all, const struct log_warning *w) {
+  snprintf((char *)all + strlen(all), 2 * sizeof w->text, "[%d %s]", (int)w->count, w->text);
+}
+
+Test(log, keeps_the_newest_different_warnings) {
+  static char all[64 << 10];
+  const struct log_field field = {"key", SLICE_LIT("a\nb")};
+  cr_assert(freopen("/dev/null", "w", stderr));
+  for (int i = 0; i < 100; i++) {
+    log_warn("drive", "number %d", i);
+    log_write(&(struct log_event){LOG_WARN, "s3", "failed", &field, (size_t)i % 2});
+    log_write(&(struct log_event){LOG_AUDIT, "s3", "audited"});
+  }
+  log_error("long", "%5000d", 1);
+  log_warnings_visit(warning_append, all);
+  cr_assert(strstr(all, "[1 drive: number 70]") && !strstr(all, "number 69"), "%s", all);
+  cr_assert(strstr(all, "[100 s3: failed key=\"a\\x0ab\"]") && strstr(all, " ...]"), "%s", all);
+  cr_assert_null(strstr(all, "audited"));
+}
