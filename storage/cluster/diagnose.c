@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "storage/cluster/file_system.h"
 #include "storage/cluster/impl.h"
 #include "storage/drive/store/store_files.h"
 
@@ -41,7 +42,22 @@ static bool lacks_directory(const struct own_drive *o) {
   return false;
 }
 
+/* A drive that could not be opened will need its share of its file system again, so the others
+ * there must not count that space as theirs. Returns 0 if that file system is not mounted. */
+static uint64_t former_device(const struct own_drive *o) {
+  char path[PATH_MAX];
+  struct stat st;
+  unsigned missing = 0;
+  snprintf(path, sizeof path, "%s%s", own_path(o)[0] == '/' ? "/." : "./", own_path(o));
+  for (char *slash; lstat(path, &st) != 0 && (slash = strrchr(path, '/')); *slash = 0)
+    missing += slash[1] != 0;
+  const unsigned depth = file_system_mount_depth(path) + missing;
+  const unsigned recorded = cluster_incarnation(o->cluster, o->drive).mount_depth;
+  return MIN(depth, MOUNT_DEPTH_ROOT) <= recorded && stat(path, &st) == 0 ? st.st_dev : 0;
+}
+
 void own_look_for_disk(struct own_drive *o) {
+  if (!o->device) o->device = former_device(o);
   const int disk_err = disk_error(o);
   const struct own_diagnosis found = {
       .index_err = look_at(o, "index", AT_SYMLINK_NOFOLLOW) == 0 ? look_at(o, "index", 0) : 0,

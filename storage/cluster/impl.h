@@ -77,7 +77,7 @@ struct own_drive {
   struct order_watch order_watch;
   _Atomic uint64_t index_limit_bytes; /* its share of the address space, or 0 */
   uint8_t mount_depth;                /* at its last opening */
-  _Atomic uint64_t device;            /* of its file system, at that opening */
+  _Atomic uint64_t device;            /* of its file system, or 0 if unknown */
   _Atomic uint64_t chunk_bytes;       /* see struct drive_detail */
   _Atomic int disk_err; /* of a drive in trouble: -ENOENT or -EIO if its disk is not there, or 0 */
   const struct file_system_risk *_Atomic risk; /* NULL if none is known */
