@@ -28,6 +28,9 @@ static const struct remedy restore_unfinished = {
     "kofn site restore --help"};
 static const struct remedy webhook_backlog = {
     "webhook_backlog", "make the receiver accept events; its url is shown by", "kofn config print"};
+static const struct remedy state_unknown = {
+    "state_unknown", "if this persists, check the hosts' logs, and look for slow drives with",
+    "kofn status --verbose"};
 
 /* The first problem decides. Returns `problem`. */
 static json_t *degrade(json_t *summary, const struct remedy *r, json_t *problem) {
@@ -38,6 +41,13 @@ static json_t *degrade(json_t *summary, const struct remedy *r, json_t *problem)
                   "problem", problem, "code", r->code, "action", r->action, "next", r->next,
                   "steps", "action", r->action, "next", r->next, "alternative", false));
   return problem;
+}
+
+/* What could not be checked is not called healthy. */
+static void degrade_unknown(json_t *summary, const char *what, const char *name, int err) {
+  json_decref(
+      degrade(summary, &state_unknown,
+              admin_words("cannot read the state of %s%s: %s", what, name, err_words(err))));
 }
 
 /* ---- replication ---- */
@@ -104,16 +114,19 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
                                               admin_words("the catalog is not replicated to %s: %s",
                                                           remote->name, error)));
   }
+  const bool stale = watch_is_stale(&r->watch) || !r->watch.rounds_ended;
+  if (stale && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
+    degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
   return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*}", "targets", count, "unfinished", unfinished,
-                   "stale", watch_is_stale(&r->watch), "lag_seconds", lag_seconds, "warnings",
-                   warnings, "uncopied", r->watch.buckets.uncopied);
+                   "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings, "uncopied",
+                   r->watch.buckets.uncopied);
 }
 
 static _waits_ void restore_judge(struct worker *w, json_t *summary) {
   json_auto_t *record = NULL;
-  if (restore_record_read(&w->objects, &record) < 0 ||
-      !json_is_true(json_object_get(record, "unfinished")))
-    return;
+  const int err = restore_record_read(&w->objects, &record);
+  if (err < 0) degrade_unknown(summary, "site restores", "", err);
+  if (!json_is_true(json_object_get(record, "unfinished"))) return;
   json_decref(
       degrade(summary, &restore_unfinished,
               json_string("a restore has not finished, so objects and settings may be missing")));
@@ -122,13 +135,17 @@ static _waits_ void restore_judge(struct worker *w, json_t *summary) {
 /* ---- webhooks ---- */
 
 /* It asks the drives, because only one host delivers to each webhook. */
-static _waits_ json_t *webhooks_json(struct worker *w) {
+static _waits_ json_t *webhooks_json(struct worker *w, json_t *summary) {
   json_t *list = json_array();
   for (unsigned i = 0; i < w->s3.config->webhook_count; i++) {
     const struct notify_consumer consumer = notify_consumer(w->s3.config->webhooks[i].name);
     const char *name = consumer.text + strlen(NOTIFY_CONSUMER_PREFIX);
     struct s3_board_remote feed;
-    if (watch_read_backlog(&w->objects, consumer.text, &feed) < 0) continue;
+    const int err = watch_read_backlog(&w->objects, consumer.text, &feed);
+    if (err < 0) {
+      degrade_unknown(summary, "webhook ", name, err);
+      continue;
+    }
     const uint64_t now_ms = env_date_ms(w->objects.env);
     const uint64_t age_s = feed.oldest_ms ? (now_ms - MIN(now_ms, feed.oldest_ms)) / 1000 : 0;
     json_t *warning = NULL;
@@ -152,7 +169,7 @@ _waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
   if (asks && w->s3.config->remote_count) restore_judge(w, summary);
   if (asks && w->replicator && !watch_is_unused(&w->replicator->watch)) copies_refresh(w);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
-  json_object_set_new(status, "webhooks", asks ? webhooks_json(w) : json_null());
+  json_object_set_new(status, "webhooks", asks ? webhooks_json(w, summary) : json_null());
   json_array_foreach(json_object_get(status, "webhooks"), i, webhook) {
     json_t *warning = json_object_get(webhook, "warning");
     if (warning) degrade(summary, &webhook_backlog, warning);
