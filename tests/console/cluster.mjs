@@ -50,6 +50,8 @@ export async function clusterOverview(person, page) {
   await person.sees('2 of 3 hosts online');
   await agreesWithCommand(page);
   await wholePage(person, 'host-offline');
+  await order('misconfigure the host');
+  await person.sees(/^Warning: the configuration of n3 differs/);
   await order('start the host');
   await person.sees('Healthy; can lose');
 }

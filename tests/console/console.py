@@ -62,7 +62,7 @@ def default_port():
     print("ok   hosts on one machine start with the default port", flush=True)
 
 
-def obey(c, order):
+def obey(c, order, env):
     host = c.hosts[2]
     disk, shelf = host.drives[1], host.dir / "shelf"
     host.kill(signal.SIGTERM)
@@ -70,31 +70,36 @@ def obey(c, order):
         disk.rename(shelf)
     elif order == "return the disk":
         shelf.rename(disk)
+        env = env | {"KOFN_REPAIR_BANDWIDTH": "64KiB"}
+    elif order == "misconfigure the host":
+        env = {}
     if order != "stop the host":
-        c.wait_ready([host.start({"KOFN_REPAIR_BANDWIDTH": "64KiB"} if order == "return the disk" else {})])
+        c.wait_ready([host.start(env)])
 
 
 def with_provider(c):
-    """Returns the issuer of a provider that single_sign_on.mjs starts. The host also gets a remote."""
+    """Restarts the hosts with a remote, and a provider that single_sign_on.mjs starts. Returns their variables."""
     issuer = f"http://127.0.0.1:{free_ports(1)[0]}"
     fields = {"NAME": "sso", "ISSUER": issuer, "CLIENT_ID": "console", "CLIENT_SECRET": "the: secret",
               "USER_CLAIM": "email", "POLICY_CLAIM": "policy"}
-    c.hosts[0].kill(signal.SIGTERM)
+    c.stop()
     remote = {f"KOFN_REMOTES_0_{name.upper()}": value for name, value in sites.remote("self", c).items()}
-    c.wait_ready([c.hosts[0].start(remote | {f"KOFN_OPENID_0_{name}": value for name, value in fields.items()})])
-    return issuer
+    env = remote | {f"KOFN_OPENID_0_{name}": value for name, value in fields.items()}
+    c.wait_ready([host.start(env) for host in c.hosts])
+    return env
 
 
 def scenes(args):
     with running(drives_per_host=2, pool="4+2", console=True, cipher_keys=["first"]) as c:
-        args.issuer = with_provider(c)
+        env = with_provider(c)
+        args.issuer = env["KOFN_OPENID_0_ISSUER"]
         c.wait_whole()
         bed = {**c.describe(), **vars(args), "dir": str(c.dir), "work": str(WORK), "chromium": shutil.which("chromium")}
         with subprocess.Popen(["node", HERE / "main.mjs"], env={**os.environ, "BED": json.dumps(bed)}, text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
             for line in node.stdout:
                 if line.startswith("order: "):
-                    obey(c, line.removeprefix("order: ").strip())
+                    obey(c, line.removeprefix("order: ").strip(), env)
                     print("done", file=node.stdin, flush=True)
                 else:
                     print(line, end="", flush=True)

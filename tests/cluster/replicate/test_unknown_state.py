@@ -37,6 +37,9 @@ def c():
         host.config.write_text(host.config.read_text() + hook)
         c.wait_ready([host.start({"LD_PRELOAD": str(build_preload(c.dir, PRELOAD)), "UNREADABLE": str(c.dir / "link"),
                                   "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"})])
+        kofn(c, "catalog", "apply", "-",
+             text="buckets: {photos: {notifications: [{webhook: receiver, events: ['s3:ObjectCreated:*']}]}}")
+        assert c.put("photos", "event", "x").status == 200
         yield c
 
 
