@@ -95,6 +95,34 @@ static void print_plan_pool(const json_t *pool, bool has_zones, bool counted) {
   }
 }
 
+/* Returns whether requests tolerate a failure among `units` now, but not while data moves. */
+static bool loses_tolerance(const json_t *pool, const char *requests, const char *units) {
+  return number_of(json_object_get(json_object_get(pool, "before"), requests), units) > 0 &&
+         number_of(json_object_get(json_object_get(pool, "during"), requests), units) <= 0;
+}
+
+static void print_plan_caution(const json_t *pool) {
+  static const struct {
+    const char *requests, *units, *effect;
+  } worst_first[] = {
+      {"reads", "drives", "has no redundancy"},
+      {"reads", "hosts", "tolerates no host failure"},
+      {"writes", "drives", "needs every drive to accept writes"},
+      {"writes", "hosts", "needs every host to accept writes"},
+  };
+  if (flag_of(pool, "system") || !number_of(pool, "moves")) return;
+  for (size_t i = 0; i < ARRAY_LEN(worst_first); i++) {
+    if (!loses_tolerance(pool, worst_first[i].requests, worst_first[i].units)) continue;
+    struct sentence s = {""};
+    sentence_add(&s,
+                 "pool %s %s for the objects that are being moved. Keep all hosts running until "
+                 "the rebalance has finished.",
+                 text_of(pool, "name"), worst_first[i].effect);
+    sentence_print("CAUTION: ", &s);
+    return;
+  }
+}
+
 static void print_plan_total(const json_t *plan, bool counted) {
   const long long rate = number_of(plan, "bytes_per_second");
   struct sentence s = {""};
@@ -144,6 +172,7 @@ static void print_plan(const json_t *plan) {
                                      : "Start its host, or give its size in the file.");
   json_array_foreach(json_object_get(plan, "pools"), i, item) {
     print_plan_pool(item, flag_of(plan, "has_zones"), counted);
+    print_plan_caution(item);
   }
   if (json_array_size(json_object_get(plan, "warnings"))) putchar('\n');
   print_each(plan, "warnings", "WARNING: ");

@@ -37,6 +37,8 @@ def test_growth(c):
     words = kofn(c, "cluster", "plan", "-", text=text, ends=2)
     assert "would refuse this: -: drive n5/" in words and "start new hosts" in words, words
     assert "counts as an average one" in words and "during  1 drive, 0 hosts" in words
+    assert words.count("CAUTION") == 1 and "CAUTION: pool default tolerates no host failure" in words, words
+    assert "CAUTION" not in kofn(c, "cluster", "plan", "--own")
 
 
 def test_unchanged(c):
