@@ -2,21 +2,21 @@
 
 image:
   repository: "" # Required: where you have pushed the image.
-  tag: "" # The chart's appVersion unless given.
+  tag: "" # Defaults to the chart's appVersion.
   pullPolicy: IfNotPresent
   pullSecrets: [] # Names of Secrets.
 
 # Each host is one pod. After a change of hosts or pools, run `kofn cluster apply` as the manual shows.
 hosts: 3
-# So many pods beyond `hosts` go on running, until their data has moved to the others.
+# When you scale down: the number of extra pods that keep running until their data has moved to the others.
 leaving: 0
 # A pool has the fields of kofn's configuration except `drives`.
 pools:
   - {name: default, k: 2, m: 1}
 
-# Kubernetes does not let you change these two sections later. An empty class means the default one.
+# Kubernetes does not let you change these two sections later. An empty storageClass selects the default class.
 drives:
-  count: 1 # Volumes for data in each pod.
+  count: 1 # Data volumes per pod.
   size: 100Gi
   storageClass: ""
 state:
@@ -24,31 +24,31 @@ state:
   storageClass: ""
 
 secrets:
-  # A Secret with the keys cluster-secret, root-access-key, root-secret-key and perhaps second-secret.
+  # A Secret with the keys cluster-secret, root-access-key, root-secret-key and optionally second-secret.
   existing: ""
-  # Without one, the chart makes it from these values.
+  # Without one, the chart creates a Secret from these values.
   clusterSecret: ""
   secondSecret: ""
   rootAccessKey: ""
   rootSecretKey: ""
 
 tls:
-  secret: "" # A Secret with tls.crt and tls.key. S3 and the console then speak HTTPS.
+  secret: "" # A Secret with tls.crt and tls.key. S3 and the console then use HTTPS.
 
 encryption:
   secret: "" # A Secret with keys for encryption at rest.
-  keys: [] # Their names in that Secret. New objects get the first.
+  keys: [] # Their names in that Secret. New objects are encrypted with the first.
 
-# Users, keys, policies and buckets that each pod applies when it starts; see docs/use/catalog.md.
+# Users, access keys, policies and buckets that each pod applies when it starts; see docs/use/catalog.md.
 catalog:
-  content: {} # Such as {buckets: {photos: {}}}, or a whole file by --set-file. A change renews the pods.
+  content: {} # Such as {buckets: {photos: {}}}, or a whole file with --set-file. A change restarts the pods.
   secret: "" # A Secret for secret_key_file. Its key NAME is the file /run/kofn/secrets/NAME.
 
-# Stores to which buckets may copy themselves; see docs/recover/site.md. Each has the fields of kofn's `remotes`, and in
-# place of its keys `secret`: a Secret with access-key, secret-key and, for catalog_bucket, catalog-key.
+# Targets for replication and backup; see docs/recover/site.md. Each has the fields of kofn's `remotes`, except for the
+# credentials. For those, `secret` names a Secret with access-key, secret-key and, for catalog_bucket, catalog-key.
 remotes: [] # Such as [{name: backup, url: "https://s3.backup.example.org", secret: backup}].
 
-# More of kofn's configuration, such as {server: {log_format: json}}. It lies in a ConfigMap, so put secrets into `env`.
+# Extra kofn configuration, such as {server: {log_format: json}}. It is stored in a ConfigMap, so put secrets in `env`.
 config: {}
 env: []
 
@@ -62,14 +62,14 @@ console:
   expose: false
 
 metrics:
-  # This opens the admin port, which also shows the status and the names of keys, to networkPolicy.metricsFrom.
+  # This opens the admin port, which also shows the status and object names, to networkPolicy.metricsFrom.
   expose: false
   serviceMonitor:
     enabled: false # It implies `expose`.
     interval: 30s
     labels: {}
 
-# Only the hosts may reach the peer port. Each list has the form of a NetworkPolicy's `from`; an empty one admits none.
+# Only kofn's pods may reach the peer port. Each list is a NetworkPolicy's `from`, but an empty list denies all traffic.
 networkPolicy:
   enabled: true
   s3From: [{namespaceSelector: {}}] # All pods. Add an ipBlock for clients outside Kubernetes.
@@ -77,16 +77,19 @@ networkPolicy:
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 
 disruptionBudget:
-  enabled: true # It allows as many pods to be away as leave every pool its write quorum.
+  enabled: true # Allows evictions only as long as every pool keeps its write quorum.
 
-# A pod that is told to stop waits at most awaySeconds while others are away and writes need it, and at most healSeconds
-# until the cluster is whole. It then serves for drainSeconds, while Services take it off their lists, and has
-# graceSeconds to finish its requests.
+# Graceful shutdown. A terminating pod keeps serving through these steps; `helm uninstall` skips the first three.
 stop:
-  awaySeconds: 86400 # With 0, `helm upgrade` does not look for absent pods either.
-  healSeconds: 600
-  drainSeconds: 5
-  graceSeconds: 30
+  # The longest wait while other pods are offline and the write quorum needs this one.
+  # 0 also turns off the check for offline pods in `helm upgrade`.
+  awaySeconds: 86400
+  # A delay in which all pods learn the new address of the pod that restarted last, and Services remove this pod.
+  # Keep it 10 seconds above the TTL of the cluster's DNS.
+  settleSeconds: 40
+  healSeconds: 600 # The longest wait until the cluster has healed.
+  drainSeconds: 5 # A last delay before SIGTERM.
+  graceSeconds: 30 # The time for requests in flight after SIGTERM.
 
 # On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
@@ -97,7 +100,7 @@ podSecurityContext:
   runAsNonRoot: true
   seccompProfile: {type: RuntimeDefault}
 
-# No two pods get nodes with the same value of this label. "" lets them share a node, which is for trials.
+# The topology key of the pods' required anti-affinity. "" lets pods share a node, which is only for testing.
 spreadBy: kubernetes.io/hostname
 resources:
   requests: {cpu: 250m, memory: 512Mi}
@@ -106,4 +109,4 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 clusterDomain: cluster.local
-listenAddress: "" # All addresses of IPv4 and IPv6; 0.0.0.0 for IPv4 alone.
+listenAddress: "" # Empty for all IPv4 and IPv6 addresses; 0.0.0.0 for IPv4 only.

@@ -2,6 +2,7 @@
  * and say the answer in words. */
 #include <ctype.h>
 #include <jansson.h>
+#include <netdb.h>
 #include <stdio.h>
 
 #include "config/base/err.h"
@@ -198,6 +199,24 @@ int cmd_ready(const struct cmd_args *a) {
   if (status < 0) return CMD_FAILED;
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   return status == 200 ? CMD_OK : CMD_FAILED;
+}
+
+/* A name server that fails or does not answer says nothing about the name. */
+int cmd_ready_uninstall(const struct cmd_args *a) {
+  const char *name = a->words[0];
+  struct addrinfo *found = NULL;
+  if (!name[0] || strpbrk(name, ":/ "))
+    return cmd_misused("ready", "NAME must be a DNS name without a scheme or port, not `%s`", name);
+  const int result = getaddrinfo(name, NULL, &(struct addrinfo){0}, &found);
+  if (result == 0) {
+    freeaddrinfo(found);
+    printf("%s still exists\n", name);
+  } else if (result == EAI_NONAME) {
+    printf("%s does not exist\n", name);
+  } else {
+    printf("cannot tell whether %s exists: %s\n", name, gai_strerror(result));
+  }
+  return result == EAI_NONAME ? CMD_OK : CMD_FAILED;
 }
 
 bool cmd_path_append(char *path, size_t cap, const char *text) {

@@ -47,6 +47,7 @@ struct cmd_args {
 
 typedef int cmd_fn(const struct cmd_args *a);
 cmd_fn cmd_server, cmd_config, cmd_config_fields, cmd_status, cmd_ready, cmd_where, cmd_reload;
+cmd_fn cmd_ready_uninstall;
 cmd_fn cmd_heal_list, cmd_heal_watch, cmd_heal_bandwidth, cmd_scrub_start, cmd_scrub_status;
 cmd_fn cmd_drive_job, cmd_drive_destroyed, cmd_replace, cmd_cluster_change, cmd_cluster_status;
 cmd_fn cmd_lost_list, cmd_lost_forget, cmd_lost_accept, cmd_lost_mend;

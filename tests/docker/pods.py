@@ -11,6 +11,9 @@ import itertools
 import os
 import pathlib
 import shutil
+import socket
+import socketserver
+import struct
 import subprocess
 import sys
 import threading
@@ -22,7 +25,8 @@ import netns
 
 CLONE_NEWNS = 0x20000
 ROOTS = pathlib.Path("/run/pods")
-DNS_BYTES = 4000
+GATEWAY = f"{netns.PREFIX}.1"
+SERVFAIL, NXDOMAIN = 2, 3
 OPENSHIFT_ID = 1000650000  # for the user and the volumes' group, if the manifest names none
 numbers = itertools.count(10)
 
@@ -35,7 +39,7 @@ def enter():
     os.umask(0o022)
     run("mount", "--make-rprivate", "/")
     run("mount", "-t", "tmpfs", "none", "/run")
-    run("ip", "addr", "add", f"{netns.PREFIX}.1/24", "dev", netns.BRIDGE)
+    run("ip", "addr", "add", f"{GATEWAY}/24", "dev", netns.BRIDGE)
     # Otherwise the bridge would take the address of a pod's wire, and change it when that pod goes.
     run("ip", "link", "set", netns.BRIDGE, "address", "02:00:00:00:00:01", "up")
 
@@ -47,6 +51,28 @@ def bind(source, target, mode="ro"):
         target.parent.mkdir(parents=True, exist_ok=True)
         target.touch()
     run("mount", "-o", f"bind,{mode}", source, target)
+
+
+class Dns(socketserver.UDPServer):
+    """The cluster's name server. A client whose address is in `cached` gets those records instead of `records`."""
+
+    def __init__(self):
+        super().__init__((GATEWAY, 53), None)
+        self.records, self.cached, self.failing = {}, {}, False
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def finish_request(self, request, client):
+        query, at, labels = request[0], 12, []
+        while query[at]:
+            labels.append(query[at + 1:at + 1 + query[at]].decode())
+            at += 1 + query[at]
+        address = self.cached.get(client[0], self.records).get(".".join(labels))
+        code = SERVFAIL if self.failing else 0 if address else NXDOMAIN
+        record = b""
+        if code == 0 and query[at + 1:at + 3] == b"\0\1":  # type A
+            record = struct.pack("!HHHIH", 0xc00c, 1, 1, 0, 4) + socket.inet_aton(address)
+        header = query[:2] + struct.pack("!5H", 0x8580 | code, 1, bool(record), 0, 0)
+        self.socket.sendto(header + query[12:at + 5] + record, client)
 
 
 class Pod:
@@ -118,8 +144,9 @@ class Pod:
         for path in filter(os.path.exists, ("/usr", "/bin", "/lib", "/lib64", "/proc", "/dev/null")):
             bind(path, root / path[1:])
         bind(self.owner.dir / "kofn", root / "image/kofn")
-        bind(self.owner.dir / "dns", root / "etc/hosts")
-        (root / "etc/nsswitch.conf").write_text("hosts: files\n")
+        (root / "etc").mkdir()
+        (root / "etc/resolv.conf").write_text(f"nameserver {GATEWAY}\n")
+        (root / "etc/nsswitch.conf").write_text("hosts: dns\n")
         for mount in container["volumeMounts"]:
             bind(self.volumes[mount["name"]], root / mount["mountPath"][1:], "ro" if mount.get("readOnly") else "rw")
         assert container["securityContext"]["readOnlyRootFilesystem"]
@@ -127,7 +154,8 @@ class Pod:
         ids = self.spec["securityContext"]
         return ["nsenter", f"--net=/run/netns/{self.name}", "chroot", f"--groups={self.group}",
                 f"--userspec={ids.get('runAsUser', OPENSHIFT_ID)}:{ids.get('runAsGroup', 0)}", root,
-                "env", "-i", "PATH=/image:/usr/bin:/bin", *self.variables(container)]
+                "env", "-i", "PATH=/image:/usr/bin:/bin", f"KUBERNETES_SERVICE_HOST={GATEWAY}",
+                *self.variables(container)]
 
     def exec(self, *command, **kw):
         return run(*self.prefix, *command, timeout=180, **kw)
@@ -162,7 +190,7 @@ class StatefulSet:
         self.dir, self.secrets, self.pods, self.lock = folder, secrets or {}, {}, threading.Lock()
         self.pending = set()  # the ordinals whose nodes are off
         folder.mkdir()
-        (folder / "dns").touch()
+        self.dns = Dns()
         shutil.copy(program, folder / "kofn")
         (folder / "kofn").chmod(0o755)
         self.take(manifests)
@@ -171,6 +199,8 @@ class StatefulSet:
         return self
 
     def __exit__(self, failure, *_):
+        self.dns.shutdown()
+        self.dns.server_close()
         for pod in list(self.pods.values()):
             pod.remove()
             if failure:
@@ -186,12 +216,21 @@ class StatefulSet:
         return {key: base64.b64decode(text).decode() for key, text in self.manifests["Secret", name]["data"].items()}
 
     def publish(self):
-        service = self.manifests["Service", self.spec["serviceName"]]["spec"]
-        assert service["clusterIP"] == "None"
-        domain = f"{self.spec['serviceName']}.{self.metadata['namespace']}.svc.cluster.local"
-        with self.lock, open(self.dir / "dns", "r+") as dns:
-            dns.write("".join(f"{pod.address} {pod.name}.{domain}\n" for pod in list(self.pods.values())
-                              if pod.ready or service.get("publishNotReadyAddresses")).ljust(DNS_BYTES, "\n"))
+        with self.lock:
+            self.dns.records = dict(record for (kind, name), m in self.manifests.items() if kind == "Service"
+                                    for record in self.records_of(name, m["spec"]))
+
+    def records_of(self, name, service):
+        domain = f"{name}.{self.metadata['namespace']}.svc.cluster.local"
+        yield domain, GATEWAY
+        if name == self.spec["serviceName"] and service["clusterIP"] == "None":
+            yield from ((f"{pod.name}.{domain}", pod.address) for pod in list(self.pods.values())
+                        if pod.ready or service.get("publishNotReadyAddresses"))
+
+    def delete_service(self, name):
+        with self.lock:
+            del self.manifests["Service", name]
+        self.publish()
 
     def create(self, ordinal):
         pod = self.pods[ordinal] = Pod(self, f"{self.metadata['name']}-{ordinal}")

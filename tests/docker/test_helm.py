@@ -29,6 +29,7 @@ RELEASES = ("1.35", "1.36", "1.37")
 KEY, SECRET = "KOFNROOT", "a$(b)'\"#{{secret"
 LEAST = {"image": {"repository": "kofn"},
          "secrets": {"clusterSecret": "0123456789abcdef", "rootAccessKey": KEY, "rootSecretKey": SECRET}}
+PLAIN = LEAST | {"config": {"server": {"allow_plain_basic": True}}}
 MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullSecrets": ["pull"]},
         "secrets": {"existing": "mine"}, "tls": {"secret": "tls"}, "encryption": {"secret": "keys", "keys": [2026]},
         "drives": {"count": 2, "storageClass": "local"}, "pools": [{"name": "default", "k": 3, "m": 3}],
@@ -137,6 +138,8 @@ def check_selectors(_):
         assert rules.keys() == ports and all(rules.values()) and rules[9001] == [{"podSelector": own}], rules
         assert policy["podSelector"] == manifests["PodDisruptionBudget", "store-kofn"]["spec"]["selector"] == own
     assert pod["spec"]["containers"][0]["image"] == "example.com:5000/kofn:20261225"
+    default = pod["metadata"]["annotations"]["kubectl.kubernetes.io/default-container"]
+    assert default == pod["spec"]["containers"][0]["name"]
     services = [m for (kind, _), m in manifests.items() if kind == "Service"]
     numbers = {port["name"]: port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
     for service in services:
@@ -212,6 +215,8 @@ def first_start(cluster):
         pod = cluster.create(ordinal)
         wait(f"{pod.name} waits", lambda pod=pod: "first start: waiting for" in pod.log.read_text())
         assert not pod.probe("startup")
+    said = pod.exec("kofn", "ready", "read", check=False).stderr
+    assert "kubectl logs" in said and "systemctl" not in said, said
     cluster.scale()
     cluster.wait_ready()
     pod.exec("kofn", "heal", "watch")
@@ -233,6 +238,9 @@ def stop_waits_for_heal(cluster, client):
     cluster.kill(2)
     wait("the last pod is not ready", lambda: not cluster.pods[0].probe("readiness"))
     assert cluster.pods[0].probe("liveness")
+    said = cluster.pods[0].exec("kofn", "status").stdout
+    assert "kubectl describe pod store-kofn-1 -n shop" in said and "systemctl" not in said, said
+    cluster.delete(0)  # It cannot heal anything, so it must not wait for stop.healSeconds.
     cluster.scale()
     cluster.wait_ready()
     say("a pod stops only after the one before it has healed; a pod that is alone is live but not ready")
@@ -256,12 +264,13 @@ def resize(cluster, values, setting):
     assert cluster.upgrade(render(values, "--set", setting)) == []
     for pod in cluster.pods.values():
         wait(f"{pod.name} runs", lambda pod=pod: "waiting for" in pod.log.read_text() or pod.probe("startup"))
-    cluster.pods[0].exec("kofn", "cluster", "apply", "-", "--wait",
-                         input=cluster.manifests["ConfigMap", "store-kofn"]["data"]["wanted.yml"])
+    said = cluster.pods[0].exec("kofn", "cluster", "apply", "-", "--wait",
+                                input=cluster.manifests["ConfigMap", "store-kofn"]["data"]["wanted.yml"]).stdout
+    assert "CAUTION: pool default has no redundancy" in said, said
 
 
 def life(work):
-    values = LEAST | {"config": {"server": {"allow_plain_basic": True}}, "stop": {"drainSeconds": 1}}
+    values = PLAIN | {"stop": {"settleSeconds": 0, "drainSeconds": 1}}
     with pods.StatefulSet(work / "life", KOFN, render(values)) as cluster:
         first_start(cluster)
         client = Client(lambda: [(p.address, 9000) for p in list(cluster.pods.values()) if p.ready], f"{KEY}:{SECRET}")
@@ -282,7 +291,7 @@ def life(work):
 
 
 def pod_away(work):
-    values = LEAST | {"config": {"server": {"allow_plain_basic": True}}, "stop": {"healSeconds": 1, "drainSeconds": 0}}
+    values = PLAIN | {"stop": {"settleSeconds": 0, "healSeconds": 1, "drainSeconds": 0}}
     with pods.StatefulSet(work / "away", KOFN, render(values)) as cluster:
         cluster.scale()
         cluster.wait_ready()
@@ -301,6 +310,47 @@ def pod_away(work):
             assert upgrading.result() == [2, 1]
         client.read_all()
     say("an update waits for a pod that is away, also beyond stop.healSeconds")
+
+
+def stale_addresses(cluster, pool):
+    """Returns the deletion of pod 1, which is still under way."""
+    first, second = cluster.pods[0], cluster.pods[1]
+    clients = [Client(lambda pod=pod: [(pod.address, 9000)], f"{KEY}:{SECRET}") for pod in (first, second)]
+    cluster.dns.cached[first.address] = cluster.dns.records
+    cluster.kill(2)
+    cluster.create(2).wait_ready()
+    second.exec("kofn", "heal", "watch")
+    stopping = pool.submit(cluster.delete, 1)
+    concurrent.futures.wait([stopping], 6)
+    assert "DOWN" in first.exec("kofn", "status").stdout
+    for client in clients:
+        client.write()
+        assert not client.retries
+    say("writes succeed while a pod has a stale DNS record, and while the Service still routes to a terminating pod")
+    return stopping
+
+
+def stale_then_uninstalled(work):
+    # Like `helm upgrade --reuse-values` from a chart that had no settleSeconds.
+    manifests = render(PLAIN, "--set", "stop.settleSeconds=null,stop.drainSeconds=0")
+    assert manifests == render(PLAIN, "--set", "stop.drainSeconds=0")
+    with concurrent.futures.ThreadPoolExecutor() as pool, pods.StatefulSet(work / "stale", KOFN, manifests) as cluster:
+        cluster.scale()
+        cluster.wait_ready()
+        cluster.pods[0].exec("kofn", "heal", "watch")
+        assert cluster.pods[0].exec("kofn", "ready", "uninstall", "http://store-kofn", check=False).returncode == 2
+        stopping = [stale_addresses(cluster, pool)]
+        cluster.kill(0)
+        stopping.append(pool.submit(cluster.delete, 2))
+        cluster.dns.failing = True
+        assert not concurrent.futures.wait(stopping, 3).done, "a DNS failure was taken for an uninstall"
+        cluster.dns.failing = False
+        cluster.delete_service("store-kofn")
+        assert not concurrent.futures.wait(stopping, 3).done, "one deleted Service was taken for an uninstall"
+        cluster.delete_service("store-kofn-peers")
+        for deletion in stopping:
+            deletion.result()
+    say("with one pod offline, the others stop after an uninstall, but not because DNS fails")
 
 
 def all_options(work):
@@ -336,6 +386,7 @@ def check_pods(work):
     pods.enter()
     life(work)
     pod_away(work)
+    stale_then_uninstalled(work)
     all_options(work)
 
 

@@ -45,6 +45,10 @@ storageClassName: {{ quote . }}
 {{ dig "awaySeconds" 86400 .Values.stop | int }}
 {{- end }}
 
+{{- define "kofn.settleSeconds" -}}
+{{ dig "settleSeconds" 40 .Values.stop | int }}
+{{- end }}
+
 {{/* Gives the catalog's file, or nothing. */}}
 {{- define "kofn.catalog" -}}
 {{ with (.Values.catalog | default dict).content }}{{ if kindIs "string" . }}{{ . }}{{ else }}{{ toPrettyJson . }}{{ end }}{{ end }}

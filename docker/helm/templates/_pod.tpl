@@ -1,4 +1,4 @@
-{{/* Gives the StatefulSet's template, whose change renews the pods. */}}
+{{/* Gives the StatefulSet's template, whose change restarts the pods. */}}
 {{- define "kofn.pod" -}}
 {{- $v := .Values }}
 {{- $name := include "kofn.name" . }}
@@ -6,7 +6,7 @@
 {{- $catalog := include "kofn.catalog" . }}
 {{- $catalogSecret := ($v.catalog | default dict).secret }}
 {{- $away := int (include "kofn.awaySeconds" .) }}
-{{- $stop := add $v.stop.healSeconds $v.stop.drainSeconds $v.stop.graceSeconds 10 -}}
+{{- $stop := add (include "kofn.settleSeconds" .) $v.stop.healSeconds $v.stop.drainSeconds $v.stop.graceSeconds 10 -}}
 metadata:
   labels: {{- include "kofn.selector" . | nindent 4 }}
   annotations:
@@ -17,7 +17,7 @@ metadata:
     {{- end }}
 spec:
   automountServiceAccountToken: false
-  # A Service named kofn-server would bring variables that kofn takes for mistyped settings.
+  # A Service named kofn-server would inject variables that kofn rejects as mistyped settings.
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ add $away $stop }}
   securityContext: {{ toJson ($v.podSecurityContext | default dict) }}
@@ -41,7 +41,7 @@ spec:
             matchLabels: {{- include "kofn.selector" . | nindent 14 }}
   {{- end }}
   {{- if $v.encryption.secret }}
-  # kofn takes a key only from a file that its owner alone may read, and a Secret's files belong to root.
+  # kofn accepts a key file only if nobody but its owner can read it, and a Secret's files belong to root.
   initContainers:
     - name: keys
       {{- include "kofn.container" . | nindent 6 }}
@@ -90,15 +90,13 @@ spec:
         exec: {command: [kofn, ready, read]}
         periodSeconds: 5
         timeoutSeconds: 5
-      # This host alone answers `kofn log`, so the loss of others never restarts it.
+      # `kofn log` needs no quorum, so the failure of other pods never restarts this one.
       livenessProbe:
         exec: {command: [kofn, log]}
         periodSeconds: 20
         timeoutSeconds: 10
         failureThreshold: 6
         terminationGracePeriodSeconds: {{ $stop }}
-      # The pod that was renewed before is ready while it still rebuilds what it has missed, from this pod's chunks.
-      # A pod that cannot serve has nothing to wait for. An image without `ready stop` exits 2.
       lifecycle:
         preStop:
           exec:
@@ -106,12 +104,7 @@ spec:
               - sh
               - -c
               - |
-                end=$(($(date +%s) + {{ $away }}))
-                needed() { [ "$(date +%s)" -lt $end ] && kofn ready read && { kofn ready stop; [ $? = 1 ]; }; }
-                while needed >/dev/null; do sleep 1; done
-                kofn heal watch --timeout {{ $v.stop.healSeconds }}s
-                while needed >/dev/null; do sleep 1; done
-                sleep {{ $v.stop.drainSeconds }}
+                {{- include "kofn.preStop" . | nindent 16 }}
       volumeMounts:
         - {name: config, mountPath: /etc/kofn, readOnly: true}
         - {name: state, mountPath: /var/lib/kofn}

@@ -16,7 +16,7 @@
   {{- if $v.secrets.existing }}
     {{- if $given }}{{ fail (printf "secrets.%s: set either this or secrets.existing" $key) }}{{ end }}
   {{- else if and (lt (len $given) $least) (or $given (ne $key "secondSecret")) }}
-    {{- fail (printf "secrets.%s: give at least %d characters, or name a Secret in secrets.existing" $key $least) }}
+    {{- fail (printf "secrets.%s: use at least %d characters, or name a Secret in secrets.existing" $key $least) }}
   {{- end }}
 {{- end }}
 {{- if ne (empty $v.encryption.secret) (empty $v.encryption.keys) }}
@@ -27,10 +27,10 @@
 {{- end }}
 {{- $server := $v.config.server | default dict }}
 {{- if and $v.console.expose (not (or $v.tls.secret $server.trusted_proxies $server.allow_plain_basic)) }}
-  {{- fail "console.expose: a sign-in needs tls.secret, or trusted_proxies or allow_plain_basic in config.server" }}
+  {{- fail "console.expose: signing in needs tls.secret, or trusted_proxies or allow_plain_basic in config.server" }}
 {{- end }}
 {{- if and $v.metrics.serviceMonitor.enabled $server.metrics_auth }}
-  {{- fail "config.server.metrics_auth: the chart's ServiceMonitor has no key; set metrics.expose and write your own" }}
+  {{- fail "config.server.metrics_auth: the chart's ServiceMonitor has no credentials; set metrics.expose and write your own" }}
 {{- end }}
 
 {{- $pods := add $v.hosts $v.leaving }}
@@ -46,7 +46,7 @@
 {{- range $v.pools }}
   {{- $n := add .k .m }}
   {{- if gt $n (min 32 (mul $v.hosts $v.drives.count)) }}
-    {{- fail (printf "pool %s: k + m is %d, and may be at most hosts times drives.count, and 32" .name $n) }}
+    {{- fail (printf "pool %s: k + m is %d, but must not exceed hosts * drives.count or 32" .name $n) }}
   {{- end }}
   {{- $survived := ternary 2 .m (eq (toString .technique) "xor3p") }}
   {{- $unsafe := and (gt (int $v.hosts) 1) (gt $n (mul $v.hosts $survived)) }}
@@ -82,9 +82,9 @@
       {{- $away = append $away (print $name "-" $i) }}
     {{- end }}
   {{- end }}
-  {{- /* Without a ready pod there is no service to lose, and the update may be what mends that. */}}
+  {{- /* Without a ready pod there is no service to lose, and the update may be what fixes that. */}}
   {{- if and $away (ge (len $away) (int (include "kofn.spareHosts" .))) (dig "status" "readyReplicas" 0 $running) }}
-    {{- fail (printf "this update would stop another pod while these are away: %s; %s" (join ", " $away)
+    {{- fail (printf "this upgrade would restart another pod while these are offline: %s; %s" (join ", " $away)
       "bring them back first, or set stop.awaySeconds=0 and accept that requests fail") }}
   {{- end }}
 {{- end }}

@@ -11,7 +11,7 @@ spec:
   replicas: {{ add $v.hosts $v.leaving }}
   serviceName: {{ $name }}-peers
   # No host is ready alone, so the pods cannot start in order. An update then does not wait for a pod that is
-  # away, so checks.yaml and each pod's preStop hook do.
+  # offline, so checks.yaml and each pod's preStop hook do.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:

@@ -116,7 +116,10 @@ const struct cmd cmd_rows_cluster[] = {
          {"write", cmd_ready, .help = "exits 0 if it reaches enough drives to write every object."},
          {"stop", cmd_ready, .help =
           "exits 1 if drives of other hosts are offline and stopping this host would make writes "
-          "fail."}),
+          "fail."},
+         {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
+          "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
+          "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),
    .about = "For health checks and scripts that wait. With exit status 1 it says what is lacking.",
    .admin = "the host"},
 

@@ -1,0 +1,32 @@
+{{/* The preStop hook, which keeps a terminating pod serving until it is safe to stop. It waits in this order:
+
+1. While other pods are offline and the write quorum needs this one.
+2. For settleSeconds. The pod that restarted last has a new address, which a DNS cache may still hide from a third pod.
+   That pod has a quorum only with this one.
+3. Until the cluster has healed, because a restarted pod is ready while it still rebuilds from this pod's chunks.
+   A pod that has had no read quorum for settleSeconds skips this step.
+4. For drainSeconds, without further checks. Pods that are all deleted together thus do not wait for each other.
+
+`helm uninstall` deletes both Services, which ends steps 1 to 3. DNS shows that without any access to the API.
+An older image exits 2 for a form of `kofn ready` that it lacks. */}}
+{{- define "kofn.preStop" -}}
+{{- $name := include "kofn.name" . }}
+{{- $domain := print .Release.Namespace ".svc." (trimSuffix "." .Values.clusterDomain) "." -}}
+away={{ include "kofn.awaySeconds" . }} settle={{ include "kofn.settleSeconds" . }} heal={{ .Values.stop.healSeconds }}
+began=$(date +%s)
+needed_at=$began ready_at=$((began - 1))
+until kofn ready uninstall {{ $name }}.{{ $domain }} &&
+      kofn ready uninstall {{ $name }}-peers.{{ $domain }}; do
+  now=$(date +%s)
+  kofn ready read && ready_at=$now
+  if [ $ready_at = $now ] && [ $now -lt $((began + away)) ] && { kofn ready stop; [ $? = 1 ]; }; then
+    needed_at=$now
+  elif [ $now -gt $((ready_at + settle)) ] || [ $now -ge $((needed_at + settle + heal)) ]; then
+    break
+  elif [ $now -ge $((needed_at + settle)) ] && kofn heal watch --timeout 2s; then
+    break
+  fi
+  sleep 1
+done >/dev/null 2>&1
+sleep {{ .Values.stop.drainSeconds }}
+{{- end }}
