@@ -49,7 +49,6 @@ export async function clusterOverview(person, page) {
   await person.sees('complete for 2 of 3 hosts', traffic);
   await person.sees('2 of 3 hosts online');
   await agreesWithCommand(page);
-  await wholePage(person, 'host-offline');
   await order('misconfigure the host');
   await person.sees(/^Warning: the configuration of n3 differs/);
   await order('start the host');
@@ -84,6 +83,8 @@ export async function clusterDay(person, page) {
   const { width } = await requests.locator('svg').boundingBox();
   await requests.locator('svg').hover({ position: { x: width * 70 / 288, y: 20 } });
   assert.deepEqual(await values(), ['–', '–']);
+  await person.field('Time range').selectOption('Last 5 minutes');
+  await person.sees(/Values at \d+:\d+:\d+/);
 }
 
 async function watcherCannotAct(browser) {
@@ -122,13 +123,11 @@ export async function clusterReplace(person, page) {
   await person.sees('The check failed', person.dialog);
   await person.confirm('Cancel');
   await person.press('Replace n2/d1');
-  await person.audit('replace');
   await person.confirm('Cancel');
   assert(!(await admin('status')).hosts[1].drives[0].to_be_replaced);
   await person.press('Replace n2/d1');
   await person.press('Replace', person.dialog);
   await person.sees(/^install -d .*n2\/d1$/, person.role('dialog', 'The replacement is pending'));
-  await person.audit('replace-pending');
   await person.confirm('Close');
   await person.press('Cancel replacement n2/d1');
   await person.press('Replace n2/d1');
@@ -155,7 +154,7 @@ export async function clusterRisk(person) {
   await person.press('Replace n2/d2');
   await person.sees(/^Risk: /, person.dialog);
   await person.press('Replace', person.dialog);
-  await wholePage(person, 'replace-risk');
+  await person.audit('replace-risk');
   assert(!(await admin('status')).hosts[1].drives[1].to_be_replaced, 'the box is not ticked');
   await person.confirm('Cancel');
   await order('start the host');

@@ -64,12 +64,11 @@ export async function firstDay(person, page) {
   await person.follow('Cluster');
   await person.sees(/2\d chunks to rebuild/);
   await person.sees('Degraded; can lose 1 drive');
-  assert.doesNotMatch(await person.region('Pool default · 4+2').textContent(), /Degraded objects0/);
+  assert.doesNotMatch(await person.region('Pool default · 4+2').textContent(), /Degraded0/);
 
-  await person.field('Time range').selectOption('Last 5 minutes');
   const visitors = setInterval(() => linkWorks().catch(error => person.complaints.push(error.stack)), 300);
   try {
-    await person.picture('drive-down', 1340);
+    await person.picture('drive-down', 1300);
     await person.audit('cluster');
     await order('return the disk'); // Its host heals slowly, so that there is time to watch.
     await person.sees('6 of 6');
@@ -77,7 +76,7 @@ export async function firstDay(person, page) {
     await person.sees(/About .* left/, person.region('Healing'));
     await person.sees(/^[1-9].* [KM]iB\/s$/, person.region('Throughput'));
     await person.sees(/^[\d.,]+ ms$/, person.region('Latency'));
-    await person.picture('healing', 1000);
+    await person.picture('healing', 930);
   } finally {
     clearInterval(visitors);
     setBandwidth('auto');

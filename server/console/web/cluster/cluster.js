@@ -54,8 +54,8 @@ function poolCard(pool) {
     facts([
       [say.reads, say.losses(pool.more_losses_reads)],
       [say.writes, say.losses(pool.more_losses_writes)],
-      [say.degraded, degraded && number(degraded)],
-      [say.lost, pool.unreadable && number(pool.unreadable)],
+      [say.degraded, degraded && say.objectCount(degraded)],
+      [say.lost, pool.unreadable && say.objectCount(pool.unreadable)],
     ]),
     pool.system && h('small', say.systemHint),
     [pool.not_known, pool.advice].map(text => text && h('small', withCommands(sentence(text)))));

@@ -7,6 +7,7 @@ import { loading, missingHosts, poll, update } from './live.js';
 
 const POLL_MS = 5000;
 const OPEN_INTERVAL_LEAST_MS = 10000; // The rates of a shorter one would be noise.
+const DAY_POINTS_LEAST = 6; // With fewer, the page opens with the short range.
 const HEIGHT = 80;
 const say = words.plots;
 const RATES = ['bytes_in', 'bytes_out', 'requests', 'errors_5xx'];
@@ -80,6 +81,10 @@ export function trafficSection(signal) {
     try {
       const answer = await admin('GET', `traffic?range=${asked}`);
       if (asked !== range.value) return;
+      if (!data && asked === '24h' && answer.points.filter(Boolean).length < DAY_POINTS_LEAST) {
+        range.value = '5m';
+        return read();
+      }
       data = { points: pointsOf(answer), hosts: answer.hosts };
       choose(back);
     } catch (error) {
