@@ -7,8 +7,8 @@ static const struct cmd_option account_options[] = {
     {AT(canonical_id), "--canonical-id", "HEX", .repeats = true},
     {AT(policy), "--policy", "POLICY",
      "the key's inline policy: readwrite (all of the user's rights; the default), readonly, or a "
-     "list of buckets. photos=readwrite,logs=readonly gives access to only these buckets, whoever "
-     "owns them. An IAM policy in JSON, as \"$(cat FILE)\", restricts the key to what that policy "
+     "list of buckets. photos=readwrite,logs=readonly gives access to only these buckets, of any "
+     "owner. An IAM policy in JSON, as \"$(cat FILE)\", restricts the key to what that policy "
      "allows.",
      true},
     {AT(dialect), "--dialect", "DIALECT",

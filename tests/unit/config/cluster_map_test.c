@@ -228,7 +228,7 @@ Test(cluster_map, layouts_that_are_refused) {
   char *list[] = {(char *)"h0/d0", (char *)"h0/d9"}, *twice[] = {(char *)"h0/d0", (char *)"h0//d0"};
   b->pools[0].drives = list;
   b->pools[0].drive_count = 2;
-  cr_assert_not_null(strstr(refusal(b), "pools[p].drives: h0/d9 is no drive"));
+  cr_assert_not_null(strstr(refusal(b), "pools[p].drives: h0/d9 is not a drive"));
   b->pools[0].drives = twice;
   cr_assert_not_null(strstr(refusal(b), "pools[p].drives: h0//d0 is listed twice"));
   b->pools[0].drives = NULL;

@@ -145,7 +145,7 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"group delete staff ben", "`kofn group remove GROUP USER`"},
       {"user lsit", "Did you mean `kofn user list`?"},
       {"user REMOVE u", "Did you mean `kofn user remove`?"},
-      {"user frobnicate", "`rm`\n`kofn help user`"},
+      {"user frobnicate", "`rm`\nRun `kofn help user`"},
       {"drive remove d", "Did you mean `kofn cluster apply`?"},
       {"status -json", "Did you mean `--json`?"},
       {"trace --bukcet=b", "Did you mean `--bucket`?"},
