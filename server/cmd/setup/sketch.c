@@ -147,7 +147,7 @@ static bool refuse_url(struct sketch *s, const char *url) {
   const char *host = strstr(url, "://") + strlen("://"), *path = strchrnul(host, '/');
   const size_t len = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":/");
   const bool has_path = path[0] && path[1];
-  return refuse(s, "`%.300s` is a URL, not a host; write `%.*s%s%.300s`", url, (int)len, host,
+  return refuse(s, "`%.300s` is not a host but a URL; write `%.*s%s%.300s`", url, (int)len, host,
                 has_path ? ":" : "", has_path ? path : "");
 }
 

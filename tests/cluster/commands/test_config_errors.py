@@ -308,7 +308,7 @@ def test_every_field(cfg, text, table):
     pool = next(n for n, s, f, _ in known if s == "POOLS")
     at = next(n for n, s, f, _ in known if (s, f) == ("POOLS", "write_quorum")) + 1
     for value, line, words in (("x", at, "list"), ("[]", at, "list"), ("[d1]", at, "host id/drive name"),
-                               ("[n9/d1]", pool, "n9/d1 is no drive"), ("[n1/d1, n1/d1, n2/d1]", pool, "n1/d1")):
+                               ("[n9/d1]", pool, "n9/d1 is not a drive"), ("[n1/d1, n1/d1, n2/d1]", pool, "n1/d1")):
         broken = text.splitlines()
         broken.insert(at - 1, f"    drives: {value}")
         cfg.write("\n".join(broken)).refused(line, "pools[", "drives", words)

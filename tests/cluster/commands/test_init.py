@@ -53,7 +53,7 @@ def test_promises_the_space_that_the_status_shows(work):
 
 def test_refuses(work):
     for words, *args in (("n1 has no drive", *THREE), ("named twice", "n1", "N1", "/d"), ("named twice", "/d", "/d/"),
-                         ("not an absolute path", "--drives", "d1"), ("is a URL, not a host", "http://n1", "/d"),
+                         ("not an absolute path", "--drives", "d1"), ("is not a host", "http://n1", "/d"),
                          ("cannot reach", "localhost", "n2", "/d"), ("one range", "/d{a..b}"),
                          ("needs as many drives", *THREE, "/d", "--pool", "4+2"), ("K+M", "/d", "--pool", "4"),
                          ("would lose data", "n1", "n2", "/a", "/b", "--pool", "3+1"),

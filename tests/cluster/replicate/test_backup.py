@@ -46,7 +46,7 @@ def test_set_up(pair):
     assert far.get("vault", "secret").headers["x-amz-server-side-encryption"] == "AES256"
     assert b"<NoncurrentDays>9<" in far.request("GET", "/late?lifecycle").body
     assert "no copy" not in kofn(c, "status")
-    assert "is copied to far/NAME" in kofn(c, "replicate", "status")
+    assert "is replicated to far/NAME" in kofn(c, "replicate", "status")
 
     (c.dir / "copy").write_bytes(far.get("main-catalogs", far.list_keys("main-catalogs")[-1]).body)
     refusal = kofn(far, "catalog", "plan", c.dir / "copy", "--key-file", c.hosts[0].dir / "catalog.key", ends=2)
