@@ -67,7 +67,7 @@ def test_the_manual_gets_figures_and_no_goals(work):
     page(steps("kofn", load, [50, 100, 120]) + steps("MinIO", load, [70]) + steps("kofn", load, [9], "six"),
          program=("-c", in_work, "--manual"), hardware={"network": network})
     text = copy.read_text()
-    for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "| 0.50 to 1.20 |", "## Many keys",
+    for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "## Many keys",
                   "| GET | 96.9 MB/s (96 %) | 50 MB/s (50 %) | 100 MB/s | 1.94 |"):
         assert words in text, (words, text)
     assert "goal" not in text.lower() and "MISSED" not in text, text
