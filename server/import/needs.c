@@ -252,7 +252,7 @@ void import_needs_check(struct import_found *f, const struct import_needs *needs
   webhooks_check(&c);
   if (strcmp(variable(&c, "MINIO_API_ROOT_ACCESS"), "off") == 0)
     import_note(f, CATALOG_USERS, "root",
-                "MinIO has root access off, which is not carried over; `kofn key list` shows the "
+                "MinIO has root access disabled, which is not imported; `kofn key list` shows the "
                 "access keys of root in kofn");
   if (yaml->failed) f->err = -ENOMEM;
 }

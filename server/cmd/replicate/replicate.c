@@ -445,7 +445,7 @@ static void causes_advise(const struct causes *c, const json_t *target) {
                  "an object's bytes or metadata differ, write it again",
                  bucket);
   else
-    sentence_add(&s, "a resync will not change that, for the reasons above");
+    sentence_add(&s, "copying again will not change that, for the reasons above");
   fflush(stdout);
   fprintf(stderr, "kofn: %s is not known to be complete; %s\n", text_of(target, "to"), s.text);
 }
