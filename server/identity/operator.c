@@ -10,7 +10,7 @@ static struct policy_request request_of(const struct operator_asks *a, const cha
   s3_values_of_caller(v, s3_identity_keys_used(a->caller), a->caller, a->req, a->wall_ms);
   if (a->given) s3_values_override(v, a->given);
   return (struct policy_request){
-      .action = slice_str(action), .values = v->items, .value_count = v->count};
+      .action = slice_str(action), .values = v->items, .value_count = v->count, .bound = a->bound};
 }
 
 enum policy_verdict operator_judge(const struct operator_asks *a, const char *action,

@@ -11,6 +11,7 @@ struct operator_asks {
   const struct http_request *req;
   uint64_t wall_ms;
   const struct s3_values *given; /* of an explanation; may be NULL */
+  struct policy_bound bound;
 };
 
 /* Returns whether the principal is the user root, and not the stand-in of server.anonymous. */

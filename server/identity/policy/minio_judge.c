@@ -1,6 +1,7 @@
 /* minio_judge.c: decides whether one statement applies to a request, by MinIO's rules. */
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_actions.h"
+#include "server/identity/policy/policy_bound.h"
 #include "server/identity/policy/policy_cond.h"
 
 /* `path` is as in policy_request.minio. A bucket's policy sees the bucket without the slash, so
@@ -28,6 +29,7 @@ static bool resource_fits(const struct policy *p, const struct statement *s, str
 static bool covers_resource(const struct policy *p, const struct statement *s, struct slice path,
                             const struct policy_request *r) {
   if (s->minio.has_star && (!s->allow || s->resource_count == 0)) return true;
+  if (r->bound.side && policy_bound_varies(s, path, r)) return policy_bound_resource(p, s, path, r);
   return resource_fits(p, s, path, r) != s->not_resource;
 }
 
@@ -74,6 +76,7 @@ bool minio_statement_applies(const struct policy *p, const struct statement *s,
   if (p->of_bucket && !(s->minio.for_anonymous && r->principal.anonymous)) return false;
   if (!covers(p, s, r)) return false;
   for (const struct minio_condition *c = s->minio.conditions; c; c = c->next)
-    if (!minio_condition_holds(c, s->allow, r)) return false;
+    if (r->bound.side ? !policy_bound_assumes(r, s->allow) : !minio_condition_holds(c, s->allow, r))
+      return false;
   return !s->minio.aws_conditions || policy_cond_holds(s->minio.aws_conditions, s->allow, r, r);
 }

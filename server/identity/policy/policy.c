@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "server/http/token.h"
 #include "server/identity/policy/minio.h"
+#include "server/identity/policy/policy_bound.h"
 #include "server/identity/policy/policy_cond.h"
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/policy/policy_parsed.h"
@@ -368,7 +369,8 @@ static bool names_own_action(const struct statement *s, struct slice action) {
 }
 
 /* Variables stand in resources and conditions; in an action they are text in every version. */
-static bool statement_covers(const struct statement *s, const struct policy_request *r,
+static bool statement_covers(const struct policy *p, const struct statement *s,
+                             const struct policy_request *r,
                              const struct policy_request *variables) {
   if (r->action_row) {
     if (!rows_have(s->action_rows, r->action_row)) return false;
@@ -379,6 +381,8 @@ static bool statement_covers(const struct statement *s, const struct policy_requ
   } else if (some_fits(s->action, r->action) == s->not_action) {
     return false;
   }
+  if (r->bound.side && policy_bound_varies(s, r->resource, r))
+    return policy_bound_resource(p, s, r->resource, r);
   return resource_fits(s, r->resource, variables) != s->not_resource;
 }
 
@@ -386,7 +390,7 @@ static bool statement_speaks(const struct policy *p, const struct statement *s,
                              const struct policy_request *r) {
   if (p->dialect == DIALECT_MINIO) return minio_statement_applies(p, s, r);
   const struct policy_request *variables = p->variables ? r : NULL;
-  if (!statement_covers(s, r, variables)) return false;
+  if (!statement_covers(p, s, r, variables)) return false;
   if (s->principal &&
       principal_fits(s->principal, &r->principal, r->by_name && s->allow) == s->not_principal)
     return false;

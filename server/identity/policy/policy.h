@@ -29,6 +29,12 @@ struct policy_value {
   struct slice key, value; /* "aws:sourceip": lower case up to a '/', behind it as sent */
 };
 
+/* Turns a question about one request into one about a set of requests (policy_bound.h). */
+struct policy_bound {
+  enum { POLICY_EXACT, POLICY_AT_LEAST, POLICY_AT_MOST } side;
+  enum { POLICY_THIS_RESOURCE, POLICY_ANY_KEY, POLICY_ANY_BUCKET } scope;
+};
+
 struct policy_request {
   struct policy_principal principal;
   struct slice action;   /* "s3:GetObject" */
@@ -46,6 +52,7 @@ struct policy_request {
     struct slice path; /* "bucket/key", "bucket/", or "/" for the list of buckets */
     bool on_bucket;
   } minio;
+  struct policy_bound bound;
 };
 
 struct policy;

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/base/ip.h"
 #include "server/http/token.h"
+#include "server/identity/policy/policy_bound.h"
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/xml/read.h"
@@ -420,6 +421,10 @@ bool policy_cond_holds(const json_t *conditions, bool allows, const struct polic
     json_object_foreach(keys, key, values) {
       uint8_t room[KEY_MAX];
       struct slice lower = key_lower(slice_str(key), room, sizeof room);
+      if (r->bound.side && !policy_bound_decides(r, lower, values)) {
+        if (!policy_bound_assumes(r, allows)) return false;
+        continue;
+      }
       bool open = r->any_listing && key_traits(lower) == POLICY_LISTS;
       if (open ? !allows : !key_holds(&op, lower, values, r, variables)) return false;
     }

@@ -159,7 +159,8 @@ static void question_init(struct question *q, const struct s3_may *m, const char
                                  .values = m->values.items,
                                  .value_count = m->values.count,
                                  .by_name = mends_policy(action),
-                                 .any_listing = m->any_listing};
+                                 .any_listing = m->any_listing,
+                                 .bound = m->bound};
   q->minio = (struct s3_minio_check){NULL};
   if (!s3_identity_has_minio_policy(m->op->identity) &&
       !(m->settings && m->settings->policy_dialect == DIALECT_MINIO))

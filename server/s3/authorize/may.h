@@ -20,6 +20,7 @@ struct s3_may {
   bool deny_only;   /* The action needs no Allow. */
   bool is_target;   /* This is the decision about the request's own action. */
   bool any_listing; /* see policy_request */
+  struct policy_bound bound;
   void (*cb)(void *arg, int err);
   void *arg;
   struct s3_settings *settings;
