@@ -46,8 +46,10 @@ static struct admin_reply console_pools(struct console *c, struct http_request *
 static const struct route {
   const char *prefix;
   console_route_fn *run;
-} routes[] = {{"/s3", console_relay}, {"/host", console_admin},  {"/share", console_share},
-              {"/zip", console_zip},  {"/pools", console_pools}, {"/quota", console_quota}};
+} routes[] = {
+    {"/s3", console_relay},        {"/host", console_admin},    {"/share", console_share},
+    {"/zip", console_zip},         {"/pools", console_pools},   {"/quota", console_quota},
+    {"/buckets", console_buckets}, {"/object", console_object}, {"/rights", console_rights}};
 
 static _waits_ struct admin_reply route_serve(struct admin_call *call) {
   const struct route *route = call->route;

@@ -6,6 +6,9 @@
  *   /api/PASS/host/PATH            any request of the admin port, for operators
  *   GET /api/PASS/quota            use and quotas of the session's user and its buckets
  *   GET /api/PASS/pools            the pools that take buckets
+ *   GET /api/PASS/buckets          public access, lock, encryption and replication (buckets.c)
+ *   GET /api/PASS/object?...       a version's lock and public access (object.c)
+ *   GET /api/PASS/rights?...       the effective permissions of access keys (rights.c)
  *   GET /api/PASS/share?...        signs a link (share.c)
  *   POST /api/PASS/zip/BUCKET      streams folders and objects as one archive (zip.c)
  *

@@ -47,5 +47,6 @@ json_t *console_providers(const struct console *c);
 
 void console_file(struct http_request *req);
 console_route_fn console_relay, console_share, console_zip;
+console_route_fn console_buckets, console_object, console_rights;
 
 #endif

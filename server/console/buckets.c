@@ -1,0 +1,73 @@
+/* buckets.c: reports what the badges of buckets show, in one request for all of them.
+ *
+ *   GET buckets[?bucket=NAME] -> {NAME: {public, locked, encrypted, replicated, versioning, ...}}
+ *
+ * A member is missing if S3 would not show that setting to the session, and a bucket is missing if
+ * it could not be read. The page shows both as unknown. */
+#include "config/config.h"
+#include "server/console/access.h"
+#include "server/s3/authorize/authorize.h"
+#include "server/s3/meta/settings_document.h"
+#include "server/s3/replication/rules.h"
+
+struct report {
+  struct s3_op *viewer;
+  json_t *buckets;
+  bool by_name; /* A bucket that is shared by its policy is in no list, but can be opened. */
+};
+
+static bool encrypts(const struct s3_sse_rule *rule, const struct config *config) {
+  return rule->kind != S3_SSE_NONE && (!rule->implied || config->encryption.key_count > 0);
+}
+
+static bool replicates(const struct s3_replication *r) {
+  for (unsigned i = 0; r && i < r->target_count; i++)
+    if (r->targets[i].enabled) return true;
+  return false;
+}
+
+static _waits_ void report_bucket(void *arg, const struct access_target *t) {
+  const struct report *r = arg;
+  struct s3_op *v = r->viewer;
+  const struct s3_settings *s = t->settings;
+  if (!s3_may_know_bucket(v, t->bucket) && !(r->by_name && access_allowed(v, t, "s3:ListBucket")))
+    return;
+  json_t *entry = json_pack(
+      "{s:b, s:b}", "may_delete",
+      access_extent(v->s3, v->identity, t, "s3:DeleteObject") != EXTENT_NONE, "may_delete_version",
+      access_extent(v->s3, v->identity, t, "s3:DeleteObjectVersion") != EXTENT_NONE);
+  if (access_allowed(v, t, "s3:GetBucketPolicyStatus") ||
+      access_allowed(v, t, "s3:GetBucketPolicy"))
+    json_object_set_new(entry, "public", access_summary(v->s3, NULL, t));
+  if (access_allowed(v, t, "s3:GetBucketObjectLockConfiguration"))
+    json_object_set_new(entry, "locked", json_boolean(s->lock.on));
+  if (access_allowed(v, t, "s3:GetEncryptionConfiguration"))
+    json_object_set_new(entry, "encrypted", json_boolean(encrypts(&s->sse, v->s3->config)));
+  if (access_allowed(v, t, "s3:GetReplicationConfiguration"))
+    json_object_set_new(entry, "replicated", json_boolean(replicates(s->replication)));
+  const enum bucket_versioning versioning = t->bucket->versioning;
+  if (access_allowed(v, t, "s3:GetBucketVersioning"))
+    json_object_set_new(entry, "versioning",
+                        json_string(versioning == VERSIONING_ENABLED     ? "enabled"
+                                    : versioning == VERSIONING_SUSPENDED ? "suspended"
+                                                                         : "off"));
+  json_object_set_new(r->buckets, t->bucket->name, entry);
+}
+
+_waits_ struct admin_reply console_buckets(struct console *c, struct http_request *req,
+                                           struct s3_identity *key) {
+  char name[S3_BUCKET_NAME_MAX + 1];
+  const int err = admin_param_text(req, "bucket", name, sizeof name);
+  if (err < 0 && err != ERR_NOT_FOUND)
+    return admin_message(400, "the parameter bucket is not a bucket name");
+  _cleanup_free_ struct s3_op *viewer = access_viewer(c, req, key);
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  struct report r = {viewer, json_object(), name[0] != 0};
+  struct bucket_info bucket;
+  if (!r.by_name)
+    access_each_bucket(viewer->s3, report_bucket, &r);
+  else if (await_bucket_lookup_anew(&c->worker->objects, slice_str(name), &bucket) == 0 &&
+           await_settings(viewer->s3, &bucket, &settings) == 0)
+    report_bucket(&r, &(struct access_target){&bucket, settings});
+  return admin_json(200, r.buckets);
+}
