@@ -78,12 +78,15 @@ def obey(c, order, env):
 
 
 def with_provider(c):
-    """Restarts the hosts with a remote, and a provider that single_sign_on.mjs starts. Returns their variables."""
+    """Restarts the hosts with a remote, a webhook and single_sign_on.mjs's provider. Returns their variables."""
     issuer = f"http://127.0.0.1:{free_ports(1)[0]}"
     fields = {"NAME": "sso", "ISSUER": issuer, "CLIENT_ID": "console", "CLIENT_SECRET": "the: secret",
               "USER_CLAIM": "email", "POLICY_CLAIM": "policy"}
     c.stop()
     remote = {f"KOFN_REMOTES_0_{name.upper()}": value for name, value in sites.remote("self", c).items()}
+    webhooks = json.dumps([{"name": "thumbnails", "url": f"{issuer}/events"}])
+    for host in c.hosts:
+        host.config.write_text(f"{host.config.read_text()}\nwebhooks: {webhooks}\n")
     env = remote | {f"KOFN_OPENID_0_{name}": value for name, value in fields.items()}
     c.wait_ready([host.start(env) for host in c.hosts])
     return env

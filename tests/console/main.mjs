@@ -7,12 +7,15 @@ import * as managing from './managing.mjs';
 import * as objects from './objects.mjs';
 import * as organising from './organising.mjs';
 import { Person, bed, library } from './person.mjs';
+import * as protection from './protection.mjs';
 import * as quota from './quota.mjs';
 import * as replication from './replication.mjs';
 import * as rights from './rights.mjs';
+import * as settings from './settings.mjs';
 import * as singleSignOn from './single_sign_on.mjs';
 
-const scenes = [firstDay, objects, organising, managing, rights, quota, replication, singleSignOn, cluster, growing]
+const scenes = [firstDay, objects, organising, managing, settings, protection, rights, quota,
+  replication, singleSignOn, cluster, growing]
   .flatMap(Object.entries).filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({

@@ -70,20 +70,20 @@ export async function bucketList(person, page) {
   const input = topology.replace('hosts:\n', '  - {name: cold, k: 4, m: 2}\nhosts:\n');
   execFileSync(process.env.KOFN_BIN, ['cluster', 'apply', '-', host.admin], { input });
   await person.signIn();
-  await make('list-kept', () => person.field('Keep older versions').check());
+  await make('list-kept', () => person.field('Enable versioning').check());
   await person.role('heading', 'list-kept').waitFor();
   assert.match((await s3('GET', '/list-kept?versioning')).text, /Enabled/);
   await make('list-safe', async () => {
-    await person.field('Allow object lock').check();
+    await person.field('Enable object lock').check();
     await person.field('Pool').selectOption('cold · 4+2');
     await person.audit('new-bucket');
   });
   await person.role('heading', 'list-safe').waitFor();
   assert.match((await s3('GET', '/list-safe?object-lock')).text, /Enabled/);
-  await make('list-kept', () => person.field('Allow object lock').check());
-  await person.sees('There is a bucket list-kept already.');
+  await make('list-kept', () => person.field('Enable object lock').check());
+  await person.sees('The bucket list-kept already exists.');
   await person.confirm('Cancel');
-  await person.role('row', /^list-kept Versions root default 0 B/).waitFor();
+  await person.role('row', /^list-kept Versioned root default 0 B/).waitFor();
   await person.audit('bucket-list');
   await page.getByRole('searchbox').fill(' COLD list');
   await person.role('link', 'list-kept').waitFor({ state: 'detached' });
@@ -97,7 +97,7 @@ export async function minioBucket(person) {
   await person.opens('moved');
   await person.follow('Settings');
   const region = person.region('Policy');
-  await person.sees('Dialect minio', region);
+  await person.sees('MinIO dialect', region);
   const statement = [{ Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::moved/*' }];
   await region.getByRole('textbox').fill(JSON.stringify({ Version: '2012-10-17', statement }));
   await person.press(/^Add/, region);
@@ -113,26 +113,19 @@ export async function settings(person, page) {
     await person.press('Save', person.region(title));
     await person.sees(answer, person.region(title));
   };
-  const editors = [
-    ['Lifecycle', 'MalformedXML', 'Names that begin with', 'a <b> & c', /a &lt;b&gt; &amp; c.*<NoncurrentDays>30/s],
-    ['Policy', 'MalformedPolicy', 'Names that begin with', 'open?/', /rules\/open\$\{\?\}\/\*/],
-    ['CORS', 'MalformedXML', 'Website', 'https://example.org/', /example.org</],
-  ];
+  const editor = person.region('Policy').getByRole('textbox');
   await person.opens('rules');
   await s3('PUT', '/rules?encryption', '<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes>' +
     '<EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>');
   await person.follow('Settings');
-  for (const [title, error, label, value] of editors) {
-    const editor = person.region(title).getByRole('textbox');
-    await editor.fill('<wrong');
-    await save(title, error);
-    await editor.clear();
-    await person.press(/^Add/, person.region(title));
-    await person.field(label).fill(value);
-    await person.confirm('Add');
-    await save(title);
-  }
-  await person.field('Encrypt new objects').selectOption('With a named key (SSE-KMS)');
+  await editor.fill('<wrong');
+  await save('Policy', 'MalformedPolicy');
+  await editor.clear();
+  await person.press('Add public read access');
+  await person.field('Prefix').fill('open?/');
+  await person.confirm('Add');
+  await save('Policy');
+  await person.field('Default encryption').selectOption('With a named key (SSE-KMS)');
   await person.field('Key name').fill('first');
   await save('Encryption');
   assert.match((await s3('GET', '/rules?encryption')).text, /SSE-C/);
@@ -140,14 +133,11 @@ export async function settings(person, page) {
   await page.reload();
   assert.equal(await person.field('Key name').inputValue(), 'first');
   await person.audit('settings');
-  for (const [title, , , , stored] of editors) {
-    const read = () => s3('GET', `/rules?${title.toLowerCase()}`);
-    await save(title); // What the editor has loaded must be fit to save again.
-    assert.match((await read()).text, stored);
-    await person.region(title).getByRole('textbox').clear();
-    await save(title);
-    assert.equal((await read()).status, 404);
-  }
+  await save('Policy'); // What the editor has loaded must be fit to save again.
+  assert.match((await s3('GET', '/rules?policy')).text, /rules\/open\$\{\?\}\/\*/);
+  await editor.clear();
+  await save('Policy');
+  assert.equal((await s3('GET', '/rules?policy')).status, 404);
   await person.press('Delete bucket');
   await person.press('Delete', person.dialog);
   await person.sees('BucketNotEmpty');
@@ -164,9 +154,9 @@ export async function users(person, page) {
   await person.field('Display name (optional)').fill('<b>"Anna"</b>');
   await person.confirm('Create');
   await person.sees('<b>"Anna"</b>');
-  await person.press('New key', person.region('anna'));
-  await person.field('The key may').selectOption('Follow its own policy');
-  await person.field('Policy of the key').fill('shared=readonly');
+  await person.press('New access key', person.region('anna'));
+  await person.field('Permissions').selectOption('Inline policy');
+  await person.field('Inline policy').fill('shared=readonly');
   await person.press('Create');
   const [key, secret] = [await person.field('Access key').inputValue(), await person.field('Secret key').inputValue()];
   await person.confirm('Close');
@@ -178,7 +168,7 @@ export async function users(person, page) {
   await anna.field('Name').fill('shared');
   await anna.confirm('Open');
   await anna.sees('readme');
-  assert.equal(await anna.role('link', /Cluster|Users|Groups|Policies|My keys/).count(), 0);
+  assert.equal(await anna.role('link', /Cluster|Users|Groups|Policies|Access keys/).count(), 0);
   await anna.choose('Upload files', file('mine', randomBytes(3 << 20)));
   await anna.sees('AccessDenied');
   await person.press(`Disable ${key}`);

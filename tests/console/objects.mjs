@@ -195,7 +195,7 @@ export async function tagsAndMetadata(person, page) {
   await person.sees('Saved', tags);
   await person.press('Add', metadata);
   await save(metadata, 'two words', 'x');
-  await person.sees('cannot be used', metadata);
+  await person.sees('is not valid', metadata);
   await save(metadata, 'note', `"山" ${MARKUP}`);
   await person.sees('Saved', page.locator('#notice'));
   await page.reload();
@@ -216,12 +216,12 @@ export async function versions(person, page) {
   const rows = person.region('Versions').getByRole('row');
   await person.opens('history', { 'note.txt': 'first draft' });
   await person.follow('Settings');
-  await person.field('Keep older versions').check();
+  await person.field('Enable versioning').check();
   await person.press('Save', person.region('Versioning'));
   await person.sees('Saved');
   await person.follow('history');
   await person.choose('Upload files', file('note.txt', 'second draft'));
-  await person.sees('already there');
+  await person.sees('already exists');
   assert.equal(await current(), 'first draft');
   await person.press('Replace existing');
   await person.sees('Uploaded 1 file');
@@ -240,7 +240,7 @@ export async function versions(person, page) {
   await person.role('button', 'Delete').first().click();
   await person.confirm('Delete');
   await person.sees('Nothing here yet');
-  await person.field('Show versions and deleted files').check();
+  await person.field('Show versions').check();
   await person.follow('note.txt');
   await person.press('Restore', rows.nth(3));
   await person.sees('second draft');
@@ -282,13 +282,12 @@ export async function importedVersions(person) {
   assert.equal((await s3('GET', `/imported/note.txt?versionId=${encodeURIComponent(id(21))}`)).status, 404);
 }
 
-export async function lockedVersion(person) {
-  await s3('PUT', '/locked', '', { 'x-amz-bucket-object-lock-enabled': 'true' });
-  await s3('PUT', '/locked/deed', '', { 'x-amz-object-lock-legal-hold': 'ON', 'x-amz-checksum-crc32': 'AAAAAA==' });
-  await person.signIn();
-  await person.follow('locked');
-  await person.follow('deed');
-  await person.press('Delete', person.region('Versions'));
-  await person.press('Delete', person.dialog);
-  await person.sees(/AccessDenied.*could not be deleted. deed/, person.dialog);
+export async function typedAddress(person, page) {
+  await person.opens('addressed', { '2026/trip/10.png': 'x', '%C3%BC%20~%2B/20.png': 'x' });
+  for (const [prefix, title, name] of [['2026%2Ftrip%2F', 'trip', '10.png'], ['%c3%bc %7E+/', 'ü ~+', '20.png'],
+    ['%32026/trip', 'trip', '10.png']]) {
+    await page.goto(`${host.console}/#objects?bucket=addressed&prefix=${prefix}`);
+    await person.role('heading', title).waitFor();
+    await person.role('link', name).waitFor();
+  }
 }

@@ -22,7 +22,7 @@ export async function restoring(person, page) {
   await each('DELETE', ['work/twice%01']);
   await s3('PUT', '/undo/draft', 'spoilt');
   await person.opens('undo');
-  await person.field('Show versions and deleted files').check();
+  await person.field('Show versions').check();
   await person.sees('note2');
   await person.tick('work/', 'draft');
   await page.getByLabel('Select note', { exact: true }).first().check();
@@ -36,7 +36,7 @@ export async function restoring(person, page) {
   await page.clock.setFixedTime(Date.now() + 2 * 3600e3);
   for (const [age, outcome] of [['In the last hour', 'nothing to restore'], ['In the last day', 'Restored 1 object']]) {
     await person.press('Restore this folder');
-    await person.field('In folders, restore what was deleted').selectOption(age);
+    await person.field('In folders, restore objects deleted').selectOption(age);
     await person.confirm('Restore');
     await person.sees(outcome);
   }
@@ -75,10 +75,10 @@ export async function moving(person, page) {
   await person.opens('here', { 'a/taken': 'ours', 'a/b%2B%E9': 'odd', 'a/..%2Fup': 'up', 'a/busy': 'old', file: 'f' });
   const before = await contents('here');
   await person.tick('a/');
-  await send('Move', { 'Into the folder': 'a/inner' });
-  await refused('Nothing can go onto itself');
+  await send('Move', { 'Destination folder': 'a/inner' });
+  await refused('cannot be copied onto or into itself');
   await person.tick('a/', 'file');
-  await send('Copy', { 'To the bucket': 'there', 'Into the folder': '/copies/' });
+  await send('Copy', { 'Destination bucket': 'there', 'Destination folder': '/copies/' });
   await person.sees('Copied 5 objects');
   await listedAnew();
   assert.deepEqual(await contents('here'), before);
@@ -90,10 +90,10 @@ export async function moving(person, page) {
     await route.continue();
   });
   await person.tick('a/');
-  await send('Move', { 'To the bucket': 'there', 'Into the folder': 'in' });
-  await person.sees('a/busy was changed meanwhile.');
+  await send('Move', { 'Destination bucket': 'there', 'Destination folder': 'in' });
+  await person.sees('a/busy was modified in the meantime.');
   await person.audit('move');
-  await refused('a/taken would replace a file');
+  await refused('a/taken would overwrite an existing object');
   assert.deepEqual(await contents('here'), { 'a/busy': 'new', 'a/taken': 'ours', 'file': 'f' });
   const there = await contents('there');
   assert.deepEqual(['taken', 'b%2B%E9', '../up'].map(name => there[`in/a/${name}`]), ['theirs', 'odd', 'up']);

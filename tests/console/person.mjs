@@ -117,7 +117,7 @@ export class Person {
 
   async share(time = '1 hour') {
     await this.press('Share');
-    await this.field('The link works for').selectOption(time);
+    await this.field('Expires after').selectOption(time);
     await this.press('Create link');
     await this.press('Copy');
     await this.sees('Copied');

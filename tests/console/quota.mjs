@@ -38,7 +38,7 @@ export async function quota(person, page) {
   await person.confirm('Save');
   await person.sees('0 of 1 object', person.region('quentin'));
   await person.audit('quota-of-user');
-  await person.press('New key', person.region('quentin'));
+  await person.press('New access key', person.region('quentin'));
   await person.press('Create', person.dialog);
   const secret = await person.field('Secret key').inputValue();
   const key = await person.field('Access key').inputValue();

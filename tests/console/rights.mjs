@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { Person, host, s3 } from './person.mjs';
 
 async function newKey(person, within, fields = {}) {
-  await person.press('New key', within);
+  await person.press('New access key', within);
   for (const [label, value] of Object.entries(fields)) await person.field(label).fill(value);
   await person.press('Create');
   const pair = [await person.field('Access key').inputValue(), await person.field('Secret key').inputValue()];
@@ -26,7 +26,7 @@ export async function rights(person, page) {
   await person.field('Name').fill('readonly');
   await person.field('Policy (JSON)').fill('{"Statement": [');
   await person.press('Create');
-  await person.sees('There is a policy readonly already.');
+  await person.sees('The policy readonly already exists.');
   await person.field('Name').fill('team-readers');
   await person.press('Create');
   await person.dialog.getByRole('alert').filter({ hasNotText: 'already' }).waitFor();
@@ -58,14 +58,14 @@ export async function rights(person, page) {
   await olga.signIn(...pair);
   await olga.role('link', 'team').waitFor();
   assert.equal(await olga.role('link', /Cluster|Users|Groups|Policies/).count(), 0);
-  await olga.follow('My keys');
-  const own = await newKey(olga, undefined, { 'Name (optional)': '<b>backup', 'Last day (optional)': '2099-03-04' });
+  await olga.follow('Access keys');
+  const own = await newKey(olga, undefined, { 'Name (optional)': '<b>backup', 'Expiry date (optional)': '2099-03-04' });
   await olga.role('row', /^<b>backup .* 4 Mar 2099, 23:59/).waitFor();
   assert.equal(await olga.page.locator('tbody tr').count(), 2);
   await olga.audit('own-keys');
   await becomes(own, 200);
   await olga.press(`Edit ${own[0]}`);
-  await olga.field('Last day (optional)').clear();
+  await olga.field('Expiry date (optional)').clear();
   await olga.confirm('Save');
   await olga.role('row', /^<b>backup .* Never/).waitFor();
   await olga.press(`Delete ${own[0]}`);
@@ -73,7 +73,7 @@ export async function rights(person, page) {
   await becomes(own, 403);
 
   await person.follow('Users');
-  await person.press('Rights of olga@example.org');
+  await person.press('Permissions of olga@example.org');
   await person.field('diagnostics').check();
   await person.confirm('Save');
   await person.sees('diagnostics', person.region('olga@example.org'));

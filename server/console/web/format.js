@@ -34,6 +34,9 @@ export const decode = key => key.replace(/(%[0-9a-f]{2})+/gi,
 // Returns one character for each byte, so that keys compare as they do in a list.
 export const rawOf = key => key.replace(/%([0-9a-f]{2})/gi, (_, digits) => String.fromCharCode(parseInt(digits, 16)));
 
+// Returns a key in the one encoding that lists use, whichever of its bytes were escaped.
+export const canonical = key => rawOf(key).replace(/[^\w.~/-]/g, c => `%${hex(c).padStart(2, '0')}`);
+
 // Control characters and marks that reverse the text become visible, so that one name cannot pass for another.
 export const shown = key => decode(key)
   .replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c => `<U+${hex(c).padStart(4, '0')}>`);

@@ -1,6 +1,6 @@
 // places.js: the addresses of the console's pages, "#PAGE?NAME=VALUE", and the ways between them.
 import { queryOf } from './api.js';
-import { encode, shown } from './format.js';
+import { canonical, encode, shown } from './format.js';
 import { button, empty, fault, fill, h, input } from './ui.js';
 import { words } from './words.js';
 
@@ -8,11 +8,11 @@ const PAGE_ITEMS = 100;
 
 export const linkTo = (page, values) => `#${page}${queryOf(values)}`;
 
-// The values stay encoded. A foreign link may hold any character, so the rest of them is encoded here.
+// The values stay encoded. A typed address may escape more or fewer characters than a list does.
 export function here() {
   const [, page, query] = location.hash.match(/^#?([^?]*)\??(.*)/);
   const values = Object.fromEntries([...query.matchAll(/(\w+)=([^&]*)/g)]
-    .map(([, name, value]) => [name, encode(value).replace(/%25(?=[0-9a-f]{2})/gi, '%')]));
+    .map(([, name, value]) => [name, canonical(encode(value).replace(/%25(?=[0-9a-f]{2})/gi, '%'))]));
   if (!/^\w[\w.-]*$/.test(values.bucket ?? '')) delete values.bucket;
   return { page, values };
 }

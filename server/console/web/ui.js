@@ -65,6 +65,10 @@ export function heading(title, ...actions) {
   return h('div.heading', h('h1', { tabindex: -1 }, title), h('div.row', actions));
 }
 
+export function badgedHeading(title, badges, ...actions) {
+  return h('div.heading', h('div.row', h('h1', { tabindex: -1 }, title), badges), h('div.row', actions));
+}
+
 export function field(label, control, hint) {
   control.id = `field-${++lastId}`;
   if (hint) control.setAttribute('aria-describedby', `${control.id}-hint`);
@@ -151,6 +155,27 @@ export function later(load) {
   const element = h('div.stack', h('p.muted', { 'aria-busy': 'true' }, words.loading));
   load().then(content => fill(element, content), error => fill(element, fault(error)));
   return element;
+}
+
+// Returns editable rows of a name and a value, the button that adds one, and a function that reads them.
+export function pairRows(pairs, label) {
+  const rows = h('div.stack');
+  const add = button(label, () => addRow(['', '']).firstChild.focus());
+
+  function addRow([name, value]) {
+    const remove = () => {
+      row.remove();
+      add.focus();
+    };
+    const row = h('div.pair',
+      input({ value: name, required: true, 'aria-label': words.name, placeholder: words.name }),
+      input({ value, 'aria-label': words.value, placeholder: words.value }),
+      button('×', remove, { 'aria-label': words.object.removePair(name) }));
+    return rows.appendChild(row);
+  }
+
+  pairs.forEach(addRow);
+  return { rows, add, read: () => [...rows.children].map(({ children: [name, value] }) => [name.value, value.value]) };
 }
 
 export function copyField(label, value) {

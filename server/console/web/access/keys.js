@@ -2,6 +2,7 @@
 import { admin, may, session } from '../api.js';
 import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
 import { date, day, encode } from '../format.js';
+import { permissionCells } from './permissions.js';
 import {
   ask, badge, button, copyField, dialog, field, h, heading, hidden, input, later, refresh, select, table,
 } from '../ui.js';
@@ -83,14 +84,30 @@ function keyControls(key) {
     switches(key, key.access_key, path, say.warning, { mayDisable, mayDelete: own || may('RemoveServiceAccount') })];
 }
 
-export function keyTable(keys) {
+// MinIO's dialect accepts documents that are not strict JSON.
+function indented(policy) {
+  try {
+    return JSON.stringify(JSON.parse(policy), null, 2);
+  } catch {
+    return policy;
+  }
+}
+
+function inlinePolicy({ policy }) {
+  if (!isDocument(policy)) return policy !== 'readwrite' && h('small', `${say.custom}: ${policy}`);
+  return h('details', h('summary', say.custom), h('pre.names', { tabindex: 0 }, indented(policy)));
+}
+
+export function keyTable(keys, userEnabled = true) {
   if (!keys.length) return h('p.muted', say.none);
-  const columns = [[words.accessKey], [words.created, 'figure wide'], [say.ends, 'figure wide'],
+  const columns = [[say.column], [words.created, 'figure wide'], [say.ends, 'figure wide'],
     [hidden(words.actions), 'actions']];
-  return h('div.keys', table(columns, keys.map(key => [
+  const permissions = permissionCells(keys, userEnabled);
+  return h('div.keys', table(columns, keys.map((key, i) => [
     [key.name && [h('strong', h('bdi', key.name)), ' '], h('code', key.access_key), stateOf(key),
       key.expired && badge(say.ended), isDocument(key.policy) && dialectBadge(key),
-      h('small', say.policies[key.policy] ?? key.policy), warningsOf(key)],
+      permissions[i], key.expires && h('small.narrow', `${say.ends}: ${date(key.expires)}`),
+      inlinePolicy(key), warningsOf(key)],
     key.created && day(key.created),
     key.expires ? date(key.expires) : say.never,
     h('div.row', keyControls(key)),
@@ -99,7 +116,7 @@ export function keyTable(keys) {
 
 async function ownKeys() {
   const { keys } = await admin('GET', `keys?user=${encode(session.user)}`);
-  return h('div.card', keyTable(keys));
+  return [h('div.card', keyTable(keys)), h('small', words.permissions.hint)];
 }
 
 export const keysPage = () => [

@@ -4,12 +4,13 @@ import { dialectBadge, dialectField } from './dialects.js';
 import { encode } from '../format.js';
 import { askKey, keyTable, stateOf, switches } from './keys.js';
 import { filtered } from '../places.js';
-import { attached, mayAttach, picker } from './policies.js';
+import { attached, mayAttach, picker, someOf } from './policies.js';
 import { allUse, askUserQuota, use, useOfUser } from '../buckets/quota.js';
-import { ask, badge, button, checkbox, field, h, heading, input, later, refresh } from '../ui.js';
+import { ask, badge, button, checkbox, field, fill, h, heading, input, later, refresh } from '../ui.js';
 import { words } from '../words.js';
 
 const say = words.users;
+const expanded = new Set(); // names of users, whose rows stay open when the list is redrawn
 
 const pathOf = user => `users?name=${encode(user.name)}`;
 
@@ -46,6 +47,7 @@ function askUser() {
   ask(say.add, [field(words.name, name), field(say.fullName, fullName), rights], words.create, async () => {
     const names = { name: name.value.trim(), display_name: fullName.value || undefined };
     await admin('POST', 'users', { ...names, ...readRights() });
+    expanded.add(names.name);
     refresh();
   });
 }
@@ -70,28 +72,46 @@ function userControls(user) {
   ];
 }
 
-function userCard(user, keys, held) {
-  return h('section.card', { 'aria-label': user.name },
-    h('div.heading',
-      h('div', h('h2', user.name, stateOf(user), dialectBadge(user)),
-        user.display_name !== user.name && h('small', user.display_name)),
-      h('div.row', userControls(user),
-        may('SetBucketQuota')
-          && button(words.quota.title, () => askUserQuota(user.name), { 'aria-label': words.quota.ofUser(user.name) }),
-        may('CreateServiceAccount') && button(words.keys.add, () => askKey(user.name)))),
-    attached(words.groups.title, user.groups), attached(words.policies.title, user.policies),
-    held && use(held),
-    keys && keyTable(keys.filter(key => key.user === user.name)));
+const userDetails = (user, keys, held) => [
+  h('div.row', userControls(user),
+    may('SetBucketQuota')
+      && button(words.quota.title, () => askUserQuota(user.name), { 'aria-label': words.quota.ofUser(user.name) }),
+    may('CreateServiceAccount') && button(words.keys.add, () => askKey(user.name))),
+  attached(words.groups.title, user.groups), attached(words.policies.title, user.policies),
+  held && use(held),
+  keys && keyTable(keys, user.enabled),
+];
+
+// The details are drawn when the row opens, because the server evaluates each key for every bucket.
+function userRow(user, keys, held) {
+  const body = h('div.stack');
+  const ontoggle = ({ target: { open } }) => {
+    expanded[open ? 'add' : 'delete'](user.name);
+    fill(body, open && userDetails(user, keys, held));
+  };
+  return h('section.user', { 'aria-label': user.name }, h('details', { open: expanded.has(user.name), ontoggle },
+    h('summary',
+      h('span.row', h('strong', user.name), user.display_name !== user.name && h('small', user.display_name),
+        stateOf(user), dialectBadge(user)),
+      h('span.muted.one-line.wide', someOf([...user.policies ?? [], ...user.groups?.map(words.policies.group) ?? []])),
+      keys && h('small', say.keys(keys.length))),
+    body));
 }
 
 async function accounts() {
   const answers = await Promise.all(
     [admin('GET', 'users'), may('ListServiceAccounts') ? admin('GET', 'keys') : {}, allUse()]);
   const [{ users }, { keys }, held] = answers;
-  const textsOf = user => [user.name, user.display_name, user.groups, user.policies];
-  const draw = found => h('div.stack', found.map(user => userCard(user, keys, useOfUser(held, user.canonical_id))));
+  // Only root is shown root's keys.
+  const listed = keys ? users.filter(user => user.name !== 'root' || keys.some(key => key.user === 'root')) : [];
+  const keysOf = new Map(listed.map(user => [user.name, []]));
+  keys?.forEach(key => keysOf.get(key.user)?.push(key));
+  const textsOf = user =>
+    [user.name, user.display_name, user.groups, user.policies, keysOf.get(user.name)?.map(key => key.access_key)];
+  const draw = found => found.map(user => userRow(user, keysOf.get(user.name), useOfUser(held, user.canonical_id)));
   return [
-    filtered(users, say.filter, textsOf, draw, 'div').element,
+    filtered(users, say.filter, textsOf, draw).element,
+    keys && h('small', words.permissions.hint),
     answers.some(answer => answer.truncated) && h('p.muted', words.truncated),
   ];
 }

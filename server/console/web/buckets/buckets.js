@@ -3,6 +3,7 @@ import { admin, all, leaf, may, pools, queryOf, s3, s3Xml, tag, text } from '../
 import { bytes, day, encode } from '../format.js';
 import { readStatus } from '../cluster/health.js';
 import { filtered, linkTo } from '../places.js';
+import { badges, readStates, readTargets } from './badges.js';
 import { allUse, use } from './quota.js';
 import {
   ask, badge, button, checkbox, empty, field, fill, h, heading, icon, input, later, progress, table,
@@ -83,16 +84,16 @@ function draw(buckets) {
   const columns = [[words.name], ...detailed ? [[say.owner, 'wide'], [say.pool, 'wide']] : [], [say.holds],
     [words.created, 'figure wide']];
   return table(columns, buckets.map(({ name, made, cells }) => [
-    [h('a.entry', { href: linkTo('objects', { bucket: name }) }, icon('bucket'), h('strong', name)), cells.kind],
+    h('div.row', h('a.entry', { href: linkTo('objects', { bucket: name }) }, icon('bucket'), h('strong', name)),
+      cells.badges, cells.kind),
     ...detailed ? [cells.owner, cells.pool] : [],
     cells.held,
     day(made),
   ]));
 }
 
-function describe(cells, { owner, pool, versioning, lock, dialect }) {
-  fill(cells.kind, lock ? badge(say.locked) : versioning === 'enabled' && badge(say.versioned),
-    dialect === 'minio' && badge(say.minio));
+function describe(cells, { owner, pool, dialect }) {
+  fill(cells.kind, dialect === 'minio' && badge(words.dialects.minio));
   fill(cells.owner, owner);
   fill(cells.pool, pool);
 }
@@ -101,18 +102,25 @@ function describe(cells, { owner, pool, versioning, lock, dialect }) {
 async function bucketList() {
   const buckets = await listBuckets();
   if (!buckets.length) return empty('bucket', say.none, say.noneHint);
-  for (const bucket of buckets) bucket.cells = { kind: h('span'), owner: h('span'), pool: h('span'), held: h('span') };
+  for (const bucket of buckets) {
+    bucket.cells = { badges: h('span.badges', h('small', words.loading)), kind: h('span.badges'), owner: h('span'),
+      pool: h('span'), held: h('span') };
+  }
   const cellsOf = new Map(buckets.map(({ name, cells }) => [name, cells]));
   const join = (entries, show) => entries.filter(({ name }) => cellsOf.has(name))
     .forEach(entry => show(cellsOf.get(entry.name), entry));
-  const { element, refilter } = filtered(buckets, may('DataUsageInfo') ? say.filterAll : words.filter,
-    ({ name, cells }) => [name, cells.owner.textContent, cells.pool.textContent], draw);
+  const { element, refilter } = filtered(buckets, may('DataUsageInfo') ? say.filterAll : say.filter,
+    ({ name, cells }) => [name, ...[cells.owner, cells.pool, ...cells.badges.children].map(cell => cell.textContent)],
+    draw);
   element.ariaBusy = 'true';
   Promise.allSettled([
+    Promise.all([readStates(), readTargets()]).then(([states, targets]) =>
+      join(buckets, (cells, { name }) => fill(cells.badges, badges(states.get(name), targets.get(name)))))
+      .then(refilter),
     allUse().then(answer => join(answer.buckets, (cells, entry) => fill(cells.held, use(entry)))),
     may('DataUsageInfo') && readDetails().then(entries => join(entries, describe)).then(refilter),
   ]).then(() => { element.ariaBusy = null; });
-  return element;
+  return [element, h('small', words.badges.hint)];
 }
 
 function capacity() {

@@ -1,83 +1,14 @@
-// documents.js: the editors of lifecycle, policy and CORS. Each holds S3's own document, and the server judges it.
-// A small form writes the usual rules, so that a person need not know the syntax.
-import { admin, leaf, may, queryOf, s3, tag } from '../api.js';
-import { sentence } from '../format.js';
-import { ask, button, field, fill, form, h, input, select } from '../ui.js';
+// documents.js: reads and writes a bucket's settings, and shows one as a list of rules with a form for each.
+//
+// Saving one rule sends the others back unchanged. A form opens only if it reproduces every value of the stored
+// rule; otherwise the rule is edited as XML.
+import { s3, tag } from '../api.js';
+import { ask, button, field, fill, h, notify } from '../ui.js';
 import { words } from '../words.js';
+import { indentXml, sameValues, treeOf, xmlOf } from './xml.js';
 
-const indentJson = value => JSON.stringify(value, null, 2);
-
-// Puts each element on a line of its own. The text of an element stays exactly as it is.
-function indentXml(xml) {
-  let depth = 0;
-  return (xml.replace(/<\?.*?\?>/, '').match(/<\w+>[^<]*<\/\w+>|<[^>]*>|[^<\s][^<]*/g) ?? []).map(piece => {
-    if (piece.startsWith('</')) depth = Math.max(depth - 1, 0);
-    const line = '  '.repeat(depth) + piece;
-    if (/^<\w[^<]*[^/]>$/.test(piece)) depth++;
-    return line;
-  }).join('\n');
-}
-
-function withRule(xml, root, rule) {
-  const before = xml.trim() || tag(root);
-  const end = before.lastIndexOf(`</${root}>`);
-  if (end < 0) throw new Error(words.settings.noEnd(root));
-  return indentXml(before.slice(0, end) + rule + before.slice(end));
-}
-
-function lifecycleRule() {
-  const say = words.lifecycle;
-  const counters = {
-    Expiration: 'Days',
-    NoncurrentVersionExpiration: 'NoncurrentDays',
-    AbortIncompleteMultipartUpload: 'DaysAfterInitiation',
-  };
-  const kind = select(say.kinds);
-  const days = input({ type: 'number', min: 1, value: 30, required: true });
-  const prefix = input();
-  return {
-    fields: [field(say.kind, kind), field(say.days, days), field(words.prefix, prefix, words.prefixHint)],
-    addTo: xml => withRule(xml, 'LifecycleConfiguration', tag('Rule', leaf('Status', 'Enabled'),
-      tag('Filter', leaf('Prefix', prefix.value)), tag(kind.value, leaf(counters[kind.value], days.valueAsNumber)))),
-  };
-}
-
-function corsRule() {
-  const say = words.cors;
-  const origin = input({ required: true });
-  const methods = select({ 'GET HEAD': say.read, 'GET HEAD PUT POST DELETE': say.write });
-  return {
-    fields: [field(say.origin, origin, say.originHint), field(say.methods, methods)],
-    addTo: xml => withRule(xml, 'CORSConfiguration', tag('CORSRule',
-      leaf('AllowedOrigin', origin.value.trim().replace(/\/$/, '')),
-      methods.value.split(' ').map(method => leaf('AllowedMethod', method)),
-      leaf('AllowedHeader', '*'), leaf('ExposeHeader', 'ETag'))),
-  };
-}
-
-function policyRule(bucket, dialect) {
-  const prefix = input();
-  return {
-    fields: [h('p', words.policy.warning), field(words.prefix, prefix, words.prefixHint)],
-    addTo(json) {
-      const policy = json.trim() ? JSON.parse(json) : { Version: '2012-10-17' };
-      // A wildcard or a variable in the name would open more than the person has named.
-      // The dialect minio cannot escape them.
-      if (dialect === 'minio' && /[*?]|\${/.test(prefix.value)) throw new Error(words.policy.wildcard);
-      const Resource = `arn:aws:s3:::${bucket}/${prefix.value.replace(/[*?]|\$(?={)/g, c => `\${${c}}`)}*`;
-      const statement = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource };
-      // In the dialect minio, field names have any case.
-      const name = Object.keys(policy).findLast(one => one.toLowerCase() === 'statement') ?? 'Statement';
-      return indentJson({ ...policy, [name]: [policy[name] ?? [], statement].flat() });
-    },
-  };
-}
-
-const DOCUMENTS = {
-  lifecycle: { rule: lifecycleRule, indent: indentXml },
-  cors: { rule: corsRule, indent: indentXml },
-  policy: { rule: policyRule, indent: json => indentJson(JSON.parse(json)) },
-};
+const LIFECYCLE_HEADER = 'x-amz-transition-default-minimum-object-size';
+const say = words.settings;
 
 // Returns the answer, or null if the bucket does not have that setting.
 export function readSetting(bucket, name) {
@@ -88,37 +19,68 @@ export function readSetting(bucket, name) {
 }
 
 // An empty body removes the setting.
-export async function writeSetting(bucket, name, body) {
-  await s3(body ? 'PUT' : 'DELETE', { bucket }, { [name]: '' }, { body: body || undefined });
+export async function writeSetting(bucket, name, body, headers) {
+  await s3(body ? 'PUT' : 'DELETE', { bucket }, { [name]: '' }, { body: body || undefined, headers });
+  dispatchEvent(new Event('setting-saved'));
   return words.saved;
 }
 
-// Shows the bucket's dialect and the warnings of its policy, and returns the dialect. Only operators can ask.
-async function showDialect(bucket, element) {
-  if (!may('InspectData')) return null;
-  const { dialect, warnings } = await admin('GET', `buckets/access${queryOf({ bucket })}`);
-  fill(element, h('small', words.policy.dialects[dialect]), warnings.map(warning => h('p.fault', sentence(warning))));
-  return dialect;
+function askXml(title, xml, hint, save) {
+  const editor = h('textarea', { spellcheck: 'false' }, indentXml(xml));
+  ask(title, field(say.xml, editor, hint), words.save, () => save(editor.value.trim()));
 }
 
-export async function documentEditor(bucket, name) {
-  const { rule, indent } = DOCUMENTS[name];
-  const say = words[name];
-  const stored = await readSetting(bucket, name);
-  const editor = h('textarea', { spellcheck: 'false', placeholder: words.settings.unset },
-    stored && indent(stored.responseText));
-  const notes = name === 'policy' && h('div.stack');
-  const dialect = notes && await showDialect(bucket, notes);
-  const beside = button(say.add, () => {
-    const { fields, addTo } = rule(bucket, dialect);
-    ask(say.add, fields, words.add, () => {
-      editor.value = addTo(editor.value);
-      editor.dispatchEvent(new Event('input', { bubbles: true }));
-    });
-  });
-  return form([field(say.label, editor, words.settings.editorHint), notes], words.save, async () => {
-    const saved = await writeSetting(bucket, name, editor.value.trim());
-    if (notes) await showDialect(bucket, notes);
-    return saved;
-  }, { beside });
+// Shows draw(document, save, xmlButton), and again after each change. S3 replaces a setting as a whole, so `save`
+// refuses to overwrite a newer document than the one shown. `blank` stands for a setting that has no DELETE.
+export async function documentView(bucket, name, draw, { blank, xmlHint } = {}) {
+  const element = h('div.stack', { tabindex: -1 });
+  function show(stored) {
+    async function save(body) {
+      const current = await readSetting(bucket, name);
+      if (current?.responseText !== stored?.responseText) {
+        show(current);
+        throw new Error(say.conflict);
+      }
+      const kept = current?.getResponseHeader(LIFECYCLE_HEADER);
+      notify(await writeSetting(bucket, name, body || blank, kept ? { [LIFECYCLE_HEADER]: kept } : {}));
+      show(await readSetting(bucket, name));
+      setTimeout(() => element.focus({ preventScroll: true })); // The button that had the focus is gone.
+    }
+    const asXml = () => askXml(say.editXml, stored?.responseText ?? '', xmlHint, save);
+    fill(element, draw(stored?.responseXML, save, button(say.editXml, asXml)));
+  }
+  show(await readSetting(bucket, name));
+  return element;
 }
+
+function askRule(title, kind, node, save) {
+  const { fields, read, check } = kind.form(node ?? h('div'));
+  if (node && !sameValues(read(), treeOf(node))) return askXml(title, xmlOf(treeOf(node)), say.noForm, save);
+  ask(title, fields, words.save, () => {
+    check?.();
+    return save(xmlOf(read()));
+  });
+}
+
+// A kind has `path`, the elements around its rules; describe(node), which returns a title and further lines; and
+// form(node), which returns the fields, read() for the rule's tree, and perhaps check(), which throws.
+export const ruleList = kind => (bucket, name) => documentView(bucket, name, (xml, save, xmlButton) => {
+  const nodes = [...xml?.querySelector(kind.path.join('>'))?.children ?? []];
+  const replace = index => rule => {
+    const rules = nodes.map(node => xmlOf(treeOf(node)));
+    rules[index] = rule;
+    return save(rules.join('') && kind.path.reduceRight((inner, outer) => tag(outer, inner), rules.join('')));
+  };
+  const rows = nodes.map((node, index) => {
+    const [title, ...lines] = kind.describe(node);
+    const text = () => h('div', h('strong', h('bdi', title)), lines.filter(Boolean).map(line => h('small', line)));
+    const [edit, remove] = [words.editNamed(title), words.deleteNamed(title)];
+    return h('li', text(), h('div.row',
+      button(words.edit, () => askRule(edit, kind, node, replace(index)), { 'aria-label': edit }),
+      button(words.delete, () => ask(words[name].remove, text(), words.delete, () => replace(index)(''),
+        { danger: true }), { 'aria-label': remove })));
+  });
+  const { add, none } = words[name];
+  return [rows.length ? h('ul.rules', rows) : h('p.muted', none),
+    h('div.row', button(add, () => askRule(add, kind, null, replace(nodes.length)), { class: 'primary' }), xmlButton)];
+}, { blank: kind.blank, xmlHint: say.xmlHint });

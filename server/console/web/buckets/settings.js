@@ -1,11 +1,16 @@
 // settings.js: the settings of one bucket.
 import { admin, leaf, may, queryOf, s3, tag, text } from '../api.js';
-import { documentEditor, readSetting, writeSetting } from './documents.js';
+import { badgesOf } from './badges.js';
+import { readSetting, writeSetting } from './documents.js';
 import { duration, encode, sentence } from '../format.js';
 import { linkTo, trail } from '../places.js';
+import { lifecycle } from './lifecycle.js';
+import { lock } from './lock.js';
+import { policy } from './policy.js';
 import { quota } from './quota.js';
+import { cors, notification, tagging } from './rules.js';
 import {
-  ask, badge, button, checkbox, field, fill, form, h, heading, input, later, nameList, notify, select,
+  ask, badge, badgedHeading, button, checkbox, field, fill, form, h, input, later, nameList, notify, select,
 } from '../ui.js';
 import { words } from '../words.js';
 
@@ -33,7 +38,9 @@ async function encryption(bucket) {
   return form([field(say.kind, kind), keyField], words.save, () => {
     const named = !keyField.hidden && key.value ? leaf('KMSMasterKeyID', key.value) : '';
     const blocks = xml?.querySelector('EncryptionType')?.textContent === 'SSE-C';
+    const bucketKey = kind.value && xml && text(xml, 'BucketKeyEnabled');
     const rule = (kind.value && tag('ApplyServerSideEncryptionByDefault', leaf('SSEAlgorithm', kind.value), named)) +
+      (bucketKey ? leaf('BucketKeyEnabled', bucketKey) : '') +
       (blocks ? tag('BlockedEncryptionTypes', leaf('EncryptionType', 'SSE-C')) : '');
     return writeSetting(bucket, 'encryption', rule && tag('ServerSideEncryptionConfiguration', tag('Rule', rule)));
   });
@@ -64,6 +71,7 @@ async function replication(bucket) {
   async function show() {
     const { remotes, targets } = await request('GET');
     fill(shown, targets.map(target => targetOf(target, remove)));
+    if (shown.isConnected) dispatchEvent(new Event('setting-saved'));
     clearTimeout(timer);
     if (targets.some(target => !['current', 'disabled'].includes(target.state))) later();
     return remotes;
@@ -101,19 +109,22 @@ async function deletion(bucket) {
 
 const SECTIONS = {
   versioning,
+  lock,
   encryption,
   quota,
   replication,
-  lifecycle: documentEditor,
-  policy: documentEditor,
-  cors: documentEditor,
+  lifecycle,
+  policy,
+  cors,
+  notification,
+  tagging,
   deletion,
 };
 
-export function settingsPage({ bucket }) {
+export function settingsPage({ bucket }, signal) {
   return [
     trail(bucket),
-    heading(words.settings.title),
+    badgedHeading(words.settings.title, badgesOf(bucket, signal)),
     Object.entries(SECTIONS).map(([name, draw]) => h('section.card.setting', { 'aria-label': words[name].title },
       h('div', h('h2', words[name].title), h('p.muted', words[name].hint)), later(() => draw(bucket, name)))),
   ];

@@ -1,15 +1,17 @@
 // object.js: one object or version, with its link, tags, metadata and history.
 import { all, head, leaf, list, s3, s3Xml, session, shareLink, tag, text, urlOf } from '../api.js';
+import { readState } from '../buckets/badges.js';
 import { askTransfer, copyObject } from './copy.js';
-import { bytes, date, decode, folderOf, fromHeader, nameOf, shown, toHeader } from '../format.js';
+import { bytes, date, decode, encode, folderOf, fromHeader, nameOf, shown, toHeader } from '../format.js';
 import { neighbours } from './pictures.js';
 import { linkTo, pager, trail } from '../places.js';
 import { isPicture, preview } from './preview.js';
+import { isLocked, lockCard, lockText, mayDeleteVersion, protectionBadges, readProtection } from './protection.js';
 import { askRemove } from './remove.js';
 import { restoreVersion } from './restore.js';
 import {
-  badge, button, card, copyField, dialog, facts, field, fill, form, h, heading, hidden, input, later, notify, refresh,
-  select, table,
+  badge, badgedHeading, button, card, copyField, dialog, facts, field, fill, form, h, hidden, input, later, notify,
+  pairRows, refresh, select, table,
 } from '../ui.js';
 import { words } from '../words.js';
 
@@ -43,23 +45,7 @@ function showNewest({ bucket, key }) {
 }
 
 function pairsForm(pairs, save, before) {
-  const rows = h('div.stack');
-  const beside = button(words.add, () => addRow(['', '']).firstChild.focus());
-
-  function addRow([name, value]) {
-    const remove = () => {
-      row.remove();
-      beside.focus();
-    };
-    const row = h('div.pair',
-      input({ value: name, required: true, 'aria-label': words.name, placeholder: words.name }),
-      input({ value, 'aria-label': words.value, placeholder: words.value }),
-      button('×', remove, { 'aria-label': say.removePair(name) }));
-    return rows.appendChild(row);
-  }
-
-  pairs.forEach(addRow);
-  const read = () => [...rows.children].map(({ children: [name, value] }) => [name.value, value.value]);
+  const { rows, add: beside, read } = pairRows(pairs, words.add);
   return form([before, rows], words.save, () => save(read()), { beside });
 }
 
@@ -91,7 +77,7 @@ function metadata(place, stored) {
 }
 
 function versionRow(entry) {
-  const { bucket, key, version, deleted, latest } = entry;
+  const { bucket, key, version, deleted, latest, state } = entry;
   const restore = async () => {
     await restoreVersion(entry);
     notify(words.versions.restored);
@@ -100,11 +86,13 @@ function versionRow(entry) {
   const href = linkTo('object', { bucket, key, version: latest ? undefined : version });
   return [
     deleted
-      ? [date(entry.changed), badge(words.versions.deleted)]
-      : [h('a', { href }, date(entry.changed)), latest && badge(words.versions.current, 'good')],
+      ? [date(entry.changed), badge(words.versions.deleted), latest && h('small', words.versions.markerHint)]
+      : [h('a', { href }, date(entry.changed)), latest && badge(words.versions.current, 'good'),
+        isLocked(state) && [badge(words.lock.locked, 'good'), h('small', lockText(state))]],
     !deleted && bytes(entry.size),
     h('div.row', !deleted && !latest && button(words.versions.restore, restore),
-      button(words.delete, () => askRemove([entry], true, whole => whole && showNewest(entry)))),
+      mayDeleteVersion(state)
+        && button(words.delete, () => askRemove([entry], true, whole => whole && showNewest(entry)))),
   ];
 }
 
@@ -112,6 +100,11 @@ function versions({ bucket, key }) {
   const load = async from => {
     const page = await list(bucket, { prefix: key, versions: true, limit: PAGE_VERSIONS, from });
     const entries = page.entries.filter(entry => entry.key === key);
+    const { locked, may_delete_version: DeleteObjectVersion } = await readState(bucket);
+    await Promise.all(entries.map(async entry => {
+      const own = locked !== false && !entry.deleted ? await readProtection(entry) : {};
+      entry.state = { ...own, may: { DeleteObjectVersion, ...own.may } };
+    }));
     return { entries, next: entries.length === page.entries.length && page.next };
   };
   const draw = ({ entries }) => entries.every(entry => entry.version === 'null' && entry.latest)
@@ -120,9 +113,9 @@ function versions({ bucket, key }) {
   return pager(load, draw).element;
 }
 
-async function details(place, actions) {
-  const stored = await head(place);
-  actions.hidden = false;
+async function details(place, showState) {
+  const [stored, state] = await Promise.all([head(place), readProtection(place)]);
+  showState(state);
   return h('div.split',
     h('section.card.preview', { 'aria-label': words.preview.title }, preview(place, stored)),
     h('div.stack',
@@ -132,7 +125,9 @@ async function details(place, actions) {
         [say.etag, stored.etag.replaceAll('"', '')],
         [say.version, stored['x-amz-version-id'] !== 'null' && stored['x-amz-version-id']],
         [words.encryption.title, stored['x-amz-server-side-encryption']],
+        [say.public, say.publicStates[state.public] ?? words.unknown],
       ])),
+      lockCard({ ...place, version: encode(stored['x-amz-version-id'] ?? 'null') }, state),
       card(say.tags, later(() => tags(place))),
       card(say.metadata, metadata(place, stored))));
 }
@@ -143,15 +138,21 @@ export function objectPage({ bucket, key, version }, signal) {
   const removed = whole => whole && location.replace(linkTo('objects', { bucket, prefix }));
   const transfer = kind => button(words.transfer[kind], () => askTransfer(kind, [place], prefix,
     arrived => arrived && kind !== 'copy' && location.replace(linkTo('object', arrived))));
-  const actions = h('div.row', { hidden: true },
-    !version && [isPicture(key) && neighbours(place, signal), ['copy', 'move', 'rename'].map(transfer)],
-    button(words.delete, () => askRemove([place], Boolean(version), removed)),
-    h('a.button', { href: urlOf(place), download: decode(nameOf(key)) }, say.download),
-    button(words.share.title, () => share(place), { class: 'primary' }));
+  const [actions, badges] = [h('div.row'), h('span.badges')];
+  function showState(state) {
+    const deletes = version ? mayDeleteVersion(state) : state.may.DeleteObject !== false;
+    const moves = deletes && !isLocked(state) ? ['move', 'rename'] : [];
+    fill(badges, version && badge(words.versions.older), protectionBadges(state));
+    fill(actions, !version && [isPicture(key) && neighbours(place, signal), ['copy', ...moves].map(transfer)],
+      deletes && button(!version && isLocked(state) ? say.addMarker : words.delete,
+        () => askRemove([place], Boolean(version), removed)),
+      h('a.button', { href: urlOf(place), download: decode(nameOf(key)) }, say.download),
+      button(words.share.title, () => share(place), { class: 'primary' }));
+  }
   return [
     trail(bucket, prefix),
-    heading(shown(nameOf(key)), version && badge(words.versions.older), actions),
-    later(() => details(place, actions)),
+    badgedHeading(shown(nameOf(key)), badges, actions),
+    later(() => details(place, showState)),
     card(words.versions.title, versions(place)),
   ];
 }

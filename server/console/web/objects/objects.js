@@ -1,11 +1,12 @@
 // objects.js: one folder of a bucket, which also takes the files to upload.
 import { list, s3 } from '../api.js';
+import { badgesOf, readState } from '../buckets/badges.js';
 import { bytes, date, encode, nameOf, shown } from '../format.js';
 import { thumbnails } from './pictures.js';
 import { linkTo, pager, trail } from '../places.js';
 import { isPicture } from './preview.js';
 import { selectionButtons } from './selection.js';
-import { ask, badge, button, dialog, empty, fault, field, fill, h, heading, icon, input, table } from '../ui.js';
+import { ask, badge, badgedHeading, button, dialog, empty, fault, field, fill, h, icon, input, table } from '../ui.js';
 import { upload } from './uploads.js';
 import { words } from '../words.js';
 
@@ -95,17 +96,24 @@ function entryTable(entries, view, onselect) {
     entries.map((entry, i) => [boxes[i], ...rowOf(entry, names[i], view)]));
 }
 
-export function objectsPage({ bucket, prefix = '', versions }, signal) {
+export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
+  const prefix = asked.replace(/[^/]$/, '$&/');
   let selected = [];
   let typing;
+  const state = readState(bucket);
+  let rights = {};
   const take = files => upload(files, path => ({ bucket, key: prefix + encode(path) }));
   const thumbnail = thumbnails(signal);
   const actions = h('div.row');
   const search = input({ type: 'search', 'aria-label': say.search, placeholder: say.search, oninput });
   const toggle = h('input', { type: 'checkbox', checked: Boolean(versions), onchange });
   const tiles = h('input', { type: 'checkbox', checked: asTiles, onchange: arrange });
-  const pages = pager(from =>
-    list(bucket, { prefix: prefix + encode(search.value), delimiter: '/', versions, limit: PAGE_KEYS, from }), draw);
+  const pages = pager(async from => {
+    const options = { prefix: prefix + encode(search.value), delimiter: '/', versions, limit: PAGE_KEYS, from };
+    const page = await list(bucket, options);
+    rights = await state;
+    return page;
+  }, draw);
   const zone = h('div.zone', { 'data-hint': say.drop }, pages.element);
 
   function oninput() {
@@ -125,7 +133,7 @@ export function objectsPage({ bucket, prefix = '', versions }, signal) {
 
   function onselect(entries) {
     selected = entries;
-    fill(actions, selectionButtons(entries, { bucket, prefix, versions }, pages.restart));
+    fill(actions, selectionButtons(entries, { bucket, prefix, versions, rights }, pages.restart));
   }
 
   function draw(page) {
@@ -142,10 +150,10 @@ export function objectsPage({ bucket, prefix = '', versions }, signal) {
   addEventListener('uploaded', () => selected.length || pages.reload(), { signal });
   return [
     trail(bucket, prefix),
-    heading(shown(nameOf(prefix.slice(0, -1))) || bucket,
+    badgedHeading(shown(nameOf(prefix.slice(0, -1))) || bucket, !prefix && badgesOf(bucket, signal, state),
       h('a.button', { href: linkTo('settings', { bucket }) }, words.settings.title),
       button(say.newFolder, () => askFolder(bucket, prefix)),
-      button(say.uploadFolder, () => chooseFiles(true, take)),
+      button(say.uploadFolder, () => chooseFiles(true, take), { class: 'wide' }),
       button([icon('upload'), say.uploadFiles], () => chooseFiles(false, take), { class: 'primary' })),
     h('div.row.tools', search, h('label.row', toggle, say.versions), h('label.row', tiles, say.tiles), actions),
     zone,

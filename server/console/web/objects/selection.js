@@ -38,7 +38,8 @@ function downloadZip(entries, bucket, prefix) {
 }
 
 // `changed` runs after each action that may have changed the list.
-export function selectionButtons(ticked, { bucket, prefix, versions }, changed) {
+export function selectionButtons(ticked, { bucket, prefix, versions, rights }, changed) {
+  const deletes = (versions ? rights.may_delete_version : rights.may_delete) !== false;
   const count = ticked.length;
   const entries = count ? ticked : [{ bucket, key: prefix, folder: true }];
   const transfer = kind => button(words.transfer[kind], () => askTransfer(kind, entries, prefix, changed));
@@ -46,7 +47,7 @@ export function selectionButtons(ticked, { bucket, prefix, versions }, changed) 
     versions
       ? button(count ? say.restore(count) : say.restoreFolder, () => askRestore(entries, changed))
       : button(count ? say.zip : say.zipFolder, () => downloadZip(entries, bucket, prefix)),
-    !versions && count > 0 && [transfer('copy'), transfer('move'), count === 1 && transfer('rename')],
-    count > 0 && button(say.remove(count), () => askRemove(entries, versions, changed), { class: 'danger' }),
+    !versions && count > 0 && [transfer('copy'), deletes && [transfer('move'), count === 1 && transfer('rename')]],
+    count > 0 && deletes && button(say.remove(count), () => askRemove(entries, versions, changed), { class: 'danger' }),
   ];
 }
