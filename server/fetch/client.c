@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <unistd.h>
 
 #include "server/http/pem.h"
 
@@ -106,11 +107,26 @@ void http_client_close(struct http_client *c) {
 
 /* ---- certificates ---- */
 
-/* Reads libcurl's default locations, unless OpenSSL's variables name others. */
+/* libcurl knows only the path of the distribution that built it, but the archive runs on all. */
+static const char *system_bundle(CURL *easy) {
+  const char *paths[] = {
+      NULL,
+      "/etc/pki/tls/certs/ca-bundle.crt",                  /* RHEL */
+      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
+      "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+      "/etc/ssl/cert.pem",                                 /* Alpine */
+  };
+  libcurl.easy_getinfo(easy, CURLINFO_CAINFO, &paths[0]);
+  for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+    if (paths[i] && access(paths[i], F_OK) == 0) return paths[i];
+  return NULL;
+}
+
+/* Reads the system's default locations, unless OpenSSL's variables name others. */
 static void trust_system(X509_STORE *trust) {
   const char *file = getenv("SSL_CERT_FILE"), *directory = getenv("SSL_CERT_DIR");
   CURL *easy = alloc_checked(libcurl.easy_init());
-  if (!file) libcurl.easy_getinfo(easy, CURLINFO_CAINFO, &file);
+  if (!file) file = system_bundle(easy);
   if (!directory) libcurl.easy_getinfo(easy, CURLINFO_CAPATH, &directory);
   if (file) X509_STORE_load_file(trust, file);
   if (directory) X509_STORE_load_path(trust, directory);
