@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/socket.h>
@@ -143,19 +144,20 @@ static int make_files(struct bench_cluster *c, unsigned drives, const struct ben
 static void host_exec(const struct bench_cluster *c, unsigned h, pid_t parent, char **env) {
   char config[PATH_MAX], log[PATH_MAX];
   char kofn[] = "kofn", server[] = "server", option[] = "--config";
-  char *argv[] = {kofn, server, option, config, NULL};
+  char *argv[] = {kofn, program_invocation_name, server, option, config, NULL};
   snprintf(config, sizeof config, "%s/n%u/kofn.yaml", c->dir, h + 1);
   snprintf(log, sizeof log, "%s/n%u/log", c->dir, h + 1);
   setsid();
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != parent) _exit(127); /* it died before the line above */
-  int fd = open(log, O_WRONLY | O_CREAT | O_APPEND, 0600), nothing = open("/dev/null", O_RDONLY);
-  if (fd < 0 || nothing < 0 || dup2(fd, 1) < 0 || dup2(fd, 2) < 0 || dup2(nothing, 0) < 0)
-    _exit(127);
+  int fd = open(log, O_WRONLY | O_CREAT | O_APPEND, 0600);
+  if (fd < 0 || dup2(fd, 1) < 0 || dup2(fd, 2) < 0) _exit(127);
   close(fd);
-  close(nothing);
+  close(STDIN_FILENO); /* main() reserves the number again. A chroot may lack /dev/null. */
   signal(SIGPIPE, SIG_DFL);
-  execve("/proc/self/exe", argv, env);
+  /* The archive runs `LOADER PROGRAM ...`. The kernel has then mapped no interpreter, and
+   * /proc/self/exe is the loader, which needs the program as its first argument. */
+  execve("/proc/self/exe", getauxval(AT_BASE) == 0 ? argv : argv + 1, env);
   _exit(127);
 }
 

@@ -193,3 +193,10 @@ def test_running_cluster(work):
         assert "has none of these pools" in r.stderr, r.stderr
     r = bench("system", *TINY, *where[:4], "--user", user, status=1)
     assert cluster.hosts[0].admin[7:] in r.stderr, r.stderr
+
+
+def test_started_through_the_loader(work):
+    """The archive starts kofn in this way, and /proc/self/exe is then the loader."""
+    loader = re.search(rb"/lib\w*/ld-linux[\w.-]+", BINARY.read_bytes())[0]
+    subprocess.run([loader, KOFN, "bench", "system", "--dir", work, "--hosts", "3", "--drives", "1", "--pool",
+                    "reed_sol_van:2+1", "--kernels", "none", "-w", "put", *TINY], check=True, timeout=300)
