@@ -365,6 +365,11 @@ int cmd_server(const struct cmd_args *a) {
   struct source source = {a};
   if (a->config) server_hold_hangup();
   if (!random_is_available()) return CMD_REFUSED;
+  if (access("/proc/self/maps", F_OK) < 0) {
+    fprintf(stderr,
+            "kofn: a host needs /proc to open its drives; run `mount -t proc proc /proc`\n");
+    return CMD_REFUSED;
+  }
   int result = CMD_REFUSED, ret = server_config(&source, &notes, &minio_volumes, &s, &err);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {

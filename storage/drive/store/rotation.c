@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include "config/util/clock.h"
@@ -104,14 +103,13 @@ static uint64_t runnable_us(void) {
 
 static bool rewrites_take_a_turn(const char *dir) {
   uint8_t block[PROBE_BYTES];
-  const struct iovec iov = {block, sizeof block};
-  int fd = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  int fd = open(dir, O_TMPFILE | O_WRONLY | O_DSYNC | O_CLOEXEC, 0600);
   if (fd < 0) return false;
   unsigned slow = 0, quick = 0;
   for (uint64_t before_us = 0; slow < PROBE_SLOW_WRITES && quick < PROBE_QUICK_WRITES;) {
     memset(block, (int)(slow + quick), sizeof block); /* ZFS skips a write that changes nothing. */
     const uint64_t waited_us = runnable_us(), began_us = monotonic_us();
-    if (pwritev2(fd, &iov, 1, 0, RWF_DSYNC) != (ssize_t)sizeof block) break;
+    if (pwrite(fd, block, sizeof block, 0) != (ssize_t)sizeof block) break;
     const uint64_t now_us = monotonic_us();
     if (now_us - before_us < TURN_US_MIN) break; /* two writes within one turn */
     if (now_us - began_us >= SLOW_US_MIN + runnable_us() - waited_us)

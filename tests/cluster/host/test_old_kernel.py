@@ -1,9 +1,12 @@
-"""test_old_kernel.py: without getrandom, a command says which kernel it needs and changes nothing."""
+"""test_old_kernel.py: kofn works with the system calls of Linux 3.17, and says what it needs on an older kernel."""
+import errno
 import os
 import subprocess
+import sys
 
 import pytest
 
+import old_machine
 from cluster import BINARY, Cluster, tree
 from failing_disk import build_preload
 
@@ -27,3 +30,20 @@ def test_no_getrandom(work, hosts, drives):
         done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=60)
         assert done.returncode == 2 and "kofn needs Linux 3.17 or later" in done.stderr, done
     assert tree(c.dir) == before
+
+
+def test_oldest_kernel(work):
+    probe = subprocess.run([*old_machine.KERNEL, sys.executable, "-c", "import os; os.pidfd_open(os.getpid())"],
+                           capture_output=True, text=True)
+    assert f"[Errno {errno.ENOSYS}]" in probe.stderr, "the filter lets a call of Linux 5.3 through"
+    old_machine.exercise(work, old_machine.KERNEL)
+
+
+@pytest.mark.unshare("--mount")
+def test_no_proc(work):
+    if b"san_init" in BINARY.read_bytes():
+        pytest.skip("the sanitizers need /proc themselves")
+    host = Cluster(work, 1, 3).hosts[0]
+    subprocess.run(["mount", "-t", "tmpfs", "none", "/proc"], check=True)
+    done = subprocess.run(host.command, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 2 and "needs /proc" in done.stderr, done
