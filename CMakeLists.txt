@@ -91,7 +91,7 @@ set(server_headers <jansson.h> <uv.h>)
 # kofn_library(FOLDER DEPENDENCY...) makes the static library kofn_FOLDER of all C files below FOLDER.
 function(kofn_library folder)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${folder}/*.c)
-  list(REMOVE_ITEM sources server/cmd/line/main.c)
+  list(REMOVE_ITEM sources server/cmd/line/main.c config/package/release/launcher.c)
   list(JOIN request_path "|" pattern)
   set(other ${sources})
   list(FILTER sources INCLUDE REGEX "^(${pattern})/")

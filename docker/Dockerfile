@@ -1,5 +1,7 @@
 # kofn in a container: the program and the libraries it needs, run by a user without rights.
 # docs/deploy/docker.md has the commands that build it. The classic builder (no BuildKit) builds it for its own machine.
+# `./run release` takes the settings of its images from the last stages. config/package/release/image.py makes their
+# files, so a file that is added to /out or /minio must be added there too.
 ARG BASE=debian:trixie-slim
 FROM $BASE AS base
 

@@ -180,7 +180,7 @@ add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURC
 add_test(NAME tree.waits COMMAND ${Python3_EXECUTABLE} tidy/waits.py ${CMAKE_SOURCE_DIR})
 add_test(NAME tree.imports COMMAND ${Python3_EXECUTABLE} tidy/imports.py)
 add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
-add_test(NAME tree.ci COMMAND ${Python3_EXECUTABLE} -m pytest -p no:cacheprovider ci)
+add_test(NAME tree.ci COMMAND ${Python3_EXECUTABLE} -m pytest -p no:cacheprovider ci package/test_release.py)
 set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual tree.ci PROPERTIES LABELS tree
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1;PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
@@ -202,7 +202,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
   cluster.reload_load
   cluster.backup_cases
-  cluster.history
+  cluster.history cluster.old_cpu
   cluster.minio_verdicts cluster.replicate_failed cluster.lifecycle_versions APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start

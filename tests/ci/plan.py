@@ -56,7 +56,8 @@ EXTRA = (
           "tests/unit/ tests/cluster/faults/test_chaos.py"),
     Suite("compilers", 290, 550, "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt"),
 )
-SUITES = (*MAIN, *EXTRA, Suite("release-tests", 470, 600), Suite("s3-tests", 130, 330), Suite("fuzz", 400, 250))
+SUITES = (*MAIN, *EXTRA, Suite("release-tests", 470, 600), Suite("s3-tests", 130, 330), Suite("fuzz", 400, 250),
+          Suite("dist", 1100, 1500))
 
 
 def git(*arguments):

@@ -16,6 +16,7 @@ SMALL_CIRCLES = [
 
 USES = {
     "config/base": [],
+    "config/package/release": [],
     "config/yaml": ["config/base"],
     "config/util": ["config/base"],
     "config": ["config/yaml", "config/util"],

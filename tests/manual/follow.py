@@ -286,6 +286,9 @@ def play(work):
         scene.result()
     for page, test in ELSEWHERE.items():
         print(f"skipped: {page}, which `{test}` follows")
+    for title in ("Downloads", "The archive", "The container image"):
+        take("start/install.md", title)
+    print("skipped: the downloads in start/install.md, which `./run dist-test` follows")
     pages = {f"{part}/{file.name}" for part in PARTS for file in (DOCS / part).iterdir()} - set(ELSEWHERE)
     left = {(page, text) for page in pages for text in examples(page)} - done
     assert not left, f"no step runs {left}"

@@ -13,12 +13,22 @@ import sys
 import blocks
 
 sys.path.extend(str(blocks.DOCS.parent / "tests" / folder) for folder in ("cluster/bed", "layers"))
+sys.path.append(str(blocks.DOCS.parent / "config/package/release"))
+import project
 import rooms
 import routes
 
 ROOT = blocks.DOCS.parent
 PROTOCOL_WORDS = re.compile(r"\b(?:slots?|tranches?|vot(?:es?|ing)|(?<!in a )rows?|level \d|epochs?|tombstones?)\b")
 COMMIT = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b")
+
+
+def image():
+    version, repository = project.version(), project.repository()
+    load = f"docker load -i kofn-{version}-image-amd64.oci.tar"
+    if repository != project.UNPUBLISHED:
+        load += f"\n# or: docker pull {repository}:{version}"
+    return f"```sh\n{load}\ndocker tag {repository}:{version} kofn\n```"
 
 
 def fields():
@@ -84,6 +94,7 @@ def omissions():
 def main():
     faults = []
     for page, name, text in (("reference/configuration.md", "fields", fields()),
+                             ("start/install.md", "image", image()),
                              ("reference/s3.md", "refused", refused())):
         if "--write" in sys.argv:
             blocks.write(page, name, text)

@@ -8,7 +8,7 @@ import pathlib
 import sys
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
-FILES = sorted(TESTS.rglob("*.py"))
+FILES = sorted([*TESTS.rglob("*.py"), *TESTS.parent.glob("config/package/release/*.py")])
 FOREIGN = {*sys.stdlib_module_names, "boto3", "botocore", "prometheus_client", "pytest", "s3tests", "yaml"}
 
 
