@@ -63,7 +63,7 @@ def extent(send, method, paths):
     return "none" if statuses == {403} else "some" if 403 in statuses else "all"
 
 
-def check(c, claimed, send, bucket, user="nobody"):
+def check(c, claimed, send, bucket, user="anonymous"):
     paths = [f"/{bucket}/pub/a", f"/{bucket}/b", f"/{bucket}/{user}/c"]
     assert all(c.request("PUT", path).status == 200 for path in paths)
     real = {"list": extent(send, "GET", [f"/{bucket}"]), "read": extent(send, "GET", paths),
