@@ -61,7 +61,7 @@ static bool parse_versioning(struct slice text, enum bucket_versioning *ret_vers
 }
 
 /* These bytes in "move-waits" mark a queued move. They are part of the format, not a message. */
-#define MOVE_QUEUED_CODE "it is queued behind other moves"
+#define MOVE_QUEUED_CODE "its turn has not come"
 
 static bool parse_move(const struct cluster_map *map, const struct row *row, struct bucket_row *b) {
   struct slice text = row_attr_find(row, "move"), waits = row_attr_find(row, "move-waits");
