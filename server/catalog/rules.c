@@ -274,10 +274,11 @@ static void dialect_order_check(const struct catalog_case *c) {
       catalog_dialect(catalog_entry(c->ground->stored->catalog, CATALOG_USERS, owner)) ==
           DIALECT_MINIO &&
       catalog_dialect(catalog_entry(c->wanted, CATALOG_USERS, owner)) == DIALECT_AWS)
-    refuse(c, "dialect",
-           "its owner `%s` would switch to the dialect aws before the bucket does, and briefly get "
-           "full access; run `kofn bucket set %s --dialect minio` first",
-           owner, c->name);
+    refuse(
+        c, "dialect",
+        "its owner `%s` would switch to the dialect aws before the bucket changes, and briefly get "
+        "full access; run `kofn bucket set %s --dialect minio` first",
+        owner, c->name);
 }
 
 static void notifications_check(const struct catalog_case *c) {

@@ -10,7 +10,7 @@ from machines import run
 
 TABLES = sorted(pathlib.Path(__file__).resolve().parents[2].glob("server/cmd/line/rows_*.c"))
 COMMANDS = re.findall(r'^  \{"([a-z-]+)",', "".join(path.read_text() for path in TABLES), re.M)
-OFFERS = {"kofn ": COMMANDS, "kofn help ": COMMANDS, "kofn ready ": ["read", "stop", "write"],
+OFFERS = {"kofn ": COMMANDS, "kofn help ": COMMANDS, "kofn ready ": ["read", "stop", "uninstall", "write"],
           "kofn key cr": ["create"], "kofn key create anna --pol": ["--policy"], "kofn status --ca": ["--cacert"]}
 # Each script prints what its shell offers for LINE. zsh completes only on a terminal, so its compadd is replaced.
 SHELLS = {

@@ -255,7 +255,8 @@ static int attempt_run(struct attempt *a) {
     return CMD_OK;
   }
   if (!is_accepted(r) || is_on(AGAIN)) {
-    if (!has_source) log_error("move", "MinIO's files are gone, and the migration has not ended");
+    if (!has_source)
+      log_error("move", "MinIO's files are gone, and the migration has not finished");
     status = has_source ? attempt_copy(a, count) : CMD_REFUSED;
   }
   if (stopping(a)) return CMD_OK;
@@ -289,7 +290,7 @@ static int attempt_run_locked(struct attempt *a) {
     close(lock);
   } else {
     log_error("move", "%s: %s", m->volumes->paths[0],
-              lock == -EWOULDBLOCK ? "another kofn is migrating or remigrating MinIO's files"
+              lock == -EWOULDBLOCK ? "another kofn is migrating or removing MinIO's files"
                                    : err_words(lock));
   }
   if (stopping(a)) log_info("move", "stopped; the next start resumes from here");

@@ -180,7 +180,7 @@ int cmd_minio_remove(const struct cmd_args *a) {
   move_record_load(&r.volumes, &r.record);
   int status;
   if (lock == -EWOULDBLOCK)
-    status = refuse("another kofn is migrating or remigrating MinIO's files");
+    status = refuse("another kofn is migrating or removing MinIO's files");
   else if (lock < 0 || r.record.serial == 0 || r.record.id != number_of(files, "move_id"))
     status = refuse("run this on the host's machine or in its container, as its user or as root");
   else
