@@ -55,6 +55,18 @@ export async function clusterOverview(person, page) {
   await person.sees('Healthy; can lose');
 }
 
+export async function clusterHostHangs(person, page) {
+  await page.clock.install();
+  await person.signIn();
+  await person.follow('Cluster');
+  await person.sees('Healthy; can lose');
+  await new Promise(held => page.route(/v1\/status$/, held));
+  await page.clock.fastForward(30000);
+  await page.getByText('Healthy; can lose').waitFor({ state: 'hidden' });
+  await page.unrouteAll();
+  await person.sees('Healthy; can lose');
+}
+
 // No test can wait for a day, so this one replaces the points of the real answer.
 export async function clusterDay(person, page) {
   await page.route(/traffic\?range=24h/, async route => {

@@ -54,11 +54,11 @@ function send(method, url, { body, headers = {}, signal, onprogress, type = 'tex
   });
 }
 
-const json = async (method, url, body) =>
-  JSON.parse((await send(method, url, { body: JSON.stringify(body) })).responseText);
+const json = async (method, url, body, signal) =>
+  JSON.parse((await send(method, url, { body: JSON.stringify(body), signal })).responseText);
 
 export const sessionRequest = (method, body) => json(method, 'api/session', body);
-export const admin = (method, path, body) => json(method, `api/${session.pass}/host/admin/v1/${path}`, body);
+export const admin = (method, path, ...rest) => json(method, `api/${session.pass}/host/admin/v1/${path}`, ...rest);
 export const planOf = async body =>
   JSON.parse((await send('POST', `api/${session.pass}/host/admin/v1/cluster/plan`, { body })).responseText);
 export const putPolicy = async (query, body) =>

@@ -6,6 +6,7 @@ import { fill, h, icon, sleep } from '../ui.js';
 import { words } from '../words.js';
 
 const POLL_MS = 5000;
+const ANSWER_MS = 20000; // A host that hangs must not leave its last verdict on the page.
 const say = words.health;
 let askedAt = -Infinity;
 let shownText;
@@ -25,8 +26,10 @@ function warn(tone, title, problem) {
 // Every page reads the status through this function, so the warning is as fresh as they are.
 export async function readStatus() {
   askedAt = performance.now();
+  const late = new AbortController();
+  setTimeout(() => late.abort(), ANSWER_MS);
   try {
-    const status = await admin('GET', 'status');
+    const status = await admin('GET', 'status', undefined, late.signal);
     warn(toneOf(status.summary), say.codes[status.summary.code] ?? say.verdicts[status.summary.verdict],
       sentence(status.summary.problem ?? ''));
     return status;
