@@ -13,8 +13,7 @@ const char *heal_reason_words(unsigned reason) {
       [HEAL_UNDECIDED] = "a write of this key is undecided",
       [HEAL_FAILED] = "the drive could not store the chunk",
       [HEAL_NOT_AT_FORMER] =
-          "too few intact chunks are reachable, and the drive that held this chunk before does not "
-          "have it",
+          "too few intact chunks are reachable, and this chunk's previous drive does not have it",
   };
   return words[reason < HEAL_REASONS ? reason : HEAL_FAILED];
 }
