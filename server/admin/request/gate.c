@@ -209,10 +209,11 @@ static bool is_domain_name(struct slice host) {
 
 /* A page can point its own domain name at this machine (DNS rebinding), and its GETs then have no
  * Origin. Scripts may use any name, so the other headers must tell a browser from them. Node.js
- * sends Accept-Language too, but with Sec-Fetch-Mode, which such a page lacks over plain HTTP. */
+ * sends Accept-Language too, but with Sec-Fetch-Mode, which such a page lacks over plain HTTP. Over
+ * HTTPS, the certificate does not match the page's name. */
 static bool comes_from_web_page(const struct http_request *req) {
   if (http_header_find(req, "origin").data) return true;
-  if (!is_domain_name(http_header_find(req, "host"))) return false;
+  if (req->origin.secure || !is_domain_name(http_header_find(req, "host"))) return false;
   const struct slice agent = http_header_find(req, "user-agent");
   if (agent.data && memmem(agent.data, agent.len, "Gecko", strlen("Gecko"))) return true;
   return http_header_find(req, "accept-language").data &&
