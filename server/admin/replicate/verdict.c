@@ -115,7 +115,10 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
                                                           remote->name, error)));
   }
   const bool stale = watch_is_stale(&r->watch) || !r->watch.rounds_ended;
-  if (stale && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
+  /* With many buckets a round is slow. It may take as long as replication may lag. */
+  const bool unknown =
+      r->watch.err < 0 || !r->watch.rounds_ended || watch_stale_ms(&r->watch) / 1000 >= COPY_LAG_S;
+  if (unknown && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
     degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
   return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*}", "targets", count, "unfinished", unfinished,
                    "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings, "uncopied",
