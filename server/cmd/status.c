@@ -344,7 +344,7 @@ static void print_copies(const json_t *replication) {
     sentence_add(&s, ", at most %lld s behind", lag);
   else if (json_array_size(json_object_get(replication, "warnings")) ||
            number_of(replication, "unfinished"))
-    sentence_add(&s, ", not all is copied");
+    sentence_add(&s, ", not everything is replicated");
   else
     sentence_add(&s, ", up to date");
   print_labelled("copies", &s);

@@ -191,7 +191,9 @@ int cmd_key_create(const struct cmd_args *a) {
     client_config_print(a, text_of(doc, "access_key"), text_of(doc, "secret_key"));
   else
     printf("access key: %s\nsecret key: %s\n(of user %s, %s; the secret is shown only once)\n",
-           text_of(doc, "access_key"), text_of(doc, "secret_key"), user, text_of(doc, "policy"));
+           text_of(doc, "access_key"), text_of(doc, "secret_key"), user,
+           strcmp(text_of(doc, "policy"), "readwrite") ? text_of(doc, "policy")
+                                                       : "with that user's permissions");
   if (!a->json && text_of(doc, "expires")[0])
     fprintf(stderr, "The key expires at %s.\n", text_of(doc, "expires"));
   warn_of_missing_buckets(a->address, text_of(doc, "policy"));

@@ -91,7 +91,7 @@ int cmd_replicate_add(const struct cmd_args *a) {
   }
   const char *to = text_of(doc, "to");
   if (flag_of(doc, "made")) printf("Made the bucket %s.\n", to);
-  printf("%s now copies itself to %s. `kofn replicate status` shows its progress.\n",
+  printf("%s now replicates to %s. `kofn replicate status` shows its progress.\n",
          text_of(doc, "bucket"), to);
   rules_print("copies", json_object_get(doc, "rules"));
   rules_print("in place of", json_object_get(doc, "replaced"));
