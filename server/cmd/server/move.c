@@ -236,8 +236,8 @@ static int attempt_failed(struct attempt *a, int status, bool has_source) {
     return record_serving(a);
   }
   log_error("move",
-            "kofn does not serve, because the move has failed; see above. MinIO's data is as it "
-            "was, and the next `kofn server` resumes from here%s",
+            "kofn does not serve, because the migration has failed; see above. MinIO's data is as "
+            "it was, and the next `kofn server` resumes from here%s",
             may_wait ? ". To serve only what kofn has meanwhile, set " LATER "=on" : "");
   return status;
 }

@@ -45,7 +45,7 @@ static int files_check(struct removal *r) {
     if (!hash_set_has(r->record.fingerprints, survey.fingerprint))
       return refuse(
           "MinIO's files in %s have changed since the migration. Stop MinIO, and start `kofn "
-          "server` once with KOFN_MOVE_AGAIN=on to take the changes over",
+          "server` once with KOFN_MOVE_AGAIN=on to migrate the changes",
           volume);
   }
   return CMD_OK;
