@@ -25,6 +25,8 @@ def git(*arguments: str) -> bytes:
 
 def signature(key: str, data: bytes) -> bytes:
     """Returns nothing if gpg fails."""
+    if os.isatty(0):  # gpg would look for the terminal of the passphrase prompt on its own input, which is a pipe.
+        os.environ.setdefault("GPG_TTY", os.ttyname(0))
     done = subprocess.run(["gpg", "--local-user", key, "--armor", "--detach-sign"], input=data, stdout=subprocess.PIPE)
     return b"" if done.returncode else done.stdout
 
@@ -67,6 +69,9 @@ def main() -> None:
     repository = project.repository()
     if changes := git("status", "--porcelain").decode(errors="replace").rstrip():
         sys.exit(f"run: a release needs a clean checkout; commit or remove these changes:\n{changes}")
+    for folder in (DIST, WORK):
+        if folder.exists() and not os.access(folder, os.W_OK):
+            sys.exit(f"run: {folder} is not writable; remove it with `sudo rm -r {folder.name}`")
     if args.sign is not None and not signature(args.sign, b""):
         sys.exit(f"run: gpg cannot sign with `{args.sign}`; `gpg --list-secret-keys` shows your keys")
     try:
