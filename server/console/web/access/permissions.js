@@ -17,7 +17,7 @@ function nameOf(rights) {
 function linesOf(entry, complete) {
   if (!entry) return [entry === null ? say.inactive : say.unknown];
   const { groups, everywhere, creates, admin } = entry;
-  const inAll = complete && everywhere && groups.length === 1;
+  const inAll = complete && everywhere && groups.length === 1 && groups[0].count > groups[0].names.length;
   return [
     ...groups.sort((a, b) => b.count - a.count).map(({ rights, names, count }) =>
       `${nameOf(rights)}: ${inAll ? say.everywhere : say.buckets(names.sort(), count)}`),
