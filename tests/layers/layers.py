@@ -140,8 +140,9 @@ def symbols(root, build):
         return max(glob.glob(f"CMakeFiles/kofn_*.dir/{path}.o", root_dir=build),
                    key=lambda name: os.path.getmtime(os.path.join(build, name)))
 
+    programs = ("server/cmd/line/main.c", "config/package/release/launcher.c")
     objects = {newest_object(path): path for path in sources(root)
-               if path.endswith(".c") and path != "server/cmd/line/main.c" and os.path.dirname(path) in rooms.USES}
+               if path.endswith(".c") and path not in programs and os.path.dirname(path) in rooms.USES}
     table = subprocess.check_output(["nm", "-APg", "--quiet", *objects], cwd=build, text=True)
     return [(objects[words[0][:-1]], words[1], words[2] not in "Uwv") for words in map(str.split, table.splitlines())]
 
