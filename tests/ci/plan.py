@@ -57,7 +57,7 @@ EXTRA = (
     Suite("compilers", 290, 550, "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt"),
 )
 SUITES = (*MAIN, *EXTRA, Suite("release-tests", 470, 600), Suite("s3-tests", 130, 330), Suite("fuzz", 400, 250),
-          Suite("dist", 1100, 1500))
+          Suite("dist", 1800, 2000))
 
 
 def git(*arguments):
