@@ -240,7 +240,9 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
   if (json_array_size(r->restart))
     log_warn("reload", "these changes need a restart: %s", labels_join(r->restart).text);
   if (new_topology)
-    log_warn("reload", "a reload does not change hosts and pools; see `kofn cluster plan`");
+    log_warn("reload",
+             "a reload does not change hosts and pools; `kofn cluster plan` shows if any change is "
+             "pending");
   if (waiting_key(r))
     log_info("reload", "new objects get the key %s once all hosts have it", waiting_key(r));
   json_object_update_new(answer, json_pack("{s:O, s:b, s:s?}", "restart", r->restart, "topology",

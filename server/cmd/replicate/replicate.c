@@ -10,7 +10,7 @@
 
 #define CHECK_MS 600000 /* The check of a backup makes up to 30 requests to the remote. */
 #define ROUTE "/admin/v1/replication"
-#define NO_REMOTES "this host's configuration has no remotes, so it serves no targets"
+#define NO_REMOTES "this host's configuration has no remotes, so it cannot replicate"
 #define LINE_EVERY_MS 10000
 
 struct path {

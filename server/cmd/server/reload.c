@@ -67,7 +67,9 @@ int cmd_reload(const struct cmd_args *a) {
   print_labels(doc, "restart", "warning: these changes need a restart");
   print_labels(doc, "certificate_refusals", "warning: the old certificate stays");
   if (json_is_true(json_object_get(doc, "topology")))
-    puts("warning: a reload does not change hosts and pools; see `kofn cluster plan`");
+    puts(
+        "warning: a reload does not change hosts and pools; `kofn cluster plan` shows if any "
+        "change is pending");
   if (text_of(doc, "waiting_key")[0])
     printf("New objects get the key %s once all hosts have it.\n", text_of(doc, "waiting_key"));
   return CMD_OK;
