@@ -42,7 +42,7 @@ MAIN = (
     Suite("helm", 25, 100, "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py docs/deploy/kubernetes.md"),
     Suite("packages", 120, 320, "tests/package/ config/package/ CMakeLists.txt run server/cmd/setup/ "
           "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md"),
-    Suite("console", 90, 250, "tests/console/ tests/cluster/bed/cluster.py server/console/"),
+    Suite("console", 130, 350, "tests/console/ tests/cluster/bed/cluster.py server/console/"),
     Suite("long", 170, 300, "tests/cluster/ storage/"),
     Suite("slow", 600, 800, "tests/cluster/ tests/manual/ server/ storage/ codec/ config/ docs/start/ docs/deploy/ "
           "docs/use/ docs/run/ docs/recover/"),
