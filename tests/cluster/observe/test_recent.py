@@ -20,8 +20,8 @@ def test_traffic_of_all_hosts(c):
         expect(c.get("counted", "none", host=host), 404)
     expect(c.get("counted", "n1", host=2), 200)
     for span in ("24h", "5m"):
-        eventually(span, lambda: total(c, "bytes_in", span) >> 20 == 3 and total(c, "bytes_out", span) >> 20 == 1
-                   and total(c, "errors_4xx", span) == 3 and total(c, "requests", span) >= 8)
+        eventually(span, lambda s=span: total(c, "bytes_in", s) >> 20 == 3 and total(c, "bytes_out", s) >> 20 == 1
+                   and total(c, "errors_4xx", s) == 3 and total(c, "requests", s) >= 8)
     day = ask(c, "traffic")
     assert len(day["points"]) == 288 and day["points"][0] is None
     assert (day["end_ms"] - day["start_ms"]) // day["step_ms"] == 287
