@@ -34,7 +34,7 @@ def main():
         assert copies(first) == (2, 2)
         upgrade(c, second)
         eventually("the level rises", lambda: level(first) == release.TODAY_LEVEL)
-        assert "have 2 of the 3 copies" in kofn(first, "status", "--verbose")
+        assert "has 2 of the 3 copies" in kofn(first, "status", "--verbose")
         assert "changes from 2 to 3" in apply(c, "--wait")
         assert copies(second) == (3, 3) and "of the 3 copies" not in kofn(first, "status", "--verbose")
         c.wait_whole()
