@@ -40,7 +40,7 @@ def only_living(c, store):
 
 @pytest.fixture(scope="module")
 def store():
-    with stored(settings="trash_delay: 0s\nreader_threads: 4", repair="check_after: 200ms",
+    with stored(settings="trash_delay: 0s\nreader_threads: 4\nrotational: off", repair="check_after: 200ms",
                 cipher_keys=("k1",)) as (_, store):
         yield store
 
