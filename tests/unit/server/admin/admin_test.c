@@ -6,19 +6,13 @@
 #include "config/config.h"
 
 static const char *const monitored[] = {"/health/live", "/health/ready", "/metrics", NULL};
-static const char *const inspected[] = {"/admin/v1/status",
-                                        "/admin/v1/heal",
-                                        "/admin/v1/where",
-                                        "/admin/v1/drive",
-                                        "/admin/v1/replace",
-                                        "/admin/v1/cluster",
-                                        "/admin/v1/lost/accept",
-                                        "/admin/v1/lost",
-                                        "/admin/v1/log",
-                                        "/admin/v1/buckets",
-                                        "/admin/v1/quota",
-                                        "/admin/v1/replication",
-                                        NULL};
+static const char *const inspected[] = {"/admin/v1/status",      "/admin/v1/heal",
+                                        "/admin/v1/where",       "/admin/v1/drive",
+                                        "/admin/v1/replace",     "/admin/v1/cluster",
+                                        "/admin/v1/lost/accept", "/admin/v1/lost",
+                                        "/admin/v1/log",         "/admin/v1/buckets",
+                                        "/admin/v1/quota",       "/admin/v1/replication",
+                                        "/admin/v1/traffic",     NULL};
 
 static bool is_get_of(const struct admin_route *r, const char *const *paths) {
   while (*paths && strcmp(*paths, r->path) != 0) paths++;

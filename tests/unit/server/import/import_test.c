@@ -154,8 +154,9 @@ Test(import, a_run_follows_the_source_and_spares_an_operator) {
        BUCKET("versioning: suspended"), "{}", "", IMPORT_BEFORE_COPY},
       {"{}", BUCKET(MINIO OPEN("a")), "{}", BUCKET(MINIO), "", IMPORT_BEFORE_COPY},
       {BUCKET(OPEN("a")), BUCKET(MINIO), BUCKET(OPEN("a")), BUCKET(MINIO), "", IMPORT_BEFORE_COPY},
-      {BUCKET(OPEN("a")), BUCKET(MINIO OPEN("a")), BUCKET(OPEN("b")), "{}", "dialect stays"},
-      {BUCKET(MINIO), BUCKET(MINIO OPEN("a")), BUCKET(""), "{}", "policy stays"},
+      {BUCKET(OPEN("a")), BUCKET(MINIO OPEN("a")), BUCKET(OPEN("b")), "{}",
+       "dialect is left unchanged"},
+      {BUCKET(MINIO), BUCKET(MINIO OPEN("a")), BUCKET(""), "{}", "policy is left unchanged"},
       {USER(""), USER("policies: [lost]"), USER(""), USER("enabled: false"), "is disabled"},
       {USER(""),
        "{policies: {p: {Statement: {Effect: Deny, Action: 's3:*', Resource: '*'}}}, users: {u: "
