@@ -73,8 +73,13 @@ static enum match match_resource(const struct policy *p, const struct resource *
   const struct slice pattern = one->pattern;
   if (slice_eq(pattern, SLICE_LIT("*")) || slice_eq(pattern, SLICE_LIT(ARN_S3 "*")))
     return MATCH_ALL;
-  if (r->bound.scope == POLICY_ANY_BUCKET) return MATCH_SOME;
+  if (r->bound.scope == POLICY_ANY_BUCKET) { /* Only in MinIO does a bucket's path have a slash. */
+    const bool of_objects =
+        p->dialect != DIALECT_MINIO && memchr(pattern.data, '/', one->plain_len);
+    return of_objects ? MATCH_NONE : MATCH_SOME;
+  }
   const bool any_key = has_any_key(resource, r);
+  if (!any_key && resource.len < one->plain_len) return MATCH_NONE;
   if (any_key) resource.len -= strlen(POLICY_PLACEHOLDER);
   if (memcmp(pattern.data, resource.data, MIN(one->plain_len, resource.len)) != 0)
     return MATCH_NONE;

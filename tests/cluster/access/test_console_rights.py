@@ -26,6 +26,7 @@ CASES = {
                "readwrite"),
     "except": ([{"Effect": "Allow", "Action": READ, "NotResource": [f"{ARN}one/*", f"{ARN}two/pub/*"]}], "readwrite"),
     "home": ([allow(READ, Resource=ARN + "one/${aws:username}/*")], "readwrite"),
+    "address": ([allow(Resource=ARN + "one-more/${aws:SourceIp}/*")], "readwrite"),
     "if": ([allow(READ, Condition=REFERER)], "readwrite"),
     "unless": ([allow(), deny("s3:PutObject", Condition=REFERER)], "readwrite"),
 }
@@ -84,6 +85,15 @@ def test_keys(c, root, case, dialect):
         assert ("configure" in claimed) == (send("DELETE", f"/{bucket}?lifecycle").status == 204)
     assert (entry["creates"] == "all") == (send("PUT", "/fresh").status == 200)
     c.request("DELETE", "/fresh")
+
+
+def test_resources_of_objects_do_not_affect_creating_buckets(c, root):
+    objects = f"{ARN}new/*"
+    for name, statements in [("none", [allow(Resource=objects)]), ("all", [allow(), deny("s3:*", Resource=objects)])]:
+        pair = key_with(c, f"creates-{name}", statements)
+        assert sender(c, basic(*pair))("PUT", "/new").status == (200 if name == "all" else 403)
+        c.request("DELETE", "/new")
+        assert get(root, f"rights?key={pair[0]}")["keys"][pair[0]]["creates"] == name
 
 
 def test_any_change_rules_out_read_only(c, root):
