@@ -79,7 +79,9 @@ static struct open_segment *segment_new(struct drive *d) {
     return NULL;
   }
   segment->id = name.gen;
-  if (ops->file_punch(segment->file, 0, SEGMENT_BLOCK_BYTES) < 0) d->appender.lacks_holes = true;
+  /* A file system that supports holes can still refuse one while it is full. */
+  err = ops->file_punch(segment->file, 0, SEGMENT_BLOCK_BYTES);
+  if (err < 0 && err != -ENOSPC && err != -EDQUOT && err != -ENOMEM) d->appender.lacks_holes = true;
   return segment;
 }
 

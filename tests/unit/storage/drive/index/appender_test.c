@@ -162,6 +162,28 @@ Test(appender, a_chunk_stays_a_file_if_the_disk_has_no_room_for_its_copy) {
   cr_assert(bed_fetch(&bed, &objects[0]) == 0 && bed_files(&bed) == 1);
 }
 
+static int punch_without_space(struct store_file *f, uint64_t offset, uint64_t len) {
+  return -ENOSPC;
+}
+
+static int punch_unsupported(struct store_file *f, uint64_t offset, uint64_t len) {
+  return -EOPNOTSUPP;
+}
+
+Test(appender, a_disk_that_was_full_appends_again) {
+  ops.file_punch = punch_without_space;
+  cr_assert_eq(bed_accept_staged(&bed, &objects[0]).err, 0);
+  ops.file_punch = real->file_punch;
+  for (unsigned i = 1; i < OBJECTS; i++) cr_assert_eq(bed_accept_staged(&bed, &objects[i]).err, 0);
+  cr_assert_eq(bed_files(&bed), 1);
+}
+
+Test(appender, chunks_share_no_file_where_holes_are_unsupported) {
+  ops.file_punch = punch_unsupported;
+  for (unsigned i = 0; i < OBJECTS; i++) cr_assert_eq(bed_accept_staged(&bed, &objects[i]).err, 0);
+  cr_assert_eq(bed_files(&bed), OBJECTS);
+}
+
 Test(appender, a_write_error_fails_the_drive) {
   cr_assert_eq(bed_stage(&bed, &objects[0]), 0);
   write_err = -EIO;
