@@ -47,6 +47,7 @@ struct drive_lanes {
   uint64_t inspect_ms;      /* the same, of the next look at the drive's files and space */
   unsigned chunks_expected; /* those of the last batch and those that missed it; writer only */
   uint64_t chunks_answered_ms;
+  uint64_t chunk_batch_us; /* the duration of the last batch with chunks, or 0; writer only */
   pthread_t sweeper;
   bool sweeps;
   atomic_bool sweep_stop;

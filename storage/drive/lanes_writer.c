@@ -17,9 +17,9 @@
 #define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
 #define LANES_LINGER_BYTES_MAX (1u << 20)
 #define GROUP_CHUNKS_MAX 8u
-#define GROUP_GAP_MS 100        /* A sender that is silent for so long is not waited for. */
-#define GROUP_CHUNK_MS_MAX 250  /* The first chunk waits no longer, */
-#define GROUP_COMMIT_MS_MAX 500 /* and COMMITs no longer than this. */
+#define GROUP_GAP_MS 100 /* A sender that is silent for so long is not waited for. */
+#define GROUP_WAIT_MS_MAX 250u
+#define GROUP_WAIT_BATCHES_MAX 16
 
 static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
   return delay_ms > LANES_NEVER - now_ms ? LANES_NEVER : now_ms + delay_ms;
@@ -144,18 +144,26 @@ static uint64_t group_open_until_ms(const struct drive_lanes *l, uint64_t now_ms
   return active_ms + GROUP_GAP_MS;
 }
 
+/* Returns how long a chunk may wait for others. An SSD that was busy at startup can be mistaken for
+ * a hard disk, so the limit follows the time that a batch really takes. */
+static uint64_t group_wait_ms(const struct drive_lanes *l) {
+  if (l->chunk_batch_us == 0) return GROUP_WAIT_MS_MAX;
+  return MIN(GROUP_WAIT_BATCHES_MAX * l->chunk_batch_us / 1000, GROUP_WAIT_MS_MAX);
+}
+
 /* A batch with a segment takes a hard disk three seeks, which is the time of some 7 MiB. The writer
  * therefore waits for the chunks that are arriving, and for the next ones of the clients that it
  * has just answered. Elsewhere it waits only briefly, for those that the readers have already. Any
  * other write ends the wait, and a lone client never waits. */
 static void writer_await_chunks(struct drive_lanes *l) {
   if (!l->rotates && l->reader_count < LANES_APPEND_READERS) return;
-  uint64_t end_ms =
-      monotonic_ms() + (l->rotates ? GROUP_COMMIT_MS_MAX : LANES_LINGER_US_MAX / 1000);
+  const uint64_t chunk_wait_ms = l->rotates ? group_wait_ms(l) : LANES_LINGER_US_MAX / 1000;
+  const uint64_t commit_wait_ms = l->rotates ? 2 * chunk_wait_ms : chunk_wait_ms;
+  uint64_t end_ms = monotonic_ms() + commit_wait_ms;
   while (!l->stopping && l->write_count < GROUP_CHUNKS_MAX &&
          chunks_among(&l->writes) == l->write_count) {
     const uint64_t now_ms = monotonic_ms(), open_ms = group_open_until_ms(l, now_ms);
-    if (l->write_count > 0) end_ms = MIN(end_ms, now_ms + GROUP_CHUNK_MS_MAX);
+    if (l->write_count > 0) end_ms = MIN(end_ms, now_ms + chunk_wait_ms);
     if (now_ms >= MIN(open_ms, end_ms)) break;
     l->writes_awaited = l->write_count + 1;
     writer_wait(l, MIN(open_ms, end_ms));
@@ -188,6 +196,7 @@ void *lanes_writer_main(void *arg) {
     stall_begin(&l->stall, l->reader_threads_max, now);
     if (writes) {
       writer_run(l, &jobs);
+      if (chunks > 0) l->chunk_batch_us = monotonic_us() - began_us;
       /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
       l->gc_ms = MIN(l->gc_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
     }

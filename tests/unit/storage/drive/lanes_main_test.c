@@ -399,29 +399,39 @@ static void check_cold(void) {
 
 #define GROUP 3
 
+static void stage_on_hard_disk(struct bed *b, struct bed_object *objects, unsigned count) {
+  bed_start(b);
+  b->opt.rotational = CONFIG_ON;
+  b->opt.now_ms = NULL;
+  bed_reopen(b);
+  b->drive->published.level = b->drive->incarnation.level = LEVEL_REPAIR;
+  for (unsigned i = 0; i < count; i++) {
+    bed_object(&objects[i], (char[]){(char)('a' + i), 0}, ROW_PUT, 1, BIG_BYTES, 1 + i, 1 + i);
+    BED_CHECK(bed_stage(b, &objects[i]) == 0);
+  }
+}
+
+static void accept_while_others_arrive(struct drive_lanes *lanes, const struct bed_object *o,
+                                       struct waiting *w) {
+  struct drive *d = lanes_drive(lanes);
+  waiting_init(w);
+  w->req = bed_accept_request(o);
+  w->req.unit_count = 0;
+  d->stages.awaited_ms = d->now_ms();
+  waiting_submit(lanes, w);
+}
+
 /* Stages GROUP chunks on a hard disk, and accepts `count` of them a moment apart. */
 static void check_chunks_share_a_batch(unsigned count) {
   struct bed b;
   struct bed_object objects[GROUP];
   struct waiting accepts[GROUP];
   struct drive_lanes *lanes;
-  bed_start(&b);
-  b.opt.rotational = CONFIG_ON;
-  b.opt.now_ms = NULL;
-  bed_reopen(&b);
-  b.drive->published.level = b.drive->incarnation.level = LEVEL_REPAIR;
-  for (unsigned i = 0; i < GROUP; i++) {
-    bed_object(&objects[i], (char[]){(char)('a' + i), 0}, ROW_PUT, 1, BIG_BYTES, 1 + i, 1 + i);
-    BED_CHECK(bed_stage(&b, &objects[i]) == 0);
-  }
+  stage_on_hard_disk(&b, objects, GROUP);
   BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
   for (unsigned i = 0; i < count; i++) {
     if (i > 0) idle_clock_sleep(1);
-    waiting_init(&accepts[i]);
-    accepts[i].req = bed_accept_request(&objects[i]);
-    accepts[i].req.unit_count = 0;
-    b.drive->stages.awaited_ms = b.drive->now_ms(); /* The others are still arriving. */
-    waiting_submit(lanes, &accepts[i]);
+    accept_while_others_arrive(lanes, &objects[i], &accepts[i]);
   }
   for (unsigned i = 0; i < count; i++) {
     BED_CHECK(waiting_wait(&accepts[i]) == 0 && bed_fetch(&b, &objects[i]) == 0);
@@ -433,6 +443,36 @@ static void check_chunks_share_a_batch(unsigned count) {
   bed_remove(b.path);
 }
 
+static int sync_with_seeks(struct store_file *f) {
+  idle_clock_sleep(20);
+  return 0;
+}
+
+/* The last stage never ends. A writer that waits for it gives up after 100 ms of virtual time. */
+static void check_only_a_slow_disk_waits(bool slow) {
+  struct bed b;
+  struct bed_object objects[6];
+  struct waiting accepts[ARRAY_LEN(objects) - 1];
+  struct drive_lanes *lanes;
+  stage_on_hard_disk(&b, objects, ARRAY_LEN(objects));
+  ops = *b.drive->store->ops;
+  if (slow) ops.file_sync = sync_with_seeks;
+  b.drive->store->ops = &ops;
+  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  bool all_waited = true;
+  for (unsigned i = 0; i < ARRAY_LEN(accepts); i++) {
+    const uint64_t began_ms = b.drive->now_ms();
+    accept_while_others_arrive(lanes, &objects[i], &accepts[i]);
+    BED_CHECK(waiting_wait(&accepts[i]) == 0);
+    all_waited = all_waited && b.drive->now_ms() - began_ms >= 100;
+  }
+  BED_CHECK(all_waited == slow);
+  printf("lanes: %s for more chunks\n", slow ? "a slow disk waits" : "a fast disk does not wait");
+  lanes_stop(lanes);
+  for (unsigned i = 0; i < ARRAY_LEN(objects); i++) bed_object_free(&objects[i]);
+  bed_remove(b.path);
+}
+
 int main(void) {
   idle_clock_start();
   setvbuf(stdout, NULL, _IOLBF, 0);
@@ -441,6 +481,8 @@ int main(void) {
   check_group_commit();
   check_chunks_share_a_batch(GROUP);
   check_chunks_share_a_batch(GROUP - 1);
+  check_only_a_slow_disk_waits(true);
+  check_only_a_slow_disk_waits(false);
   check_failure();
   check_stop();
   check_refused_seal();
