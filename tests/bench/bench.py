@@ -451,6 +451,26 @@ def program(path: str) -> pathlib.Path:
     return pathlib.Path(path)
 
 
+def count(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"`{text}` is not a whole number above 0")
+    return int(text)
+
+
+def writable_directory(path: str) -> str:
+    if not os.path.isdir(path) or not os.access(path, os.W_OK):
+        raise argparse.ArgumentTypeError(f"{path} is not a writable directory")
+    return path
+
+
+def output_file(path: str) -> str:
+    if os.path.isdir(path):
+        raise argparse.ArgumentTypeError(f"{path} is a directory")
+    if not os.access(path, os.W_OK):
+        writable_directory(os.path.dirname(path) or ".")
+    return path
+
+
 def saved(path: str) -> Figures:
     try:
         result = json.loads(pathlib.Path(path).read_text())
@@ -464,8 +484,8 @@ def saved(path: str) -> Figures:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
-    parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2; for the part `stores` 3 and 1; on "
-                        "modelled hardware 1")
+    parser.add_argument("--rounds", type=count,
+                        help="5 unless given, with --quick 2; for the part `stores` 3 and 1; on modelled hardware 1")
     parser.add_argument("--seconds", type=seconds_of,
                         help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with "
                         f"drives gone; for the part `stores` 2; for `hard-disks` 8 and 2, and any number")
@@ -488,14 +508,15 @@ def arguments() -> argparse.Namespace:
                         help="of the part `network`; 0.2 and 20 unless given")
     parser.add_argument("--slower", type=above_zero, default=1, metavar="N",
                         help="make the links of the part `network` N times slower and longer, for a busy machine")
-    parser.add_argument("--dir", help="where the drives and nginx's files lie; a new directory below it is used")
+    parser.add_argument("--dir", type=writable_directory,
+                        help="where the drives and nginx's files lie; a new directory below it is used")
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
                         help="another build of kofn, for the parts `paired`, `write-counts`, `slowed-puts`, "
                         "`clients`, `hard-disks` and `network`")
-    parser.add_argument("--json", metavar="FILE")
-    parser.add_argument("--html", metavar="FILE")
-    parser.add_argument("--markdown", metavar="FILE")
+    parser.add_argument("--json", type=output_file, metavar="FILE")
+    parser.add_argument("--html", type=output_file, metavar="FILE")
+    parser.add_argument("--markdown", type=output_file, metavar="FILE")
     names = [title.lower() for title in stores.KINDS]
     parser.add_argument("--stores", nargs="*", type=str.lower, default=names, choices=names,
                         help="only these other stores")
@@ -503,7 +524,13 @@ def arguments() -> argparse.Namespace:
                         help="write the parts `clients`, `stores`, `hard-disks` and `network` into the manual")
     parser.add_argument("--from", dest="saved", type=saved, metavar="FILE",
                         help="measure nothing, and take the figures from the JSON of an earlier run")
-    return parser.parse_args()
+    args = parser.parse_args()
+    variables = [f"{name.upper()}_BIN" for name in args.stores]
+    programs = {"--kofn": os.path.abspath(args.kofn)} | {name: os.environ.get(name, "") for name in variables}
+    for source, path in programs.items():
+        if path and not args.saved and not shutil.which(path):
+            parser.error(f"{source}: {path} is not a program")
+    return args
 
 
 def measured(args: argparse.Namespace) -> Figures:

@@ -1,8 +1,11 @@
 """`./run bench --from` judges the goals from saved figures: by medians, beside the best store, and never by a gap."""
 import json
+import os
 import subprocess
 import sys
 import tempfile
+
+import pytest
 
 from cluster import SOURCE
 
@@ -71,3 +74,17 @@ def test_the_manual_gets_figures_and_no_goals(work):
                   "| GET | 96.9 MB/s (96 %) | 50 MB/s (50 %) | 100 MB/s | 1.94 |"):
         assert words in text, (words, text)
     assert "goal" not in text.lower() and "MISSED" not in text, text
+
+
+@pytest.mark.parametrize(("words", "variables", "cause"), [
+    (["--json", "/missing/x"], {}, "/missing is not a writable directory"),
+    (["--html", "."], {}, ". is a directory"),
+    (["--dir", "/missing"], {}, "/missing is not a writable directory"),
+    (["--kofn", "/missing"], {}, "/missing is not a program"),
+    (["--rounds", "0"], {}, "`0` is not a whole number above 0"),
+    ([], {"MINIO_BIN": "/missing"}, "MINIO_BIN: /missing is not a program"),
+])
+def test_a_typo_is_refused_before_anything_is_measured(words, variables, cause):
+    done = subprocess.run([sys.executable, "-B", BENCH, "--only", "paired", *words], env=os.environ | variables,
+                          capture_output=True, text=True)
+    assert done.returncode == 2 and cause in done.stderr, done
