@@ -114,6 +114,15 @@ static void print_warning(const char *words) {
   printf("warning: %s\n", words);
 }
 
+static void warn_of_capacity(const struct config *s, const struct cluster_map *map) {
+  struct machine machine;
+  struct capacity capacity;
+  char words[CAPACITY_WORDS_BYTES_MAX];
+  machine_now(&machine);
+  capacity_plan(s, map, &machine, &capacity);
+  if (capacity_warning(&capacity, &machine, words)) print_warning(words);
+}
+
 static int config_check(const struct config *s, const struct cluster_map *map,
                         struct config_error *e) {
   struct cluster_map *stored = NULL;
@@ -262,6 +271,7 @@ int cmd_config(const struct cmd_args *a) {
   if (check) {
     if (catalog_check(s, &err) < 0 || config_check(s, map, &err) < 0) goto out;
     config_describe_tls(s, tls);
+    warn_of_capacity(s, map);
     if (who[0]) printf("The files were %s.\n", who);
   } else {
     print_all(s, map);

@@ -413,8 +413,9 @@ void http_conn_wake(struct http_conn *conn) {
 }
 
 void http_conn_start(struct http_conn *conn) {
-  static const struct http_refusal slow_down = {503, "SlowDown",
-                                                "Please reduce your request rate."};
+  static const struct http_refusal slow_down = {
+      503, "SlowDown",
+      "Please reduce your request rate. This host has reached server.connections_max."};
   conn->phase = HTTP_PHASE_IDLE;
   conn->since_ms = http_server_now(conn->server);
   if (conn->overflow) refuse(conn, &slow_down);

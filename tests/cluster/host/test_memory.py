@@ -3,10 +3,12 @@ connections, and connections_max.
 
 What counts is RssAnon + RssShmem of each host: memory of its own. Pages of the index that the kernel maps come and go.
 """
+import os
 import random
 import selectors
 import signal
 import socket
+import subprocess
 import time
 
 import pytest
@@ -190,7 +192,9 @@ def test_too_many_connections(c):
             w = Wire(host.s3_port)
             wires.append(w)
             w.send(head("GET", f"/{BUCKET}/small", auth_line(c)))
-            status = w.answer().status
+            answer = w.answer()
+            status = answer.status
+            assert status == 200 or b"server.connections_max" in answer.body, answer.body
         except (Closed, ConnectionResetError):
             status = 0
         assert status in (0, 200, 503), status
@@ -210,6 +214,13 @@ def test_too_many_connections(c):
     host.start()
     c.wait_ready()
     ok(f"connections_max 40: {served} of 300 connections are served, {refused} are refused")
+
+
+def test_config_check_warns_of_buffers_beyond_the_memory(c):
+    for size, warns in (("auto", False), ("1024GiB", True)):
+        said = subprocess.check_output([c.binary, "config", "check", c.hosts[0].config], text=True,
+                                       env=os.environ | {"KOFN_SERVER_BUFFER_BYTES": size})
+        assert ("is more than half of the memory" in said) == warns, said
 
 
 def test_slow_streams(c):
