@@ -129,7 +129,7 @@ class Engine:
 
     def start(self):
         socket = f"unix://{self.dir}/docker.sock"
-        args = ["nice", "dockerd", "--data-root", self.dir / "data", "--exec-root", self.dir / "exec", "--pidfile",
+        args = ["dockerd", "--data-root", self.dir / "data", "--exec-root", self.dir / "exec", "--pidfile",
                 self.dir / "pid", "--host", socket, "--bridge", "none", "--iptables=false", "--ip6tables=false",
                 "--ip-forward=false", "--ip-masq=false"]
         with open(self.dir / "log", "wb") as log:
@@ -181,7 +181,7 @@ def make_base(archive, *options):
     root = pathlib.Path(tempfile.mkdtemp(prefix="root-", dir=archive.parent))
     try:
         say(f"{BASE_IMAGE} cannot be pulled: making it with debootstrap")
-        r = run("nice", "debootstrap", "--variant=minbase", *options, "trixie", root, MIRROR, check=False, timeout=1200)
+        r = run("debootstrap", "--variant=minbase", *options, "trixie", root, MIRROR, check=False, timeout=1200)
         if r.returncode != 0:
             raise Skip(f"{BASE_IMAGE} can neither be pulled nor be made: {r.stdout.strip()[-800:]}")
         for folder in ("var/cache/apt", "var/lib/apt/lists", "var/log", "usr/share/doc", "usr/share/man",
