@@ -200,7 +200,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.import_access cluster.import_drives cluster.full_drives cluster.remedies cluster.clones_admitted
   cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
   cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
-  cluster.reload_load
+  cluster.reload_load cluster.replicate_late
   cluster.backup_cases
   cluster.history cluster.old_cpu
   cluster.minio_verdicts cluster.replicate_failed cluster.lifecycle_versions APPEND PROPERTY LABELS slow)

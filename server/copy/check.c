@@ -199,6 +199,7 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
     request_set_body(&call, written(&body));
     send_mark_import(t, &call);
     amended = request_send(t->target.store, REMOTE_PUT, &call);
+    transfer_wrote(t, &call);
     if (remote_call_may_pass(&call) || call.err < 0 || call.status == 404)
       return request_outcome(t->target.store, &call, t->why);
     if (!amended) transfer_report(t, amendment_refusal(t, group, &call), t->why);

@@ -141,6 +141,10 @@ void transfer_arrived(const struct transfer *t) {
   if (t->copy->arrived) t->copy->arrived(t->copy, &version);
 }
 
+void transfer_wrote(const struct transfer *t, const struct remote_call *call) {
+  if (t->copy->wrote && call->attempts) t->copy->wrote(t->copy, t->target.key, call->in_doubt);
+}
+
 struct slice transfer_kms_key(const struct transfer *t) {
   const struct slice id = fact(&t->source, FACT_KMS_KEY);
   if (!slice_starts_with(id, SLICE_LIT("arn:"))) return id;

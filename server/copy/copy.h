@@ -135,6 +135,9 @@ struct copy {
   int (*damaged_since)(struct copy *copy, uint64_t time_ms);
   /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
+  /* Runs after each request that changes a key at the target, also in a cancelled fiber. One that
+   * is `in_doubt` may still take effect, even after later ones. */
+  void (*wrote)(struct copy *copy, struct slice key, bool in_doubt);
   /* Returns whether a version that the target lacks has `arrived` in an earlier run.
    * It is then a conflict, and is not copied again. */
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
@@ -166,8 +169,11 @@ void copy_close(struct copy *copy);
  * tags and locks in the version `changed_id` ("null" is an id), or in all if that is empty. */
 _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id);
 /* Is copy_key for a version that is probably the key's newest, and whose older ones are copied. If
- * a read of the source confirms that, a small one goes to a kofn without any list. */
+ * a read of the source confirms that, a small one with a new key goes to a kofn without any list. */
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size);
+/* Is copy_key for a key that a late write may have changed at the target. If that write hides the
+ * source's current version there, the version is sent again. */
+_waits_ int copy_recheck(struct copy *copy, struct slice key);
 /* Records a permanent deletion, if the target keeps history. It copies no new version, except
  * with `follows_current`. */
 _waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id);

@@ -24,16 +24,17 @@ struct key {
   struct slice name, changed_id;
   /* Where the histories come from. After the first attempt, the key lists them itself. */
   enum { LISTS_OWN, LISTS_FROM_WALK, LISTS_GUESSED } lists;
-  bool of_walk, only_loss;
+  bool of_walk, only_loss, rechecks;
   struct list link; /* in the state's keys */
   struct fiber_cond ended;
   struct key_history source, target;
 
   /* What earlier attempts have shown. */
-  bool needs_target_list, needs_all_stamps, current_only;
+  bool needs_all_stamps, current_only;
   char current_id[PLAN_ID_BYTES]; /* the source's newest version when current_only was set */
   unsigned retries, source_retries;
   struct key_report report;
+  struct key_condition condition;
   struct amount total;
   uint64_t versions_shown;
 
@@ -50,6 +51,10 @@ static void transfer_free(struct transfer *t) {
 }
 #define TRANSFER _cleanup_(transfer_free) struct transfer
 
+static bool writes_replica(const struct key *k) {
+  return k->copy->replica && k->copy->mode == COPY_WRITE;
+}
+
 /* Without either version, the transfer stands for the key as a whole. */
 static struct transfer transfer_of(struct key *k, const struct copy_version *source,
                                    const struct copy_version *target) {
@@ -65,6 +70,7 @@ static struct transfer transfer_of(struct key *k, const struct copy_version *sou
       &k->report,
       .source = {&k->copy->state->source, k->name, id, v ? v->size : 0, source},
       .target = {&k->copy->state->target, k->name, target_id, v ? v->size : 0, target},
+      .condition = writes_replica(k) ? &k->condition : NULL,
       .unconfirmed = k->lists == LISTS_GUESSED,
       .bytes_done = k->done.bytes};
 }
@@ -83,14 +89,12 @@ static void progress_show(struct key *k, struct amount done) {
 static _waits_ enum step outcome_handle(struct key *k, struct transfer *t, enum outcome outcome) {
   if (fiber_cancelled()) return STEP_STOP;
   if (t->result != NOT_SENT) k->retries = k->source_retries = 0;
-  if (t->result == WAS_PRESENT && k->sends_blind) { /* Its tags or its lock may have changed. */
-    k->needs_target_list = true;
+  /* If the version is present, its tags or its lock may have changed. */
+  if (k->sends_blind && (t->result == WAS_PRESENT || outcome == OUTCOME_OVERTAKEN))
     return STEP_RESTART;
-  }
   if (outcome == OUTCOME_OK || outcome == OUTCOME_UNWANTED) return STEP_NEXT;
   k->needs_all_stamps |= outcome == OUTCOME_NOT_A_COPY;
-  const bool stale =
-      outcome == OUTCOME_STALE || outcome == OUTCOME_NOT_A_COPY || outcome == OUTCOME_NO_COPY;
+  const bool stale = outcome >= OUTCOME_STALE && outcome <= OUTCOME_NO_COPY;
   const bool unreadable =
       outcome == OUTCOME_GONE || outcome == OUTCOME_INCONSISTENT || outcome == OUTCOME_BAD_DIGEST;
   if ((stale && ++k->retries < RETRIES_MAX) ||
@@ -111,18 +115,15 @@ static _waits_ enum step list_outcome_handle(struct key *k, enum outcome outcome
 
 /* ---- listing ---- */
 
-/* A kofn says if it has a version already. So a small object without older versions is sent without
- * the target's list, which saves one round trip of two. Without an id it must be new, because a
- * copy that was once hidden has come back under another id. */
+/* A kofn says if it has a version already, and refuses the write if the key has another object. So
+ * a small new object is sent without the target's list, which saves one round trip of two. While
+ * keys are being overwritten, that attempt would be wasted. */
 static bool may_send_blind(const struct key *k) {
   const struct plan_rules *r = &k->plan.rules;
   const struct key_versions *source = &k->source.versions;
-  if (!r->replica || r->goal != PLAN_WRITE || !r->target.exact || k->needs_target_list)
-    return false;
-  if (k->lists == LISTS_FROM_WALK || source->count != 1 || source->bytes > SMALL_BYTES_MAX)
-    return false;
-  if (keeps_ids(r)) return !version_is_null(versions_newest(source));
-  return !r->source.versioned && k->lists == LISTS_GUESSED;
+  if (!writes_replica(k) || !r->target.exact || k->copy->state->overwrites) return false;
+  if (k->lists != LISTS_GUESSED || source->bytes > SMALL_BYTES_MAX) return false;
+  return keeps_ids(r) ? !version_is_null(versions_newest(source)) : !r->source.versioned;
 }
 
 static void rules_set(struct key *k) {
@@ -158,12 +159,28 @@ static _waits_ void older_versions_drop(struct key *k) {
   history_cut(&k->source, 1);
 }
 
-/* Lists as much of both sides as the plan needs. */
+static _waits_ enum outcome target_list(struct key *k, char *why) {
+  const struct plan_rules *r = &k->plan.rules;
+  enum outcome outcome = OUTCOME_OK;
+  if (r->goal == PLAN_COUNT || k->sends_blind || key_is_unfit(r))
+    history_clear(&k->target);
+  else if (k->lists == LISTS_OWN)
+    outcome = history_read_newest(&k->target, why);
+  k->condition.now = condition_expect(versions_newest(&k->target.versions));
+  if (k->changed_id.len && !k->sends_blind)
+    k->copy->state->overwrites = k->condition.now.kind == EXPECT_OBJECT;
+  return outcome;
+}
+
+/* Lists as much of both sides as the plan needs. A write's condition must be older than the state of
+ * the source that it copies, so its target comes first. A comparison lists the target last, which
+ * gives replication the most time. */
 static _waits_ enum outcome key_list(struct key *k, char *why) {
   const struct plan_rules *r = &k->plan.rules;
   enum outcome outcome = OUTCOME_OK;
   rules_set(k);
   if (k->lists == LISTS_GUESSED && !k->sends_blind) k->lists = LISTS_OWN;
+  if (writes_replica(k) && (outcome = target_list(k, why))) return outcome;
   if (k->lists == LISTS_OWN) {
     outcome = history_read_newest(&k->source, why);
     if (outcome) return outcome;
@@ -173,10 +190,7 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
     rules_set(k);
   }
   if (r->goal != PLAN_COUNT && newest_only(r)) older_versions_drop(k);
-  if (r->goal == PLAN_COUNT || k->sends_blind || key_is_unfit(r))
-    history_clear(&k->target);
-  else if (k->lists == LISTS_OWN)
-    outcome = history_read_newest(&k->target, why);
+  if (!writes_replica(k)) outcome = target_list(k, why);
   const struct transfer whole_key = transfer_of(k, NULL, NULL);
   if (!outcome) outcome = proofs_correct_etags(&whole_key, &k->source, k->source_retries > 0, why);
   if (!outcome) outcome = proofs_read(&whole_key, &k->target, k->needs_all_stamps, why);
@@ -362,8 +376,9 @@ static _waits_ enum step losses_run(struct key *k) {
 }
 
 static bool follows_current(const struct key *k) {
-  return !k->copy->state->target.traits.exact && k->copy->follows_current &&
-         k->copy->follows_current(k->copy);
+  if (k->copy->state->target.traits.exact) return false;
+  if (k->rechecks && k->plan.source->count && !SITE_MUTANT(late_copy_stays)) return true;
+  return k->copy->follows_current && k->copy->follows_current(k->copy);
 }
 
 /* Another store keeps what the source has deleted permanently. If that is current there, the key is
@@ -470,6 +485,10 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
 
 _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id) {
   return key.len ? key_run(&(struct key){copy, key, changed_id}, NULL, NULL) : ERR_INVALID;
+}
+
+_waits_ int copy_recheck(struct copy *copy, struct slice key) {
+  return key_run(&(struct key){copy, key, SLICE_LIT(""), .rechecks = true}, NULL, NULL);
 }
 
 _waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id) {

@@ -110,7 +110,9 @@ static _waits_ enum outcome record(struct transfer *key, struct slice id, bool l
   remote_call_param(&call, "versionId", id);
   remote_call_header(&call, S3_HISTORY_LOST, slice_str(lost ? "true" : "false"));
   send_mark_import(key, &call);
-  if (request_send(key->target.store, REMOTE_DELETE, &call)) return OUTCOME_OK;
+  const bool recorded = request_send(key->target.store, REMOTE_DELETE, &call);
+  transfer_wrote(key, &call);
+  if (recorded) return OUTCOME_OK;
   const enum outcome outcome = request_outcome(key->target.store, &call, key->why);
   return lost && outcome == OUTCOME_NO_COPY ? OUTCOME_OK : outcome;
 }
@@ -212,6 +214,7 @@ static _waits_ enum outcome stand_in_send(struct transfer *key, const struct cop
   t.source = (struct copy_object){key->source.store, key->source.key, v->id, v->size, v};
   t.stand_in = slice_str(id);
   t.unconfirmed = false;
+  if (t.condition) t.condition->now = condition_expect(top);
   /* A version that has no copy yet gets its own turn, if the rules select it. */
   enum outcome outcome = v->marker || version_is_null(v) ? OUTCOME_OK : check_id(&t, v->id);
   if (!outcome && key->copy->mode == COPY_WRITE)

@@ -24,7 +24,7 @@ struct multipart {
   struct transfer *t;
   struct stated_checksum checksum;
   char *id;
-  bool may_have_twin; /* The request that created it was repeated. */
+  bool may_have_twin; /* The request that created it was repeated, or an older upload is left. */
   bool own_parts;     /* The source has none, or none that the target would take. */
   /* How the bytes are checked against the source's ETag. For the second, parts go one by one. */
   enum { VERIFY_NOTHING, VERIFY_WHOLE, VERIFY_PARTS } verify;
@@ -45,8 +45,9 @@ static struct slice listed_key(const struct xml_node *root, const struct xml_nod
 
 /* A kofn says which uploads came by its import path. At any other target, all open uploads of the
  * key are taken for ours. A failure only leaves them to the next run. */
-_waits_ void multipart_abort_old(const struct copy_store *target, struct slice key,
+_waits_ bool multipart_abort_old(const struct copy_store *target, struct slice key,
                                  bool as_prefix) {
+  bool refused = false;
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   uint8_t room[PAGE_TEXT_BYTES_MAX];
   do {
@@ -63,7 +64,7 @@ _waits_ void multipart_abort_old(const struct copy_store *target, struct slice k
     xml_doc_free(&doc);
     if (!request_send(target, REMOTE_GET, &list) ||
         xml_read(written(&list.answer), UPLOADS_ELEMENTS_MAX, &doc) < 0)
-      return;
+      break;
     for (const struct xml_node *n = xml_child(doc.root, "Upload"); n; n = xml_next(n, "Upload")) {
       REQUEST call = {.key = listed_key(doc.root, xml_child(n, "Key"), room)};
       const struct slice id = xml_child_text(n, "UploadId");
@@ -73,8 +74,10 @@ _waits_ void multipart_abort_old(const struct copy_store *target, struct slice k
       if (target->traits.exact)
         remote_call_header(&call, "x-kofn-import-time", slice_str(time_iso_ms(0).text));
       request_send(target, REMOTE_DELETE, &call);
+      refused |= call.status == 409;
     }
   } while (as_prefix && slice_eq(xml_child_text(doc.root, "IsTruncated"), SLICE_LIT("true")));
+  return !refused;
 }
 
 /* ---- creating and aborting ---- */
@@ -116,7 +119,7 @@ static _waits_ enum outcome upload_create(struct multipart *u, struct remote_cal
   if (fiber_cancelled()) return OUTCOME_FAILED;
   send_mark_import(u->t, call);
   graceful_send((struct graceful_request){u->t->target.store, REMOTE_POST, call});
-  u->may_have_twin = call->attempts > 1;
+  u->may_have_twin |= call->attempts > 1;
   if (remote_call_ok(call) && xml_read(written(&call->answer), ANSWER_ELEMENTS_MAX, &doc) == 0) {
     const struct slice id = xml_child_text(doc.root, "UploadId");
     if (id.len) u->id = xmemdup(id.data, id.len);
@@ -279,11 +282,13 @@ static _waits_ enum outcome upload_complete(struct multipart *u) {
 
   REQUEST call = upload_request(u, 0);
   send_add_identity(t, &call, u->verify != VERIFY_PARTS || t->etag_is_false);
+  condition_add(t, REMOTE_POST, &call);
   call.once = false; /* An upload can be completed only once anyway. */
   call.body = written(&w);
   if (u->checksum.value.data)
     remote_call_header(&call, checksum_header(u->checksum.kind), u->checksum.value);
   request_send(t->target.store, REMOTE_POST, &call);
+  transfer_wrote(t, &call);
   if (call.status == 400 && !t->rules->target.exact && !layout_is_even(layout))
     return OUTCOME_BAD_PARTS;
   return send_committed(t, &call);
@@ -294,7 +299,8 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
   enum outcome outcome = transfer_read_layout(t, &t->source);
   if (outcome) return outcome;
   upload_prepare(&u);
-  multipart_abort_old(t->target.store, t->target.key, false);
+  /* A kofn aborts an interrupted conditional completion only once another write has overtaken it. */
+  u.may_have_twin = !multipart_abort_old(t->target.store, t->target.key, false);
 
   REQUEST create = upload_request(&u, 0);
   send_add_metadata(t, &create);

@@ -62,6 +62,7 @@ _waits_ void quirks_report_unread(struct transfer *t) {
 void quirks_forget(struct copy_state *s) {
   if (s->quirks.probing) return;
   s->quirks.probed = s->quirks.probe_denied = false;
+  s->quirks.refused_conditions = 0;
   s->target.lacks &= ~(unsigned)(LACKS_TAGS | LACKS_METADATA);
 }
 

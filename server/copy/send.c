@@ -124,6 +124,8 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
     snprintf(s->unknown_kms_key, sizeof s->unknown_kms_key, "%.*s", (int)key.len, key.data);
     return OUTCOME_STALE;
   }
+  const enum outcome of_condition = mismatch ? OUTCOME_OK : condition_refusal(t, call, why);
+  if (of_condition) return of_condition;
   if (t->checksum_is_redundant && !t->copy->replica && (mismatch || request_is_invalid(call)))
     return OUTCOME_BAD_CHECKSUM;
   if (!mismatch) return tags_may_be_refused(t, call) ? OUTCOME_BAD_TAGS : outcome;
@@ -133,6 +135,7 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
   t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
+  condition_advance(t, call);
   if (t->result == SENT) {
     t->copy->progress.versions_copied++;
     t->copy->progress.bytes_copied += t->source.size;
@@ -173,6 +176,7 @@ static _waits_ enum outcome object_put(struct transfer *t) {
   t->checksum_is_redundant = has_md5 && checksum.value.data;
   send_add_metadata(t, &call);
   send_add_identity(t, &call, !has_md5);
+  condition_add(t, REMOTE_PUT, &call);
   if (checksum.value.data)
     remote_call_header(&call, checksum_header(checksum.kind), checksum.value);
   if (has_md5) request_add_md5(&call, md5);
@@ -188,17 +192,21 @@ static _waits_ enum outcome object_put(struct transfer *t) {
     if (t->read_twice || (!has_md5 && !t->rules->target.exact)) outcome = md5_add(t, &call);
     if (!outcome) outcome = stream_put(t, NULL, &call, t->why);
   }
+  transfer_wrote(t, &call);
   return outcome ? outcome : send_committed(t, &call);
 }
 
 static _waits_ enum outcome marker_put(struct transfer *t) {
   REQUEST call = {.key = t->target.key};
   send_add_identity(t, &call, false);
+  condition_add(t, REMOTE_DELETE, &call);
   request_send(t->target.store, REMOTE_DELETE, &call);
+  transfer_wrote(t, &call);
   return send_committed(t, &call);
 }
 
 static _waits_ enum outcome send_once(struct transfer *t) {
+  t->is_conditional = false;
   enum outcome outcome = transfer_select(t, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS);
   if (!outcome) outcome = quirks_check_key(t);
   if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
@@ -224,6 +232,8 @@ _waits_ enum outcome send_version(struct transfer *t) {
       t->checksum_refusals = 0;
     } else if (outcome == OUTCOME_BAD_PARTS) {
       t->in_even_parts = true;
+    } else if (outcome == OUTCOME_BAD_CONDITION) {
+      t->without_condition = true;
     } else if (outcome == OUTCOME_BAD_TAGS) {
       t->without_tags = true;
       outcome = quirks_learn(t, t->why);
@@ -235,6 +245,27 @@ _waits_ enum outcome send_version(struct transfer *t) {
 }
 
 /* ---- deletions ---- */
+
+static _waits_ enum outcome deletion_send(struct transfer *t) {
+  struct copy *copy = t->copy;
+  const struct copy_version *v = t->target.listed;
+  /* Replication deletes no version by its id, and an import deletes nothing of a client's. */
+  INVARIANT(copy->replica ? newest_only(t->rules) : v->imported);
+  REQUEST call = {.key = t->target.key};
+  if (!newest_only(t->rules)) remote_call_param(&call, "versionId", v->id);
+  send_add_identity(t, &call, false);
+  condition_add(t, REMOTE_DELETE, &call);
+  const bool deleted = request_send(t->target.store, REMOTE_DELETE, &call);
+  transfer_wrote(t, &call);
+  if (deleted) {
+    condition_advance(t, &call);
+    copy->progress.deleted++;
+    return OUTCOME_OK;
+  }
+  /* An import may leave a locked version. A replica's DELETE stays pending until it arrives. */
+  if (call.status != 403 || copy->replica) return send_refusal(t, &call, t->why);
+  return explain(OUTCOME_EXTRA, t->why, "it is gone from the source, but %s", call.words);
+}
 
 _waits_ enum outcome send_deletion(struct transfer *t) {
   struct copy *copy = t->copy;
@@ -251,16 +282,7 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   if (!copy->deletes || copy->mode != COPY_WRITE)
     return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
 
-  /* Replication deletes no version by its id, and an import deletes nothing of a client's. */
-  INVARIANT(copy->replica ? newest_only(t->rules) : v->imported);
-  REQUEST call = {.key = t->target.key};
-  if (!newest_only(t->rules)) remote_call_param(&call, "versionId", v->id);
-  send_add_identity(t, &call, false);
-  if (request_send(t->target.store, REMOTE_DELETE, &call)) {
-    copy->progress.deleted++;
-    return OUTCOME_OK;
-  }
-  /* An import may leave a locked version. A replica's DELETE stays pending until it arrives. */
-  if (call.status != 403 || copy->replica) return send_refusal(t, &call, t->why);
-  return explain(OUTCOME_EXTRA, t->why, "it is gone from the source, but %s", call.words);
+  const enum outcome refusal = deletion_send(t);
+  t->without_condition = refusal == OUTCOME_BAD_CONDITION;
+  return t->without_condition ? deletion_send(t) : refusal;
 }

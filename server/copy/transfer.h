@@ -17,8 +17,9 @@ struct quirks {
   bool tags_read; /* The tags of one copy have been read back. */
   /* Copied versions whose ETags are the MD5s of their bytes, and those whose ETags are not. */
   uint64_t true_etags, false_etags;
-  uint64_t unchecked;     /* Those of the latter that no checksum has confirmed either. */
-  unsigned noted, unread; /* the notes and the groups of facts that have been reported */
+  uint64_t unchecked;          /* Those of the latter that no checksum has confirmed either. */
+  unsigned noted, unread;      /* the notes and the groups of facts that have been reported */
+  unsigned refused_conditions; /* a mask; see condition.c */
 };
 
 struct copy_state {
@@ -30,6 +31,7 @@ struct copy_state {
     struct fiber_cond ended;
   } survey;
   struct quirks quirks;
+  bool overwrites;           /* The last changed key had an object at the target. */
   bool target_encrypts;      /* A trial has shown that. */
   char unknown_kms_key[256]; /* a key id of SSE-KMS that the target lacks */
   struct list keys;          /* that are being copied, or wait for their turn */
@@ -44,21 +46,35 @@ struct key_report {
   uint64_t bytes_shown; /* in the progress, which does not count repeated work */
 };
 
+/* What a write expects to be current at the target. */
+struct expectation {
+  enum { EXPECT_ANYTHING, EXPECT_NO_OBJECT, EXPECT_OBJECT } kind;
+  uint64_t time_ms;
+  char etag[130];
+};
+
+struct key_condition {
+  struct expectation now;     /* of the key's next write */
+  struct expectation refused; /* of its last write, if the target has refused that */
+};
+
 struct transfer {
   struct copy *copy;
   const struct plan *plan;
   const struct plan_rules *rules;
   struct key_report *report;
   struct copy_object source, target;
-  bool unconfirmed;           /* The version comes from copy_newest, and not from a list. */
-  struct slice beneath;       /* the id of the newer version that it goes beneath, or empty */
+  struct key_condition *condition; /* NULL: its writes are unconditional */
+  bool is_conditional;             /* The request that commits the version has a condition. */
+  bool unconfirmed;                /* The version comes from copy_newest, and not from a list. */
+  struct slice beneath;            /* the id of the newer version that it goes beneath, or empty */
   bool as_new;                /* A repair writes it with a new id and date, over `target` only. */
   struct slice stand_in;      /* the id under which it is sent once more, or empty; see losses.c */
   uint64_t bytes_done;        /* of the key */
   bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
   unsigned checksum_refusals;
   /* How the version is sent after a refusal; see send_version. */
-  bool without_tags, in_even_parts, read_twice;
+  bool without_tags, without_condition, in_even_parts, read_twice;
   bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
   bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
@@ -78,6 +94,8 @@ _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const cha
 void transfer_advance(struct transfer *t, uint64_t bytes);
 struct copy_candidate transfer_candidate(const struct transfer *t);
 void transfer_arrived(const struct transfer *t);
+/* Tells the caller's hook of a request that changes the key at the target, whatever its result. */
+void transfer_wrote(const struct transfer *t, const struct remote_call *call);
 /* Returns the name of the source's KMS key, without the rest of an ARN. It may be empty. */
 struct slice transfer_kms_key(const struct transfer *t);
 /* These read the facts or the layout of t->source or t->target. */
@@ -92,6 +110,17 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags);
  * known. It returns ERR_PEER_DOWN if a store has stopped answering. */
 _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,
                             struct key_versions *target);
+
+/* ---- condition.c ---- */
+
+/* Returns the expectation that a listed version, or NULL for none, is still the target's newest. */
+struct expectation condition_expect(const struct copy_version *newest);
+/* Adds the key's condition to a request that commits a version or a deletion. */
+void condition_add(struct transfer *t, enum remote_method method, struct remote_call *call);
+/* Returns OUTCOME_OK unless the condition may be the reason why that request has failed. */
+enum outcome condition_refusal(const struct transfer *t, const struct remote_call *call, char *why);
+/* After that request has succeeded, makes the key's next write expect its result. */
+void condition_advance(struct transfer *t, const struct remote_call *call);
 
 /* ---- repair.c ---- */
 
@@ -168,8 +197,9 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
 _waits_ enum outcome multipart_send(struct transfer *t);
 /* Fails unless the target shows that it encrypts what it is told to. */
 _waits_ enum outcome multipart_try_encryption(struct transfer *t);
-/* Aborts the uploads that an earlier run has left open, of one key or of all with that prefix. */
-_waits_ void multipart_abort_old(const struct copy_store *target, struct slice key, bool as_prefix);
+/* Aborts the uploads that an earlier run has left open, of one key or of all with that prefix.
+ * Returns false if the target has refused to abort one. */
+_waits_ bool multipart_abort_old(const struct copy_store *target, struct slice key, bool as_prefix);
 
 /* ---- stream.c: a NULL part stands for the whole object ---- */
 

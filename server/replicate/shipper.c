@@ -2,6 +2,7 @@
 #include "server/replicate/shipper.h"
 
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/replicate/target.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
@@ -44,6 +45,16 @@ static _waits_ int change_find_bucket(struct object_layer *o, const struct feed_
   return err == 0 && !bucket_is_same(&bucket->uuid, &c->bucket) ? ERR_NO_SUCH_BUCKET : err;
 }
 
+/* A host that has died cannot say which of its writes are still on their way. They belong to the
+ * first changes that it has left, and do harm only if their keys have changed again. */
+static void change_inherit(struct shipper *s, const struct bucket_info *bucket,
+                           const struct feed_change *c) {
+  if (!s->inherited.left || c->time_ms > s->inherited.until_ms) return;
+  s->inherited.left--;
+  if (c->followed && !change_is_recheck(c) && !SITE_MUTANT(dead_host_trusted))
+    recheck_add(&s->site, bucket, c->key);
+}
+
 /* Returns whether the change may leave the feed. */
 static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) {
   struct bucket_info bucket;
@@ -62,6 +73,7 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
     if (!t || !target_apply(t, c)) settled = false;
   }
   s3_settings_unref(settings);
+  if (settled) change_inherit(s, &bucket, c);
   return settled;
 }
 
@@ -108,6 +120,7 @@ static void shipper_tick(struct shipper *s, uint64_t now_ms) {
     if (t->tracker.closed && t->fibers.count == 0) target_free(t);
   }
   catalog_copy_tick(&s->catalog, s->serves);
+  recheck_tick(&s->site);
   const bool offline = s->site.offline_count > 0 && s->site.answered_ms + YIELD_AFTER_MS < now_ms;
   if (offline && !s->offline_since_ms) s->offline_since_ms = now_ms;
   if ((s->serves && !offline) || now_ms > s->offline_since_ms + 2 * YIELD_AFTER_MS)
@@ -142,6 +155,10 @@ static _waits_ void shipper_run(void *arg) {
   struct shipper *s = arg;
   for (uint64_t tick_ms = 0; !fiber_cancelled();) {
     const uint64_t now_ms = env_now_ms(fiber_env());
+    if (!s->serves && feed_serves(s->site.feed)) {
+      s->inherited.until_ms = env_date_ms(fiber_env());
+      s->inherited.left = FEED_WINDOW;
+    }
     if (s->serves != feed_serves(s->site.feed) || now_ms >= tick_ms) {
       s->serves = feed_serves(s->site.feed);
       tick_ms = now_ms + TICK_MS;
@@ -168,6 +185,7 @@ static _waits_ void shipper_run(void *arg) {
     fiber_join(&t->fibers);
     target_free(t);
   }
+  recheck_stop(&s->site);
   feed_close(TAKE(s->site.feed));
 }
 

@@ -17,6 +17,10 @@ struct shipper {
   struct catalog_copy catalog;
   struct enroller enroller;
   bool serves;
+  struct {
+    uint64_t until_ms; /* the date when this host began to serve */
+    unsigned left;     /* of the changes that its predecessor may have been copying */
+  } inherited;
   struct list targets;
   struct fiber_group changes;
   struct fiber_cond wake;

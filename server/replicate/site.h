@@ -3,6 +3,7 @@
 #define KOFN_SERVER_REPLICATE_SITE_H
 
 #include "server/copy/copy.h"
+#include "server/replicate/recheck.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
 
@@ -12,6 +13,7 @@ struct site {
   struct object_layer *o;
   struct remote_writable *remote;
   struct feed *feed;
+  struct rechecks rechecks;
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */
   unsigned offline_count; /* its buckets that do not */
   unsigned bulk_jobs;     /* running scans and rounds of retries */

@@ -129,6 +129,10 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
       !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
     return false;
+  /* A recheck undoes a late copy, and leaves what a client has written at the target. */
+  if (change_is_recheck(change) && version->hides.time_ms &&
+      marker_hides(t, version) == HIDES_ANYTHING)
+    return false;
   if (version->marker && t->bucket.versioning == VERSIONING_OFF &&
       may_be_damage(t, change, version))
     return false;
@@ -191,6 +195,15 @@ static void version_arrived(struct copy *copy, const struct copy_candidate *vers
       slice_eq(version->version_id, SLICE_LIT("null")))
     return;
   ahead_add(t, version_hash(version->key, version->version_id));
+}
+
+/* Once this host has lost the lease, even a write that has its answer may have come after those of
+ * the next host. */
+static void key_written(struct copy *copy, struct slice key, bool in_doubt) {
+  struct target *t = container_of(copy, struct target, copy);
+  if ((in_doubt && !SITE_MUTANT(doubt_forgotten)) ||
+      (!feed_serves(t->site->feed) && !SITE_MUTANT(deposed_host_trusted)))
+    recheck_add(t->site, &t->bucket, key);
 }
 
 /* Only a kofn takes a version beneath a newer one, so no retry can help here. Other changes may
@@ -318,6 +331,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
     const int err = SITE_MUTANT(loss_forgotten) ? 0 : copy_loss(&t->copy, c->key, id);
     if (err < 0 || !task->failed_before) return err;
   }
+  if (change_is_recheck(c)) return copy_recheck(&t->copy, task->key);
   if (!c || task->failed_before) return copy_key(&t->copy, task->key, SLICE_LIT(""));
   if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures ||
       t->tracker.record.scan.due_ms)
@@ -359,7 +373,7 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
   if (t->health == TARGET_BROKEN) return c && change_leave_to_scan(t, c);
   if (c && task->failure.kind != FAILURE_PERMANENT && c->failures < TRIES_IN_FEED) return false;
   task->failure.time_ms = c ? c->time_ms : date_of(t);
-  task->failure.hides = c ? HIDES_ANYTHING : HIDES_NOTHING;
+  task->failure.hides = change_is_recheck(c) ? HIDES_OLD_COPY : c ? HIDES_ANYTHING : HIDES_NOTHING;
   if (!SITE_MUTANT(failure_forgotten)) tracker_add_failure(tr, task->key, task->failure);
   return true;
 }
@@ -570,6 +584,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.damaged_since = damaged_since;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
+  t->copy.wrote = key_written;
   copy_open(&t->copy);
   target_adopt(t, bucket, settings, index);
   return t;

@@ -2,6 +2,7 @@
 # the linker takes them in the place of the libraries' own.
 set(mutated
   copy/check.c
+  copy/condition.c
   copy/format/align.c
   copy/format/page.c
   copy/format/plan.c
@@ -16,7 +17,9 @@ set(mutated
   lifecycle/history.c
   lifecycle/lifecycle.c
   lifecycle/scan.c
+  replicate/recheck.c
   replicate/report.c
+  replicate/shipper.c
   replicate/target.c
   replicate/verify.c
   s3/history/journal.c)

@@ -211,6 +211,7 @@ _waits_ void write_send(struct bucket *b, struct write *w) {
   struct request r = {b->site, "DELETE", target.s};
   ANSWER a = {0};
   if (!w->is_delete) r = (struct request){b->site, "PUT", target.s, {bytes, w->size}, headers.s};
+  r.address = w->address;
   if (!w->is_delete && !w->in_parts)
     name_set(w->etag, slice_str(text("\"%s\"", md5_hex(r.body).s).s));
   const bool acked = w->in_parts ? parts_send(b, w->key, &r, &a) : request_once(&r, &a) / 100 == 2;

@@ -54,6 +54,7 @@ struct write {
   uint64_t locked_until_ms; /* 0: no lock; NEVER: a legal hold */
   struct timing timing;
   struct timing retag, erase; /* `tagged` is reversed; the version is deleted by its id */
+  const char *address;        /* as in struct request; not for parts */
 };
 
 struct bucket {

@@ -94,6 +94,11 @@ static void nemesis(struct fault f, enum nemesis_kind kind, const char *words) {
   nemesis_fire(&n.event);
 }
 
+void host_interrupt(unsigned host, bool kills, uint64_t length_ms) {
+  nemesis((struct fault){SITE_MAIN, host, length_ms}, kills ? NEMESIS_KILL : NEMESIS_PAUSE,
+          kills ? "is killed" : "is paused");
+}
+
 static _waits_ void host_kill(struct fault f) {
   COUNT(kills);
   nemesis(f, chance(0.5) ? NEMESIS_KILL : NEMESIS_POWER, "is killed");

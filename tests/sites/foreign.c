@@ -257,8 +257,23 @@ static int buckets_list(struct call *c) {
 
 /* ---- objects ---- */
 
+/* Returns 0 if the write may go ahead. */
+static int condition_check(struct call *c) {
+  const struct object *o = object_find(&c->bucket->objects, c->key.s, "");
+  const struct text match = header(c, "if-match");
+  const bool exists = o && !o->marker, if_absent = header(c, "if-none-match").s[0];
+  if (shows(c, HABIT_IGNORES_CONDITIONS) || (!match.s[0] && !if_absent)) return 0;
+  if (shows(c, HABIT_REFUSES_CONDITIONS))
+    return if_absent ? refuse(c, 501, "NotImplemented") : refuse(c, 412, "PreconditionFailed");
+  if (!if_absent && !exists) return refuse(c, 404, "NoSuchKey");
+  const bool holds = if_absent ? !exists : strstr(match.s, o->etag.s) != NULL;
+  return holds ? 0 : refuse(c, 412, "PreconditionFailed");
+}
+
 static int upload_complete(struct call *c, struct object *o) {
   uint8_t sums[PARTS_MAX][MD5_LEN];
+  const int refusal = condition_check(c);
+  if (refusal) return refusal;
   if (strikes(c, HABIT_LATE_ERRORS, 0.5)) return refuse(c, 200, "InternalError");
   for (unsigned i = 0; i < o->part_count; i++) {
     put_bytes(&o->bytes, bytes_of(&o->parts[i]));
@@ -346,6 +361,8 @@ static int object_serve(struct call *c) {
     if (o->marker) return refuse(c, 404, "NoSuchKey");
     return has(c, "tagging") ? tags_serve(c, o) : object_read(c, o);
   }
+  const int refusal = condition_check(c);
+  if (refusal) return refusal;
   if (method == HTTP_M_DELETE && (has(c, "versionId") || !c->bucket->versioned)) {
     object_drop(o);
     return 204;
@@ -420,8 +437,9 @@ static void refusal_describe(void *arg, int status, const char *code, const char
 
 void foreign_open(void) {
   static const char *const names[HABITS] = {
-      "no_versioning", "opaque_etags",  "short_pages", "whole_seconds", "own_clock",
-      "throttles",     "loses_answers", "late_errors", "raw_markers",   "folds_slashes"};
+      "no_versioning", "opaque_etags",  "short_pages",        "whole_seconds",
+      "own_clock",     "throttles",     "loses_answers",      "late_errors",
+      "raw_markers",   "folds_slashes", "ignores_conditions", "refuses_conditions"};
   const struct http_limits limits = {60 * SECOND_MS, 60 * SECOND_MS, 60 * SECOND_MS, 4096};
   struct process *p = process_open_outside();
   struct http_server *server;

@@ -15,6 +15,8 @@ enum habit {
   HABIT_LATE_ERRORS,   /* It refuses to complete an upload in the body of a 200. */
   HABIT_RAW_MARKERS,   /* NextKeyMarker is not encoded, although the list says so. */
   HABIT_FOLDS_SLASHES, /* It stores x//y as x/y. */
+  HABIT_IGNORES_CONDITIONS, /* A write's If-Match and If-None-Match have no effect. */
+  HABIT_REFUSES_CONDITIONS, /* It answers If-None-Match with 501, and If-Match always with 412. */
   HABITS
 };
 extern bool foreign_habits[HABITS];

@@ -284,8 +284,8 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
   fprintf(f, "users: [{name: root, access_key: %s, secret_key: %s}]\nhosts:\n", ROOT_KEY, SECRET);
   for (unsigned i = 0; i < layout->hosts; i++)
     fprintf(f, "- {id: n%02u, address: 'n%02u:9001', drives: [/data/d00]}\n", i, i);
-  if (site == SITE_MAIN &&
-      (story_is_chosen(world.bias, "replicate") || biased("history") || biased("undelete"))) {
+  if (site == SITE_MAIN && (story_is_chosen(world.bias, "replicate") || biased("history") ||
+                            biased("undelete") || biased("delayed"))) {
     fputs("remotes:\n", f);
     for (enum site to = SITE_BACKUP; to < SITES; to++)
       fprintf(f, "- {name: %s, url: 'http://%s.invalid:%d', access_key: %s, secret_key: %s, %s}\n",

@@ -5,14 +5,15 @@
 
 #include "tests/sites/client.h"
 
+/* Each function may be NULL. */
 struct story {
   const char *name;
   void (*prepare)(void); /* runs in a fiber before the faults */
   fiber_fn *play;        /* runs while world.faulty is set, and then checks for progress */
-  void (*finish)(void);  /* runs alone after all stories, or is NULL */
+  void (*finish)(void);  /* runs alone after all stories */
 };
 
 extern const struct story story_replicate, story_import, story_lifecycle, story_users,
-    story_history, story_undelete;
+    story_history, story_undelete, story_late;
 
 #endif

@@ -19,6 +19,7 @@ struct connection {
   const struct line *line;
   struct stream request, answer;
   bool reset;
+  bool outlives_client; /* The server does not notice when the client has gone. */
   struct sim_event carry, serve;
   void (*wake)(void *arg); /* NULL once the client has closed */
   void *arg;
@@ -39,6 +40,10 @@ struct port {
 
 static struct list connections = {&connections, &connections}, ports = {&ports, &ports};
 static struct connection *accepting;
+static struct {
+  struct slice beginning;
+  struct connection *connection;
+} held;
 
 static struct sim_host *host_of(const struct process *p) {
   return p->killed ? NULL : p->gw->host;
@@ -46,6 +51,7 @@ static struct sim_host *host_of(const struct process *p) {
 
 static void connection_release(struct connection *c) {
   if (c->wake || c->transport) return;
+  SIM_CHECK(c != held.connection);
   sim_stop(OUTSIDE, &c->carry);
   sim_stop(OUTSIDE, &c->serve);
   list_remove(&c->link);
@@ -98,7 +104,7 @@ static uint64_t line_delay_us(const struct line *line) {
 
 static void carry_fire(struct sim_event *e) {
   struct connection *c = container_of(e, struct connection, carry);
-  if (c->reset) return;
+  if (c->reset || c == held.connection) return;
   if (c->line->cuts) {
     sim_after(OUTSIDE, e, NULL, below(CUT_POLL_MS * SIM_MS), carry_fire);
     return;
@@ -129,7 +135,7 @@ void wire_kill(struct process *p) {
   p->killed = true;
   list_foreach(it, &connections) {
     struct connection *c = container_of(it, struct connection, link);
-    if (c->client != p && c->server != p) continue;
+    if ((c->client != p || c->outlives_client) && c->server != p) continue;
     c->reset = true;
     ends_wake(c);
   }
@@ -280,6 +286,25 @@ struct connection *wire_connect(struct process *from, const char *address, void 
 
 void wire_send(struct connection *c, struct slice bytes) {
   stream_write(c, &c->request, bytes);
+  if (!held.beginning.len || held.connection || !c->client->server ||
+      !slice_starts_with(slice_of(c->request.sent.data, c->request.sent.len), held.beginning))
+    return;
+  held.connection = c;
+  c->outlives_client = true;
+}
+
+void wire_hold(struct slice beginning) {
+  held.beginning = beginning;
+}
+
+struct process *wire_held_sender(void) {
+  return held.connection ? held.connection->client : NULL;
+}
+
+void wire_release(void) {
+  carry_soon(held.connection);
+  held.connection = NULL;
+  held.beginning.len = 0;
 }
 
 struct text head_find(struct slice head, const char *name) {
@@ -328,7 +353,7 @@ void wire_close(struct connection *c) {
   if (!c) return;
   if (OUTSIDE->trace) connection_trace(c);
   c->wake = NULL;
-  c->request.closed = true;
+  c->request.closed = !c->outlives_client;
   carry_soon(c);
   connection_release(c);
 }

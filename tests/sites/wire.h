@@ -24,6 +24,14 @@ void wire_close(struct connection *c);
 /* Resets the connections of a process, and allows it no new ones. */
 void wire_kill(struct process *p);
 
+/* Holds back the next request of a host of kofn that begins with these bytes, as a proxy may. It
+ * survives its sender. The slice must live until wire_release. */
+void wire_hold(struct slice beginning);
+/* Returns the sender of the request that is held back, or NULL. */
+struct process *wire_held_sender(void);
+/* Lets that request go on. */
+void wire_release(void);
+
 /* Returns the value of a header, or "". */
 struct text head_find(struct slice head, const char *name);
 extern const struct transport_ops wire_transport;

@@ -12,7 +12,8 @@ enum sim_mutant sim_mutant;
 const char *const site_names[SITES] = {"main", "backup", "foreign"};
 
 static const struct story *const stories[] = {&story_replicate, &story_import,  &story_lifecycle,
-                                              &story_users,     &story_history, &story_undelete};
+                                              &story_users,     &story_history, &story_undelete,
+                                              &story_late};
 
 struct text text(const char *format, ...) {
   struct text t;
@@ -44,7 +45,7 @@ bool story_is_chosen(const char *bias, const char *name) {
 }
 
 static _waits_ int story_prepare(void *arg, size_t i) {
-  if (story_is_chosen(world.bias, stories[i]->name)) stories[i]->prepare();
+  if (stories[i]->prepare && story_is_chosen(world.bias, stories[i]->name)) stories[i]->prepare();
   return 0;
 }
 
@@ -52,7 +53,7 @@ static _waits_ void world_main(void *arg) {
   struct fiber_group clocks = {0}, playing = {0};
   cluster_open_site(SITE_MAIN);
   if (story_is_chosen(world.bias, "replicate") || story_is_chosen(world.bias, "import") ||
-      biased("history"))
+      biased("history") || biased("delayed"))
     cluster_open_site(SITE_BACKUP);
   foreign_open();
   fiber_spawn(&clocks, 1, clocks_run, NULL);
@@ -61,7 +62,7 @@ static _waits_ void world_main(void *arg) {
 
   world.faulty = true;
   for (size_t i = 0; i < ARRAY_LEN(stories); i++)
-    if (story_is_chosen(world.bias, stories[i]->name))
+    if (stories[i]->play && story_is_chosen(world.bias, stories[i]->name))
       fiber_spawn(&playing, ARRAY_LEN(stories), stories[i]->play, NULL);
   faults_run(FAULTS_MS);
   world.faulty = false;

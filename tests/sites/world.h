@@ -30,24 +30,25 @@ enum site { SITE_MAIN, SITE_BACKUP, SITE_OUTSIDE, SITES };
 extern const char *const site_names[SITES];
 
 /* What a run has done and checked. A campaign fails if a count stays at zero. */
-#define COUNTS(X)                                         \
-  X(requests, "", "HTTP requests")                        \
-  X(kills, "", "hosts killed")                            \
-  X(partitions, "", "partitions")                         \
-  X(slow_lines, "", "slow lines")                         \
-  X(wrong_clocks, "", "wrong clocks")                     \
-  X(lost_answers, "", "answers lost")                     \
-  X(waits, "replicate", "successful waits checked")       \
-  X(verifies, "replicate", "successful verifies checked") \
-  X(damages, "replicate", "damaged copies noticed")       \
-  X(imports, "import", "successful imports checked")      \
-  X(copies, "replicate", "copies found at their target")  \
-  X(restores, "history", "restores compared")             \
-  X(expiries, "lifecycle", "expired objects justified")   \
-  X(noncurrent, "lifecycle", "noncurrent ones justified") \
-  X(aborts, "lifecycle", "aborted uploads justified")     \
-  X(cut_passes, "lifecycle", "rules removed in a pass")   \
-  X(revocations, "users", "rights revoked")               \
+#define COUNTS(X)                                            \
+  X(requests, "", "HTTP requests")                           \
+  X(kills, "", "hosts killed")                               \
+  X(partitions, "", "partitions")                            \
+  X(slow_lines, "", "slow lines")                            \
+  X(wrong_clocks, "", "wrong clocks")                        \
+  X(lost_answers, "", "answers lost")                        \
+  X(waits, "replicate", "successful waits checked")          \
+  X(verifies, "replicate", "successful verifies checked")    \
+  X(damages, "replicate", "damaged copies noticed")          \
+  X(imports, "import", "successful imports checked")         \
+  X(copies, "replicate", "copies found at their target")     \
+  X(late_writes, "delayed", "late writes undone or refused") \
+  X(restores, "history", "restores compared")                \
+  X(expiries, "lifecycle", "expired objects justified")      \
+  X(noncurrent, "lifecycle", "noncurrent ones justified")    \
+  X(aborts, "lifecycle", "aborted uploads justified")        \
+  X(cut_passes, "lifecycle", "rules removed in a pass")      \
+  X(revocations, "users", "rights revoked")                  \
   X(denials, "users", "later requests denied")
 
 struct counts {
@@ -143,6 +144,8 @@ _waits_ void clocks_run(void *arg);
 /* Sets how far the clock of a host is from the true time. */
 void clock_set(enum site site, unsigned host, int64_t error_ms);
 uint64_t clock_date_ms(struct env *env);
+/* Pauses a host of the main site, or kills it and starts it again, and returns at once. */
+void host_interrupt(unsigned host, bool kills, uint64_t length_ms);
 /* Brings faults for so long, and returns when the last has ended. */
 _waits_ void faults_run(uint64_t length_ms);
 extern const struct line line_sound;

@@ -138,8 +138,10 @@ static _waits_ bool call_run(struct remote *remote, enum remote_method method,
   while (!call->cancelled) {
     call_attempt(call, deadline_ms);
     if (call->status) remote->silent_since_ms = 0;
+    call->in_doubt |= call->cancelled;
     if (call->cancelled) break;
     const bool sign_anew = call->err == 0 && call_read_error(call);
+    call->in_doubt |= remote_call_may_pass(call) && !call_was_not_done(call);
     const bool retry = remote_call_may_pass(call) && (!call->once || call_was_not_done(call)) &&
                        call_has_patience(call);
     if (call->streamed || !(retry || sign_anew)) break;

@@ -64,6 +64,7 @@ struct remote_call {
   /* The result. `err` is 0 if a whole answer came, with whatever status. */
   int err; /* ERR_CANCELLED, ERR_TOO_LARGE, ERR_TIMEOUT, ERR_REFUSED (TLS), ERR_PEER_DOWN, ... */
   int status;
+  bool in_doubt; /* The store may still carry out an attempt. Only remote_call_reset clears this. */
   struct byte_writer answer_headers; /* see remote_call_answer */
   struct byte_writer answer;
   char code[REMOTE_CODE_BYTES];   /* S3's error code, or "" */

@@ -25,6 +25,7 @@ enum outcome {
   OUTCOME_UNWANTED,
   /* The key has to be listed again. */
   OUTCOME_STALE,        /* It has changed, or a write may or may not have happened. */
+  OUTCOME_OVERTAKEN,    /* The target does not have what the write's condition expects. */
   OUTCOME_NOT_A_COPY,   /* The stamp of the supposed copy names another version. */
   OUTCOME_NO_COPY,      /* The target answers 404. */
   OUTCOME_GONE,         /* The source does not have the version. */
@@ -39,10 +40,11 @@ enum outcome {
   OUTCOME_CLIENT_CHANGE, /* A client's change at the target stays. */
   /* No later version may be written. */
   OUTCOME_CONFLICT,
-  OUTCOME_UNLISTED,     /* The target does not list the key under its name, or would not. */
-  OUTCOME_BAD_CHECKSUM, /* The target may have refused only the checksum; see send_version. */
-  OUTCOME_BAD_TAGS,     /* or only the tags */
-  OUTCOME_BAD_PARTS,    /* or only the sizes of the parts */
+  OUTCOME_UNLISTED,      /* The target does not list the key under its name, or would not. */
+  OUTCOME_BAD_CHECKSUM,  /* The target may have refused only the checksum; see send_version. */
+  OUTCOME_BAD_TAGS,      /* or only the tags */
+  OUTCOME_BAD_PARTS,     /* or only the sizes of the parts */
+  OUTCOME_BAD_CONDITION, /* or only the condition */
   OUTCOME_FAILED,
   OUTCOME_DENIED,      /* The target refuses it until an operator steps in. */
   OUTCOME_UNREACHABLE, /* A store does not answer. */

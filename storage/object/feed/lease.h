@@ -3,7 +3,7 @@
  * The lease is a document that names a host, which rewrites it once a second while work waits.
  * Another host takes over when it has seen work wait for LEASE_MS without such a sign of life. An
  * idle lease is never written. It only saves duplicates: two hosts that serve at once lose nothing,
- * and each keeps the order. */
+ * and each keeps the order. It fences nothing, so their requests may overtake each other. */
 #ifndef KOFN_STORAGE_OBJECT_FEED_LEASE_H
 #define KOFN_STORAGE_OBJECT_FEED_LEASE_H
 

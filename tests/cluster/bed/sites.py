@@ -2,6 +2,7 @@
 import contextlib
 import hashlib
 import json
+import re
 import socket
 import threading
 import xml.sax.saxutils
@@ -35,6 +36,17 @@ def targets(host, bucket):
     return host.admin_json(f"/admin/v1/replication?bucket={bucket}")["targets"]
 
 
+def request_rest(source, data):
+    """Returns the whole request that begins with `data`."""
+    def is_whole():
+        head, end, body = data.partition(b"\r\n\r\n")
+        length = re.search(rb"(?im)^content-length: *(\d+)", head)
+        return end and len(body) >= (int(length[1]) if length else 0)
+    while not is_whole() and (more := source.recv(1 << 18)):
+        data += more
+    return data
+
+
 class Link:
     """Carries TCP to the first of some ports on loopback that answers. While it is cut, it resets all connections."""
 
@@ -42,6 +54,8 @@ class Link:
         self.ports, self.is_cut, self.open = ports, False, set()
         self.denied = None  # A request with these bytes gets 403.
         self.dropped = None  # A request with these bytes ends its connection.
+        self.delayed = None  # The next request that begins with these bytes ends its connection, and is kept in `late`.
+        self.late = None
         self.listener = socket.create_server(("127.0.0.1", free_ports(1)[0]), backlog=512)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
         threading.Thread(target=self.accept, daemon=True).start()
@@ -69,6 +83,9 @@ class Link:
             while (data := source.recv(1 << 18)) and not self.is_cut:
                 if self.dropped and self.dropped in data:
                     break
+                if self.delayed and data.startswith(self.delayed):
+                    self.delayed, self.late = None, request_rest(source, data)
+                    break
                 if self.denied and self.denied in data:
                     source.sendall(b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
                     break
@@ -76,6 +93,13 @@ class Link:
         for end in (source, sink):
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
+
+    def deliver_late(self):
+        """Sends the request that was kept, and returns the status of its answer."""
+        with socket.create_connection(("127.0.0.1", self.ports[0]), timeout=60) as far:
+            far.sendall(self.late)
+            self.late = None
+            return int(far.makefile("rb").readline().split()[1])
 
     @contextlib.contextmanager
     def cut(self):

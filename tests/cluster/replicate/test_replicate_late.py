@@ -1,0 +1,92 @@
+"""test_replicate_late.py: a write of replication gets no answer, and reaches the target after newer ones.
+
+A target that honours its condition must refuse it. At any target, a recheck must undo what it has changed. A real store
+whose programs are not in PATH is skipped."""
+import contextlib
+
+import pytest
+
+import real_stores
+import sites
+from cluster import LONG, Cluster
+from program import kofn
+from real_stores import PAIR, Ceph, Garage, Minio, MinioKms, Rclone, Seaweed
+from wire import CLUSTERS, eventually, running
+
+# The late write, and the key's state before and after it. None is a DELETE.
+CASES = {"new": ([], b"late", b"next"), "overwritten": ([b"old"], b"late", b"next"),
+         "recreated": ([b"old"], None, b"next"), "deleted": ([], b"late", None)}
+ALL = {"new", "overwritten", "recreated"}
+PUTS = {"new", "overwritten"}
+# The late writes that each store refuses, as docs/reference/stores.md says.
+REFUSES = {Minio: PUTS, MinioKms: PUTS, Seaweed: ALL, Garage: set(), Rclone: set(), Ceph: PUTS}
+RECHECKS_S = 200  # The second recheck comes after 70 s.
+
+
+def write(s3, bucket, key, body):
+    if body is None:
+        s3.delete_object(Bucket=bucket, Key=key)
+    else:
+        s3.put_object(Bucket=bucket, Key=key, Body=body)
+
+
+def read(s3, bucket, key):
+    with contextlib.suppress(s3.exceptions.NoSuchKey):
+        return s3.get_object(Bucket=bucket, Key=key)["Body"].read()
+    return None
+
+
+def delay(c, link, bucket, key):
+    """Returns the request that would have copied the late write."""
+    ours, (before, late, after) = sites.client_of(c), CASES[key]
+    for body in before:
+        write(ours, bucket, key, body)
+        kofn(c, "replicate", "wait", bucket)
+    link.late, link.delayed = None, f"{'PUT' if late else 'DELETE'} /{bucket}/{key} ".encode()
+    write(ours, bucket, key, late)
+    request = eventually("the copy is sent", lambda: link.late)
+    write(ours, bucket, key, after)
+    kofn(c, "replicate", "wait", bucket)
+    return request
+
+
+def check(work, remote, port, theirs, refuses, pairs):
+    """`pairs` says whether source and target have versioning."""
+    with Cluster(work / "near", **CLUSTERS["1 host"]) as c, contextlib.closing(sites.Link([port])) as link:
+        sites.add_remotes(c, remote | {"url": link.url})
+        ours, places, refused = sites.client_of(c.start()), [], {}
+        for pair in pairs:
+            bucket = "late-{:d}{:d}".format(*pair)
+            for s3, versioned in zip((ours, theirs), pair):
+                s3.create_bucket(Bucket=bucket)
+                if versioned:
+                    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+            kofn(c, "replicate", "add", bucket, "far")
+            for key in CASES if any(pair) else sorted(PUTS):
+                link.late = delay(c, link, bucket, key)
+                link.deliver_late()
+                refused[bucket, key] = read(theirs, bucket, key) == CASES[key][2]
+                places.append((bucket, key))
+        print("refused:", refused)
+        assert not [place for place in places if place[1] in refuses and not refused[place]]
+        for bucket, key in places:
+            eventually(f"{bucket}/{key} is repaired", lambda b=bucket, k=key: read(theirs, b, k) == CASES[k][2],
+                       RECHECKS_S)
+        kofn(c, "replicate", "wait")
+        kofn(c, "replicate", "verify")
+
+
+def test_kofn(work):
+    with running("1 host") as far:
+        check(work, sites.remote("far", far), far.hosts[0].s3_port, sites.client_of(far), ALL,
+              [(False, False), (False, True), (True, False), (True, True)])
+
+
+@pytest.mark.parametrize("kind", REFUSES)
+@pytest.mark.unshare("--net")
+def test_store(work, kind):
+    if kind.missing() or (kind is Ceph and not LONG):
+        pytest.skip(f"PATH lacks {', '.join(kind.missing())}" if kind.missing() else "Ceph needs KOFN_TEST_LONG=1")
+    with real_stores.started(kind, work / "store") as store:
+        check(work, {"name": "far", "access_key": PAIR[0], "secret_key": PAIR[1]}, real_stores.PORT, store.s3,
+              REFUSES[kind], [(False, False), (True, store.versioning)])
