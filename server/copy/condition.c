@@ -43,27 +43,26 @@ void condition_add(struct transfer *t, enum remote_method method, struct remote_
                           strcmp(c->now.etag, c->refused.etag) == 0;
   if (t->without_condition) return;
 
-  char text[sizeof c->now.etag + 2];
+  char date[30];
   t->is_conditional = true;
   if (c->now.kind == EXPECT_NO_OBJECT) {
     remote_call_header(call, "if-none-match", SLICE_LIT("*"));
     return;
   }
-  snprintf(text, sizeof text, "\"%s\"", c->now.etag);
-  remote_call_header(call, "if-match", slice_str(text));
+  remote_call_header(call, "if-match", slice_str(c->now.etag)); /* Ceph 16 takes no quotes. */
   if (!t->rules->target.exact) return;
-  http_date_format(c->now.time_ms, text); /* The same bytes may be written again. */
-  remote_call_header(call, "x-amz-if-match-last-modified-time", slice_str(text));
+  http_date_format(c->now.time_ms, date); /* The same bytes may be written again. */
+  remote_call_header(call, "x-amz-if-match-last-modified-time", slice_str(date));
 }
 
 enum outcome condition_refusal(const struct transfer *t, const struct remote_call *call,
                                char *why) {
   if (!t->is_conditional || call->err < 0) return OUTCOME_OK;
-  if (call->status == 412 || code_is(call, "PreconditionFailed") || code_is(call, "NoSuchKey") ||
-      code_is(call, "ConditionalRequestConflict")) {
-    t->condition->refused = t->condition->now;
+  const bool unmet =
+      call->status == 412 || code_is(call, "PreconditionFailed") || code_is(call, "NoSuchKey");
+  if (unmet) t->condition->refused = t->condition->now;
+  if (unmet || code_is(call, "ConditionalRequestConflict"))
     return explain(OUTCOME_OVERTAKEN, why, "it keeps changing at the target");
-  }
   if (t->rules->target.exact || remote_call_may_pass(call)) return OUTCOME_OK;
   return call->status == 400 || call->status == 501 ? OUTCOME_BAD_CONDITION : OUTCOME_OK;
 }
@@ -81,7 +80,8 @@ static struct expectation expect_written(const struct transfer *t, const struct 
 void condition_advance(struct transfer *t, const struct remote_call *call) {
   struct key_condition *c = t->condition;
   if (!c || t->beneath.len) return;
-  if (t->without_condition && c->now.kind)
+  /* If the tags had to go too, they may have been all that the store refused. */
+  if (t->without_condition && !t->without_tags && c->now.kind)
     t->copy->state->quirks.refused_conditions |= condition_bit(&c->now, call->method);
   *c = (struct key_condition){expect_written(t, call)};
 }

@@ -169,10 +169,10 @@ void copy_close(struct copy *copy);
  * tags and locks in the version `changed_id` ("null" is an id), or in all if that is empty. */
 _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id);
 /* Is copy_key for a version that is probably the key's newest, and whose older ones are copied. If
- * a read of the source confirms that, a small one with a new key goes to a kofn without any list. */
+ * a read of the source confirms that, a small new key goes to a kofn without any list. */
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size);
 /* Is copy_key for a key that a late write may have changed at the target. If that write hides the
- * source's current version there, the version is sent again. */
+ * source's current version there, the version is sent again. A client's object stays. */
 _waits_ int copy_recheck(struct copy *copy, struct slice key);
 /* Records a permanent deletion, if the target keeps history. It copies no new version, except
  * with `follows_current`. */

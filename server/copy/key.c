@@ -172,9 +172,9 @@ static _waits_ enum outcome target_list(struct key *k, char *why) {
   return outcome;
 }
 
-/* Lists as much of both sides as the plan needs. A write's condition must be older than the state of
- * the source that it copies, so its target comes first. A comparison lists the target last, which
- * gives replication the most time. */
+/* Lists as much of both sides as the plan needs. A write's condition must be older than the state
+ * of the source that it copies, so its target comes first. A comparison lists the target last,
+ * which gives replication the most time. */
 static _waits_ enum outcome key_list(struct key *k, char *why) {
   const struct plan_rules *r = &k->plan.rules;
   enum outcome outcome = OUTCOME_OK;
@@ -417,6 +417,20 @@ static _waits_ enum step current_run(struct key *k) {
   return STEP_RESTART;
 }
 
+/* Clients may have moved to the target since, so a recheck changes only what replication may have
+ * written. A kofn refuses a late DELETE, so a key that it lacks needs no repair. */
+static _waits_ enum step recheck_admit(struct key *k) {
+  const struct copy_version *theirs = versions_newest(k->plan.target);
+  if (SITE_MUTANT(recheck_overwrites)) return STEP_NEXT;
+  if (k->plan.rules.target.exact) return theirs && theirs->replica ? STEP_NEXT : STEP_STOP;
+  if (!theirs || theirs->marker) return STEP_NEXT;
+  TRANSFER t = transfer_of(k, NULL, theirs);
+  struct copy_candidate origin = {0};
+  const enum outcome outcome = proof_read_origin(&t, &origin);
+  if (outcome) return list_outcome_handle(k, outcome, t.why);
+  return origin.hides.imported ? STEP_NEXT : STEP_STOP;
+}
+
 static _waits_ enum step key_attempt(struct key *k) {
   char why[WHY_BYTES];
   plan_free(&k->plan);
@@ -430,6 +444,8 @@ static _waits_ enum step key_attempt(struct key *k) {
   }
   const enum outcome outcome = key_list(k, why);
   if (outcome) return list_outcome_handle(k, outcome, why);
+  const enum step admitted = k->rechecks ? recheck_admit(k) : STEP_NEXT;
+  if (admitted != STEP_NEXT) return admitted;
   if (!k->of_walk && !k->total.versions) total_set(k, k->plan.source);
   if (k->plan.source->has_older || k->plan.target->has_older) return long_history_run(k);
   plan_key(&k->plan);

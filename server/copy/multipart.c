@@ -299,7 +299,7 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
   enum outcome outcome = transfer_read_layout(t, &t->source);
   if (outcome) return outcome;
   upload_prepare(&u);
-  /* A kofn aborts an interrupted conditional completion only once another write has overtaken it. */
+  /* A kofn aborts an interrupted conditional completion only after a later write of its key. */
   u.may_have_twin = !multipart_abort_old(t->target.store, t->target.key, false);
 
   REQUEST create = upload_request(&u, 0);

@@ -135,8 +135,8 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
   t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
-  condition_advance(t, call);
   if (t->result == SENT) {
+    condition_advance(t, call); /* A version that was present may lie beneath others. */
     t->copy->progress.versions_copied++;
     t->copy->progress.bytes_copied += t->source.size;
   }

@@ -1,10 +1,17 @@
-/* recheck.c: see recheck.h.
+/* recheck.c: compares keys again whose writes may reach the remote late.
+ *
+ *   a write in doubt -> a document -> four times, ever later: a change in the feed -> copy_recheck
+ *
+ * A write that was cancelled or got no answer can still take effect, on top of newer copies. Its
+ * condition (server/copy/condition.c) prevents most of that, and a recheck repairs the rest. The
+ * last recheck comes after the write's signature has expired.
+ *
+ * Any host writes the documents, and the host that serves the remote moves them on. The feed does
+ * the rest: it keeps the change through crashes, retries it, and makes `wait` wait for it.
  *
  * A document's name is the object's key and an id (upload_key), as the feed expects of a register.
  * The id is a hash of the remote, a hash of the bucket, and the stage. Its text is the bucket's
  * identity and name. A list thus shows which documents are due, and only those are read. */
-#include "server/replicate/recheck.h"
-
 #include "codec/sum/digest.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
@@ -66,7 +73,7 @@ bool change_is_recheck(const struct feed_change *change) {
   return change && slice_eq(change->memo, SLICE_LIT(MEMO));
 }
 
-/* Removes the document if `text` has no data. With `noted`, the write adds a recheck to the feed. */
+/* Removes the document if `text` has no data. With `noted`, it adds a recheck to the feed. */
 static _waits_ int doc_replace(const struct site *site, const struct doubt *d, struct slice name,
                                struct slice text, const char *etag, bool noted) {
   _cleanup_(byte_writer_free) struct byte_writer note = {.max = FEED_NOTE_BYTES_MAX};

@@ -3,9 +3,17 @@
 #define KOFN_SERVER_REPLICATE_SITE_H
 
 #include "server/copy/copy.h"
-#include "server/replicate/recheck.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
+#include "storage/object/feed/feed.h"
+
+/* It belongs to recheck.c. All zero is valid. */
+struct rechecks {
+  struct doubt *unstored; /* a stack */
+  unsigned unstored_count;
+  struct fiber_group storer, round;
+  uint64_t round_ms; /* when the next one is due */
+};
 
 struct site {
   const struct config_remote *config;
@@ -56,5 +64,16 @@ _waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
 /* `headers` are as in struct remote_call. */
 _waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,
                       const char *key, struct slice headers, struct slice body);
+
+/* ---- recheck.c ---- */
+
+/* Schedules the rechecks of a key. The next tick stores that. A host that no longer serves the
+ * remote does not retry the key itself, so its first recheck is due at once. */
+void recheck_add(struct site *site, const struct bucket_info *bucket, struct slice key);
+/* Starts the background work that is due. The owner calls it several times a second. */
+void recheck_tick(struct site *site);
+/* Ends that work, and makes a last attempt to store what was added. */
+_waits_ void recheck_stop(struct site *site);
+bool change_is_recheck(const struct feed_change *change);
 
 #endif

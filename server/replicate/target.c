@@ -129,10 +129,6 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
       !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
     return false;
-  /* A recheck undoes a late copy, and leaves what a client has written at the target. */
-  if (change_is_recheck(change) && version->hides.time_ms &&
-      marker_hides(t, version) == HIDES_ANYTHING)
-    return false;
   if (version->marker && t->bucket.versioning == VERSIONING_OFF &&
       may_be_damage(t, change, version))
     return false;
@@ -355,10 +351,12 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
   task->failed_before = row.found;
-  const int err = task_copy(t, task);
+  /* A failed key has its retries, whose pauses a recheck must not shorten. */
+  const bool left_to_retry = row.found && change_is_recheck(c);
+  const int err = left_to_retry ? 0 : task_copy(t, task);
   list_remove(&task->link);
   fiber_cond_broadcast(&t->key_released);
-  if (fiber_cancelled()) return false;
+  if (fiber_cancelled() || left_to_retry) return !fiber_cancelled();
   if (err < 0 && !(task->failed && task->failure.kind == FAILURE_DENIED))
     task_fail(task, FAILURE_TRANSIENT, tr->record.error);
 

@@ -62,6 +62,7 @@ static const struct mutant {
     {"dead_host_trusted", "delayed calm ignores_conditions", "a late write is not undone"},
     {"recheck_only_once", "delayed calm ignores_conditions", "a late write is not undone"},
     {"late_copy_stays", "delayed calm ignores_conditions", "a late write is not undone"},
+    {"recheck_overwrites", "delayed calm", "what a client wrote"},
     {"loss_forgotten", "history", "a restore gives"},
     {"scan_skips_losses", "history overflow", "a restore gives"},
     {"never_adopted", "history overflow", "a restore gives"},

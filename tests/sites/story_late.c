@@ -2,7 +2,8 @@
  * change has been copied. Meanwhile its sender waits in vain, is paused, or dies.
  *
  * A target with conditional writes must never show the late write in place of a newer object. Any
- * target must soon show the source's current state again, with nobody's help. */
+ * target must soon show the source's current state again by itself, unless a client has
+ * written the key there. */
 #include "tests/sites/foreign.h"
 #include "tests/sites/story.h"
 #include "tests/sites/wire.h"
@@ -63,6 +64,15 @@ static _waits_ unsigned late_write_begin(bool deletes) {
   return wire_held_sender()->gw->host->index;
 }
 
+/* Clients move to the target while rechecks are still to come. */
+static _waits_ void failover_play(void) {
+  fiber_sleep(3 * SECOND_MS);
+  struct write *own = write_new(&target, KEY, 20);
+  write_send(&target, own);
+  fiber_sleep(REPAIR_MS);
+  if (!target_shows(own)) run_fail("a recheck has replaced what a client wrote at the target");
+}
+
 static _waits_ void late_finish(void) {
   if (!biased("delayed") && !chance(0.4)) return;
   pair_make();
@@ -95,6 +105,10 @@ static _waits_ void late_finish(void) {
   fiber_sleep(300);
   if (copied && !next->is_delete && target_has_conditions() && !target_shows(next))
     run_fail("a late write has hidden %s at the target", write_name(&source, next).s);
+  if (copied && chance(0.25)) {
+    failover_play();
+    return;
+  }
   fiber_sleep(REPAIR_MS);
   if (!target_shows(next))
     run_fail("a late write is not undone: the target does not show %s",

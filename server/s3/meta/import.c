@@ -240,7 +240,7 @@ int s3_import_result(struct s3_op *op, int err, enum write_condition unmet) {
 
 enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition unmet,
                               enum s3_error usual) {
-  /* The sender has set no condition that could have lost, and may simply try again. */
+  /* The sender may simply try again. A condition of its own is then evaluated anew. */
   if (op->import.on && err == ERR_CONFLICT) return S3E_SLOW_DOWN;
   if (op->import.beneath && err == ERR_NO_SUCH_VERSION) {
     op->refusal = "The version that " HEADER_BENEATH " names is not here.";

@@ -18,8 +18,9 @@ CASES = {"new": ([], b"late", b"next"), "overwritten": ([b"old"], b"late", b"nex
          "recreated": ([b"old"], None, b"next"), "deleted": ([], b"late", None)}
 ALL = {"new", "overwritten", "recreated"}
 PUTS = {"new", "overwritten"}
-# The late writes that each store refuses, as docs/reference/stores.md says.
-REFUSES = {Minio: PUTS, MinioKms: PUTS, Seaweed: ALL, Garage: set(), Rclone: set(), Ceph: PUTS}
+# The late writes that each store refuses without versioning and with it, as docs/reference/stores.md says.
+REFUSES = {Minio: (PUTS, PUTS), MinioKms: (PUTS, PUTS), Seaweed: (ALL, ALL), Ceph: (PUTS, ()), Garage: ((), ()),
+           Rclone: ((), ())}
 RECHECKS_S = 200  # The second recheck comes after 70 s.
 
 
@@ -54,7 +55,7 @@ def check(work, remote, port, theirs, refuses, pairs):
     """`pairs` says whether source and target have versioning."""
     with Cluster(work / "near", **CLUSTERS["1 host"]) as c, contextlib.closing(sites.Link([port])) as link:
         sites.add_remotes(c, remote | {"url": link.url})
-        ours, places, refused = sites.client_of(c.start()), [], {}
+        ours, places = sites.client_of(c.start()), []
         for pair in pairs:
             bucket = "late-{:d}{:d}".format(*pair)
             for s3, versioned in zip((ours, theirs), pair):
@@ -62,13 +63,14 @@ def check(work, remote, port, theirs, refuses, pairs):
                 if versioned:
                     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
             kofn(c, "replicate", "add", bucket, "far")
+            for body in b"1", b"2", None, b"3":  # kofn finds out which conditions the store refuses.
+                write(ours, bucket, "ordinary", body)
+                kofn(c, "replicate", "wait", bucket)
             for key in CASES if any(pair) else sorted(PUTS):
                 link.late = delay(c, link, bucket, key)
                 link.deliver_late()
-                refused[bucket, key] = read(theirs, bucket, key) == CASES[key][2]
+                assert key not in refuses[pair[1]] or read(theirs, bucket, key) == CASES[key][2], (bucket, key)
                 places.append((bucket, key))
-        print("refused:", refused)
-        assert not [place for place in places if place[1] in refuses and not refused[place]]
         for bucket, key in places:
             eventually(f"{bucket}/{key} is repaired", lambda b=bucket, k=key: read(theirs, b, k) == CASES[k][2],
                        RECHECKS_S)
@@ -78,8 +80,23 @@ def check(work, remote, port, theirs, refuses, pairs):
 
 def test_kofn(work):
     with running("1 host") as far:
-        check(work, sites.remote("far", far), far.hosts[0].s3_port, sites.client_of(far), ALL,
+        check(work, sites.remote("far", far), far.hosts[0].s3_port, sites.client_of(far), (ALL, ALL),
               [(False, False), (False, True), (True, False), (True, True)])
+
+
+def test_a_copy_deep_beneath_others_is_not_expected_on_top(work):
+    """The target's newest 200 versions are a client's, so the old version is sent again and found present."""
+    with sites.linked(work, ["deep"]) as (c, far, _):
+        ours, theirs = sites.client_of(c), sites.client_of(far)
+        ours.put_bucket_versioning(Bucket="deep", VersioningConfiguration={"Status": "Enabled"})
+        write(ours, "deep", "key", b"old")
+        kofn(c, "replicate", "add", "deep", "far")
+        kofn(c, "replicate", "wait")
+        for n in range(220):
+            write(theirs, "deep", "key", b"%d" % n)
+        write(ours, "deep", "key", b"new")
+        kofn(c, "replicate", "wait", "--timeout", "60s")
+        assert read(theirs, "deep", "key") == b"new"
 
 
 @pytest.mark.parametrize("kind", REFUSES)
