@@ -85,19 +85,34 @@ static _waits_ int doc_replace(const struct site *site, const struct doubt *d, s
                                    slice_of(note.data, note.len), fiber_done, &wait));
 }
 
+static struct slice doc_name(const struct doubt *d, struct id128 id, uint8_t room[KEY_BYTES_MAX]) {
+  return slice_of(room, upload_key(slice_of(d->key, d->key_len), &id, room));
+}
+
 /* A document that is there already is written again, so that its stage begins anew. */
 static _waits_ int stage_begin(const struct site *site, const struct doubt *d, unsigned stage,
                                bool noted) {
   _cleanup_(doc_copy_free) struct doc_copy old = {0};
-  const struct id128 id = doc_id(site, &d->bucket, stage);
   const size_t name_len = strlen(d->bucket_name);
   uint8_t room[KEY_BYTES_MAX], text[sizeof d->bucket + sizeof d->bucket_name];
-  const struct slice name = slice_of(room, upload_key(slice_of(d->key, d->key_len), &id, room));
+  const struct slice name = doc_name(d, doc_id(site, &d->bucket, stage), room);
   memcpy(text, &d->bucket, sizeof d->bucket);
   memcpy(text + sizeof d->bucket, d->bucket_name, name_len);
   const int err = await_doc_read(site->o, &recheck_docs, name, &old);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   return doc_replace(site, d, name, slice_of(text, sizeof d->bucket + name_len), old.etag, noted);
+}
+
+/* Fills in the bucket of `d`, which stays without a name if the document's text has none. */
+static _waits_ int doubt_read(const struct site *site, struct slice name, struct doubt *d,
+                              struct doc_copy *ret_doc) {
+  const int err = await_doc_read(site->o, &recheck_docs, name, ret_doc);
+  const struct slice text = ret_doc->text;
+  if (text.len <= sizeof d->bucket || text.len >= sizeof d->bucket + sizeof d->bucket_name)
+    return err;
+  memcpy(&d->bucket, text.data, sizeof d->bucket);
+  memcpy(d->bucket_name, text.data + sizeof d->bucket, text.len - sizeof d->bucket);
+  return 0;
 }
 
 /* ---- new doubts ---- */
@@ -150,60 +165,98 @@ static _waits_ void doubts_store(void *arg) {
 
 /* ---- rounds ---- */
 
-struct due {
+/* A listed document. Its doubt has only the key until it is read. */
+struct listed {
   struct site *site;
-  struct slice name;
-  bool orphan;
+  struct id128 id;
+  struct doubt doubt;
+  bool orphan; /* It belongs to another remote. */
+  int *result; /* of recheck_all */
 };
+
+static bool listed_parse(struct site *site, struct slice name, struct listed *ret) {
+  const struct id128 ours = doc_id(site, &(struct id128){0}, 0);
+  struct slice key;
+  *ret = (struct listed){site};
+  if (upload_key_parse(name, &key, &ret->id) < 0 || key.len > sizeof ret->doubt.key) return false;
+  memcpy(ret->doubt.key, key.data, ret->doubt.key_len = key.len);
+  ret->orphan = memcmp(&ret->id, &ours, REMOTE_HASH_BYTES) != 0;
+  return true;
+}
 
 /* Adds the key's recheck to the feed, and ends the document's stage. After a failure the document
  * is still due in the next round. */
 static _waits_ void stage_end(void *arg) {
-  const struct due due = *(struct due *)arg;
+  struct listed l = *(struct listed *)arg;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  _cleanup_free_ void *bytes = xmemdup(due.name.data, due.name.len);
-  const struct slice name = slice_of(bytes, due.name.len);
-  struct doubt d = {0};
-  struct slice key;
-  struct id128 id;
-  if (upload_key_parse(name, &key, &id) < 0 || key.len > sizeof d.key ||
-      await_doc_read(due.site->o, &recheck_docs, name, &doc) < 0)
-    return;
-  const size_t name_len = doc.text.len - MIN(doc.text.len, sizeof d.bucket);
-  const bool valid = !due.orphan && name_len > 0 && name_len < sizeof d.bucket_name;
-  const unsigned next = id.bytes[STAGE_AT] + 1u;
-  if (valid) {
-    memcpy(&d.bucket, doc.text.data, sizeof d.bucket);
-    memcpy(d.bucket_name, doc.text.data + sizeof d.bucket, name_len);
-    memcpy(d.key, key.data, d.key_len = key.len);
-  }
+  uint8_t room[KEY_BYTES_MAX];
+  const struct slice name = doc_name(&l.doubt, l.id, room);
+  if (doubt_read(l.site, name, &l.doubt, &doc) < 0) return;
+  const bool valid = !l.orphan && l.doubt.bucket_name[0];
+  const unsigned next = l.id.bytes[STAGE_AT] + 1u;
   if (valid && next < ARRAY_LEN(stages_ms) && !SITE_MUTANT(recheck_only_once) &&
-      stage_begin(due.site, &d, next, false) < 0)
+      stage_begin(l.site, &l.doubt, next, false) < 0)
     return;
-  (void)doc_replace(due.site, &d, name, (struct slice){0}, doc.etag, valid);
+  (void)doc_replace(l.site, &l.doubt, name, (struct slice){0}, doc.etag, valid);
+}
+
+static bool stage_is_over(const struct listed *l, uint64_t began_ms) {
+  const uint64_t now_ms = env_date_ms(l->site->o->env);
+  if (l->orphan) return now_ms >= began_ms + ORPHAN_MS;
+  return now_ms >= began_ms + stages_ms[MIN(l->id.bytes[STAGE_AT], ARRAY_LEN(stages_ms) - 1)] ||
+         s3_date_is_ahead(began_ms, now_ms);
 }
 
 static _waits_ void round_run(void *arg) {
   struct site *site = arg;
   _cleanup_(iter_free) struct iter it = {site->o, .set = &recheck_docs};
-  const struct id128 ours = doc_id(site, &(struct id128){0}, 0);
   struct fiber_group writers = {0};
+  struct listed l;
   uint64_t backlog = feed_backlog(site->feed).count;
   for (const struct object_list_item *item;
        backlog < BACKLOG_MAX && (item = iter_next_object(&it));) {
-    const uint64_t now_ms = env_date_ms(site->o->env);
-    struct slice key;
-    struct id128 id;
-    if (upload_key_parse(item->key, &key, &id) < 0) continue;
-    const struct due due = {site, item->key, memcmp(&id, &ours, REMOTE_HASH_BYTES) != 0};
-    const uint64_t stage_ms = stages_ms[MIN(id.bytes[STAGE_AT], ARRAY_LEN(stages_ms) - 1)];
-    if (now_ms < item->mtime_ms + (due.orphan ? ORPHAN_MS : stage_ms) &&
-        (due.orphan || !s3_date_is_ahead(item->mtime_ms, now_ms)))
-      continue;
-    fiber_spawn(&writers, WIDTH, stage_end, (void *)&due);
+    if (!listed_parse(site, item->key, &l) || !stage_is_over(&l, item->mtime_ms)) continue;
+    fiber_spawn(&writers, WIDTH, stage_end, &l);
     backlog++;
   }
   fiber_join(&writers);
+}
+
+/* ---- on request ---- */
+
+/* A short-lived document with a random id carries the note, so that the stage goes on. */
+static _waits_ void extra_add(void *arg) {
+  struct listed l = *(struct listed *)arg;
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  uint8_t room[KEY_BYTES_MAX];
+  int err = doubt_read(l.site, doc_name(&l.doubt, l.id, room), &l.doubt, &doc);
+  if (err == 0 && l.doubt.bucket_name[0]) {
+    env_random(l.site->o->env, l.id.bytes + REMOTE_HASH_BYTES, STAGE_AT - REMOTE_HASH_BYTES);
+    const struct slice name = doc_name(&l.doubt, l.id, room);
+    err = doc_replace(l.site, &l.doubt, name, SLICE_LIT("-"), "", true);
+    (void)doc_replace(l.site, &l.doubt, name, (struct slice){0}, "*", false);
+  }
+  /* A document that has gone has just added its own recheck. */
+  if (*l.result >= 0) *l.result = err < 0 && err != ERR_NO_SUCH_KEY ? err : *l.result + 1;
+}
+
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket) {
+  _cleanup_(iter_free) struct iter it = {site->o, .set = &recheck_docs};
+  const struct id128 identity = bucket ? bucket_identity(&bucket->uuid) : (struct id128){0};
+  const struct id128 wanted = doc_id(site, &identity, 0);
+  struct fiber_group writers = {0};
+  struct listed l;
+  int result = 0;
+  if (SITE_MUTANT(wait_skips_rechecks)) return 0;
+  for (const struct object_list_item *item; result >= 0 && (item = iter_next_object(&it));) {
+    if (!listed_parse(site, item->key, &l) ||
+        memcmp(&l.id, &wanted, bucket ? STAGE_AT : REMOTE_HASH_BYTES) != 0)
+      continue;
+    l.result = &result;
+    fiber_spawn(&writers, WIDTH, extra_add, &l);
+  }
+  fiber_join(&writers);
+  return it.err < 0 ? it.err : result;
 }
 
 /* ---- for the owner ---- */

@@ -70,6 +70,9 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
 /* Schedules the rechecks of a key. The next tick stores that. A host that no longer serves the
  * remote does not retry the key itself, so its first recheck is due at once. */
 void recheck_add(struct site *site, const struct bucket_info *bucket, struct slice key);
+/* Adds an extra recheck to the feed for each key that is in doubt, of one bucket or, with NULL, of
+ * all. Returns their number, or an error. Any host may call it. */
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket);
 /* Starts the background work that is due. The owner calls it several times a second. */
 void recheck_tick(struct site *site);
 /* Ends that work, and makes a last attempt to store what was added. */

@@ -4,6 +4,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/invariant.h"
 #include "config/base/log.h"
+#include "config/base/log_limit.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/site_mutant.h"
@@ -197,6 +198,12 @@ static void version_arrived(struct copy *copy, const struct copy_candidate *vers
  * the next host. */
 static void key_written(struct copy *copy, struct slice key, bool in_doubt) {
   struct target *t = container_of(copy, struct target, copy);
+  const struct task *task = task_find(t, key);
+  if (task && change_is_recheck(task->change))
+    log_limited(
+        LOG_INFO, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+        "bucket %s: %.*s is out of date at %s, perhaps after a late write; sending it again",
+        t->bucket.name, (int)key.len, (const char *)key.data, t->to.name);
   if ((in_doubt && !SITE_MUTANT(doubt_forgotten)) ||
       (!feed_serves(t->site->feed) && !SITE_MUTANT(deposed_host_trusted)))
     recheck_add(t->site, &t->bucket, key);

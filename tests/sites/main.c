@@ -63,6 +63,7 @@ static const struct mutant {
     {"recheck_only_once", "delayed calm ignores_conditions", "a late write is not undone"},
     {"late_copy_stays", "delayed calm ignores_conditions", "a late write is not undone"},
     {"recheck_overwrites", "delayed calm", "what a client wrote"},
+    {"wait_skips_rechecks", "delayed calm ignores_conditions", "a late write is current"},
     {"loss_forgotten", "history", "a restore gives"},
     {"scan_skips_losses", "history overflow", "a restore gives"},
     {"never_adopted", "history overflow", "a restore gives"},

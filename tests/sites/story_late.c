@@ -109,6 +109,11 @@ static _waits_ void late_finish(void) {
     failover_play();
     return;
   }
+  if (chance(0.3)) {
+    fiber_sleep(3 * SECOND_MS); /* A paused sender has resumed. */
+    copies_await();
+    if (!target_shows(next)) run_fail("`" WAIT "` succeeds, but a late write is current");
+  }
   fiber_sleep(REPAIR_MS);
   if (!target_shows(next))
     run_fail("a late write is not undone: the target does not show %s",

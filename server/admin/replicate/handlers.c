@@ -342,11 +342,24 @@ static bool catalogs_hurry(struct replicator *r, const struct http_request *req)
   return true;
 }
 
+/* Returns how many rechecks it has started, or an error. */
+static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info *bucket) {
+  int count = 0;
+  for (unsigned i = 0; count >= 0 && r && i < r->remote_count; i++) {
+    const int result = recheck_all(&r->remotes[i].site, bucket);
+    count = result < 0 ? result : count + result;
+  }
+  return count;
+}
+
 _waits_ struct admin_reply admin_replication_status(struct worker *w, struct http_request *req) {
   struct replicator *r = w->replicator;
   struct bucket_info bucket;
   char name[NAME_BYTES] = ""; /* "": all buckets */
   size_t len = 0;
+  bool rechecks = false;
+  if (!flag_read(req, "recheck", &rechecks))
+    return admin_message(400, "the parameter recheck is true or false");
   if (!catalogs_hurry(r, req))
     return admin_message(400, "the parameter catalog_since is a time like asked_ms");
   uint64_t asked_ms = env_date_ms(w->objects.env);
@@ -355,7 +368,9 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   if (name[0] && !s3_bucket_name_valid(slice_of(name, len))) return no_such_bucket(name);
   const struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
   if (reply.status) return reply;
-  err = r ? watch_refresh(&r->watch) : 0;
+  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : NULL) : 0;
+  if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
+  err = rechecked < 0 ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);
 
   json_t *targets = json_array(), *remotes = json_array();
@@ -367,10 +382,10 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   }
   for (unsigned i = 0; r && i < r->remote_count; i++)
     json_array_append_new(remotes, remote_json(r, i));
-  return admin_json(200,
-                    json_pack("{s:I, s:I, s:O*, s:O*, s:o, s:o}", "asked_ms", (json_int_t)asked_ms,
-                              "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
-                              r ? r->watch.buckets.plans : NULL, "uncopied",
-                              r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes,
-                              "targets", targets));
+  return admin_json(
+      200, json_pack("{s:I, s:I, s:O*, s:O*, s:o, s:o, s:o*}", "asked_ms", (json_int_t)asked_ms,
+                     "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
+                     r ? r->watch.buckets.plans : NULL, "uncopied",
+                     r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes,
+                     "targets", targets, "rechecked", rechecks ? json_integer(rechecked) : NULL));
 }

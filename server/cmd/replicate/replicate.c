@@ -362,10 +362,24 @@ static int standing_tell(const struct state *s) {
   return CMD_FAILED;
 }
 
+/* Has the keys compared again whose writes may have reached a target late. Returns the exit status,
+ * and sets *ret_count. */
+static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
+  json_auto_t *doc = NULL;
+  struct path p = {ROUTE "?recheck=true"};
+  path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
+  cmd_set_timeout(CHECK_MS);
+  const int result = ask(a, "GET", &p, &doc);
+  cmd_set_timeout(0);
+  *ret_count = number_of(doc, "rechecked");
+  return result;
+}
+
 int cmd_replicate_wait(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   const uint64_t began_ns = uv_hrtime();
   uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
+  long long rechecks = -1;
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
     return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
                        a->timeout);
@@ -391,6 +405,15 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     json_array_foreach(remotes, i, item) {
       const long long since_ms = MAX(began_ms, catalog_ms);
       standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
+    }
+    if (!s.behind && !s.hopeless && rechecks < 0) {
+      const int started = rechecks_start(a, &rechecks);
+      if (started != CMD_OK) return started;
+      if (rechecks > 0) { /* The wait begins again, and now covers them. */
+        began_ms = 0;
+        goal_ms = INT64_MAX;
+        continue;
+      }
     }
     const bool over = !s.behind || ms >= timeout_ms;
     if (!over && ms < line_ms) continue;

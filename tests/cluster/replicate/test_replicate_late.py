@@ -1,6 +1,6 @@
 """test_replicate_late.py: a write of replication gets no answer, and reaches the target after newer ones.
 
-A target that honours its condition must refuse it. At any target, a recheck must undo what it has changed. A real store
+A target that honours its condition must refuse it. At any target, `wait` must undo what it has changed. A real store
 whose programs are not in PATH is skipped."""
 import contextlib
 
@@ -21,7 +21,6 @@ PUTS = {"new", "overwritten"}
 # The late writes that each store refuses without versioning and with it, as docs/reference/stores.md says.
 REFUSES = {Minio: (PUTS, PUTS), MinioKms: (PUTS, PUTS), Seaweed: (ALL, ALL), Ceph: (PUTS, ()), Garage: ((), ()),
            Rclone: ((), ())}
-RECHECKS_S = 200  # The second recheck comes after 70 s.
 
 
 def write(s3, bucket, key, body):
@@ -55,10 +54,10 @@ def check(work, remote, port, theirs, refuses, pairs):
     """`pairs` says whether source and target have versioning."""
     with Cluster(work / "near", **CLUSTERS["1 host"]) as c, contextlib.closing(sites.Link([port])) as link:
         sites.add_remotes(c, remote | {"url": link.url})
-        ours, places = sites.client_of(c.start()), []
+        ours = sites.client_of(c.start())
         for pair in pairs:
             bucket = "late-{:d}{:d}".format(*pair)
-            for s3, versioned in zip((ours, theirs), pair):
+            for s3, versioned in zip((ours, theirs), pair, strict=True):
                 s3.create_bucket(Bucket=bucket)
                 if versioned:
                     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
@@ -70,11 +69,8 @@ def check(work, remote, port, theirs, refuses, pairs):
                 link.late = delay(c, link, bucket, key)
                 link.deliver_late()
                 assert key not in refuses[pair[1]] or read(theirs, bucket, key) == CASES[key][2], (bucket, key)
-                places.append((bucket, key))
-        for bucket, key in places:
-            eventually(f"{bucket}/{key} is repaired", lambda b=bucket, k=key: read(theirs, b, k) == CASES[k][2],
-                       RECHECKS_S)
-        kofn(c, "replicate", "wait")
+                kofn(c, "replicate", "wait", *[bucket] * pair[0])
+                assert read(theirs, bucket, key) == CASES[key][2], (bucket, key)
         kofn(c, "replicate", "verify")
 
 
