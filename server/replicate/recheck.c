@@ -240,22 +240,35 @@ static _waits_ void extra_add(void *arg) {
   if (*l.result >= 0) *l.result = err < 0 && err != ERR_NO_SUCH_KEY ? err : *l.result + 1;
 }
 
-_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket) {
+static bool extras_are_pending(const struct site *site, uint64_t oldest_ms) {
+  const uint64_t added_ms = site->rechecks.extras_ms;
+  if (added_ms == UINT64_MAX) return true;
+  return oldest_ms && oldest_ms <= added_ms &&
+         !s3_date_is_ahead(added_ms, env_date_ms(site->o->env));
+}
+
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms) {
   _cleanup_(iter_free) struct iter it = {site->o, .set = &recheck_docs};
   const struct id128 identity = bucket ? bucket_identity(&bucket->uuid) : (struct id128){0};
   const struct id128 wanted = doc_id(site, &identity, 0);
   struct fiber_group writers = {0};
   struct listed l;
+  uint64_t *extras_ms = &site->rechecks.extras_ms;
+  bool adding = false;
   int result = 0;
   if (SITE_MUTANT(wait_skips_rechecks)) return 0;
   for (const struct object_list_item *item; result >= 0 && (item = iter_next_object(&it));) {
     if (!listed_parse(site, item->key, &l) ||
         memcmp(&l.id, &wanted, bucket ? STAGE_AT : REMOTE_HASH_BYTES) != 0)
       continue;
+    if (!adding && extras_are_pending(site, oldest_ms)) return ERR_BUSY;
+    adding = true;
+    *extras_ms = UINT64_MAX;
     l.result = &result;
     fiber_spawn(&writers, WIDTH, extra_add, &l);
   }
   fiber_join(&writers);
+  if (adding) *extras_ms = env_date_ms(site->o->env);
   return it.err < 0 ? it.err : result;
 }
 

@@ -57,6 +57,7 @@ struct failure failure_decode(struct slice bytes) {
   cause_get(&r, &f);
   f.hides = hides_get(&r);
   f.missed_after_scan = get_id(&r);
+  f.only_recheck = byte_reader_left(&r) && get_u8(&r);
   return r.failed ? (struct failure){0} : f;
 }
 
@@ -64,6 +65,7 @@ void failure_encode(const struct failure *f, struct byte_writer *w) {
   cause_put(w, f);
   put_u8(w, (uint8_t)f->hides);
   put_id(w, &f->missed_after_scan);
+  put_u8(w, f->only_recheck);
 }
 
 void failure_totals_add(struct failure_totals *totals, const struct failure *f) {

@@ -35,6 +35,7 @@ struct failure {
   enum hides hides;
   /* The record's scan_id when a version came too late to be copied in order, or zero. */
   struct id128 missed_after_scan;
+  bool only_recheck; /* Nothing but a recheck has failed, so the retry is one too. */
   char why[RECORD_ERROR_BYTES];
 };
 

@@ -12,7 +12,8 @@ struct rechecks {
   struct doubt *unstored; /* a stack */
   unsigned unstored_count;
   struct fiber_group storer, round;
-  uint64_t round_ms; /* when the next one is due */
+  uint64_t round_ms;  /* when the next one is due */
+  uint64_t extras_ms; /* the date when recheck_all last added some, or UINT64_MAX while it does */
 };
 
 struct site {
@@ -71,8 +72,9 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
  * remote does not retry the key itself, so its first recheck is due at once. */
 void recheck_add(struct site *site, const struct bucket_info *bucket, struct slice key);
 /* Adds an extra recheck to the feed for each key that is in doubt, of one bucket or, with NULL, of
- * all. Returns their number, or an error. Any host may call it. */
-_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket);
+ * all. Returns their number, or an error. Any host may call it. The error is ERR_BUSY until those
+ * of its last call are done, as the date of the feed's oldest change shows. */
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms);
 /* Starts the background work that is due. The owner calls it several times a second. */
 void recheck_tick(struct site *site);
 /* Ends that work, and makes a last attempt to store what was added. */

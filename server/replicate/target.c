@@ -34,6 +34,7 @@ struct task {
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
   bool failed, failed_before;
+  bool rechecks; /* It only undoes a late write, and replaces no object of a client. */
   struct failure failure;
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
 };
@@ -199,7 +200,7 @@ static void version_arrived(struct copy *copy, const struct copy_candidate *vers
 static void key_written(struct copy *copy, struct slice key, bool in_doubt) {
   struct target *t = container_of(copy, struct target, copy);
   const struct task *task = task_find(t, key);
-  if (task && change_is_recheck(task->change))
+  if (task && task->rechecks)
     log_limited(
         LOG_INFO, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
         "bucket %s: %.*s is out of date at %s, perhaps after a late write; sending it again",
@@ -232,6 +233,11 @@ static void task_fail(struct task *task, enum failure_kind kind, const char *why
   error_copy(task->failure.why, why);
 }
 
+static bool only_rechecks_run(struct target *t) {
+  list_foreach(it, &t->copying) if (!container_of(it, struct task, link)->rechecks) return false;
+  return !t->tracker.scan.running;
+}
+
 static _waits_ void finding_record(struct copy *copy, const struct copy_finding *f) {
   struct target *t = container_of(copy, struct target, copy);
   struct tracker *tr = &t->tracker;
@@ -242,8 +248,9 @@ static _waits_ void finding_record(struct copy *copy, const struct copy_finding 
   t->site->stats.failures++;
   if (f->key.len == 0) {
     t->scan.aborted = true;
-    t->scan.denied |= f->denied;
-    if (f->denied) tracker_add_scan(tr, date_of(t), false);
+    const bool needs_scan = f->denied && !only_rechecks_run(t);
+    t->scan.denied |= needs_scan;
+    if (needs_scan) tracker_add_scan(tr, date_of(t), false);
     tracker_set_error(tr, f->words);
   } else if (task && f->kind == COPY_MISSING) {
     version_missed(t, task->change, f);
@@ -334,7 +341,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
     const int err = SITE_MUTANT(loss_forgotten) ? 0 : copy_loss(&t->copy, c->key, id);
     if (err < 0 || !task->failed_before) return err;
   }
-  if (change_is_recheck(c)) return copy_recheck(&t->copy, task->key);
+  if (task->rechecks) return copy_recheck(&t->copy, task->key);
   if (!c || task->failed_before) return copy_key(&t->copy, task->key, SLICE_LIT(""));
   if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures ||
       t->tracker.record.scan.due_ms)
@@ -345,6 +352,13 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
 
 static bool change_leave_to_scan(struct target *t, const struct feed_change *c) {
   if (SITE_MUTANT(gap_forgotten)) return true;
+  if (change_is_recheck(c)) { /* A scan would replace what clients have written at the target. */
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+                "bucket %s: cannot check %s for late writes; run `kofn replicate verify` once it "
+                "accepts requests again",
+                t->bucket.name, t->to.name);
+    return true;
+  }
   tracker_add_scan(&t->tracker, c->time_ms, c->kind == FEED_DELETED || c->kind == FEED_GAP);
   return true;
 }
@@ -358,6 +372,7 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
   task->failed_before = row.found;
+  task->rechecks = task->failure.only_recheck = c ? change_is_recheck(c) : row.failure.only_recheck;
   /* A failed key has its retries, whose pauses a recheck must not shorten. */
   const bool left_to_retry = row.found && change_is_recheck(c);
   const int err = left_to_retry ? 0 : task_copy(t, task);

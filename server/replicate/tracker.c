@@ -243,8 +243,9 @@ static bool failure_merge(struct failure *f, const struct failure *old) {
   if (!missed) f->missed_after_scan = old->missed_after_scan;
   f->time_ms = time_earlier(f->time_ms, old->time_ms);
   f->hides = MAX(f->hides, old->hides);
-  return missed || from_feed || f->kind != old->kind || f->hides != old->hides ||
-         f->time_ms != old->time_ms;
+  f->only_recheck &= old->only_recheck;
+  return missed || from_feed || f->only_recheck != old->only_recheck || f->kind != old->kind ||
+         f->hides != old->hides || f->time_ms != old->time_ms;
 }
 
 _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct failure failure) {

@@ -342,11 +342,12 @@ static bool catalogs_hurry(struct replicator *r, const struct http_request *req)
   return true;
 }
 
-/* Returns how many rechecks it has started, or an error. */
+/* Returns how many rechecks it has started, or an error. Anyone who may read the status may ask for
+ * them, so none is added while the last ones are pending. */
 static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info *bucket) {
   int count = 0;
   for (unsigned i = 0; count >= 0 && r && i < r->remote_count; i++) {
-    const int result = recheck_all(&r->remotes[i].site, bucket);
+    const int result = recheck_all(&r->remotes[i].site, bucket, r->watch.feeds[i].oldest_ms);
     count = result < 0 ? result : count + result;
   }
   return count;
@@ -370,7 +371,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   if (reply.status) return reply;
   const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : NULL) : 0;
   if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
-  err = rechecked < 0 ? rechecked : r ? watch_refresh(&r->watch) : 0;
+  err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);
 
   json_t *targets = json_array(), *remotes = json_array();
@@ -383,9 +384,10 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   for (unsigned i = 0; r && i < r->remote_count; i++)
     json_array_append_new(remotes, remote_json(r, i));
   return admin_json(
-      200, json_pack("{s:I, s:I, s:O*, s:O*, s:o, s:o, s:o*}", "asked_ms", (json_int_t)asked_ms,
-                     "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
-                     r ? r->watch.buckets.plans : NULL, "uncopied",
-                     r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes,
-                     "targets", targets, "rechecked", rechecks ? json_integer(rechecked) : NULL));
+      200,
+      json_pack("{s:I, s:I, s:O*, s:O*, s:o, s:o, s:o*}", "asked_ms", (json_int_t)asked_ms,
+                "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
+                r ? r->watch.buckets.plans : NULL, "uncopied",
+                r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes, "targets",
+                targets, "rechecked", rechecks ? json_integer(MAX(rechecked, -1)) : NULL));
 }

@@ -12,6 +12,7 @@
 #define ROUTE "/admin/v1/replication"
 #define NO_REMOTES "this host's configuration has no remotes, so it cannot replicate"
 #define LINE_EVERY_MS 10000
+#define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
 
 struct path {
   char text[ADMIN_PATH_BYTES_MAX];
@@ -363,7 +364,7 @@ static int standing_tell(const struct state *s) {
 }
 
 /* Has the keys compared again whose writes may have reached a target late. Returns the exit status,
- * and sets *ret_count. */
+ * and sets *ret_count, which is -1 if the host is still busy with an earlier request. */
 static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
   json_auto_t *doc = NULL;
   struct path p = {ROUTE "?recheck=true"};
@@ -410,10 +411,12 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       const int started = rechecks_start(a, &rechecks);
       if (started != CMD_OK) return started;
       if (rechecks > 0) { /* The wait begins again, and now covers them. */
-        began_ms = 0;
+        began_ms = catalog_ms = 0;
         goal_ms = INT64_MAX;
+        timeout_ms = MAX(timeout_ms, ms + RECHECK_GRACE_MS);
         continue;
       }
+      s.behind = rechecks < 0;
     }
     const bool over = !s.behind || ms >= timeout_ms;
     if (!over && ms < line_ms) continue;

@@ -80,6 +80,38 @@ def test_kofn(work):
               [(False, False), (False, True), (True, False), (True, True)])
 
 
+def test_wait_with_a_catalog_and_no_time(work):
+    """The rechecks make `wait` begin again, which must also ask for the catalog again."""
+    (key_file := work / "catalog.key").touch(mode=0o600)
+    key_file.write_text("the key of the catalog")
+    with sites.linked(work, ["late"], catalog_bucket="catalogs", catalog_key_file=key_file, catalog_every="1d") as (
+            c, far, link):
+        far.make_bucket("catalogs")
+        kofn(c, "replicate", "add", "late", "far")
+        delay(c, link, "late", "new")
+        assert c.hosts[0].admin_json("/admin/v1/replication?recheck=true")["rechecked"]
+        kofn(c, "replicate", "wait", "--timeout", "60s")
+        at_once = c, "replicate", "wait", "late", "--timeout", "0s"
+        eventually("a poll succeeds", lambda: kofn(*at_once, ends=None).returncode == 0)
+
+
+@pytest.mark.parametrize("denied", [b" /late?", b"versions"], ids=["bucket", "list"])
+def test_a_recheck_that_fails_spares_clients(work, denied):
+    """Clients have moved to the target, which shuts the source out for a while."""
+    with sites.linked(work, ["late"]) as (c, far, link):
+        theirs = sites.client_of(far)
+        kofn(c, "replicate", "add", "late", "far")
+        delay(c, link, "late", "new")
+        copy = theirs.head_object(Bucket="late", Key="new")["VersionId"]
+        write(theirs, "late", "new", b"a client's")
+        theirs.delete_object(Bucket="late", Key="new", VersionId=copy)  # A scan would now send it again.
+        link.denied = denied
+        kofn(c, "replicate", "wait", "--timeout", "60s", ends=1)
+        link.denied = None
+        eventually("it works again", lambda: kofn(c, "replicate", "wait", ends=None).returncode == 0)
+        assert read(theirs, "late", "new") == b"a client's"
+
+
 def test_a_copy_deep_beneath_others_is_not_expected_on_top(work):
     """The target's newest 200 versions are a client's, so the old version is sent again and found present."""
     with sites.linked(work, ["deep"]) as (c, far, _):
