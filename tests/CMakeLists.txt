@@ -210,7 +210,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
 # several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.minio_swap cluster.remedies PROPERTIES COST 250 TIMEOUT 1200)
-set_tests_properties(cluster.real_stores PROPERTIES COST 250 TIMEOUT 3600)
+set_tests_properties(cluster.real_stores cluster.replicate_late PROPERTIES COST 250 TIMEOUT 3600)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
 set_tests_properties(cluster.clock_leap cluster.clones cluster.damaged_log cluster.descriptors cluster.mc_admin_minio
   cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
