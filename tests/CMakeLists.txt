@@ -116,48 +116,7 @@ foreach(test ${cluster_tests})
     FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}" ENVIRONMENT "${environment}")
 endforeach()
 
-# The simulator compiles the object layer and the drives' rules once more, with the mutants and with assertions.
-# It is built by a test, so that the build overlaps with the tests that wait.
-file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/storage/object/*.c
-  ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c ${CMAKE_SOURCE_DIR}/storage/maintain/*.c
-  ${CMAKE_SOURCE_DIR}/storage/fiber/*.c ${CMAKE_SOURCE_DIR}/storage/await/*.c)
-list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lanes.*|presence|salvage/.*|store/.*)\\.c$")
-list(FILTER sim_sources EXCLUDE REGEX "/storage/maintain/(operator/.*|lost/(scan|label))\\.c$")
-file(GLOB sim_parts CONFIGURE_DEPENDS sim/*.c)
-list(FILTER sim_parts EXCLUDE REGEX "/sim_main\\.c$")
-add_library(sim_parts OBJECT EXCLUDE_FROM_ALL ${sim_parts})
-add_executable(kofn-sim EXCLUDE_FROM_ALL sim/sim_main.c ${sim_sources} $<TARGET_OBJECTS:sim_parts>)
-foreach(target sim_parts kofn-sim)
-  target_compile_definitions(${target} PRIVATE KOFN_SIM_MUTANTS)
-  target_compile_options(${target} PRIVATE -UNDEBUG $<$<CONFIG:Quick,RelWithDebInfo,Release>:-O1>)
-  target_precompile_headers(${target} PRIVATE ${common_headers})
-  target_link_libraries(${target} PRIVATE kofn_codec)
-endforeach()
-add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target kofn-sim kofn-sites)
-set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 600)
-add_test(NAME sim.short COMMAND $<TARGET_FILE:kofn-sim> --seeds 1500)
-add_test(NAME sim.races COMMAND $<TARGET_FILE:kofn-sim> --seeds 700 --bias "race clock")
-add_test(NAME sim.moves COMMAND $<TARGET_FILE:kofn-sim> --seeds 300 --bias move)
-add_test(NAME sim.copies COMMAND $<TARGET_FILE:kofn-sim> --seeds 100 --bias copies)
-add_test(NAME sim.thin COMMAND $<TARGET_FILE:kofn-sim> --seeds 550 --bias "version kill thin")
-add_test(NAME sim.foreign COMMAND $<TARGET_FILE:kofn-sim> --seeds 200 --bias foreign)
-add_test(NAME sim.beneath COMMAND $<TARGET_FILE:kofn-sim> --seeds 150 --bias beneath)
-add_test(NAME sim.feed_foreign COMMAND $<TARGET_FILE:kofn-sim> --seeds 60 --bias "feed foreign")
-add_test(NAME sim.feed COMMAND $<TARGET_FILE:kofn-sim> --seeds 100 --from 1300 --bias "feed pull")
-add_test(NAME sim.windows COMMAND $<TARGET_FILE:kofn-sim> --seeds 60 --from 950 --bias windows)
-add_test(NAME sim.scripts COMMAND $<TARGET_FILE:kofn-sim> --seeds 150 --bias scripts)
-add_test(NAME sim.twice COMMAND $<TARGET_FILE:kofn-sim> --seed 4711 --twice)
-# A drive begins its rejoin just before the last reads, while another is out of service.
-add_test(NAME sim.late_rejoin COMMAND $<TARGET_FILE:kofn-sim> --seed 70145915)
-# After a pull, the survivors are slow and a list needs all of them.
-add_test(NAME sim.slow_survivors COMMAND $<TARGET_FILE:kofn-sim> --seed 7039747)
-# A mutant that is caught shows that the checks of the simulator can fail.
-add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant accept_below_promise)
-set_tests_properties(sim.feed sim.feed_foreign
-  sim.short sim.races sim.moves sim.copies sim.scripts sim.twice sim.late_rejoin sim.slow_survivors
-  sim.beneath sim.foreign sim.thin sim.windows sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
-  FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
-
+include(sim.cmake)
 add_subdirectory(sites)
 
 add_executable(kofn-scale bench/kofn-scale.c)
@@ -188,39 +147,4 @@ set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual t
 add_subdirectory(released)
 add_subdirectory(proof)
 
-# These tests sweep many cases or faults and take more than half of the processor time. `./run test` leaves them and
-# the released tests to `./run test --all`.
-set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_errors cluster.crash_points cluster.degraded
-  cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
-  cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
-  cluster.minio_swap cluster.real_stores cluster.store_habits
-  cluster.site_damage cluster.site_drill cluster.site_restore
-  cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
-  cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
-  cluster.import_access cluster.import_drives cluster.full_drives cluster.remedies cluster.clones_admitted
-  cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
-  cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
-  cluster.reload_load cluster.replicate_late
-  cluster.backup_cases
-  cluster.history cluster.old_cpu
-  cluster.minio_verdicts cluster.replicate_failed cluster.lifecycle_versions APPEND PROPERTY LABELS slow)
-
-# Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start
-# first (COST is about their seconds), so that the run does not end with one of them alone. CTest passes over a test of
-# several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
-set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster.minio_swap cluster.remedies PROPERTIES COST 250 TIMEOUT 1200)
-set_tests_properties(cluster.real_stores cluster.replicate_late PROPERTIES COST 250 TIMEOUT 3600)
-set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
-set_tests_properties(cluster.clock_leap cluster.clones cluster.damaged_log cluster.descriptors cluster.mc_admin_minio
-  cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
-  cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown cluster.evaluation
-  cluster.replicate cluster.replicate_command cluster.replicate_deletes cluster.replicate_status PROPERTIES COST 60)
-set_tests_properties(cluster.admin_gate cluster.bench_cmd cluster.bucket_move_faults cluster.bucket_move_kills
-  cluster.degraded cluster.drive_faults cluster.heal_kinds cluster.heal_outage cluster.lost_names cluster.multipart
-  cluster.notify_order cluster.notify_receivers cluster.older_versions cluster.pools cluster.proxies cluster.pull
-  cluster.scrub cluster.segments cluster.syscall_order unit.storage.cluster.cluster_main_test PROPERTIES COST 40)
-set_tests_properties(cluster.bucket_move cluster.bucket_move_late cluster.bucket_move_load cluster.bucket_move_orders
-  cluster.clock_doubt cluster.drive_files cluster.hung cluster.memory cluster.mid_get cluster.notify_events
-  cluster.object_lock cluster.s3_acls unit.server.http.life_main_test unit.storage.net.chunk_server_main_test
-  PROPERTIES COST 25)
+include(schedule.cmake)
