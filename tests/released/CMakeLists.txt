@@ -12,7 +12,7 @@ function(kofn_released_tests commit suffix)
     set_tests_properties(${name} PROPERTIES LABELS "released;slow" TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77
       ENVIRONMENT "${environment};KOFN_RELEASED_COMMIT=${commit}")
     if(CMAKE_MATCH_1 STREQUAL build)
-      set_tests_properties(${name} PROPERTIES FIXTURES_SETUP ${commit})
+      set_tests_properties(${name} PROPERTIES FIXTURES_SETUP ${commit} TIMEOUT 3600)
     else()
       set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED ${commit})
     endif()
@@ -29,3 +29,4 @@ kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrad
   dialects:test_upgrade_dialects import:test_import_again leap:test_upgrade_leap clone:test_mixed_clone
   failed_keys:test_failed_keys stamps:test_stamps site_restore:test_site_restore sites:test_mixed_sites
   trace:test_mixed_trace)
+kofn_released_tests(93e7455 _fifth ${upgrades})

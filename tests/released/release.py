@@ -62,8 +62,9 @@ def save_to_cache(program):
 def compile_programs(tree, programs):
     objects = tree.with_name("objects")
     subprocess.run(["cmake", "-S", tree, "-B", objects, "-G", "Ninja", *OPTIONS], check=True)
+    # Linux shares the cores among sessions, and each test host has its own. The build would starve in CTest's.
     subprocess.run(["ninja", "-C", objects, f"-j{len(os.sched_getaffinity(0))}", *(p.name for p in programs)],
-                   check=True)
+                   check=True, start_new_session=True)
     for program in programs:
         save_to_cache((objects / program.name).replace(program))
 

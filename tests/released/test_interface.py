@@ -78,7 +78,7 @@ SOURCES = {
     2: {"commands": "server/cmd/main.c", "flags": "server/cmd/*.c", "bench": "server/bench/{}_options.c",
         "admin": "server/admin/admin.c", "fields": "config/schema.c"},
     3: {"bench": "server/bench/{}_options.c", "admin": "server/admin/admin.c", "fields": "config/schema.c"},
-}[release.LEVEL]
+}[min(release.LEVEL, 3)]
 # These fields are empty or null on an idle host, and filled while a drive lags or background work runs.
 TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives_not_heard|waits|seconds_left"
                        r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
@@ -206,9 +206,10 @@ def fields(c):
     lost = released - set(printed(release.TODAY, whole).splitlines())
     assert not lost, lost
     defaults = printed(release.TODAY, given)
-    # The default 0 allows at least the released number.
-    defaults = defaults.replace("connections_max: 0", "connections_max: 4096")
-    defaults = defaults.replace("reader_threads: 0", "reader_threads: 2")
+    if release.LEVEL < 4:
+        # The default 0 allows at least the released number.
+        defaults = defaults.replace("connections_max: 0", "connections_max: 4096")
+        defaults = defaults.replace("reader_threads: 0", "reader_threads: 2")
     if release.LEVEL < 3:
         # A host that is known by name now listens for its peers on IPv6 too.
         defaults = defaults.replace('peer_listen: ":9001"', 'peer_listen: "0.0.0.0:9001"')

@@ -167,9 +167,29 @@ def from_level_2(c):
     bars_the_release(c, {"key": Probe("/bucket/key", BODY)}, backup)
 
 
+def at_the_same_level(c):
+    """Every host can go back even after the last one is upgraded, and reads what today's build has stored."""
+    c.make_bucket("bucket")
+    probes = []
+    for binary in release.TODAY, release.BINARY:
+        for host in c.hosts:
+            install(c, host, binary)
+            start(c, host)
+            key = f"key{len(probes)}"
+            c.put_whole("bucket", key, BODY, host=host)
+            probes.append(Probe(f"/bucket/{key}", BODY))
+            for probe in probes:
+                probe.check(c, host)
+        c.wait_whole()
+        assert {level(host) for host in c.hosts} == {release.LEVEL}
+
+
 def main():
     release.build()
     with running(binary=release.BINARY, server="peer_timeout: 30s") as c:
+        if release.LEVEL == release.TODAY_LEVEL:
+            at_the_same_level(c)
+            return
         if release.LEVEL >= 2:
             from_level_2(c)
             return
