@@ -26,6 +26,11 @@ Cluster.peer_timeout = "20s"
 
 
 @pytest.fixture
+def shipped_peer_timeout(monkeypatch):
+    monkeypatch.setattr(Cluster, "peer_timeout", None)
+
+
+@pytest.fixture
 def work():
     """An empty directory."""
     with scratches.scratch() as directory:

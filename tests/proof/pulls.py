@@ -26,7 +26,7 @@ from suite import say
 FAULTS = ("kill", "pause", "cut")
 # The pulls of each layout, by peer_timeout in seconds. Only the default would show a request that waits for it twice.
 PULLS = {1: 100, 5: 6}
-PULLS_SHORT = {10: 3}  # On a busy machine, the remaining hosts would miss a timeout of a second.
+PULLS_SHORT = {5: 3}  # On a busy machine, the remaining hosts would miss a timeout of a second.
 LANES = 2  # Layouts run side by side, because a pull is mostly waiting.
 # hosts, drives of each, pool, and the hosts that are pulled at once
 LAYOUTS = {"3x2": (3, 2, "4+2", 1), "6x1": (6, 1, "4+2", 2), "3x3": (3, 3, "6+3", 1), "3x1": (3, 1, "2+1", 1)}

@@ -140,12 +140,12 @@ def run(c, w, seed):
     return count
 
 
-def test_chaos(work, monkeypatch):
+def test_chaos(work, monkeypatch, shipped_peer_timeout):
     seed = os.environ.get("KOFN_CHAOS_SEED") or "1"
     print(f"KOFN_CHAOS_SEED={seed}", flush=True)
     monkeypatch.setenv("TSAN_OPTIONS", f"{TSAN_OPTIONS} {os.environ.get('TSAN_OPTIONS', '')}")
     with Cluster(work, hosts=3, drives_per_host=1, pool="2+1", settings="trash_delay: 1s",
-                 server="peer_timeout: 5s\nworkers: 2\nshutdown_grace: 10s") as c, contextlib.ExitStack() as stack:
+                 server="workers: 2\nshutdown_grace: 10s") as c, contextlib.ExitStack() as stack:
         stack.callback(check_logs, c)  # also after another failure, which a report may explain
         start(c)
         c.make_bucket(BUCKET)

@@ -27,7 +27,7 @@ def pull(c, clients, gone, sig):
 
 
 @pytest.mark.parametrize(("hosts", "drives", "count"), [(3, 2, 1), (6, 1, 2)])
-def test_hosts_go_during_writes(hosts, drives, count):
+def test_hosts_go_during_writes(hosts, drives, count, shipped_peer_timeout):
     with running(hosts=hosts, drives_per_host=drives, pool="4+2") as c:
         clients = Clients(c)
         c.wait_whole()
