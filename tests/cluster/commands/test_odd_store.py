@@ -11,7 +11,7 @@ import pytest
 import checksums
 import sites
 from cluster import Cluster
-from odd_store import SSE, Bucket, Handler, Version, error, odd_store
+from odd_store import SSE, Bucket, Handler, Version, document, error, odd_store, tag
 from program import kofn
 from scratch import scratch
 from wire import eventually, expect
@@ -139,6 +139,37 @@ def test_a_right_checksum_that_the_copy_lacks_differs(c, odd):
         version.headers |= headers
     for option in "--verify", "--verify=bytes":
         assert run(c, odd, "lost", option, ends=1) == [("differs", v.key) for v in bucket.versions]
+
+
+def test_a_default_of_sse_kms_keeps_the_etag(c, odd, monkeypatch):
+    bucket = odd.buckets.setdefault("kms", Bucket())
+    bucket.add(Version("key", [b"older than the default"]))
+    default = document("ServerSideEncryptionConfiguration", tag("Rule", tag(
+        "ApplyServerSideEncryptionByDefault", tag("SSEAlgorithm", "aws:kms"), tag("KMSMasterKeyID", "one"))))
+    monkeypatch.setattr(bucket, "read_bucket", lambda query: (
+        default if "encryption" in query else Bucket.read_bucket(bucket, query)))
+    assert run(c, odd, "kms") == []
+    assert c.head("kms", "key").headers[SSE] == "aws:kms"
+    assert_imported(c, "kms", bucket.versions)
+
+
+def test_other_tags_do_not_hide_other_bytes(c, odd):
+    version = odd.buckets.setdefault("tagged", Bucket()).add(Version("key", [b"one"]))
+    assert run(c, odd, "tagged") == []
+    version.tags, version.parts = {"new": "tag"}, [b"two"]
+    said = kofn(c, "import", "--from", odd.url, "--bucket", "tagged", "--verify=bytes", env=PAIR, ends=1)
+    assert "differ in their bytes" in said
+
+
+def test_versions_that_stay_behind_are_named(c, odd, monkeypatch):
+    """The source lists versions, although its setting says that it has no versioning."""
+    bucket = odd.buckets.setdefault("hidden", Bucket())
+    for n, key in enumerate(("once", "twice", "twice")):
+        bucket.add(Version(key, [b"%d" % n], time=1e9 + n))
+    monkeypatch.setattr(bucket, "read_bucket", lambda query: (
+        document("VersioningConfiguration") if "versioning" in query else Bucket.read_bucket(bucket, query)))
+    assert run(c, odd, "hidden", ends=1) == [("unsupported", "twice")]
+    assert c.get("hidden", "twice").body == b"2"
 
 
 @pytest.mark.parametrize("status", [400, 500])

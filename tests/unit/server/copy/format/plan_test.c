@@ -179,6 +179,19 @@ Test(copy_plan, equal_bytes_that_a_fast_clock_has_dated_need_the_stamp) {
   cr_assert(!plan_needs_stamp(&p, &target.at[0]));
 }
 
+/* The copy's original is deleted. A fast clock may have dated an older version after it. */
+Test(copy_plan, a_copy_counts_as_expired_only_beyond_the_skew_of_the_clocks) {
+  struct side source = {{original_of(0, 3, 1)}, .count = 1}, target = {0};
+  struct plan_rules rules = rules_of(OPAQUE);
+  rules.changed_id = source.at[0].id;
+  target_write(OPAQUE, &target, source.at[0]);
+  target_write(OPAQUE, &target, original_of(0, 2, 2));
+  _cleanup_(plan_free) struct plan p = planned(rules, &source, &target);
+  cr_assert(!plan_can_start_at(&p, &target.at[1]));
+  source.at[0].time_ms += AHEAD_MS;
+  cr_assert(plan_can_start_at(&p, &target.at[1]));
+}
+
 /* ---- properties ---- */
 
 static unsigned below(uint64_t *state, unsigned bound) {
