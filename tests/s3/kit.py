@@ -20,6 +20,7 @@ STEPS = ("bucket", "objects", "multipart", "sync", "presign", "conditional", "co
 WITH_ENCRYPTION = (*STEPS[:3], "encrypted", *STEPS[3:])  # of clients that can ask for it
 LARGE_BYTES = 100 << 20
 COMMAND_LIMIT_S = 300
+INSTALL_LIMIT_S = 3600  # A build or an installation gets little of the cores while other suites run.
 KILL_BEHIND_BYTES = 16 << 20  # of what the step in whose midst a host is killed has stored
 
 # Names that have broken clients or servers. All are legal on Linux.

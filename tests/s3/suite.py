@@ -5,7 +5,7 @@
 
 The suite itself is never part of this repository: it is taken from --source, from $KOFN_S3_TESTS, or cloned at the
 commit below. Exit status 0: every test of the pass list passes; 1: one does not, or a host ended by itself; 77: cannot
-run here. A test that fails runs once more by itself: a machine that other work slows down must not decide.
+run here.
 """
 import argparse
 import collections
@@ -20,6 +20,7 @@ import tempfile
 import time
 
 import lists
+from kit import INSTALL_LIMIT_S
 from s3_cluster import CIPHER_KEYS, USERS, S3Cluster, scratch
 
 COMMIT = "8f0ae7b"
@@ -29,11 +30,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 PYTHON = os.environ.get("KOFN_S3_PYTHON", "/usr/bin/python3")  # the one that Debian's packages belong to
 MODULES = ("pytest", "pytest_timeout", "xdist", "boto3", "munch", "isodate", "requests", "pytz", "dateutil")
 SKIPPED = 77
-TEST_LIMIT_S = 30
-AGAIN_LIMIT_S = 120  # one test compares 16 MiB in the client by copying them 16,000 times
+TEST_LIMIT_S = 300  # one test compares 16 MiB in the client by copying them 16,000 times
 RUN_LIMIT_S = 3600
-AGAIN_MAX = 60  # more failures than that are no accident
-DAY_S = 2  # what lifecycle tests take for a day
+DAY_S = 6  # what lifecycle tests take for a day; some fail if their requests take as long
+TIMED_WORKERS = 6  # for the lifecycle tests, which mostly sleep
 
 
 def skip(words):
@@ -58,7 +58,7 @@ def find_source(given, at_hand):
     fresh = tempfile.mkdtemp(dir=cache.parent)
     for command in (["git", "clone", "-q", ORIGIN, fresh], ["git", "-C", fresh, "checkout", "-q", COMMIT]):
         try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=300,
+            done = subprocess.run(command, capture_output=True, text=True, timeout=INSTALL_LIMIT_S,
                                   env={**os.environ, "GIT_TERMINAL_PROMPT": "0"})
         except (OSError, subprocess.TimeoutExpired) as e:
             shutil.rmtree(fresh, ignore_errors=True)
@@ -157,21 +157,16 @@ def run_suite(source, conf, directory, args):
     collected = {short(x["test"]): x["markers"] for x in
                  pytest(source, conf, directory / "collected.jsonl", ["--collect-only", *selection])}
     print(f"{len(collected)} tests", flush=True)
-    lines = pytest(source, conf, directory / "first.jsonl",
-                   [f"--timeout={TEST_LIMIT_S}", "-n", str(args.workers), "--dist", "load", *selection])
-    results = results_of(lines)
-    failed = [n for n in collected if (n not in results or results[n].outcome != "passed") and
-              (n in must or args.write and n in results and results[n].words.startswith("Failed: Timeout"))]
-    again = []
-    if failed and len(failed) <= AGAIN_MAX:
-        print(f"once more, one at a time: {len(failed)} that failed", flush=True)
-        ids = [f"s3tests/functional/{n}" for n in failed]
-        for name, r in results_of(pytest(source, conf, directory / "again.jsonl",
-                                         [f"--timeout={AGAIN_LIMIT_S}", *ids])).items():
-            if r.outcome == "passed":
-                again.append(name)
-                results[name] = r
-    return collected, results, again
+    # The tests that count days run after the others, whose load would delay their requests.
+    timed = [n for n, markers in collected.items() if "lifecycle_expiration" in markers]
+    others = [n for n in collected if n not in timed]
+    lines = []
+    for group, names, workers in (("others", others, args.workers), ("timed", timed, TIMED_WORKERS)):
+        if names:
+            lines += pytest(source, conf, directory / f"{group}.jsonl",
+                            [f"--timeout={TEST_LIMIT_S}", "-n", str(min(workers, len(names))), "--dist", "load",
+                             *(f"s3tests/functional/{n}" for n in names)])
+    return collected, results_of(lines)
 
 
 def count(title, chosen, results):
@@ -179,7 +174,7 @@ def count(title, chosen, results):
     print(f"{title}: {passed} of {len(chosen)}")
 
 
-def judge(collected, results, again, args):
+def judge(collected, results, args):
     known = lists.load_all()
     sorted_out = {n: lists.sort_out(n, m, results[n].outcome if n in results else "failed", known)
                   for n, m in collected.items()}
@@ -190,8 +185,6 @@ def judge(collected, results, again, args):
     slow = sorted(((r.seconds, n) for n, r in results.items() if r.seconds > TEST_LIMIT_S / 2), reverse=True)
     for seconds, name in slow[:10]:
         print(f"slow: {name} {seconds:.1f} s")
-    for name in again:
-        print(f"passed only at the second attempt: {name}")
     failed = [n for n in known["pass"] if n in collected and sorted_out[n][0] != "pass"]
     for name in failed:
         r = results.get(name, Result())
@@ -242,9 +235,9 @@ def main():
             cluster.watch()
             conf = directory / "s3tests.conf"
             write_config(conf, cluster.hosts[0], DAY_S)
-            collected, results, again = run_suite(source, conf, directory, args)
+            collected, results = run_suite(source, conf, directory, args)
             faults = cluster.faults()
-        good = judge(collected, results, again, args)
+        good = judge(collected, results, args)
         if args.report:
             write_report(args.report, collected, results, source)
         for fault in faults:

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import urllib.parse
 
-from kit import Client
+from kit import INSTALL_LIMIT_S, Client
 from s3_cluster import USERS
 
 SCRIPT = pathlib.Path(__file__).with_name("mc_admin.txt")
@@ -42,8 +42,8 @@ def program():
             if "MinIO" in subprocess.run([path, "--version"], capture_output=True, text=True).stdout:
                 return path
         if shutil.which("micromamba") and shutil.which("timeout"):
-            subprocess.run(["timeout", "600", "micromamba", "create", "-qy", "-p", cache, "-c", "conda-forge",
-                            RECORDED_WITH], capture_output=True)
+            subprocess.run(["timeout", str(INSTALL_LIMIT_S), "micromamba", "create", "-qy", "-p", cache,
+                            "-c", "conda-forge", RECORDED_WITH], capture_output=True)
     return shutil.which(cache / "bin/mc")
 
 

@@ -3,7 +3,7 @@ import functools
 import os
 import pathlib
 
-from kit import Client
+from kit import INSTALL_LIMIT_S, Client
 
 GOPATH = "/usr/share/gocode"
 
@@ -15,7 +15,7 @@ def build(kit, source):
                "GOCACHE": str(kit.cluster.binary.with_name("go-cache"))}
         # Optimising the libraries would take longer than all the steps.
         kit.run("go", "build", "-gcflags=all=-N -l -dwarf=false", "-o", program,
-                pathlib.Path(__file__).with_name(source), env=env)
+                pathlib.Path(__file__).with_name(source), env=env, limit_s=INSTALL_LIMIT_S)
     return program
 
 

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import time
 
-from kit import ScriptClient
+from kit import INSTALL_LIMIT_S, ScriptClient
 
 PACKAGES = ("@aws-sdk/client-s3", "@aws-sdk/lib-storage", "@aws-sdk/s3-request-presigner", "minio")
 STALE_S = 7 * 86400
@@ -30,12 +30,8 @@ def install(root):
     if not shutil.which("npm") or not shutil.which("node"):
         return root, "node or npm is not installed"
     (root / "package.json").write_text(json.dumps({"name": "kofn-s3-clients", "version": "1.0.0", "private": True}))
-    try:
-        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent",
-                               *(f"{p}@latest" for p in PACKAGES)],
-                              cwd=root, capture_output=True, text=True, timeout=300)
-    except subprocess.TimeoutExpired:
-        return root, "npm install takes longer than 300 s"
+    done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent", *(f"{p}@latest" for p in PACKAGES)],
+                          cwd=root, capture_output=True, text=True, timeout=INSTALL_LIMIT_S)
     if done.returncode != 0:
         if (root / "node_modules" / "minio").exists():
             return root, None  # an older one does as well
