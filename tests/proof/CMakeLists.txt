@@ -1,6 +1,6 @@
 # The proof suites preload these libraries into hosts, and find them in KOFN_TOOLS_DIR.
 add_custom_target(proof_tools)
-foreach(tool io_fault cut_at clock_fault)
+foreach(tool io_fault cut_at clock_fault slow_clock)
   add_library(kofn_${tool} SHARED ${tool}.c)
   target_link_libraries(kofn_${tool} PRIVATE ${CMAKE_DL_LIBS})
   target_compile_options(kofn_${tool} PRIVATE -O2 -Wall -Wextra -Wshadow $<$<BOOL:${KOFN_WERROR}>:-Werror>)

@@ -10,13 +10,12 @@ import itertools
 import os
 import random
 import shutil
-import sys
 import tempfile
-import time
 
 import release
 from cluster import Cluster
 from growing import apply
+from slow_clock import SlowClock
 from upgrading import wait_for_todays_level
 from wire import eventually, expect
 
@@ -24,7 +23,7 @@ BUCKET = "undecided"
 FIRST_W, QUORUMS, ACCEPTS = 5, (5, 6, 4), (3, 4, 5)
 ALL_UP, WITH_ROW, WITHOUT_ROW = "all drives up", "n1 away with the row", "n1 away without the row"
 NO_SWEEP = {"KOFN_TEST_NO_SWEEP": "1"}
-SWEEP_AGE_S = 5  # The release has no switch for its sweep, which decides rows of this age.
+CLOCK = SlowClock(1000)  # The release has no switch for its sweep, which decides rows after 5 s.
 DRIVES = ", drives: [" + ", ".join(f"n{i}/d1" for i in range(1, 7)) + "]"
 NAMES = (f"k{i}" for i in itertools.count())
 
@@ -56,18 +55,15 @@ class Key:
 
 
 def leave_undecided(c, keys):
-    """Ends all hosts as soon as the rows are there. Returns whether their sweep may have come first."""
-    began = time.monotonic()
+    """Ends all hosts as soon as the rows are there."""
     gateways = dict(zip(ACCEPTS, c.hosts[6:], strict=True))
     connections = [c.connection(gateways[key.accepts]) for key in keys]
     for key, connection in zip(keys, connections, strict=True):
         connection.request("PUT", c.path(BUCKET, key.name), key.new, c.auth())
-    for key in keys:  # A row that the sweep has decided never shows up.
-        eventually(f"the rows of {key.name}",
-                   lambda key=key: key.is_undecided(c) or time.monotonic() - began > 6 * SWEEP_AGE_S)
+    for key in keys:
+        eventually(f"the rows of {key.name}", lambda key=key: key.is_undecided(c))
     for host in c.hosts:
         host.kill()
-    return time.monotonic() - began >= SWEEP_AGE_S
 
 
 def start(c, hosts):
@@ -99,14 +95,12 @@ def run(c):
     cases = [case for case in itertools.product(QUORUMS, ACCEPTS, (ALL_UP, WITH_ROW, WITHOUT_ROW))
              if case[1:] != (4, ALL_UP)]
     keys = [Key(c, *case, size) for case, size in zip(cases, itertools.cycle((700, 700, 200_000)))]
-    may_be_swept = leave_undecided(c, keys)
+    with CLOCK:
+        leave_undecided(c, keys)
 
     c.binary = os.environ["KOFN_SWITCHES_BIN"]
     start(c, c.hosts)
     wait_for_todays_level(c)
-    if may_be_swept and not all(key.is_undecided(c) for key in keys):
-        print("skipped: this machine is so busy that the release's sweep came first")
-        sys.exit(release.SKIPPED)
     for w in QUORUMS:
         if w != FIRST_W:
             set_quorum(c, w)
@@ -132,7 +126,7 @@ def main():
     directory = tempfile.mkdtemp(prefix="kofn-test-")
     try:
         with Cluster(directory, hosts=9, pools=[("default", "4+2", DRIVES)], binary=release.SWITCHES,
-                     server="workers: 1\npeer_timeout: 30s") as c:
+                     server="workers: 1\npeer_timeout: 30s", env=CLOCK.env) as c:
             run(c)
     finally:
         shutil.rmtree(directory, ignore_errors=True)

@@ -10,7 +10,7 @@ import release
 from move_bed import move
 from quota_bed import holds, limit
 from stock import POOLS, Probe, Stock
-from upgrading import heal_queue, start, stop, write_degraded
+from upgrading import heal_entries, heal_queue, start, stop, write_degraded
 from wire import eventually, running
 
 
@@ -24,12 +24,12 @@ def move_and_limit(c):
     return [Probe("/moved/key", b"m" * 200_000), Probe("/moved/more", "QuotaExceeded", 403, "PUT", body=b"x")]
 
 
-def read_back(c, stocks, step):
+def read_back(c, stocks, step, degraded=()):
     """The last host is asked first: it is upgraded last, so that each probe learns its facts from the release."""
     hosts = [h for h in reversed(c.hosts) if h.alive()]
     for host in hosts:
         for stock in stocks:
-            stock.check(host)
+            stock.check(host, degraded)
     print(f"{step}: {sum(len(s.probes) for s in stocks)} answers are right at {len(hosts)} hosts", flush=True)
 
 
@@ -50,15 +50,10 @@ def main():
                                      (n3, signal.SIGTERM, (n3, n3))):
             if heals:
                 c.wait_whole()
-            missed = heal_queue(host, planned=False)
+            # At level 1, a chunk that a slow drive has missed stays missing.
+            missed = () if heals else {e.get("bucket") for e in heal_entries(host)} - {""}
             stop(c, host, sig)
-            try:
-                read_back(c, stocks, f"{host.id} is away")
-            except AssertionError as e:
-                # Until drives heal, the queue also names drives that only acked late. So it excuses nothing but a 503.
-                if not missed or "<503" not in str(e):
-                    raise
-                print(f"skipped: reading without {host.id}; this machine is so busy that writes missed a drive")
+            read_back(c, stocks, f"{host.id} is away", missed)
             start(c, host)
             if host is n1:
                 stocks.append(Stock(c, n1, "today"))

@@ -10,10 +10,13 @@ from wire import eventually, expect
 PURGE_AFTER_S = 2
 
 
-def heal_queue(host, planned=True):
-    """Returns the keys that write_degraded left in the queue, or all the others."""
-    doc = json.loads(kofn("heal", "list", "--json", host.admin[7:], ends=None).stdout)
-    return {e["key"] for e in doc["entries"] if (e.get("bucket") == "degraded") == planned}
+def heal_entries(host):
+    return json.loads(kofn("heal", "list", "--json", host.admin[7:], ends=None).stdout)["entries"]
+
+
+def heal_queue(host):
+    """Returns the keys that write_degraded left in the queue."""
+    return {e["key"] for e in heal_entries(host) if e.get("bucket") == "degraded"}
 
 
 def stop(c, host, sig):

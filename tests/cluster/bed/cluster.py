@@ -84,7 +84,7 @@ def parse_pool(text: str) -> tuple[int, int, str | None]:
 
 class Host:
     def __init__(self, cluster: "Cluster", index: int) -> None:
-        self.cluster, self.index = cluster, index
+        self.cluster, self.index, self.cluster_env = cluster, index, cluster.env
         self.id = f"n{index + 1}"
         self.address = cluster.addresses[index] if cluster.addresses else "127.0.0.1"
         self.prefix = cluster.prefixes[index] if cluster.prefixes else []
@@ -120,7 +120,7 @@ class Host:
         env = {k: v for k, v in os.environ.items() if not k.startswith("KOFN_") or k.startswith("KOFN_TEST_")}
         for name in ("container", "KUBERNETES_SERVICE_HOST"):  # The advice must not depend on where the tests run.
             env.pop(name, None)
-        env.update(extra_env or {})
+        env.update(self.cluster_env | (extra_env or {}))
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.prefix, *self.command], stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log, env=env, start_new_session=True)
@@ -188,12 +188,12 @@ class Cluster:
                  zones: Sequence[str] | None = None, addresses: Sequence[str] | None = None,
                  prefixes: Sequence[list[str]] | None = None, users: Sequence[str] = (),
                  cipher_keys: Sequence[str] = (), tls: bool = False, repair: str = "",
-                 console: bool = False) -> None:
+                 console: bool = False, env: dict[str, str] | None = None) -> None:
         """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so
         that the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each
         with the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these
         names. `tls`: the hosts serve `cert_file` and `key_file`, and clients trust `ca_file`. `settings`, `server` and
-        `repair` are lines of the sections drive, server and repair."""
+        `repair` are lines of the sections drive, server and repair. `env` is added to each host's environment."""
         self.dir = pathlib.Path(directory).resolve()
         self.drives_per_host = drives_per_host
         self.pool = pool
@@ -202,7 +202,7 @@ class Cluster:
         self.secret_key = secrets.token_hex(20)
         self.settings, self.server, self.zones, self.users = settings, server, zones, users
         self.cipher_keys = cipher_keys
-        self.repair = repair
+        self.repair, self.env = repair, env or {}
         self.addresses, self.prefixes = addresses, prefixes
         self.pools = pools or [("default", pool, "")]
         self.dir.mkdir(parents=True, exist_ok=True)

@@ -2,8 +2,6 @@
 import os
 import subprocess
 
-import pytest
-
 PRELOAD = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -55,9 +53,5 @@ HANGS(ssize_t, splice, fd, (int fd, void *at, int to, void *to_at, size_t len, u
 def build_preload(directory, text=PRELOAD):
     source, library = directory / "failing.c", directory / "failing.so"
     source.write_text(text)
-    try:
-        subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"],
-                       check=True)
-    except (OSError, subprocess.CalledProcessError) as e:
-        pytest.skip(f"no C compiler for the failing disk: {e}")
+    subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"], check=True)
     return library

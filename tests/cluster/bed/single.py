@@ -13,7 +13,7 @@ class Single(Host):
     def __init__(self, directory, drives, env=None, front=(), binary=None):
         self.id, self.address, self.dir, self.prefix = "local", "127.0.0.1", pathlib.Path(directory), list(front)
         self.s3_port, self.admin_port = free_ports(2)
-        self.binary = binary or BINARY
+        self.binary, self.cluster_env = binary or BINARY, {}
         self.drives, self.log, self.process = [pathlib.Path(d) for d in drives], self.dir / "log", None
         self.env = {"KOFN_SERVER_STATE_DIR": str(self.dir / "state"), "KOFN_SERVER_ANONYMOUS": "true",
                     "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",

@@ -4,7 +4,6 @@ import os
 import random
 import re
 import shutil
-import signal
 import struct
 import subprocess
 import time
@@ -16,8 +15,10 @@ from cluster import LONG, SWITCHES
 from heal_bed import FILE, VERSIONING, logs, stored, whole
 from program import kofn
 from remains import index_of, mark_of, records_of
+from slow_clock import SlowClock
 from wire import eventually, expect
 
+CLOCK = SlowClock(60)  # A drive writes a checkpoint after a second without changes.
 ONE_DRIVE = {"shape": "1 host", "drives_per_host": 1, "pool": "1+0"}
 DEEP = "d" * 500  # Such a key needs a context of its own.
 HEAD_FIELDS = (0, 15, 19, 20, 24)  # a byte of the salt, the number, the length and each CRC
@@ -34,34 +35,32 @@ class Crash:
     """A host that was killed with changes of every kind in its logs. `before` is what each changed path had."""
 
     def __init__(self, c, store, host):
-        self.c, self.store, self.host, attempts = c, store, host, itertools.count()
-        eventually("no checkpoint comes between the changes", lambda: self.change(next(attempts)), 300)
-        host.kill()
+        self.c, self.store, self.host = c, store, host
+        self.change_and_kill()
         self.records = records_of(host.drives[0])
         shutil.copytree(host.dir, c.dir / "crashed")
 
-    def change(self, attempt):
+    def change_and_kill(self):
         store, host = self.store, self.host
-        host.kill(signal.SIGCONT)
-        plain, kept, fresh = (f"{name}{attempt}" for name in ("plain", "kept", "fresh"))
-        for bucket in (plain, kept, fresh):
+        for bucket in ("plain", "kept", "fresh"):
             self.c.make_bucket(bucket)
-        expect(store.ask("PUT", f"/{kept}?versioning", VERSIONING), 200)
-        store.fill("old", 6, (100, FILE), plain)
-        version = store.put("version", 100, kept)
+        expect(store.ask("PUT", "/kept?versioning", VERSIONING), 200)
+        store.fill("old", 6, (100, FILE), "plain")
+        version = store.put("version", 100, "kept")
         eventually("a checkpoint", lambda: not any(records_of(drive) for drive in host.drives))
         before, marks = dict(store.bodies), [mark_of(drive) for drive in host.drives]
-        for key in ("first", "second", DEEP + "a", DEEP + "b"):
-            store.put(key, 100, fresh)
-        store.put("old0", 9000, plain)
-        store.put("old1", FILE, plain)
-        store.delete(f"/{plain}/old2")
-        store.delete(version)
-        for key, size in (("empty", 0), ("large", 3 << 20), ("last", 100)):
-            store.put(key, size, plain)
+        with CLOCK:
+            for key in ("first", "second", DEEP + "a", DEEP + "b"):
+                store.put(key, 100, "fresh")
+            store.put("old0", 9000, "plain")
+            store.put("old1", FILE, "plain")
+            store.delete("/plain/old2")
+            store.delete(version)
+            for key, size in (("empty", 0), ("large", 3 << 20), ("last", 100)):
+                store.put(key, size, "plain")
+            host.kill()
         self.before = {path: before.get(path) for path, body in store.bodies.items() if body != before.get(path)}
-        host.kill(signal.SIGSTOP)
-        return marks == [mark_of(drive) for drive in host.drives]
+        assert marks == [mark_of(drive) for drive in host.drives], "a checkpoint came between the changes"
 
     def record(self, key):
         """Returns the place and the body of the record that has changed this key."""
@@ -123,7 +122,7 @@ def trust(c, drive="n1/d1", **options):
 
 @pytest.fixture(scope="module")
 def crash():
-    with stored(**ONE_DRIVE) as (c, store):
+    with stored(**ONE_DRIVE, env=CLOCK.env) as (c, store):
         yield Crash(c, store, c.hosts[0])
 
 
@@ -255,7 +254,7 @@ def test_killed(crash):
 
 def test_all_logs_of_a_pool():
     """Drives whose logs are all damaged keep their rows, and vote only behind a floor above all their promises"""
-    with stored("1 host") as (c, store):
+    with stored("1 host", env=CLOCK.env) as (c, store):
         crash, host = Crash(c, store, c.hosts[0]), c.hosts[0]
         highest = max(struct.unpack_from(">Q", index_of(d)["sys"][b"counters"]) for d in host.drives)
         for drive in host.drives:
@@ -290,7 +289,7 @@ def test_floor_ignores_an_absurd_date():
 
 def test_shared_with_a_redundant_pool():
     """A loss that can reach a redundant pool needs --yes, after a warning"""
-    with stored("1 host", pools=[("default", "2+1", ""), ("bare", "1+0", "")]) as (c, store):
+    with stored("1 host", pools=[("default", "2+1", ""), ("bare", "1+0", "")], env=CLOCK.env) as (c, store):
         crash = Crash(c, store, c.hosts[0])
         crash.restart(overwrite(crash.record("first")[0], bytes(100)))
         assert "undo acknowledged changes in this drive's redundant pools" in trust(c, ends=1)
@@ -301,7 +300,7 @@ def test_shared_with_a_redundant_pool():
 
 def test_no_vote_while_others_have_more():
     """A drive is not trusted just because the drives that can rebuild it are offline"""
-    with stored() as (c, store):
+    with stored(env=CLOCK.env) as (c, store):
         crash = Crash(c, store, c.hosts[0])
         c.hosts[1].kill()
         crash.restart(overwrite(crash.record("old2")[0], bytes(100)))

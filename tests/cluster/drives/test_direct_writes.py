@@ -15,7 +15,8 @@ MIB = 1 << 20
 # Two of the files end with a window that cannot be written directly. The segment has a small entry between large ones.
 FILES = (16 * MIB, 16 * MIB + 1, 17 * MIB - 1)
 ENTRIES = (2 * MIB, 40_000, MIB + 1, 300_001)
-TRIES = 5  # A drive that acks late is healed, and a heal reads chunks into the cache and evicts others.
+# A write waits for all drives. A late one would be healed, and a heal reads chunks into the cache and evicts others.
+POOLS = [("default", "2+1", ", write_quorum: 3")]
 
 
 def cached_share(path):
@@ -36,8 +37,9 @@ def has_direct_writes(directory):
 def shares(directory, sizes, settings):
     """Returns for each drive the cached share of its least cached file."""
     bodies = {f"k{size}": random.randbytes(size) for size in sizes}
-    with Cluster(tempfile.mkdtemp(dir=directory), settings=f"rotational: 'off'\n{settings}") as c:
+    with Cluster(tempfile.mkdtemp(dir=directory), pools=POOLS, settings=f"rotational: 'off'\n{settings}") as c:
         c.start().make_bucket("direct")
+        c.wait_whole()
         for key, body in bodies.items():
             assert c.put("direct", key, body, host=0).status == 200
         c.wait_whole()  # put_whole would have the chunks verified, which takes them out of the cache.
@@ -52,8 +54,8 @@ def shares(directory, sizes, settings):
 def test_large_chunks_spare_the_cache(work, sizes):
     if not has_direct_writes(work):
         pytest.skip(f"there is no fincore, or {work.parent} keeps direct writes in memory")
-    assert any(max(shares(work, sizes, "")) < 0.1 for _ in range(TRIES)), sizes
-    assert any(min(shares(work, sizes, "direct_writes: false")) > 0.5 for _ in range(TRIES)), sizes
+    assert max(shares(work, sizes, "")) < 0.1
+    assert min(shares(work, sizes, "direct_writes: false")) > 0.5
 
 
 @pytest.mark.parametrize("told", ["on", "off"])

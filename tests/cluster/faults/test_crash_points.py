@@ -11,6 +11,8 @@ drive back and once the undecided rows are gone too. The new value never goes aw
 machine: a drive that does not answer in time counts as down, and a row that k drives hold can then still be rolled
 forward after a GET said old, until it is discarded. No client was told of that PUT, so this is right; it is counted.
 """
+import concurrent.futures
+import contextlib
 import hashlib
 import random
 import signal
@@ -21,11 +23,12 @@ import xml.etree.ElementTree as ET
 import pytest
 
 from cluster import SWITCHES, Cluster
+from slow_clock import SlowClock
 
 BUCKET = "crash"
 N = 6
 WAIT_S = 60
-ATTEMPTS = 3
+CLOCK = SlowClock(100)  # A reader counts a drive as down if it answers 50 ms after the others.
 LATE_S = 0.3
 SMALL, LARGE = 700, 200_000  # chunks in the index, chunks outside it
 FIRST = (("GET", SMALL), ("GET", LARGE), ("HEAD", LARGE), ("LIST", SMALL), ("IF-MATCH", LARGE),
@@ -194,47 +197,33 @@ class Crash:
             assert answer == b"", f"{key.name}: the client was told {answer[:60]!r}"
         if down == ROW:
             self.victim.kill()
-        surprises = self.first_round(keys, n, down)
+        self.first_round(keys, n, down)
         for key in keys:
             self.agree(self.readers, key, f"after n = {n}, {down}")
         if down != UP:
             self.victim.start()
             self.c.wait_ready([self.victim])
-            self.c.wait_sight(self.readers[1], self.c.hosts[:6])
+            for host in self.readers:
+                self.c.wait_sight(host, self.c.hosts[:6])
             for key in keys:
                 self.agree([self.readers[1], self.victim], key, f"with the drive back, n = {n}, {down}")
-        return keys, surprises
-
-    def first_round(self, keys, n, down):
-        """Each key's first answer. Where a drive is too slow to be counted, rolling forward is right too: the number of
-        keys for which that happened."""
-        new, surprises = self.want(n, down), 0
-        for i, key in enumerate(keys):
-            host = self.readers[i % len(self.readers)]
-            held = self.first_answer(host, key)
-            writes = key.first.startswith("IF-")
-            right = key.new if new else key.third if writes else key.old
-            if held != right:
-                slow = not new and n >= self.k and held == key.new
-                assert slow, (f"n = {n}, {down}: {key.first} of {key.name} at {host.id} says {key.words(held)}, "
-                              f"not {key.words(right)}\n{self.slots(key.name)}")
-                surprises += 1
-            key.holds = held
-            key.open = n >= self.k and held == key.old
-        return surprises
-
-    def scenario(self, n, down):
-        kept = []
-        for _ in range(ATTEMPTS):
-            keys, surprises = self.run(n, down)
-            kept += keys
-            if not surprises:
-                break
-            print(f"note: {surprises} keys were rolled forward because a drive was slow; again")
-        assert not surprises, f"n = {n}, {down}: rolled forward {ATTEMPTS} times though all drives answered"
         print(f"{self.c.pool}: {n} of {N} accepted, {down}: GET, HEAD, list, If-Match and "
               f"If-None-Match say {'new' if self.want(n, down) else 'old'}, from every gateway")
-        return kept
+        return keys
+
+    def first_round(self, keys, n, down):
+        """Checks each key's first answer. The clock is slow where a late drive would let the row roll forward."""
+        new = self.want(n, down)
+        hosts = [self.readers[i % len(self.readers)] for i in range(len(keys))]
+        with CLOCK if n >= self.k and not new else contextlib.nullcontext(), \
+                concurrent.futures.ThreadPoolExecutor(len(keys)) as threads:
+            answers = list(threads.map(self.first_answer, hosts, keys))
+        for host, key, held in zip(hosts, keys, answers, strict=True):
+            right = key.new if new else key.third if key.first.startswith("IF-") else key.old
+            assert held == right, (f"n = {n}, {down}: {key.first} of {key.name} at {host.id} says {key.words(held)}, "
+                                   f"not {key.words(right)}\n{self.slots(key.name)}")
+            key.holds = held
+            key.open = n >= self.k and held == key.old
 
 
 def undecided(cluster):
@@ -249,7 +238,7 @@ def undecided(cluster):
 def test_gateway_dies(work, monkeypatch, pool, k, w):
     monkeypatch.setenv("KOFN_TEST_NO_SWEEP", "1")  # The sweep would decide a row after 5 s, before it is counted.
     settings = "append_max: 56KiB"  # LARGE goes into segments with k = 4, and is staged with a smaller k.
-    with Cluster(work / pool, hosts=7, pool=pool, settings=settings, binary=SWITCHES) as c:
+    with Cluster(work / pool, hosts=7, pool=pool, settings=settings, binary=SWITCHES, env=CLOCK.env) as c:
         c.start()
         c.make_bucket(BUCKET)
         crash = Crash(c, k, w)
@@ -257,7 +246,7 @@ def test_gateway_dies(work, monkeypatch, pool, k, w):
         keys = []
         for n in (1, k, N - 1, N):
             for down in (UP, NO_ROW, ROW) if n < N else (UP, ROW):
-                keys += crash.scenario(n, down)
+                keys += crash.run(n, down)
         monkeypatch.delenv("KOFN_TEST_NO_SWEEP")
         c.stop()
         c.start()

@@ -10,17 +10,16 @@ import signal
 import threading
 import time
 
-import pytest
-
 from cluster import Cluster
 from program import kofn
+from slow_clock import SlowClock
 from wire import expect, xml_of
 
 B = "pause"
 MIB = 1 << 20
 DATA = random.Random(1).randbytes(6 * MIB)
 PAUSE_S = 1.5
-WAIT_S = 4  # of a long PUT
+CLOCK = SlowClock()  # For the hosts, a pause lasts PAUSE_S even if the machine stalls.
 
 
 def degraded_writes(c):
@@ -33,6 +32,7 @@ class Pause:
 
     def begin(self):
         self.host.kill(signal.SIGSTOP)
+        CLOCK.run_for(PAUSE_S)
         self.timer.start()
 
     def body(self, at):
@@ -44,17 +44,16 @@ class Pause:
 @contextlib.contextmanager
 def stays_whole(c, host, short_writes=0):
     pause, before, began = Pause(host), degraded_writes(c), time.monotonic()
-    yield pause
-    took = time.monotonic() - began
-    pause.timer.join()
-    whole = degraded_writes(c) - before <= short_writes
-    if not whole and took >= WAIT_S:
-        pytest.skip("the machine stalled for longer than a PUT waits")
-    assert whole and took >= PAUSE_S
+    with CLOCK:
+        yield pause
+        took = time.monotonic() - began
+        pause.timer.join()
+    assert degraded_writes(c) - before <= short_writes
+    assert took >= PAUSE_S
 
 
 def test_long_writes_ride_out_a_pause(work):
-    with Cluster(work, hosts=6, pool="4+2") as c:
+    with Cluster(work, hosts=6, pool="4+2", env=CLOCK.env) as c:
         c.start()
         c.make_bucket(B)
         kofn(c, "heal", "bandwidth", "0")

@@ -3,7 +3,6 @@ upload and what does not, lists, conditions, versions, races, killed hosts; and 
 what is gone."""
 import concurrent.futures
 import hashlib
-import os
 import random
 import signal
 import time
@@ -12,8 +11,9 @@ import urllib.parse
 import pytest
 
 from remains import chunk_files
+from slow_clock import SlowClock
 from uploads import BIG, MIB, PART, Upload, code_of
-from wire import Wire, auth_line, eventually, expect, head, running, xml_of
+from wire import Wire, auth_line, eventually, expect, head, running, wait_read, xml_of
 
 SMALL = b"the end"
 
@@ -371,7 +371,8 @@ def test_beside_a_hung_host(c):
 @pytest.mark.parametrize(("condition", "code"), [("If-Match", None), ("If-None-Match", "PreconditionFailed")])
 def test_answer_begins_after_five_seconds(condition, code):
     """An answer that begins early lacks its status and version id, so a short stall must not begin it"""
-    with running(server="peer_timeout: 1h") as c, Wire(c.hosts[0].s3_port) as w:
+    clock = SlowClock()
+    with running(server="peer_timeout: 1h", env=clock.env) as c, Wire(c.hosts[0].s3_port) as w:
         c.make_bucket("one")
         expect(c.put("one", "k", b"old"), 200)
         up = Upload(c, "one", "k")
@@ -380,19 +381,20 @@ def test_answer_begins_after_five_seconds(condition, code):
         w.send(head("POST", up.path(f"uploadId={up.id}"), auth_line(c), f"Content-Length: {len(body)}",
                     f"{condition}: *", "Expect: 100-continue"))
         expect(w.answer(), 100)
-        for host in c.hosts[1:]:
-            host.kill(signal.SIGSTOP)
-            os.waitpid(host.pid, os.WUNTRACED)
-        began = time.monotonic()
-        w.send(body)
-        w.more()
-        assert time.monotonic() - began > 4, w.data
-        for host in c.hosts[1:]:
-            host.kill(signal.SIGCONT)
-        a = expect(w.answer(), 200)
+        with clock:
+            for host in c.hosts[1:]:
+                host.kill(signal.SIGSTOP)
+            began = time.monotonic()
+            w.send(body)
+            wait_read(w.sock)
+            clock.run_for(6.5)  # A host would drop a peer that has been silent for ten seconds.
+            w.more()
+            assert time.monotonic() - began > 4, w.data
+            for host in c.hosts[1:]:
+                host.kill(signal.SIGCONT)
+            a = expect(w.answer(), 200)
         assert "Content-Length" not in a.headers and a.body.count(b"<?xml") == 1, a
-        gave_up = time.monotonic() - began > 7  # A host drops a peer that has been silent for ten seconds.
-        assert code_of(a) == code or (gave_up and code_of(a) == "ServiceUnavailable"), a
+        assert code_of(a) == code, a
 
 
 def test_killed(c):

@@ -10,8 +10,9 @@ import time
 
 import pytest
 
+from slow_clock import SlowClock
 from uploads import Upload, code_of
-from wire import Wire, auth_line, expect, head, running, xml_of
+from wire import Wire, auth_line, expect, head, running, wait_read, xml_of
 
 KIB, MIB = 1 << 10, 1 << 20
 SIZES = [0, 1, 1000, 32 * KIB + 1, 128 * KIB, 300 * KIB + 7, 5 * MIB + 3]
@@ -180,7 +181,8 @@ def test_many(c):
 def test_answer_begins_after_five_seconds(result):
     """The source can be read without the host that hangs, but the copy cannot be written"""
     pools = [("default", "2+1", ""), ("all", "2+1", ", write_quorum: 3")]
-    with running(pools=pools, server="peer_timeout: 1h") as c, Wire(c.hosts[0].s3_port) as w:
+    clock = SlowClock()
+    with running(pools=pools, server="peer_timeout: 1h", env=clock.env) as c, Wire(c.hosts[0].s3_port) as w:
         c.make_bucket("one")
         c.make_bucket("all", headers={"x-kofn-pool": "all"})
         data = bytes_of(MIB)
@@ -188,17 +190,18 @@ def test_answer_begins_after_five_seconds(result):
         c.wait_sight(c.hosts[0], c.hosts)
         up = Upload(c, "all", "k") if result == "CopyPartResult" else None
         c.wait_whole()
-        c.hosts[2].kill(signal.SIGSTOP)
-        began = time.monotonic()
-        w.send(head("PUT", up.path(f"partNumber=1&uploadId={up.id}") if up else "/all/k", auth_line(c),
-                    "Content-Length: 0", "x-amz-copy-source: one/k"))
-        w.more()
-        assert time.monotonic() - began > 4, w.data
-        c.hosts[2].kill(signal.SIGCONT)
-        a = expect(w.answer(), 200)
+        with clock:
+            c.hosts[2].kill(signal.SIGSTOP)
+            began = time.monotonic()
+            w.send(head("PUT", up.path(f"partNumber=1&uploadId={up.id}") if up else "/all/k", auth_line(c),
+                        "Content-Length: 0", "x-amz-copy-source: one/k"))
+            wait_read(w.sock)
+            clock.run_for(6.5)  # A host would drop a peer that has been silent for ten seconds.
+            w.more()
+            assert time.monotonic() - began > 4, w.data
+            c.hosts[2].kill(signal.SIGCONT)
+            a = expect(w.answer(), 200)
         assert "Content-Length" not in a.headers and a.body.count(b"<?xml") == 1, a
-        if time.monotonic() - began > 7 and code_of(a) == "ServiceUnavailable":
-            pytest.skip("the machine stalled, and a host drops a peer that has been silent for ten seconds")
         etag = f'"{hashlib.md5(data).hexdigest()}"'
         assert (xml_of(a).tag, xml_of(a).findtext("ETag")) == (result, etag), a
         if up:
