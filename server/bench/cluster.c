@@ -21,8 +21,11 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "server/bench/system.h"
+#include "server/fetch/fetch.h"
 
 #define START_MS_MAX 60000u
+#define START_TRIES 4
+#define READY_ANSWER_MS 2000u
 #define STOP_MS_MAX 20000u
 #define LOOK_MS 50u
 #define PORT_FIRST 10240u /* below those that outgoing connections are given */
@@ -190,19 +193,28 @@ static bool host_ended(struct bench_cluster *c, unsigned h) {
   return true;
 }
 
-static int wait_ready(struct bench_cluster *c) {
+/* The timeout is short, because the port may belong to another program that never answers. */
+static bool host_is_ready(const struct bench_cluster *c, unsigned h) {
+  char url[sizeof "http://" + sizeof c->admin[h].text];
+  snprintf(url, sizeof url, "http://%s", c->admin[h].text);
+  const struct fetch_request request = {url, "/health/ready?for=write",
+                                        .timeout_ms = READY_ANSWER_MS};
+  _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
+  return fetch_blocking(&request, &bench_stop, &answer) == 200;
+}
+
+/* If a host exits and `may_retry` is set, this prints nothing and returns -ECHILD. */
+static int wait_ready(struct bench_cluster *c, bool may_retry) {
   uint64_t end = bench_now_ns() + START_MS_MAX * UINT64_C(1000000);
-  char answer[16];
   for (unsigned h = 0; h < c->hosts;) {
     if (bench_stop) return -EINTR;
-    int status = bench_http(&c->admin[h], "GET", "/health/ready?for=write", "", NULL, 0, answer,
-                            sizeof answer);
-    if (status == 200) {
+    if (host_is_ready(c, h)) {
       h++;
       continue;
     }
     for (unsigned i = 0; i < c->hosts; i++) {
       if (!host_ended(c, i) && bench_now_ns() < end) continue;
+      if (may_retry && host_ended(c, i)) return -ECHILD;
       say_log(c, host_ended(c, i) ? i : h);
       return ERR_UNAVAILABLE;
     }
@@ -211,8 +223,8 @@ static int wait_ready(struct bench_cluster *c) {
   return 0;
 }
 
-int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned hosts,
-                        unsigned drives, const struct bench_pool *pools, unsigned pool_count) {
+static int cluster_try(struct bench_cluster *c, const char *parent, unsigned hosts, unsigned drives,
+                       const struct bench_pool *pools, unsigned pool_count, bool may_retry) {
   uint16_t ports[BENCH_HOSTS_MAX * PORTS_EACH] = {0};
   *c = (struct bench_cluster){.hosts = 0};
   const char *tmp = parent ? parent : getenv("TMPDIR");
@@ -244,8 +256,19 @@ int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned ho
   if (err < 0)
     fprintf(stderr, "kofn bench: cannot start a cluster: %s\n", err_words(err));
   else
-    err = wait_ready(c);
+    err = wait_ready(c, may_retry);
   return err;
+}
+
+/* Another program may take a port before its host binds it. The host then exits, and the cluster
+ * starts again on new ports. Any other cause repeats itself, and the last try reports it. */
+int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned hosts,
+                        unsigned drives, const struct bench_pool *pools, unsigned pool_count) {
+  for (unsigned tries = 1;; tries++) {
+    const int err = cluster_try(c, parent, hosts, drives, pools, pool_count, tries < START_TRIES);
+    if (err != -ECHILD) return err;
+    bench_cluster_stop(c);
+  }
 }
 
 static void wait_ended(struct bench_cluster *c, unsigned h) {

@@ -11,11 +11,37 @@ import time
 import pytest
 
 from cluster import BINARY, Cluster
+from failing_disk import build_preload
 
 KOFN = str(pathlib.Path(BINARY).resolve())
 HEAD = ["Plugin", "Technique", "Time", "TotalSize", "k", "m", "Iteration", "PacketSize"]
 OUTSIDE = ("http:", "https:", "//", "src=", "href=", "url(", "@import", "<script", "<link")
 TINY = ["--objects", "4", "--passes", "1", "--size", "100000", "--rounds", "2", "--connections", "2"]
+# Before the benchmark starts its first host, this listens on the port of its bind number TAKEN, and never answers.
+TAKE_PORT = r"""
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+static struct sockaddr chosen;
+static int binds, forks;
+int bind(int fd, const struct sockaddr *at, socklen_t len) {
+  int result = syscall(SYS_bind, fd, at, len);
+  if (result == 0 && ++binds == atoi(getenv("TAKEN"))) chosen = *at;
+  return result;
+}
+pid_t fork(void) {
+  if (!forks++) {
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (bind(fd, &chosen, sizeof chosen) == 0) listen(fd, 8);
+    if (chosen.sa_family == AF_INET) fputs("the port is taken\n", stderr);
+  }
+  return ((pid_t(*)(void))dlsym(RTLD_NEXT, "fork"))();
+}
+"""
 
 
 def bench(*args, status=0, tmp=None):
@@ -110,6 +136,17 @@ def test_own_cluster(work, tmp):
     assert "sse9: this machine has no such XOR kernel" in r.stderr, r.stderr
     r = bench("system", *TINY, "--hosts", "2", "--drives", "1", "--pool", "reed_sol_van:4+2", tmp=tmp, status=1)
     assert "is not ready" in r.stderr, r.stderr
+    nothing_left(tmp)
+
+
+@pytest.mark.parametrize("number", ["1", "3", "8"], ids=["s3", "admin", "peer"])
+def test_a_port_is_taken_after_its_choice(work, tmp, monkeypatch, number):
+    monkeypatch.setenv("LD_PRELOAD", str(build_preload(work, TAKE_PORT)))
+    monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")
+    monkeypatch.setenv("TAKEN", number)
+    r = bench("system", *TINY, "--hosts", "3", "--drives", "1", "--pool", "xor:2+1", "--kernels", "none", "-w", "put",
+              tmp=tmp)
+    assert "the port is taken" in r.stderr and "not ready" not in r.stderr, r.stderr
     nothing_left(tmp)
 
 
