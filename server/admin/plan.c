@@ -21,7 +21,9 @@
 #define PLAN_POLL_MS 100
 #define PLAN_JOIN_MS 4000 /* for new hosts to answer */
 #define PLAN_QUORUM_MS 10000
-#define PLAN_MS 20000 /* The command waits for 30 s. */
+#define PLAN_SILENT_MS 8000 /* After this silence, --force takes a connected host for stopped. */
+#define PLAN_SILENT_AGAIN_MS 500 /* the same, in the attempts that follow */
+#define PLAN_MS 20000            /* The command waits for 30 s. */
 
 struct plan {
   struct worker *worker;
@@ -30,6 +32,7 @@ struct plan {
   unsigned destroyed;
   uint64_t began_ms;
   struct weight weight;
+  bool *timed_out; /* for each host: it did not answer when it was last asked for its layout */
 
   /* Each attempt fills the rest in a copy of its own. */
   struct state_poll *poll;
@@ -202,15 +205,33 @@ static int plan_assign(void *arg) {
 }
 
 /* Returns the layout that a host uses. Another host is asked only if a closed pool needs that. */
-static _waits_ int64_t host_layout(const struct worker *w, const struct removal *r, unsigned host) {
+static _waits_ int64_t host_layout(const struct plan *p, const struct removal *r, size_t host) {
+  const struct worker *w = p->worker;
   struct peer_host *peer = w->peer_hosts[host];
   if (host == r->poll->map->self) return cluster_layout_in_use(w->host->cluster);
   if (!peer || !peer_host_connected(peer)) return REMOVAL_SILENT;
   if (!removal_needs_layouts(r)) return 0;
   _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX};
-  const int err = cluster_control(w->host->cluster, peer, cluster_layout_in_use_request(),
-                                  w->objects.peer_timeout_ms, &reply);
+  uint32_t timeout_ms = p->timed_out[host] ? PLAN_SILENT_AGAIN_MS : PLAN_SILENT_MS;
+  if (!p->force) timeout_ms = MAX(timeout_ms, PLAN_MS - (uint32_t)MIN(plan_age_ms(p), PLAN_MS));
+  const int err =
+      cluster_control(w->host->cluster, peer, cluster_layout_in_use_request(), timeout_ms, &reply);
+  p->timed_out[host] = err == ERR_TIMEOUT;
+  peer = w->peer_hosts[host];
+  if (err == ERR_TIMEOUT || (err < 0 && !(peer && peer_host_connected(peer))))
+    return REMOVAL_SILENT;
   return err == 0 && reply.len >= sizeof(uint32_t) ? load_be32(reply.data) : 0;
+}
+
+struct layout_poll {
+  const struct plan *plan;
+  struct removal *removal;
+};
+
+static _waits_ int layout_ask(void *arg, size_t host) {
+  const struct layout_poll *poll = arg;
+  poll->removal->layout_of[host] = host_layout(poll->plan, poll->removal, host);
+  return 0;
 }
 
 /* This and plan_attempt return ADMIN_CONTINUE to ask for another attempt. */
@@ -253,7 +274,8 @@ static _waits_ struct admin_reply plan_attempt(struct plan *p) {
   if (p->stores && refusal && !p->force) return admin_message(409, "%s", refusal);
 
   struct removal r = {c, p->draft.map, p->stores, p->force};
-  for (unsigned h = 0; h < c->map->host_count; h++) r.layout_of[h] = host_layout(w, &r, h);
+  err = fiber_for_each(c->map->host_count, MAP_HOSTS_MAX, layout_ask, &(struct layout_poll){p, &r});
+  if (err < 0) return admin_error(503, ERR_SHUTDOWN);
   const enum removal_verdict verdict = removal_check(&r);
   if (verdict == REMOVAL_LATER && plan_age_ms(p) < PLAN_MS) return ADMIN_CONTINUE;
   if (verdict != REMOVAL_SAFE)
@@ -262,10 +284,12 @@ static _waits_ struct admin_reply plan_attempt(struct plan *p) {
 }
 
 static _waits_ struct admin_reply plan_run(struct plan *p) {
+  bool timed_out[MAP_HOSTS_MAX] = {0};
   p->began_ms = env_now_ms(fiber_env());
   p->weight = weight_measure(&p->worker->objects);
   do {
     _cleanup_(plan_free) struct plan attempt = *p;
+    attempt.timed_out = timed_out;
     const struct admin_reply reply = plan_attempt(&attempt);
     if (reply.status) return reply;
   } while (fiber_sleep(PLAN_POLL_MS) == 0);

@@ -164,6 +164,29 @@ def test_remove_with_a_dead_host():
         reads(c, dead)
 
 
+def test_force_does_not_wait_for_hung_hosts():
+    """A host that stalls does not blame its peers for their silence, so it stays connected to the hung ones."""
+    wide = ("default", "3+2", "")
+    with running(hosts=5, pools=[wide, ("x", "2+1", "")], server="peer_timeout: 1h\nworkers: 1") as c, \
+            concurrent.futures.ThreadPoolExecutor() as threads:
+        first, hung = c.hosts[0], c.hosts[3:]
+        c.wait_whole()
+        c.pools = [wide]
+        try:
+            for host in hung:
+                host.kill(signal.SIGSTOP)
+            applied = threads.submit(apply, c)
+            while not concurrent.futures.wait([applied], timeout=5).done:
+                first.kill(signal.SIGSTOP)
+                concurrent.futures.wait([applied], timeout=1.5)
+                first.kill(signal.SIGCONT)
+            applied.result()
+        finally:
+            for host in hung:
+                host.kill(signal.SIGCONT)
+        all_have(c, "default")
+
+
 @contextlib.contextmanager
 def behind(host):
     """The host hears of new layouts, but adopts none, because it cannot store them."""
