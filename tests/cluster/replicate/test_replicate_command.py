@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import http.server
 import json
+import re
 import signal
 import threading
 import time
@@ -13,7 +14,7 @@ import pytest
 
 import sites
 from cluster import Cluster
-from heal_bed import metric
+from heal_bed import drives, metric
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets
@@ -227,15 +228,23 @@ def test_status_waits_for_slow_drives(remotes, work):
         sites.add_remotes(c, *remotes)
         c.start().make_bucket("papers")
         kofn(c, "replicate", "add", "papers", "picky")
-        kofn(c, "replicate", "status")  # The host's next regular round is two seconds away.
-        for host in c.hosts[1:]:
-            host.kill(signal.SIGSTOP)
-        pool.submit(c.get, "papers", "k")
-        time.sleep(1.5)  # A drive that owes an answer for a second counts as slow.
-        asked = pool.submit(kofn, c, "replicate", "status")
-        concurrent.futures.wait([asked], 0.5)
-        for host in c.hosts[1:]:
-            host.kill(signal.SIGCONT)
+        first, slow, dead = c.hosts
+
+        def scan_waits():
+            fibers = first.admin_json("/admin/v1/support")["fibers"]
+            return re.search(r"replicate watch: in watch_read_backlog for \d{3,} ms", fibers)
+
+        # A scan that began earlier would wait anyway. So the drive is needed only after it counts as slow.
+        slow.kill(signal.SIGSTOP)
+        try:
+            eventually("the drive is slow", lambda: drives(first)["n2/d1"]["suspect"])
+            eventually("no scan waits for it", lambda: not scan_waits())
+            dead.kill()
+            c.wait_sight(first, [dead], up=False)
+            asked = pool.submit(kofn, c, "replicate", "status")
+            eventually("a scan waits for it, or the command ends", lambda: asked.done() or scan_waits())
+        finally:
+            slow.kill(signal.SIGCONT)
         assert "papers -> picky/papers" in asked.result()
 
 

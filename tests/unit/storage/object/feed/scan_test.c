@@ -27,3 +27,20 @@ Test(feed_scan, waits_for_the_system_pool_while_another_pool_is_uncovered) {
   fake_cluster_close(c);
   fake_bed_close(&bed);
 }
+
+Test(feed_scan, asks_suspect_drives_if_the_rest_are_too_few) {
+  struct fake_bed bed;
+  fake_bed_open(&bed, 1);
+  struct fake_cluster *c = fake_cluster_open(&bed, 3, 1, 2, 1, "xor", 4096);
+  for (unsigned i = 1; i < 3; i++) {
+    c->drives[i].delay_ms = 1500;
+    peer_set_suspect(c->objects.peers[i], true);
+  }
+  struct feed_scan s = {.o = &c->objects, .consumer = "c", .page_len = 10, .done = scanned};
+  cr_assert_eq(feed_scan_start(&s), 0);
+  fake_run(&bed);
+  cr_assert_eq(result, 0, "%s", err_name(result));
+  cr_assert(s.ended && s.covered);
+  fake_cluster_close(c);
+  fake_bed_close(&bed);
+}
