@@ -56,20 +56,29 @@ static void status_pool_health(const struct worker *w, const struct health *p, u
   json_object_set_new(out, "spare_of_new", json_integer(writable - (int)mp->d));
 }
 
-/* Adds how many objects lack a chunk, and about how many bytes they have. */
+/* Adds how many objects and parts lack a chunk, and how many bytes they have. Those whose size no
+ * drive has reported count with the average size of the rest of their pool. */
 static void status_heal_size(const struct health *p, const struct space *space, json_t *out) {
-  uint64_t objects = 0;
-  double bytes = 0;
+  uint64_t objects = 0, parts = 0, bytes = 0;
+  bool known = true;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < p->poll->map->pool_count; i++) {
+    const struct pool_health *h = &p->pools[i];
     const struct usage *used = &space->pools[i].used;
     uint64_t count = 0;
-    for (unsigned spare = 0; spare < MAP_SLOTS_MAX; spare++) count += p->pools[i].with_spare[spare];
+    for (unsigned spare = 0; spare < MAP_SLOTS_MAX; spare++) count += h->with_spare[spare];
     objects += count;
-    if (used->blobs)
-      bytes += (double)used->bytes * (double)MIN(count, used->blobs) / (double)used->blobs;
+    parts += h->parts;
+    uint64_t sum = h->sized_bytes;
+    if (count > h->sized && used->bytes > sum)
+      sum += (uint64_t)((double)(used->bytes - sum) * (double)(count - h->sized) /
+                        (double)(MAX(count, used->blobs) - h->sized));
+    /* The usage limits what duplicates add, but it is cached and may lack the latest writes. */
+    bytes += space->pools[i].counted ? MIN(sum, MAX(used->bytes, h->distinct_bytes)) : sum;
+    known = known && (space->pools[i].counted || (count == h->sized && h->reads_survive >= 0));
   }
   json_object_set_new(out, "objects", count_json(objects));
-  json_object_set_new(out, "bytes_left", count_or_null(space->all.counted, (uint64_t)bytes));
+  json_object_set_new(out, "parts", count_json(parts));
+  json_object_set_new(out, "bytes_left", count_or_null(known, bytes));
 }
 
 static json_t *status_heal(const struct worker *w, const struct health *p) {

@@ -49,7 +49,14 @@ static void print_obstacle(const json_t *status, bool watching) {
 void add_heal(struct sentence *s, const json_t *status) {
   const json_t *heal = json_object_get(status, "heal");
   const long long objects = number_of(heal, "objects"), bytes = number_of(heal, "bytes_left");
-  if (objects)
+  const long long parts = number_of(heal, "parts");
+  if (parts && objects > parts) {
+    sentence_add_count(s, objects - parts, "object");
+    sentence_add(s, " and ");
+  }
+  if (parts)
+    sentence_add_count(s, parts, "upload part");
+  else if (objects)
     sentence_add_count(s, objects, "object");
   else if (json_object_get(heal, "objects"))
     sentence_add(s, number_of(heal, "queued") ? "some metadata" : "nothing known");

@@ -119,6 +119,7 @@ static void batch_begin_run(void *arg) {
   b->heal_added = 0;
   incarnation_note_loss(d);
   if (d->heal.miscounted) (void)batch_break(d, heal_recount(d, b->txn));
+  heal_read_sizes(d, b->txn);
   if (aliases_grant(d) < 0 || !d->drops_waiting) return;
   int done = drive_drop_superseded(d, DROPS_PER_BATCH);
   if (done < 0)
@@ -291,7 +292,7 @@ bool drive_gc_is_wanted(struct drive *d) {
 }
 
 static uint64_t gc_delay(struct drive *d) {
-  if (drive_gc_is_wanted(d)) return 0;
+  if (drive_gc_is_wanted(d) || d->heal.sizing) return 0;
   if (d->drops_waiting || (!d->usage_rests && d->incarnation.level >= LEVEL_REPAIR)) return 0;
   if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
   if (drive_below_reserve(d)) return 0;

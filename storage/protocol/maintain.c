@@ -129,22 +129,32 @@ struct scrub_state scrub_state_get(struct byte_reader *r) {
 void heal_tally_put(struct byte_writer *w, const struct heal_tally *t) {
   put_u16(w, t->partition);
   put_u8(w, t->pool);
-  put_u8(w, t->has_data);
+  put_u8(w, t->has_data + t->has_sizes);
   put_u8(w, t->aside + t->not_at_former);
   put_u32(w, t->missing);
   put_u32(w, t->count);
+  if (!t->has_sizes) return;
+  put_u32(w, t->parts);
+  put_u32(w, t->sized);
+  put_u64(w, t->bytes);
 }
 
 bool heal_tally_next(struct byte_reader *r, struct heal_tally *t) {
   if (byte_reader_left(r) == 0) return false;
   t->partition = get_u16(r);
   t->pool = get_u8(r);
-  t->has_data = get_bool(r);
+  uint8_t data = get_u8(r);
+  t->has_data = data > 0;
+  t->has_sizes = data == 2;
   uint8_t aside = get_u8(r);
   t->aside = aside > 0;
   t->not_at_former = aside == 2;
   t->missing = get_u32(r);
   t->count = get_u32(r);
+  t->parts = t->has_sizes ? get_u32(r) : 0;
+  t->sized = t->has_sizes ? get_u32(r) : 0;
+  t->bytes = t->has_sizes ? get_u64(r) : 0;
+  if (data > 2) r->failed = true;
   if (aside > 2 || t->partition >= partition_count || t->pool >= MAP_POOLS_MAX) r->failed = true;
   return !r->failed;
 }

@@ -100,7 +100,12 @@ struct heal_tally {
   bool has_data, aside;
   bool not_at_former; /* that is why it is set aside */
   uint32_t missing, count;
+  bool has_sizes; /* The rest is sent. This requires `has_data`, and a request that wants sizes. */
+  uint32_t parts; /* entries that belong to multipart uploads */
+  uint32_t sized; /* entries whose size the drive has read */
+  uint64_t bytes; /* the sum of those sizes */
 };
+#define HEAL_TALLY_BYTES_MAX 29
 void heal_tally_put(struct byte_writer *w, const struct heal_tally *t);
 /* Returns false at the end. */
 bool heal_tally_next(struct byte_reader *r, struct heal_tally *ret_tally);

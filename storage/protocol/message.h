@@ -33,7 +33,7 @@ enum peer_verb {
   PEER_LOOK,     /* look; the body is a struct peer_look */
   PEER_VERIFY,   /* verify -> verify; fails with ERR_CORRUPT or ERR_NOT_FOUND */
   PEER_WORK,     /* work; the body is a page of struct peer_work */
-  PEER_STATE,    /* the body is a struct peer_state */
+  PEER_STATE,    /* state; the body is a struct peer_state */
   PEER_REPAIR,   /* repair -> repair; a drive takes it from its own host alone */
   PEER_HEALED,   /* healed */
   PEER_SURVEY,   /* survey -> survey */
@@ -244,6 +244,10 @@ struct repair_request {
   enum bucket_state bucket_state; /* BUCKET */
 };
 
+struct state_request {
+  bool wants_sizes; /* in the heal tallies; hosts up to 0.4.0 ignore this, and send none */
+};
+
 struct healed_request {
   uint32_t slots; /* to take off the heal queue's entry for `key` and `ver` */
   bool of_mark;   /* as in struct commit_request */
@@ -320,6 +324,7 @@ struct peer_request {
     struct look_request look;
     struct verify_request verify;
     struct work_request work;
+    struct state_request state;
     struct repair_request repair;
     struct healed_request healed;
     struct survey_request survey;

@@ -3,11 +3,17 @@
  *
  * The queue may hold every row of the drive, so the drive also keeps a tally of it in memory: how
  * many entries of each partition miss which slots. Healers and the status read the tally and not
- * the queue. Its size depends on the layout, not on the length of the queue. */
+ * the queue. Its size depends on the layout, not on the length of the queue.
+ *
+ * The tally also adds up the sizes of the objects. Those are stored only in the rows, and a start
+ * must not wait to read them all. So after a recount each batch reads a few, in key order. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "storage/drive/index/index.h"
+
+#define SIZES_PER_BATCH 32 /* Each may cost a seek, while writes wait. */
+#define UNSIZED UINT64_MAX
 
 /* ---- the tally ---- */
 
@@ -26,7 +32,8 @@ static struct heal_tally *tally_find(struct heal_tallies *part, const struct hea
 }
 
 /* Counts an entry in or out. The caller holds the mutex. */
-static void tally_count(struct drive *d, const struct key_ref *ref, uint64_t number, bool in) {
+static void tally_count(struct drive *d, const struct key_ref *ref, uint64_t number, uint64_t bytes,
+                        bool in) {
   if (!(uint32_t)number || ref->partition >= partition_count || ref->pool >= MAP_POOLS_MAX) return;
   struct heal_tally like = {.partition = ref->partition,
                             .pool = ref->pool,
@@ -42,14 +49,20 @@ static void tally_count(struct drive *d, const struct key_ref *ref, uint64_t num
     return;
   }
   t->count = in ? t->count + 1 : t->count - 1;
+  if (space_of(&ref->bucket) != SPACE_OBJECTS) t->parts = in ? t->parts + 1 : t->parts - 1;
+  if (bytes != UNSIZED) {
+    t->sized = in ? t->sized + 1 : t->sized - 1;
+    t->bytes = in ? t->bytes + bytes : t->bytes - MIN(bytes, t->bytes);
+  }
   d->heal.counted = in ? d->heal.counted + 1 : d->heal.counted - 1;
   if (t->count == 0) *t = part->at[--part->count];
 }
 
-static void tally_move(struct drive *d, const struct key_ref *ref, uint64_t from, uint64_t to) {
+static void tally_move(struct drive *d, const struct key_ref *ref, uint64_t from, uint64_t to,
+                       uint64_t bytes) {
   pthread_mutex_lock(&d->heal.mutex);
-  tally_count(d, ref, to, true);
-  tally_count(d, ref, from, false);
+  tally_count(d, ref, to, bytes, true);
+  tally_count(d, ref, from, bytes, false);
   pthread_mutex_unlock(&d->heal.mutex);
 }
 
@@ -62,6 +75,39 @@ void heal_tallies_free(struct drive *d) {
   pthread_mutex_unlock(&d->heal.mutex);
 }
 
+/* Returns 0 for an unreadable row, and for a multipart object, whose parts have their own rows. */
+static uint64_t entry_bytes(struct store_txn *txn, const struct index_key *row_key,
+                            const struct key_ref *ref) {
+  struct slice v;
+  struct row row;
+  if (space_of(&ref->bucket) == SPACE_UPLOADS) return 0;
+  if (store_get(txn, STORE_ROWS, index_key_slice(row_key), &v) < 0) return 0;
+  if (row_decode(v, &ref->bucket, ref->key, &row) < 0) return 0;
+  return row_has_data(&row) && !row.manifest_len ? row.size : 0;
+}
+
+void heal_read_sizes(struct drive *d, struct store_txn *txn) {
+  struct index_key *at = &d->heal.unsized;
+  for (unsigned i = 0; d->heal.sizing && i < SIZES_PER_BATCH; i++) {
+    struct key_ref ref;
+    struct slice v;
+    const int err = keys_seek(txn, STORE_HEAL, at, &v);
+    if (err < 0) {
+      if (err == ERR_NOT_FOUND) at->len = 0;
+      d->heal.sizing = false;
+      return;
+    }
+    if (key_ref_decode(v, &ref) == 0) {
+      const uint64_t bytes = entry_bytes(txn, at, &ref);
+      pthread_mutex_lock(&d->heal.mutex);
+      tally_count(d, &ref, ref.number, bytes, true);
+      tally_count(d, &ref, ref.number, UNSIZED, false);
+      pthread_mutex_unlock(&d->heal.mutex);
+    }
+    at->bytes[at->len++] = 0;
+  }
+}
+
 int heal_recount(struct drive *d, struct store_txn *txn) {
   struct store_cursor *c = NULL;
   struct key_ref ref;
@@ -72,19 +118,29 @@ int heal_recount(struct drive *d, struct store_txn *txn) {
   int err = store_cursor_open(txn, STORE_HEAL, &c);
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v))
-    if (key_ref_decode(v, &ref) == 0) tally_move(d, &ref, 0, ref.number);
+    if (key_ref_decode(v, &ref) == 0) tally_move(d, &ref, 0, ref.number, UNSIZED);
   store_cursor_close(c);
   if (err != ERR_NOT_FOUND) d->heal.miscounted = true;
+  d->heal.unsized = (struct index_key){.len = 1}; /* below every key */
+  d->heal.sizing = true;
+  heal_read_sizes(d, txn);
   d->heal.counting = false;
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 
-int heal_tallies_put(struct drive *d, struct byte_writer *w) {
+int heal_tallies_put(struct drive *d, bool with_sizes, struct byte_writer *w) {
   pthread_mutex_lock(&d->heal.mutex);
   int err = d->heal.miscounted || d->heal.counting ? -ENOMEM : 0;
-  for (unsigned i = 0; d->heal.counted && i < partition_count; i++)
-    for (unsigned j = 0; j < d->heal.tallies[i].count; j++)
-      heal_tally_put(w, &d->heal.tallies[i].at[j]);
+  size_t len_max = w->len;
+  for (unsigned i = 0; with_sizes && d->heal.counted && i < partition_count; i++)
+    len_max += (size_t)d->heal.tallies[i].count * HEAL_TALLY_BYTES_MAX;
+  for (unsigned i = 0; d->heal.counted && i < partition_count; i++) {
+    for (unsigned j = 0; j < d->heal.tallies[i].count; j++) {
+      struct heal_tally t = d->heal.tallies[i].at[j];
+      t.has_sizes = with_sizes && t.has_data && len_max <= w->max;
+      heal_tally_put(w, &t);
+    }
+  }
   pthread_mutex_unlock(&d->heal.mutex);
   return err;
 }
@@ -108,7 +164,10 @@ static int entry_change(struct drive *d, const struct index_key *row_key, struct
                         uint64_t number) {
   uint8_t buf[KEY_REF_BYTES_MAX];
   if (number == ref.number) return 0;
-  tally_move(d, &ref, ref.number, number);
+  const struct slice unsized = index_key_slice(&d->heal.unsized);
+  const bool sized = !unsized.len || slice_cmp(index_key_slice(row_key), unsized) < 0;
+  const uint64_t bytes = sized ? entry_bytes(d->batch.txn, row_key, &ref) : UNSIZED;
+  tally_move(d, &ref, ref.number, number, bytes);
   d->batch.tallied = true;
   ref.number = number;
   if (!(uint32_t)number) return batch_del(d, STORE_HEAL, index_key_slice(row_key));

@@ -247,13 +247,16 @@ void chunks_free(struct drive *d, struct byte_writer *names);
 uint64_t heal_entry(struct store_txn *txn, const struct index_key *row_key);
 _must_check_ int heal_add(struct drive *d, const struct index_key *row_key,
                           const struct key_ref *ref, uint32_t missing);
-/* Takes slots off a row's entry. The entry goes with its last slot. */
+/* Takes slots off a row's entry. The entry goes with its last slot. Call this before the row is
+ * deleted, because the tally needs the row's size. */
 _must_check_ int heal_clear(struct drive *d, const struct index_key *row_key, uint32_t slots);
 _must_check_ int heal_set_aside(struct drive *d, const struct index_key *row_key, unsigned reason);
 /* Counts the queue anew, at the start and after a batch that was aborted. */
 _must_check_ int heal_recount(struct drive *d, struct store_txn *txn);
+/* Adds the sizes of a few more entries after a recount. Call it before `txn` changes the queue. */
+void heal_read_sizes(struct drive *d, struct store_txn *txn);
 /* Appends the tallies, or returns -ENOMEM if they are not to be trusted. */
-_must_check_ int heal_tallies_put(struct drive *d, struct byte_writer *w);
+_must_check_ int heal_tallies_put(struct drive *d, bool with_sizes, struct byte_writer *w);
 void heal_tallies_free(struct drive *d);
 
 /* ---- purge_queue.c ---- */

@@ -305,5 +305,5 @@ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_reques
   bool owes = scrub_get(txn).flags & SCRUB_OWED;
   put_u8(&w, (uint8_t)((counted ? 0 : USAGE_COUNTING) | (owes ? USAGE_DOUBTFUL : 0)));
   for (size_t i = 0; i < r.count; i++) peer_usage_put(&w, &r.buckets[i]);
-  return reply_take(reply, &w, err < 0 || adds ? err : heal_tallies_put(d, &w));
+  return reply_take(reply, &w, err < 0 || adds ? err : heal_tallies_put(d, false, &w));
 }

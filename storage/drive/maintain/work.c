@@ -332,5 +332,5 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
   int err = oldest_undecided(txn, s.wall_ms, &s.undecided_ms);
   peer_state_put(&w, &s);
   /* The tally is newer than the transaction, so it has every row that has left `undecided`. */
-  return reply_take(reply, &w, err < 0 ? err : heal_tallies_put(d, &w));
+  return reply_take(reply, &w, err < 0 ? err : heal_tallies_put(d, req->state.wants_sizes, &w));
 }

@@ -72,11 +72,11 @@ int drive_erase_row(struct drive *d, const struct index_key *row_key, const stru
   if (d->batch.counters.rows > 0) d->batch.counters.rows--;
   d->batch.counters_changed = true;
   int err = aliases_remove(d, row_key, row);
+  if (err == 0) err = heal_clear(d, row_key, UINT32_MAX);
   if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(row_key));
   if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(&flag));
   if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(row_key));
-  if (err == 0) err = batch_del(d, STORE_PURGE, index_key_slice(row_key));
-  return err < 0 ? err : heal_clear(d, row_key, UINT32_MAX);
+  return err < 0 ? err : batch_del(d, STORE_PURGE, index_key_slice(row_key));
 }
 
 int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct key_ref *ref,

@@ -51,6 +51,7 @@ static void poll_ask(struct state_poll *c, unsigned drive) {
   c->pending++;
   d->call = (struct peer_call){.req = {.verb = PEER_STATE, .timeout_ms = c->o->peer_timeout_ms},
                                .done = poll_heard};
+  d->call.req.state.wants_sizes = c->wants_sizes;
   peer_send(c->o->peers[drive], &d->call);
 }
 
@@ -74,6 +75,7 @@ _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_po
   struct state_poll *c = xcalloc(1, sizeof *c + o->map->drive_count * sizeof *c->drives);
   const uint64_t deadline_ms = env_now_ms(o->env) + POLL_MS;
   *c = (struct state_poll){o, o->map, placement_hold(o->placement)};
+  c->wants_sizes = kind == POLL_PATIENT;
   o->running++;
   for (unsigned d = 0; d < o->map->drive_count; d++) {
     const struct peer *peer = o->peers[d];
@@ -118,8 +120,7 @@ bool state_poll_whole(const struct state_poll *c) {
 /* The entries of one partition that miss the same slots. Every holder that has such a row counts
  * it, so the highest count is taken and not the sum. */
 struct group {
-  struct heal_tally most;
-  uint32_t of_drive;
+  struct heal_tally most, of_drive;
 };
 
 struct partition_count {
@@ -127,6 +128,7 @@ struct partition_count {
   uint32_t away; /* slots whose chunks do not count */
   struct group groups[POLL_GROUPS_MAX];
   unsigned count;
+  uint64_t group_bytes_max;
   struct pool_health *health;
 };
 
@@ -137,6 +139,11 @@ static void group_report(struct partition_count *p, const struct heal_tally *t) 
   if (!t->has_data) return;
   h->reads_survive = MIN(h->reads_survive, spare);
   *(spare < 0 ? &h->unreadable : &h->with_spare[spare]) += t->count;
+  if (spare < 0) return;
+  h->parts += t->parts;
+  h->sized += t->sized;
+  h->sized_bytes += t->bytes;
+  p->group_bytes_max = MAX(p->group_bytes_max, t->bytes);
 }
 
 static void group_add(struct partition_count *p, const struct heal_tally *t) {
@@ -148,8 +155,15 @@ static void group_add(struct partition_count *p, const struct heal_tally *t) {
     return;
   }
   if (g == end) p->groups[p->count++] = (struct group){.most = *t};
-  g->of_drive += t->count;
-  g->most.count = MAX(g->most.count, g->of_drive);
+  g->of_drive.count += t->count;
+  g->of_drive.parts += t->parts;
+  g->of_drive.sized += t->sized;
+  g->of_drive.bytes += t->bytes;
+  g->most.count = MAX(g->most.count, g->of_drive.count);
+  g->most.parts = MAX(g->most.parts, g->of_drive.parts);
+  if (g->of_drive.sized <= g->most.sized) return;
+  g->most.sized = g->of_drive.sized;
+  g->most.bytes = g->of_drive.bytes;
 }
 
 /* Reads one drive's tallies up to the end of a partition. */
@@ -157,7 +171,7 @@ static void partition_read(struct partition_count *p, struct byte_reader *r, uns
                            unsigned partition) {
   struct byte_reader next = *r;
   struct heal_tally t;
-  for (unsigned i = 0; i < p->count; i++) p->groups[i].of_drive = 0;
+  for (unsigned i = 0; i < p->count; i++) p->groups[i].of_drive = (struct heal_tally){0};
   for (; heal_tally_next(&next, &t) && t.partition <= partition; *r = next)
     if (t.partition == partition && t.pool == pool) group_add(p, &t);
 }
@@ -177,6 +191,7 @@ void state_poll_pool(const struct state_poll *c, unsigned pool, const bool up[MA
     const uint16_t *drives = placement_slots(c->placement, pool, partition);
     unsigned unread = 0;
     p.count = 0;
+    p.group_bytes_max = 0;
     p.away = placement_arriving(c->placement, pool, partition);
     for (unsigned s = 0; s < mp->n; s++) {
       const struct polled_drive *d = &c->drives[drives[s]];
@@ -195,6 +210,7 @@ void state_poll_pool(const struct state_poll *c, unsigned pool, const bool up[MA
     sure = MIN(sure, there - (int)(unread + mp->n - quorum + mp->d));
     for (unsigned s = 0; s < mp->n; s++) partition_read(&p, &tallies[drives[s]], pool, partition);
     for (unsigned i = 0; i < p.count; i++) group_report(&p, &p.groups[i].most);
+    h->distinct_bytes += p.group_bytes_max;
   }
   if (h->unknown) h->reads_survive = MIN(h->reads_survive, MAX(sure, 0));
 }

@@ -32,14 +32,14 @@ struct state_poll {
   /* These are private to poll.c. */
   struct fiber_cond answered;
   unsigned pending;
-  bool over, closed;
+  bool over, closed, wants_sizes;
 
   struct polled_drive drives[];
 };
 
 enum state_poll_kind {
   POLL_QUICK,
-  POLL_PATIENT, /* asks again until the writes that were under way are decided */
+  POLL_PATIENT, /* asks again until the writes that were under way are decided; gets sizes */
   POLL_PROBING, /* asks suspect drives too, which stay suspect until they answer something */
 };
 
@@ -79,6 +79,11 @@ struct pool_health {
   const char *unknown; /* why the queues may not tell everything, or NULL */
   /* These count the objects and parts that lack a chunk, by the chunks that they have to spare. */
   uint64_t with_spare[MAP_SLOTS_MAX], unreadable;
+  /* Of those in `with_spare`: the parts, the ones of known size, and the sum of these sizes. */
+  uint64_t parts, sized, sized_bytes;
+  /* An object counts twice if its drives disagree on the slots that it misses. This part of
+   * `sized_bytes` has no such duplicates. */
+  uint64_t distinct_bytes;
   uint64_t queued; /* rows and chunks that drives lack */
   uint64_t aside;  /* those that their drive has tried in vain */
 };

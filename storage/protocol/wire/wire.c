@@ -132,7 +132,7 @@ static const struct verb {
            {VALUE(work.first_bucket, bucket), IF_MODE(WORK_STATES)},
            {VALUE(work.buckets, row), IF_MODE(WORK_USAGE)}),
     FIELDS(STALE)},
-  [PEER_STATE] = {"STATE", 0, NULL, NULL},
+  [PEER_STATE] = {"STATE", 0, FIELDS({BIT(state.wants_sizes, flags, 0x01)}), NULL},
   [PEER_REPAIR] = {"REPAIR", VERB_WRITES | VERB_PLACED, NULL, NULL}, /* It never travels. */
   [PEER_HEALED] = {"HEALED", FENCED_WRITE | VERB_KEY,
     FIELDS({BIT(healed.of_mark, flags, 0x40)},

@@ -85,14 +85,14 @@ def get_all(cluster: Cluster, host: Host, objects: dict[str, str], out: pathlib.
         f"({time.monotonic() - started:.1f} s)")
 
 
-def heal_list(cluster: Cluster, host: Host) -> str:
-    """The queue is written with the drives' next transaction, at most 100 ms after the answer."""
+def heal_list(host: Host, summary: str) -> str:
+    """Waits for the one entry: the queue is written with the drives' next transaction, after the answer."""
     end = time.monotonic() + 60
-    while True:
-        text = kofn(host, "heal", "list").stdout
-        if not text.startswith("0 ") or time.monotonic() > end:
-            return text
+    while "\n1 to be healed\n" not in (text := kofn(host, "heal", "list").stdout) or f"\n{summary}" not in text:
+        if time.monotonic() > end:
+            raise SystemExit(f"demo: `kofn heal list` does not say `{summary}`:\n{text}")
         time.sleep(0.05)
+    return text
 
 
 def answered(what: str, failures: list[str]) -> None:
@@ -166,7 +166,7 @@ def run(cluster: Cluster, work: pathlib.Path) -> None:
     put(cluster, hosts[0], "written while one host was dead", degraded)
     objects["written while one host was dead"] = file_sha256(degraded)
     say("   200: five of six drives have it on stable storage")
-    say("   " + heal_list(cluster, hosts[0]).rstrip().replace("\n", "\n   "))
+    say("   " + heal_list(hosts[0], "1 object (about 5.0 MiB) to repair").rstrip().replace("\n", "\n   "))
 
     say(f"\n5. kill -9 {second.id} too: four of six are left; GET everything")
     second.kill(signal.SIGKILL)
