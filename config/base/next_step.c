@@ -76,7 +76,7 @@ struct next_text next_step_words(enum next_step step, const char *path) {
   if (step == NEXT_MOUNT && platform_is_container())
     return (struct next_text){"; mount a writable volume there"};
   /* What root makes with mkdir would be closed to this user. */
-  if (step == NEXT_MAKE_DIRECTORY && geteuid() != 0) {
+  if (step == NEXT_MAKE_DIRECTORY && path && geteuid() != 0) {
     next_text_add(&t, NEXT_STEP_MARK "%s` creates it", next_make_directory(path).text);
     return t;
   }

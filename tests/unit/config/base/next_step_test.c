@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <unistd.h>
 
 Test(next_step, every_step_has_its_row) {
   const struct next_text none = next_step_words(NEXT_NONE, NULL);
@@ -11,6 +12,13 @@ Test(next_step, every_step_has_its_row) {
     const struct next_text t = next_step_words(step, NULL);
     cr_assert(strncmp(t.text, NEXT_STEP_MARK, strlen(NEXT_STEP_MARK)) == 0, "step %d", step);
   }
+}
+
+Test(next_step, an_ordinary_user_needs_no_path_either) {
+  const bool dropped = geteuid() == 0 && seteuid(65534) == 0;
+  const struct next_text t = next_step_words(NEXT_MAKE_DIRECTORY, NULL);
+  if (dropped) cr_assert_eq(seteuid(0), 0);
+  cr_assert(strstr(t.text, "creates it"), "%s", t.text);
 }
 
 Test(next_step, a_path_is_one_word) {
