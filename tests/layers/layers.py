@@ -11,6 +11,7 @@ import collections
 import glob
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,7 +22,7 @@ PRODUCT = ("config", "codec", "storage", "server")
 TOP_FOLDERS = {*PRODUCT, "tests", "docker", "docs"}
 TOP_FILES = {"README.md", "CHANGELOG.md", "LICENSE", "CMakeLists.txt", "run"}
 # What .gitignore leaves out, for a tree that is no git checkout.
-TOP_IGNORED = re.compile(r"^(build.*|\.cache|__pycache__)$")
+TOP_IGNORED = re.compile(r"^(build.*|dist|kofn\.env|\.cache|__pycache__)$")
 
 # The object layer is driven by struct env and struct peer alone, so that it can be simulated; the
 # codec works on memory alone.
@@ -66,7 +67,7 @@ def sources(root):
 
 
 def top_entries(root):
-    if os.path.exists(os.path.join(root, ".git")):
+    if os.path.exists(os.path.join(root, ".git")) and shutil.which("git"):
         done = subprocess.run(["git", "-C", root, "ls-files"], capture_output=True, text=True, check=False)
         if done.returncode == 0 and done.stdout:
             return sorted({line.split("/")[0] for line in done.stdout.splitlines()})

@@ -63,6 +63,7 @@ def test_a_directory_too_few_or_too_many():
         env = {f"KOFN_SERVER_{name}_LISTEN": f"127.0.0.1:{port}"
                for name, port in zip(("S3", "ADMIN", "CONSOLE"), free_ports(3), strict=True)}
         env["KOFN_SERVER_STATE_DIR"] = str(work / "state")
+        env["KOFN_DRIVE_ALLOW_ANY_FILESYSTEM"] = "true"  # /tmp may be a tmpfs.
         with subprocess.Popen([BINARY, "server", *dirs[:3]], env=env, stdout=log, stderr=log) as host:
             try:
                 eventually("the start",

@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -324,6 +325,11 @@ static const struct {
 };
 
 int main(void) {
+  /* Both ends of every connection are in this process. A host raises its soft limit too. */
+  struct rlimit files;
+  CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
+  files.rlim_cur = files.rlim_max;
+  CHECK(setrlimit(RLIMIT_NOFILE, &files) == 0);
   idle_clock_start();
   for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
     printf("http life: %s\n", tests[i].name);

@@ -82,7 +82,8 @@ struct drive_identity bed_identity(void) {
 
 void bed_dir(struct bed *b) {
   *b = (struct bed){0};
-  snprintf(b->path, sizeof b->path, "/tmp/kofn-drive-XXXXXX");
+  /* /tmp may be a tmpfs, which has no cold pages. */
+  snprintf(b->path, sizeof b->path, "/var/tmp/kofn-drive-XXXXXX");
   BED_CHECK(mkdtemp(b->path));
   b->opt = (struct drive_options){.path = b->path,
                                   .index_map_bytes = BED_MAP_BYTES,

@@ -1,6 +1,6 @@
 /* peer_tcp_sight_main_test.c: what a loop learns from the others, and connections on demand. One
  * loop plays all parts here. */
-#include <linux/filter.h>
+#include <netinet/in.h>
 #include <signal.h>
 
 #include "config/base/err.h"
@@ -60,8 +60,7 @@ static void test_greeting_ends_the_pause(void) {
   for (uint64_t end = uv_hrtime() + WAIT_NS; !(holds); client_turn(&c)) CHECK(uv_hrtime() < end)
 
 static void test_greeting_replaces_a_connection_that_was_cut(void) {
-  struct sock_filter nothing = BPF_STMT(BPF_RET | BPF_K, 0);
-  struct sock_fprog cut = {1, &nothing};
+  const int ttl_min = 255; /* No packet arrives with this TTL, so the socket drops them all. */
   uv_os_fd_t fd;
   begin();
   RUN_UNTIL(uv_now(&c.loop) - c.host->stream->last_rx_ms >= PEER_SILENCE_MS_MIN);
@@ -69,7 +68,7 @@ static void test_greeting_replaces_a_connection_that_was_cut(void) {
   CHECK(peer_host_connected(c.host)); /* It was only idle. */
   RUN_UNTIL(!c.host->ping_out);
   CHECK(uv_fileno((uv_handle_t *)&c.host->stream->tcp, &fd) == 0);
-  CHECK(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &cut, sizeof cut) == 0);
+  CHECK(setsockopt(fd, IPPROTO_IP, IP_MINTTL, &ttl_min, sizeof ttl_min) == 0);
   RUN_UNTIL(drive()->suspect && stream_backs_off(c.host->stream));
   greet();
   CHECK(c.host->stream && !peer_host_connected(c.host));
