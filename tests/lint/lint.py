@@ -1,11 +1,11 @@
-"""lint.py: `./run lint`: clang-format and clang-tidy on C, ruff and mypy on Python, shellcheck on shell scripts.
+"""lint.py: `./run lint`: clang-format and clang-tidy on C, ruff and mypy on Python, shellcheck and ESLint.
 
 clang-tidy is the only slow one. It checks the files that changed since they last passed, the newest change first,
 stops after TIDY_BUDGET_S and names the files that it left out. A change to a header counts for every file that
 includes it. With --all it checks every file and has no budget. With --since it has no budget either, and checks the
 files that differ from that commit, each header through one file that includes it.
 
-A tool that cannot be installed is named in a line that begins with "skipped: ". Any finding gives exit status 1.
+Any finding gives exit status 1, and so does a tool that cannot be installed.
 """
 import argparse
 import functools
@@ -27,6 +27,8 @@ TIDY_BUDGET_S = 160
 # Findings differ between versions, so Debian's program is used only where it has the version that the settings are for.
 DEBIAN = {"clang-format": "clang-format-14", "clang-tidy": "clang-tidy-14", "shellcheck": "shellcheck"}
 PYPI = {"clang-format": "14.0.6", "clang-tidy": "14.0.6", "ruff": "0.17.8", "mypy": "2.5.0"}
+NPM = ("eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0")
+NODE_MODULES = CACHE / "eslint/node_modules"
 
 
 class Missing(Exception):
@@ -37,18 +39,26 @@ def run(*command):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
 
 
+def install(*command):
+    done = run(*command)
+    if done.returncode:
+        raise Missing("it cannot be installed: " + " ".join(done.stdout.split())[-400:])
+
+
 def program(tool):
-    """Returns the path of a tool, which it installs from PyPI first if Debian's is not there."""
+    """Returns the path of a tool, which it installs from PyPI or npm first if Debian's is not there."""
     if tool in DEBIAN and (path := shutil.which(DEBIAN[tool])):
         return path
+    if tool == "eslint" and shutil.which("npm"):  # Debian's version 6 cannot parse the console.
+        install("npm", "install", "--prefix", NODE_MODULES.parent, "--no-audit", "--no-fund", "--ignore-scripts",
+                "--prefer-offline", *NPM)
+        return NODE_MODULES / ".bin/eslint"
     if tool not in PYPI:
         raise Missing("it is not installed")
     venv = CACHE / "venv"
-    steps = [] if (venv / "bin/pip").exists() else [[sys.executable, "-m", "venv", venv]]
-    for step in [*steps, [venv / "bin/pip", "install", "--only-binary=:all:", f"{tool}=={PYPI[tool]}"]]:
-        done = run(*step)
-        if done.returncode:
-            raise Missing("it cannot be installed: " + " ".join(done.stdout.split())[-400:])
+    if not (venv / "bin/pip").exists():
+        install(sys.executable, "-m", "venv", venv)
+    install(venv / "bin/pip", "install", "--only-binary=:all:", f"{tool}=={PYPI[tool]}")
     return venv / "bin" / tool
 
 
@@ -158,6 +168,8 @@ def main():
         "mypy": lambda tool: passes(tool, "--config-file", "tests/mypy.ini"),
         "shellcheck": lambda tool: passes(tool, "run", ".ci/run", "docker/minio/minio", "docker/minio/mc",
                                           *files("*.sh")),
+        "eslint": lambda tool: passes("env", f"NODE_PATH={NODE_MODULES}", tool, "--max-warnings=0", "--config",
+                                      "tests/lint/eslint.config.cjs", *files("*.js"), *files("*.[cm]js")),
         "clang-tidy": lambda tool: clang_tidy(tool, args.all, args.since),
     }
     failed = []
@@ -167,7 +179,8 @@ def main():
                 failed.append(name)
             print(f"{name}: {'FAILED' if name in failed else 'ok'}", flush=True)
         except Missing as why:
-            print(f"skipped: {name}: {why}", flush=True)
+            failed.append(name)
+            print(f"{name}: {why}", flush=True)
     if failed:
         print("failed:", *failed)
     return 1 if failed else 0
