@@ -139,9 +139,11 @@ add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURC
 add_test(NAME tree.waits COMMAND ${Python3_EXECUTABLE} tidy/waits.py ${CMAKE_SOURCE_DIR})
 add_test(NAME tree.imports COMMAND ${Python3_EXECUTABLE} tidy/imports.py)
 add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
-add_test(NAME tree.ci COMMAND ${Python3_EXECUTABLE} -m pytest -p no:cacheprovider ci package/test_release.py)
-set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual tree.ci PROPERTIES LABELS tree
-  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+set(pytest ${Python3_EXECUTABLE} -m pytest -p no:cacheprovider --tb=short)
+add_test(NAME tree.ci COMMAND ${pytest} ci package/test_release.py)
+add_test(NAME tree.environment COMMAND ${pytest} fresh)
+set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual tree.ci tree.environment PROPERTIES
+  LABELS tree WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1;PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
 
 add_subdirectory(released)

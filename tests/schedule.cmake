@@ -1,19 +1,48 @@
-# These tests sweep many cases or faults and take more than half of the processor time. `./run test` leaves them and
-# the released tests to `./run test --all`.
-set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_errors cluster.crash_points cluster.degraded
-  cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
-  cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
-  cluster.minio_swap cluster.real_stores cluster.store_habits
-  cluster.site_damage cluster.site_drill cluster.site_restore
-  cluster.distance cluster.first_start cluster.foreign cluster.import_minio cluster.odd_store cluster.replicate_faults
-  cluster.index_path cluster.start_cost cluster.evaluation cluster.replicate cluster.s3_copy cluster.shutdown
-  cluster.import_access cluster.import_drives cluster.full_drives cluster.remedies cluster.clones_admitted
-  cluster.admin_gate cluster.http_lists cluster.bucket_move_load cluster.lost_names cluster.drive_return
-  cluster.replace_all cluster.bucket_move_faults cluster.replicate_deletes cluster.replicate_status
-  cluster.reload_load cluster.replicate_late
-  cluster.backup_cases
-  cluster.history cluster.old_cpu
-  cluster.minio_verdicts cluster.replicate_failed cluster.lifecycle_versions APPEND PROPERTY LABELS slow)
+# Which tests `./run test` leaves out, and in which order the tests start.
+
+# A test is slow if it takes more than about 2 s of processor time, or uses a program that `./run test` does not install.
+# `.ci/run` selects the slow tests by their other label, which for a cluster test is its folder.
+set(slow
+  # access
+  admin_gate console console_rights evaluation mc_admin mc_admin_minio minio_verdicts openid policies policy_overrides
+  s3_auth s3_policy_keys user_dialects
+  # commands
+  bench_cmd bench_goals bucket_access bucket_restore config_errors import import_access import_drive_formats
+  import_drives import_minio odd_store remedies saved_input
+  # drives
+  damaged_log direct_writes drive_faults drive_files drive_return full_drives hung_read index_log index_path segments
+  start_cost syscall_order
+  # faults
+  chaos clock_doubt clock_leap crash_points degraded hung list mid_get nothing_left pull race
+  # heal
+  heal_kinds heal_outage heal_queue purge scrub sealed
+  # host
+  descriptors memory minio_start minio_swap old_cpu old_kernel reload reload_load rolling_restart shutdown
+  start_refusals stop_early
+  # lost
+  lost_names rescue stranded
+  # members
+  clones clones_admitted copies first_start members_names partitions replace_after replace_all replace_host
+  write_quorum
+  # moves
+  bucket_move bucket_move_faults bucket_move_kills bucket_move_late bucket_move_load bucket_move_orders
+  # network
+  distance http_wire peer_refusals proxies smuggling
+  # notify
+  notify_order
+  # observe
+  logs
+  # replicate
+  backup_cases history real_stores replicate replicate_command replicate_deletes replicate_failed replicate_faults
+  replicate_late replicate_status site_damage site_drill site_restore site_short_drill store_habits
+  # s3
+  checksums conditional_deletes foreign http_lists lifecycle lifecycle_versions many_parts multipart older_versions
+  s3_copy s3_many s3_names s3_settings streams)
+list(TRANSFORM slow PREPEND cluster.)
+if(TARGET storage.object.put.wide_test)
+  list(APPEND slow unit.storage.object.put.wide_test unit.storage.drive.index.segment_test)
+endif()
+set_property(TEST ${slow} manual.follow sim.short sim.races sim.moves sim.thin tree.ci APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start
 # first (COST is about their seconds), so that the run does not end with one of them alone. CTest passes over a test of
