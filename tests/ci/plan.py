@@ -1,87 +1,121 @@
 """plan.py: chooses the heavy suites that `.ci/run` runs for a change. That script has the commands of each suite.
 
-  plan.py base [COMMIT]                       prints the commit that the change starts from, or nothing if it is unknown
-  plan.py names                               prints all suites, in the order in which they should start
-  plan.py choose BASE CORES [ELAPSED TESTS]   prints `run NAME REASON` or `skip NAME REASON` for each suite
-
-ELAPSED is the seconds since the start, and TESTS the seconds that the build and `./run test` have just taken. They tell
-how much time is left, and how much slower than the estimates this machine is.
+  plan.py base [COMMIT]   prints the commit that the change starts from, or nothing if it is unknown
+  plan.py release         prints the last release's commit, or nothing if the clone lacks it
+  plan.py names           prints all suites, in the order in which they should start
+  plan.py choose BASE     prints `run NAME REASON` or `skip NAME REASON` for each suite; BASE may be empty
 """
+import pathlib
 import subprocess
 import sys
 from typing import NamedTuple
 
-LIMIT_S = 25 * 60
-RESERVE_S = 120  # for errors of the estimates
-SERIES_S = 4 * 3600  # Without an upstream to compare with, commits that are this much older than HEAD belong to it.
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "released"))
+import history
 
-# All estimates are seconds on two cores of an AMD EPYC, in a fresh clone.
-TESTS_S = 300
-ALWAYS_CPU_S = 720  # the steps after `./run test` that every change gets
-LINT_CPU_S = 0.9  # for each changed C file
+# A commit of main that has passed CI. A change whose base is unknown cannot have begun before it. If it is old, such a
+# change only gets more suites than it needs.
+LANDED = "93e7455"
 
 
 class Suite(NamedTuple):
     name: str
-    cpu_s: int
-    wall_s: int  # beside other suites
     paths: str = ""  # A change touches the suite if a changed path starts with one. Without paths, only --all runs it.
+    guard: bool = True  # It guards data or rights.
 
 
-# If time is short, the suites get it in this order: MAIN as listed, the one in rotation, and EXTRA as listed.
-MAIN = (
-    Suite("proofs", 170, 450, "tests/proof/ tests/cluster/bed/ storage/ server/tls/ server/admin/metrics/ "
-          "docker/monitoring/ docs/deploy/proxies.md docs/run/monitoring.md"),
-    Suite("released", 220, 300, "tests/released/ tests/cluster/bed/ storage/protocol/ storage/drive/ storage/net/ "
-          "storage/cluster/ codec/ config/schema server/cmd/ server/admin/ server/identity/ server/s3/meta/ run"),
-    Suite("clients", 210, 700, "tests/s3/ tests/cluster/bed/cluster.py server/s3/ server/http/ server/access/ "
-          "server/tls/ server/xml/ server/minio/"),
-    Suite("containers", 260, 850, "tests/docker/ docker/Dockerfile docker/compose docker/minio/ docker/roll.sh "
-          "docker/three.yml docker/six.yml docker/grown.yml .dockerignore CMakeLists.txt server/start/ README.md "
-          "docs/deploy/docker.md docs/deploy/from-minio.md server/cmd/server/"),
-    Suite("helm", 25, 100, "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py docs/deploy/kubernetes.md"),
-    Suite("packages", 120, 320, "tests/package/ config/package/ CMakeLists.txt run server/cmd/setup/ "
-          "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md"),
-    Suite("console", 130, 350, "tests/console/ tests/cluster/bed/cluster.py server/console/"),
-    Suite("long", 170, 300, "tests/cluster/ storage/"),
-    Suite("slow", 600, 800, "tests/cluster/ tests/manual/ server/ storage/ codec/ config/ docs/start/ docs/deploy/ "
-          "docs/use/ docs/run/ docs/recover/"),
-)
-EXTRA = (
-    Suite("simulator", 200, 250, "tests/sim/ storage/object/ storage/drive/ storage/protocol/ storage/maintain/"),
-    Suite("sites", 150, 200, "tests/sites/ server/copy/ server/replicate/ server/lifecycle/ server/identity/ "
+BED = "tests/cluster/bed/"
+CTEST = "tests/CMakeLists.txt tests/schedule.cmake"
+TOOLS = "tests/proof/CMakeLists.txt tests/proof/io_fault tests/proof/clock_fault tests/proof/cut_ tests/proof/netns"
+PYTEST = f"{BED} {CTEST} {TOOLS} tests/cluster/conftest.py tests/cluster/pytest.ini"
+PAGES = "tests/manual/blocks.py"
+OBJECTS = "storage/object/ storage/protocol/"
+COPIES = "server/copy/ server/replicate/ server/fetch/"
+
+
+def slow(folder, paths):
+    """The slow tests of one folder of tests/cluster. Each of them depends on the modules that all code builds on."""
+    return Suite(f"slow-{folder}", f"tests/cluster/{folder}/ {PYTEST} config/base/ config/util/ storage/loop/ "
+                 f"storage/fiber/ storage/await/ server/host/ {paths}")
+
+
+# The longest suites come first, so that a run does not end with one of them alone.
+SUITES = (
+    slow("access", "server/access/ server/identity/ server/s3/ server/admin/ server/minio/admin/ server/console/ "
+         "server/throttle/ server/http/ server/fetch/ server/cmd/access/ server/catalog/ storage/object/doc/"),
+    slow("commands", "server/cmd/ server/admin/ server/catalog/ server/import/ server/copy/ server/minio/ "
+         "server/identity/ server/bench/ server/start/ storage/cluster/ storage/maintain/ codec/minio/ codec/zip/ "
+         f"config/ tests/bench/ {PAGES} README.md docs/run/status.md docs/deploy/import docs/use/catalog.md "
+         "docs/reference/performance.md"),
+    slow("drives", "storage/ codec/"),
+    slow("faults", "storage/ codec/ server/s3/ server/http/"),
+    slow("heal", "storage/ codec/ server/admin/ server/cmd/"),
+    slow("host", "server/start/ server/cmd/ server/minio/ server/import/ server/copy/ server/http/ server/tls/ "
+         "server/admin/ server/identity/ storage/ codec/ config/ docker/minio/"),
+    slow("lost", "storage/ codec/ server/rescue/ server/admin/ server/cmd/"),
+    slow("members", "storage/ config/ server/admin/ server/cmd/ server/start/"),
+    slow("moves", f"{OBJECTS} storage/maintain/ storage/cluster/ storage/drive/rules/ storage/drive/maintain/ "
+         "server/admin/bucket/ server/cmd/bucket/ server/s3/meta/"),
+    slow("network", f"{OBJECTS} storage/net/ server/http/ server/tls/ server/access/ server/fetch/ server/s3/request/ "
+         "tests/bench/"),
+    slow("notify", f"{OBJECTS} storage/drive/rules/ storage/drive/index/ server/notify/ server/fetch/ server/s3/"),
+    slow("observe", "server/admin/ server/s3/ server/http/ server/cmd/"),
+    slow("replicate", f"{OBJECTS} {COPIES} storage/drive/rules/ server/s3/ server/catalog/ server/import/ server/xml/ "
+         "server/lifecycle/ server/identity/ server/admin/replicate/ server/admin/health/ server/cmd/replicate/ "
+         "server/cmd/site/ server/cmd/import/"),
+    slow("s3", f"{OBJECTS} storage/drive/rules/ storage/drive/index/ codec/ server/s3/ server/http/ server/xml/ "
+         "server/access/ server/lifecycle/"),
+    Suite("slow-manual", f"tests/manual/ {CTEST} {TOOLS} server/cmd/ server/admin/ server/start/ server/rescue/ "
+          "storage/cluster/ storage/maintain/ config/ docs/start/ docs/deploy/ docs/use/ docs/run/ docs/recover/"),
+    Suite("slow-sim", f"tests/sim tests/sites/ {CTEST} storage/ codec/ server/ config/"),
+    Suite("slow-unit", f"tests/unit/ {CTEST} storage/ codec/ server/ config/"),
+    Suite("dist", guard=False),
+    Suite("containers", "tests/docker/ docker/Dockerfile docker/compose docker/minio/ docker/roll.sh docker/three.yml "
+          "docker/six.yml docker/grown.yml .dockerignore CMakeLists.txt server/start/ README.md docs/deploy/docker.md "
+          "docs/deploy/from-minio.md docs/deploy/minio-volume.md server/cmd/server/", guard=False),
+    Suite("clients", f"tests/s3/ {BED} server/s3/ server/http/ server/access/ server/tls/ server/xml/ server/minio/"),
+    Suite("release-tests", guard=False),
+    Suite("s3-tests", guard=False),
+    Suite("proofs", f"tests/proof/ {BED} {PAGES} storage/ server/tls/ server/admin/metrics/ docker/monitoring/ "
+          "docs/deploy/proxies.md docs/run/monitoring.md"),
+    Suite("released", f"tests/released/ {BED} {TOOLS} {OBJECTS} {COPIES} storage/drive/ storage/net/ storage/cluster/ "
+          "codec/ config/schema server/cmd/ server/admin/ server/identity/ server/s3/meta/ run"),
+    Suite("console", f"tests/console/ {BED} server/console/ server/admin/"),
+    Suite("long", f"tests/cluster/ {PYTEST} {COPIES} storage/"),
+    Suite("threads", "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ tests/unit/ "
+          "tests/cluster/faults/test_chaos.py tests/proof/tsan_close.c"),
+    Suite("packages", f"tests/package/ tests/proof/netns {PAGES} config/package/ CMakeLists.txt run server/cmd/setup/ "
+          "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md",
+          guard=False),
+    Suite("helm", "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py tests/proof/netns "
+          "docs/deploy/kubernetes.md", guard=False),
+    Suite("compilers", "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt", guard=False),
+    Suite("asan-units", "tests/unit/ server/ storage/ codec/ config/"),
+    Suite("simulator", f"tests/sim {OBJECTS} storage/drive/ storage/maintain/ storage/fiber/ storage/await/"),
+    Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
           "server/cmd/import/ server/cmd/replicate/ storage/fiber/ storage/await/"),
-    Suite("asan-units", 260, 300, "tests/unit/ server/ storage/ codec/ config/"),
-    Suite("threads", 350, 450, "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ "
-          "tests/unit/ tests/cluster/faults/test_chaos.py"),
-    Suite("compilers", 290, 550, "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt"),
+    Suite("fresh", "tests/fresh/ run CMakeLists.txt tests/CMakeLists.txt server/console/embed.cmake "
+          "config/package/package.cmake", guard=False),
+    Suite("fuzz", guard=False),
 )
-SUITES = (*MAIN, *EXTRA, Suite("release-tests", 470, 600), Suite("s3-tests", 130, 330), Suite("fuzz", 400, 250),
-          Suite("dist", 1800, 2000))
 
 
 def git(*arguments):
-    """Returns what git prints, or None if it fails or is missing."""
-    try:
-        done = subprocess.run(["git", *arguments], capture_output=True, text=True, errors="replace")
-    except FileNotFoundError:
-        return None
+    """Returns what git prints, or None if it fails."""
+    done = subprocess.run(["git", *arguments], capture_output=True, text=True, errors="replace")
     return None if done.returncode else done.stdout.strip()
+
+
+def fork_point(commit):
+    return git("merge-base", "HEAD", commit) or ""
 
 
 def base_commit(given=""):
     if given:
-        return git("merge-base", "HEAD", given) or sys.exit(f".ci/run: `{given}` is no commit in this clone's history")
-    head = git("rev-parse", "HEAD")
-    if not head:
-        return ""
-    for upstream in ("origin/main", "main"):
-        fork = git("merge-base", "HEAD", upstream)
-        if fork and fork != head:
-            return fork
+        return fork_point(given) or sys.exit(f".ci/run: `{given}` is no commit in this clone's history")
     # A fresh clone of main does not record which commits arrived together.
-    before = int(git("log", "-1", "--format=%ct")) - SERIES_S
-    return git("rev-list", "-1", "--first-parent", f"--min-age={before}", "HEAD")
+    fork = fork_point("origin/main") or fork_point("main")
+    return fork if fork != git("rev-parse", "HEAD") else ""
 
 
 def changed_paths(base):
@@ -92,57 +126,34 @@ def changed_paths(base):
 
 
 def touched_by(changed):
-    """Returns {suite: reason}. `changed` is None if the change is unknown."""
-    if changed is None:
-        return dict.fromkeys(MAIN + EXTRA, "the change is unknown")
-    return {suite: f"{path} has changed" for suite in SUITES for path in reversed(changed)
+    """Returns {suite: reason}."""
+    return {suite: f"{path!r} has changed" for suite in SUITES for path in reversed(changed)
             if path.startswith(tuple(suite.paths.split()))}
 
 
-def choose(changed, turn, cores, elapsed_s=TESTS_S, tests_s=TESTS_S):
-    """Returns {suite: (whether it runs, why)} for all suites."""
-    slowness = max(1, tests_s * min(cores, 2) / (2 * TESTS_S))
-    left_s = LIMIT_S - RESERVE_S - elapsed_s
-    lint_s = LINT_CPU_S * sum(path.endswith(".c") for path in changed or ())
-    cpu_left_s = left_s * cores / slowness - ALWAYS_CPU_S - lint_s
-    touched, chosen = touched_by(changed), {}
-
-    def take(suite):
-        if suite.wall_s <= left_s and sum(other.cpu_s for other in {*chosen, suite}) <= cpu_left_s:
-            chosen[suite] = touched.get(suite, "it is this commit's turn in the rotation")
-        return suite in chosen
-
-    for suite in filter(touched.get, MAIN):
-        take(suite)
-    others = [suite for suite in MAIN + EXTRA if suite not in chosen]
-    for i in range(len(others)):
-        if take(others[(turn + i) % len(others)]):
-            break
-    for suite in filter(touched.get, EXTRA):
-        take(suite)
-
-    plan = {suite: (False, "the change does not touch it" if suite.paths else "only --all runs it") for suite in SUITES}
-    for suite, reason in touched.items():
-        plan[suite] = False, f"NO TIME in {LIMIT_S // 60} minutes, although {reason}; run `.ci/run {suite.name}`"
-    return plan | {suite: (True, reason) for suite, reason in chosen.items()}
-
-
-def start_order():
-    """The longest suites start first, so that the run does not end with one of them alone."""
-    return sorted(SUITES, key=lambda suite: -suite.wall_s)
+def choose(base):
+    """Returns {suite: reason} for the suites that run."""
+    if base:
+        return touched_by(changed_paths(base))
+    if landed := fork_point(LANDED):
+        guards = {suite: "the base is unknown, and it guards data or rights" for suite in SUITES if suite.guard}
+        return touched_by(changed_paths(landed)) | guards
+    return {suite: "the clone has too little history" for suite in SUITES if suite.paths}
 
 
 def main():
     match sys.argv[1:]:
         case ["base", *given]:
             print(base_commit(*given))
+        case ["release"]:
+            print(fork_point(list(history.RELEASES)[-1]))
         case ["names"]:
-            print(*(suite.name for suite in start_order()))
-        case ["choose", base, *numbers]:
-            turn = int(git("rev-parse", "HEAD") or "0", 16)
-            plan = choose(changed_paths(base) if base else None, turn, *map(int, numbers))
-            for suite in start_order():
-                print("run" if plan[suite][0] else "skip", suite.name, plan[suite][1])
+            print(*(suite.name for suite in SUITES))
+        case ["choose", base]:
+            chosen = choose(base)
+            for suite in SUITES:
+                why_not = "the change does not touch it" if suite.paths else "only --all runs it"
+                print("run" if suite in chosen else "skip", suite.name, chosen.get(suite, why_not))
         case _:
             sys.exit(__doc__)
 

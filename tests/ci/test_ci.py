@@ -14,19 +14,19 @@ HEAVY = {suite.name for suite in plan.SUITES if suite.paths}
 # It records its arguments, and exits with $STATUS if they contain $FAILING.
 MOCK = '''#!/bin/sh
 echo "${0##*/} $*" >>"$CALLS"
-case "$*" in *"${FAILING:-no such words}"*) echo "the reason"; exit "${STATUS:-1}" ;; esac
+case "$*" in *"${FAILING:-no such words}"*) echo "${SAYS:-the reason}"; exit "${STATUS:-1}" ;; esac
 '''
 
 
 class Clone:
     def __init__(self, top):
-        self.dir, self.calls, self.hour = top / "clone", top / "calls", 0
+        self.dir, self.calls, self.count = top / "clone", top / "calls", 0
         self.env = {"PATH": f"{top}/bin:/usr/bin:/bin", "HOME": top, "TMPDIR": top, "CALLS": self.calls,
                     "OMP_NUM_THREADS": "2"}  # nproc prints this.
         for name in ("run", "tests/arm64/check.sh", *(f"build-clang-asan/tests/kofn-{s}" for s in ("sim", "sites")),
                      *(f"../bin/{tool}" for tool in ("cmake", "ninja", "ctest", "micromamba"))):
             self.write(name, MOCK)
-        for name in (".ci/run", "tests/ci/plan.py"):
+        for name in (".ci/run", "tests/ci/plan.py", "tests/ci/report.py", "tests/released/history.py"):
             self.write(name, (SOURCE / name).read_text())
         self.git("init", "-b", "main")
         self.commit("LICENSE")
@@ -38,13 +38,12 @@ class Clone:
         path.chmod(0o755)
 
     def git(self, *arguments):
-        date = f"{1_700_000_000 + 3600 * self.hour} +0000"
-        subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@kofn.invalid", *arguments], cwd=self.dir,
-                       env=self.env | {"GIT_COMMITTER_DATE": date, "GIT_AUTHOR_DATE": date}, check=True)
+        return subprocess.check_output(["git", "-c", "user.name=a", "-c", "user.email=a@kofn.invalid", *arguments],
+                                       cwd=self.dir, env=self.env, text=True).strip()
 
-    def commit(self, name, hours_later=24):
-        self.hour += hours_later
-        self.write(name, str(self.hour))
+    def commit(self, name):
+        self.count += 1
+        self.write(name, str(self.count))
         self.git("add", "-A")
         self.git("commit", "-m", name)
 
@@ -55,7 +54,7 @@ class Clone:
         return done.stdout
 
     def touched(self, *arguments):
-        return set(re.findall(r"^run (\S+) .* has changed$", self.ci("--plan", *arguments), re.M))
+        return set(re.findall(r"^run (\S+) ", self.ci("--plan", *arguments), re.M))
 
 
 @pytest.fixture
@@ -72,65 +71,84 @@ def test_every_path_exists():
 
 def test_the_manual_names_every_suite():
     page = (SOURCE / "docs/internals/contributing.md").read_text()
-    assert [suite.name for suite in plan.SUITES if f"| `{suite.name}` |" not in page] == []
+    assert [s.name for s in plan.SUITES if f"| `{re.sub('slow-.*', 'slow-LABEL', s.name)}` |" not in page] == []
 
 
-def running(changed, turn=0):
-    return [suite.name for suite, (runs, _) in plan.choose(changed, turn, 2).items() if runs]
+def suites_of(path):
+    return {suite.name for suite in plan.touched_by([str(path)])}
 
 
-def test_the_rotation_reaches_every_suite():
-    assert sorted(running(["LICENSE"], turn) for turn in range(len(HEAVY))) == [[name] for name in sorted(HEAVY)]
+def test_every_product_file_and_every_cluster_test_has_a_slow_suite():
+    for folder in "config", "codec", "storage", "server":
+        for path in (SOURCE / folder).rglob("*.[ch]"):
+            names = suites_of(path.relative_to(SOURCE)) - {"slow-sim", "slow-unit"}
+            assert any(name.startswith("slow-") for name in names), path
+    for path in SOURCE.glob("tests/cluster/*/test_*.py"):
+        assert f"slow-{path.parent.name}" in suites_of(path.relative_to(SOURCE))
 
 
-def test_two_cores_have_time_for_the_slow_suite_or_for_all_other_main_ones():
-    assert "slow" in running(["tests/cluster/s3/test_a.py"])
-    assert set(running(None)) >= {suite.name for suite in plan.MAIN} - {"slow"}
+def test_a_suite_is_touched_by_the_modules_that_it_imports():
+    folders = {"s3": "clients", "proof": "proofs", "released": "released", "console": "console"}
+    folders |= {f"cluster/{p.parent.name}": f"slow-{p.parent.name}" for p in SOURCE.glob("tests/cluster/*/test_*.py")}
+    shared = {p.stem: p for name in ("bench", "manual", "proof", "cluster/bed")
+              for p in SOURCE.glob(f"tests/{name}/*.py")}
+    for folder, suite in folders.items():
+        files = list((SOURCE / "tests" / folder).rglob("*.py"))
+        for path in files:
+            assert suite in suites_of(path.relative_to(SOURCE)), f"{suite} imports {path}"
+            names = set(re.findall(r"^ *(?:from|import) (\w+)", path.read_text(), re.M)) - {p.stem for p in files}
+            files += [shared[name] for name in names & shared.keys()]
 
 
-def test_many_files_to_lint_leave_less_time():
-    assert len(running(["storage/a.c"] * 2000)) < len(running(["storage/a.c"]))
-
-
-def test_a_slower_machine_runs_fewer_suites_and_names_the_others():
-    costs = []
-    for seconds in (plan.TESTS_S, 1.5 * plan.TESTS_S, plan.LIMIT_S):
-        chosen = plan.choose(None, 0, 2, seconds, seconds)
-        costs.append(sum(suite.cpu_s for suite, (runs, _) in chosen.items() if runs))
-        assert all(runs or f"`.ci/run {suite.name}`" in why for suite, (runs, why) in chosen.items() if suite.paths)
-    assert 2 * (plan.LIMIT_S - plan.TESTS_S) - plan.ALWAYS_CPU_S > costs[0] > costs[1] > costs[2] == 0
+def test_what_a_path_selects():
+    assert suites_of("storage/drive/store/wal.c") >= {"proofs", "released", "long", "simulator", "asan-units",
+                                                      "threads", "slow-faults", "slow-drives", "slow-host"}
+    assert suites_of("tests/cluster/s3/test_a.py") == {"slow-s3", "long"}
+    assert all("fresh" in suites_of(path) for path in ("run", "CMakeLists.txt", "tests/CMakeLists.txt"))
 
 
 def test_what_counts_as_the_change(clone):
-    assert "the change is unknown" in clone.ci("--plan")
     clone.commit("docker/Dockerfile")
     clone.commit("docker/helm/values.yaml")
-    clone.commit("LICENSE", hours_later=1)
-    assert clone.touched() == {"helm"}
-    assert clone.touched("--since", "HEAD~3") == {"helm", "containers"}
+    assert clone.touched("--since", "HEAD~2") == {"helm", "containers"}
     clone.git("checkout", "-b", "topic")
     clone.commit("tests/console/a.mjs")
     clone.commit("LICENSE")
     assert clone.touched() == {"console"}
-    clone.write("tests/s3/größe.py", "")
+    clone.write("tests/s3/größe\nrun fuzz .py", "")
     clone.git("mv", "docker/Dockerfile", "elsewhere")
     assert clone.touched() == {"console", "clients", "containers"}
 
 
+def test_an_unknown_base(clone):
+    assert clone.touched() == HEAVY
+    release = clone.git("rev-parse", "HEAD")
+    for name in {plan.LANDED, list(plan.history.RELEASES)[-1]}:
+        clone.git("tag", name)
+    clone.commit("docker/helm/values.yaml")
+    clone.commit("LICENSE")
+    assert clone.touched() == HEAVY - {"containers", "packages", "compilers", "fresh"}
+    assert "the base of the change is unknown" in clone.ci()
+    assert f"run lint --since {release}\n" in clone.calls.read_text()
+
+
 def test_a_landing_accounts_for_every_suite(clone):
     clone.commit("docker/helm/values.yaml")
-    out = clone.ci()
+    out = clone.ci("--since", "HEAD~")
     ran, skipped = (set(re.findall(rf"^{word}: (\S+): ", out, re.M)) for word in ("ran", "skipped"))
-    assert len(ran) == 2 and "helm" in ran and skipped == {suite.name for suite in plan.SUITES} - ran
+    assert ran == {"helm"} and skipped == {suite.name for suite in plan.SUITES} - ran
     calls = clone.calls.read_text()
-    assert calls.index("run test\n") < calls.index("run lint --since ") < calls.index("run sim --mutants")
+    assert calls.startswith("run test\n") and "run lint --since " in calls and "run sim --mutants" in calls
     assert "run helm-test" in calls and "KOFN_SANITIZE=address" in calls and "run fuzz" not in calls
 
 
 def test_all_runs_every_suite(clone):
     out = clone.ci("--all")
     assert "skipped" not in out
-    assert [s.name for s in plan.SUITES if not re.search(rf"^==== {s.name}(:.*)?: ok", out, re.M)] == []
+    labels = re.search(r"-L \^slow\$ -L \^\((.*)\)", clone.calls.read_text())[1].split("|")
+    ran = {*re.findall(r"^==== ([\w-]+)(?::.*)?: ok", out, re.M), *(f"slow-{label}" for label in labels)}
+    assert ran >= {suite.name for suite in plan.SUITES}
+    assert clone.touched("slow") == {name for name in HEAVY if name.startswith("slow-")}
 
 
 @pytest.mark.parametrize("words", ["helm-test", "sim --mutants", "-C build -j", "-L released"])
@@ -140,12 +158,13 @@ def test_a_failure_fails_the_run_and_keeps_its_log(clone, words):
     assert "\nfailed: " in out and os.listdir(out.split()[-1])
 
 
-def test_a_suite_that_cannot_run_is_named(clone):
-    assert "skipped: helm: the reason" in clone.ci("helm", FAILING="helm-test", STATUS="77")
+def test_a_suite_that_cannot_run_fails_the_run(clone):
+    assert "failed: helm cannot run here: the reason" in clone.ci("helm", status=1, FAILING="helm-test", STATUS="77")
+    clone.ci("released", status=1, FAILING="-L released", STATUS="0", SAYS="1 - released.build (Skipped)")
     assert "run test" not in clone.calls.read_text()
 
 
-@pytest.mark.parametrize("arguments", ["--al", "hlem", "--since", "--since nowhere", "--all helm"])
+@pytest.mark.parametrize("arguments", ["--al", "hlem", "\t", "--since", "--since nowhere", "--all helm"])
 def test_wrong_arguments_run_nothing(clone, arguments):
-    assert clone.ci(*arguments.split(), status=2).startswith(".ci/run: ")
+    assert clone.ci(*arguments.split(" "), status=2).startswith(".ci/run: ")
     assert not clone.calls.exists()

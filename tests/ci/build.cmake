@@ -1,0 +1,4 @@
+# The settings of build/ in `.ci/run`. A new build has -O2 throughout, as the packages have. An existing one keeps its type.
+set(KOFN_WERROR ON CACHE BOOL "" FORCE)
+set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "")
+set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "")
