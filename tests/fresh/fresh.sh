@@ -6,6 +6,7 @@ cd -P "$(dirname "$0")/../.."
 suites=([12]=bookworm [13]=trixie)
 
 # enter ROOT RELEASE USER: runs in namespaces of its own, which take its mounts and processes with them.
+# shellcheck disable=SC2317,SC2329 # A new shell calls it.
 enter() {
   mount --bind "$1" "$1"
   cd "$1"

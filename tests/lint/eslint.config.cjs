@@ -3,7 +3,7 @@ const globals = require("globals");
 
 module.exports = [
   require("@eslint/js").configs.recommended,
-  // The console's tests send functions into the browser, so they have its names too.
-  {languageOptions: {globals: globals.browser}},
-  {files: ["tests/**"], languageOptions: {globals: globals.node}},
+  {languageOptions: {globals: globals.browser}, rules: {"no-control-regex": "off"}}, // Keys may have any character.
+  // The console's tests send functions into the browser, so they have its names too, and two that they add there.
+  {files: ["tests/**"], languageOptions: {globals: {...globals.node, axe: "readonly", readOn: "readonly"}}},
 ];
