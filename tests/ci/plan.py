@@ -26,7 +26,7 @@ class Suite(NamedTuple):
 
 BED = "tests/cluster/bed/"
 CTEST = "tests/CMakeLists.txt tests/schedule.cmake"
-TOOLS = "tests/proof/CMakeLists.txt tests/proof/io_fault tests/proof/clock_fault tests/proof/cut_ tests/proof/netns"
+TOOLS = " ".join(f"tests/proof/{name}" for name in "CMakeLists.txt io_fault clock_fault slow_clock cut_ netns".split())
 PYTEST = f"{BED} {CTEST} {TOOLS} tests/cluster/conftest.py tests/cluster/pytest.ini"
 PAGES = "tests/manual/blocks.py"
 OBJECTS = "storage/object/ storage/protocol/"
