@@ -26,6 +26,7 @@ enum sim_gate script_gate(struct sim_flight *f) {
       f->gate = g->does;
   f->gated = true;
   bool released = f->started_us < play.released_us[slots_first(from) % ARRAY_LEN(play.hosts)];
+  released |= play.hold_ms && play.s->now_us >= f->started_us + play.hold_ms * SIM_MS;
   return f->gate != GATE_FAIL && released ? GATE_OPEN : f->gate;
 }
 

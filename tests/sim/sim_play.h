@@ -25,6 +25,7 @@ extern struct play {
   } gates[GATES_MAX];
   unsigned gate_count;
   uint64_t released_us[6];
+  uint64_t hold_ms; /* If not 0, a gate holds each request only for this long. */
   bool answered, maybe;
   int err;
   struct id128 upload;

@@ -452,6 +452,29 @@ static void former_drive_is_last(void) {
   expect(get_without(D)->err == 0, "the former drive's object is not read");
 }
 
+/* 2+4: F is out of service, and E begins its rejoin only after the faults have stopped. Every
+ * gateway reads as soon as the new epoch is open, and again when the old one is retired. */
+static void late_rejoin(void) {
+  struct sim *s = play.s;
+  ask(OP_PUT, A);
+  drive(F)->out = drive(F)->may_break = true;
+  drive_shut(drive(F));
+  fail(PEER_INSTALL, ALL);
+  drive(E)->loses_index = true;
+  host_crash(host(E), false, 100 * SIM_MS);
+  pass(8000);
+  calm_down(s);
+  ungate(1);
+  const uint64_t epoch = drive_epoch(drive(A)->drive);
+  for (unsigned ms = 0; ms < 60000 && drive_epoch(drive(A)->drive) == epoch; ms++) pass(1);
+  pass(10);
+  for (unsigned round = 0; round < 2; round++) {
+    for (unsigned at = A; at <= F; at <<= 1) final_op(s, OP_GET, 0, host(at), "during a rejoin");
+    pass(SIM_EPOCH_GRACE_MS);
+  }
+  expect(drive_votes(drive(E)->drive), "the drive does not rejoin");
+}
+
 const struct sim_script scripts_of_drives[] = {
     SCRIPT(ack_of_former_life, "1+2", 60000),
     SCRIPT(chosen_without_flag, "1+2", 60000),
@@ -483,5 +506,6 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(survivor_is_away, "1+2", 60000),
     SCRIPT(loss_in_tranche, "1+2 of 4, twice", 60000),
     SCRIPT(former_drive_is_last, "1+2 of 4", 60000),
+    SCRIPT(late_rejoin, "2+4", 60000),
     {0},
 };

@@ -303,6 +303,19 @@ static void outbid_put_keeps_chunks(void) {
   expect_value(ask(OP_GET, D), put);
 }
 
+/* 2+4: E and F go in the middle of a PUT. No flag arrives, so a list needs the replies of all four
+ * survivors, and D is slow in every round. */
+static void slow_survivors(void) {
+  put_dies(E | F);
+  host_crash(host(E), false, UINT64_MAX);
+  host_crash(host(F), false, UINT64_MAX);
+  pass(5000);
+  fail(PEER_COMMIT, ALL);
+  gate(GATE_HOLD, PEER_READ, ALL, D);
+  play.hold_ms = OBJECT_SUSPECT_MS / 2;
+  final_op(play.s, OP_LIST, 0, host(B), "although the survivors are only slow");
+}
+
 const struct sim_script scripts_of_holders[] = {
     SCRIPT(write_reaches_q, "4+2", 60000),
     SCRIPT(slow_holder_lacks_row, "2+1", 60000),
@@ -323,5 +336,6 @@ const struct sim_script scripts_of_holders[] = {
     SCRIPT(slow_list_counts_older_row, "1+2", 60000),
     SCRIPT(older_row_holds_chunk, "4+2", 60000),
     SCRIPT(outbid_put_keeps_chunks, "4+2, W lowered to 4", 60000),
+    SCRIPT(slow_survivors, "2+4", 60000),
     {0},
 };
