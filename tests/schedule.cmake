@@ -50,7 +50,7 @@ set_property(TEST ${slow} manual.follow sim.short sim.races sim.moves sim.thin t
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.minio_swap cluster.remedies PROPERTIES COST 250 TIMEOUT 1200)
 set_tests_properties(cluster.real_stores cluster.replicate_late PROPERTIES COST 250 TIMEOUT 3600)
-set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
+set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth PROPERTIES COST 90)
 set_tests_properties(cluster.clock_leap cluster.clones cluster.damaged_log cluster.descriptors cluster.mc_admin_minio
   cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
   cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown cluster.evaluation

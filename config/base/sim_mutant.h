@@ -34,6 +34,7 @@ enum sim_mutant {
   MUTANT_RECOVER_THIN,           /* a PUT settles its row without the chunk that a drive refused */
   MUTANT_REFUSAL_IS_SILENCE,     /* RESOLVE settles a row without a holder that has refused */
   MUTANT_CONFIRM_HASTY,          /* a reader confirms without waiting for a slow holder */
+  MUTANT_LIST_HASTY,             /* a list waits for a slow drive only before a confirmation */
   MUTANT_CONFIRM_BLIND,          /* a reader confirms a row that it cannot decode */
   MUTANT_CONFIRM_FORGOTTEN,      /* a drive acks a confirmation without storing it */
   MUTANT_CONFIRM_BELOW_PROMISE,  /* a drive confirms a row below its promise */
@@ -116,6 +117,7 @@ enum sim_mutant {
   MUTANT_DELETING_IS_DELETED,    /* a drive drops the rows of a bucket that may be revived */
   MUTANT_VOTES_WHILE_SYNCING,    /* a drive that lost something votes before it has synced */
   MUTANT_NO_EPOCH,               /* INSTALL retires no epoch */
+  MUTANT_NO_EPOCH_GRACE,         /* an epoch is retired before the gateways know the next */
   MUTANT_SYNC_KEEPS_ROWS,        /* a restored drive keeps its old rows */
   MUTANT_SYNC_TAKES_VOTES,       /* a syncing drive takes undecided rows as its own votes */
   MUTANT_SYNC_FLAGS_ONLY,        /* a syncing drive leaves undecided rows out */

@@ -2,7 +2,7 @@
  *
  *   kofn-sim --seeds N [--from S] [--jobs J]   the first failing seed is printed; exit 1
  *   kofn-sim --seed S [--trace] [--twice]      one seed; twice: two runs must agree
- *   kofn-sim --mutants [--mutant NAME] [--seeds N]
+ *   kofn-sim --mutants [--mutant NAME] [--seeds N] [--record]   see MUTANTS.md
  */
 #include <getopt.h>
 #include <signal.h>
@@ -12,6 +12,7 @@
 
 #include "config/base/log.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_record.h"
 
 #ifdef KOFN_SIM_MUTANTS
 enum sim_mutant sim_mutant;
@@ -24,13 +25,14 @@ struct totals {
   uint64_t seeds, ops, acked, reads, unavailable, events, crashes, cuts, broken, unjudged;
   uint64_t failed_seed;
   bool failed;
+  bool died; /* The failure is the end of the process, not the finding of a check. */
   char why[2048];
 };
 
 static struct {
   uint64_t seeds, from, seed;
   unsigned jobs;
-  bool one, trace, twice, mutants, keep_going;
+  bool one, trace, twice, mutants, record, keep_going;
   const char *mutant, *bias;
 } opts = {.from = 1};
 
@@ -75,6 +77,8 @@ static const struct {
       "RESOLVE settles a row without a holder that has refused"),
     M(CONFIRM_HASTY, "confirm_hasty", "slow_holder_lacks_row",
       "a reader confirms without waiting for a slow holder"),
+    M(LIST_HASTY, "list_hasty", "slow_survivors",
+      "a list waits for a slow drive only before a confirmation"),
     M(CONFIRM_BLIND, "confirm_blind", "too_few_answer_for_a_while",
       "a reader confirms a row that it cannot decode"),
     M(CONFIRM_FORGOTTEN, "confirm_forgotten", "", "a drive acks a confirmation without storing it"),
@@ -252,6 +256,8 @@ static const struct {
       "the heal queues go on naming a dropped slot"),
     M(ROT_STOPS_DROP, "rot_stops_drop", "rot_in_drop", "an unreadable row stops a drop"),
     M(NO_EPOCH, "no_epoch", "ack_of_former_life", "INSTALL retires no epoch"),
+    M(NO_EPOCH_GRACE, "no_epoch_grace", "late_rejoin",
+      "an epoch is retired before the gateways know the next"),
     M(SYNC_KEEPS_ROWS, "sync_keeps_rows", "snapshot delete", "a restored drive keeps its old rows"),
     M(SYNC_TAKES_VOTES, "sync_takes_votes", "dead_row_is_copied",
       "a syncing drive takes undecided rows as its own votes"),
@@ -418,6 +424,7 @@ static pid_t child_start(uint64_t from, uint64_t step, uint64_t count, int *ret_
     run_stripe(from, step, count, &t);
     if (write(fds[1], &t, sizeof t) != (ssize_t)sizeof t) _exit(3);
     fflush(stdout);
+    if (t.failed) _exit(0); /* A failed seed frees nothing, which LeakSanitizer would report. */
     exit(0);
   }
   close(fds[1]);
@@ -435,7 +442,7 @@ static void child_end(pid_t pid, int fd, struct totals *t) {
   waitpid(pid, &status, 0);
   if (got == sizeof *t && WIFEXITED(status) && WEXITSTATUS(status) == 0) return;
   memset(t, 0, sizeof *t);
-  t->failed = true;
+  t->failed = t->died = true;
   snprintf(t->why, sizeof t->why, "the process ended with status %#x (see above)", status);
 }
 
@@ -472,44 +479,57 @@ static int run_campaign(void) {
 }
 
 #ifdef KOFN_SIM_MUTANTS
-/* A seed has caught a mutant only if it passes without it. */
-static bool passes_unmutated(uint64_t seed) {
+static struct totals mutant_play(enum sim_mutant m, uint64_t from, uint64_t count) {
   struct totals t;
   int fd;
-  sim_mutant = MUTANT_NONE;
-  pid_t pid = child_start(seed, 1, 1, &fd);
+  sim_mutant = m;
+  pid_t pid = child_start(from, 1, count, &fd);
   child_end(pid, fd, &t);
-  return !t.failed;
+  return t;
 }
 
-static int run_mutants(void) {
-  int missed = 0;
-  printf(
-      "| mutant | what is wrong | bias of the seeds | seeds until caught | seen as |\n"
-      "|---|---|---|---|---|\n");
-  for (unsigned m = 1; m < MUTANT_COUNT; m++) {
-    struct totals t;
-    int fd;
-    if (opts.mutant && strcmp(opts.mutant, mutants[m].name) != 0) continue;
-    sim_mutant = (enum sim_mutant)m;
-    sim_bias = opts.bias ? opts.bias : mutants[m].bias;
-    pid_t pid = child_start(opts.from, 1, opts.seeds, &fd);
-    child_end(pid, fd, &t);
-    printf("| %s | %s | %s | ", mutants[m].name, mutants[m].what, sim_bias);
-    bool anyway = t.failed && t.seeds && !passes_unmutated(t.failed_seed);
-    if (anyway)
-      printf("**seed %llu fails without it too** | %s |\n", (unsigned long long)t.failed_seed,
-             t.why);
-    else if (t.failed && t.seeds)
-      printf("%llu | %s |\n", (unsigned long long)t.seeds, t.why);
-    else if (t.failed)
-      printf("(assertion) | %s |\n", t.why);
-    else
-      printf("**not in %llu** | |\n", (unsigned long long)t.seeds);
-    fflush(stdout);
-    missed += !t.failed || anyway;
+/* A seed has caught a mutant only if a check fails with it, and the seed passes without it. */
+static bool mutant_catch(enum sim_mutant m, struct catching_seed *known) {
+  struct totals t = {0};
+  sim_bias = opts.bias ? opts.bias : mutants[m].bias;
+  if (!opts.bias && opts.from == 1) {
+    if (known->seed) t = mutant_play(m, known->seed, 1);
+    if (!t.failed) catching_seed_warn_stale(known);
   }
-  return missed > 0;
+  if (!t.failed) t = mutant_play(m, opts.from, opts.seeds);
+  const bool caught = t.failed && !t.died && !mutant_play(MUTANT_NONE, t.failed_seed, 1).failed;
+  printf("| %s | %s | %s | ", mutants[m].name, mutants[m].what, sim_bias);
+  if (caught)
+    printf("%llu", (unsigned long long)t.failed_seed);
+  else if (t.died)
+    printf("**the simulator died**");
+  else if (t.failed)
+    printf("**seed %llu fails without it too**", (unsigned long long)t.failed_seed);
+  else
+    printf("**not in %llu**", (unsigned long long)t.seeds);
+  printf(" | %s |\n", t.why);
+  fflush(stdout);
+  if (caught && !opts.bias) known->seed = t.failed_seed;
+  return caught;
+}
+
+static int run_mutants(enum sim_mutant only) {
+  struct catching_seed known[MUTANT_COUNT] = {{0}};
+  bool passed = true;
+  puts("| mutant | what is wrong | bias of the seeds | seed | seen as |\n|---|---|---|---|---|");
+  for (enum sim_mutant m = MUTANT_NONE + 1; m < MUTANT_COUNT; m++) {
+    known[m] = catching_seed_load(CATCHING_SEEDS_PATH, mutants[m].name);
+    if (only == MUTANT_NONE || only == m) passed &= mutant_catch(m, &known[m]);
+  }
+  if (opts.record) catching_seeds_store(CATCHING_SEEDS_PATH, known, ARRAY_LEN(known));
+  return !passed;
+}
+
+static enum sim_mutant mutant_find(const char *name) {
+  for (enum sim_mutant m = MUTANT_NONE + 1; m < MUTANT_COUNT; m++)
+    if (strcmp(name, mutants[m].name) == 0) return m;
+  fprintf(stderr, "kofn-sim: %s is no mutant\n", name);
+  exit(2);
 }
 #endif
 
@@ -526,7 +546,7 @@ static void parse(int argc, char **argv) {
       {"seeds", 1, NULL, 'n'},   {"from", 1, NULL, 'f'},   {"jobs", 1, NULL, 'j'},
       {"seed", 1, NULL, 's'},    {"trace", 0, NULL, 't'},  {"twice", 0, NULL, '2'},
       {"mutants", 0, NULL, 'm'}, {"mutant", 1, NULL, 'M'}, {"keep-going", 0, NULL, 'k'},
-      {"bias", 1, NULL, 'b'},    {NULL, 0, NULL, 0}};
+      {"bias", 1, NULL, 'b'},    {"record", 0, NULL, 'r'}, {NULL, 0, NULL, 0}};
   for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
     if (c == 'n')
       opts.seeds = number(optarg);
@@ -544,6 +564,8 @@ static void parse(int argc, char **argv) {
       opts.mutants = true;
     else if (c == 'M')
       opts.mutant = optarg;
+    else if (c == 'r')
+      opts.record = true;
     else if (c == 'k')
       opts.keep_going = true;
     else if (c == 'b')
@@ -562,12 +584,9 @@ int main(int argc, char **argv) {
   if (opts.seeds == 0) opts.seeds = opts.mutants ? MUTANT_SEEDS : CAMPAIGN_SEEDS;
   if (opts.jobs == 0) opts.jobs = (unsigned)MAX(sysconf(_SC_NPROCESSORS_ONLN), 1L);
 #ifdef KOFN_SIM_MUTANTS
-  if (opts.mutants) return run_mutants();
-  for (unsigned m = 1; m < MUTANT_COUNT && opts.mutant; m++)
-    if (strcmp(opts.mutant, mutants[m].name) == 0) {
-      sim_mutant = (enum sim_mutant)m;
-      if (!opts.bias) sim_bias = mutants[m].bias;
-    }
+  if (opts.mutant) sim_mutant = mutant_find(opts.mutant);
+  if (opts.mutants) return run_mutants(sim_mutant);
+  if (!opts.bias) sim_bias = mutants[sim_mutant].bias;
 #endif
   return opts.one ? run_seed() : run_campaign();
 }

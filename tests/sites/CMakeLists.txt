@@ -28,7 +28,7 @@ list(APPEND mutated ${CMAKE_SOURCE_DIR}/storage/object/put/foreign.c)
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 add_executable(kofn-sites EXCLUDE_FROM_ALL ${sources} ${mutated} $<TARGET_OBJECTS:sim_parts>)
 set_target_properties(kofn-sites PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-target_compile_definitions(kofn-sites PRIVATE KOFN_SITE_MUTANTS)
+target_compile_definitions(kofn-sites PRIVATE KOFN_SITE_MUTANTS CATCHING_SEEDS_PATH="${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
 target_compile_options(kofn-sites PRIVATE -Og)
 target_precompile_headers(kofn-sites PRIVATE ${common_headers} ${server_headers})
 target_link_libraries(kofn-sites PRIVATE kofn_server)
@@ -41,8 +41,14 @@ foreach(source curl.c faults.c process.c wire.c)
   target_link_options(kofn-sites PRIVATE ${replaced})
 endforeach()
 
-add_test(NAME sim.sites COMMAND kofn-sites --seeds 20)
+add_test(NAME sim.sites COMMAND kofn-sites --seeds 4)
+add_test(NAME sim.sites_more COMMAND kofn-sites --seeds 16 --from 5)
 add_test(NAME sim.sites_twice COMMAND kofn-sites --seed 4711 --twice)
 add_test(NAME sim.sites_mutant COMMAND kofn-sites --mutants --mutant rules_not_refreshed)
-set_tests_properties(sim.sites sim.sites_twice sim.sites_mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
-  FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
+# The limit on file sizes kills the seed's process at its first write.
+add_test(NAME sim.sites_mutant_death COMMAND sh -c "ulimit -c 0; ulimit -f 0; \"$0\" \"$@\"; echo exit $?"
+  $<TARGET_FILE:kofn-sites> --mutants --mutant extras_unseen --seeds 1)
+set_tests_properties(sim.sites_mutant_death PROPERTIES PASS_REGULAR_EXPRESSION "DIED.*exit 1\n")
+set_tests_properties(sim.sites sim.sites_more sim.sites_twice sim.sites_mutant sim.sites_mutant_death
+  PROPERTIES LABELS sim TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
+set_property(TEST sim.sites_more APPEND PROPERTY LABELS slow)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "config/util/site_mutant.h"
+#include "tests/sim/sim_record.h"
 #include "tests/sites/world.h"
 
 #define CAMPAIGN_SEEDS 200
@@ -15,7 +16,7 @@
 #define USAGE                                                           \
   "usage: kofn-sites [--seeds N] [--from S] [--keep-going] [--twice]\n" \
   "       kofn-sites --seed S [--trace] [--twice]\n"                    \
-  "       kofn-sites --mutants\n"                                       \
+  "       kofn-sites --mutants [--record]\n"                            \
   "Each form also takes --bias WORDS and --mutant NAME.\n"
 
 static const struct mutant {
@@ -86,7 +87,7 @@ const char *site_mutant;
 
 static struct {
   uint64_t seeds, from;
-  int trace, twice, mutants, keep_going;
+  int trace, twice, mutants, record, keep_going;
   const char *bias;
   const struct mutant *mutant;
 } opts = {CAMPAIGN_SEEDS, 1};
@@ -114,7 +115,8 @@ static struct outcome seed_run(uint64_t seed, const char *bias, const struct mut
   nftw(directory.s, file_remove, 4, FTW_DEPTH | FTW_PHYS);
   struct outcome o = *shared;
   o.passed &= status == 0;
-  if (!o.passed && !o.why[0])
+  o.died = !o.passed && !o.why[0];
+  if (o.died)
     snprintf(o.why, sizeof o.why, "it ends with status %#x after: %s", status, shared->last_line);
   munmap(shared, sizeof *shared);
   return o;
@@ -153,18 +155,31 @@ static bool campaign_run(void) {
   return passed;
 }
 
-/* A seed has caught a mutant only if it passes without it. */
-static bool mutant_catch(const struct mutant *m) {
-  for (uint64_t seed = opts.from; seed - opts.from < opts.seeds; seed++) {
-    const struct outcome o = seed_run(seed, bias_of(m), m);
-    if (o.passed || !strstr(o.why, m->finding)) continue;
-    const bool caught = seed_run(seed, bias_of(m), NULL).passed;
-    printf("%s: seed %llu%s: %s\n", m->name, (unsigned long long)seed,
-           caught ? "" : " FAILS WITHOUT IT TOO", o.why);
-    return caught;
+enum trial { TRIAL_MISSED, TRIAL_CAUGHT, TRIAL_FAILED };
+
+/* A seed has caught a mutant only if its check fails with it, and the seed passes without it. */
+static enum trial mutant_try(const struct mutant *m, uint64_t seed) {
+  const struct outcome o = seed_run(seed, bias_of(m), m);
+  if (!o.died && (o.passed || !strstr(o.why, m->finding))) return TRIAL_MISSED;
+  const bool caught = !o.died && seed_run(seed, bias_of(m), NULL).passed;
+  const char *fault = o.died ? " DIED" : " FAILS WITHOUT IT TOO";
+  printf("%s: seed %llu%s: %s\n", m->name, (unsigned long long)seed, caught ? "" : fault, o.why);
+  return caught ? TRIAL_CAUGHT : TRIAL_FAILED;
+}
+
+static bool mutant_catch(const struct mutant *m, struct catching_seed *known) {
+  enum trial trial = TRIAL_MISSED;
+  if (!opts.bias && opts.from == 1) {
+    if (known->seed) trial = mutant_try(m, known->seed);
+    if (trial == TRIAL_MISSED) catching_seed_warn_stale(known);
   }
-  printf("%s: NOT CAUGHT in %llu seeds\n", m->name, (unsigned long long)opts.seeds);
-  return false;
+  for (uint64_t seed = opts.from; trial == TRIAL_MISSED && seed - opts.from < opts.seeds; seed++) {
+    trial = mutant_try(m, seed);
+    if (trial == TRIAL_CAUGHT && !opts.bias) known->seed = seed;
+  }
+  if (trial == TRIAL_MISSED)
+    printf("%s: NOT CAUGHT in %llu seeds\n", m->name, (unsigned long long)opts.seeds);
+  return trial == TRIAL_CAUGHT;
 }
 
 static _Noreturn void misused(const char *word, const char *fault) {
@@ -194,6 +209,7 @@ static void options_parse(int argc, char **argv) {
                                           {"trace", 0, &opts.trace, 1},
                                           {"twice", 0, &opts.twice, 1},
                                           {"mutants", 0, &opts.mutants, 1},
+                                          {"record", 0, &opts.record, 1},
                                           {"keep-going", 0, &opts.keep_going, 1},
                                           {0}};
   for (int c; (c = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
@@ -212,7 +228,11 @@ int main(int argc, char **argv) {
   setlinebuf(stdout);
   options_parse(argc, argv);
   if (!opts.mutants) return !campaign_run();
-  for (const struct mutant *m = mutants; m < mutants + ARRAY_LEN(mutants); m++)
-    if (!opts.mutant || opts.mutant == m) passed &= mutant_catch(m);
+  struct catching_seed known[ARRAY_LEN(mutants)];
+  for (size_t i = 0; i < ARRAY_LEN(mutants); i++) {
+    known[i] = catching_seed_load(CATCHING_SEEDS_PATH, mutants[i].name);
+    if (!opts.mutant || opts.mutant == &mutants[i]) passed &= mutant_catch(&mutants[i], &known[i]);
+  }
+  if (opts.record) catching_seeds_store(CATCHING_SEEDS_PATH, known, ARRAY_LEN(known));
   return !passed;
 }

@@ -60,6 +60,7 @@ struct counts {
 /* The parent process reads this also after a crash. */
 struct outcome {
   bool passed;
+  bool died; /* The process has ended without the finding of a check. */
   uint64_t hash;
   struct counts counts;
   char why[2048];

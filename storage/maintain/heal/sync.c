@@ -202,7 +202,7 @@ static _waits_ const char *sync_open_epochs(struct sync *s) {
   for (unsigned d = 0; d < s->map->drive_count; d++)
     if (s->sources[d])
       s->o->peers[d]->epoch = (uint32_t)s->installs.calls[d].call.reply.install.opened;
-  fiber_sleep(s->walk.runner->options.epoch_grace_ms);
+  if (!MUTANT(NO_EPOCH_GRACE)) fiber_sleep(s->walk.runner->options.epoch_grace_ms);
   return NULL;
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/quorum/gather.h"
 #include "storage/object/quorum/promise.h"
 #include "storage/object/quorum/settle.h"
@@ -120,6 +121,7 @@ static void key_read_confirmed(void *arg, int err) {
 
 /* Returns whether a drive that may decide the row is still worth waiting for. */
 static bool key_read_waits(struct key_read *read, const struct classification *c) {
+  if (MUTANT(LIST_HASTY) && (read->rounds > 1 || c->row.rule != RULE_HOLDERS)) return false;
   struct env *env = read->o->env;
   uint64_t until = read->round_ms + settle_patience_ms(read->o, &read->place, c);
   if (!gather_expects(read->gather) || env_now_ms(env) >= until) return false;
