@@ -18,6 +18,7 @@ from heal_bed import drives, metric
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets
+from slow_clock import SlowClock
 from wire import CLUSTERS, eventually, expect
 
 
@@ -223,7 +224,8 @@ def test_status_counts_the_targets_that_it_does_not_name(remotes, work):
 
 
 def test_status_waits_for_slow_drives(remotes, work):
-    with Cluster(work / "slow", server="peer_timeout: 1h\nworkers: 1") as c, \
+    clock = SlowClock(10)
+    with Cluster(work / "slow", server="peer_timeout: 1h\nworkers: 1", env=clock.env) as c, \
             concurrent.futures.ThreadPoolExecutor() as pool:
         sites.add_remotes(c, *remotes)
         c.start().make_bucket("papers")
@@ -234,6 +236,7 @@ def test_status_waits_for_slow_drives(remotes, work):
             fibers = first.admin_json("/admin/v1/support")["fibers"]
             return re.search(r"replicate watch: in watch_read_backlog for \d{3,} ms", fibers)
 
+        clock.run_for(6)  # After 10 s of silence a host is offline, and no longer slow.
         # A scan that began earlier would wait anyway. So the drive is needed only after it counts as slow.
         slow.kill(signal.SIGSTOP)
         try:
@@ -245,6 +248,7 @@ def test_status_waits_for_slow_drives(remotes, work):
             eventually("a scan waits for it, or the command ends", lambda: asked.done() or scan_waits())
         finally:
             slow.kill(signal.SIGCONT)
+            clock.run_for(3600)
         assert "papers -> picky/papers" in asked.result()
 
 
