@@ -28,6 +28,7 @@ BED = "tests/cluster/bed/"
 CTEST = "tests/CMakeLists.txt tests/schedule.cmake"
 TOOLS = " ".join(f"tests/proof/{name}" for name in "CMakeLists.txt io_fault clock_fault slow_clock cut_ netns".split())
 PYTEST = f"{BED} {CTEST} {TOOLS} tests/cluster/conftest.py tests/cluster/pytest.ini"
+PRODUCT = "config/ codec/ storage/ server/"
 PAGES = "tests/manual/blocks.py"
 OBJECTS = "storage/object/ storage/protocol/"
 COPIES = "server/copy/ server/replicate/ server/fetch/"
@@ -42,7 +43,8 @@ def slow(folder, paths):
 # The longest suites come first, so that a run does not end with one of them alone.
 SUITES = (
     slow("access", "server/access/ server/identity/ server/s3/ server/admin/ server/minio/admin/ server/console/ "
-         "server/throttle/ server/http/ server/fetch/ server/cmd/access/ server/catalog/ storage/object/doc/"),
+         "server/throttle/ server/http/ server/fetch/ server/cmd/access/ server/catalog/ storage/object/doc/ "
+         "config/"),
     slow("commands", "server/cmd/ server/admin/ server/catalog/ server/import/ server/copy/ server/minio/ "
          "server/identity/ server/bench/ server/start/ storage/cluster/ storage/maintain/ codec/minio/ codec/zip/ "
          f"config/ tests/bench/ {PAGES} README.md docs/run/status.md docs/deploy/import docs/use/catalog.md "
@@ -55,7 +57,7 @@ SUITES = (
     slow("lost", "storage/ codec/ server/rescue/ server/admin/ server/cmd/"),
     slow("members", "storage/ config/ server/admin/ server/cmd/ server/start/"),
     slow("moves", f"{OBJECTS} storage/maintain/ storage/cluster/ storage/drive/rules/ storage/drive/maintain/ "
-         "server/admin/bucket/ server/cmd/bucket/ server/s3/meta/"),
+         "storage/drive/index/ server/admin/bucket/ server/cmd/bucket/ server/s3/"),
     slow("network", f"{OBJECTS} storage/net/ server/http/ server/tls/ server/access/ server/fetch/ server/s3/request/ "
          "tests/bench/"),
     slow("notify", f"{OBJECTS} storage/drive/rules/ storage/drive/index/ server/notify/ server/fetch/ server/s3/"),
@@ -67,8 +69,8 @@ SUITES = (
          "server/access/ server/lifecycle/"),
     Suite("slow-manual", f"tests/manual/ {CTEST} {TOOLS} server/cmd/ server/admin/ server/start/ server/rescue/ "
           "storage/cluster/ storage/maintain/ config/ docs/start/ docs/deploy/ docs/use/ docs/run/ docs/recover/"),
-    Suite("slow-sim", f"tests/sim tests/sites/ {CTEST} storage/ codec/ server/ config/"),
-    Suite("slow-unit", f"tests/unit/ {CTEST} storage/ codec/ server/ config/"),
+    Suite("slow-sim", f"tests/sim tests/sites/ {CTEST} {PRODUCT}"),
+    Suite("slow-unit", f"tests/unit/ {CTEST} {PRODUCT}"),
     Suite("dist", guard=False),
     Suite("containers", "tests/docker/ docker/Dockerfile docker/compose docker/minio/ docker/roll.sh docker/three.yml "
           "docker/six.yml docker/grown.yml .dockerignore CMakeLists.txt server/start/ README.md docs/deploy/docker.md "
@@ -76,25 +78,23 @@ SUITES = (
     Suite("clients", f"tests/s3/ {BED} server/s3/ server/http/ server/access/ server/tls/ server/xml/ server/minio/"),
     Suite("release-tests", guard=False),
     Suite("s3-tests", guard=False),
-    Suite("proofs", f"tests/proof/ {BED} {PAGES} storage/ server/tls/ server/admin/metrics/ docker/monitoring/ "
-          "docs/deploy/proxies.md docs/run/monitoring.md"),
-    Suite("released", f"tests/released/ {BED} {TOOLS} {OBJECTS} {COPIES} storage/drive/ storage/net/ storage/cluster/ "
-          "codec/ config/schema server/cmd/ server/admin/ server/identity/ server/s3/meta/ run"),
+    Suite("proofs", f"tests/proof/ {BED} {PAGES} storage/ server/tls/ server/admin/ server/s3/ server/http/ "
+          "docker/monitoring/ docs/deploy/proxies.md docs/run/monitoring.md"),
+    Suite("released", f"tests/released/ {BED} {TOOLS} {PRODUCT} run"),
     Suite("console", f"tests/console/ {BED} server/console/ server/admin/"),
     Suite("long", f"tests/cluster/ {PYTEST} {COPIES} storage/"),
     Suite("threads", "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ tests/unit/ "
-          "tests/cluster/faults/test_chaos.py tests/proof/tsan_close.c"),
+          "tests/cluster/faults/test_chaos.py tests/proof/tsan_close.c CMakeLists.txt"),
     Suite("packages", f"tests/package/ tests/proof/netns {PAGES} config/package/ CMakeLists.txt run server/cmd/setup/ "
           "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md",
           guard=False),
-    Suite("helm", "docker/helm/ tests/docker/test_helm.py tests/docker/pods.py tests/proof/netns "
-          "docs/deploy/kubernetes.md", guard=False),
+    Suite("helm", "docker/helm/ tests/docker/ tests/proof/netns docs/deploy/kubernetes.md", guard=False),
     Suite("compilers", "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt", guard=False),
-    Suite("asan-units", "tests/unit/ server/ storage/ codec/ config/"),
+    Suite("asan-units", f"tests/unit/ {PRODUCT} CMakeLists.txt"),
     Suite("simulator", f"tests/sim {OBJECTS} storage/drive/ storage/maintain/ storage/fiber/ storage/await/"),
     Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
-          "server/cmd/import/ server/cmd/replicate/ storage/fiber/ storage/await/"),
-    Suite("fresh", "tests/fresh/ run CMakeLists.txt tests/CMakeLists.txt server/console/embed.cmake "
+          "server/cmd/import/ server/cmd/replicate/ server/s3/ storage/object/ storage/fiber/ storage/await/"),
+    Suite("fresh", f"tests/fresh/ run CMakeLists.txt {CTEST} tests/sim.cmake server/console/embed.cmake "
           "config/package/package.cmake", guard=False),
     Suite("fuzz", guard=False),
 )

@@ -42,7 +42,7 @@ foreach(source curl.c faults.c process.c wire.c)
 endforeach()
 
 add_test(NAME sim.sites COMMAND kofn-sites --seeds 4)
-add_test(NAME sim.sites_more COMMAND kofn-sites --seeds 16 --from 5)
+add_test(NAME sim.sites_more COMMAND kofn-sites --seeds 20 --from 5)
 add_test(NAME sim.sites_twice COMMAND kofn-sites --seed 4711 --twice)
 add_test(NAME sim.sites_mutant COMMAND kofn-sites --mutants --mutant rules_not_refreshed)
 # The limit on file sizes kills the seed's process at its first write.
