@@ -35,7 +35,7 @@ def install(root):
     if done.returncode != 0:
         if (root / "node_modules" / "minio").exists():
             return root, None  # an older one does as well
-        return root, f"npm install: {(done.stderr.strip().splitlines() or ['no words'])[-1][:200]}"
+        raise RuntimeError(f"npm install: exit status {done.returncode} {done.stderr[-500:]}")
     stamp.touch()
     return root, None
 
