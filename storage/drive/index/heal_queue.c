@@ -6,7 +6,8 @@
  * the queue. Its size depends on the layout, not on the length of the queue.
  *
  * The tally also adds up the sizes of the objects. Those are stored only in the rows, and a start
- * must not wait to read them all. So after a recount each batch reads a few, in key order. */
+ * must not wait to read them all. So after a recount each batch reads a few, in key order. A row
+ * that is damaged or restored while it is queued leaves the sum inexact until the tally empties. */
 #include <errno.h>
 #include <stdlib.h>
 
