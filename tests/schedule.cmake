@@ -43,12 +43,14 @@ if(TARGET storage.object.put.wide_test)
   list(APPEND slow unit.storage.object.put.wide_test unit.storage.drive.index.segment_test)
 endif()
 set_property(TEST ${slow} manual.follow sim.short sim.races sim.moves sim.thin tree.ci APPEND PROPERTY LABELS slow)
+set_property(TEST ${slow} manual.follow PROPERTY TIMEOUT 1800) # In CI they share the cores with other suites.
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start
 # first (COST is about their seconds), so that the run does not end with one of them alone. CTest passes over a test of
 # several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster.minio_swap cluster.remedies PROPERTIES COST 250 TIMEOUT 1200)
+set_tests_properties(cluster.minio_swap cluster.remedies cluster.site_drill cluster.site_restore cluster.import_minio
+  cluster.store_habits cluster.replicate_faults cluster.backup_cases PROPERTIES COST 250)
 set_tests_properties(cluster.real_stores cluster.replicate_late PROPERTIES COST 250 TIMEOUT 3600)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth PROPERTIES COST 90)
 set_tests_properties(cluster.clock_leap cluster.clones cluster.damaged_log cluster.descriptors cluster.mc_admin_minio

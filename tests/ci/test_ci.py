@@ -142,6 +142,12 @@ def test_a_landing_accounts_for_every_suite(clone):
     assert "run helm-test" in calls and "KOFN_SANITIZE=address" in calls and "run fuzz" not in calls
 
 
+@pytest.mark.parametrize("others", [[], ["long"]])
+def test_short_forms_give_way_only_to_their_long_forms(clone, others):
+    clone.ci("slow-heal", *others)
+    assert ("-LE ^long$" in clone.calls.read_text()) == bool(others)
+
+
 def test_all_runs_every_suite(clone):
     out = clone.ci("--all")
     assert "skipped" not in out
