@@ -65,3 +65,12 @@ set_tests_properties(cluster.bucket_move cluster.bucket_move_late cluster.bucket
   cluster.clock_doubt cluster.drive_files cluster.hung cluster.memory cluster.mid_get cluster.notify_events
   cluster.object_lock cluster.s3_acls unit.server.http.life_main_test unit.storage.net.chunk_server_main_test
   PROPERTIES COST 25)
+
+# A cluster test gives up a minute before its limit, so that it can still report where it was.
+get_directory_property(names TESTS)
+list(FILTER names INCLUDE REGEX "^cluster\\.")
+foreach(name ${names})
+  get_test_property(${name} TIMEOUT seconds)
+  math(EXPR seconds "${seconds} - 60")
+  set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT KOFN_TEST_LIMIT_S=${seconds})
+endforeach()

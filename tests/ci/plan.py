@@ -49,8 +49,8 @@ SUITES = (
          "server/identity/ server/bench/ server/start/ storage/cluster/ storage/maintain/ codec/minio/ codec/zip/ "
          f"config/ tests/bench/ {PAGES} README.md docs/run/status.md docs/deploy/import docs/use/catalog.md "
          "docs/reference/performance.md"),
-    slow("drives", "storage/ codec/"),
-    slow("faults", "storage/ codec/ server/s3/ server/http/"),
+    slow("drives", "storage/ codec/ config/ server/s3/ server/admin/ server/lifecycle/"),
+    slow("faults", "storage/ codec/ config/ server/s3/ server/http/ server/admin/ server/lifecycle/"),
     slow("heal", "storage/ codec/ server/admin/ server/cmd/"),
     slow("host", "server/start/ server/cmd/ server/minio/ server/import/ server/copy/ server/http/ server/tls/ "
          "server/admin/ server/identity/ storage/ codec/ config/ docker/minio/"),
@@ -95,7 +95,7 @@ SUITES = (
     Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
           "server/cmd/import/ server/cmd/replicate/ server/s3/ storage/object/ storage/fiber/ storage/await/"),
     Suite("fresh", f"tests/fresh/ run CMakeLists.txt {CTEST} tests/sim.cmake server/console/embed.cmake "
-          "config/package/package.cmake", guard=False),
+          "config/package/package.cmake tests/ci/report.py", guard=False),
     Suite("fuzz", guard=False),
 )
 

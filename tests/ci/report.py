@@ -13,6 +13,7 @@ PROGRESS_LINES = 20
 RESULT = re.compile(r" *(\d+)/(\d+) Test +#\d+: (\S+) \.* *(?:\*\*\*)?(\w+)")
 OUTPUT = re.compile(r"^\d+/\d+ Test: (\S+)$.*?^Output:\n-+\n(.*?)<end of output>$", re.M | re.S)
 SANITIZER = re.compile(r"^.*(ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error:)", re.M)
+MISSING = re.compile(r"ModuleNotFoundError|No such file or directory: '[^/']+'|: (command )?not found$", re.M)
 TRACEBACK = re.compile(r"^=+ (?:FAILURES|ERRORS) =+\n(.*?)^(?:-+ (?:the seed|Captured)|=+ short test)", re.M | re.S)
 
 
@@ -57,8 +58,10 @@ def main() -> int:
         saved.parent.mkdir(exist_ok=True)
         saved.write_text(outputs[name])
         print(f"\nfailed: {name}", *("  " + line[:COLUMNS_MAX] for line in cause_in(outputs[name])),
-              *sorted(set(re.findall(r"^kept: .*", outputs[name], re.M))), f"kept: {saved} has the whole output",
-              sep="\n")
+              *sorted(set(re.findall(r"^(?:exited|kept): .*", outputs[name], re.M))),
+              f"kept: {saved} has the whole output", sep="\n")
+        if MISSING.search(outputs[name]):
+            print("A default test sees only the packages that `./run test` installs (docs/internals/contributing.md).")
     return status
 
 

@@ -1,4 +1,5 @@
 """test_report.py: what report.py prints of real runs of CTest."""
+import pathlib
 import subprocess
 import sys
 
@@ -40,6 +41,26 @@ def test_a_failure_shows_its_cause_and_its_logs(tmp_path, script):
     assert status and "the cause" in account and account.count("\n") < 40 and out.count("\n") < 50, out
     assert "kept: somewhere" in account and f"kept: {tmp_path}/failed/t0.log" in account
     assert (tmp_path / "failed/t0.log").read_text().count("\n") > 1900
+
+
+HUNG_TEST = """
+import signal, time
+
+def test_hangs(c):
+    c.hosts[0].kill()
+    assert signal.alarm(1) > 0  # This brings the limit forward.
+    time.sleep(600)
+"""
+
+
+def test_a_cluster_test_that_hangs_names_its_line_and_its_dead_host(tmp_path):
+    folder = pathlib.Path(__file__).resolve().parents[1] / "cluster"
+    (tmp_path / "conftest.py").symlink_to(folder / "conftest.py")
+    (tmp_path / "test_a.py").write_text(HUNG_TEST)
+    status, out = run(tmp_path, [f"TMPDIR=$PWD KOFN_TEST_LIMIT_S=500 PYTHONPATH='{folder}/bed:{folder}/../proof' "
+                                 f"{sys.executable} -m pytest --tb=short test_a.py"])
+    assert status and "time.sleep(600)" in out and "have taken 500 s" in out, out
+    assert "exited: n1 (SIGKILL)" in out and f"kept: {tmp_path}/kofn-test-" in out, out
 
 
 def test_a_good_run_is_short_and_names_what_it_skips(tmp_path):

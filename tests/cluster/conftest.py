@@ -6,6 +6,7 @@ overrides `c`, or `store` if it writes through a Store.
 """
 import os
 import random
+import signal
 import subprocess
 import sys
 
@@ -52,6 +53,13 @@ def store():
 @pytest.fixture(scope="module")
 def c(store):
     return store.c
+
+
+def pytest_sessionstart():
+    """Fails shortly before CTest would kill the run, which would leave no traceback and name no logs."""
+    limit_s = int(os.environ.get("KOFN_TEST_LIMIT_S", "0"))
+    signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"the tests of this file have taken {limit_s} s"))
+    signal.alarm(limit_s)
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -105,6 +113,11 @@ def pytest_pyfunc_call(pyfuncitem):
     return True
 
 
+def exit_of(host):
+    status = host.process.returncode
+    return f"{host.id} ({signal.Signals(-status).name if status < 0 else f'status {status}'})"
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):
     """pytest does not tell a fixture that its test has failed, so this hook does the work of Cluster.__exit__."""
@@ -114,6 +127,9 @@ def pytest_runtest_makereport(item):
         report.sections.append(("the seed of the module `random`", SEED))
         for cluster in Cluster.entered:
             report.sections.append((f"the cluster in {cluster.dir}", cluster.explain()))
+            exits = [exit_of(host) for host in cluster.hosts if host.process and not host.alive()]
+            if exits:
+                report.sections.append(("its hosts that do not run", "exited: " + ", ".join(exits)))
 
 
 def pytest_terminal_summary(terminalreporter):
