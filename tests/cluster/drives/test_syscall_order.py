@@ -59,11 +59,11 @@ class Put:
 
     def __init__(self, events, drives, etag, peer):
         self.events, self.drives, self.etag, self.peer = events, drives, etag.encode(), peer
-        syncing = {}  # descriptor -> whether it was opened with O_DSYNC
+        syncing = {}  # (descriptor, path) -> whether it was opened with O_DSYNC
         for e in events:
             if e.call == "openat" and e.ok():
-                syncing[e.opened()[0]] = "O_DSYNC" in e.text
-            e.is_meta = e.call in WRITES and syncing.get(e.fd()[0], False)
+                syncing[e.opened()] = "O_DSYNC" in e.text
+            e.is_meta = e.call in WRITES and syncing.get(e.fd(), False)
 
     def reply(self):
         sent = [e for e in self.events if e.call in WRITES | {"sendto", "sendmsg"} and
@@ -305,3 +305,11 @@ def test_syncs_come_before_the_ack(work, count, size, large):
     if why := strace.why_not():
         pytest.skip(why)
     one_put(work, count, size, large)
+
+
+def test_the_checker_follows_a_descriptor_that_two_threads_get_in_turn():
+    events = strace.parse('1 openat(AT_FDCWD, "/index", O_DSYNC <unfinished ...>\n'
+                          '2 openat(AT_FDCWD, "/other", O_RDONLY) = 9</other>\n'
+                          '1 <... openat resumed>) = 9</index>\n'
+                          '1 pwrite64(9</index>, "a", 1, 0) = 1\n')
+    assert Put(events, [], "", "").events[-1].is_meta
