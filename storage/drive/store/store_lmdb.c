@@ -470,7 +470,8 @@ static void lmdb_env_close_run(void *env) {
 
 static void lmdb_close(struct store *store) {
   struct store_lmdb *s = front_of(store);
-  logged_close(TAKE(s->logged));
+  logged_close(s->logged); /* A checkpoint that is still committing reads this pointer. */
+  s->logged = NULL;
   store_files_close(&s->files);
   sigbus_map_remove(s->sigbus_slot);
   if (atomic_load(&s->faulted)) { /* interrupted transactions cannot be ended */

@@ -223,6 +223,18 @@ static ssize_t disk_write(int fd, const struct iovec *iov, int count, off_t offs
   return call_end(f, fcntl(fd, F_GETFL) & O_DSYNC, n);
 }
 
+/* If this is set, the next sync clears it and lasts until that index is being closed. */
+static struct logged *_Atomic sync_outlasts;
+
+static void sync_wait_for_close(void) {
+  struct logged *l = atomic_exchange_explicit(&sync_outlasts, NULL, memory_order_relaxed);
+  for (bool stopping = !l; !stopping; usleep(1000)) {
+    pthread_mutex_lock(&l->mutex);
+    stopping = l->stopping;
+    pthread_mutex_unlock(&l->mutex);
+  }
+}
+
 #define STANDS_FOR(name, type, own, parameters) \
   type own parameters __asm__(name);            \
   __attribute__((visibility("default"))) type own parameters
@@ -241,6 +253,7 @@ STANDS_FOR("writev", ssize_t, own_writev, (int fd, struct iovec *iov, int count)
   return disk_write(fd, iov, count, lseek(fd, 0, SEEK_CUR)); /* LMDB seeks before each. */
 }
 STANDS_FOR("fdatasync", int, own_fdatasync, (int fd)) {
+  sync_wait_for_close();
   struct file *f = call_begin(fd);
   return f ? (int)call_end(f, true, 0) : 0;
 }
@@ -582,6 +595,24 @@ static void an_idle_index_empties_its_log(void) {
   case_end();
 }
 
+static void a_checkpoint_may_commit_during_the_close(void) {
+  struct store_txn *txn = NULL;
+  log_fill(2);
+  struct store *store = store_open(&bed, false);
+  CHECK(transact(store, LOGGED) == 0 && store_begin(store, true, &txn) == 0);
+  sync_outlasts = logged_txn_of(txn)->logged;
+  store_abort(txn);
+  for (unsigned waited_ms = 0; sync_outlasts; waited_ms += 20) {
+    CHECK(waited_ms < 60000);
+    idle_clock_sleep(20);
+  }
+  store->ops->close(store);
+  store = store_open(&bed, false);
+  CHECK(check_store(store) == acked);
+  store->ops->close(store);
+  case_end();
+}
+
 /* Each overwrite of one object adds a row and deletes the last. */
 static void overwrites_leave_no_keys_to_step_over(void) {
   struct store_txn *txn = NULL;
@@ -608,6 +639,7 @@ int main(int argc, char **argv) {
   only_an_ended_log_may_be_missing(true);
   a_full_tree_has_all_that_was_acknowledged();
   an_idle_index_empties_its_log();
+  a_checkpoint_may_commit_during_the_close();
   overwrites_leave_no_keys_to_step_over();
   readers_see_whole_states(&narrow, 1000);
   readers_see_whole_states(&wide, 120);
