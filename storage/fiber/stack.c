@@ -155,6 +155,9 @@ __attribute__((no_sanitize("address", "thread"))) static void context_switch(str
   if (left) return;
   left = true;
   if (!s->started) stack_start(s);
+#ifdef SANITIZED
+  to->uc_sigmask = from->uc_sigmask; /* Another thread, with another mask, may have saved `to`. */
+#endif
   CONTEXT_LOAD(to);
 }
 

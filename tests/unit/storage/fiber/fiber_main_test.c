@@ -1,5 +1,6 @@
 /* fiber_main_test.c: waits, cancellation and limits of fibers, in virtual time. */
 #include <pthread.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include "storage/fiber/fiber.h"
@@ -147,6 +148,18 @@ static _waits_ void errno_follows_the_thread(void *arg) {
   FAKE_CHECK(chdir("") < 0 && errno == ENOENT);
 }
 
+static _waits_ void reused_stack_keeps_signals_blocked(void *arg) {
+  sigset_t blocked;
+  FAKE_CHECK(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && sigismember(&blocked, SIGUSR1));
+}
+
+static void block_signal(void) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGUSR1);
+  FAKE_CHECK(pthread_sigmask(SIG_BLOCK, &set, NULL) == 0);
+}
+
 #ifndef __SANITIZE_THREAD__ /* It takes almost a MiB for each fiber. */
 static _waits_ void sleeper(void *arg) {
   fiber_sleep(FIBER_FOREVER);
@@ -170,6 +183,8 @@ int main(void) {
   run(for_each, 0);
   run(cancel_reaches_grandchildren, 0);
   run(conditions, 0);
+  block_signal();
+  run(reused_stack_keeps_signals_blocked, 0);
 #ifndef WITHOUT_JANSSON
   run(deepest_json, 0);
 #endif
