@@ -12,6 +12,7 @@
 #include "storage/protocol/wire/wire.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
+#define INDEX_RESUME_PART 8   /* A full index takes objects again when an eighth is free. */
 #define RECORD_FREE_BYTES_MIN (4u << 20) /* for a record of the system pool outside the index */
 
 void drive_dismiss(struct drive *d, const char *why) {
@@ -85,8 +86,13 @@ static bool index_has_less(struct drive *d, unsigned part) {
   return space.index_free_bytes < space.index_total_bytes / part;
 }
 
+/* An index shrinks by a few pages when its writes settle. Without the hysteresis, a drive that has
+ * just refused objects would be reported ready, with room for one more. */
 bool drive_index_full(struct drive *d) {
-  return index_has_less(d, INDEX_RESERVE_PART);
+  const bool was_full = d->stats.index_full;
+  const bool full = index_has_less(d, was_full ? INDEX_RESUME_PART : INDEX_RESERVE_PART);
+  if (full != was_full) d->stats.index_full = full;
+  return full;
 }
 
 bool drive_index_full_for_heal(struct drive *d) {

@@ -100,6 +100,8 @@ def test_full_index():
             while any(each(put, [size] * 4)):
                 pass
         logs(host, "index is 90 % full")
+        store.delete(paths[0])  # A little free space must not make the drive ready for a single write.
+        eventually("the purge", lambda: metric(host, "kofn_purge_rows_total") >= 3)
         says(c, "(?s)(is|are) full\\n action: .*FULL .*its index is full", "status")
         says(c, "INDEX FULL", "status", "--verbose")
         assert metric(host, "kofn_drive_full") >= 2 and not host.ready() and host.ready("read")
