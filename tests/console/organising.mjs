@@ -144,6 +144,8 @@ export async function leafing(person, page) {
   await person.opens('album', { 'a.jpg': photo, 'b.txt': '', 'c/d.jpg': photo, 'trip%201.jpg': photo,
     'trip%202.jpg': photo, 'wrong.png': 'text' });
   await page.locator('.thumbnail canvas').nth(2).waitFor();
+  // The arrow keys must work before a picture's details have arrived.
+  await page.route(/trip%202/, route => route.request().method() === 'HEAD' || route.fallback());
   await person.follow('a.jpg');
   await person.role('heading', 'a.jpg').waitFor();
   for (const [key, name] of [['Right', 'trip 1'], ['Right', 'trip 2'], ['Left', 'trip 1'], ['Left', 'a']]) {

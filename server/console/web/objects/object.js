@@ -139,11 +139,12 @@ export function objectPage({ bucket, key, version }, signal) {
   const transfer = kind => button(words.transfer[kind], () => askTransfer(kind, [place], prefix,
     arrived => arrived && kind !== 'copy' && location.replace(linkTo('object', arrived))));
   const [actions, badges] = [h('div.row'), h('span.badges')];
+  const arrows = !version && isPicture(key) && neighbours(place, signal);
   function showState(state) {
     const deletes = version ? mayDeleteVersion(state) : state.may.DeleteObject !== false;
     const moves = deletes && !isLocked(state) ? ['move', 'rename'] : [];
     fill(badges, version && badge(words.versions.older), protectionBadges(state));
-    fill(actions, !version && [isPicture(key) && neighbours(place, signal), ['copy', ...moves].map(transfer)],
+    fill(actions, !version && [arrows, ['copy', ...moves].map(transfer)],
       deletes && button(!version && isLocked(state) ? say.addMarker : words.delete,
         () => askRemove([place], Boolean(version), removed)),
       h('a.button', { href: urlOf(place), download: decode(nameOf(key)) }, say.download),
