@@ -154,6 +154,9 @@ void host_update_up(struct peer_host *h);
 /* Drops the connection to a superseded run, or sends the PING that a handshake waits for. */
 void link_check_run(struct peer_host *h);
 void link_take_run(struct peer_host *h, const struct hello *pong);
+/* A host learns the serials of this run's drives on its own connections. If it has made none, this
+ * sends them, so that it can tell later that another copy of the drives lacks this run's votes. */
+void link_tell_serials(struct peer_host *h);
 
 /* peer_tcp_link.c */
 /* Connects for the first call, at the address that the scout uses. */

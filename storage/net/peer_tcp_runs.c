@@ -35,3 +35,17 @@ void link_take_run(struct peer_host *h, const struct hello *pong) {
   h->runs_asked_ms = now;
   peer_host_control(h, p->runs_request, PEER_TIMEOUT_MS_DEFAULT, list_received, h);
 }
+
+/* Hosts of 0.4.0 and earlier refuse the request. */
+static void serials_told(void *arg, int err, struct slice reply) {}
+
+void link_tell_serials(struct peer_host *h) {
+  struct hello_policy *p = h->policy;
+  if (__atomic_load_n(&p->hosts[h->host].greetings, __ATOMIC_RELAXED)) return;
+  if (!p->put_pong || !peer_host_connected(h)) return;
+  struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
+  p->put_pong(p, &w);
+  if (w.len && !w.failed)
+    peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, NULL);
+  byte_writer_free(&w);
+}

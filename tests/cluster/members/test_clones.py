@@ -1,8 +1,10 @@
 """test_clones.py: a copy of a host is refused beside the original, and "whole" is true whichever of them is left."""
+import concurrent.futures
 import signal
 
 from cloning import WORDS, copy_of, problem, wait_reported, write_through
-from heal_bed import B, logs, start, status, stored, whole
+from cluster import SWITCHES
+from heal_bed import FILE, B, logs, start, status, stored, whole
 from peer_tls_bed import set_encrypt
 from wire import eventually, expect
 
@@ -38,6 +40,25 @@ def test_old_copy_serves_meanwhile():
         logs(clone, "n3/d1: the scrub has finished")
         write_through(store, clone, "clone")
         clone.kill()
+        start(c, original)
+        store.check_without(c.hosts[0])
+
+
+def test_copy_dies_before_commit():
+    """The original must not disprove a write that all holders had accepted, because its client may have had a 200."""
+    with stored(binary=SWITCHES) as (c, store), concurrent.futures.ThreadPoolExecutor() as client:
+        original, path = c.hosts[2], c.path(B, "last")
+        with copy_of(original) as clone:
+            store.fill("original", 8)
+            whole(c)
+            original.kill(signal.SIGTERM)
+            clone.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "3"})
+            logs(clone, "n3/d1: the scrub has finished")
+            c.wait_whole(clone)
+            store.bodies[path] = bytes(FILE)
+            client.submit(c.request, "PUT", path, store.bodies[path], host=clone)
+            eventually("all holders have accepted", lambda: all(
+                slot.get("rows") for slot in clone.admin_json(f"/admin/v1/where?bucket={B}&key=last")["slots"]))
         start(c, original)
         store.check_without(c.hosts[0])
 
