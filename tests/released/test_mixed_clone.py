@@ -21,7 +21,7 @@ def main():
             wait_reported(new)
             eventually("a released host doubts too", lambda: status(old)["summary"]["verdict"] == "degraded")
             write_through(store, clone, "clone")
-            clone.kill(signal.SIGTERM)  # The released hosts would discard a write whose COMMIT dies with the clone.
+            clone.kill(signal.SIGTERM)  # A released clone that crashes before a COMMIT loses that write.
         whole(c)
         for path in store.bodies:
             _, bucket, key = path.split("/")

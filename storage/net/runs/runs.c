@@ -85,7 +85,7 @@ static enum run_verdict judge(const struct host_runs *h, const struct run_claim 
 
 static void admit(struct runs *t, struct host_runs *h, struct run_claim *c, uint64_t now_ms) {
   if (!is_admitted(h, c->run)) {
-    /* Serials arrive on outgoing connections. Without them a restart and a copy look alike. */
+    /* The last serials of an unreached run are unknown, so a restart and a copy can look alike. */
     if (was_rejected(h, c->run) || (h->admitted && !h->reached)) request_compare(t);
     supersede(h, c->run, now_ms);
   }

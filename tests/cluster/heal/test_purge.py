@@ -96,9 +96,9 @@ def test_full_index():
             assert all(each(put, [120_000] * 8))
         logs(host, "index is 80 % full")
         assert host.ready()
-        for size in (120_000, 3000, 0):
-            while any(each(put, [size] * 4)):
-                pass
+        while any(each(put, [120_000] * 4)):
+            pass
+        assert not put(3000) and not put(0)
         logs(host, "index is 90 % full")
         store.delete(paths[0])  # A little free space must not make the drive ready for a single write.
         eventually("the purge", lambda: metric(host, "kofn_purge_rows_total") >= 3)
