@@ -236,16 +236,16 @@ class Importer:
         return [(f["finding"], f["name"], f.get("key")) for f in report["findings"] if f["finding"] != "note"]
 
     @contextlib.contextmanager
-    def started(self):
-        """Yields a slow run once it is in the middle of an upload."""
+    def started(self, count=1):
+        """Yields a slow run once it is in the middle of `count` uploads."""
         def uploads():
             return set(re.findall(rb"<UploadId>(.*?)<", self.c.request("GET", "/history?uploads").body))
 
         before = uploads()
-        with subprocess.Popen([BINARY, *self.copy[:3], "--bandwidth", "6MiB", self.c.hosts[0].admin], env=self.env,
+        with subprocess.Popen([BINARY, *self.copy[:3], "--bandwidth", "3MiB", self.c.hosts[0].admin], env=self.env,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
             try:
-                eventually("an upload has begun", lambda: uploads() - before or process.poll() is not None)
+                eventually("uploads have begun", lambda: len(uploads() - before) >= count or process.poll() is not None)
                 assert process.poll() is None, process.communicate()
                 yield process
             finally:
@@ -314,7 +314,7 @@ def test_from_minio(work):
         importer = Importer(c.start(), work)
         said = importer.run(importer.plan)
         assert "create user union" in said and "It fits" in said and b"<Bucket>" not in c.request("GET", "/").body
-        with importer.started():
+        with importer.started(2):  # The bucket has two. A late one would be taken for an upload of the next run.
             pass
         assert c.request("GET", "/history?lifecycle").status == 404, "lifecycle waits for the end"
         with importer.started() as process:
