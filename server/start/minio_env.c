@@ -197,10 +197,19 @@ static int volume_add_buckets(struct translation *t, const char *volume) {
   return err;
 }
 
+int minio_env_add_buckets(struct raw *raw, const struct dirs *volumes, struct start_notes *notes) {
+  struct translation t = {raw, notes};
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < volumes->count; i++)
+    err = volume_add_buckets(&t, volumes->paths[i]);
+  return err;
+}
+
 /* ---- all of it ---- */
 
 /* kofn's reserve of 1 GiB would leave nothing of the small tmpfs that tests like to use. */
-static int reserve_fit(struct translation *t, const struct dirs *volumes) {
+int minio_env_fit_reserve(struct raw *raw, const struct dirs *volumes) {
+  struct translation t = {raw};
   uint64_t smallest = SMALL_DISK_BYTES;
   struct statvfs fs;
   char text[24];
@@ -209,7 +218,7 @@ static int reserve_fit(struct translation *t, const struct dirs *volumes) {
       smallest = MIN(smallest, (uint64_t)fs.f_blocks * fs.f_frsize);
   if (smallest == SMALL_DISK_BYTES) return 0;
   snprintf(text, sizeof text, "%llu", (unsigned long long)(smallest / 20));
-  return set(t, SECTION_DRIVE, &t->raw->singles[SECTION_DRIVE], "reserve_bytes", text, NULL);
+  return set(&t, SECTION_DRIVE, &raw->singles[SECTION_DRIVE], "reserve_bytes", text, NULL);
 }
 
 /* ACLs have no effect in the dialect minio, so a host that asks for them keeps kofn's default. */
@@ -236,7 +245,7 @@ static int defaults_set(struct translation *t) {
   return err < 0 ? err : set(t, SECTION_DRIVE, drive, "allow_any_filesystem", "true", NULL);
 }
 
-int minio_env_translate(struct raw *raw, const struct dirs *volumes, struct start_notes *notes) {
+int minio_env_translate(struct raw *raw, struct start_notes *notes) {
   struct translation t = {raw, notes};
   int err = defaults_set(&t);
   for (const struct minio_variable *row = minio_variables; err == 0 && row->name; row++) {
@@ -245,11 +254,7 @@ int minio_env_translate(struct raw *raw, const struct dirs *volumes, struct star
     err = minio_value_read(row->name, &v, raw->error);
     if (err == 0 && v.text) err = takers[row->effect](&t, row->words, &v);
   }
-  if (err == 0) err = webhooks_add(&t);
-  if (err == 0 && volumes) err = reserve_fit(&t, volumes);
-  for (unsigned i = 0; err == 0 && volumes && i < volumes->count; i++)
-    err = volume_add_buckets(&t, volumes->paths[i]);
-  return err;
+  return err < 0 ? err : webhooks_add(&t);
 }
 
 /* ---- keys ---- */

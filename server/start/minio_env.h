@@ -7,10 +7,13 @@
 #include "config/schema.h"
 #include "server/start/volumes.h"
 
-/* Sets the fields, with MinIO's defaults where they differ from kofn's. Directories in `volumes`,
- * which may be NULL, become buckets. */
-_must_check_ int minio_env_translate(struct raw *raw, const struct dirs *volumes,
-                                     struct start_notes *notes);
+/* Sets the fields, with MinIO's defaults where they differ from kofn's. */
+_must_check_ int minio_env_translate(struct raw *raw, struct start_notes *notes);
+/* Lowers the drives' reserve if a volume is small. */
+_must_check_ int minio_env_fit_reserve(struct raw *raw, const struct dirs *volumes);
+/* Makes a bucket of each directory in the volumes. */
+_must_check_ int minio_env_add_buckets(struct raw *raw, const struct dirs *volumes,
+                                       struct start_notes *notes);
 /* Adds root's key pair and the encryption key, which a file could not give in these forms. */
 _must_check_ int minio_env_add_keys(struct config *s, struct start_notes *notes,
                                     struct config_error *ret_error);

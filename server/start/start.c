@@ -25,6 +25,7 @@ struct start {
   struct start_notes *notes;
   struct config_error *error;
   struct dirs dirs, drives; /* `drives` is empty unless `dirs` are volumes */
+  const struct dirs *minio_volumes; /* NULL unless MinIO has used the directories */
   bool container, minio, ignores_minio;
 };
 
@@ -42,6 +43,14 @@ static bool state_remembers(const struct dirs *dirs) {
   return access(path, F_OK) == 0;
 }
 
+static void trial_dirs_list(const char *trial_dir, unsigned count, struct dirs *ret) {
+  for (char number[16]; ret->count < count; ret->count++) {
+    snprintf(number, sizeof number, "%u", ret->count + 1);
+    const struct path path = path_in(trial_dir, number);
+    ret->paths[ret->count] = xmemdup(path.text, strlen(path.text));
+  }
+}
+
 static int start_dirs(struct start *st) {
   enum dirs_use use = DIRS_NEW;
   int err = 0;
@@ -51,9 +60,17 @@ static int start_dirs(struct start *st) {
   if (err < 0) return err;
   if (use == DIRS_BESIDE_MINIO) {
     *st->options->ret_minio_volumes = st->dirs;
+    st->minio_volumes = st->options->ret_minio_volumes;
     st->dirs.count = 0;
-    volumes_beside_minio(st->options->ret_minio_volumes, &st->dirs);
+    if (st->options->trial_dir)
+      trial_dirs_list(st->options->trial_dir, st->minio_volumes->count, &st->dirs);
+    else
+      volumes_beside_minio(st->minio_volumes, &st->dirs);
     use = DIRS_VOLUMES;
+  } else if (st->options->trial_dir) {
+    return start_refuse(st->error, "%s",
+                        use == DIRS_NEW ? "these directories hold no data of MinIO (" MINIO_SYSTEM ")"
+                                        : "kofn has used these directories without a migration");
   } else if (st->dirs.count && minio_files_state(st->dirs.paths[0]) == MINIO_FILES_PRESENT) {
     start_note(st->notes,
                "MinIO has used %s after kofn, which does not serve what MinIO has written there; "
@@ -110,7 +127,11 @@ static int start_adjust(struct raw *raw, void *arg) {
     free(state_dir);
   }
   if (err < 0 || !st->minio) return err;
-  return minio_env_translate(raw, st->drives.count > 0 ? &st->dirs : NULL, st->notes);
+  err = minio_env_translate(raw, st->notes);
+  if (err < 0 || st->drives.count == 0) return err;
+  if (st->minio_volumes) return minio_env_fit_reserve(raw, st->minio_volumes);
+  err = minio_env_fit_reserve(raw, &st->dirs);
+  return err < 0 ? err : minio_env_add_buckets(raw, &st->dirs, st->notes);
 }
 
 /* ---- after them ---- */

@@ -14,6 +14,9 @@ struct start_options {
   unsigned dir_count;
   const char *address, *console_address, *certs_dir; /* may be NULL */
   bool quiet, json;
+  /* If set, the result is that of a first start on MinIO's volumes, except that the drives and the
+   * state lie in the subdirectories 1, 2, ... of this directory. The volumes are only read. */
+  const char *trial_dir;
   /* Gets the directories if MinIO has used them, also after a failure. The caller frees them. */
   struct dirs *ret_minio_volumes;
   bool *ret_minio_variables; /* Gets whether MinIO's variables count. It may be NULL. */
