@@ -5,6 +5,7 @@
 #include "codec/xor/blocks.h"
 #include "config/cluster_spread.h"
 #include "config/config.h"
+#include "config/util/decimal.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/headline.h"
 #include "server/admin/health/summary.h"
@@ -320,6 +321,17 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
 }
 
 struct admin_reply admin_minio_removed(struct worker *w, struct http_request *req) {
-  w->host->fronts.minio_files = NULL;
-  return admin_message(200, "the status no longer shows MinIO's files");
+  char text[24];
+  uint64_t bytes = 0;
+  if (admin_param_text(req, "bytes", text, sizeof text) != ERR_NOT_FOUND &&
+      (!parse_decimal(slice_str(text), &bytes) || bytes > INT64_MAX))
+    return admin_message(400, "`bytes` is the size of the files that are left, as a number");
+  json_t *files = w->host->fronts.minio_files;
+  if (bytes == 0 || !files) {
+    w->host->fronts.minio_files = NULL;
+    return admin_message(200, "the status no longer shows MinIO's files");
+  }
+  json_object_set_new(files, "bytes", count_json(bytes));
+  json_object_set_new(files, "all_copied", json_false());
+  return admin_message(200, "the status shows what is left of MinIO's files");
 }

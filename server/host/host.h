@@ -25,8 +25,8 @@ struct host_fronts {
   /* Only the private host of a move from MinIO's files has this, and sets it when it listens. It
    * runs no lifecycle rules, which would delete versions before they are verified. */
   _Atomic bool *private_ready;
-  const json_t *minio_files; /* for the status, or NULL; only worker 0 uses it */
-  struct reload *reload;     /* NULL: the host never reloads */
+  json_t *minio_files;   /* for the status, or NULL; only worker 0 uses it */
+  struct reload *reload; /* NULL: the host never reloads */
 };
 
 struct host {
