@@ -2,9 +2,12 @@
 #include "codec/minio/erasure.h"
 
 #include <isa-l/erasure_code.h>
+#include <string.h>
 
 #include "codec/matrix.h"
 #include "config/base/invariant.h"
+
+#define COMPARE_BYTES 4096u
 
 static uint8_t lagrange_weight(uint32_t present, uint8_t source, uint8_t wanted) {
   uint8_t weight = 1;
@@ -31,4 +34,51 @@ void minio_erasure_rebuild(unsigned k, uint32_t present, uint8_t *const shards[]
   if (missing_count == 0) return;
   ec_init_tables(source_count, missing_count, weights, tables);
   ec_encode_data((int)len, source_count, missing_count, tables, sources, missing);
+}
+
+uint32_t minio_erasure_first(unsigned k, uint32_t present) {
+  uint32_t rest = present;
+  for (unsigned i = 0; i < k; i++) rest &= rest - 1;
+  return present & ~rest;
+}
+
+static bool spare_agrees(uint32_t basis, uint8_t spare, uint8_t *const shards[], size_t len) {
+  uint8_t weights[MINIO_SHARDS_MAX], tables[sizeof weights * GF_TABLE_BYTES];
+  uint8_t *sources[MINIO_SHARDS_MAX], encoded[COMPARE_BYTES], *out = encoded;
+  int count = 0;
+  for (uint8_t i = 0; i < MINIO_SHARDS_MAX; i++) {
+    if (!(basis >> i & 1)) continue;
+    sources[count] = shards[i];
+    weights[count++] = lagrange_weight(basis, i, spare);
+  }
+  ec_init_tables(count, 1, weights, tables);
+  for (size_t at = 0; at < len; at += COMPARE_BYTES) {
+    const size_t step = MIN(COMPARE_BYTES, len - at);
+    ec_encode_data((int)step, count, 1, tables, sources, &out);
+    if (memcmp(encoded, shards[spare] + at, step) != 0) return false;
+    for (int i = 0; i < count; i++) sources[i] += step;
+  }
+  return true;
+}
+
+bool minio_erasure_agree(unsigned k, uint32_t present, uint8_t *const shards[], size_t len) {
+  const uint32_t basis = minio_erasure_first(k, present);
+  INVARIANT(basis != present);
+  for (uint8_t i = 0; i < MINIO_SHARDS_MAX; i++)
+    if ((present & ~basis) >> i & 1 && !spare_agrees(basis, i, shards, len)) return false;
+  return true;
+}
+
+uint32_t minio_erasure_outliers(unsigned k, uint32_t present, uint8_t *const shards[], size_t len) {
+  for (int size = 1; size <= 2 && __builtin_popcount(present) - size > (int)k; size++) {
+    uint32_t found = 0;
+    for (uint32_t set = present; set; set = (set - 1) & present) {
+      if (__builtin_popcount(set) != size || !minio_erasure_agree(k, present & ~set, shards, len))
+        continue;
+      if (found) return 0;
+      found = set;
+    }
+    if (found) return found;
+  }
+  return 0;
 }

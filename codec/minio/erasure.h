@@ -11,5 +11,12 @@
 
 /* Fills those of the first k shards that are not in the bit set `present`, which has k members. */
 void minio_erasure_rebuild(unsigned k, uint32_t present, uint8_t *const shards[], size_t len);
+/* Returns whether the shards in `present`, which are more than k, belong to one polynomial. */
+bool minio_erasure_agree(unsigned k, uint32_t present, uint8_t *const shards[], size_t len);
+/* For shards that do not agree, finds the one or two without which more than k others do. Returns
+ * their bit set, or 0 if there is no such set or more than one. */
+uint32_t minio_erasure_outliers(unsigned k, uint32_t present, uint8_t *const shards[], size_t len);
+/* Returns the k lowest members of a bit set. */
+uint32_t minio_erasure_first(unsigned k, uint32_t present);
 
 #endif

@@ -6,8 +6,6 @@
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
 
-#define PUT_BYTES_MAX ((uint64_t)5 << 30)
-
 /* What has been learned of the stores, besides their `lacks`. */
 struct quirks {
   bool probing, probed, probe_denied;

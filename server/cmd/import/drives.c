@@ -151,7 +151,8 @@ static void notice_report(void *r, enum minio_notice_kind kind, const char *text
   static const char *const findings[] = {[MINIO_NOTICE_DAMAGE] = "note",
                                          [MINIO_NOTICE_ORPHAN] = "note",
                                          [MINIO_NOTICE_REMNANT] = "left",
-                                         [MINIO_NOTICE_SKIPPED] = "failed"};
+                                         [MINIO_NOTICE_SKIPPED] = "failed",
+                                         [MINIO_NOTICE_UNPROVEN] = "note"};
   import_report_finding(r, findings[kind],
                         json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
                                   catalog_words("%s", text)));

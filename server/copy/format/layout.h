@@ -4,6 +4,7 @@
 
 #include "codec/sum/checksum.h"
 
+#define PUT_BYTES_MAX ((uint64_t)5 << 30)
 #define LAYOUT_PART_BYTES_MAX ((uint64_t)1 << 44)
 
 struct part {

@@ -112,28 +112,75 @@ static bool piece_find(struct minio_content *c, unsigned index, uint8_t *out, si
   return false;
 }
 
+/* ---- blocks ---- */
+
+/* The pieces of the current block, by the index of their shard. */
+struct pieces {
+  size_t len;
+  unsigned tried, count;
+  uint32_t present;
+  uint8_t *bytes[MINIO_SHARDS_MAX];
+};
+
+/* Reads on until `count` pieces are intact, or none is left. No code has more parity than data. */
+static void pieces_read(struct minio_content *c, struct pieces *p, unsigned count) {
+  const unsigned k = c->version->k, parity_max = MIN(k, MINIO_SHARDS_MAX - k);
+  for (; p->tried < k + parity_max && p->count < count; p->tried++) {
+    const unsigned i = p->tried;
+    p->bytes[i] = i == 0   ? buffer_resize(&c->block.bytes, k * p->len)
+                  : i == k ? buffer_resize(&c->block.input, parity_max * p->len)
+                           : p->bytes[i - 1] + p->len;
+    const bool found = piece_find(c, i, p->bytes[i], p->len);
+    p->present |= (uint32_t)found << i;
+    p->count += found;
+  }
+}
+
+/* Drops the pieces that contradict the others. Returns false if it cannot tell which those are. */
+static bool pieces_reconcile(struct minio_content *c, struct pieces *p) {
+  const struct minio_version *v = c->version;
+  char path[PATH_MAX];
+  if (minio_erasure_agree(v->k, p->present, p->bytes, p->len)) return true;
+  pieces_read(c, p, MINIO_SHARDS_MAX);
+  const uint32_t outliers = minio_erasure_outliers(v->k, p->present, p->bytes, p->len);
+  p->present &= ~outliers;
+  for (unsigned i = 0; i < v->shard_count; i++)
+    if (v->shards[i].index < MINIO_SHARDS_MAX && outliers >> v->shards[i].index & 1)
+      minio_notice(c->volume, MINIO_NOTICE_DAMAGE, "%s/%s: it contradicts the other shards",
+                   shard_drive(c, i)->path, shard_path(c, i, path));
+  return outliers != 0;
+}
+
+/* Deals with a block that no spare shard confirms, because there is none or it disagrees. */
+static int block_unconfirmed(struct minio_content *c, bool is_contradicted) {
+  const struct minio_version *v = c->version;
+  const bool has_proof = minio_version_proves_itself(v);
+  c->unproven |= c->doubts_etag ? !minio_version_proves_itself_without_etag(v) : !has_proof;
+  if (is_contradicted && !has_proof) return part_fail(c, "does not agree with its parity");
+  if (is_contradicted)
+    minio_notice(c->volume, MINIO_NOTICE_DAMAGE, "part %u of %s does not agree with its parity",
+                 c->part->number, c->key->path);
+  else if (!has_proof)
+    minio_notice(c->volume, MINIO_NOTICE_UNPROVEN,
+                 "the bytes of version %s of %s are not verified: it has no ETag or checksum that "
+                 "can be checked, and no spare shard is left to compare them with",
+                 v->id, c->key->path);
+  return 0;
+}
+
 static int block_decode(struct minio_content *c, size_t len) {
   const unsigned k = c->version->k;
-  const size_t piece_len = DIV_UP(len, k);
-  uint8_t *pieces[MINIO_SHARDS_MAX] = {0}, *next = buffer_resize(&c->block.bytes, k * piece_len);
-  unsigned count = 0, index = 0;
-  uint32_t present = 0;
+  const bool wants_spare = k > 1 && (c->doubts_etag || !minio_version_proves_itself(c->version));
+  struct pieces p = {DIV_UP(len, k)};
   c->error->text[0] = 0;
-  for (; index < MINIO_SHARDS_MAX && count < k; index++) {
-    if (index == k) next = buffer_resize(&c->block.input, (k - count) * piece_len);
-    pieces[index] = next;
-    const bool found = piece_find(c, index, next, piece_len);
-    present |= (uint32_t)found << index;
-    count += found;
-    if (found || index < k) next += piece_len;
-  }
-  if (count < k)
+  pieces_read(c, &p, c->volume->flags & MINIO_HASH_ALL_SHARDS ? MINIO_SHARDS_MAX : k + wants_spare);
+  if (p.count < k)
     return c->error->text[0] ? ERR_CORRUPT : part_fail(c, "has too few different shards");
-  minio_erasure_rebuild(k, present, pieces, piece_len);
+  const bool has_spare = p.count > k;
+  const int err = has_spare && pieces_reconcile(c, &p) ? 0 : block_unconfirmed(c, has_spare);
+  if (err < 0) return err;
+  minio_erasure_rebuild(k, minio_erasure_first(k, p.present), p.bytes, p.len);
   c->block.bytes.len = len;
-  for (; c->volume->flags & MINIO_HASH_ALL_SHARDS && index < c->volume->sets[c->version->set].width;
-       index++)
-    piece_find(c, index, buffer_resize(&c->block.input, piece_len), piece_len);
   return 0;
 }
 

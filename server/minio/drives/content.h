@@ -2,20 +2,25 @@
  *
  *   k shards with good hashes -> a block -> [decrypt a package] -> [decompress a frame] -> bytes
  *
- * Each stage keeps its last result, and gives its bytes by their offset in the part. Parity is used
- * for a block of which a data shard is missing or damaged, and is otherwise at most hashed. */
+ * Each stage keeps its last result, and gives its bytes by their offset in the part.
+ *
+ * A shard's hash does not tell whether the shard is in its right place. So unless the version proves
+ * itself (format/version.h), each block must also agree with a spare shard. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_CONTENT_H
 #define KOFN_SERVER_MINIO_DRIVES_CONTENT_H
 
 #include "server/minio/drives/key.h"
 
-/* The caller sets the first paragraph, of which `seek` is optional, and zeroes the rest. */
+/* The caller sets the first paragraph, of which the last two are optional, and zeroes the rest. */
 struct minio_content {
   struct minio_volume *volume;
   const struct minio_key *key;
   const struct minio_version *version;
   struct config_error *error;
   struct minio_seek_point seek; /* It follows the reads, and may be kept for a later reader. */
+  bool doubts_etag;             /* The ETag does not count as evidence. */
+
+  bool unproven; /* Nothing confirms some of the bytes that were given. */
 
   const struct minio_part *part; /* that is open */
   uint64_t part_offset, part_stored_offset;

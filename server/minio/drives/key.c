@@ -126,6 +126,7 @@ static void vote_take(void *arg, const struct minio_vote *vote) {
   v.set = l->set;
   v.shard_count = vote->shard_count;
   v.shards = xmemdup(vote->shards, vote->shard_count * sizeof *v.shards);
+  for (unsigned i = 0; i < v.shard_count; i++) v.misnumbered |= v.shards[i].misnumbered;
   if (vote->verdict == MINIO_UNDECIDED)
     minio_version_reject(
         &v, MINIO_DAMAGED, "only %u of %u drives agree on it, with %u missing or unreadable%s%s",

@@ -13,10 +13,11 @@
 #include "server/start/minio_files.h"
 
 enum minio_notice_kind {
-  MINIO_NOTICE_DAMAGE,  /* A version that is lost because of it is reported by itself. */
-  MINIO_NOTICE_ORPHAN,  /* No version names these shards. */
-  MINIO_NOTICE_REMNANT, /* Most drives lack this version or bucket. It was deleted, or is lost. */
-  MINIO_NOTICE_SKIPPED, /* Keys may be missing from the walk. */
+  MINIO_NOTICE_DAMAGE,   /* A version that is lost because of it is reported by itself. */
+  MINIO_NOTICE_ORPHAN,   /* No version names these shards. */
+  MINIO_NOTICE_REMNANT,  /* Most drives lack this version or bucket. It was deleted, or is lost. */
+  MINIO_NOTICE_SKIPPED,  /* Keys may be missing from the walk. */
+  MINIO_NOTICE_UNPROVEN, /* A version was read, but nothing confirms its bytes. */
   MINIO_NOTICE_KINDS
 };
 

@@ -32,6 +32,14 @@ struct slice minio_attr(const struct minio_record *r, const char *name) {
   return (struct slice){0};
 }
 
+struct minio_shard minio_record_shard(const struct minio_record *r, unsigned drive) {
+  struct minio_shard shard = r->shard;
+  shard.drive = (uint8_t)drive;
+  shard.index = (uint8_t)(r->distribution[drive] - 1);
+  shard.misnumbered = r->type == MINIO_OBJECT && shard.index != r->shard.index;
+  return shard;
+}
+
 bool minio_record_is_tiered(const struct minio_record *r) {
   return slice_eq(minio_attr(r, MINIO_INTERNAL "transition-status"), SLICE_LIT("complete"));
 }

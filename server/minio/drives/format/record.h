@@ -32,8 +32,9 @@ struct minio_part {
 
 /* Where one drive keeps its shard of a version. */
 struct minio_shard {
-  uint8_t drive; /* its position in the set */
-  uint8_t index; /* from 0 */
+  uint8_t drive;    /* its position in the set */
+  uint8_t index;    /* from 0. A record has the one that it states; see minio_record_shard. */
+  bool misnumbered; /* The record states another index. */
   bool prefers_inline;
   struct id128 data_dir;
   uint64_t inline_offset;    /* in xl.meta; 0: there is no inline data */
@@ -65,6 +66,9 @@ void minio_record_free(struct minio_record *r);
 void minio_records_free(struct minio_records *list);
 /* `name` is in lower case. The result's `data` is NULL if there is no such attribute. */
 struct slice minio_attr(const struct minio_record *r, const char *name);
+/* Returns the shard of the drive at this position of the set. Its index comes from EcDist, because
+ * a CopyObject onto itself overwrites EcIndex with the position. */
+struct minio_shard minio_record_shard(const struct minio_record *r, unsigned drive);
 /* Returns true if the bytes have moved to a remote tier. */
 bool minio_record_is_tiered(const struct minio_record *r);
 

@@ -6,6 +6,7 @@
 #include "codec/minio/s2.h"
 #include "config/base/alloc.h"
 #include "config/base/hex.h"
+#include "server/copy/format/layout.h"
 #include "server/http/token.h"
 #include "server/xml/read.h"
 
@@ -151,4 +152,35 @@ struct minio_version minio_version_of(const struct minio_record *r, const char *
   else if (!facts_set(&v, r))
     minio_version_reject(&v, MINIO_DAMAGED, "its ETag, tags or metadata are malformed");
   return v;
+}
+
+/* ---- evidence: this follows object_put and upload_prepare in server/copy ---- */
+
+static struct slice etag_of(const struct minio_version *v) {
+  return remote_headers_find(written(&v->facts), "etag");
+}
+
+static bool parts_are_kept(const struct minio_version *v) {
+  for (unsigned i = 0; i < v->part_count; i++)
+    if (v->parts[i].size > PUT_BYTES_MAX) return false;
+  return etag_parts(etag_of(v)) == v->part_count;
+}
+
+static bool checksum_is_checked(const struct minio_version *v) {
+  const struct stated_checksum sum = facts_checksum(written(&v->facts));
+  if (!sum.value.data || parts_are_kept(v)) return sum.value.data;
+  const bool in_one_put = !etag_parts(etag_of(v)) && v->size <= PUT_BYTES_MAX;
+  return !sum.composite && (in_one_put || checksum_combines(sum.kind));
+}
+
+bool minio_version_proves_itself_without_etag(const struct minio_version *v) {
+  if (v->state != MINIO_READABLE) return false;
+  return v->size == 0 || v->encrypted || v->k == 1 || checksum_is_checked(v);
+}
+
+bool minio_version_proves_itself(const struct minio_version *v) {
+  uint8_t md5[MD5_LEN];
+  if (v->state != MINIO_READABLE) return false;
+  if (v->k == 0 || minio_version_proves_itself_without_etag(v)) return true; /* 0: FS mode */
+  return etag_digest(etag_of(v), md5) && (!etag_parts(etag_of(v)) || parts_are_kept(v));
 }

@@ -31,6 +31,7 @@ struct minio_version {
   struct minio_shard *shards;
   unsigned part_count, shard_count, set, k, block_size;
   bool compressed, encrypted, has_part_keys;
+  bool misnumbered; /* Release 0.4.0 went by EcIndex, and so may have decoded it wrongly. */
   uint8_t key[MINIO_KEY_LEN];
   struct minio_seek_point last_seek;
 };
@@ -38,6 +39,12 @@ struct minio_version {
 /* Fills in all but the set and the shards. `path` is BUCKET/KEY. */
 struct minio_version minio_version_of(const struct minio_record *r, const char *path,
                                       const struct minio_secrets *secrets);
+/* Returns true if a copy into kofn can succeed only with the right bytes, so that the reader needs
+ * no parity: kofn checks an ETag or a checksum, the encryption is authenticated, or the bytes do not
+ * have to be put together from shards. */
+bool minio_version_proves_itself(const struct minio_version *v);
+/* The same for a version whose ETag has turned out not to be the MD5 of its bytes. */
+bool minio_version_proves_itself_without_etag(const struct minio_version *v);
 void minio_version_reject(struct minio_version *v, enum minio_state state, const char *format, ...)
     _printf_(3, 4);
 void minio_version_free(struct minio_version *v);

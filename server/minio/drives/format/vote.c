@@ -71,8 +71,7 @@ static struct minio_vote tally(const struct ballot *ballots, unsigned count, uns
   }
   for (const struct ballot *b = ballots; b < ballots + count; b++) {
     if (b->content != best->content) continue;
-    vote.shards[vote.shard_count] = b->record->shard;
-    vote.shards[vote.shard_count++].drive = (uint8_t)b->drive;
+    vote.shards[vote.shard_count++] = minio_record_shard(b->record, b->drive);
   }
   const struct minio_record *r = vote.record = best->record;
   const unsigned half = width - width / 2;
