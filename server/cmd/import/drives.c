@@ -24,8 +24,9 @@ static int volume_open(struct import_run *r, struct minio_secrets *secrets,
              "there is no directory `%s`; if that drive is lost, leave it out", r->a->words[i]);
     return ERR_NOT_FOUND;
   }
-  const unsigned flags =
-      r->watch ? r->watch->volume_flags : MINIO_HASH_ALL_SHARDS | MINIO_ONLY_DRIVES;
+  const unsigned flags = r->watch
+                             ? r->watch->volume_flags
+                             : MINIO_HASH_ALL_SHARDS | MINIO_ONLY_DRIVES | MINIO_TORN_IS_DAMAGE;
   return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, flags, secrets, &r->volume, e);
 }
 

@@ -22,7 +22,7 @@ struct set_load {
   struct minio_key *key;
   unsigned set, unknown;
   struct config_error *damage; /* names the last file that could not be read, or is empty */
-  bool has_null;
+  unsigned torn;
 };
 
 static struct minio_version *version_add(struct minio_key *key, struct minio_version v) {
@@ -68,9 +68,10 @@ static void inline_locate(const struct meta_file *f, uint64_t at,
     const size_t shard_len = msgpack_bytes_len(&in);
     if (in.failed) return;
     at += len - byte_reader_left(&in);
+    if (shard_len > f->size - at) return;
     if (r && shard_len) r->shard.inline_offset = at;
     if (r && f->is_kept)
-      r->shard.inline_bytes = slice_of(f->start + at, MIN(shard_len, f->size - at));
+      r->shard.inline_bytes = slice_of(f->start + at, shard_len);
     at += shard_len;
   }
 }
@@ -101,28 +102,63 @@ static const char *records_read(const struct minio_drive *d, const char *dir, bo
 
 /* ---- one set ---- */
 
+static int dir_add(void *names, const char *name, int type) {
+  if (type != DT_REG) json_object_set_new_nocheck(names, name, json_true());
+  return 0;
+}
+
+/* MinIO deletes a version's data directory before its record. The key's directory has just been
+ * searched for xl.meta, so listing it costs no seek. */
+static void shards_find(const struct minio_drive *d, const char *dir, struct minio_records *list) {
+  json_auto_t *names = NULL;
+  char name[MINIO_ID_BYTES];
+  for (struct minio_record *r = list->items; r < list->items + list->count; r++) {
+    if (r->shard.inline_offset || !minio_record_has_shards(r)) continue;
+    if (!names && minio_drive_list(d, dir, dir_add, names = json_object()) < 0) return;
+    minio_id_format(&r->shard.data_dir, name);
+    r->shard.is_gone = !json_object_get(names, name);
+  }
+}
+
+/* A setting or a user that passed for absent could take a protection with it. */
+static bool is_setting(const struct minio_key *key) {
+  return slice_starts_with(slice_str(key->path), SLICE_LIT(MINIO_SYSTEM "/"));
+}
+
+static void remnant_note(struct set_load *l, const struct minio_vote *vote) {
+  const bool lacks_shards = vote->shard_count < vote->agreeing;
+  char id[MINIO_ID_BYTES];
+  l->key->in_doubt = true;
+  minio_id_format(&vote->record->id, id);
+  minio_notice(l->volume, MINIO_NOTICE_REMNANT,
+               "only %u of %u drives have %sversion %s of %s, so MinIO would not serve it; the "
+               "others have lost it, or it is left over from a deletion or a failed write",
+               vote->shard_count, l->volume->sets[l->set].width,
+               lacks_shards ? "the data of " : "", id, l->key->path);
+}
+
+static void dispute_note(struct set_load *l, const struct minio_vote *vote, const char *id) {
+  l->key->in_doubt |= vote->lock_is_disputed;
+  minio_notice(l->volume, vote->lock_is_disputed ? MINIO_NOTICE_REMNANT : MINIO_NOTICE_DAMAGE,
+               "the drives disagree on the %s of version %s of %s; as in MinIO, the first drive "
+               "that has the version decides",
+               vote->lock_is_disputed ? "lock" : "tags or metadata", id, l->key->path);
+}
+
 static void vote_take(void *arg, const struct minio_vote *vote) {
   struct set_load *l = arg;
   const unsigned width = l->volume->sets[l->set].width;
-  const bool is_null = id128_is_zero(&vote->record->id);
-  char id[MINIO_ID_BYTES];
-  if (is_null && l->has_null) return; /* It has been overwritten. */
   if (vote->verdict != MINIO_AGREED && l->volume->flags & MINIO_PARTLY_REMOVED) return;
   if (vote->verdict == MINIO_REMNANT) {
-    l->key->in_doubt = true;
-    minio_id_format(&vote->record->id, id);
-    minio_notice(l->volume, MINIO_NOTICE_REMNANT,
-                 "only %u of %u drives have version %s of %s, so MinIO would not serve it; the "
-                 "others have lost it, or it is left over from a deletion or a failed write",
-                 vote->shard_count, width, id, l->key->path);
+    remnant_note(l, vote);
     return;
   }
-  l->has_null |= is_null;
   struct minio_version v = minio_version_of(vote->record, l->key->path, &l->volume->secrets);
   if (v.checksum_is_unreadable)
     minio_notice(l->volume, MINIO_NOTICE_DAMAGE,
                  "the checksum of version %s of %s is unreadable, and is left out", v.id,
                  l->key->path);
+  if (vote->verdict == MINIO_AGREED && vote->metadata_is_disputed) dispute_note(l, vote, v.id);
   v.set = l->set;
   v.shard_count = vote->shard_count;
   v.shards = xmemdup(vote->shards, vote->shard_count * sizeof *v.shards);
@@ -134,27 +170,58 @@ static void vote_take(void *arg, const struct minio_vote *vote) {
   version_add(l->key, v);
 }
 
+/* MinIO ignores a torn xl.meta, so its drive counts as one that does not have the key. */
+static void problem_count(struct set_load *l, const struct minio_drive *d, const char *problem) {
+  const bool is_torn = strcmp(problem, MINIO_TORN) == 0 && !is_setting(l->key) &&
+                       !(l->volume->flags & MINIO_TORN_IS_DAMAGE);
+  minio_fail(l->damage, 0, "%s/%s/xl.meta: %s", d->path, l->key->dir, problem);
+  minio_notice(l->volume, MINIO_NOTICE_DAMAGE, "%s", l->damage->text);
+  l->torn += is_torn;
+  l->unknown += !is_torn;
+}
+
+/* Adds the versions that the drives' records amount to. */
+static void set_judge(struct set_load *l, struct minio_records lists[]) {
+  const struct minio_set *set = &l->volume->sets[l->set];
+  struct minio_key *key = l->key;
+  const size_t count_before = key->count;
+  unsigned holders = 0;
+  for (unsigned i = 0; i < set->width; i++) {
+    shards_find(&set->drives[i], key->dir, &lists[i]);
+    holders += lists[i].count > 0;
+  }
+  minio_vote(lists, set->width, l->unknown, vote_take, l);
+  key->in_doubt |= l->unknown > set->width / 2;
+  if (key->count > count_before) return;
+  if (l->damage->text[0] && 2 * l->unknown >= set->width) {
+    minio_version_reject(placeholder_add(key), MINIO_DAMAGED, "%s", l->damage->text);
+  } else if (is_setting(key) && holders && 2 * (holders + l->unknown) >= set->width &&
+             !(l->volume->flags & MINIO_PARTLY_REMOVED)) {
+    minio_version_reject(placeholder_add(key), MINIO_DAMAGED, "too few drives agree on it");
+  } else if (l->torn) {
+    key->in_doubt = true;
+    minio_notice(l->volume, MINIO_NOTICE_REMNANT,
+                 "the xl.meta of %s is empty or truncated on %u of %u drives, so MinIO would not "
+                 "serve that key",
+                 key->path, l->torn, set->width);
+  }
+}
+
 static void set_load(struct minio_volume *v, unsigned number, struct minio_key *key) {
   const struct minio_set *set = &v->sets[number];
   struct minio_records lists[MINIO_SHARDS_MAX] = {{0}};
   struct meta_file files[MINIO_SHARDS_MAX] = {{0}};
   struct config_error damage = {""};
   struct set_load l = {v, key, number, set->missing, &damage};
-  const size_t count_before = key->count;
   for (unsigned i = 0; i < set->width; i++) {
     const struct minio_drive *d = &set->drives[i];
     const char *problem =
         d->path ? records_read(d, key->dir, !key->small_files[i], &files[i], &lists[i]) : NULL;
     if (!problem) continue;
     minio_records_free(&lists[i]);
-    minio_fail(&damage, 0, "%s/%s/xl.meta: %s", d->path, key->dir, problem);
-    minio_notice(v, MINIO_NOTICE_DAMAGE, "%s", damage.text);
-    l.unknown++;
+    problem_count(&l, d, problem);
   }
-  minio_vote(lists, set->width, l.unknown, vote_take, &l);
-  key->in_doubt |= l.unknown > set->width / 2;
-  if (key->count == count_before && damage.text[0] && 2 * l.unknown >= set->width)
-    minio_version_reject(placeholder_add(key), MINIO_DAMAGED, "%s", damage.text);
+  set_judge(&l, lists);
   for (unsigned i = 0; i < set->width; i++) {
     minio_records_free(&lists[i]);
     if (files[i].is_kept) {

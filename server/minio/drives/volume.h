@@ -26,6 +26,7 @@ enum minio_open_flags {
   MINIO_ONLY_DRIVES = 2,     /* A directory that is no drive must stand for a missing one. */
   /* A removal was interrupted. Its mark is accepted, and what is no longer readable is left out. */
   MINIO_PARTLY_REMOVED = 4,
+  MINIO_TORN_IS_DAMAGE = 64, /* A torn xl.meta counts as unreadable, and not as absent. */
 };
 
 /* Reads MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY in all their spellings. */

@@ -226,14 +226,14 @@ uint64_t xl_meta_len(struct slice start, uint64_t file_size) {
 const char *xl_meta_parse(struct slice file, struct minio_records *list, size_t *ret_end) {
   struct byte_reader in = byte_reader_of(file);
   const struct slice magic = get_bytes(&in, MAGIC_LEN);
-  if (in.failed) return "it is truncated";
+  if (in.failed || load_be64(magic.data) == 0) return MINIO_TORN;
   if (!slice_starts_with(magic, SLICE_LIT("XL2 "))) return "it is not in the format of xl.meta";
   const bool is_first = slice_eq(magic, SLICE_LIT("XL2 1   "));
   const unsigned minor = is_first ? 0 : magic.data[6] | (unsigned)magic.data[7] << 8;
   if (!is_first && (magic.data[4] != 1 || magic.data[5] != 0 || minor > 3)) return TOO_NEW;
   const struct slice body = is_first ? msgpack_skip(&in) : msgpack_bytes(&in);
   const int64_t checksum = minor >= 2 ? msgpack_int(&in) : 0;
-  if (in.failed) return "it is truncated";
+  if (in.failed) return MINIO_TORN;
   if (minor >= 2 && checksum != body_checksum(body)) return "it fails its checksum";
   *ret_end = file.len - byte_reader_left(&in);
   return records_parse(body, minor == 3, list);

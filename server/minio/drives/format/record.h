@@ -22,6 +22,7 @@
 #define MINIO_BLOCK_BYTES_MAX (16u << 20)
 #define MINIO_ID_BYTES 37
 #define MINIO_INTERNAL "x-minio-internal-"
+#define MINIO_TORN "it is truncated" /* as by a kill or a power cut during its write */
 
 enum minio_type { MINIO_OBJECT = 1, MINIO_MARKER, MINIO_LEGACY };
 
@@ -36,6 +37,7 @@ struct minio_shard {
   uint8_t index;    /* from 0. A record has the one that it states; see minio_record_shard. */
   bool misnumbered; /* The record states another index. */
   bool prefers_inline;
+  bool is_gone; /* The drive has neither inline data nor the data directory. */
   struct id128 data_dir;
   uint64_t inline_offset;    /* in xl.meta; 0: there is no inline data */
   struct slice inline_bytes; /* empty unless the key keeps that xl.meta in memory */
@@ -71,6 +73,10 @@ struct slice minio_attr(const struct minio_record *r, const char *name);
 struct minio_shard minio_record_shard(const struct minio_record *r, unsigned drive);
 /* Returns true if the bytes have moved to a remote tier. */
 bool minio_record_is_tiered(const struct minio_record *r);
+
+static inline bool minio_record_has_shards(const struct minio_record *r) {
+  return r->stored_size && !minio_record_is_tiered(r);
+}
 
 /* These convert between an id and a UUID with dashes, or "null". */
 void minio_id_format(const struct id128 *id, char out[MINIO_ID_BYTES]);

@@ -8,12 +8,22 @@
 struct ballot {
   const struct minio_record *record;
   unsigned drive;
-  uint64_t content, metadata; /* hashes; the second includes the first */
+  uint64_t content, metadata, lock; /* hashes */
 };
 
+/* The ballots for one id, at most one of each drive and in the order of the drives. */
+struct poll {
+  struct ballot ballots[MINIO_SHARDS_MAX];
+  unsigned count, half, unknown;
+};
+
+/* The code of an empty object says nothing about it, and may differ between sound drives. */
 static uint64_t content_hash(const struct minio_record *r) {
-  const uint64_t numbers[] = {r->type, r->stored_size, r->k, r->m, r->block_size};
-  uint64_t hash = key_hash(slice_of(numbers, sizeof numbers), 0);
+  const struct slice etag = minio_attr(r, "etag");
+  const uint64_t numbers[] = {r->stored_size, r->k, r->m, r->block_size};
+  uint64_t hash = etag.len ? key_hash(etag, r->type) : r->type;
+  if (r->stored_size == 0) return hash;
+  hash = key_hash(slice_of(numbers, sizeof numbers), hash);
   for (unsigned i = 0; i < r->part_count; i++) {
     const uint64_t part[] = {r->parts[i].number, r->parts[i].stored_size};
     hash = key_hash(slice_of(part, sizeof part), hash);
@@ -25,62 +35,86 @@ static bool name_begins(struct slice name, const char *prefix) {
   return http_slice_is(slice_of(name.data, MIN(name.len, strlen(prefix))), prefix);
 }
 
-/* MinIO's notes on healing, inlining and replication may differ between sound drives. */
-static bool attr_matters(struct slice name) {
-  static const char *const used[] = {
-      MINIO_INTERNAL "actual-size",  MINIO_INTERNAL "compression",
-      MINIO_INTERNAL "crc",          MINIO_INTERNAL "encrypted-",
-      MINIO_INTERNAL "server-side-", MINIO_INTERNAL "transition-status"};
-  if (!name_begins(name, "x-minio-")) return !name_begins(name, "x-amz-replication-");
-  for (size_t i = 0; i < ARRAY_LEN(used); i++)
-    if (name_begins(name, used[i])) return true;
-  return false;
-}
-
-/* Each drive has the attributes in another order, so their hashes are added. */
+/* Each drive has the attributes in another order, so their hashes are added. MinIO's notes on
+ * healing, inlining and replication may differ between sound drives. */
 static struct ballot ballot_of(const struct minio_record *r, unsigned drive) {
   struct ballot b = {r, drive, content_hash(r)};
-  b.metadata = b.content;
-  for (unsigned i = 0; r->type == MINIO_OBJECT && i < r->attr_count; i++)
-    if (attr_matters(r->attrs[i].name))
-      b.metadata += key_hash(r->attrs[i].value, key_hash(r->attrs[i].name, 0));
+  for (const struct minio_attr *a = r->attrs; a < r->attrs + r->attr_count; a++) {
+    if (r->type != MINIO_OBJECT || name_begins(a->name, "x-minio-") ||
+        name_begins(a->name, "x-amz-replication-"))
+      continue;
+    const uint64_t hash = key_hash(a->value, key_hash(a->name, 0));
+    b.metadata += hash;
+    if (name_begins(a->name, "x-amz-object-lock-")) b.lock += hash;
+  }
   return b;
 }
 
 static int ballot_cmp(const void *a, const void *b) {
-  const struct minio_record *x = ((const struct ballot *)a)->record;
-  const struct minio_record *y = ((const struct ballot *)b)->record;
-  if (x->time_ns != y->time_ns) return x->time_ns < y->time_ns ? 1 : -1;
-  return memcmp(&x->id, &y->id, sizeof x->id);
+  const struct ballot *x = a, *y = b;
+  const int order = memcmp(&x->record->id, &y->record->id, sizeof x->record->id);
+  if (order || x->drive != y->drive) return order ? order : (int)x->drive - (int)y->drive;
+  return (int)x->record->position - (int)y->record->position;
 }
 
-/* `ballots` has at most one ballot of each drive. */
-static struct minio_vote tally(const struct ballot *ballots, unsigned count, unsigned width,
-                               unsigned unknown) {
-  struct minio_vote vote = {MINIO_UNDECIDED};
-  const struct ballot *best = ballots;
-  bool tied = false;
-  for (const struct ballot *b = ballots; b < ballots + count; b++) {
-    unsigned same = 0;
-    for (unsigned i = 0; i < count; i++) same += ballots[i].metadata == b->metadata;
-    tied |= same == vote.agreeing && b->metadata != best->metadata;
-    if (same <= vote.agreeing) continue;
-    best = b;
-    vote.agreeing = same;
-    tied = false;
-  }
-  for (const struct ballot *b = ballots; b < ballots + count; b++) {
-    if (b->content != best->content) continue;
+/* Counts the drives that have the contents of `first`, with its time unless `any_time` is set. */
+static struct minio_vote tally(const struct poll *p, const struct ballot *first, bool any_time) {
+  const struct minio_record *r = first->record;
+  struct minio_vote vote = {MINIO_REMNANT, r};
+  unsigned other_metadata = 0, other_lock = 0;
+  for (const struct ballot *b = p->ballots; b < p->ballots + p->count; b++) {
+    if (b->content != first->content || (!any_time && b->record->time_ns != r->time_ns)) continue;
+    vote.agreeing++;
+    other_metadata += b->metadata != first->metadata;
+    other_lock += b->lock != first->lock;
+    if (b->record->shard.is_gone) continue;
     vote.shards[vote.shard_count++] = minio_record_shard(b->record, b->drive);
   }
-  const struct minio_record *r = vote.record = best->record;
-  const unsigned half = width - width / 2;
-  const unsigned needed = r->stored_size && !minio_record_is_tiered(r) ? r->k : half;
-  if (!tied && vote.agreeing >= half && vote.shard_count >= needed)
+  vote.metadata_is_disputed = 2 * other_metadata >= vote.agreeing;
+  vote.lock_is_disputed = 2 * other_lock >= vote.agreeing;
+  if (vote.agreeing >= p->half && (!minio_record_has_shards(r) || vote.shard_count >= r->k))
     vote.verdict = MINIO_AGREED;
-  else if (count + unknown < half)
-    vote.verdict = MINIO_REMNANT;
+  else if (p->unknown && vote.agreeing + p->unknown >= p->half)
+    vote.verdict = MINIO_UNDECIDED;
   return vote;
+}
+
+static bool vote_beats(const struct minio_vote *a, const struct minio_vote *b) {
+  if (a->verdict != b->verdict) return a->verdict < b->verdict;
+  return a->record->time_ns > b->record->time_ns;
+}
+
+/* An unfinished copy onto itself leaves the same shards under two times. If neither time has
+ * enough of them, MinIO goes by the ETag. It finds a "null" version only if one time has half. */
+static bool etag_decides(const struct poll *p, unsigned agreeing_max, struct minio_vote *ret_vote) {
+  if (id128_is_zero(&p->ballots->record->id) && agreeing_max < p->half) return false;
+  for (const struct ballot *b = p->ballots; b < p->ballots + p->count; b++) {
+    const struct minio_vote vote = tally(p, b, true);
+    if (vote.verdict != MINIO_AGREED || !minio_attr(b->record, "etag").len) continue;
+    *ret_vote = vote;
+    return true;
+  }
+  return false;
+}
+
+static void poll_decide(const struct poll *p, void (*each)(void *arg, const struct minio_vote *),
+                        void *arg) {
+  struct minio_vote best = tally(p, p->ballots, false), newest = best;
+  unsigned agreeing_max = best.agreeing;
+  for (unsigned i = 1; i < p->count && agreeing_max < p->count; i++) {
+    const struct minio_vote vote = tally(p, &p->ballots[i], false);
+    agreeing_max = MAX(agreeing_max, vote.agreeing);
+    if (vote_beats(&vote, &best)) best = vote;
+    if (vote.record->time_ns > newest.record->time_ns) newest = vote;
+  }
+  if (best.verdict != MINIO_AGREED) {
+    etag_decides(p, agreeing_max, &best);
+  } else if (newest.record->time_ns > best.record->time_ns) {
+    /* A write is acknowledged only once it has replaced more than half of the records. */
+    newest.verdict = MINIO_REMNANT;
+    each(arg, &newest);
+  }
+  each(arg, &best);
 }
 
 void minio_vote(const struct minio_records drives[], unsigned width, unsigned unknown,
@@ -92,15 +126,10 @@ void minio_vote(const struct minio_records drives[], unsigned width, unsigned un
     for (size_t i = 0; i < drives[d].count; i++) all[filled++] = ballot_of(&drives[d].items[i], d);
   qsort(all, filled, sizeof *all, ballot_cmp);
   for (size_t at = 0; at < filled;) {
-    struct ballot group[MINIO_SHARDS_MAX];
-    unsigned count = 1;
-    group[0] = all[at];
-    for (uint32_t seen = 1u << all[at++].drive; at < filled && ballot_cmp(group, &all[at]) == 0;
-         at++) {
-      if (!(seen >> all[at].drive & 1)) group[count++] = all[at];
-      seen |= 1u << all[at].drive;
-    }
-    const struct minio_vote vote = tally(group, count, width, unknown);
-    each(arg, &vote);
+    struct poll p = {{all[at]}, 1, width - width / 2, unknown};
+    const struct id128 *id = &all[at].record->id;
+    while (++at < filled && memcmp(&all[at].record->id, id, sizeof *id) == 0)
+      if (all[at].drive != all[at - 1].drive) p.ballots[p.count++] = all[at];
+    poll_decide(&p, each, arg);
   }
 }

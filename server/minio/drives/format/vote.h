@@ -1,7 +1,8 @@
-/* vote.h: decides from the records of one erasure set which versions of a key exist.
+/* vote.h: decides from the records of one erasure set which versions of a key MinIO would serve.
  *
- * Drives differ after outages and failed writes, so one drive proves nothing. An object needs k
- * drives that agree, and a version without shards needs half of the set. */
+ * Drives differ after outages and failed writes, so one drive proves nothing. A version needs half
+ * of the set with the same time and contents, and k shards if it has any. Of two such states of
+ * one id, the newer wins. Tags and locks are not voted on: MinIO takes the first drive's. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_FORMAT_VOTE_H
 #define KOFN_SERVER_MINIO_DRIVES_FORMAT_VOTE_H
 
@@ -10,17 +11,19 @@
 struct minio_vote {
   enum {
     MINIO_AGREED,
-    MINIO_UNDECIDED,
-    MINIO_REMNANT, /* Most drives of the set are readable and do not have it. */
+    MINIO_UNDECIDED, /* It depends on drives that are missing or unreadable. */
+    MINIO_REMNANT,   /* MinIO would not serve it, whatever those drives have. */
   } verdict;
-  const struct minio_record *record; /* with the most common metadata */
+  const struct minio_record *record; /* of the first drive that agrees */
   unsigned agreeing;
-  struct minio_shard shards[MINIO_SHARDS_MAX]; /* also of drives whose metadata is stale */
+  struct minio_shard shards[MINIO_SHARDS_MAX]; /* without those that are gone */
   unsigned shard_count;
+  /* At least half of the drives that agree have other metadata, or another lock, than `record`. */
+  bool metadata_is_disputed, lock_is_disputed;
 };
 
-/* Calls `each` for every pair of id and time, newest first. Of the set's `width` drives,
- * `unknown` are missing or unreadable, and have empty lists. */
+/* Calls `each` once for every id, and before that for an unfinished overwrite of it. Of the set's
+ * `width` drives, `unknown` are missing or unreadable, and have empty lists. */
 void minio_vote(const struct minio_records drives[], unsigned width, unsigned unknown,
                 void (*each)(void *arg, const struct minio_vote *vote), void *arg);
 

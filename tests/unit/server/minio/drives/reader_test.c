@@ -4,39 +4,67 @@
 #include "server/minio/drives/format/vote.h"
 #include "server/minio/drives/sorter.h"
 
-static void vote_keep(void *kept, const struct minio_vote *vote) {
-  *(struct minio_vote *)kept = *vote;
+struct outcome {
+  unsigned verdict, remnants;
+  char winner;
+};
+
+static void vote_keep(void *arg, const struct minio_vote *vote) {
+  struct outcome *o = arg;
+  o->verdict = vote->verdict;
+  o->winner = (char)vote->record->attrs->value.data[0];
+  o->remnants += vote->verdict == MINIO_REMNANT;
 }
 
-/* A letter is a drive's tag of the version, '-' a drive without the version, and '?' a missing
- * drive. A k of 0 makes it a delete marker. */
-Test(vote, needs_enough_drives_that_agree) {
+/* Each letter is a drive's record of the version "null", and also its tag:
+ *   a, b  one write with two tags     c  a later copy onto itself     n, o  later overwrites
+ *   g     like a, without its shard   -  no record                    ?     a missing drive
+ * A k of 0 makes it a delete marker. */
+static struct minio_record record_of(const char *c, unsigned k, struct minio_attr attrs[2]) {
+  attrs[0] = (struct minio_attr){SLICE_LIT("X-Amz-Tagging"), slice_of(c, 1)};
+  attrs[1] = (struct minio_attr){SLICE_LIT("etag"), slice_of(*c >= 'n' ? c : "a", k > 0)};
+  return (struct minio_record){k ? MINIO_OBJECT : MINIO_MARKER,
+                               .time_ns = strchr("cno", *c) ? (uint64_t)*c : 1,
+                               .stored_size = k,
+                               .k = k,
+                               .shard.is_gone = *c == 'g',
+                               .attrs = attrs,
+                               .attr_count = 2};
+}
+
+Test(vote, decides_as_minio_does) {
   static const struct {
     const char *drives;
-    unsigned k, verdict;
-  } cases[] = {
-      {"a", 1, MINIO_AGREED},        {"?a?a", 2, MINIO_AGREED},    {"aa--", 2, MINIO_AGREED},
-      {"baaa", 2, MINIO_AGREED},     {"baaa", 4, MINIO_AGREED},    {"aabb", 2, MINIO_UNDECIDED},
-      {"?a?b", 2, MINIO_UNDECIDED},  {"a?--", 2, MINIO_UNDECIDED}, {"aa--", 3, MINIO_UNDECIDED},
-      {"a---", 2, MINIO_REMNANT},    {"aa---", 3, MINIO_REMNANT},  {"aaa--", 0, MINIO_AGREED},
-      {"aa?--", 0, MINIO_UNDECIDED}, {"a?---", 0, MINIO_REMNANT}};
+    unsigned k;
+    struct outcome expected;
+  } cases[] = {{"a", 1, {MINIO_AGREED, 0, 'a'}},        {"?a?a", 2, {MINIO_AGREED, 0, 'a'}},
+               {"aa--", 2, {MINIO_AGREED, 0, 'a'}},     {"aaa--", 0, {MINIO_AGREED, 0, 'a'}},
+               {"baaa", 2, {MINIO_AGREED, 0, 'b'}},     {"aabb", 4, {MINIO_AGREED, 0, 'a'}},
+               {"?a?b", 2, {MINIO_AGREED, 0, 'a'}},     {"aann", 2, {MINIO_AGREED, 0, 'n'}},
+               {"naaa", 2, {MINIO_AGREED, 1, 'a'}},     {"annn", 3, {MINIO_AGREED, 0, 'n'}},
+               {"naa?", 2, {MINIO_AGREED, 1, 'a'}},     {"aacc", 3, {MINIO_AGREED, 0, 'a'}},
+               {"aggb", 2, {MINIO_AGREED, 0, 'a'}},     {"a?--", 2, {MINIO_UNDECIDED, 0, 'a'}},
+               {"aa?--", 0, {MINIO_UNDECIDED, 0, 'a'}}, {"an??", 2, {MINIO_UNDECIDED, 0, 'n'}},
+               {"agg?", 2, {MINIO_UNDECIDED, 0, 'a'}},  {"aa--", 3, {MINIO_REMNANT, 1, 'a'}},
+               {"a---", 2, {MINIO_REMNANT, 1, 'a'}},    {"aa---", 3, {MINIO_REMNANT, 1, 'a'}},
+               {"a?---", 0, {MINIO_REMNANT, 1, 'a'}},   {"aann", 3, {MINIO_REMNANT, 1, 'n'}},
+               {"ano-", 2, {MINIO_REMNANT, 1, 'o'}},    {"ac--", 2, {MINIO_REMNANT, 1, 'c'}},
+               {"g", 1, {MINIO_REMNANT, 1, 'g'}},       {"aggg", 2, {MINIO_REMNANT, 1, 'a'}}};
   for (size_t n = 0; n < ARRAY_LEN(cases); n++) {
     struct minio_records lists[5];
     struct minio_record records[5];
-    struct minio_attr tags[5];
-    struct minio_vote vote = {0};
+    struct minio_attr attrs[5][2];
+    struct outcome got = {0};
     unsigned width = 0, unknown = 0;
     for (const char *c = cases[n].drives; *c; c++, width++) {
-      tags[width] = (struct minio_attr){SLICE_LIT("X-Amz-Tagging"), slice_of(c, 1)};
-      records[width] =
-          (struct minio_record){cases[n].k ? MINIO_OBJECT : MINIO_MARKER, .stored_size = cases[n].k,
-                                .k = cases[n].k, .attrs = &tags[width], .attr_count = 1};
+      records[width] = record_of(c, cases[n].k, attrs[width]);
       lists[width] = (struct minio_records){&records[width], *c >= 'a'};
       unknown += *c == '?';
     }
-    minio_vote(lists, width, unknown, vote_keep, &vote);
-    cr_assert_eq(vote.verdict, cases[n].verdict, "case %zu", n);
-    if (vote.verdict == MINIO_AGREED) cr_assert_eq(vote.record->attrs->value.data[0], 'a');
+    minio_vote(lists, width, unknown, vote_keep, &got);
+    cr_expect_eq(got.verdict, cases[n].expected.verdict, "%s", cases[n].drives);
+    cr_expect_eq(got.remnants, cases[n].expected.remnants, "%s", cases[n].drives);
+    cr_expect_eq(got.winner, cases[n].expected.winner, "%s", cases[n].drives);
   }
 }
 
