@@ -364,6 +364,7 @@ static _waits_ enum outcome object_check(struct transfer *t) {
   const bool same_etag = exact && slice_eq(fact(&t->source, "etag"), fact(&t->target, "etag"));
   if (outcome && !(outcome == OUTCOME_DIFFERS && same_etag)) return outcome;
   const enum outcome of_bytes = bytes_compare(t);
+  t->bytes_differ = of_bytes == OUTCOME_DIFFERS;
   return of_bytes ? of_bytes : outcome;
 }
 

@@ -69,13 +69,22 @@ _waits_ void copy_report_once(struct copy *copy, enum copy_finding_kind kind, co
   finding_report(copy, (struct copy_finding){kind, SLICE_LIT(""), SLICE_LIT(""), words});
 }
 
+static bool transfer_had_arrived(const struct transfer *t) {
+  const struct copy_version *v = t->source.listed;
+  if (!t->copy->had_arrived) return false;
+  if (!v && !t->target.listed) v = versions_newest(t->plan->source);
+  return v && t->copy->had_arrived(t->copy, &(struct copy_candidate){t->source.key, v->id,
+                                                                     v->time_ms, .etag = v->etag});
+}
+
 _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const char *words) {
   const enum copy_finding_kind kind = finding_kind(outcome);
   t->report->has_finding |= kind != COPY_NOTE;
   t->report->failed |= kind == COPY_FAILED;
   t->report->unreachable |= outcome == OUTCOME_UNREACHABLE;
   finding_report(t->copy, (struct copy_finding){kind, t->source.key, t->source.id, words,
-                                                outcome == OUTCOME_DENIED});
+                                                outcome == OUTCOME_DENIED, transfer_had_arrived(t),
+                                                t->target.listed != NULL, t->bytes_differ});
 }
 
 /* ---- the survey ---- */

@@ -49,6 +49,9 @@ struct copy_finding {
   struct slice version_id; /* empty: the key as a whole */
   const char *words;       /* why, for a person; it may quote a store */
   bool denied;             /* COPY_FAILED: the target refuses it until an operator steps in. */
+  bool had_arrived;        /* The hook of that name knows the version, or the key's newest. */
+  bool has_copy;           /* The target lists the version. */
+  bool bytes_differ;       /* COPY_DIFFERS: The two have the same ETag, and other bytes. */
 };
 
 /* A version of the source, for a filter. */

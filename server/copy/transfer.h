@@ -75,6 +75,7 @@ struct transfer {
   bool without_tags, without_condition, in_even_parts, read_twice;
   bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
   bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
+  bool bytes_differ;   /* A comparison has found that. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };

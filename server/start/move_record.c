@@ -5,11 +5,12 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/base/alloc.h"
 
-#define RECORD_FILE "move.json"
+#define LATER_FORM "{s:b, s:b, s:I, s:O*, s:O*}"
 #define RECORD_FORM "{s:I, s:I, s:b, s:b, s:s, s:I, s:I, s:I, s:I, s:o, s:o, s:o}"
 #define SCRATCH_FILE "kofn.new"
 #define LOCK_TRIES 50 /* The children of a killed move take a moment to end. */
@@ -50,8 +51,9 @@ bool hash_set_has(const json_t *set, uint64_t hash) {
 }
 
 static void record_take_if_newer(const char *volume, struct move_record *newest) {
-  json_auto_t *doc =
-      json_load_file(path_in(volume, VOLUME_BESIDE_MINIO "/" RECORD_FILE).text, 0, NULL);
+  const struct path path = path_in(volume, VOLUME_BESIDE_MINIO "/" MOVE_RECORD_FILE);
+  json_auto_t *doc = json_load_file(path.text, 0, NULL);
+  struct stat st;
   struct move_record r = {0};
   int served, concluded;
   const char *code;
@@ -68,6 +70,12 @@ static void record_take_if_newer(const char *volume, struct move_record *newest)
   json_incref(r.stamps);
   json_incref(r.fingerprints);
   json_incref(r.buckets);
+  r.needs_recheck = !json_is_false(json_object_get(doc, "needs_recheck"));
+  r.state_is_lost = json_is_true(json_object_get(doc, "state_is_lost"));
+  r.served_ns = json_integer_value(json_object_get(doc, "served_ns"));
+  if (r.served_ns == 0 && stat(path.text, &st) == 0) r.served_ns = time_ns_of(st.st_mtim);
+  r.state = json_incref(json_object_get(doc, "state"));
+  r.refusal = json_incref(json_object_get(doc, "refusal"));
   move_record_free(newest);
   *newest = r;
 }
@@ -86,10 +94,13 @@ int move_record_store(const struct dirs *volumes, struct move_record *r) {
                                "minio_disk_bytes", r->minio_disk_bytes, "versions", r->versions,
                                "bytes", r->bytes, "stamps", json_incref(r->stamps), "fingerprints",
                                json_incref(r->fingerprints), "buckets", json_incref(r->buckets));
+  json_object_update_new(doc, json_pack(LATER_FORM, "needs_recheck", r->needs_recheck,
+                                        "state_is_lost", r->state_is_lost, "served_ns",
+                                        r->served_ns, "state", r->state, "refusal", r->refusal));
   int result = -ENOENT;
   for (unsigned i = 0; i < volumes->count; i++) {
-    const int err =
-        json_file_replace(path_in(volumes->paths[i], VOLUME_BESIDE_MINIO).text, RECORD_FILE, doc);
+    const int err = json_file_replace(path_in(volumes->paths[i], VOLUME_BESIDE_MINIO).text,
+                                      MOVE_RECORD_FILE, doc);
     if (result < 0) result = err;
   }
   return result;
@@ -99,6 +110,8 @@ void move_record_free(struct move_record *r) {
   json_decref(TAKE(r->stamps));
   json_decref(TAKE(r->fingerprints));
   json_decref(TAKE(r->buckets));
+  json_decref(TAKE(r->state));
+  json_decref(TAKE(r->refusal));
 }
 
 int move_lock(const struct dirs *volumes) {

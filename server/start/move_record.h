@@ -6,10 +6,12 @@
 #define KOFN_SERVER_START_MOVE_RECORD_H
 
 #include <jansson.h>
+#include <time.h>
 
 #include "server/start/volumes.h"
 
-#define MOVE_CODE_LEN 8
+#define MOVE_CODE_LEN 14
+#define MOVE_RECORD_FILE "move.json"
 
 struct move_record {
   json_int_t serial; /* 0: no volume has a record */
@@ -23,6 +25,13 @@ struct move_record {
   json_int_t versions, bytes;    /* that MinIO had at the last complete attempt */
   json_t *stamps, *fingerprints; /* sets of the hashes of minio_files.h, one for each volume */
   json_t *buckets;               /* the set of those that have been copied */
+
+  /* Release 0.4.0 has written none of these. */
+  bool needs_recheck;   /* The drives may have bytes that it has decoded wrongly. */
+  bool state_is_lost;   /* Nothing tells what clients have deleted from what was never copied. */
+  json_int_t served_ns; /* when kofn last began to serve after an attempt */
+  json_t *state;        /* the import's files, each with the hash of its contents; may be NULL */
+  json_t *refusal;      /* why the last attempt did not serve, or NULL */
 };
 
 /* Gives an empty record with a new id if no volume has a readable one. */
@@ -40,5 +49,9 @@ int move_lock(const struct dirs *volumes);
 /* Replaces a file atomically and durably. */
 _must_check_ int json_file_replace(const char *dir, const char *name, const json_t *doc);
 int file_system_sync(const char *dir);
+
+static inline json_int_t time_ns_of(struct timespec t) {
+  return (json_int_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
 
 #endif

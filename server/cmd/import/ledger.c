@@ -14,7 +14,7 @@
 #define PAGE_HASHES 512
 #define TABLES_MAX 16
 
-static int hash_of(const struct copy_candidate *v, uint8_t ret_sum[SHA256_LEN]) {
+static int hash_of(uint8_t mark, const struct copy_candidate *v, uint8_t ret_sum[SHA256_LEN]) {
   const struct slice texts[] = {v->key, v->version_id, v->etag};
   uint8_t number[8];
   struct digest d;
@@ -26,15 +26,17 @@ static int hash_of(const struct copy_candidate *v, uint8_t ret_sum[SHA256_LEN]) 
   }
   store_be64(number, v->time_ms);
   digest_update(&d, number, sizeof number);
+  if (mark != LEDGER_ARRIVED) digest_update(&d, &mark, sizeof mark);
   digest_end(&d, ret_sum);
   return 0;
 }
 
 /* Returns 1 if the version was there already, or else 0. */
-static int ledger_find(int fd, const struct copy_candidate *version, bool adds) {
+static int ledger_find(int fd, enum ledger_mark mark, const struct copy_candidate *version,
+                       bool adds) {
   uint8_t sum[SHA256_LEN];
   uint64_t hash, first = 0;
-  const int err = hash_of(version, sum);
+  const int err = hash_of((uint8_t)mark, version, sum);
   if (err < 0) return err;
   sum[0] |= 1;
   memcpy(&hash, sum, sizeof hash);
@@ -53,8 +55,9 @@ static int ledger_find(int fd, const struct copy_candidate *version, bool adds) 
   return -EFBIG;
 }
 
-static bool ledger_visit(struct ledger *l, const struct copy_candidate *version, bool adds) {
-  const int found = l->err ? l->err : ledger_find(l->fd, version, adds);
+static bool ledger_visit(struct ledger *l, enum ledger_mark mark,
+                         const struct copy_candidate *version, bool adds) {
+  const int found = l->err ? l->err : ledger_find(l->fd, mark, version, adds);
   l->err = MIN(found, 0);
   return found > 0;
 }
@@ -70,9 +73,18 @@ void ledger_close(struct ledger *l) {
 }
 
 bool ledger_has(struct ledger *l, const struct copy_candidate *version) {
-  return ledger_visit(l, version, false);
+  return ledger_visit(l, LEDGER_ARRIVED, version, false);
 }
 
 void ledger_add(struct ledger *l, const struct copy_candidate *version) {
-  (void)ledger_visit(l, version, true);
+  ledger_mark(l, LEDGER_ARRIVED, version);
+}
+
+bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
+                      const struct copy_candidate *version) {
+  return ledger_visit(l, mark, version, false);
+}
+
+void ledger_mark(struct ledger *l, enum ledger_mark mark, const struct copy_candidate *version) {
+  (void)ledger_visit(l, mark, version, true);
 }

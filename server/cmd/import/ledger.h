@@ -18,4 +18,16 @@ void ledger_close(struct ledger *l);
 bool ledger_has(struct ledger *l, const struct copy_candidate *version);
 void ledger_add(struct ledger *l, const struct copy_candidate *version);
 
+/* Each mark is a set of its own in the same file. The numbers are stored. */
+enum ledger_mark {
+  LEDGER_ARRIVED, /* the set of the two calls above */
+  LEDGER_DOUBTED, /* Release 0.4.0 may have copied wrong bytes, and they were not corrected. */
+  /* These belong to `kofn minio remove`, and have a path in place of the key. */
+  LEDGER_REMOVABLE,
+  LEDGER_KEPT,
+};
+bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
+                      const struct copy_candidate *version);
+void ledger_mark(struct ledger *l, enum ledger_mark mark, const struct copy_candidate *version);
+
 #endif

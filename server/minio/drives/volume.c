@@ -102,6 +102,7 @@ static int processes_check(const struct minio_volume *v, struct config_error *e)
 }
 
 int minio_volume_check_unchanged(const struct minio_volume *v, struct config_error *e) {
+  if (v->flags & MINIO_MAY_RUN) return 0;
   for (const struct minio_set *s = v->sets; s < v->sets + v->set_count; s++)
     for (const struct minio_drive *d = s->drives; d < s->drives + s->width; d++)
       if (d->path && minio_drive_stamp(d) != d->stamp)
@@ -152,7 +153,7 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
   const int err =
       fd < 0 ? fd : minio_drive_read_json(&(struct minio_drive){.fd = fd}, FORMAT_FILE, &doc);
   const bool is_retired = slice_eq(minio_json_text(doc, "format"), SLICE_LIT(MINIO_FORMAT_REMOVED));
-  if (is_retired && !(v->flags & MINIO_PARTLY_REMOVED))
+  if (is_retired && !(v->flags & (MINIO_PARTLY_REMOVED | MINIO_RETIRED)))
     return minio_fail(
         e, ERR_REFUSED,
         "`kofn minio remove` has removed MinIO's files from %s, so it is no longer a source", dir);
@@ -214,8 +215,9 @@ int minio_volume_open(char *const dirs[], unsigned count, unsigned flags,
   for (size_t i = 0; i < ARRAY_LEN(v->notices); i++) v->notices[i] = json_object();
   for (unsigned i = 0; err == 0 && i < count; i++) err = drive_add(v, pools, dirs[i], &skipped, e);
   if (err == 0) err = sets_check(v, skipped.text, e);
-  if (err == 0) err = processes_check(v, e);
-  if (err == 0 && !(flags & MINIO_PARTLY_REMOVED)) err = pools_check(v, json_object_size(pools), e);
+  if (err == 0 && !(flags & MINIO_MAY_RUN)) err = processes_check(v, e);
+  if (err == 0 && !(flags & (MINIO_PARTLY_REMOVED | MINIO_RETIRED)))
+    err = pools_check(v, json_object_size(pools), e);
   if (err == 0 && flags & MINIO_ONLY_DRIVES && count > minio_volume_drive_count(v))
     err = minio_fail(
         e, ERR_REFUSED,

@@ -26,6 +26,8 @@ enum minio_open_flags {
   MINIO_ONLY_DRIVES = 2,     /* A directory that is no drive must stand for a missing one. */
   /* A removal was interrupted. Its mark is accepted, and what is no longer readable is left out. */
   MINIO_PARTLY_REMOVED = 4,
+  MINIO_RETIRED = 8,         /* The removal's mark is accepted, and nothing is left out. */
+  MINIO_MAY_RUN = 16,        /* A MinIO may be running, so the result is only an estimate. */
   MINIO_TORN_IS_DAMAGE = 64, /* A torn xl.meta counts as unreadable, and not as absent. */
 };
 

@@ -1,0 +1,32 @@
+/* state.h: what the import of a move has copied: a ledger for each bucket, and the base of the
+ * users and settings. It tells what clients have deleted from what was never migrated.
+ *
+ * The import works on its files in STATE_DIR/kofn, which lies on one drive. Before clients can change
+ * anything, every volume gets a copy of them in DIR/.kofn/move, and the record gets their hashes. */
+#ifndef KOFN_SERVER_CMD_SERVER_STATE_H
+#define KOFN_SERVER_CMD_SERVER_STATE_H
+
+#include "server/cmd/import/ledger.h"
+#include "server/minio/drives/key.h"
+#include "server/start/move_record.h"
+
+bool move_state_exists(const char *state_dir);
+/* The ledger goes by the bucket's name, so it outlasts a bucket that clients delete and create
+ * again. l->err is -ENOENT unless the state exists. */
+void move_ledger_open(const char *state_dir, const char *bucket, struct ledger *l);
+/* Returns the version as the import has put it into a ledger. It borrows from both arguments. */
+struct copy_candidate move_candidate(const struct minio_key *key, const struct minio_version *v);
+
+/* Brings the record's files into `state_dir`, unless that has them or newer ones. Returns -ENOENT
+ * if they are lost. */
+_must_check_ int move_state_restore(const struct dirs *volumes, const struct move_record *r,
+                                    const char *state_dir);
+/* Copies the files to every volume, and then stores the record. One volume must succeed. */
+_must_check_ int move_state_store(const struct dirs *volumes, struct move_record *r,
+                                  const char *state_dir);
+/* Returns false if a volume lacks the record or one of its files, as a new disk does. */
+bool move_state_is_everywhere(const struct dirs *volumes, const struct move_record *r);
+/* Removes the files from `state_dir`. */
+void move_state_discard(const char *state_dir);
+
+#endif
