@@ -27,6 +27,9 @@ struct host_fronts {
   _Atomic bool *private_ready;
   json_t *minio_files;   /* for the status, or NULL; only worker 0 uses it */
   struct reload *reload; /* NULL: the host never reloads */
+  /* If it is set, worker 0 runs this in a fiber once it serves. A stop cancels the fiber. */
+  void (*serving)(void *arg, struct http_server *s3);
+  void *serving_arg;
 };
 
 struct host {

@@ -259,7 +259,9 @@ static _waits_ void worker_main(void *arg) {
   struct worker_run *run = arg;
   struct worker *w = run->worker;
   if (run->started == 0) {
+    const struct host_fronts *fronts = &w->host->fronts;
     worker_hold_clients(w);
+    if (w->index == 0 && fronts->serving) fronts->serving(fronts->serving_arg, w->s3_server);
     fiber_sleep(FIBER_FOREVER);
   }
   fiber_shield(true);

@@ -7,6 +7,7 @@
  *   body.c    a request's body: pulled by the handler, or skipped
  *   out.c     the answer: head, body, sink
  *   inner.c   a request that a handler makes for its client, without a connection
+ *   relay.c   a request that another process answers
  *
  *   socket -> http_conn_turn: deliver a callback | parse a head -> handler | finish an answer
  *
@@ -138,6 +139,7 @@ struct http_conn {
   bool has_peer_uid;
   bool trusted;   /* its headers may say who asks */
   bool throttled; /* its address opens connections too fast */
+  bool relayed;   /* it carries one request from another process (relay.h) */
   bool handle_closed, eof, reading, in_turn, overflow;
 };
 
@@ -194,6 +196,8 @@ const char *http_server_date(struct http_server *s);
 void http_server_wake(struct http_server *s, struct http_conn *conn);
 /* Hands the socket to the transport and serves the connection, or refuses it. */
 void http_conn_open(struct http_conn *conn, int fd);
+/* Serves a relayed request. Takes ownership of `fd`, unless it fails. */
+_must_check_ int http_server_adopt(struct http_server *s, int fd, const struct http_origin *origin);
 
 /* ---- preface.c ---- */
 /* Takes ownership of `fd`, unless it fails. */

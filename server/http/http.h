@@ -112,6 +112,8 @@ _must_check_ int http_server_listen(struct http_server *s, const char *address,
                                     const struct transport_ops *transport);
 /* Lets new connections wait for so long, in place of an earlier pause. */
 void http_server_pause(struct http_server *s, uint64_t ms);
+/* Closes its listening sockets, but no connection. */
+void http_server_leave_ports(struct http_server *s);
 /* Stops accepting, and closes each connection after an answer that says "Connection: close", or
  * when it has been idle for HTTP_NOTICE_MS. `drained` runs when none is left. */
 void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *arg);

@@ -72,6 +72,7 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
   ex->req.conn = conn;
   ex->req.body.ops = &http_body_ops;
   ex->req.origin = conn->origin;
+  ex->close_after = conn->relayed;
   if (!conn->origin.secure) { /* Otherwise the client's TLS has ended at a proxy. */
     ex->req.origin.tls_version = conn->transport.ops->tls_version(&conn->transport);
     ex->req.origin.secure = ex->req.origin.tls_version != 0;
@@ -166,10 +167,9 @@ void http_conn_open(struct http_conn *conn, int fd) {
     http_conn_start(conn);
 }
 
-static int on_connection(struct listener *l, int fd) {
-  struct http_port *port = container_of(l, struct http_port, listener);
-  struct http_server *s = port->server;
-  struct http_conn *conn = conn_new(s, port->transport);
+static int conn_accept(struct http_server *s, const struct transport_ops *transport, int fd,
+                       const struct http_origin *relayed) {
+  struct http_conn *conn = conn_new(s, transport);
   if (!conn) return -ENOMEM;
   /* Connections that wait to be told of their own limit take no other client's place. */
   unsigned served = s->conns_open - s->conns_throttled;
@@ -178,14 +178,24 @@ static int on_connection(struct listener *l, int fd) {
     return 0;
   }
   conn->overflow = served > s->limits.connections_max;
-  conn->origin = origin_of_socket(fd);
-  conn->trusted = ip_nets_contain(s->limits.trusted_proxies, &conn->origin.ip);
+  conn->relayed = relayed;
+  conn->origin = relayed ? *relayed : origin_of_socket(fd);
+  conn->trusted = !relayed && ip_nets_contain(s->limits.trusted_proxies, &conn->origin.ip);
   if (!s->sweep.armed) env_timer_start(s->env, &s->sweep, s->sweep_ms);
   if (!conn->trusted)
     http_conn_open(conn, fd);
   else if (http_preface_start(conn, fd) < 0)
     conn_reset(conn, fd);
   return 0;
+}
+
+static int on_connection(struct listener *l, int fd) {
+  struct http_port *port = container_of(l, struct http_port, listener);
+  return conn_accept(port->server, port->transport, fd, NULL);
+}
+
+int http_server_adopt(struct http_server *s, int fd, const struct http_origin *origin) {
+  return conn_accept(s, &transport_tcp, fd, origin);
 }
 
 static void on_sweep(struct env_timer *timer) {
@@ -292,6 +302,10 @@ void http_server_pause(struct http_server *s, uint64_t ms) {
   for (unsigned i = 0; i < s->port_count; i++) listener_pause(&s->ports[i].listener, ms);
 }
 
+void http_server_leave_ports(struct http_server *s) {
+  for (unsigned i = 0; i < s->port_count; i++) listener_close(&s->ports[i].listener);
+}
+
 void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *arg) {
   s->drained = drained;
   s->drained_arg = arg;
@@ -315,7 +329,7 @@ void http_server_free(struct http_server *s) {
   if (!s) return;
   assert(s->conns_open == 0);
   env_timer_stop(s->env, &s->sweep);
-  for (unsigned i = 0; i < s->port_count; i++) listener_close(&s->ports[i].listener);
+  http_server_leave_ports(s);
   uv_close((uv_handle_t *)&s->waker, on_waker_closed);
 }
 

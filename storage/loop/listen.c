@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -14,6 +15,16 @@
 #include "storage/loop/pacing.h"
 
 #define LISTEN_HOST_BYTES 256
+#define RESERVED_MAX 4
+
+static struct {
+  pthread_mutex_t lock;
+  unsigned count;
+  struct reservation {
+    const char *address;
+    int fd;
+  } list[RESERVED_MAX];
+} reserved = {PTHREAD_MUTEX_INITIALIZER};
 
 /* Translates an error of getaddrinfo into a kofn error. */
 static int resolve_error(int gai) {
@@ -79,10 +90,33 @@ int listen_probe(const char *address) {
   return 0;
 }
 
+void listen_reserve(const char *address) {
+  const int fd = reserved.count < RESERVED_MAX ? bind_address(address, false) : -1;
+  if (fd >= 0) reserved.list[reserved.count++] = (struct reservation){address, fd};
+}
+
+void listen_unreserve(void) {
+  while (reserved.count > 0) close(reserved.list[--reserved.count].fd);
+}
+
+/* The lock keeps other loops from binding until the reserved socket shares its port. */
+static int take_or_bind(const char *address, bool reuse_port) {
+  int fd = -1;
+  pthread_mutex_lock(&reserved.lock);
+  for (unsigned i = 0; i < reserved.count && fd < 0; i++) {
+    if (strcmp(reserved.list[i].address, address) != 0) continue;
+    fd = reserved.list[i].fd;
+    reserved.list[i] = reserved.list[--reserved.count];
+    if (reuse_port) set_option(fd, SOL_SOCKET, SO_REUSEPORT, 1);
+  }
+  pthread_mutex_unlock(&reserved.lock);
+  return fd < 0 ? bind_address(address, reuse_port) : fd;
+}
+
 int listen_open_alone(const char *address) {
-  return bind_address(address, false);
+  return take_or_bind(address, false);
 }
 
 int listen_open(const char *address) {
-  return bind_address(address, true);
+  return take_or_bind(address, true);
 }

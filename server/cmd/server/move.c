@@ -72,13 +72,6 @@ static int step_wait(struct attempt *a, struct child c, struct child *host) {
   return child_stop(&c, SIGTERM);
 }
 
-void move_release_ports(struct move *m) {
-  if (!m->placeholder) return;
-  kill(m->placeholder, SIGKILL);
-  while (waitpid(m->placeholder, NULL, 0) < 0 && errno == EINTR) continue;
-  m->placeholder = 0;
-}
-
 /* ---- the private host ---- */
 
 /* Returns a socket that keeps the port from being chosen twice. Without one the address stays
@@ -279,7 +272,7 @@ static int attempt_run_locked(struct attempt *a) {
       mmap(NULL, sizeof *a->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (a->shared == MAP_FAILED) alloc_checked(NULL);
   signal(SIGCHLD, SIG_DFL);
-  m->placeholder = child_start(a, "placeholder", placeholder_run).pid;
+  if (placeholder_prepare(m)) m->placeholder = child_start(a, "placeholder", placeholder_run).pid;
   supervisor_moving();
   int status = CMD_REFUSED;
   const int lock = move_lock(m->volumes);

@@ -13,6 +13,7 @@
 #include <sys/types.h>
 
 #include "server/cmd/cmd.h"
+#include "server/http/http.h"
 #include "server/start/move_record.h"
 #include "server/tls/tls.h"
 
@@ -26,13 +27,23 @@ struct move {
   int (*run_private_host)(struct move *m, _Atomic bool *ready);
 
   pid_t placeholder;
+  int channel[2]; /* between the parent and the placeholder */
   json_t *status; /* "minio_files" of the host's status, or NULL; the caller frees it */
 };
 
 /* Returns CMD_OK if the host may serve or *stop is set, and otherwise the exit status after a line
  * in the log. The process must not have started workers or opened drives yet. */
 _must_check_ int move_run(struct move *m);
-/* Frees the ports for the real host. It may be called at any time. */
-void move_release_ports(struct move *m);
+
+/* placeholder.c: the parent calls these in this order. Without a placeholder, the last three do
+ * nothing. */
+/* Opens the host's ports. Returns whether the placeholder can be started. */
+bool placeholder_prepare(struct move *m);
+/* Lets new connections wait for the real host, which is about to start. */
+void placeholder_pause(struct move *m);
+/* Serves the requests that the placeholder holds; see host_fronts.serving. */
+_waits_ void placeholder_relieve(void *move, struct http_server *s3);
+/* Lets it refuse the requests that it still holds, and waits for its end. */
+void placeholder_stop(struct move *m);
 
 #endif

@@ -227,10 +227,14 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   result = CMD_FAILED;
   if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
-  const struct host_fronts fronts = {
-      admin_handler, minio_takes,         console,
-      private_ready, server->move.status, private_ready ? NULL : server->reload};
-  if (!private_ready) move_release_ports(&server->move);
+  struct host_fronts fronts = {admin_handler, minio_takes, console, private_ready};
+  if (!private_ready) {
+    fronts.minio_files = server->move.status;
+    fronts.reload = server->reload;
+    fronts.serving = placeholder_relieve;
+    fronts.serving_arg = &server->move;
+    placeholder_pause(&server->move);
+  }
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
       host_run(s, cluster, cpu, capacity, tls, &fronts) == 0)
@@ -254,7 +258,7 @@ static int server_start(struct server *server) {
   int result = move_run(m);
   if (result == CMD_OK && !__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST))
     result = server_run(server, NULL);
-  move_release_ports(m);
+  placeholder_stop(m);
   json_decref(m->status);
   return result;
 }

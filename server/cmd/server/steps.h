@@ -27,7 +27,7 @@ struct attempt {
 
 /* Each of these is the whole work of a child, and returns its exit status. */
 typedef int step_fn(struct attempt *a);
-step_fn placeholder_run; /* placeholder.c: answers on the host's ports until it is killed */
+step_fn placeholder_run; /* placeholder.c: answers on the host's ports, and holds requests */
 step_fn transfer_count;  /* transfer.c: sets shared->counted */
 step_fn transfer_run;    /* transfer.c: imports, verifies, and stores the concluded record */
 
