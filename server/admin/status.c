@@ -311,6 +311,8 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   if (w->host->fronts.minio_files)
     json_object_set_new(doc, "minio_files", json_deep_copy(w->host->fronts.minio_files));
+  json_object_set_new(json_object_get(doc, "minio_files"), "changed",
+                      json_boolean(*w->host->fronts.minio_changed));
   status_work(w, health, &space, &m, doc);
   json_object_set_new(doc, "undecided", admin_undecided_json(w, health->poll));
   admin_status_add_deliveries(w, doc);

@@ -25,7 +25,9 @@ struct host_fronts {
   /* Only the private host of a move from MinIO's files has this, and sets it when it listens. It
    * runs no lifecycle rules, which would delete versions before they are verified. */
   _Atomic bool *private_ready;
-  json_t *minio_files;   /* for the status, or NULL; only worker 0 uses it */
+  json_t *minio_files; /* for the status, or NULL; only worker 0 uses it */
+  /* MinIO has written to its files since the migration (minio_watch.h). It is never NULL. */
+  const _Atomic bool *minio_changed;
   struct reload *reload; /* NULL: the host never reloads */
   /* If it is set, worker 0 runs this in a fiber once it serves. A stop cancels the fiber. */
   void (*serving)(void *arg, struct http_server *s3);

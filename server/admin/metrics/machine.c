@@ -146,4 +146,7 @@ void admin_machine_metrics(struct worker *w, struct byte_writer *out) {
   machine_process(w->host, out);
   machine_capacity(w->host, out);
   machine_clocks(w->objects.map, out);
+  metric_single(out, "kofn_minio_files_changed", "gauge",
+                "1 if MinIO has written to this host's volumes since the migration",
+                *w->host->fronts.minio_changed);
 }

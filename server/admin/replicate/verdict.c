@@ -1,4 +1,5 @@
-/* verdict.c: what the status says about data that must leave the cluster: copies and events.
+/* verdict.c: what the status says about data that must leave the cluster: copies and events,
+ * and about data that has not arrived: a restore, and late writes of MinIO.
  *
  * Their problems make a healthy cluster degraded. `storage_verdict` stays that of the drives alone,
  * for callers that ask whether the local data is safe. Readiness depends on neither. */
@@ -18,6 +19,8 @@
 struct remedy {
   const char *code, *action, *next;
 };
+static const struct remedy minio_changed = {
+    "minio_changed", "stop MinIO and restart kofn, which then migrates what is new"};
 static const struct remedy copy_failing = {"copy_failing", "fix the cause that is named by",
                                            "kofn replicate status"};
 static const struct remedy copy_lagging = {
@@ -37,7 +40,7 @@ static json_t *degrade(json_t *summary, const struct remedy *r, json_t *problem)
   if (strcmp(catalog_text(summary, "verdict"), "healthy") == 0)
     json_object_update_new(
         summary,
-        json_pack("{s:s, s:O, s:s, s:s, s:s, s:[{s:s, s:s, s:b}]}", "verdict", "degraded",
+        json_pack("{s:s, s:O, s:s, s:s, s:s?, s:[{s:s, s:s?, s:b}]}", "verdict", "degraded",
                   "problem", problem, "code", r->code, "action", r->action, "next", r->next,
                   "steps", "action", r->action, "next", r->next, "alternative", false));
   return problem;
@@ -169,6 +172,9 @@ _waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
   const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0 &&
                     object_layer_level(&w->objects) >= LEVEL_HOLDERS;
   json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
+  if (json_is_true(json_object_get(json_object_get(status, "minio_files"), "changed")))
+    json_decref(degrade(summary, &minio_changed,
+                        json_string("MinIO has written to its files since the migration")));
   if (asks && w->s3.config->remote_count) restore_judge(w, summary);
   if (asks && w->replicator && !watch_is_unused(&w->replicator->watch)) copies_refresh(w);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));

@@ -28,6 +28,7 @@
 #include "server/identity/users.h"
 #include "server/minio/minio.h"
 #include "server/start/minio_variables.h"
+#include "server/start/minio_watch.h"
 #include "server/start/start.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
@@ -196,6 +197,7 @@ struct server {
   struct move move; /* has the configuration, the map and the certificates of any start */
   const struct capacity *capacity;
   struct reload *reload;
+  struct minio_watch watch;
 };
 
 /* See struct host_fronts for `private_ready`. */
@@ -227,12 +229,14 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   result = CMD_FAILED;
   if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
-  struct host_fronts fronts = {admin_handler, minio_takes, console, private_ready};
+  struct host_fronts fronts = {admin_handler, minio_takes, console, private_ready,
+                               .minio_changed = &server->watch.changed};
   if (!private_ready) {
     fronts.minio_files = server->move.status;
     fronts.reload = server->reload;
     fronts.serving = placeholder_relieve;
     fronts.serving_arg = &server->move;
+    minio_watch_start(&server->watch, server->move.volumes, server->move.placeholder != 0);
     placeholder_pause(&server->move);
   }
   server_hold_signals();
@@ -259,6 +263,7 @@ static int server_start(struct server *server) {
   if (result == CMD_OK && !__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST))
     result = server_run(server, NULL);
   placeholder_stop(m);
+  minio_watch_stop(&server->watch);
   json_decref(m->status);
   return result;
 }

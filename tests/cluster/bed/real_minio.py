@@ -93,6 +93,7 @@ def started(work, ca_file=None, volumes=("data",), **env):
     minio = Minio(work, ca_file, env)
     server = subprocess.Popen(["minio", "server", "--quiet", "--address", f"127.0.0.1:{PORT}",
                                *(work / volume for volume in volumes)], env=minio.env)
+    minio.process = server
     try:
         eventually("MinIO starts", minio.is_up)
         yield minio

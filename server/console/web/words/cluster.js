@@ -13,6 +13,7 @@ export const clusterWords = {
       'data unavailable': 'Some data cannot be read.',
     },
     codes: {
+      minio_changed: 'MinIO has written to its files since the migration.',
       copy_failing: 'Replication is failing.',
       restore_unfinished: 'A restore has not finished.',
       copy_lagging: 'Replication is behind.',
