@@ -279,6 +279,7 @@ static _waits_ enum outcome upload_complete(struct multipart *u) {
   t->etag_is_false = u->verify != VERIFY_NOTHING && memcmp(md5, u->stated_md5, MD5_LEN) != 0;
   if (t->etag_is_false && !t->read_twice)
     return explain(OUTCOME_BAD_DIGEST, t->why, "its bytes do not match the source's ETag");
+  if (send_check_evidence(t)) return OUTCOME_BAD_DIGEST;
 
   REQUEST call = upload_request(u, 0);
   send_add_identity(t, &call, u->verify != VERIFY_PARTS || t->etag_is_false);

@@ -76,10 +76,14 @@ _waits_ void quirks_count_etag(struct transfer *t) {
     return;
   }
   /* A kofn checks what it reads, and has such ETags only from an earlier import. */
-  q->unchecked += !t->copy->replica && !t->rules->source.kofn && !send_checksum(t).value.data;
+  q->unchecked += !t->copy->replica && !t->rules->source.kofn && !t->rules->source.confirms &&
+                  !send_checksum(t).value.data;
   q->false_etags++;
   if (q->false_etags > MAX(FALSE_ETAGS_FEW, q->true_etags))
     t->source.store->lacks |= LACKS_TRUE_ETAGS;
+  else if (t->rules->source.confirms)
+    transfer_report(t, OUTCOME_NOTE,
+                    "its ETag is not the MD5 of its bytes; they were verified by other means");
   else
     transfer_report(t, OUTCOME_NOTE,
                     "its ETag is not the MD5 of its bytes, so the source makes other ETags or has "

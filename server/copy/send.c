@@ -156,6 +156,12 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
 
 /* ---- versions ---- */
 
+enum outcome send_check_evidence(struct transfer *t) {
+  if (!t->etag_is_false || !t->source.unproven) return OUTCOME_OK;
+  return explain(OUTCOME_BAD_DIGEST, t->why,
+                 "its bytes do not match the source's ETag, and no parity confirms them");
+}
+
 /* Reads the object an extra time, for its Content-MD5. */
 static _waits_ enum outcome md5_add(struct transfer *t, struct remote_call *call) {
   struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_MD5), NULL};
@@ -164,7 +170,7 @@ static _waits_ enum outcome md5_add(struct transfer *t, struct remote_call *call
   checksum_end(&sum, md5);
   request_add_md5(call, md5);
   t->etag_is_false = send_etag_digest(t, stated) && memcmp(md5, stated, MD5_LEN) != 0;
-  return outcome;
+  return outcome ? outcome : send_check_evidence(t);
 }
 
 static _waits_ enum outcome object_put(struct transfer *t) {
@@ -206,7 +212,8 @@ static _waits_ enum outcome marker_put(struct transfer *t) {
 }
 
 static _waits_ enum outcome send_once(struct transfer *t) {
-  t->is_conditional = false;
+  t->is_conditional = t->source.unproven = false;
+  t->source.doubts_etag = t->read_twice || t->source.store->lacks & LACKS_TRUE_ETAGS;
   enum outcome outcome = transfer_select(t, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS);
   if (!outcome) outcome = quirks_check_key(t);
   if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
@@ -215,7 +222,7 @@ static _waits_ enum outcome send_once(struct transfer *t) {
   if (outcome) return outcome;
   if (t->source.listed->marker) return marker_put(t);
   t->read_twice |= t->source.store->lacks & LACKS_TRUE_ETAGS && t->source.foreign_etag &&
-                   !send_checksum(t).value.data;
+                   t->source.doubts_etag && !send_checksum(t).value.data;
   const bool in_parts = etag_parts(fact(&t->source, "etag")) || t->source.size > PUT_BYTES_MAX;
   return in_parts ? multipart_send(t) : object_put(t);
 }

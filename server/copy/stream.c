@@ -127,6 +127,7 @@ static _waits_ enum outcome stream_run(struct stream *s, fiber_fn *consume) {
   /* A GET that has brought all its bytes is about to end, and its connection is worth keeping. */
   if (s->ring.filled < s->length) fiber_group_cancel(&s->ring.reader);
   fiber_join(&s->ring.reader);
+  s->t->source.unproven |= s->ring.unproven;
   free(s->ring.bytes);
   stream_leave(copy->state);
   return fiber_cancelled() ? explain(OUTCOME_FAILED, s->why, "%s", err_words(ERR_CANCELLED))

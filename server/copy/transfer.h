@@ -179,6 +179,8 @@ _waits_ enum outcome send_deletion(struct transfer *t);
 
 /* Returns true if the source's ETag follows from the bytes, and then gives its digest. */
 bool send_etag_digest(const struct transfer *t, uint8_t ret_md5[MD5_LEN]);
+/* Refuses bytes that neither their ETag nor anything else confirms, if the source can tell. */
+enum outcome send_check_evidence(struct transfer *t);
 /* These return the source's checksum and the groups of facts, as far as the target gets them. */
 struct stated_checksum send_checksum(const struct transfer *t);
 unsigned send_groups(const struct transfer *t);

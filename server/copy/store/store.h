@@ -89,6 +89,9 @@ struct copy_object {
   struct layout layout;
   bool foreign_etag; /* Another store may have made its ETag, which need not be an MD5. */
   unsigned unread;   /* the groups of facts that the source has denied */
+  /* If the copy sets the first, a source that `confirms` checks the bytes by other means, and sets
+   * the second, here or in the ring, where it has none. */
+  bool doubts_etag, unproven;
 };
 /* Frees what has been read. */
 void copy_object_clear(struct copy_object *o);
@@ -103,6 +106,7 @@ struct ring {
   size_t size;
   uint64_t filled, drained;
   uint64_t *moved; /* a counter to which `filled` is added, or NULL */
+  bool unproven;   /* as in struct copy_object */
   struct fiber_group reader;
   struct fiber_cond has_bytes, has_room;
   struct remote_call *get, *put; /* are resumed at the same moments; may be NULL */

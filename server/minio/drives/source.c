@@ -118,7 +118,7 @@ static _waits_ enum outcome source_survey(struct copy_store *store, struct slice
   struct minio_source *s = store->arg;
   struct config_error unused;
   INVARIANT(prefix.len == 0);
-  traits->minio = true;
+  traits->minio = traits->confirms = true;
   traits->versioned =
       minio_bucket_read(s->volume, store->bucket, "versioning.xml", &xml, &unused) == 0 &&
       xml.len && memmem(xml.data, xml.len, "<Status>", strlen("<Status>"));
@@ -262,12 +262,14 @@ static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flag
   struct config_error e;
   if (outcome) return outcome;
   facts_put(written(&v->facts), ~0u, &o->facts);
+  o->foreign_etag = v->shard_count || v->encrypted; /* Nothing else confirms a plain file. */
   if (!(flags & DESCRIBE_BYTES) || o->size > SMALL_BYTES_MAX) return OUTCOME_OK;
-  struct read_job job = {{s->volume, key, v, &e}, &o->bytes};
+  struct read_job job = {{s->volume, key, v, &e, .doubts_etag = o->doubts_etag}, &o->bytes};
   bandwidth_wait(s, o->size);
   /* The list has just brought small inline data into the page cache. */
   const int err = await_work(read_work, &job,
                              v->shard_count && v->shards->inline_offset ? o->size : ON_A_THREAD);
+  o->unproven |= job.content.unproven;
   minio_content_close(&job.content);
   return err < 0 ? damage_explain(s, e.text, why) : OUTCOME_OK;
 }
@@ -321,11 +323,12 @@ static _waits_ enum outcome source_read(const struct copy_object *o, uint64_t of
   while (s->readers_bytes + memory > READERS_MEMORY_BYTES && !fiber_cancelled())
     fiber_cond_wait(&s->reader_ended, FIBER_FOREVER);
   s->readers_bytes += memory;
-  struct read_job job = {{s->volume, key, v, &e, v->last_seek}, .offset = offset};
+  struct read_job job = {{s->volume, key, v, &e, v->last_seek, o->doubts_etag}, .offset = offset};
   /* A huge part is read range by range, and each range twice. So the start of this one is kept. */
   int err = ring_feed(s, &job, MIN(length, 1), ring);
   v->last_seek = job.content.seek;
   if (err == 0) err = ring_feed(s, &job, length, ring);
+  ring->unproven = job.content.unproven;
   minio_content_close(&job.content);
   s->readers_bytes -= memory;
   fiber_cond_broadcast(&s->reader_ended);
