@@ -18,7 +18,7 @@ set(slow
   heal_kinds heal_outage heal_queue purge scrub sealed
   # host
   descriptors memory minio_serving minio_start minio_swap old_cpu old_kernel reload reload_load rolling_restart shutdown
-  start_refusals stop_early
+  minio_evidence start_refusals stop_early
   # lost
   lost_names rescue stranded
   # members

@@ -69,6 +69,20 @@ bool minio_erasure_agree(unsigned k, uint32_t present, uint8_t *const shards[], 
   return true;
 }
 
+/* One spare gives one equation, in which the spare itself has the weight 1. */
+bool minio_erasure_shows_order(unsigned k, uint32_t present) {
+  const uint32_t basis = minio_erasure_first(k, present), spares = present & ~basis;
+  bool is_taken[256] = {[1] = true};
+  if (k == 1 || __builtin_popcount(spares) != 1) return spares != 0;
+  for (uint8_t i = 0; i < MINIO_SHARDS_MAX; i++) {
+    if (!(basis >> i & 1)) continue;
+    const uint8_t weight = lagrange_weight(basis, i, (uint8_t)__builtin_ctz(spares));
+    if (is_taken[weight]) return false;
+    is_taken[weight] = true;
+  }
+  return true;
+}
+
 uint32_t minio_erasure_outliers(unsigned k, uint32_t present, uint8_t *const shards[], size_t len) {
   for (int size = 1; size <= 2 && __builtin_popcount(present) - size > (int)k; size++) {
     uint32_t found = 0;

@@ -117,16 +117,15 @@ static bool piece_find(struct minio_content *c, unsigned index, uint8_t *out, si
 /* The pieces of the current block, by the index of their shard. */
 struct pieces {
   size_t len;
-  unsigned tried, count;
+  unsigned count;
   uint32_t present;
   uint8_t *bytes[MINIO_SHARDS_MAX];
 };
 
-/* Reads on until `count` pieces are intact, or none is left. No code has more parity than data. */
+/* Reads until `count` pieces are intact, or none is left. No code has more parity than data. */
 static void pieces_read(struct minio_content *c, struct pieces *p, unsigned count) {
   const unsigned k = c->version->k, parity_max = MIN(k, MINIO_SHARDS_MAX - k);
-  for (; p->tried < k + parity_max && p->count < count; p->tried++) {
-    const unsigned i = p->tried;
+  for (unsigned i = 0; i < k + parity_max && p->count < count; i++) {
     p->bytes[i] = i == 0   ? buffer_resize(&c->block.bytes, k * p->len)
                   : i == k ? buffer_resize(&c->block.input, parity_max * p->len)
                            : p->bytes[i - 1] + p->len;
@@ -141,7 +140,6 @@ static bool pieces_reconcile(struct minio_content *c, struct pieces *p) {
   const struct minio_version *v = c->version;
   char path[PATH_MAX];
   if (minio_erasure_agree(v->k, p->present, p->bytes, p->len)) return true;
-  pieces_read(c, p, MINIO_SHARDS_MAX);
   const uint32_t outliers = minio_erasure_outliers(v->k, p->present, p->bytes, p->len);
   p->present &= ~outliers;
   for (unsigned i = 0; i < v->shard_count; i++)
@@ -151,7 +149,7 @@ static bool pieces_reconcile(struct minio_content *c, struct pieces *p) {
   return outliers != 0;
 }
 
-/* Deals with a block that no spare shard confirms, because there is none or it disagrees. */
+/* Deals with a block that the parity does not confirm, because there is too little or it disagrees. */
 static int block_unconfirmed(struct minio_content *c, bool is_contradicted) {
   const struct minio_version *v = c->version;
   const bool has_proof = minio_version_proves_itself(v);
@@ -163,21 +161,23 @@ static int block_unconfirmed(struct minio_content *c, bool is_contradicted) {
   else if (!has_proof)
     minio_notice(c->volume, MINIO_NOTICE_UNPROVEN,
                  "the bytes of version %s of %s are not verified: it has no ETag or checksum that "
-                 "can be checked, and no spare shard is left to compare them with",
+                 "can be checked, and too little parity to confirm them",
                  v->id, c->key->path);
   return 0;
 }
 
 static int block_decode(struct minio_content *c, size_t len) {
   const unsigned k = c->version->k;
-  const bool wants_spare = k > 1 && (c->doubts_etag || !minio_version_proves_itself(c->version));
+  const bool wants_parity = c->volume->flags & MINIO_HASH_ALL_SHARDS ||
+                            (k > 1 && (c->doubts_etag || !minio_version_proves_itself(c->version)));
   struct pieces p = {DIV_UP(len, k)};
   c->error->text[0] = 0;
-  pieces_read(c, &p, c->volume->flags & MINIO_HASH_ALL_SHARDS ? MINIO_SHARDS_MAX : k + wants_spare);
+  pieces_read(c, &p, wants_parity ? MINIO_SHARDS_MAX : k);
   if (p.count < k)
     return c->error->text[0] ? ERR_CORRUPT : part_fail(c, "has too few different shards");
-  const bool has_spare = p.count > k;
-  const int err = has_spare && pieces_reconcile(c, &p) ? 0 : block_unconfirmed(c, has_spare);
+  const bool is_contradicted = p.count > k && !pieces_reconcile(c, &p);
+  const bool is_confirmed = !is_contradicted && minio_erasure_shows_order(k, p.present);
+  const int err = is_confirmed ? 0 : block_unconfirmed(c, is_contradicted);
   if (err < 0) return err;
   minio_erasure_rebuild(k, minio_erasure_first(k, p.present), p.bytes, p.len);
   c->block.bytes.len = len;

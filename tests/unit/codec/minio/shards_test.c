@@ -36,3 +36,24 @@ Test(erasure, any_four_of_six_shards_give_the_data) {
     cr_assert_arr_eq(left, whole, 4 * sizeof *whole);
   }
 }
+
+Test(erasure, names_wrong_shards_only_if_more_than_k_others_agree) {
+  static uint8_t whole[6][5000];
+  uint8_t *shards[6];
+  for (uint8_t i = 0; i < 6; i++) {
+    shards[i] = whole[i];
+    for (unsigned at = 0; at < sizeof *whole; at++)
+      whole[i][at] =
+          (uint8_t)(at ^ gf_mul(i, (uint8_t)(at * 7)) ^ gf_mul(gf_mul(i, i), (uint8_t)(at / 3)));
+  }
+  cr_assert(minio_erasure_agree(3, 0x3f, shards, sizeof *whole));
+  cr_assert(minio_erasure_shows_order(3, 0x17) && minio_erasure_shows_order(3, 0x1f));
+  cr_assert(!minio_erasure_shows_order(3, 0x0f) && !minio_erasure_shows_order(3, 0x07));
+  whole[1][4999]++;
+  cr_assert(!minio_erasure_agree(3, 0x0f, shards, sizeof *whole));
+  cr_assert_eq(minio_erasure_outliers(3, 0x0f, shards, sizeof *whole), 0);
+  cr_assert_eq(minio_erasure_outliers(3, 0x1f, shards, sizeof *whole), 0x02);
+  whole[5][0]++;
+  cr_assert_eq(minio_erasure_outliers(3, 0x3f, shards, sizeof *whole), 0x22);
+  cr_assert_eq(minio_erasure_outliers(3, 0x2f, shards, sizeof *whole), 0);
+}
