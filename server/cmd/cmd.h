@@ -34,7 +34,8 @@ struct cmd_args {
   const char *drop_key, *pid;
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
   const char *min_duration, *status;
-  const char *deletes, *from_drives, *objects_only, *plan, *verify, *verify_bytes; /* flags */
+  const char *deletes, *from_drives, *objects_only, *plan, *repair, *verify,
+      *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

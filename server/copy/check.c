@@ -7,7 +7,6 @@
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
-#define AMENDABLE (FACTS_TAGS | FACTS_RETENTION | FACTS_HOLD | FACTS_ACL)
 #define DOCUMENT_BYTES_MAX (256u << 10)
 
 _waits_ enum outcome check_count(struct transfer *t) {
@@ -85,7 +84,7 @@ static uint64_t retained_until_ms(const struct copy_object *o) {
   return facts_retained_until_ms(written(&o->facts));
 }
 
-static bool is_under_compliance(const struct copy_object *o) {
+bool check_is_under_compliance(const struct copy_object *o) {
   return slice_eq(fact(o, FACT_LOCK_MODE), SLICE_LIT("COMPLIANCE")) &&
          retained_until_ms(o) > env_wall_ms(fiber_env());
 }
@@ -97,7 +96,8 @@ static bool locks_merge(const struct transfer *t) {
 }
 
 static unsigned differing_groups(const struct transfer *t, unsigned groups) {
-  const bool stricter = is_under_compliance(&t->source) && !is_under_compliance(&t->target);
+  const bool stricter =
+      check_is_under_compliance(&t->source) && !check_is_under_compliance(&t->target);
   const uint64_t unit = t->rules->target.exact ? 1 : 1000; /* Some stores keep whole seconds. */
   if (locks_merge(t) && !stricter &&
       retained_until_ms(&t->source) / unit <= retained_until_ms(&t->target) / unit)
@@ -138,7 +138,8 @@ static bool target_may_lack_something(const struct transfer *t) {
 /* A replica gets the stricter of the two modes, and the later of the two dates. */
 static void retention_write(const struct transfer *t, struct byte_writer *w) {
   const struct copy_object *source = &t->source, *target = locks_merge(t) ? &t->target : source;
-  const struct slice mode = fact(is_under_compliance(target) ? target : source, FACT_LOCK_MODE);
+  const struct slice mode =
+      fact(check_is_under_compliance(target) ? target : source, FACT_LOCK_MODE);
   const bool longer = retained_until_ms(target) > retained_until_ms(source);
   xml_open(w, "Retention", XML_S3_NAMESPACE);
   if (mode.len) xml_text(w, "Mode", mode);
@@ -150,6 +151,7 @@ static void retention_write(const struct transfer *t, struct byte_writer *w) {
 static const char *amendment_write(const struct transfer *t, unsigned group,
                                    struct remote_call *call, struct byte_writer *w) {
   const bool held = slice_eq(fact(&t->source, FACT_HOLD), SLICE_LIT("ON"));
+  const size_t headers_len = call->headers.len;
   switch (group) {
     case FACTS_TAGS:
       facts_tags_xml(written(&t->source.facts), w);
@@ -164,9 +166,17 @@ static const char *amendment_write(const struct transfer *t, unsigned group,
       return "legal-hold";
     default:
       facts_put(written(&t->source.facts), FACTS_ACL, &call->headers);
-      if (!call->headers.len) remote_call_header(call, "x-amz-acl", SLICE_LIT("private"));
+      if (call->headers.len == headers_len)
+        remote_call_header(call, "x-amz-acl", SLICE_LIT("private"));
       return "acl";
   }
+}
+
+_waits_ bool check_amend(const struct transfer *t, unsigned group, struct remote_call *call) {
+  _cleanup_(byte_writer_free) struct byte_writer body = {.max = DOCUMENT_BYTES_MAX};
+  remote_call_param(call, amendment_write(t, group, call, &body), SLICE_LIT(""));
+  request_set_body(call, written(&body));
+  return request_send(t->target.store, REMOTE_PUT, call);
 }
 
 static enum outcome amendment_refusal(struct transfer *t, unsigned group,
@@ -191,14 +201,12 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
       ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
        copy_is_in_clear(t)))
     return send_version(t);
-  for (unsigned left = differing_groups(t, send_groups(t) & AMENDABLE); left; left &= left - 1) {
-    _cleanup_(byte_writer_free) struct byte_writer body = {.max = DOCUMENT_BYTES_MAX};
+  for (unsigned left = differing_groups(t, send_groups(t) & FACTS_AMENDABLE); left;
+       left &= left - 1) {
     REQUEST call = request_for(&t->target);
     const unsigned group = left & -left;
-    remote_call_param(&call, amendment_write(t, group, &call, &body), SLICE_LIT(""));
-    request_set_body(&call, written(&body));
     send_mark_import(t, &call);
-    amended = request_send(t->target.store, REMOTE_PUT, &call);
+    amended = check_amend(t, group, &call);
     transfer_wrote(t, &call);
     if (remote_call_may_pass(&call) || call.err < 0 || call.status == 404)
       return request_outcome(t->target.store, &call, t->why);
@@ -310,7 +318,7 @@ static bool compares_in_memory(const struct transfer *t) {
          t->target.listed->size == t->source.size && t->source.size <= SMALL_BYTES_MAX;
 }
 
-static _waits_ enum outcome bytes_compare(struct transfer *t) {
+_waits_ enum outcome check_bytes(struct transfer *t) {
   if (compares_in_memory(t))
     return slice_eq(written(&t->source.bytes), written(&t->target.bytes)) ||
                    SITE_MUTANT(bytes_uncompared)
@@ -363,7 +371,7 @@ static _waits_ enum outcome object_check(struct transfer *t) {
   /* A harmless difference, such as a new tag, must not hide that the copy's bytes are lost. */
   const bool same_etag = exact && slice_eq(fact(&t->source, "etag"), fact(&t->target, "etag"));
   if (outcome && !(outcome == OUTCOME_DIFFERS && same_etag)) return outcome;
-  const enum outcome of_bytes = bytes_compare(t);
+  const enum outcome of_bytes = check_bytes(t);
   t->bytes_differ = of_bytes == OUTCOME_DIFFERS;
   return of_bytes ? of_bytes : outcome;
 }

@@ -182,6 +182,34 @@ _waits_ int copy_recheck(struct copy *copy, struct slice key);
 _waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id);
 _waits_ int copy_walk(struct copy *copy);
 
+enum copy_redo_result {
+  REDO_RIGHT,
+  REDO_REPLACED,
+  REDO_ADDED,
+  REDO_SUPERSEDED, /* A client has replaced or deleted it. */
+  REDO_ABSENT,     /* The target lacks it, and `may_add` is not set. */
+  REDO_WRONG,      /* The target keeps other bytes, for the reason in `why`. */
+  REDO_FAILED,     /* See `why`. */
+  REDO_RESULTS
+};
+
+/* A version that an earlier import into a kofn may have left out, or copied with wrong bytes. A
+ * wrong copy is replaced with the same id, time and place, and keeps its tags, ACL and lock. */
+struct copy_redo {
+  struct slice key, id;
+  bool proves_itself; /* If the target has a copy, that is right. */
+  bool may_add;       /* It has never been copied. */
+  /* Stores `kept` durably, or removes it if it is empty. */
+  int (*keep)(struct copy_redo *job);
+  /* What the copy had, while a replacement is unfinished. The caller loads and frees it. */
+  struct byte_writer kept;
+
+  bool unproven; /* The source cannot confirm its own bytes. */
+  char why[REMOTE_WORDS_BYTES + 256];
+};
+/* The copy needs `had_arrived`. Calls for the same key must not overlap. */
+_waits_ enum copy_redo_result copy_redo(struct copy *copy, struct copy_redo *job);
+
 /* Returns "missing", "differs", "extra", "conflict", "unsupported", "failed" or "note". */
 const char *copy_finding_name(enum copy_finding_kind kind);
 

@@ -34,7 +34,7 @@ unsigned send_groups(const struct transfer *t) {
   unsigned groups = FACTS_HEADERS | FACTS_TAGS;
   if (key_is_bare_folder(t->rules)) return 0;
   if (target->exact) groups |= FACTS_CLASS;
-  if (t->source.store->traits.acls) groups |= FACTS_ACL;
+  if (t->source.store->traits.acls || t->kept.len) groups |= FACTS_ACL;
   if ((!(t->copy->replica || t->copy->fits_target) || target->locks) && !t->stand_in.len)
     groups |= FACTS_RETENTION | FACTS_HOLD;
   /* Other stores refuse a date that has passed, or that passes on the way. */
@@ -50,7 +50,8 @@ void send_mark_import(const struct transfer *t, struct remote_call *call) {
       t->source.listed && !t->as_new ? t->source.listed->time_ms : env_wall_ms(fiber_env());
   if (!t->rules->target.exact) return;
   remote_call_header(call, "x-kofn-import-time", slice_str(time_iso_ms(time_ms).text));
-  if (t->copy->repair) remote_call_header(call, "x-kofn-import-repair", SLICE_LIT("true"));
+  if (t->copy->repair || t->overrules)
+    remote_call_header(call, "x-kofn-import-repair", SLICE_LIT("true"));
   if (t->copy->replica) remote_call_header(call, "x-kofn-import-replica", SLICE_LIT("true"));
   if (t->rules->target.history && !id128_is_zero(&t->copy->sender)) {
     char sender[ID128_HEX_LEN + 1];
@@ -113,7 +114,9 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
   const struct slice key = transfer_kms_key(t);
   const bool mismatch = code_is(call, "BadDigest") || code_is(call, "XAmzContentChecksumMismatch");
   /* What keeps a version from going beneath another is usually transient. */
-  if (code_is(call, "ImportConflict") && !t->beneath.len)
+  if (code_is(call, "ImportConflict") &&
+      (!t->beneath.len || import_result_is(call, "client-wrote") ||
+       import_result_is(call, "client-deleted")))
     return import_result_is(call, "client-deleted")
                ? explain(OUTCOME_CLIENT_CHANGE, why,
                          "a client has deleted this version at the target")
@@ -211,10 +214,21 @@ static _waits_ enum outcome marker_put(struct transfer *t) {
   return send_committed(t, &call);
 }
 
+/* Of two lines with the same name, the first counts. */
+static void kept_apply(struct transfer *t) {
+  struct byte_writer facts = {.max = t->kept.len + t->source.facts.len};
+  put_bytes(&facts, t->kept);
+  facts_put(written(&t->source.facts), ~(unsigned)FACTS_KEPT, &facts);
+  alloc_checked(facts.failed ? NULL : facts.data);
+  byte_writer_free(&t->source.facts);
+  t->source.facts = facts;
+}
+
 static _waits_ enum outcome send_once(struct transfer *t) {
   t->is_conditional = t->source.unproven = false;
   t->source.doubts_etag = t->read_twice || t->source.store->lacks & LACKS_TRUE_ETAGS;
   enum outcome outcome = transfer_select(t, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS);
+  if (!outcome && t->kept.len) kept_apply(t);
   if (!outcome) outcome = quirks_check_key(t);
   if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
       !t->copy->state->target_encrypts)

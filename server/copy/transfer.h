@@ -67,6 +67,8 @@ struct transfer {
   bool unconfirmed;                /* The version comes from copy_newest, and not from a list. */
   struct slice beneath;            /* the id of the newer version that it goes beneath, or empty */
   bool as_new;                /* A repair writes it with a new id and date, over `target` only. */
+  bool overrules;             /* It is written although a client has written the key. */
+  struct slice kept;          /* facts that take the place of the source's, or empty; see redo.c */
   struct slice stand_in;      /* the id under which it is sent once more, or empty; see losses.c */
   uint64_t bytes_done;        /* of the key */
   bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
@@ -218,6 +220,11 @@ struct checksum *sum_begin(struct checksum *sum, enum checksum_kind kind);
 _waits_ enum outcome check_count(struct transfer *t);
 /* Carries out ACTION_CHECK. It returns OUTCOME_MISSING, without words, if there is no copy. */
 _waits_ enum outcome check_copy(struct transfer *t);
+/* Compares the bytes of both sides, which have been described. */
+_waits_ enum outcome check_bytes(struct transfer *t);
+/* Completes and sends a call that gives the copy one group of the source's facts. */
+_waits_ bool check_amend(const struct transfer *t, unsigned group, struct remote_call *call);
+bool check_is_under_compliance(const struct copy_object *o);
 /* Asks by HEAD whether the target has the key without listing it. OUTCOME_OK means to go on. */
 _waits_ enum outcome check_unlisted(struct transfer *t);
 /* Asks a kofn by HEAD whether it has the source's version under `id`. If not, the outcome is

@@ -152,6 +152,8 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_
     puts("access: not compared, nor are users and settings, because of --objects-only.");
   else if (r->volume && !r->a->json && !r->watch)
     puts("access: not compared, because that needs a running MinIO.");
+  if (r->volume && sum.findings && !r->a->json && !r->watch)
+    puts("If release 0.4.0 has imported these drives, --repair corrects what it has misread.");
   sum_words(&s, mode, &sum, totals);
   return verdict(r, &s, "Nothing differs", "Differences", totals);
 }
@@ -189,6 +191,9 @@ static int options_check(struct import_run *r) {
                        a->plan      ? a->plan
                        : a->deletes ? a->deletes
                                     : a->force);
+  if (a->repair && (verifies || a->plan || a->deletes || a->force))
+    return cmd_misused("import",
+                       "--repair cannot be used with --plan, --verify, --delete or --force");
   /* The word would pass for a missing drive. */
   for (unsigned i = 0; a->verify && i < a->word_count; i++)
     if (strcmp(a->words[i], "bytes") == 0)
@@ -275,7 +280,8 @@ int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
 }
 
 int import_watched(const struct cmd_args *a, struct import_watch *watch) {
-  return import_run_steps(&(struct import_run){a, watch, "import"}, run_steps);
+  return import_run_steps(&(struct import_run){a, watch, "import"},
+                          a->repair ? import_repair_steps : run_steps);
 }
 
 int cmd_import(const struct cmd_args *a) {

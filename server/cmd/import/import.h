@@ -3,7 +3,7 @@
 #define KOFN_SERVER_CMD_IMPORT_IMPORT_H
 
 #include "server/cmd/cmd.h"
-#include "server/copy/copy.h"
+#include "server/cmd/import/ledger.h"
 
 cmd_fn cmd_import;
 
@@ -16,6 +16,8 @@ struct import_watch {
   void (*bucket_ended)(struct import_watch *watch, const char *name);
   const struct copy_progress *whole; /* the source's versions and bytes, for the time left */
   unsigned volume_flags;             /* enum minio_open_flags */
+  /* Only for --repair: opens the ledger that gets the results, also if the bucket is gone. */
+  void (*repair_ledger_open)(struct import_watch *watch, const char *bucket, struct ledger *l);
 };
 
 /* Prints no verdict, and returns CMD_OK if the run has reached its end, whatever it has found. */

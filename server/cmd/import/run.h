@@ -4,6 +4,7 @@
 #ifndef KOFN_SERVER_CMD_IMPORT_RUN_H
 #define KOFN_SERVER_CMD_IMPORT_RUN_H
 
+#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 
@@ -70,6 +71,8 @@ _must_check_ _waits_ int import_source_read(struct import_run *r);
 _must_check_ _waits_ int import_source_connect(struct import_run *r);
 struct remote_config import_source_config(const struct import_run *r);
 _must_check_ _waits_ int import_buckets_list(struct import_run *r, json_t *names);
+/* Reduces the set to the buckets that --bucket names. */
+_must_check_ _waits_ int import_buckets_choose(struct import_run *r, json_t *names);
 /* Returns the name in a bucket as people type it, such as s3://photos/. */
 struct slice import_bucket_name(const char *typed);
 /* Adds an answer to ListBuckets to the set `names`, and leaves the next page's token in `token`. It
@@ -127,6 +130,12 @@ _must_check_ _waits_ int import_settings_plan(struct import_run *r, json_t **ret
 _must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
 /* Opens the ledger of a bucket, which lies beside the base. A failure stands in l->err. */
 void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l);
+/* Gives the ledger's path, and makes only its folder. */
+_must_check_ int import_ledger_path(const struct import_run *r, const char *bucket,
+                                    char out[PATH_MAX]);
+
+/* repair.c: the steps of --repair, for import_run_steps. */
+_waits_ void import_repair_steps(void *r);
 
 /* objects.c: walks every bucket, and adds up what it has done. `whole` is the result of a count,
  * for the bar, or NULL. A quiet walk reports only failures. */

@@ -80,19 +80,23 @@ static void base_keep(struct import_run *r, json_t *next) {
 }
 
 /* A bucket that has been made anew gets a new ledger. */
-void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l) {
+int import_ledger_path(const struct import_run *r, const char *bucket, char out[PATH_MAX]) {
   char path[PATH_MAX] = "/admin/v1/buckets?bucket=", end[128];
   _cleanup_(catalog_unrefp) json_t *report = NULL;
-  *l = (struct ledger){.fd = -1, .err = ERR_UNAVAILABLE};
   if (!cmd_path_append(path, sizeof path, bucket) ||
       cmd_ask(r->a->address, "GET", path, NULL, &report) != 200)
-    return;
+    return ERR_UNAVAILABLE;
   const json_t *row = json_array_get(json_object_get(report, "buckets"), 0);
   snprintf(end, sizeof end, "-%s-%lld.copied", text_of(row, "name"), number_of(row, "created"));
-  l->err = -ENOENT;
-  if (!state_path(r, end, path)) return;
-  folders_make(path);
-  ledger_open(l, path);
+  if (!state_path(r, end, out)) return -ENOENT;
+  folders_make(out);
+  return 0;
+}
+
+void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l) {
+  char path[PATH_MAX];
+  *l = (struct ledger){.fd = -1, .err = import_ledger_path(r, bucket, path)};
+  if (l->err == 0) ledger_open(l, path);
 }
 
 /* ---- the admin port ---- */

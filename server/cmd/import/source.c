@@ -91,7 +91,7 @@ struct slice import_bucket_name(const char *typed) {
 }
 
 /* A key may be able to read a bucket that its list does not show. */
-static _waits_ int buckets_choose(struct import_run *r, json_t *names) {
+_waits_ int import_buckets_choose(struct import_run *r, json_t *names) {
   json_auto_t *listed = json_copy(names);
   json_object_clear(names);
   for (unsigned i = 0; i < r->a->given_count; i++) {
@@ -340,7 +340,7 @@ static int buckets_name(struct import_run *r, json_t *names) {
 /* These two read all but the buckets' settings. */
 static _waits_ int drives_read(struct import_run *r, json_t *names) {
   int status = import_drives_buckets_list(r, names);
-  if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
+  if (status == CMD_OK && r->a->bucket) status = import_buckets_choose(r, names);
   if (status == CMD_OK) status = import_drives_config_read(r);
   if (status != CMD_OK || r->a->objects_only) return status;
   import_drives_users_read(r);
@@ -360,7 +360,7 @@ _waits_ int import_source_connect(struct import_run *r) {
 static _waits_ int server_read(struct import_run *r, json_t *names) {
   int status = import_source_connect(r);
   if (status == CMD_OK) status = import_buckets_list(r, names);
-  if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
+  if (status == CMD_OK && r->a->bucket) status = import_buckets_choose(r, names);
   if (status == CMD_OK && !r->of_minio) buckets_elsewhere_leave(r, names);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
   if (status == CMD_OK && r->of_minio && !r->a->objects_only) import_minio_config_read(r);

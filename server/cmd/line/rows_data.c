@@ -134,7 +134,8 @@ const struct cmd cmd_rows_data[] = {
           AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))},
          {"", cmd_import, {{"DIR", WORD_MANY | WORD_NO_COLON}},
           {AT(bucket), AT(plan), AT(verify), AT(verify_bytes), AT(deletes), AT(force),
-           AT(objects_only), AT(bandwidth), AT(endpoint), AT(json)}, NEEDS(AT(from_drives))}),
+           AT(repair), AT(objects_only), AT(bandwidth), AT(endpoint), AT(json)},
+          NEEDS(AT(from_drives))}),
    OPTIONS({AT(from), "--from", "URL", "the source, such as http://minio:9000, or an alias of mc"},
            {AT(from_drives), "--from-drives", NULL,
             "reads the drives DIR... of a stopped MinIO. Set MinIO's own variables, such as "
@@ -153,6 +154,8 @@ const struct cmd cmd_rows_data[] = {
             "no longer has."},
            {AT(force), "--force", NULL,
             "gives users and settings the source's values, even if they were changed in kofn."},
+           {AT(repair), "--repair", NULL,
+            "only replaces or adds the versions that release 0.4.0 has misread from the drives."},
            {AT(objects_only), "--objects-only", NULL,
             "imports no users or settings, only objects into buckets that exist in kofn. A bucket "
             "without object lock gets no locks, and one without versioning gets only the newest "

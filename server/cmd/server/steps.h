@@ -30,7 +30,10 @@ typedef int step_fn(struct attempt *a);
 step_fn placeholder_run; /* placeholder.c: answers on the host's ports, and holds requests */
 step_fn transfer_count;  /* transfer.c: sets shared->counted */
 step_fn transfer_run;    /* transfer.c: imports, verifies, and stores the concluded record */
+step_fn recheck_run;     /* recheck.c: repairs what 0.4.0 has misread; needs the private host */
 
+/* transfer.c: turns a child's output into lines of the log, and sets the import's variables. */
+void transfer_child_prepare(const struct attempt *a);
 /* transfer.c: runs an import with the options `args` from the volumes that have MinIO's files. */
 int volumes_import(const struct dirs *volumes, struct cmd_args args, struct import_watch *watch);
 /* Returns whether MinIO has not run on any volume since the record's stamps were taken. */

@@ -140,7 +140,7 @@ static void on_bucket(struct import_watch *watch, const char *name) {
 
 /* ---- the steps ---- */
 
-static struct transfer transfer_open(struct attempt *a) {
+void transfer_child_prepare(const struct attempt *a) {
   static enum log_level info = LOG_INFO, error = LOG_ERROR;
   const struct config *s = a->move->config;
   stdout = stream_open(&info);
@@ -155,6 +155,10 @@ static struct transfer transfer_open(struct attempt *a) {
     setenv("KOFN_ROOT_ACCESS_KEY", s->users[i].access_key, 1);
     setenv("KOFN_ROOT_SECRET_KEY", s->users[i].secret_key, 1);
   }
+}
+
+static struct transfer transfer_open(struct attempt *a) {
+  transfer_child_prepare(a);
   return (struct transfer){
       {on_finding, on_progress, on_bucket}, a, .named = json_object(), .verified = json_object()};
 }

@@ -31,6 +31,9 @@ enum facts_group {
   FACTS_OTHER = 1 << 7, /* These are read one by one, and never sent or compared as a group. */
 };
 
+#define FACTS_AMENDABLE (FACTS_TAGS | FACTS_RETENTION | FACTS_HOLD | FACTS_ACL)
+#define FACTS_KEPT (FACTS_AMENDABLE | FACTS_CLASS) /* by a copy whose bytes are replaced */
+
 struct fact_tag {
   struct slice name, value;
 };

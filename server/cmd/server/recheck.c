@@ -1,0 +1,42 @@
+/* recheck.c: runs `kofn import --repair` for a store that release 0.4.0 has migrated, and turns its
+ * report into lines of the log. All of this happens in a child. */
+#include "config/config.h"
+#include "server/cmd/answer.h"
+#include "server/cmd/server/state.h"
+#include "server/cmd/server/steps.h"
+
+struct recheck {
+  struct import_watch watch;
+  struct attempt *attempt;
+};
+
+static void on_finding(struct import_watch *watch, const char *finding, const json_t *item) {
+  const enum log_level level = strcmp(finding, "note") == 0 ? LOG_WARN : LOG_ERROR;
+  if (json_object_get(item, "key"))
+    log_line(level, "move", "%s/%s, version %s: %s", text_of(item, "name"), text_of(item, "key"),
+             text_of(item, "version_id"), text_of(item, "why"));
+  else
+    log_line(level, "move", "%s", text_of(item, "why"));
+}
+
+static void on_progress(struct import_watch *watch, const char *words) {
+  struct move_shared *shared = container_of(watch, struct recheck, watch)->attempt->shared;
+  const unsigned next = !shared->progress_at;
+  snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "checking the earlier migration: %s",
+           words);
+  shared->progress_at = next;
+}
+
+static void on_ledger_open(struct import_watch *watch, const char *bucket, struct ledger *l) {
+  const struct attempt *a = container_of(watch, struct recheck, watch)->attempt;
+  move_ledger_open(a->move->config->server.state_dir, bucket, l);
+}
+
+int recheck_run(struct attempt *a) {
+  struct recheck r = {{on_finding, on_progress, .repair_ledger_open = on_ledger_open}, a};
+  transfer_child_prepare(a);
+  log_info("move", "looking for objects that release 0.4.0 has misread from MinIO's drives");
+  return volumes_import(a->move->volumes,
+                        (struct cmd_args){.address = a->admin_address, .repair = "--repair"},
+                        &r.watch);
+}

@@ -1,0 +1,200 @@
+"""test_misread.py: the start and `kofn import --repair` set right what 0.4.0 has misread from MinIO's drives."""
+import contextlib
+import http.client
+import http.server
+import itertools
+import os
+import shutil
+import subprocess
+import sys
+import threading
+import time
+import zlib
+from xml.etree import ElementTree
+
+import release
+from minio_shards import OPAQUE, misnumbered
+from minio_swap import FOUR, PATIENCE_S, Swapped, accepting
+from minio_volume import VERSIONING, import_drives, noise, put, s3, version
+from real_minio import PORT, ROOT
+from scratch import scratch
+from wire import running
+
+BUCKETS = ("box", "history", "later", "locked", "remade")
+TAGS = b"<Tagging><TagSet><Tag><Key>by</Key><Value>a client</Value></Tag></TagSet></Tagging>"
+RETENTION = "<Retention><Mode>%s</Mode><RetainUntilDate>2070-01-01T00:00:00Z</RetainUntilDate></Retention>"
+
+
+def key(name):
+    """Returns a path for which MinIO does not put the shards on the drives in their own order."""
+    return "/" + next(path for n in itertools.count() if zlib.crc32((path := f"{name}{n}").encode()) % 4 != 3)
+
+
+def enable_versions(bucket):
+    s3(PORT, "PUT", f"/{bucket}", {"versioning": ""}, (VERSIONING % "Enabled").encode())
+
+
+def histories():
+    found = {}
+    for bucket in BUCKETS:
+        for item in ElementTree.fromstring(s3(PORT, "GET", f"/{bucket}", {"versions": ""})[1]).iterfind("*[{*}Key]"):
+            path, query = f"/{bucket}/{item.findtext('{*}Key')}", {"versionId": item.findtext("{*}VersionId")}
+            read = {} if item.tag.endswith("DeleteMarker") else version(PORT, path, query)
+            found.setdefault(path, []).append(query | read | {"time": item.findtext("{*}LastModified")})
+    return found
+
+
+def fill():
+    """0.4.0 copies wrong bytes if the ETag is opaque, and leaves out the other misnumbered versions."""
+    for bucket in BUCKETS:
+        put(f"/{bucket}", headers={"x-amz-bucket-object-lock-enabled": "true"} if bucket == "locked" else None)
+    for name in ("box/tagged", "box/overwritten", "box/deleted", "history/null", "later/wrong", "locked/held",
+                 "locked/compliance"):
+        misnumbered(key(name), noise(5000), OPAQUE | {"x-amz-tagging": "by=minio"})
+    misnumbered(key("box/large"), noise(1_500_000), OPAQUE)
+    for name in ("box/left", "box/left-overwritten", "box/left-deleted", "later/left", "remade/left"):
+        misnumbered(key(name), noise(300_000))
+    enable_versions("history")
+    put(key("history/null"), b"newer")
+    put(key("history/long"), b"first")
+    misnumbered(key("history/long"), noise(300_001), OPAQUE)
+    misnumbered(key("history/long"), noise(5001))
+    misnumbered(key("history/long"), noise(5002), OPAQUE)
+    misnumbered(key("history/top"), noise(5003), OPAQUE)
+    misnumbered(key("history/wiped"), noise(5004))
+    put(key("history/wiped"), b"second")
+
+
+def change_as_clients(original):
+    for path, query in ((key("box/tagged"), {}), (key("history/long"), {
+            "versionId": original[key("history/long")][2]["versionId"]})):
+        s3(PORT, "PUT", path, query | {"tagging": ""}, TAGS)
+    for name in ("box/overwritten", "box/left-overwritten", "box/left-deleted", "history/long"):
+        put(key(name), b"a client's")
+    for name in ("box/deleted", "box/left-deleted", "history/long"):
+        s3(PORT, "DELETE", key(name))
+    s3(PORT, "DELETE", key("history/wiped"), {"versionId": original[key("history/wiped")][0]["versionId"]})
+    s3(PORT, "DELETE", key("history/null"), {"versionId": put(key("history/null"), b"for a moment")})
+    enable_versions("later")
+    for name in ("later/wrong", "later/left"):
+        put(key(name), b"a client's")
+    s3(PORT, "PUT", key("locked/held"), {"retention": ""}, (RETENTION % "GOVERNANCE").encode())
+    s3(PORT, "PUT", key("locked/held"), {"legal-hold": ""}, b"<LegalHold><Status>ON</Status></LegalHold>")
+    s3(PORT, "PUT", key("locked/compliance"), {"retention": ""}, (RETENTION % "COMPLIANCE").encode())
+    s3(PORT, "DELETE", "/remade")
+    put("/remade")
+
+
+def expected_from(original, misread):
+    expected = {path: [dict(one) for one in versions] for path, versions in misread.items()}
+    for name in ("box/tagged", "box/large", "history/null", "history/long", "history/top", "later/wrong", "locked/held"):
+        right = {one["versionId"]: one["bytes"] for one in original[key(name)]}
+        for one in expected[key(name)]:
+            if one["versionId"] in right:
+                one["bytes"] = right[one["versionId"]]
+        assert expected[key(name)] != misread[key(name)], f"the release has read {name} correctly"
+    expected[key("box/left")] = original[key("box/left")]
+    expected[key("later/left")] += original[key("later/left")]
+    expected[key("history/long")].insert(3, original[key("history/long")][1])
+    return expected
+
+
+class Doomed(http.server.BaseHTTPRequestHandler):
+    """Passes requests on to kofn, and kills their sender once it has deleted the victim."""
+    protocol_version = "HTTP/1.1"
+
+    def forward(self):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=PATIENCE_S)) as kofn:
+            kofn.request(self.command, self.path, self.rfile.read(int(self.headers.get("content-length", 0))),
+                         {name: value for name, value in self.headers.items() if name.lower() != "expect"})
+            answer = kofn.getresponse()
+            body = answer.read()
+        if self.command == "DELETE" and self.path.startswith(self.server.victim) and "uploadId" not in self.path:
+            self.server.sender.kill()
+            return
+        self.send_response_only(answer.status)
+        for header in answer.getheaders():
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = forward
+
+
+def repair_until_deletion(host, victim):
+    """The command shares the state of the start, which therefore has to finish its work."""
+    state = next(host.dir.glob("data1/.kofn/**/kofn/import-*.json")).parents[1]
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Doomed) as proxy:
+        proxy.victim = victim
+        proxy.sender = subprocess.Popen(
+            [release.TODAY, "import", "--from-drives", host.dir / FOUR, "--repair", "--bucket", victim.split("/")[1],
+             "--endpoint", f"http://127.0.0.1:{proxy.server_port}", f"127.0.0.1:{host.admin_port}"],
+            env=host.env | {"XDG_STATE_HOME": str(state), "KOFN_ROOT_ACCESS_KEY": ROOT[0],
+                            "KOFN_ROOT_SECRET_KEY": ROOT[1]})
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        assert proxy.sender.wait(PATIENCE_S) < 0
+        proxy.shutdown()
+
+
+def check_start(work):
+    host = Swapped(work, FOUR)
+    with host.minio():
+        fill()
+        original = histories()
+    host.binary = release.BINARY
+    with host.serving(**accepting(host.refusal())):
+        change_as_clients(original)
+        misread = histories()
+        repair_until_deletion(host, key("locked/held"))
+        assert key("locked/held") not in histories()
+    host.binary = release.TODAY
+    with host.started():
+        while host.alive() and "is repaired" not in host.log_text() and "serving S3" not in host.log_text():
+            time.sleep(0.002)
+    with host.serving():
+        expected, repaired = expected_from(original, misread), histories()
+        assert repaired == expected, [(path, repaired.get(path), expected.get(path)) for path in repaired | expected
+                                      if repaired.get(path) != expected.get(path)]
+        said = host.log_text()
+        assert f"{key('locked/compliance')[1:]}, version" in said and "kofn serves wrong bytes" in said
+        host.run("minio", "remove", ends=None)
+        left = {"/" + str(path.parent.relative_to(work / "data2")) for path in work.glob("data2/[a-z]*/*/xl.meta")}
+        assert left >= {*map(key, ("box/overwritten", "box/deleted", "locked/compliance", "history/wiped"))}, left
+        assert not left & {*map(key, ("box/large", "box/left", "history/top"))}, left
+
+
+def check_command(work):
+    wrong, left, tagged = key("box/wrong"), key("box/left"), key("box/tagged")
+    with Swapped(work, FOUR).minio():
+        put("/box")
+        for path, headers in ((wrong, OPAQUE), (left, None), (tagged, OPAQUE)):
+            misnumbered(path, noise(300_000), headers)
+    with running("1 host", binary=release.BINARY) as c:
+        import_drives(c, work, work / FOUR, ends=1)
+        s3(c.hosts[0].s3_port, "PUT", tagged, {"tagging": ""}, TAGS)
+        c.binary = release.TODAY  # for the commands
+        said = import_drives(c, work, work / FOUR, "--verify=bytes", ends=1)
+        assert said.count("the two differ in their bytes") == 2 and "--repair" in said
+        assert "replaced 2, added 0, not repaired 1" in import_drives(
+            c, work, work / FOUR, "--repair", XDG_STATE_HOME=work / "lost")
+        assert "replaced 0, added 1, not repaired 0" in import_drives(c, work, work / FOUR, "--repair")
+        assert "a client has changed the tags" in import_drives(c, work, work / FOUR, ends=1)
+        assert all(s3(c.hosts[0].s3_port, "GET", path)[1] == noise(300_000) for path in (wrong, left, tagged))
+
+
+def main():
+    if sys.argv[1:] == ["inside"]:
+        for check in (check_command, check_start):
+            with scratch() as work:
+                check(work)
+        return 0
+    unshare = ["unshare", *["--map-root-user"] * bool(os.geteuid()), "--net"]
+    if not shutil.which("minio") or subprocess.run([*unshare, "true"]).returncode:
+        print("skipped: this test needs minio in PATH, and a network namespace")
+        return release.SKIPPED
+    release.build()
+    return subprocess.run([*unshare, sys.executable, __file__, "inside"]).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
