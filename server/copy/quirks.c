@@ -82,8 +82,9 @@ _waits_ void quirks_count_etag(struct transfer *t) {
   if (q->false_etags > MAX(FALSE_ETAGS_FEW, q->true_etags))
     t->source.store->lacks |= LACKS_TRUE_ETAGS;
   else if (t->rules->source.confirms)
-    transfer_report(t, OUTCOME_NOTE,
-                    "its ETag is not the MD5 of its bytes; they were verified by other means");
+    transfer_report(
+        t, OUTCOME_NOTE,
+        "its ETag is not the MD5 of its bytes, but they pass the source's other checks");
   else
     transfer_report(t, OUTCOME_NOTE,
                     "its ETag is not the MD5 of its bytes, so the source makes other ETags or has "

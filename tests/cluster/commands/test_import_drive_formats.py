@@ -55,7 +55,7 @@ def test_names_what_it_cannot_read(c, work):
         "huge": (xl_meta([record(EcBSize=1 << 30)]), "exceeds a limit"),
         "rotten": (xl_meta([record()], 3, {"null": ABC_SHARD[:-1] + b"x"}), "bad/rotten/xl.meta: it fails its hash"),
         "short": (xl_meta([record(blocks=3)]), "part.1: it is truncated"),
-        "misplaced": (xl_meta([record(MetaUsr={"etag": "1" * 32})]), "do not match the source's ETag"),
+        "replica": (xl_meta([record(MetaUsr={"etag": "1" * 32})]), "its ETag is not the MD5 of its bytes"),
         "client": (xl_meta([record(0, {files.SSE + "Sealed-Key": b"x"})]), "SSE-C"),
         "kes": (xl_meta([record(0, {files.SSE + "Kms-Sealed-Key": b"x"})]), "external KMS"),
         "tier": (xl_meta([record(0, {INTERNAL + "transition-status": b"complete"})]), "remote tier"),
@@ -67,7 +67,7 @@ def test_names_what_it_cannot_read(c, work):
     why = {finding.get("key"): finding["why"] for finding in report["findings"]}
     for key, (_, words) in (cases | {"first": (None, "xl.json")}).items():
         assert words in why[key]
-    assert c.list_keys("bad") == ["gone", "good"]
+    assert c.list_keys("bad") == ["gone", "good", "replica"]
 
     files.write(drive, {"bad/good/xl.meta": b""})
     (drive / "bad/gone/xl.meta").unlink()
