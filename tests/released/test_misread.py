@@ -13,12 +13,13 @@ import zlib
 from xml.etree import ElementTree
 
 import release
+from heal_bed import away
 from minio_shards import OPAQUE, misnumbered
 from minio_swap import FOUR, PATIENCE_S, Swapped, accepting
 from minio_volume import VERSIONING, import_drives, noise, put, s3, version
 from real_minio import PORT, ROOT
 from scratch import scratch
-from wire import running
+from wire import eventually, expect, running
 
 BUCKETS = ("box", "history", "later", "locked", "remade")
 TAGS = b"<Tagging><TagSet><Tag><Key>by</Key><Value>a client</Value></Tag></TagSet></Tagging>"
@@ -104,10 +105,10 @@ class Doomed(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def forward(self):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=PATIENCE_S)) as kofn:
-            kofn.request(self.command, self.path, self.rfile.read(int(self.headers.get("content-length", 0))),
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PORT, timeout=PATIENCE_S)) as host:
+            host.request(self.command, self.path, self.rfile.read(int(self.headers.get("content-length", 0))),
                          {name: value for name, value in self.headers.items() if name.lower() != "expect"})
-            answer = kofn.getresponse()
+            answer = host.getresponse()
             body = answer.read()
         if self.command == "DELETE" and self.path.startswith(self.server.victim) and "uploadId" not in self.path:
             self.server.sender.kill()
@@ -182,9 +183,33 @@ def check_command(work):
         assert all(s3(c.hosts[0].s3_port, "GET", path)[1] == noise(300_000) for path in (wrong, left, tagged))
 
 
+def check_offline_host(work):
+    """A version can go beneath another only while all drives are online, so the wrong copy has to stay until then."""
+    name = key("box/wrong").removeprefix("/box/")
+    with Swapped(work, FOUR).minio():
+        put("/box")
+        misnumbered(f"/box/{name}", noise(5000), OPAQUE)
+    with running("3 hosts", binary=release.BINARY) as c:
+        expect(c.request("PUT", "/box", headers={"x-amz-object-ownership": "ObjectWriter"}), 200)
+        expect(c.request("DELETE", "/box?publicAccessBlock"), 204)
+        expect(c.request("PUT", "/box?versioning", (VERSIONING % "Enabled").encode()), 200)
+        import_drives(c, work, work / FOUR, "--objects-only")
+        target = f"/box/{name}?versionId={c.head('box', name).headers['x-amz-version-id']}"
+        expect(c.request("PUT", target + "&acl", headers={"x-amz-acl": "authenticated-read"}), 200)
+        expect(c.put("box", name, b"a client's"), 200)
+        wrong, listed = c.request("GET", target).body, c.request("GET", "/box?versions").body
+        with away(c, c.hosts[2]):
+            c.binary = release.TODAY
+            assert "they cannot be replaced" in import_drives(c, work, work / FOUR, "--repair", ends=1)
+            assert c.request("GET", target).body == wrong != noise(5000)
+        eventually("the repair", lambda: "replaced 1" in import_drives(c, work, work / FOUR, "--repair", ends=None))
+        assert c.request("GET", target).body == noise(5000) and c.request("GET", "/box?versions").body == listed
+        assert b"AuthenticatedUsers" in c.request("GET", target + "&acl").body
+
+
 def main():
     if sys.argv[1:] == ["inside"]:
-        for check in (check_command, check_start):
+        for check in (check_offline_host, check_command, check_start):
             with scratch() as work:
                 check(work)
         return 0

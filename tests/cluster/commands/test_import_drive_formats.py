@@ -73,7 +73,7 @@ def test_names_what_it_cannot_read(c, work):
     (drive / "bad/gone/xl.meta").unlink()
     report = import_drives(c, work, drive, "--objects-only", "--delete", ends=1)
     assert f"no xl.meta refers to the shards in bad/gone/{DATA_DIR}" in report and "shards in bad/short" not in report
-    assert c.list_keys("bad") == ["good"], "a damaged key is not a deleted one"
+    assert c.list_keys("bad") == ["good", "replica"], "a damaged key is not a deleted one"
 
 
 def test_verify_compares_the_bytes_of_small_objects(c, work):
