@@ -4,8 +4,8 @@
  *
  * That release put the shards of such a version together in the wrong order. If an ETag or the like
  * showed that, the version was left out, and otherwise kofn got wrong bytes. While a wrong copy is
- * being replaced, a file beside the bucket's ledger has what clients have set on it. So a run may be
- * killed at any point. No user or setting is read or changed. */
+ * being replaced, a file beside the bucket's ledger has what clients have set on it. So a run may
+ * be killed at any point. No user or setting is read or changed. */
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
 #include "server/cmd/import/run.h"

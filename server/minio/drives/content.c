@@ -149,7 +149,7 @@ static bool pieces_reconcile(struct minio_content *c, struct pieces *p) {
   return outliers != 0;
 }
 
-/* Deals with a block that the parity does not confirm, because there is too little or it disagrees. */
+/* Deals with a block whose parity is too little to confirm it, or disagrees. */
 static int block_unconfirmed(struct minio_content *c, bool is_contradicted) {
   const struct minio_version *v = c->version;
   const bool has_proof = minio_version_proves_itself(v);

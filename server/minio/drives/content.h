@@ -4,8 +4,8 @@
  *
  * Each stage keeps its last result, and gives its bytes by their offset in the part.
  *
- * A shard's hash does not tell whether the shard is in its right place. So unless the version proves
- * itself (format/version.h), each block must also agree with all of its parity. */
+ * A shard's hash does not tell whether the shard is in its right place. So unless the version
+ * proves itself (format/version.h), each block must also agree with all of its parity. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_CONTENT_H
 #define KOFN_SERVER_MINIO_DRIVES_CONTENT_H
 

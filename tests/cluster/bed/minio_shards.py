@@ -2,7 +2,7 @@
 from minio_volume import put, s3
 from real_minio import PORT
 
-# MinIO keeps the ETag that its replication names. The first has more parts than the object, so nobody can check it.
+# MinIO keeps the ETag that its replication names. The first has more parts than the object, so kofn cannot check it.
 OPAQUE = {"x-minio-source-etag": "0123456789abcdef" * 2 + "-3"}
 FALSE = {"x-minio-source-etag": "0123456789abcdef" * 2}
 FALSE_OF_PARTS = {"x-minio-source-etag": "0123456789abcdef" * 2 + "-1"}  # as with `minio --no-compat`

@@ -40,8 +40,8 @@ struct minio_version {
 struct minio_version minio_version_of(const struct minio_record *r, const char *path,
                                       const struct minio_secrets *secrets);
 /* Returns true if a copy into kofn can succeed only with the right bytes, so that the reader needs
- * no parity: kofn checks an ETag or a checksum, the encryption is authenticated, or the bytes do not
- * have to be put together from shards. */
+ * no parity: kofn checks an ETag or a checksum, the encryption is authenticated, or the bytes do
+ * not have to be put together from shards. */
 bool minio_version_proves_itself(const struct minio_version *v);
 /* The same for a version whose ETag has turned out not to be the MD5 of its bytes. */
 bool minio_version_proves_itself_without_etag(const struct minio_version *v);
