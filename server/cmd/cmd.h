@@ -57,7 +57,7 @@ cmd_fn cmd_key_set, cmd_group_add, cmd_group_leave, cmd_group_list, cmd_group_ch
 cmd_fn cmd_policy_create, cmd_policy_list, cmd_policy_show, cmd_policy_rm, cmd_policy_attach;
 cmd_fn cmd_policy_explain, cmd_policy_set, cmd_user_set;
 cmd_fn cmd_bucket_move, cmd_bucket_status, cmd_quota, cmd_log, cmd_support, cmd_rescue, cmd_cert;
-cmd_fn cmd_catalog_export, cmd_catalog_change, cmd_minio_remove;
+cmd_fn cmd_catalog_export, cmd_catalog_change, cmd_minio_check, cmd_minio_remove;
 cmd_fn cmd_trace, cmd_drive_list, cmd_heal_status;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 

@@ -11,7 +11,7 @@
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 
-#define WITH_ADVICE(m, why) ((m)->lacks_options ? (why) : why "; --force uses the source's value")
+#define WITH_ADVICE(m, why) ((m)->in_place ? (why) : why "; --force uses the source's value")
 #define DOCUMENT "document" /* the one field of a policy */
 #define EARLY_FIELDS 6      /* of a bucket */
 
@@ -53,10 +53,19 @@ static json_t *hash_of(const struct sides *s, const json_t *value) {
   return json_string(hex);
 }
 
-static bool has_base(const struct sides *s, const char *field) {
-  const json_t *value = value_of(s->cluster, field);
+static bool equals_base(const struct sides *s, json_t *entry, const char *field) {
+  const json_t *value = value_of(entry, field);
   _cleanup_(catalog_unrefp) json_t *hash = value ? hash_of(s, value) : NULL;
   return same(hash, json_object_get(s->base, field));
+}
+
+static bool has_base(const struct sides *s, const char *field) {
+  return equals_base(s, s->cluster, field);
+}
+
+/* Returns true if a migration in place has imported this value before. */
+static bool is_old_news(const struct sides *s, const char *field) {
+  return s->m->in_place && s->base && equals_base(s, s->source, field);
 }
 
 /* A NULL value removes the member. */
@@ -144,7 +153,7 @@ static void entry_merge(const struct sides *s) {
     const bool published = strcmp(field, "policy") == 0 && value_of(s->cluster, field);
     if (early && i >= EARLY_FIELDS && !published) continue;
     if (by) {
-      held_name(s, field, by);
+      if (!is_old_news(s, field)) held_name(s, field, by);
       continue;
     }
     _cleanup_(catalog_unrefp) json_t *value = source_value(s, field);
@@ -168,12 +177,23 @@ static bool entry_differs(const struct sides *s) {
   return false;
 }
 
+/* A new holder of a removed override would get the built-in rights, so import_drop must see it. */
+static bool stays_removed_quietly(const struct sides *s) {
+  if (s->cluster || s->m->force) return false;
+  if (s->section == CATALOG_POLICIES && builtin_policy_find(s->name) >= 0) return false;
+  for (const char *const *field = fields[s->section]; *field; field++)
+    if (!is_old_news(s, *field)) return false;
+  return true;
+}
+
 /* An entry that no import has made may be another person's, so it gets no keys and no members. */
 static void entry_decide(const struct sides *s) {
   const bool stranger = s->section != CATALOG_BUCKETS && s->cluster && !s->base && entry_differs(s);
   if (stranger && !s->m->force) s->m->lacks_base = true;
   if (s->m->force || (!stranger && (s->cluster || !s->base)))
     entry_merge(s);
+  else if (stays_removed_quietly(s))
+    json_object_del(catalog_entries(s->f->catalog, s->section), s->name);
   else
     import_drop(s->f, s->section, s->name, s->m->cluster,
                 stranger ? WITH_ADVICE(s->m, "kofn has another one of this name")
@@ -226,9 +246,12 @@ static void entry_gone(const struct sides *s) {
   bool unchanged = true;
   for (const char *const *field = fields[s->section]; *field; field++)
     unchanged = unchanged && has_base(s, *field);
-  const char *stays = s->section == CATALOG_BUCKETS     ? "`kofn bucket rm` removes it"
-                      : !deletes && s->m->lacks_options ? "kofn keeps it"
-                      : !deletes                        ? "--delete removes it"
+  s->m->has_undeleted |= s->cluster && s->section != CATALOG_BUCKETS && !deletes && unchanged;
+  const char *stays = s->section == CATALOG_BUCKETS ? "`kofn bucket rm` removes it"
+                      : s->m->in_place && !unchanged && !s->m->force
+                          ? "it was changed in kofn, which keeps it"
+                      : !deletes && s->m->in_place ? "kofn still has it"
+                      : !deletes                   ? "--delete removes it"
                       : !unchanged && !s->m->force ? "it was changed in kofn, so it needs --force"
                                                    : NULL;
   if (s->cluster && stays)

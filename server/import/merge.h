@@ -23,13 +23,16 @@ struct import_merge {
   bool knows_users, knows_buckets; /* What the source lacks of these has been deleted there. */
   bool force;                      /* The source prevails over an operator. */
   bool deletes;
-  bool lacks_options; /* The command has no --force and no --delete to recommend. */
+  /* It is a migration in place. That has no --force and no --delete to recommend, and names an
+   * operator's change only if the source has changed the same thing. */
+  bool in_place;
 
   /* The results are catalogs, which import_merge_free frees. */
   json_t *wanted;  /* the entries to create or change */
   json_t *gone;    /* the entries to delete */
   json_t *next;    /* the base once that is done */
   bool lacks_base; /* kofn has other rights than the source, and the base does not say from whom. */
+  bool has_undeleted; /* `deletes` would put something into `gone`. */
 };
 
 /* It names in `f` what stays different, and takes out of f->catalog what must not be imported. The

@@ -116,7 +116,7 @@ static bool format_is(const json_t *format, const char *value) {
   return text && strcmp(text, value) == 0;
 }
 
-static bool is_fs_mode(const char *volume) {
+bool minio_files_are_fs_mode(const char *volume) {
   json_auto_t *format = format_load(volume);
   return format_is(format, "fs") || format_is(json_object_get(format, MINIO_FORMAT_ORIGINAL), "fs");
 }
@@ -185,8 +185,31 @@ static bool survey_enters(const char *name, const void *unused) {
   return name[0] == '.' ? strcmp(name, MINIO_SYSTEM) == 0 : strcmp(name, "lost+found") != 0;
 }
 
+bool minio_has_run_since(const char *volume, json_int_t time_ns) {
+  struct stat st;
+  return stat(path_in(volume, MINIO_SYSTEM "/tmp").text, &st) == 0 &&
+         time_ns_of(st.st_mtim) > time_ns;
+}
+
+static json_int_t monotonic_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return time_ns_of(now) / 1000000;
+}
+
+bool minio_files_touched_since(const char *volume, json_int_t time_ns, uint64_t patience_ms) {
+  const json_int_t until_ms = monotonic_ms() + (json_int_t)patience_ms;
+  struct tree t = {survey_enters, .follows_top_links = true};
+  bool touched = stat(volume, &t.st) < 0 || time_ns_of(t.st.st_ctim) >= time_ns;
+  tree_push(&t, AT_FDCWD, volume, 0);
+  while (!touched && monotonic_ms() < until_ms && tree_next(&t))
+    touched = time_ns_of(t.st.st_ctim) >= time_ns;
+  while (t.depth > 0) tree_pop(&t);
+  return touched;
+}
+
 struct minio_survey minio_files_survey(const char *volume, json_t *buckets) {
-  const bool fs_mode = is_fs_mode(volume);
+  const bool fs_mode = minio_files_are_fs_mode(volume);
   struct minio_survey survey = {0};
   struct tree t = {survey_enters, .follows_top_links = true};
   tree_push(&t, AT_FDCWD, volume, 0);
@@ -210,41 +233,61 @@ int minio_files_retire(const char *volume) {
   return json_file_replace(path_in(volume, MINIO_SYSTEM).text, "format.json", format);
 }
 
-/* Without `buckets`, it enters only MinIO's own directory. */
-static bool removal_enters(const char *name, const void *buckets) {
-  return buckets ? name[0] != '.' && json_object_get(buckets, name)
-                 : strcmp(name, MINIO_SYSTEM) == 0;
+static bool enters_buckets(const char *name, const void *buckets) {
+  return name[0] != '.' && json_object_get(buckets, name);
 }
 
-/* In FS mode, a file that someone has written since the verification looks like an object. */
-static bool has_changed_since(const struct stat *st, struct timespec time) {
-  return st->st_ctim.tv_sec != time.tv_sec ? st->st_ctim.tv_sec > time.tv_sec
-                                           : st->st_ctim.tv_nsec >= time.tv_nsec;
+static bool enters_system(const char *name, const void *unused) {
+  return strcmp(name, MINIO_SYSTEM) == 0;
 }
 
-static int trees_remove(const char *volume, const json_t *buckets, uint64_t *kept) {
-  const bool fs_mode = is_fs_mode(volume);
+static void entry_remove(struct tree *t) {
+  const bool is_dir = S_ISDIR(t->st.st_mode);
+  INVARIANT(!starts_with(t->path, VOLUME_BESIDE_MINIO));
+  if (unlinkat(t->parent_fd, t->name, is_dir ? AT_REMOVEDIR : 0) < 0 &&
+      !(is_dir && (errno == ENOTEMPTY || errno == EBUSY)))
+    tree_fail(t, -errno);
+}
+
+/* In FS mode, a file that someone has moved in since the comparison looks like an object. */
+static bool is_late(const struct stat *st, const struct stat *mark, bool fs_mode) {
+  return fs_mode ? time_ns_of(st->st_ctim) >= time_ns_of(mark->st_mtim)
+                 : time_ns_of(st->st_mtim) > time_ns_of(mark->st_mtim);
+}
+
+int minio_files_remove_objects(const char *volume, struct minio_removal *r) {
+  const bool fs_mode = minio_files_are_fs_mode(volume);
   struct stat mark;
+  if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
   if (stat(path_in(volume, FORMAT_FILE).text, &mark) < 0) return -errno;
-  struct tree t = {removal_enters, buckets};
+  struct tree t = {enters_buckets, r->buckets};
   tree_push(&t, AT_FDCWD, volume, 0);
   while (tree_next(&t)) {
-    INVARIANT(!starts_with(t.path, VOLUME_BESIDE_MINIO));
     const bool is_dir = S_ISDIR(t.st.st_mode);
-    if (strcmp(t.path, FORMAT_FILE) == 0) continue;
-    const bool is_late = fs_mode && !is_system(&t) && has_changed_since(&t.st, mark.st_mtim);
-    if (!is_dir && (is_late || !is_minios_file(&t, fs_mode)))
-      ++*kept;
-    else if (unlinkat(t.parent_fd, t.name, is_dir ? AT_REMOVEDIR : 0) < 0 &&
-             !(is_dir && (errno == ENOTEMPTY || errno == EBUSY)))
-      tree_fail(&t, -errno);
+    if (!is_dir && (!is_minios_file(&t, fs_mode) || is_late(&t.st, &mark, fs_mode)))
+      r->foreign++;
+    else if (is_dir || r->goes(r, volume, t.path))
+      entry_remove(&t);
   }
   return t.err < 0 ? t.err : file_system_sync(volume);
 }
 
-/* In FS mode, a resumed removal needs the metadata in .minio.sys to compare the objects. */
-int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept) {
+static bool is_temporary(const struct tree *t) {
+  return starts_with(t->path, MINIO_SYSTEM "/tmp") ||
+         starts_with(t->path, MINIO_SYSTEM "/multipart/");
+}
+
+int minio_files_remove_system(const char *volume, bool keeps_settings) {
+  json_auto_t *mark = format_load(volume);
+  const json_t *original = json_object_get(mark, MINIO_FORMAT_ORIGINAL);
   if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
-  const int err = trees_remove(volume, buckets, kept);
-  return err < 0 ? err : trees_remove(volume, NULL, kept);
+  struct tree t = {enters_system};
+  tree_push(&t, AT_FDCWD, volume, 0);
+  while (tree_next(&t)) {
+    if (strcmp(t.path, FORMAT_FILE) == 0 || (keeps_settings && !is_temporary(&t))) continue;
+    if (S_ISDIR(t.st.st_mode) || S_ISREG(t.st.st_mode)) entry_remove(&t);
+  }
+  if (t.err == 0 && keeps_settings && original)
+    t.err = json_file_replace(path_in(volume, MINIO_SYSTEM).text, "format.original", original);
+  return t.err < 0 ? t.err : file_system_sync(volume);
 }

@@ -18,9 +18,14 @@ enum minio_files_state {
   MINIO_FILES_RETIRED, /* Their removal has begun or ended. */
 };
 enum minio_files_state minio_files_state(const char *volume);
+bool minio_files_are_fs_mode(const char *volume);
 
 /* Returns a hash that changes whenever MinIO starts on the volume. It costs a few system calls. */
 uint64_t minio_files_stamp(const char *volume);
+bool minio_has_run_since(const char *volume, json_int_t time_ns);
+/* Returns whether anyone has touched one of the files or directories since then. It looks only for
+ * `patience_ms`, and then says no. */
+bool minio_files_touched_since(const char *volume, json_int_t time_ns, uint64_t patience_ms);
 
 struct minio_survey {
   /* Covers the name, size and time of each file of an object, a user or a bucket's settings. A
@@ -34,10 +39,20 @@ struct minio_survey minio_files_survey(const char *volume, json_t *buckets);
 
 /* Durably replaces format.json with one that MinIO and the import refuse. */
 _must_check_ int minio_files_retire(const char *volume);
-/* Removes MinIO's files, except format.json, from a retired volume. Of the volume's directories it
- * enters only those in the set `buckets`. Links, and files that are not MinIO's, stay and are added
- * to *kept. It may be repeated after a kill. */
-_must_check_ int minio_files_remove(const char *volume, const json_t *buckets, uint64_t *kept);
+
+/* These two remove files from a retired volume, and may be repeated after a kill.
+ *
+ * The first enters the directories in the set `buckets`, and removes the files for which `goes`
+ * returns true. `path` is relative to the volume. Links, and files that are not MinIO's, stay. */
+struct minio_removal {
+  const json_t *buckets;
+  bool (*goes)(struct minio_removal *r, const char *volume, const char *path);
+  uint64_t foreign; /* counts the files that are not MinIO's, or newer than the retirement */
+};
+_must_check_ int minio_files_remove_objects(const char *volume, struct minio_removal *r);
+/* The second empties .minio.sys but for format.json. With `keeps_settings` it removes only the
+ * temporary files and the unfinished uploads, and leaves MinIO's format.json under another name. */
+_must_check_ int minio_files_remove_system(const char *volume, bool keeps_settings);
 
 /* Returns the space that a directory takes with all below it. */
 uint64_t tree_disk_bytes(const char *dir);

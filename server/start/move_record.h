@@ -29,6 +29,7 @@ struct move_record {
   /* Release 0.4.0 has written none of these. */
   bool needs_recheck;   /* The drives may have bytes that it has decoded wrongly. */
   bool state_is_lost;   /* Nothing tells what clients have deleted from what was never copied. */
+  bool is_retired;      /* `kofn minio remove` has begun to remove files. */
   json_int_t served_ns; /* when kofn last began to serve after an attempt */
   json_t *state;        /* the import's files, each with the hash of its contents; may be NULL */
   json_t *refusal;      /* why the last attempt did not serve, or NULL */

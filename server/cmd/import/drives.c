@@ -24,9 +24,10 @@ static int volume_open(struct import_run *r, struct minio_secrets *secrets,
              "there is no directory `%s`; if that drive is lost, leave it out", r->a->words[i]);
     return ERR_NOT_FOUND;
   }
-  const unsigned flags = r->watch
-                             ? r->watch->volume_flags
-                             : MINIO_HASH_ALL_SHARDS | MINIO_ONLY_DRIVES | MINIO_TORN_IS_DAMAGE;
+  unsigned flags = MINIO_HASH_ALL_SHARDS | MINIO_ONLY_DRIVES | MINIO_TORN_IS_DAMAGE;
+  /* What `kofn minio remove` has kept may be fetched, but its removals are no deletions. */
+  if (r->a->objects_only && !r->a->deletes) flags |= MINIO_RETIRED;
+  if (r->watch) flags = r->watch->volume_flags;
   return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, flags, secrets, &r->volume, e);
 }
 
@@ -148,17 +149,25 @@ int import_drives_check(struct import_run *r) {
   return import_report_error(r, CMD_FAILED, "%s", e.text);
 }
 
-static void notice_report(void *r, enum minio_notice_kind kind, const char *text) {
+/* A migration in place leaves remnants where they are, until the operator removes them. */
+static void notice_report(void *arg, enum minio_notice_kind kind, const char *text) {
+  struct import_run *r = arg;
   static const char *const findings[] = {[MINIO_NOTICE_DAMAGE] = "note",
                                          [MINIO_NOTICE_ORPHAN] = "note",
                                          [MINIO_NOTICE_REMNANT] = "left",
                                          [MINIO_NOTICE_SKIPPED] = "failed",
                                          [MINIO_NOTICE_UNPROVEN] = "note"};
-  import_report_finding(r, findings[kind],
-                        json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
-                                  catalog_words("%s", text)));
+  json_t *item = json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
+                           catalog_words("%s", text));
+  if (kind == MINIO_NOTICE_UNPROVEN) json_object_set_new(item, "unverified", json_true());
+  import_report_finding(r, r->watch && kind == MINIO_NOTICE_REMNANT ? "note" : findings[kind],
+                        item);
 }
 
 void import_drives_report(struct import_run *r) {
   if (r->volume) minio_volume_notices(r->volume, notice_report, r);
+}
+
+void import_notices_watch(struct minio_volume *volume, struct import_watch *watch) {
+  import_drives_report(&(struct import_run){.watch = watch, .volume = volume});
 }

@@ -158,6 +158,26 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_
   return verdict(r, &s, "Nothing differs", "Differences", totals);
 }
 
+/* ---- the plan for a watch ---- */
+
+static _waits_ int run_watched_plan(struct import_run *r, const json_t *changes, json_t *totals) {
+  struct copy_progress sum;
+  const char *name;
+  json_t *entry;
+  size_t i;
+  int status = CMD_OK;
+  json_array_foreach(r->a->verify ? changes : NULL, i, entry) change_name(r, entry);
+  if (r->watch->scope == IMPORT_PLAN_ALL) {
+    status = import_target_open(r);
+    if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, NULL, &sum);
+  }
+  if (status != CMD_OK) return status;
+  json_object_foreach(catalog_entries(r->found.catalog, CATALOG_BUCKETS), name, entry) {
+    if (r->watch->bucket_ended) r->watch->bucket_ended(r->watch, name);
+  }
+  return verdict(r, NULL, NULL, NULL, totals);
+}
+
 /* ---- the import ---- */
 
 static _waits_ int run_import(struct import_run *r, json_t *totals) {
@@ -229,7 +249,8 @@ static _waits_ void run_steps(void *arg) {
   /* From here on there are uploads to abort and a key to remove. A second signal ends it all. */
   import_signals_catch();
   if (status == CMD_OK)
-    status = r->a->plan                           ? run_plan(r, changes, totals)
+    status = r->watch && r->watch->scope          ? run_watched_plan(r, changes, totals)
+             : r->a->plan                         ? run_plan(r, changes, totals)
              : r->a->verify || r->a->verify_bytes ? run_verify(r, changes, totals)
                                                   : run_import(r, totals);
   import_target_close(r);

@@ -115,9 +115,12 @@ static json_t *words_of(struct slice text) {
   return text.len ? catalog_words("%.*s", (int)text.len, (const char *)text.data) : NULL;
 }
 
-static void walk_found(struct copy *copy, const struct copy_finding *f) {
+static void walk_found(struct copy *copy, const struct copy_finding *found) {
   struct walk *w = container_of(copy, struct walk, copy);
+  struct import_watch *watch = w->r->watch;
+  struct copy_finding screened = *found, *f = &screened;
   if (w->quiet && f->kind != COPY_FAILED) return;
+  if (watch && watch->screen && !watch->screen(watch, f)) return;
   import_report_finding(
       w->r, copy_finding_name(f->kind),
       json_pack("{s:s, s:s, s:o*, s:o*, s:o}", "kind", f->key.len ? "object" : "bucket", "name",
@@ -142,6 +145,30 @@ static void walk_ledger_open(struct walk *w) {
   import_ledger_open(w->r, w->bucket, &w->ledger);
   w->copy.arrived = walk_arrived;
   w->copy.had_arrived = walk_had_arrived;
+}
+
+static void watch_arrived(struct copy *copy, const struct copy_candidate *version) {
+  struct import_watch *watch = container_of(copy, struct walk, copy)->r->watch;
+  watch->arrived(watch, version);
+}
+
+static bool watch_had_arrived(struct copy *copy, const struct copy_candidate *version) {
+  struct import_watch *watch = container_of(copy, struct walk, copy)->r->watch;
+  return watch->had_arrived(watch, version);
+}
+
+static bool wants_nothing(struct copy *copy, const struct copy_candidate *version) {
+  return false;
+}
+
+/* In a plan, the bucket's settings have not been applied yet. */
+static void walk_watch_attach(struct walk *w, struct import_watch *watch) {
+  if (watch->bucket_began) watch->bucket_began(watch, w->bucket);
+  if (watch->arrived) w->copy.arrived = watch_arrived;
+  if (watch->had_arrived) w->copy.had_arrived = watch_had_arrived;
+  if (watch->scope == IMPORT_ALL) return;
+  w->copy.wanted = wants_nothing;
+  w->copy.fits_target = true;
 }
 
 static void walk_ledger_close(struct walk *w) {
@@ -188,9 +215,10 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
                     .fits_target = r->a->objects_only,
                     .found = walk_found,
                     .key_used = walk_key_used};
-  if (mode == COPY_WRITE) walk_ledger_open(w);
+  if (r->watch) walk_watch_attach(w, r->watch);
+  if (mode == COPY_WRITE && !r->watch) walk_ledger_open(w);
   const int err = walk_watch(w);
-  if (mode == COPY_WRITE) walk_ledger_close(w);
+  if (mode == COPY_WRITE && !r->watch) walk_ledger_close(w);
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (import_stopped)
@@ -199,6 +227,7 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   if (import_drives_check(r) != CMD_OK) return CMD_FAILED;
   if (err < 0 && r->report.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
+  if (r->watch && r->watch->scope) return CMD_OK;
   if (mode == COPY_WRITE && (err == 0 || r->a->force))
     json_object_set_new(r->ended, w->bucket, json_true());
   else if (mode == COPY_WRITE && !r->a->objects_only)
@@ -220,7 +249,8 @@ _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
   for (const char **name = names; name && *name && status == CMD_OK; name++) {
     w.bucket = *name;
     /* A bucket that kofn lacks is named among the settings. */
-    if (mode >= COPY_COMPARE && !catalog_entry(r->cluster, CATALOG_BUCKETS, *name)) continue;
+    const bool needs_bucket = mode >= COPY_COMPARE || (r->watch && r->watch->scope);
+    if (needs_bucket && !catalog_entry(r->cluster, CATALOG_BUCKETS, *name)) continue;
     status = bucket_walk(&w, mode);
   }
   free(names);

@@ -115,7 +115,7 @@ void import_report_bucket(struct import_run *r, const char *name, enum copy_mode
   struct sentence s = {""};
   json_object_set_new(r->report.buckets, name, import_report_counts(p));
   import_report_words(&s, mode, p);
-  if (r->watch) r->watch->bucket_ended(r->watch, name);
+  if (r->watch && r->watch->bucket_ended) r->watch->bucket_ended(r->watch, name);
   if (!r->a->json) printf("bucket %s: %s\n", name, s.text);
   fflush(stdout);
 }

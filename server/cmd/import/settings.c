@@ -65,18 +65,23 @@ static int base_write(const json_t *base, char *path) {
   return err;
 }
 
-static void base_keep(struct import_run *r, json_t *next) {
+/* A migration in place cannot do without the base. */
+static int base_keep(struct import_run *r, json_t *next) {
   char path[PATH_MAX];
-  if (json_equal(r->base, next)) return;
+  if (json_equal(r->base, next)) return CMD_OK;
   json_decref(r->base);
   r->base = json_incref(next);
   const bool has_path = state_path(r, ".json", path);
   const int err = has_path ? base_write(next, path) : -ENOENT;
+  if (err < 0 && r->watch)
+    return import_report_error(r, CMD_FAILED, "cannot write %s: %s", path, err_words(err));
   if (err < 0)
     import_note(&r->found, CATALOG_USERS, "*",
-                "a later run will not update changed users and settings%s, because %s%s%s",
-                r->watch ? "" : " without --force", has_path ? path : "HOME is not set",
-                has_path ? ": " : "", has_path ? err_words(err) : "");
+                "a later run will not update changed users and settings without --force, because "
+                "%s%s%s",
+                has_path ? path : "HOME is not set", has_path ? ": " : "",
+                has_path ? err_words(err) : "");
+  return CMD_OK;
 }
 
 /* A bucket that has been made anew gets a new ledger. */
@@ -158,7 +163,7 @@ static struct import_merge merge_of(const struct import_run *r, enum import_stag
                                .knows_buckets = !r->a->bucket,
                                .force = r->a->force,
                                .deletes = r->a->deletes,
-                               .lacks_options = r->watch};
+                               .in_place = r->watch};
 }
 
 static int report_failed(struct import_run *r, const json_t *report) {
@@ -244,6 +249,7 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
       _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
       json_array_extend(*ret_changes, deletions);
       if (m.lacks_base && !r->watch) lost_base_note(r);
+      if (r->watch) r->watch->has_undeleted = m.has_undeleted;
       return CMD_OK;
     }
     if (!problems) return report_failed(r, report);
@@ -290,6 +296,5 @@ int import_settings_apply(struct import_run *r, enum import_stage stage) {
   json_array_foreach(deletions, i, change) {
     if (deletion_make(r, &m, change) != CMD_OK) return CMD_FAILED;
   }
-  base_keep(r, m.next);
-  return CMD_OK;
+  return base_keep(r, m.next);
 }

@@ -113,19 +113,24 @@ const struct cmd cmd_rows_data[] = {
      "    photos: {owner: app, versioning: enabled, lifecycle: [{noncurrent_days: 30}]}\n",
    .admin = OWN_HOST},
 
-  {"minio", "remove MinIO's files after an in-place migration",
-   FORMS({"remove", cmd_minio_remove, .options = {AT(force), AT(endpoint)},
+  {"minio", "prepare an in-place migration, or remove MinIO's files after it",
+   FORMS({"check", cmd_minio_check, {{"DIR", WORD_MANY, "a directory of MinIO"}},
           .help =
-          "compares every version in MinIO's files with kofn's, byte by byte, and then removes the "
-          "files. MinIO cannot start on the volume again, and imports from it are refused. If it "
-          "is interrupted, run it again."}),
+          "says whether `kofn server DIR...` would start without a question, how much space it "
+          "needs, and about how long S3 would be down. It only reads, and MinIO may be running."},
+         {"remove", cmd_minio_remove, .options = {AT(force), AT(endpoint)},
+          .help =
+          "removes the files of every object that was migrated and verified, and names all that "
+          "it keeps. MinIO cannot start on the volume again. If it is interrupted, run it again."}),
    OPTIONS({AT(force), "--force", NULL,
-            "also discards the versions that were deleted or replaced in kofn since the migration. "
-            "It skips no comparison."},
+            "also removes leftovers that MinIO would not serve, and users and settings that were "
+            "not migrated. It never removes an object that kofn did not get."},
            {AT(endpoint), "--endpoint", "URL",
             "kofn's S3 address (default: that of the host at ADMIN)"}),
-   .notes = {"Run it where the host runs, with the host's MINIO_* variables. Exit status: "
-             "0 removed, 1 failed, 2 refused before any change."},
+   .notes = {"Run both with the MINIO_* variables of the server, and `remove` where the host runs. "
+             "Exit status of `check`: 0 ready, 1 the start would stop, 2 nothing could be checked. "
+             "Of `remove`: 0 all is removed, 1 something is kept or has failed, 2 refused before "
+             "any change."},
    .admin = OWN_HOST},
 
   {"import", "migrate from MinIO or another S3 store",

@@ -1,9 +1,6 @@
 /* move.c: decides whether a start has to move anything, and runs the children; see move.h. */
-#include <arpa/inet.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "config/base/alloc.h"
@@ -11,114 +8,10 @@
 #include "config/base/invariant.h"
 #include "config/config.h"
 #include "config/util/format.h"
+#include "server/cmd/server/state.h"
 #include "server/cmd/server/steps.h"
 #include "server/host/supervisor.h"
 #include "server/start/minio_files.h"
-#include "server/start/minio_value.h"
-
-#define ACCEPT "KOFN_MOVE_ACCEPT"
-#define AGAIN "KOFN_MOVE_AGAIN"
-#define LATER "KOFN_MOVE_LATER"
-#define POLL_US 10000
-
-static bool stopping(const struct attempt *a) {
-  return __atomic_load_n(a->move->stop, __ATOMIC_SEQ_CST);
-}
-
-/* ---- children ---- */
-
-struct child {
-  const char *name;
-  pid_t pid;  /* 0: it has ended */
-  int status; /* its exit status then */
-};
-
-static struct child child_start(struct attempt *a, const char *name, step_fn *step) {
-  const pid_t parent = getpid();
-  fflush(NULL);
-  const pid_t pid = fork();
-  if (pid < 0) log_error("move", "cannot start the %s: %s", name, err_words(-errno));
-  if (pid != 0) return (struct child){name, MAX(pid, 0), CMD_FAILED};
-  if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent) _exit(CMD_FAILED);
-  supervisor_forget();
-  const int status = step(a);
-  fflush(NULL);
-  _exit(status);
-}
-
-static bool child_runs(struct child *c) {
-  int status;
-  const pid_t ended = c->pid ? waitpid(c->pid, &status, WNOHANG) : -1;
-  if (ended == 0) return true;
-  c->pid = 0;
-  if (ended > 0 && WIFEXITED(status)) c->status = WEXITSTATUS(status);
-  if (ended > 0 && WIFSIGNALED(status) && WTERMSIG(status) != SIGTERM)
-    log_error("move", "the %s has died: %s", c->name, strsignal(WTERMSIG(status)));
-  return false;
-}
-
-static int child_stop(struct child *c, int signal_number) {
-  if (c->pid) kill(c->pid, signal_number);
-  while (child_runs(c)) usleep(POLL_US);
-  return c->status;
-}
-
-/* Waits for the end of a step. It is of no use without `host`, unless that is NULL. */
-static int step_wait(struct attempt *a, struct child c, struct child *host) {
-  while (child_runs(&c) && !stopping(a)) {
-    if (host && !child_runs(host)) return child_stop(&c, SIGKILL);
-    usleep(POLL_US);
-  }
-  return child_stop(&c, SIGTERM);
-}
-
-/* ---- the private host ---- */
-
-/* Returns a socket that keeps the port from being chosen twice. Without one the address stays
- * empty, and the host refuses it. */
-static int port_choose(char *address, size_t cap) {
-  struct sockaddr_in at = {AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-  socklen_t len = sizeof at;
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd >= 0 && bind(fd, (struct sockaddr *)&at, len) == 0 &&
-      getsockname(fd, (struct sockaddr *)&at, &len) == 0)
-    snprintf(address, cap, "127.0.0.1:%u", ntohs(at.sin_port));
-  return fd;
-}
-
-/* The host creates nothing that could collide with what MinIO has, and limits no request. */
-static int private_host_run(struct attempt *a) {
-  static char off[] = "off";
-  struct config *s = a->move->config;
-  s->server.s3_listen = a->s3_address;
-  s->server.admin_listen = a->admin_address;
-  s->server.console_listen = off;
-  s->server.s3_tls_listen = s->server.catalog_file = s->server.access_log = NULL;
-  s->server.tls_count = s->bucket_count = 0;
-  s->server.user_requests_max = s->server.address_requests_max = 0;
-  s->server.address_connections_per_second = 0;
-  s->server.trusted_proxies = (struct ip_nets){0};
-  /* Scripts wait for the line "serving S3". */
-  log_level_set(MAX(s->server.log_level, LOG_WARN));
-  return a->move->run_private_host(a->move, &a->shared->host_ready);
-}
-
-static int transfer_with_host(struct attempt *a) {
-  const int fds[] = {port_choose(a->s3_address, sizeof a->s3_address),
-                     port_choose(a->admin_address, sizeof a->admin_address)};
-  for (size_t i = 0; i < ARRAY_LEN(fds); i++)
-    if (fds[i] >= 0) close(fds[i]);
-  struct child host = child_start(a, "private host", private_host_run);
-  while (!a->shared->host_ready && child_runs(&host) && !stopping(a)) usleep(POLL_US);
-  a->host_refused = !a->shared->host_ready;
-  const int status =
-      a->host_refused ? CMD_REFUSED : step_wait(a, child_start(a, "import", transfer_run), &host);
-  child_stop(&host, SIGTERM);
-  if (status != CMD_OK) return status;
-  move_record_free(&a->record);
-  move_record_load(a->move->volumes, &a->record);
-  return a->record.concluded ? CMD_OK : CMD_FAILED;
-}
 
 /* ---- what the volumes hold ---- */
 
@@ -140,11 +33,35 @@ static void record_load(struct attempt *a) {
   move_record_free(r);
   move_record_load(a->move->volumes, r);
   if (!has_been_formatted(a->move->config)) {
-    r->served = r->concluded = false;
+    r->served = r->concluded = r->needs_recheck = r->state_is_lost = false;
     json_object_clear(r->buckets);
+    json_decref(TAKE(r->state));
   } else if (r->serial == 0) {
     r->served = true; /* Without a record, assume that the drives have clients' writes. */
   }
+  r->needs_recheck &= a->move->volumes->count > 1; /* One drive has only one shard to choose. */
+}
+
+/* Makes the state directory ready for the import, or finds that the import's state is lost. */
+static bool state_load(struct attempt *a) {
+  struct move_record *r = &a->record;
+  const char *state_dir = a->move->config->server.state_dir;
+  if (!has_been_formatted(a->move->config)) move_state_discard(state_dir);
+  const int err = r->served || r->state ? move_state_restore(a->move->volumes, r, state_dir) : 0;
+  if (err == -ENOENT) {
+    json_decref(TAKE(r->state));
+    r->state_is_lost = r->served;
+    r->concluded &= r->served;
+  } else if (err < 0) {
+    log_error("move", "cannot read the record of the migration: %s", err_words(err));
+  }
+  return err == 0 || err == -ENOENT;
+}
+
+bool attempt_state_store(struct attempt *a) {
+  const int err = move_state_store(a->move->volumes, &a->record, a->move->config->server.state_dir);
+  if (err < 0) log_error("move", "cannot write the record of the migration: %s", err_words(err));
+  return err == 0;
 }
 
 static bool record_store(struct attempt *a) {
@@ -153,15 +70,15 @@ static bool record_store(struct attempt *a) {
   return err == 0;
 }
 
-/* Puts the present hashes into the record, which is no longer concluded if a file has changed. */
-static void volumes_survey(struct attempt *a) {
+void volumes_survey(struct attempt *a) {
   const struct dirs *volumes = a->move->volumes;
   struct move_record *r = &a->record;
   json_auto_t *now = json_object();
   bool changed = false;
   json_object_clear(r->stamps);
   r->minio_disk_bytes = 0;
-  for (unsigned i = 0; i < volumes->count && !stopping(a); i++) {
+  a->fingerprint = 0;
+  for (unsigned i = 0; i < volumes->count && !attempt_is_stopping(a); i++) {
     const char *volume = volumes->paths[i];
     if (minio_files_state(volume) != MINIO_FILES_PRESENT) continue;
     log_info("move", "looking at MinIO's files in %s", volume);
@@ -184,35 +101,76 @@ static void volumes_survey(struct attempt *a) {
   r->fingerprints = json_incref(now);
 }
 
-/* ---- the decision ---- */
+/* ---- the steps ---- */
 
 static bool is_accepted(const struct move_record *r) {
-  const char *given = getenv(ACCEPT);
-  return r->concluded && (!r->code[0] || (given && strcmp(given, r->code) == 0));
+  return r->concluded && (!r->code[0] || code_is_given(r->code));
 }
 
-static bool is_on(const char *variable) {
-  bool on;
-  return getenv(variable) && minio_parse_bool(getenv(variable), &on) == 0 && on;
+/* Returns true if the last attempt covers MinIO's files, as far as that is cheap to see. */
+static bool is_current(const struct attempt *a) {
+  const struct move_record *r = &a->record;
+  if (!is_accepted(r) || move_variable_is_on(MOVE_AGAIN)) return false;
+  return r->served && !r->code[0] ? volumes_match_stamps(a->move->volumes, r) : a->refusal_stands;
 }
 
+/* Nothing tells what clients have deleted, so nothing is copied again. */
+static int attempt_without_state(struct attempt *a) {
+  json_auto_t *item = json_pack(
+      "{s:s, s:s, s:s}", "kind", "source", "name", "drives", "why",
+      "the record of what was migrated is lost, and another migration could bring back what was "
+      "deleted or revoked in kofn. `kofn import --from-drives --plan` lists what MinIO's files "
+      "add");
+  findings_add(a, "left", item);
+  findings_close_early(a);
+  findings_code(a, a->record.code);
+  a->record.concluded = true;
+  a->record.uncopied = 1;
+  return CMD_OK;
+}
+
+/* Returns CMD_OK also if it has ended with a question. */
 static int attempt_copy(struct attempt *a, struct child count) {
-  const struct copy_progress *counted = &a->shared->counted;
-  a->record.concluded = false;
-  if (!count.pid) count = child_start(a, "count", transfer_count);
-  if (step_wait(a, count, NULL) != CMD_OK || stopping(a)) return CMD_REFUSED;
-  if (!space_suffices(a)) return CMD_REFUSED;
-  log_info("move", "migrating %llu version%s with %s; clients get 503 until all is verified",
-           (unsigned long long)counted->versions, counted->versions == 1 ? "" : "s",
-           bytes_words((long long)counted->bytes).text);
-  return record_store(a) ? transfer_with_host(a) : CMD_FAILED;
+  struct move_record *r = &a->record;
+  r->concluded = false;
+  r->code[0] = 0;
+  if (r->state_is_lost) return attempt_without_state(a);
+  if (!count.pid) count = child_start(a, "count", count_run);
+  if (step_wait(a, count, NULL) != CMD_OK || attempt_is_stopping(a)) return CMD_REFUSED;
+  if (!space_suffices(a, &a->shared->to_copy)) {
+    refusal_keep_space(a);
+    return CMD_REFUSED;
+  }
+  if (!record_store(a)) return CMD_FAILED;
+  const int status = steps_run_with_host(a, (step_fn *[]){transfer_plan, transfer_run, NULL});
+  if (status != CMD_OK) return status;
+  record_load(a);
+  findings_code(a, r->code);
+  return r->concluded || r->code[0] ? CMD_OK : CMD_FAILED;
+}
+
+/* An upgrade must not keep the host from serving, so a recheck that fails only stays due. */
+static void attempt_recheck(struct attempt *a) {
+  struct move_record *r = &a->record;
+  if (!move_variable_is_on(MOVE_LATER) || !r->served)
+    r->needs_recheck = steps_run_with_host(a, (step_fn *[]){recheck_run, NULL}) != CMD_OK ||
+                       attempt_is_stopping(a);
+  if (!r->needs_recheck && (r->served ? attempt_state_store(a) : record_store(a))) return;
+  r->needs_recheck = true;
+  if (!attempt_is_stopping(a))
+    log_error("move",
+              "the objects that release 0.4.0 has migrated are not checked yet, and some may have "
+              "wrong bytes; the next start tries again");
 }
 
 static int record_serving(struct attempt *a) {
-  const bool had_served = a->record.served;
-  a->record.code[0] = 0;
-  a->record.served = true;
-  return record_store(a) || had_served ? CMD_OK : CMD_FAILED;
+  struct move_record *r = &a->record;
+  const bool had_served = r->served;
+  r->code[0] = 0;
+  r->served = true;
+  if (r->concluded) r->served_ns = a->began_ns;
+  json_decref(TAKE(r->refusal));
+  return attempt_state_store(a) || had_served ? CMD_OK : CMD_FAILED;
 }
 
 /* An attempt that has not ended cannot name what is missing, so there is nothing to accept. But
@@ -220,8 +178,8 @@ static int record_serving(struct attempt *a) {
  * off, and stays due. */
 static int attempt_failed(struct attempt *a, int status, bool has_source) {
   const bool may_wait = (a->record.served || !has_source) && !a->host_refused;
-  if (may_wait && is_on(LATER)) {
-    log_warn("move", "serving although the migration has failed, as " LATER
+  if (may_wait && move_variable_is_on(MOVE_LATER)) {
+    log_warn("move", "serving although the migration has failed, as " MOVE_LATER
                      " says. Objects of MinIO "
                      "may be missing, and every start that finds its files tries again");
     a->record.concluded = false;
@@ -231,47 +189,53 @@ static int attempt_failed(struct attempt *a, int status, bool has_source) {
   log_error("move",
             "kofn does not serve, because the migration has failed; see above. MinIO's data is as "
             "it was, and the next `kofn server` resumes from here%s",
-            may_wait ? ". To serve only what kofn has meanwhile, set " LATER "=on" : "");
+            may_wait ? ". To serve only what kofn has meanwhile, set " MOVE_LATER "=on" : "");
   return status;
+}
+
+static int attempt_migrate(struct attempt *a, bool has_source) {
+  struct move_record *r = &a->record;
+  struct child count = {0};
+  /* If the copy is certain, its count need not wait for the survey. */
+  if (has_source && !r->concluded && !r->state_is_lost) count = child_start(a, "count", count_run);
+  volumes_survey(a);
+  if (attempt_is_stopping(a)) return child_stop(&count, SIGTERM);
+  if (is_accepted(r) && !move_variable_is_on(MOVE_AGAIN)) return CMD_OK;
+  json_decref(TAKE(r->refusal));
+  if (has_source) return attempt_copy(a, count);
+  log_error("move", "MinIO's files are gone, and the migration has not finished");
+  return CMD_REFUSED;
 }
 
 static int attempt_run(struct attempt *a) {
   struct move_record *r = &a->record;
   const bool has_source = any_volume_is(a->move->volumes, MINIO_FILES_PRESENT);
-  int status = CMD_OK;
-  struct child count = {0};
-  /* If the copy is certain, its count need not wait for the survey. */
-  if (has_source && !r->concluded) count = child_start(a, "count", transfer_count);
-  volumes_survey(a);
-  if (stopping(a)) {
-    child_stop(&count, SIGTERM);
-    return CMD_OK;
-  }
-  if (!is_accepted(r) || is_on(AGAIN)) {
-    if (!has_source)
-      log_error("move", "MinIO's files are gone, and the migration has not finished");
-    status = has_source ? attempt_copy(a, count) : CMD_REFUSED;
-  }
-  if (stopping(a)) return CMD_OK;
+  if (!state_load(a)) return CMD_FAILED;
+  if (has_source && r->needs_recheck) attempt_recheck(a);
+  const int status =
+      attempt_is_stopping(a) || is_current(a) ? CMD_OK : attempt_migrate(a, has_source);
+  if (attempt_is_stopping(a)) return CMD_OK;
   if (status != CMD_OK) return attempt_failed(a, status, has_source);
   if (!is_accepted(r)) {
-    log_error("move",
-              "kofn does not serve, because it has not migrated the items listed above. MinIO's "
-              "files are untouched. Remove the cause and start again, or set " ACCEPT
-              "=%s to serve without them",
-              r->code);
+    refusal_announce(a);
+    record_store(a);
     return CMD_REFUSED;
   }
-  if (r->code[0]) log_warn("move", "serving without what was not migrated, as " ACCEPT " says");
+  if (r->code[0])
+    log_warn("move", "serving in spite of the items that were listed, as " MOVE_ACCEPT " says");
   return record_serving(a);
 }
 
-static int attempt_run_locked(struct attempt *a) {
-  struct move *m = a->move;
+void attempt_share(struct attempt *a) {
   a->shared =
       mmap(NULL, sizeof *a->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (a->shared == MAP_FAILED) alloc_checked(NULL);
   signal(SIGCHLD, SIG_DFL);
+}
+
+static int attempt_run_locked(struct attempt *a) {
+  struct move *m = a->move;
+  attempt_share(a);
   if (placeholder_prepare(m)) m->placeholder = child_start(a, "placeholder", placeholder_run).pid;
   supervisor_moving();
   int status = CMD_REFUSED;
@@ -286,7 +250,7 @@ static int attempt_run_locked(struct attempt *a) {
               lock == -EWOULDBLOCK ? "another kofn is migrating or removing MinIO's files"
                                    : err_words(lock));
   }
-  if (stopping(a)) log_info("move", "stopped; the next start resumes from here");
+  if (attempt_is_stopping(a)) log_info("move", "stopped; the next start resumes from here");
   munmap(a->shared, sizeof *a->shared);
   return status;
 }
@@ -294,8 +258,18 @@ static int attempt_run_locked(struct attempt *a) {
 static bool is_settled(const struct attempt *a) {
   const struct move_record *r = &a->record;
   if (!any_volume_is(a->move->volumes, MINIO_FILES_PRESENT)) return r->served || r->serial == 0;
-  return r->served && r->concluded && !r->code[0] && !is_on(AGAIN) &&
-         volumes_match_stamps(a->move->volumes, r);
+  return r->served && !r->code[0] && !r->needs_recheck && is_current(a);
+}
+
+/* Gives the record to a disk that has been replaced, or to all after release 0.4.0. */
+static void state_spread(struct attempt *a) {
+  if (a->record.minio_disk_bytes == 0 || move_state_is_everywhere(a->move->volumes, &a->record))
+    return;
+  const int lock = move_lock(a->move->volumes);
+  if (lock < 0) return;
+  record_load(a);
+  if (state_load(a)) attempt_state_store(a);
+  close(lock);
 }
 
 static json_t *status_of(const struct dirs *volumes, const struct move_record *r) {
@@ -308,17 +282,22 @@ static json_t *status_of(const struct dirs *volumes, const struct move_record *r
     if (whole) json_array_append_new(paths, json_string(whole));
   }
   return json_pack("{s:I, s:b, s:o, s:I}", "bytes", r->minio_disk_bytes, "all_copied",
-                   r->uncopied == 0, "volumes", paths, "move_id", r->id);
+                   r->uncopied == 0 && !r->needs_recheck, "volumes", paths, "move_id", r->id);
 }
 
 int move_run(struct move *m) {
   json_auto_t *buckets = json_object();
   struct attempt a = {m, .buckets_on_disk = buckets};
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME_COARSE, &now); /* Files get their times from this clock. */
+  a.began_ns = time_ns_of(now);
   record_load(&a);
   const bool settled = is_settled(&a);
-  const int status = settled ? CMD_OK : attempt_run_locked(&a);
-  if (status == CMD_OK && !stopping(&a)) {
-    INVARIANT(settled || (a.record.served && (is_accepted(&a.record) || is_on(LATER))));
+  if (settled) state_spread(&a);
+  const int status = settled ? CMD_OK : refusal_repeat(&a) ? CMD_REFUSED : attempt_run_locked(&a);
+  if (status == CMD_OK && !attempt_is_stopping(&a)) {
+    INVARIANT(settled ||
+              (a.record.served && (is_accepted(&a.record) || move_variable_is_on(MOVE_LATER))));
     m->status = status_of(m->volumes, &a.record);
   }
   move_record_free(&a.record);

@@ -20,11 +20,8 @@ static void on_finding(struct import_watch *watch, const char *finding, const js
 }
 
 static void on_progress(struct import_watch *watch, const char *words) {
-  struct move_shared *shared = container_of(watch, struct recheck, watch)->attempt->shared;
-  const unsigned next = !shared->progress_at;
-  snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "checking the earlier migration: %s",
-           words);
-  shared->progress_at = next;
+  move_progress_show(container_of(watch, struct recheck, watch)->attempt,
+                     "checking the earlier migration: ", words);
 }
 
 static void on_ledger_open(struct import_watch *watch, const char *bucket, struct ledger *l) {

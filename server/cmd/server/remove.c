@@ -1,34 +1,21 @@
 /* remove.c: `kofn minio remove` frees the space of MinIO's files after a move.
  *
- *   the files are those that were moved -> compare every byte -> the host is healthy
+ *   the files are those that were moved -> judge every key (removal.h) -> the host is healthy
  *     -> retire every volume -> remove the files -> tell the host
  *
  * No file is removed before all volumes are retired, and MinIO cannot run after that. A run that
  * finds a retired volume compares again all that is still readable, because kofn may have lost data
  * since the interrupted run. */
-#include <signal.h>
-#include <unistd.h>
-
-#include "config/base/alloc.h"
-#include "config/base/err.h"
 #include "config/util/format.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
-#include "server/cmd/server/steps.h"
-#include "server/minio/drives/volume.h"
+#include "server/cmd/server/removal.h"
 
 #define HELP "run `kofn help minio` for usage"
 #define refuse(...) \
   (advice_print(HELP, "kofn minio: nothing is removed: " __VA_ARGS__), CMD_REFUSED)
-
-struct removal {
-  struct import_watch watch;
-  const struct cmd_args *args;
-  struct dirs volumes;
-  struct move_record record;
-  json_t *unverified; /* the set of the buckets with objects that have not been compared */
-  uint64_t failures, differences;
-};
+#define REMOVABLE_FILE "removable"
+#define THIS_RUN_FILE "this-run"
 
 /* ---- the checks ---- */
 
@@ -36,13 +23,13 @@ static int files_check(struct removal *r) {
   json_object_clear(r->record.stamps);
   for (unsigned i = 0; i < r->volumes.count; i++) {
     const char *volume = r->volumes.paths[i];
-    if (minio_files_state(volume) != MINIO_FILES_PRESENT) continue;
+    const enum minio_files_state state = minio_files_state(volume);
+    if (state == MINIO_FILES_NONE) continue;
     if (access(path_in(volume, MINIO_SYSTEM).text, W_OK) < 0)
       return refuse("cannot write to %s/" MINIO_SYSTEM ": %s", volume, err_words(-errno));
     hash_set_add(r->record.stamps, minio_files_stamp(volume));
-    const struct minio_survey survey = minio_files_survey(volume, r->unverified);
-    if (survey.err < 0) return refuse("cannot read all of %s: %s", volume, err_words(survey.err));
-    if (!hash_set_has(r->record.fingerprints, survey.fingerprint))
+    const struct minio_survey survey = minio_files_survey(volume, r->on_disk);
+    if (state == MINIO_FILES_PRESENT && !hash_set_has(r->record.fingerprints, survey.fingerprint))
       return refuse(
           "MinIO's files in %s have changed since the migration. Stop MinIO, and start `kofn "
           "server` once with KOFN_MOVE_AGAIN=on to migrate the changes",
@@ -59,70 +46,61 @@ static int health_check(const struct removal *r) {
   return refuse("the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
 }
 
-/* The move has verified users and settings. Those, and what only kofn has, may differ by now. */
-static void on_finding(struct import_watch *watch, const char *finding, const json_t *item) {
-  struct removal *r = container_of(watch, struct removal, watch);
-  const bool of_version =
-      json_object_get(item, "key") && strcmp(finding, "note") != 0 && strcmp(finding, "extra") != 0;
-  /* The reader notes what it has passed over, such as a version that too few drives have. */
-  const bool of_drives = strcmp(text_of(item, "kind"), "source") == 0;
-  /* To serve without a user or a policy is not yet to give up its only copy. */
-  const bool is_left = strcmp(finding, "left") == 0;
-  if (finding_is_failure(finding))
-    r->failures++;
-  else if (of_version || of_drives || is_left)
-    r->differences++;
-  else
-    return;
-  import_finding_print(finding, item);
+/* Opens the sets on the volume where an earlier run has left them, or else on the first that works. */
+static int sets_open(struct removal *r) {
+  int err = -ENOENT;
+  for (unsigned pass = 0; pass < 2; pass++)
+    for (unsigned i = 0; err < 0 && i < r->volumes.count; i++) {
+      r->dir = path_in(r->volumes.paths[i], VOLUME_BESIDE_MINIO "/removal");
+      err = (pass ? mkdir(r->dir.text, 0700) : access(r->dir.text, W_OK)) < 0 ? -errno : 0;
+    }
+  if (err < 0) return refuse("cannot create %s: %s", r->dir.text, err_words(err));
+  /* Until a volume is retired, MinIO may have run since the last decision. */
+  if (!r->resumes) unlink(path_in(r->dir.text, REMOVABLE_FILE).text);
+  unlink(path_in(r->dir.text, THIS_RUN_FILE).text);
+  ledger_open(&r->removable, path_in(r->dir.text, REMOVABLE_FILE).text);
+  ledger_open(&r->this_run, path_in(r->dir.text, THIS_RUN_FILE).text);
+  move_state_discard(r->dir.text);
+  err = move_state_restore(&r->volumes, &r->record, r->dir.text);
+  if (err == -ENOENT) move_state_discard(r->dir.text);
+  if (err == 0 || err == -ENOENT) return CMD_OK;
+  return refuse("cannot read the record of the migration: %s", err_words(err));
 }
 
-static void on_bucket(struct import_watch *watch, const char *name) {
-  json_object_del(container_of(watch, struct removal, watch)->unverified, name);
+static int sets_error(const struct removal *r) {
+  return r->removable.err < 0 ? r->removable.err : r->this_run.err;
 }
 
-static int removal_verify(struct removal *r, bool resumes) {
-  const struct copy_progress whole = {.versions = (uint64_t)r->record.versions,
-                                      .bytes = (uint64_t)r->record.bytes};
-  const struct cmd_args verify = {.address = r->args->address,
-                                  .endpoint = r->args->endpoint,
-                                  .cacert = r->args->cacert,
-                                  .verify_bytes = "--verify=bytes",
-                                  .objects_only = resumes ? "--objects-only" : NULL};
-  const char *name;
-  json_t *unused;
-  r->watch = (struct import_watch){on_finding, NULL, on_bucket, &whole,
-                                   resumes ? MINIO_PARTLY_REMOVED : 0};
-  const int status = volumes_import(&r->volumes, verify, &r->watch);
-  r->watch.whole = NULL;
-  signal(SIGINT, SIG_DFL);
-  signal(SIGTERM, SIG_DFL);
-  if (status != CMD_OK || r->failures) return refuse("not everything could be compared; see above");
-  json_object_foreach(r->unverified, name, unused) {
-    printf("missing: bucket %s: the host no longer has it\n", name);
-    r->differences++;
-  }
-  fflush(stdout);
-  if (r->differences && !r->args->force)
-    return refuse(
-        "MinIO's files may have the only copy of the items listed above. If MinIO had "
-        "MINIO_KMS_SECRET_KEY, this command needs it too. If you need none of them, for instance "
-        "because clients have deleted or replaced them in kofn, run `kofn minio remove --force`");
-  return CMD_OK;
+static void sets_close(struct removal *r, bool is_interrupted) {
+  ledger_close(&r->removable);
+  ledger_close(&r->this_run);
+  if (!r->dir.text[0]) return;
+  move_state_discard(r->dir.text);
+  unlink(path_in(r->dir.text, THIS_RUN_FILE).text);
+  if (!is_interrupted) unlink(path_in(r->dir.text, REMOVABLE_FILE).text);
+  rmdir(r->dir.text);
 }
 
 static int removal_check(struct removal *r) {
-  bool resumes = false;
+  struct config_error e;
   for (unsigned i = 0; i < r->volumes.count; i++)
-    resumes |= minio_files_state(r->volumes.paths[i]) == MINIO_FILES_RETIRED;
-  if (!r->record.served || !r->record.concluded || r->record.code[0] || r->record.uncopied)
+    r->resumes |= minio_files_state(r->volumes.paths[i]) == MINIO_FILES_RETIRED;
+  if (!r->record.served || !r->record.concluded || r->record.code[0])
     return refuse(
-        "MinIO's files have objects that kofn could not migrate. A `kofn server` with "
-        "KOFN_MOVE_AGAIN=on names them, and tries again");
+        "kofn could not migrate MinIO's files to the end. A `kofn server` without KOFN_MOVE_LATER "
+        "says why, and tries again");
   int status = health_check(r);
   if (status == CMD_OK) status = files_check(r);
-  if (status == CMD_OK) status = removal_verify(r, resumes);
-  if (status == CMD_OK) status = health_check(r); /* The reads may have found damage. */
+  if (status != CMD_OK) return status;
+  if (volumes_open_reader(&r->volumes, MINIO_RETIRED, &r->reader, &e) != 0)
+    return refuse("%s", e.text);
+  if (sets_open(r) != CMD_OK) return CMD_REFUSED;
+  if (removal_judge(r) != CMD_OK) return refuse("not everything could be compared; see above");
+  const int err = sets_error(r) < 0 ? sets_error(r) : file_system_sync(r->dir.text);
+  if (err < 0) return refuse("cannot write to %s: %s", r->dir.text, err_words(err));
+  if (!r->resumes && r->kept_keys && !r->removable_keys)
+    return refuse("every object has to stay; see above");
+  status = health_check(r); /* The reads may have found damage. */
   if (status == CMD_OK && !volumes_match_stamps(&r->volumes, &r->record))
     return refuse("MinIO is running on these volumes");
   return status == CMD_OK ? files_check(r) : status; /* The comparison may have taken hours. */
@@ -130,46 +108,141 @@ static int removal_check(struct removal *r) {
 
 /* ---- the removal ---- */
 
+struct sweep {
+  struct minio_removal files;
+  struct removal *removal;
+  bool fs_mode;
+  uint64_t leftovers, unjudged; /* directories that stay, besides those of the kept keys */
+  struct path named;            /* the last of them */
+};
+
+static struct slice parent_of(struct slice path) {
+  const uint8_t *slash = memrchr(path.data, '/', path.len);
+  return slice_of(path.data, slash ? (size_t)(slash - path.data) : 0);
+}
+
+static bool set_has(struct ledger *set, enum ledger_mark mark, struct slice path) {
+  const struct copy_candidate entry = removal_entry(path);
+  return ledger_is_marked(set, mark, &entry);
+}
+
+static void leftover_name(struct sweep *s, const char *volume, struct slice dir, bool is_judged) {
+  struct sentence line = {""};
+  struct path path;
+  minio_path(path.text, "%s/%.*s", volume, (int)dir.len, (const char *)dir.data);
+  if (strcmp(path.text, s->named.text) == 0) return;
+  s->named = path;
+  ++*(is_judged ? &s->leftovers : &s->unjudged);
+  sentence_add(&line, "kept: %s: %s", path.text,
+               is_judged ? "it has leftovers that MinIO would not serve"
+                         : "it is in no bucket that could be read completely");
+  puts(line.text);
+}
+
+/* A part lies in a data directory of its key, and the other files in the key's own directory. */
+static bool file_goes(struct minio_removal *files, const char *volume, const char *path) {
+  struct sweep *s = container_of(files, struct sweep, files);
+  struct removal *r = s->removal;
+  const bool is_part = !s->fs_mode && strncmp(strrchr(path, '/'), "/part.", strlen("/part.")) == 0;
+  const struct slice dir = s->fs_mode ? slice_str(path) : parent_of(slice_str(path));
+  if (set_has(&r->this_run, LEDGER_KEPT, dir) ||
+      (is_part && set_has(&r->this_run, LEDGER_KEPT, parent_of(dir))) || sets_error(r) < 0)
+    return false;
+  if (set_has(&r->removable, LEDGER_REMOVABLE, slice_of(path, dir.len + is_part))) return true;
+  const bool is_judged = !s->fs_mode && json_object_getn(r->judged, path, strcspn(path, "/"));
+  if (is_judged && r->args->force) return sets_error(r) == 0;
+  leftover_name(s, volume, dir, is_judged);
+  return false;
+}
+
 static int removal_failed(const char *volume, int err) {
+  fflush(stdout);
   advice_print(HELP, "kofn minio: %s: %s; `kofn minio remove` resumes from here", volume,
                err_words(err));
   return CMD_FAILED;
 }
 
-static int removal_run(struct removal *r) {
-  const struct words size = bytes_words(r->record.minio_disk_bytes);
+/* The objects that stay can be read only with the settings, so those go last. */
+static int volumes_sweep(struct removal *r, struct sweep *s, bool *ret_keeps) {
   char *const *paths = r->volumes.paths;
-  uint64_t kept = 0;
-  int err = 0;
+  r->record.is_retired = true;
+  int err = move_record_store(&r->volumes, &r->record);
   for (unsigned i = 0; i < r->volumes.count; i++) {
-    if (minio_files_state(paths[i]) == MINIO_FILES_PRESENT) err = minio_files_retire(paths[i]);
+    if (err == 0 && minio_files_state(paths[i]) == MINIO_FILES_PRESENT)
+      err = minio_files_retire(paths[i]);
     if (err < 0) return removal_failed(paths[i], err);
   }
+  for (unsigned i = 0; i < r->volumes.count; i++) {
+    if (minio_files_state(paths[i]) == MINIO_FILES_NONE) continue;
+    s->fs_mode = minio_files_are_fs_mode(paths[i]);
+    err = minio_files_remove_objects(paths[i], &s->files);
+    if (err < 0 || (err = sets_error(r)) < 0) return removal_failed(paths[i], err);
+  }
+  *ret_keeps = r->kept_keys || s->leftovers || s->unjudged ||
+               (r->has_unmigrated_settings && !r->args->force);
   for (unsigned i = 0; i < r->volumes.count; i++) {
     if (minio_files_state(paths[i]) != MINIO_FILES_NONE)
-      err = minio_files_remove(paths[i], r->record.buckets, &kept);
+      err = minio_files_remove_system(paths[i], *ret_keeps);
     if (err < 0) return removal_failed(paths[i], err);
   }
-  r->record.minio_disk_bytes = 0;
-  err = move_record_store(&r->volumes, &r->record);
-  if (err < 0) return removal_failed(paths[0], err);
-  printf("MinIO's files are removed; they took %s.\n", size.text);
-  if (kept)
+  return CMD_OK;
+}
+
+static void result_print(const struct removal *r, const struct sweep *s, json_int_t before) {
+  const json_int_t left = r->record.minio_disk_bytes;
+  if (left == 0)
+    printf("MinIO's files are removed; they took %s.\n", bytes_words(before).text);
+  else
+    printf(
+        "MinIO's files of the verified objects are removed, which frees %s. The items above stay "
+        "with MinIO's settings, and take %s.\n",
+        bytes_words(MAX(before - left, 0)).text, bytes_words(left).text);
+  if (s->leftovers || (left && r->has_unmigrated_settings && !r->args->force))
+    puts("If you need none of the leftovers, users and settings, run `kofn minio remove --force`.");
+  if (r->kept_keys || s->unjudged)
+    puts(
+        "MinIO's files may have the only copy of the objects that are kept. If you need none, "
+        "delete their directories on every drive, and run this command again.");
+  if (s->files.foreign)
     printf("Links and files that are not MinIO's stay in its buckets' directories: %llu.\n",
-           (unsigned long long)kept);
-  json_auto_t *answer = cmd_ask_ok(r->args->address, "POST", "/admin/v1/minio-files/removed");
-  return answer ? CMD_OK : CMD_FAILED;
+           (unsigned long long)s->files.foreign);
+}
+
+static int removal_run(struct removal *r, bool *ret_ended) {
+  const json_int_t before = r->record.minio_disk_bytes;
+  struct sweep s = {{r->on_disk, file_goes}, r};
+  char route[80];
+  bool keeps = false;
+  json_object_update(r->on_disk, r->record.buckets);
+  if (volumes_sweep(r, &s, &keeps) != CMD_OK) return CMD_FAILED;
+  r->record.minio_disk_bytes = 0;
+  r->record.uncopied = keeps;
+  for (unsigned i = 0; keeps && i < r->volumes.count; i++)
+    r->record.minio_disk_bytes +=
+        (json_int_t)MAX(minio_files_survey(r->volumes.paths[i], r->on_disk).disk_bytes, 1);
+  const int err = move_record_store(&r->volumes, &r->record);
+  if (err < 0) return removal_failed(r->volumes.paths[0], err);
+  *ret_ended = !keeps;
+  result_print(r, &s, before);
+  snprintf(route, sizeof route, "/admin/v1/minio-files/removed?bytes=%lld",
+           r->record.minio_disk_bytes);
+  if (!keeps) *strchr(route, '?') = 0; /* The host may still run release 0.4.0. */
+  json_auto_t *answer = cmd_ask_ok(r->args->address, "POST", route);
+  return answer && !keeps ? CMD_OK : CMD_FAILED;
 }
 
 int cmd_minio_remove(const struct cmd_args *a) {
-  json_auto_t *host = cmd_ask_ok(a->address, "GET", "/admin/v1/status"), *buckets = json_object();
+  json_auto_t *host = cmd_ask_ok(a->address, "GET", "/admin/v1/status"), *on_disk = json_object(),
+              *judged = json_object();
   if (!host) return CMD_FAILED;
   const json_t *files = json_object_get(host, "minio_files"), *path;
   if (!json_is_object(files)) {
     puts("This host has no record of any MinIO files.");
     return CMD_OK;
   }
-  struct removal r = {.args = a, .unverified = buckets};
+  struct removal r = {a, .on_disk = on_disk, .removable.fd = -1, .this_run.fd = -1,
+                      .judged = judged};
+  bool ended = false;
   size_t i;
   json_array_foreach(json_object_get(files, "volumes"), i, path) {
     if (i < CONFIG_DRIVES_MAX)
@@ -185,7 +258,9 @@ int cmd_minio_remove(const struct cmd_args *a) {
     status = refuse("run this on the host's machine or in its container, as its user or as root");
   else
     status = removal_check(&r);
-  if (status == CMD_OK) status = removal_run(&r);
+  if (status == CMD_OK) status = removal_run(&r, &ended);
+  sets_close(&r, r.record.is_retired && !ended);
+  minio_volume_close(r.reader);
   if (lock >= 0) close(lock);
   move_record_free(&r.record);
   dirs_free(&r.volumes);

@@ -322,6 +322,7 @@ struct source {
   const struct cmd_args *args;
   const struct config *running;
   bool minio_variables;
+  const char *trial_dir; /* for `kofn minio check`, or NULL */
 };
 
 static int server_config(struct source *source, struct start_notes *notes,
@@ -340,6 +341,7 @@ static int server_config(struct source *source, struct start_notes *notes,
                                         .certs_dir = a->certs_dir,
                                         .quiet = a->quiet,
                                         .json = a->json,
+                                        .trial_dir = source->trial_dir,
                                         .ret_minio_variables = &source->minio_variables,
                                         .ret_minio_volumes = ret_minio_volumes};
   return start_config(&options, notes, ret_config, ret_error);
@@ -363,7 +365,7 @@ static int server_config_again(void *arg, struct config **ret_config, struct con
   return err < 0 ? err : preflight_secrets(*ret_config, false, server_warn, e);
 }
 
-int cmd_server(const struct cmd_args *a) {
+int server_main(const struct cmd_args *a, const char *trial_dir) {
   struct config *s = NULL;
   struct cluster_map *map = NULL;
   struct config_error err = {""};
@@ -371,7 +373,7 @@ int cmd_server(const struct cmd_args *a) {
   struct tls *tls = NULL;
   struct start_notes notes = {0};
   _cleanup_(dirs_free) struct dirs minio_volumes = {0};
-  struct source source = {a};
+  struct source source = {a, .trial_dir = trial_dir};
   if (a->config) server_hold_hangup();
   if (!random_is_available()) return CMD_REFUSED;
   if (access("/proc/self/maps", F_OK) < 0) {
@@ -383,7 +385,7 @@ int cmd_server(const struct cmd_args *a) {
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {
     log_json_set(strcmp(s->server.log_format, "json") == 0);
-    log_setup(s->server.log_level, map->hosts[map->self].id);
+    log_setup(trial_dir ? LOG_ERROR : s->server.log_level, map->hosts[map->self].id);
     start_notes_log(&notes);
     ret = cmd_check_pools(s, &err);
   }
@@ -412,8 +414,9 @@ int cmd_server(const struct cmd_args *a) {
   }
   source.running = s;
   struct reload *reload = reload_new(s, server_config_again, &source);
-  result = server_start(&(struct server){
-      {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload});
+  struct server server = {
+      {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload};
+  result = trial_dir ? move_check(&server.move) : server_start(&server);
   reload_free(reload);
 out:
   supervisor_close();
@@ -421,4 +424,8 @@ out:
   cluster_map_free(map);
   config_free(s);
   return result;
+}
+
+int cmd_server(const struct cmd_args *a) {
+  return server_main(a, NULL);
 }

@@ -26,17 +26,17 @@ static double slot_bytes(const struct map_pool *pool, double versions, double by
          MIN(data, versions * PADDING_BYTES_MAX);
 }
 
-static void drives_measure(const struct attempt *a, struct drive_space *drives) {
+static void drives_measure(const struct attempt *a, const struct copy_progress *to_copy,
+                           struct drive_space *drives) {
   const struct config_host *self = config_self(a->move->config);
   const struct map_pool *pool = &a->move->map->pools[a->move->map->pool_default];
-  const struct copy_progress *counted = &a->shared->counted;
-  const double slot = slot_bytes(pool, (double)counted->versions, (double)counted->bytes);
-  const double copied = slot_bytes(pool, (double)a->record.versions, (double)a->record.bytes);
+  const double slot = slot_bytes(pool, (double)to_copy->versions, (double)to_copy->bytes);
   double total = 0;
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct statvfs fs;
     struct stat st;
-    if (stat(self->drives[i].path, &st) < 0 || statvfs(self->drives[i].path, &fs) < 0) continue;
+    const char *path = a->only_checks ? a->move->volumes->paths[i] : self->drives[i].path;
+    if (stat(path, &st) < 0 || statvfs(path, &fs) < 0) continue;
     drives[i] = (struct drive_space){st.st_dev, (double)fs.f_blocks * (double)fs.f_frsize,
                                      (double)fs.f_bavail * (double)fs.f_frsize};
     total += drives[i].size;
@@ -44,19 +44,18 @@ static void drives_measure(const struct attempt *a, struct drive_space *drives) 
   for (unsigned i = 0; total > 0 && i < self->drive_count; i++) {
     const double share = self->drive_count > pool->n ? MIN(1, pool->n * drives[i].size / total) : 1;
     /* Once clients have written, a drive's size no longer tells how much has been copied. */
-    const double there = a->record.served && a->record.versions
-                             ? DRIVE_BYTES + share * copied
-                             : (double)tree_disk_bytes(self->drives[i].path);
+    const double there =
+        a->record.served ? DRIVE_BYTES : (double)tree_disk_bytes(self->drives[i].path);
     drives[i].needed = MAX(0, DRIVE_BYTES + share * slot - there);
   }
 }
 
-bool space_suffices(const struct attempt *a) {
+bool space_suffices(const struct attempt *a, const struct copy_progress *to_copy) {
   const struct config *s = a->move->config;
   const unsigned count = config_self(s)->drive_count;
   _cleanup_free_ struct drive_space *drives = xcalloc(count, sizeof *drives);
   bool fits = true;
-  drives_measure(a, drives);
+  drives_measure(a, to_copy, drives);
   for (unsigned i = 0; i < count; i++) {
     struct drive_space *d = &drives[i];
     for (unsigned other = i + 1; other < count; other++) {
@@ -68,14 +67,20 @@ bool space_suffices(const struct attempt *a) {
                                ? MAX(d->size / 100, RESERVE_BYTES_MIN)
                                : (double)s->drive.reserve_bytes;
     const double missing = d->needed + reserve - d->free;
-    if (d->size <= 0 || d->needed <= 0 || missing <= 0) continue;
-    log_error("move",
-              "MinIO's data does not fit twice: the file system of %s lacks %s. It has %s free, "
-              "the copy needs about %s, and drive.reserve_bytes keeps %s. Enlarge it, or start "
-              "kofn on a new volume and run `kofn import --from-drives`",
-              a->move->volumes->paths[i], bytes_words((long long)missing).text,
-              bytes_words((long long)d->free).text, bytes_words((long long)d->needed).text,
-              bytes_words((long long)reserve).text);
+    if (d->size <= 0 || d->needed <= 0) continue;
+    if (missing <= 0 && a->only_checks)
+      move_say(a, LOG_INFO,
+               "space: the copy needs about %s on the file system of %s, which has %s free",
+               bytes_words((long long)d->needed).text, a->move->volumes->paths[i],
+               bytes_words((long long)d->free).text);
+    if (missing <= 0) continue;
+    move_say(a, LOG_ERROR,
+             "MinIO's data does not fit twice: the file system of %s lacks %s. It has %s free, "
+             "the copy needs about %s, and drive.reserve_bytes keeps %s. Enlarge it, or start "
+             "kofn on a new volume and run `kofn import --from-drives`",
+             a->move->volumes->paths[i], bytes_words((long long)missing).text,
+             bytes_words((long long)d->free).text, bytes_words((long long)d->needed).text,
+             bytes_words((long long)reserve).text);
     fits = false;
   }
   return fits;

@@ -156,7 +156,9 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
   if (is_retired && !(v->flags & (MINIO_PARTLY_REMOVED | MINIO_RETIRED)))
     return minio_fail(
         e, ERR_REFUSED,
-        "`kofn minio remove` has removed MinIO's files from %s, so it is no longer a source", dir);
+        "`kofn minio remove` has removed MinIO's files from %s. Only --objects-only without "
+        "--delete reads the objects that it has kept",
+        dir);
   if (err == 0 &&
       format_json_parse(is_retired ? json_object_get(doc, MINIO_FORMAT_ORIGINAL) : doc, &format))
     return drive_place(v, pools, &format, dir, &fd, e);
@@ -262,28 +264,4 @@ void minio_volume_notices(struct minio_volume *v,
   for (enum minio_notice_kind kind = 0; kind < MINIO_NOTICE_KINDS; kind++)
     json_object_foreach(v->notices[kind], text, unused) each(arg, kind, text);
   pthread_mutex_unlock(&v->lock);
-}
-
-int minio_volume_measure(struct minio_volume *v,
-                         void (*progress)(void *arg, const struct minio_size *size), void *arg,
-                         struct minio_size *ret_size, struct config_error *e) {
-  json_auto_t *buckets = json_object();
-  struct minio_size size = {0};
-  const char *bucket;
-  json_t *unused;
-  int err = minio_buckets_list(v, buckets, e);
-  json_object_foreach(buckets, bucket, unused) {
-    _cleanup_(minio_walk_freep) struct minio_walk *walk = minio_walk_new(v, slice_str(bucket), "");
-    for (struct minio_key *key; err >= 0 && (err = minio_walk_next(walk, &key, e)) > 0;) {
-      size.versions += key->count;
-      for (size_t i = 0; i < key->count; i++) {
-        size.bytes += key->versions[i].size;
-        size.unreadable += key->versions[i].state != MINIO_READABLE;
-      }
-      minio_key_unref(key);
-      progress(arg, &size);
-    }
-  }
-  if (err == 0) *ret_size = size;
-  return err;
 }

@@ -52,14 +52,4 @@ void minio_volume_notices(struct minio_volume *v,
                           void (*each)(void *arg, enum minio_notice_kind kind, const char *text),
                           void *arg);
 
-struct minio_size {
-  uint64_t versions, bytes; /* as clients see them: without parity, and not compressed */
-  uint64_t unreadable;      /* how many of the versions cannot be imported */
-};
-/* Reads the metadata of every key, and calls `progress` with the sums after each. */
-_must_check_ int minio_volume_measure(struct minio_volume *v,
-                                      void (*progress)(void *arg, const struct minio_size *size),
-                                      void *arg, struct minio_size *ret_size,
-                                      struct config_error *e);
-
 #endif
