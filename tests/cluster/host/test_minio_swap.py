@@ -1,4 +1,4 @@
-"""`kofn server DIR...` on the volumes of a real MinIO: the move, the way back, and `kofn minio remove`."""
+"""`kofn server DIR...` on the volumes of a real MinIO: the move, its questions, and the way back."""
 import contextlib
 import json
 import os
@@ -12,7 +12,7 @@ import pytest
 
 import minio_files
 import real_minio
-from cluster import BINARY
+from evaluation import on
 from minio_swap import FOUR, PATIENCE_S, Swapped, accepting, contents, damage, fill_box
 from minio_volume import (
     COMPRESSION,
@@ -29,6 +29,7 @@ from minio_volume import (
     s3,
     walk,
 )
+from policies import allow, policy
 from real_minio import PORT, ROOT, SECRET, request
 from tls_bed import Pair
 from webhooks import Receiver
@@ -81,7 +82,7 @@ def test_settings_take_effect_only_after_the_move(work):
         assert request(PORT, ROOT, "GET", "/box/large", ca_file=pair.cert) == (200, objects["large"])
         eventually("the rule runs", lambda: request(PORT, ROOT, "GET", "/box/expires", ca_file=pair.cert)[0] == 404)
         host.env["AWS_CA_BUNDLE"] = pair.cert
-        assert "box/expires" in host.run("minio", "remove", "--force")
+        assert "are removed" in host.run("minio", "remove")
 
 
 def has_ended(pid):
@@ -166,7 +167,6 @@ def test_what_cannot_be_taken_over(work):
         assert contents() == {"good": b"1", "secret": b"2"}
     with host.serving():
         assert "could not migrate" in host.run("status")
-        assert "could not migrate" in host.run("minio", "remove", "--force", ends=2)
     assert "box/rotten" in host.refusal(KOFN_MOVE_AGAIN="on")
     with host.minio(**KMS):
         put("/box/rotten", b"3")
@@ -204,14 +204,13 @@ def test_both_sides_have_written(work):
         minio.mc("admin", "user", "rm", "m", "late")
     files, said = host.minio_files(), host.refusal()
     assert all(name in said for name in ("box/both", "history/both", "box/minio-deletes", "user late"))
-    assert not any(words in said for words in ("kofn-adds", "--force", "--delete", "kofn import"))
+    assert not any(words in said for words in ("kofn-adds", "kofn-deletes", "--force", "--delete", "kofn import"))
     host.env |= accepting(said)
     with host.serving():
         assert contents() == {"both": b"kofn", "kofn-adds": b"kofn", "minio-adds": b"minio", "minio-writes": b"minio",
                               "minio-deletes": b"old", "tagged": b"old"}
         assert contents("history") == {"both": b"kofn"}
         assert b"<Value>kofn" in s3(PORT, "GET", "/box/tagged", {"tagging": ""})[1]
-        assert "box/both" in host.run("minio", "remove", ends=2)
     assert host.minio_files() == files
     with host.minio():
         put("/box/both", b"minio again")
@@ -255,111 +254,142 @@ def test_wrong_directories_are_refused_untouched(work):
         assert contents() == objects and "2+2" in host.log_text() and "have changed" not in host.log_text()
 
 
-def remove_killed_at(host, calls, when):
-    done = subprocess.run([shutil.which("strace"), "-o", host.dir / "trace", "-e",
-                           f"inject={calls}:signal=KILL:when={when}", BINARY, "minio", "remove", "--force"],
-                          env=host.env, timeout=PATIENCE_S)
-    assert done.returncode == -signal.SIGKILL
-
-
-def test_removal(work):
-    host = Swapped(work, FOUR)
-    with host.minio():
-        objects = fill_box({"large": noise(6 * MIB)} | {f"dir/k{i}": noise(i) for i in range(20)})
-    (work / "outside").mkdir()
-    foreign = [work / name for name in ("data1/notes", "data2/box/dir/by hand", "outside/part.1")]
-    for path in foreign:
-        path.write_text("not MinIO's")
-    (work / "data3/.minio.sys/link").symlink_to(work / "outside")
-    imports = ["import", "--delete", "--from-drives", *sorted(work.glob("data?"))]
-    with host.serving():
-        late = shutil.copytree(work / "data4/box/dir/k1", work / "data4/box/late")
-        assert "have changed since the migration" in host.run("minio", "remove", "--force", ends=2)
-        shutil.rmtree(late)
-        files = host.minio_files()
-        s3(PORT, "DELETE", "/box/dir/k0")
-        del objects["dir/k0"]
-        assert "box/dir/k0" in host.run("minio", "remove", ends=2)
-        assert host.minio_files() == files
-        remove_killed_at(host, "?renameat,renameat2", 2)
-        assert all(path.exists() for path in files) and "removed" in host.run(*imports, ends=2)
-    with host.serving():
-        remove_killed_at(host, "unlinkat", 100)
-        assert not all(path.exists() for path in files)
-    with host.serving():
-        assert "MinIO's files still take" in host.run("status")
-        assert "are removed" in host.run("minio", "remove", "--force")
-        assert "MinIO" not in host.run("status") and "removed" in host.run(*imports, ends=2)
-    assert all(path.exists() for path in foreign)
-    assert {path.name for path in host.minio_files() if path.is_file()} == {"format.json", "notes", "by hand"}
-    with host.serving():
-        assert contents() == objects and "MinIO" not in host.run("status")
-
-
-def test_removal_spares_what_was_not_copied(work):
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    host = Swapped(work)
-    volume = minio_files.write(work / "data", {
-        ".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/early": b"1",
-        ".minio.sys/config/iam/users/anna/identity.json": b"damaged"})
-    with host.serving(**accepting(host.refusal())):
-        assert "no users are imported" in host.run("minio", "remove", ends=2)
-        remove_killed_at(host, "unlinkat", 2)
-        assert "removed-by-kofn" in (volume / ".minio.sys/format.json").read_text()
-        minio_files.write(volume, {"box/late": b"2"})
-        assert "box/late" in host.run("minio", "remove", "--force")
-        assert os.listdir(volume / "box") == ["late"] and contents() == {"early": b"1"}
-
-
-def test_a_resumed_removal_compares_again(work):
-    host = Swapped(work, FOUR)
-    with host.minio():
-        objects = fill_box({key: noise(MIB) for key in ("kept", "lost", "no-shards", "no-meta")})
-        put("/gone")
-    with host.serving():
-        remove_killed_at(host, "unlinkat", 6)
-        for pattern in ("box/no-shards/*/part.1", "box/no-meta/xl.meta", ".minio.sys/**/xl.meta"):
-            for path in work.glob(f"data[123]/{pattern}"):  # The removal could have come this far.
-                path.unlink()
-        s3(PORT, "DELETE", "/box/lost")
-        s3(PORT, "DELETE", "/gone")
-        files, said = host.minio_files(), host.run("minio", "remove", ends=2)
-        assert "box/lost" in said and "bucket gone" in said and "box/no-" not in said and host.minio_files() == files
-        for path in (*work.glob("data?/box/lost"), *work.glob("data?/gone")):
-            shutil.rmtree(path)
-        host.run("minio", "remove")
-        assert contents().keys() == objects.keys() - {"lost"} and not list(work.glob("data?/box"))
-
-
-def test_remains_of_lost_versions(work):
-    host = Swapped(work, FOUR)
-    with host.minio():
-        fill_box({key: noise(MIB) for key in ("whole", "remnant", "orphan")})
-    for path in (*work.glob("data[123]/box/remnant/xl.meta"), *work.glob("data?/box/orphan/xl.meta")):
-        path.unlink()
-    said = host.refusal()
-    assert "only 1 of 4 drives have version null of box/remnant" in said
-    with host.serving(**accepting(said)):
-        said = host.run("minio", "remove", ends=2)
-        assert "box/remnant" in said and "shards in box/orphan/" in said and "box/whole" not in said
-        host.run("minio", "remove", "--force")
-        assert contents() == {"whole": noise(MIB)}
-
-
-def test_no_removal_after_kofn_has_lost_bytes(work):
+def test_questions_come_before_the_copy(work):
     host = Swapped(work)
     with host.minio() as minio:
-        fill_box({"large": noise(3 * MIB)})
+        fill_box({"good": noise(MIB), "short": noise(MIB + 1)})
+        minio.mc("version", "enable", "m/box", "--excluded-prefixes", "tmp/")
+    part = next(work.glob("data/box/short/*/part.1"))
+    whole = part.read_bytes()
+    os.truncate(part, 1000)
+    said = host.refusal()
+    assert "box/short" in said and "bucket box" in said and "counting" in said and "migrating" not in said
+    again = host.refusal()
+    assert "box/short" in again and accepting(again) == accepting(said) and "counting" not in again
+    assert "counting" in host.refusal(MINIO_SITE_NAME="other")
+    part.write_bytes(whole)
+    repaired = host.refusal(**accepting(said))
+    assert "box/short" not in repaired and "bucket box" in repaired
+
+    damage(part)  # Only the copy can find that, so it asks a second time.
+    late = host.refusal(**accepting(host.refusal()))
+    assert "migrating 2 versions" in late and "box/short" in late
+    assert "counting" not in host.refusal()
+    with host.serving(**accepting(late)):
+        assert contents() == {"good": noise(MIB)} and "counting" not in host.log_text()
+
+
+def test_lack_of_space_is_repeated_at_once(work):
+    host, files = Swapped(work), {f"box/{i}": b"1" for i in range(1000)}
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    minio_files.write(work / "data", {".minio.sys/format.json": {"format": "fs", "id": "fs"}} | files)
+    first, second = (host.refusal(KOFN_DRIVE_RESERVE_BYTES="900TiB") for _ in range(2))
+    assert "does not fit twice" in first and "counting" in first and "kofn import" in first
+    assert "does not fit twice" in second and "counting" not in second
+
+
+def test_check_beside_a_running_minio(work):
+    host = Swapped(work, FOUR, TMPDIR=str(work / "scratch"))
+    (work / "scratch").mkdir()
+    with host.minio() as minio:
+        fill_box({"large": noise(MIB), "small": b"1"})
+        said = host.run("minio", "check", work / FOUR)
+        assert re.search(r"2 versions with 1\.0 MiB, for a pool of 2\+2", said) and "without a question" in said
+        assert "the copy needs about" in said and "downtime: about" in said and "kofn import" not in said
+        minio.mc("version", "enable", "m/box", "--excluded-prefixes", "tmp/")
+        for part in work.glob("data[123]/box/large/*/part.1"):
+            os.truncate(part, 1000)
+        said = host.run("minio", "check", work / FOUR, ends=1)
+        assert "MinIO had 4 drives" in host.run("minio", "check", work / "data{1...3}", ends=2)
+        assert "no data of MinIO" in host.run("minio", "check", work / "scratch", ends=2)
+    assert not list(work.glob("data?/.kofn")) and not os.listdir(work / "scratch")
+    items = [line for line in said.splitlines() if line.startswith(("failed:", "left:"))]
+    refusal = host.refusal()
+    assert len(items) == 2 and all(item in refusal for item in items)
+
+
+def test_check_recommends_the_import(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    host = Swapped(work, KOFN_DRIVE_ROTATIONAL="on", TMPDIR=str(work))
+    minio_files.write(work / "data", {".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/sparse": b""})
+    os.truncate(work / "data/box/sparse", 4 << 40)
+    said = host.run("minio", "check", work / "data", ends=1)
+    assert re.search(r"downtime: about \d+ h on hard disks", said) and "kofn import --from http" in said
+    assert "does not fit twice" in said
+
+
+def test_deletions_in_minio_are_followed_on_request(work):
+    host = Swapped(work)
+    with host.minio() as minio:
+        fill_box(dict.fromkeys(["by-hand", "erased", "replaced"], b"old"))
+        minio.add_user("leaver", "readonly")
     with host.serving():
-        s3(PORT, "PUT", "/box/large", {"tagging": ""}, TAGS)  # --force accepts this difference, but not the loss.
-        for path in work.glob("data/.kofn/kofn_drive/**/*"):
-            if 3 * MIB <= path.stat().st_size < 3.1 * MIB:
-                os.truncate(path, MIB)
-        files = host.minio_files()
-        assert "nothing is removed" in host.run("minio", "remove", "--force", ends=2)
-        assert host.minio_files() == files
-    shutil.rmtree(work / "data/.kofn")
+        put("/box/replaced", b"kofn")
+    (work / "data/box/by-hand").rename(work / "aside")
+    assert re.findall(r"ACCEPT=(\w)", host.refusal(KOFN_MOVE_AGAIN="on")) == ["k"], "MinIO has not run"
+    (work / "aside").rename(work / "data/box/by-hand")
+    with host.minio() as minio:
+        for key in ("erased", "replaced"):
+            s3(PORT, "DELETE", f"/box/{key}")
+        minio.mc("admin", "user", "rm", "m", "leaver")
+    with host.serving(KOFN_MOVE_ACCEPT=re.search(r"ACCEPT=(d\w+)", host.refusal())[1]):
+        assert contents() == {"by-hand": b"old", "replaced": b"kofn"}
+        assert request(PORT, ("leaver", SECRET), "GET", "/box/by-hand")[0] == 403
+
+
+def revoke_in_kofn(host):
+    """Migrates a public bucket and a user, and takes all of it away again."""
+    with host.minio() as minio:
+        fill_box({"deleted": b"1", "kept": b"2"})
+        minio.ask("PUT", "/box?policy", policy(on(allow, "s3:GetObject", "box/*", Principal="*")))
+        minio.add_user("leaver", "readonly")
+        for bucket in ("/again", "/gone"):
+            put(bucket)
+            put(f"{bucket}/key", b"3")
     with host.serving():
-        host.run("minio", "remove")
-        assert contents() == {"large": noise(3 * MIB)}
-    assert subprocess.run(["minio", "server", work / "data"], env=minio.env, timeout=PATIENCE_S).returncode == 1
+        for path in ("/box/deleted", "/again/key", "/again", "/gone/key", "/gone"):
+            s3(PORT, "DELETE", path)
+        put("/again")
+        s3(PORT, "DELETE", "/box", {"policy": ""})
+        host.run("user", "rm", "leaver")
+
+
+def check_revoked():
+    assert contents() == {"kept": b"2"} and contents("again") == {}
+    assert request(PORT, ROOT, "HEAD", "/gone")[0] == 404
+    assert [request(PORT, pair, "GET", "/box/kept")[0] for pair in (None, ("leaver", SECRET))] == [403, 403]
+
+
+def test_nothing_revoked_returns_with_a_new_first_drive(work):
+    host = Swapped(work, FOUR)
+    revoke_in_kofn(host)
+    shutil.rmtree(work / "data1")
+    (work / "data1").mkdir()
+    with host.serving():
+        assert list(work.glob("data1/.kofn/move/*")), "the new drive gets the record"
+    for copy in work.glob("data[12]/.kofn/move/*"):
+        copy.write_bytes(b"rotten")
+    shutil.rmtree(next(work.glob("data?/.kofn/kofn_state/kofn")))
+    with host.serving(KOFN_MOVE_AGAIN="on"):
+        assert "migrating 0 versions" in host.log_text()
+        check_revoked()
+
+    for state in (*work.glob("data?/.kofn/move"), *work.glob("data?/.kofn/kofn_state/kofn")):
+        shutil.rmtree(state)
+    said = host.refusal(KOFN_MOVE_AGAIN="on")
+    assert "the record of what was migrated is lost" in said
+    with host.serving(KOFN_MOVE_AGAIN="on", **accepting(said)):
+        check_revoked()
+
+
+def test_volume_restored_from_tar(work):
+    """tar keeps only the seconds of the files' times, so they all seem to have changed."""
+    host = Swapped(work)
+    revoke_in_kofn(host)
+    subprocess.run("tar -Scf backup data && rm -r data && tar -xf backup", shell=True, cwd=work, check=True)
+    with host.serving():
+        assert "have changed since the migration" in host.log_text()
+        check_revoked()
+    with host.minio():
+        put("/gone/new", b"4")
+    assert "bucket gone: it was deleted in kofn, and MinIO has new objects" in host.refusal()
