@@ -11,8 +11,10 @@
 #include "server/s3/format/event.h"
 
 #define ELEMENTS_MAX (1u << 16)
+#define OLD_KEEP "MaxNoncurrentVersions" /* MinIO's name of 2021 for NewerNoncurrentVersions */
 #define KMS_ARN "arn:aws:kms:"
 #define LEAVE(b, ...) import_leave((b)->found, CATALOG_BUCKETS, (b)->name, __VA_ARGS__)
+#define LEAVE_MINOR(b, ...) import_leave_minor((b)->found, CATALOG_BUCKETS, (b)->name, __VA_ARGS__)
 #define TEXT(s) (int)(s).len, (const char *)(s).data
 
 static const struct catalog_shape *shape_of(const char *field) {
@@ -51,6 +53,13 @@ static bool says_nothing(const struct xml_node *node) {
   return !node->child && (text.len == 0 || slice_eq(text, SLICE_LIT("false")));
 }
 
+/* Without one of these actions, a lifecycle rule deletes nothing earlier. */
+static bool is_spare_action(const struct xml_node *node) {
+  return xml_is(node, "Transition") || xml_is(node, "NoncurrentVersionTransition") ||
+         xml_is(node, "ExpiredObjectAllVersions") || xml_is(node, "DelMarkerExpiration") ||
+         xml_is(node, "AllVersionsExpiration");
+}
+
 /* Names each element below `node` that the shape does not know, and returns how many there are. */
 static unsigned unknown_name(struct import_bucket *b, const struct catalog_shape *shape,
                              const char *what, const struct xml_node *node) {
@@ -58,8 +67,9 @@ static unsigned unknown_name(struct import_bucket *b, const struct catalog_shape
   for (const struct xml_node *n = node ? node->child : NULL; n; n = n->next) {
     if (shape_knows(shape, n->name)) {
       count += unknown_name(b, shape, what, n);
-    } else if (!says_nothing(n) && !xml_is(n, "ObjectLockEnabled")) {
-      LEAVE(b, "%s has %.*s, which kofn lacks", what, TEXT(n->name));
+    } else if (!says_nothing(n) && !xml_is(n, "ObjectLockEnabled") && !xml_is(n, OLD_KEEP)) {
+      (is_spare_action(n) ? import_leave_minor : import_leave)(
+          b->found, CATALOG_BUCKETS, b->name, "%s has %.*s, which kofn lacks", what, TEXT(n->name));
       count++;
     }
   }
@@ -79,7 +89,7 @@ static void rule_add(struct import_bucket *b, const char *field, const char *wha
   _cleanup_(catalog_unrefp) json_t *settled =
       import_entry_settle(CATALOG_BUCKETS, "bucket", alone, &fault);
   if (!settled) {
-    LEAVE(b, "%s is left out: %s", what, fault.words);
+    LEAVE_MINOR(b, "%s is left out: %s", what, fault.words);
     return;
   }
   if (!json_object_get(b->entry, field)) set(b, field, json_array());
@@ -119,6 +129,30 @@ static void encryption_read(struct import_bucket *b, const char *field,
   }
 }
 
+/* MinIO takes a number of versions to keep without a number of days, and then deletes the others
+ * at once. Returns false if that number cannot be read. */
+static bool kept_versions_read(struct import_bucket *b, const char *what,
+                               const struct xml_node *node, json_t *rule) {
+  const struct xml_node *action = xml_child(node, "NoncurrentVersionExpiration");
+  const struct xml_node *old = action ? xml_child(action, OLD_KEEP) : NULL;
+  if (old) {
+    const struct slice text = xml_trimmed(old);
+    json_auto_t *count = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, NULL);
+    if (!json_is_integer(count)) {
+      LEAVE_MINOR(b, "%s is left out: " OLD_KEEP " is not a number", what);
+      return false;
+    }
+    if (json_integer_value(count)) import_put(b->found, rule, "keep_noncurrent", TAKE(count));
+  }
+  if (b->of_minio && json_object_get(rule, "keep_noncurrent") &&
+      !json_object_get(rule, "noncurrent_days")) {
+    import_put(b->found, rule, "noncurrent_days", json_integer(1));
+    import_note(b->found, CATALOG_BUCKETS, b->name,
+                "%s deletes the surplus versions after one noncurrent day, and not at once", what);
+  }
+  return true;
+}
+
 /* Without a part of its filter, a rule would delete more than it did. */
 static void lifecycle_read(struct import_bucket *b, const char *field,
                            const struct xml_node *root) {
@@ -133,6 +167,7 @@ static void lifecycle_read(struct import_bucket *b, const char *field,
     const char *name;
     json_t *value;
     bool acts = false;
+    if (!kept_versions_read(b, what, n, rule)) continue;
     json_object_foreach(rule, name, value) {
       acts = acts || strstr(name, "expire_") || strstr(name, "current") || strstr(name, "_days");
     }
@@ -147,7 +182,7 @@ static json_t *events_read(struct import_bucket *b, const struct xml_node *rule,
     if (s3_event_types(event))
       import_put(b->found, events, NULL, string_of(event));
     else
-      LEAVE(b, "%s has %.*s, which kofn does not send", what, TEXT(event));
+      LEAVE_MINOR(b, "%s has %.*s, which kofn does not send", what, TEXT(event));
   }
   return events;
 }
@@ -173,7 +208,7 @@ static void notification_read(struct import_bucket *b, const struct xml_node *no
   if (!b->of_minio || strstr(catalog_text(rule, "webhook"), ":webhook"))
     import_use(b->found, b->found->webhooks, webhook);
   if (!import_list_has(b->webhooks, webhook))
-    LEAVE(b, "%s is left out: the configuration has no webhook `%.*s`", what, TEXT(webhook));
+    LEAVE_MINOR(b, "%s is left out: the configuration has no webhook `%.*s`", what, TEXT(webhook));
   else if (json_array_size(json_object_get(rule, "events")))
     rule_add(b, "notifications", what, TAKE(rule));
 }
@@ -188,7 +223,7 @@ static void notifications_read(struct import_bucket *b, const char *field,
     if (i < ARRAY_LEN(kinds))
       notification_read(b, n, kinds[i][1], xml_child_text(n, kinds[i][0]));
     else
-      LEAVE(b, "%s has %.*s, which kofn lacks", field, TEXT(n->name));
+      LEAVE_MINOR(b, "%s has %.*s, which kofn lacks", field, TEXT(n->name));
   }
 }
 
@@ -246,8 +281,13 @@ static void acl_read(struct import_bucket *b, const char *field, const struct xm
 
 static void replication_read(struct import_bucket *b, const char *field,
                              const struct xml_node *root) {
+  bool protects = false;
+  for (const struct xml_node *n = xml_child(root, "Rule"); n; n = xml_next(n, "Rule"))
+    protects |= !child_is(n, "Status", "Disabled");
   if (xml_child(root, "Rule"))
-    LEAVE(b, "its replication rules name the source's targets, so they are not taken over");
+    (protects ? import_leave : import_leave_minor)(
+        b->found, CATALOG_BUCKETS, b->name,
+        "its replication rules name the source's targets, so they are not taken over");
 }
 
 static void website_read(struct import_bucket *b, const char *field, const struct xml_node *root) {
@@ -266,7 +306,11 @@ static void policy_read(struct import_bucket *b, json_t *document, struct slice 
 static void quota_read(struct import_bucket *b, json_t *document, struct slice text) {
   json_int_t bytes = json_integer_value(json_object_get(document, "size"));
   if (bytes <= 0) bytes = json_integer_value(json_object_get(document, "quota"));
-  if (bytes > 0) set(b, "quota", json_pack("{s:I}", "bytes", bytes));
+  if (bytes <= 0) return;
+  if (strcmp(catalog_text(document, "quotatype"), "fifo") == 0)
+    LEAVE_MINOR(b, "its quota deletes the oldest objects when it is full, which kofn cannot do");
+  else
+    set(b, "quota", json_pack("{s:I}", "bytes", bytes));
 }
 
 const struct import_document import_documents[] = {

@@ -13,14 +13,16 @@
 
 int import_found_open(struct import_found *f) {
   *f = (struct import_found){catalog_new(), catalog_new(), json_object(), json_object(),
-                             json_object(), json_object(), json_object()};
-  return f->catalog && f->named && f->left && f->notes && f->warnings && f->kms_keys && f->webhooks
+                             json_object(), json_object(), json_object(), json_object()};
+  return f->catalog && f->named && f->left && f->notes && f->warnings && f->kms_keys &&
+                 f->webhooks && f->minor
              ? 0
              : -ENOMEM;
 }
 
 void import_found_close(struct import_found *f) {
-  json_t *all[] = {f->catalog, f->named, f->left, f->notes, f->warnings, f->kms_keys, f->webhooks};
+  json_t *all[] = {f->catalog,  f->named,    f->left,     f->notes,
+                   f->warnings, f->kms_keys, f->webhooks, f->minor};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *f = (struct import_found){0};
 }
@@ -57,6 +59,17 @@ void import_leave(struct import_found *f, enum catalog_section section, const ch
   va_start(args, fmt);
   remark(f, f->left, section, name, fmt, args);
   va_end(args);
+}
+
+void import_leave_minor(struct import_found *f, enum catalog_section section, const char *name,
+                        const char *fmt, ...) {
+  json_t *const sets[] = {f->left, f->minor};
+  for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
+    va_list args;
+    va_start(args, fmt);
+    remark(f, sets[i], section, name, fmt, args);
+    va_end(args);
+  }
 }
 
 void import_note(struct import_found *f, enum catalog_section section, const char *name,
@@ -146,6 +159,15 @@ static bool may_lack(enum catalog_section section, const char *field) {
          strcmp(field, "dialect") != 0;
 }
 
+/* Without its rules, a bucket only keeps more and announces less. */
+static void field_leave(struct import_found *f, enum catalog_section section, const char *name,
+                        const char *field, const char *why) {
+  const bool minor = section == CATALOG_BUCKETS &&
+                     (strcmp(field, "lifecycle") == 0 || strcmp(field, "notifications") == 0);
+  (minor ? import_leave_minor : import_leave)(f, section, name, "%s%s%s", field,
+                                              field[0] ? ": " : "", why);
+}
+
 /* Returns false if the bucket lacks the field. Without a policy's Deny, public ACLs could open more
  * than they do at the source. */
 static bool setting_remove(struct import_found *f, const char *name, json_t *bucket,
@@ -170,7 +192,7 @@ void import_add(struct import_found *f, enum catalog_section section, const char
   json_t *settled = NULL;
   if (!entry) f->err = -ENOMEM;
   while (entry && !(settled = import_entry_settle(section, name, entry, &fault))) {
-    import_leave(f, section, name, "%s%s%s", fault.field, fault.field[0] ? ": " : "", fault.words);
+    field_leave(f, section, name, fault.field, fault.words);
     if (!may_lack(section, fault.field) || !setting_remove(f, name, entry, fault.field)) break;
   }
   json_decref(entry);
@@ -246,7 +268,7 @@ bool import_drop_problem(struct import_found *f, const json_t *problem, bool any
     if (!catalog_entry(f->named, s, name)) return false;
     if (dot && (may_lack(s, dot + 1) ||
                 (anyway && s == CATALOG_BUCKETS && json_object_get(entry, dot + 1)))) {
-      import_leave(f, s, name, "%s: %s", dot + 1, cause);
+      field_leave(f, s, name, dot + 1, cause);
       setting_remove(f, name, entry, dot + 1);
     } else if (s == CATALOG_BUCKETS && !anyway) {
       return false;

@@ -21,7 +21,8 @@ struct import_found {
   json_t *left, *notes, *warnings;
   /* the sets of names that the source uses; the key "" stands for any key */
   json_t *kms_keys, *webhooks;
-  int err; /* the first -ENOMEM; the caller checks it at the end */
+  json_t *minor; /* those of `left` that import_leave_minor has named */
+  int err;       /* the first -ENOMEM; the caller checks it at the end */
 };
 
 /* The caller closes `f` also after -ENOMEM. */
@@ -30,6 +31,9 @@ void import_found_close(struct import_found *f);
 
 void import_leave(struct import_found *f, enum catalog_section section, const char *name,
                   const char *fmt, ...) _printf_(4, 5);
+/* Leaves out a convenience, whose loss costs neither data nor a protection. */
+void import_leave_minor(struct import_found *f, enum catalog_section section, const char *name,
+                        const char *fmt, ...) _printf_(4, 5);
 void import_note(struct import_found *f, enum catalog_section section, const char *name,
                  const char *fmt, ...) _printf_(4, 5);
 void import_warn(struct import_found *f, enum catalog_section section, const char *name,

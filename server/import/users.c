@@ -15,6 +15,7 @@
 #include "server/xml/read.h"
 
 #define FILE_BYTES_MAX (64u << 20)
+#define TEMPORARY_KEY_LEN 20
 
 enum file { POLICIES, USERS, GROUPS, ACCOUNTS, OF_USERS, OF_GROUPS, OF_OUTSIDERS, FILES };
 static const char *const file_names[FILES] = {"policies",        "users",         "groups",
@@ -126,6 +127,19 @@ static void text_put(struct export *e, json_t *key, const char *field, const cha
   if (value) import_put(e->f, key, field, value);
 }
 
+/* MinIO keeps the keys of a user that it no longer has, such as an earlier root, but gives them no
+ * rights. A key of LDAP or OpenID has further claims. */
+static bool account_is_orphan(const struct export *e, const json_t *record) {
+  static const char *const usual[] = {"accessKey", "parent", "exp", "sa-policy", "sessionPolicy"};
+  const char *parent = catalog_text(record, "parent");
+  const json_t *claims = json_object_get(record, "claims");
+  size_t count = 0;
+  for (size_t i = 0; i < ARRAY_LEN(usual); i++) count += json_object_get(claims, usual[i]) != NULL;
+  return e->root && count > 0 && count == json_object_size(claims) &&
+         !json_object_get(e->files[USERS], parent) &&
+         !json_object_get(e->files[OF_OUTSIDERS], parent);
+}
+
 static void account_add(struct export *e, const char *name, const json_t *record) {
   const char *parent = catalog_text(record, "parent");
   const json_t *limit = json_object_get(record, "sessionPolicy");
@@ -133,8 +147,9 @@ static void account_add(struct export *e, const char *name, const json_t *record
   uint64_t expires_ms = 0;
   if (!of_root && !catalog_entry(e->f->named, CATALOG_USERS, parent)) {
     import_put(e->f, catalog_entries(e->f->named, CATALOG_KEYS), name, json_true());
-    import_leave(e->f, CATALOG_KEYS, name, "its user %s cannot be imported%s", parent,
-                 e->root ? "" : "; if it is MinIO's root, import with root's key pair");
+    (account_is_orphan(e, record) ? import_leave_minor : import_leave)(
+        e->f, CATALOG_KEYS, name, "its user %s cannot be imported%s", parent,
+        e->root ? "" : "; if it is MinIO's root, import with root's key pair");
     return;
   }
   json_t *key = json_pack("{s:s, s:s, s:b}", "user", of_root ? S3_ROOT_NAME : parent, "secret_key",
@@ -150,6 +165,30 @@ static void account_add(struct export *e, const char *name, const json_t *record
   entry_add(e, CATALOG_KEYS, name, key);
 }
 
+/* Releases of 2021 and before keep a mapping for each temporary key, such as that of a session of
+ * the console, and later ones for the user behind it. */
+static bool is_of_temporary_key(const struct export *e, const char *name) {
+  const size_t len = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789");
+  return (len == TEMPORARY_KEY_LEN && !name[len]) || json_object_get(e->files[USERS], name) ||
+         (e->root && strcmp(name, e->root) == 0);
+}
+
+/* These mappings give no rights unless there is a provider, which is reported by itself. */
+static void outsiders_name(struct export *e) {
+  const char *name;
+  json_t *value;
+  json_object_foreach(e->files[OF_OUTSIDERS], name, value) {
+    if (is_of_temporary_key(e, name))
+      import_note(e->f, CATALOG_USERS, "*", "the policies of temporary keys are not imported");
+    else
+      import_leave_minor(e->f, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
+  }
+  json_object_foreach(e->files[OF_GROUPS], name, value) {
+    if (!json_object_get(e->files[GROUPS], name) && catalog_text(value, "policy")[0])
+      import_leave_minor(e->f, CATALOG_GROUPS, name, "it is a group of LDAP, or has been deleted");
+  }
+}
+
 static void export_read(struct export *e, const char *secret_key) {
   const char *name;
   json_t *value;
@@ -163,13 +202,7 @@ static void export_read(struct export *e, const char *secret_key) {
     entry_add(e, CATALOG_KEYS, e->root,
               json_pack("{s:s, s:s, s:s}", "user", S3_ROOT_NAME, "name", "MinIO's root",
                         "secret_key", secret_key));
-  json_object_foreach(e->files[OF_OUTSIDERS], name, value) {
-    import_leave(e->f, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
-  }
-  json_object_foreach(e->files[OF_GROUPS], name, value) {
-    if (!json_object_get(e->files[GROUPS], name) && catalog_text(value, "policy")[0])
-      import_leave(e->f, CATALOG_GROUPS, name, "it is a group of LDAP");
-  }
+  outsiders_name(e);
 }
 
 int import_users_take(struct import_found *f, const json_t *files, const char *access_key,

@@ -9,6 +9,9 @@
 
 #define MINIO_NAME_BYTES 160
 #define MINIO_FILE_SUFFIX "_FILE"
+/* Releases before 2021 may have root's key pair in config.json, under these names. */
+#define MINIO_STORED_ROOT_USER "MINIO_CREDENTIALS_ACCESS_KEY"
+#define MINIO_STORED_ROOT_PASSWORD "MINIO_CREDENTIALS_SECRET_KEY"
 
 struct minio_value {
   char name[MINIO_NAME_BYTES]; /* with _FILE if the value is from a file */

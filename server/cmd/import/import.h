@@ -16,6 +16,7 @@ struct import_watch {
   void (*bucket_ended)(struct import_watch *watch, const char *name);
   const struct copy_progress *whole; /* the source's versions and bytes, for the time left */
   unsigned volume_flags;             /* enum minio_open_flags */
+  bool has_served; /* The host has had clients, so the server's settings are only notes. */
   /* Only for --repair: opens the ledger that gets the results, also if the bucket is gone. */
   void (*repair_ledger_open)(struct import_watch *watch, const char *bucket, struct ledger *l);
 

@@ -49,19 +49,33 @@ static _waits_ json_t *json_read(struct import_run *r, const char *path) {
   "kofn does not support an external authorization service; write its rules as policies"
 #define NO_AUDIT \
   "kofn does not send logs to an external service; collect server.access_log and server.audit_log"
+#define NO_SIGN_IN "use kofn's users, or OpenID"
+#define NO_KMS "kofn takes its keys from encryption.keys or MINIO_KMS_SECRET_KEY"
 
-/* The external services that MinIO may use. Without one that decides access, rights differ. */
+enum service_switch { ON_UNLESS_OFF, OFF_UNLESS_ON };
+
+/* What MinIO may have and kofn lacks. As a variable, each of these stops a start, so a start on
+ * MinIO's volume asks about the stored ones. For the command, only those count that make rights
+ * differ. */
 static const struct service {
   const char *subsystem, *address, *what, *advice;
+  enum service_switch usual;
   bool decides_access;
 } services[] = {
-    {"POLICY_PLUGIN", "URL", "a policy plugin", NO_PLUGIN, true},
-    {"POLICY_OPA", "URL", "a policy plugin", NO_PLUGIN, true},
+    {"POLICY_PLUGIN", "URL", "a policy plugin", NO_PLUGIN, .decides_access = true},
+    {"POLICY_OPA", "URL", "a policy plugin", NO_PLUGIN, .decides_access = true},
+    {"WORM", "ENABLE", "WORM mode", "use Object Lock", OFF_UNLESS_ON, true},
     {"IDENTITY_OPENID", "CONFIG_URL", "an OpenID provider", "see `kofn config fields openid`"},
-    {"IDENTITY_LDAP", "SERVER_ADDR", "an LDAP server", "use kofn's users, or OpenID"},
-    {"IDENTITY_PLUGIN", "URL", "an identity plugin", "use kofn's users, or OpenID"},
-    {"AUDIT_WEBHOOK", "ENDPOINT", "an audit target", NO_AUDIT},
-    {"AUDIT_KAFKA", "BROKERS", "an audit target", NO_AUDIT},
+    {"IDENTITY_OPENID", "JWKS_URL", "an OpenID provider", "see `kofn config fields openid`"},
+    {"IDENTITY_LDAP", "SERVER_ADDR", "an LDAP server", NO_SIGN_IN},
+    {"IDENTITY_PLUGIN", "URL", "an identity plugin", NO_SIGN_IN},
+    {"ETCD", "ENDPOINTS", "its users in etcd", "kofn keeps users and policies on its drives"},
+    {"KMS_KES", "ENDPOINT", "a key service", NO_KMS},
+    {"KMS_VAULT", "ENDPOINT", "a key service", NO_KMS},
+    {"AUDIT_WEBHOOK", "ENDPOINT", "an audit target", NO_AUDIT, OFF_UNLESS_ON},
+    {"AUDIT_KAFKA", "BROKERS", "an audit target", NO_AUDIT, OFF_UNLESS_ON},
+    {"LAMBDA_WEBHOOK", "ENDPOINT", "an Object Lambda function", "kofn does not transform objects",
+     OFF_UNLESS_ON},
 };
 
 /* The name of a target may follow that of the address, and then follows that of its switch too. */
@@ -74,23 +88,49 @@ static bool service_is_used(const struct service *s, json_t *variables) {
     bool on;
     if (strncmp(name, address, strlen(address)) != 0 || !json_string_length(value)) continue;
     snprintf(enable, sizeof enable, "MINIO_%s_ENABLE%s", s->subsystem, name + strlen(address));
-    if (minio_parse_bool(text_of(variables, enable), &on) < 0 || on) return true;
+    if (minio_parse_bool(text_of(variables, enable), &on) < 0) on = s->usual == ON_UNLESS_OFF;
+    if (on) return true;
   }
   return false;
+}
+
+#define NAME_SETTING(r, counts, ...) \
+  ((counts) ? import_leave : import_note)(&(r)->found, CATALOG_BUCKETS, "*", __VA_ARGS__)
+
+static bool console_has_hsts(const json_t *variables) {
+  bool on;
+  if (minio_parse_bool(text_of(variables, "MINIO_BROWSER"), &on) == 0 && !on) return false;
+  return strtol(text_of(variables, "MINIO_BROWSER_HSTS_SECONDS"), NULL, 10) > 0;
+}
+
+/* kofn's image gives root a public password if no variable has one. */
+static bool root_gets_public_password(const struct import_run *r) {
+  const char *stored = text_of(r->needs.variables, MINIO_STORED_ROOT_PASSWORD);
+  const char *given = text_of(r->profile, "secret_key");
+  return stored[0] && strcmp(stored, given) != 0 && strcmp(stored, "minioadmin") != 0 &&
+         (strcmp(given, "minioadmin") == 0 || strcmp(given, "miniosecret") == 0);
 }
 
 void import_minio_settings_name(struct import_run *r) {
   const char *expiry = text_of(r->needs.variables, "MINIO_API_STALE_UPLOADS_EXPIRY");
   if (expiry[0] && !minio_duration_fits_a_day(expiry))
-    import_note(&r->found, CATALOG_BUCKETS, "*",
-                "MinIO has stale_uploads_expiry=%s, and kofn aborts an idle multipart upload after "
-                "24h, unless a lifecycle rule with AbortIncompleteMultipartUpload covers it",
-                expiry);
+    NAME_SETTING(
+        r, r->watch,
+        "MinIO has stale_uploads_expiry=%s, and kofn aborts an idle multipart upload after "
+        "24h, unless a lifecycle rule with AbortIncompleteMultipartUpload covers it",
+        expiry);
+  if (console_has_hsts(r->needs.variables))
+    NAME_SETTING(
+        r, r->watch,
+        "MinIO's console sends Strict-Transport-Security, and kofn's does not; let a proxy add it");
+  if (root_gets_public_password(r))
+    NAME_SETTING(r, r->watch,
+                 "MinIO's config.json has a password for root, but kofn would take the public "
+                 "default; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
   for (const struct service *s = services; s < services + ARRAY_LEN(services); s++)
     if (service_is_used(s, r->needs.variables))
-      (s->decides_access ? import_leave : import_note)(&r->found, CATALOG_BUCKETS, "*",
-                                                       "MinIO has %s, which is not imported: %s",
-                                                       s->what, s->advice);
+      NAME_SETTING(r, s->decides_access || r->watch, "MinIO has %s, which is not imported: %s",
+                   s->what, s->advice);
 }
 
 /* Only the servers' information has the variables that belong to no subsystem. */

@@ -12,10 +12,14 @@ void import_bar_clear(struct import_run *r) {
   r->report.bar_is_shown = false;
 }
 
+static bool is_of_server(const json_t *item) {
+  return strcmp(text_of(item, "kind"), "bucket") == 0 && strcmp(text_of(item, "name"), "*") == 0;
+}
+
 void import_finding_print(const char *finding, const json_t *item) {
   const char *kind = text_of(item, "kind"), *name = text_of(item, "name");
   printf("%s: ", json_object_get(item, "warning") ? "warning" : finding);
-  if (strcmp(kind, "bucket") == 0 && strcmp(name, "*") == 0) {
+  if (is_of_server(item)) {
     printf("server");
   } else {
     printf("%s ", kind);
@@ -53,6 +57,13 @@ void import_report_finding(struct import_run *r, const char *finding, json_t *it
   item_report(r, finding, item);
 }
 
+/* A start on MinIO's volume asks only if data or a protection might be lost. */
+static const char *left_finding(const struct import_run *r, const char *id, const json_t *item) {
+  if (!r->watch) return "left";
+  const bool is_settled = r->watch->has_served && is_of_server(item);
+  return is_settled || json_object_get(r->found.minor, id) ? "note" : "left";
+}
+
 void import_report_found(struct import_run *r, json_t *totals) {
   _cleanup_(byte_writer_free) struct byte_writer yaml = {.max = CATALOG_BYTES_MAX};
   const char *id;
@@ -65,7 +76,9 @@ void import_report_found(struct import_run *r, json_t *totals) {
     item_report(r, "note", json_incref(item));
   }
   json_object_foreach(r->found.notes, id, item) import_report_finding(r, "note", json_incref(item));
-  json_object_foreach(r->found.left, id, item) import_report_finding(r, "left", json_incref(item));
+  json_object_foreach(r->found.left, id, item) {
+    import_report_finding(r, left_finding(r, id, item), json_incref(item));
+  }
   json_object_set_new(totals, "configuration",
                       yaml.len ? json_stringn((const char *)yaml.data, yaml.len) : json_null());
   if (yaml.len && !r->a->json && !r->watch)

@@ -135,6 +135,7 @@ static int transfer_import(struct attempt *a, enum import_scope scope, struct tr
                          json_object(),
                          {.fd = -1},
                          .fs_mode = minio_files_are_fs_mode(a->move->volumes->paths[0])};
+  t->watch.has_served = a->record.served;
   /* Until kofn has served, it has nothing of its own, and becomes an exact copy. */
   if (!a->record.served) args.force = "--force";
   if (!a->record.served || (scope == IMPORT_ALL && findings_order_deletion(a)))

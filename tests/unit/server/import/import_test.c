@@ -61,6 +61,14 @@ Test(import, settings_that_kofn_lacks_are_named) {
       {"lifecycle",
        RULE("<NoncurrentVersionExpiration><NewerNoncurrentVersions>3</NewerNoncurrentVersions>"
             "</NoncurrentVersionExpiration>"),
+       "{'lifecycle': [{'id': 'r', 'noncurrent_days': 1, 'keep_noncurrent': 3}]}", ""},
+      {"lifecycle",
+       RULE("<NoncurrentVersionExpiration><NoncurrentDays>5</NoncurrentDays>"
+            "<MaxNoncurrentVersions>3</MaxNoncurrentVersions></NoncurrentVersionExpiration>"),
+       "{'lifecycle': [{'id': 'r', 'noncurrent_days': 5, 'keep_noncurrent': 3}]}", ""},
+      {"lifecycle",
+       RULE("<NoncurrentVersionExpiration><NoncurrentDays>5</NoncurrentDays>"
+            "<MaxNoncurrentVersions>x</MaxNoncurrentVersions></NoncurrentVersionExpiration>"),
        "{}", "`r` is left out"},
       {"versioning", "<V><Status>Enabled</Status><ExcludeFolders>true</ExcludeFolders></V>",
        "{'versioning': 'enabled'}", "excludes no"},
