@@ -160,6 +160,12 @@ static const char *text_fault(const struct field *f, const char *text) {
   }
 }
 
+const char *schema_text_fault(enum section section, const char *field, const char *text) {
+  const int at = schema_field_find(section, field, strlen(field));
+  const struct field *f = schema_field_at(section, (unsigned)at);
+  return f->type == FIELD_SECRET ? bytes_fault(f, slice_str(text)) : text_fault(f, text);
+}
+
 static int fill_text(struct fill *fl, const struct field *f, const struct place *p,
                      const char *text, void *at) {
   char path[CONFIG_PATH_BYTES_MAX + 1];

@@ -141,6 +141,8 @@ _must_check_ int raw_set(struct raw_value *v, const char *text, size_t len, int 
 /* Does the same for the field of an item that has this name. `env` may be NULL. */
 _must_check_ int raw_put(struct raw_item *item, enum section section, const char *field,
                          const char *text, const char *env);
+/* Returns why a field for a name, a text or a secret would refuse `text`, or NULL. */
+const char *schema_text_fault(enum section section, const char *field, const char *text);
 /* Returns a value without what surrounds it and cannot be meant, such as a final line break. */
 struct slice field_trim(const struct field *f, struct slice text);
 

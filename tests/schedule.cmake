@@ -19,7 +19,7 @@ set(slow
   # host
   minio_remove
   descriptors memory minio_serving minio_start minio_swap old_cpu old_kernel reload reload_load rolling_restart shutdown
-  minio_evidence start_refusals stop_early
+  minio_evidence minio_settings start_refusals stop_early
   # lost
   lost_names rescue stranded
   # members

@@ -21,6 +21,7 @@
 struct translation {
   struct raw *raw;
   struct start_notes *notes;
+  json_t *stored; /* may be NULL */
 };
 
 /* ---- fields ---- */
@@ -120,11 +121,16 @@ static const struct {
   const char *key, *field;
 } webhook_keys[] = {{"ENABLE", NULL}, {"ENDPOINT", "url"}, {"AUTH_TOKEN", "secret"}};
 
+static const char *webhook_text(const struct translation *t, const char *name) {
+  const char *text = minio_env_text(name);
+  return text ? text : json_string_value(json_object_get(t->stored, name));
+}
+
 static int webhook_add(struct translation *t, const char *enable, const char *suffix) {
   struct raw_list *list = &t->raw->lists[SECTION_WEBHOOKS];
   char name[MINIO_NAME_BYTES];
   bool on;
-  if (minio_parse_bool(minio_env_text(enable), &on) < 0)
+  if (minio_parse_bool(webhook_text(t, enable), &on) < 0)
     return start_refuse(t->raw->error, "environment: %s: must be on or off", enable);
   if (!on) return 0;
   if (list->count == CONFIG_WEBHOOKS_MAX)
@@ -135,7 +141,7 @@ static int webhook_add(struct translation *t, const char *enable, const char *su
   if (err == 0) err = set(t, SECTION_WEBHOOKS, item, "format", "minio", enable);
   for (size_t i = 1; err == 0 && i < ARRAY_LEN(webhook_keys); i++) {
     snprintf(name, sizeof name, WEBHOOK "%s%.100s", webhook_keys[i].key, suffix);
-    const char *text = minio_env_text(name);
+    const char *text = webhook_text(t, name);
     if (text)
       err = set(t, SECTION_WEBHOOKS, item, webhook_keys[i].field, text, name);
     else if (i == 1)
@@ -153,12 +159,33 @@ static const char *webhook_suffix(const char *name, const char *key) {
   return !name[0] || name[0] == '_' ? name : NULL;
 }
 
-static int webhooks_add(struct translation *t) {
+/* Unlike a variable, a stored target that kofn cannot take does not stop the start. */
+static int webhook_add_stored(struct translation *t, const char *enable, const char *suffix) {
+  char endpoint[MINIO_NAME_BYTES];
+  bool on;
+  snprintf(endpoint, sizeof endpoint, WEBHOOK "ENDPOINT%.100s", suffix);
+  if (minio_parse_bool(webhook_text(t, enable), &on) < 0 || !on) return 0;
+  const bool has_room = t->raw->lists[SECTION_WEBHOOKS].count < CONFIG_WEBHOOKS_MAX;
+  if (has_room && webhook_text(t, endpoint)) return webhook_add(t, enable, suffix);
+  start_note(t->notes, "MinIO's stored %s has no effect, because %s", enable,
+             has_room ? "it has no usable endpoint" : "there are too many webhooks");
+  return 0;
+}
+
+/* The variables' targets come first, so that KOFN_WEBHOOKS_N_* mean the same with stored ones. */
+int minio_env_add_webhooks(struct raw *raw, json_t *stored, struct start_notes *notes) {
+  struct translation t = {raw, notes, stored};
   char name[MINIO_NAME_BYTES];
+  const char *key;
+  json_t *unused;
   int err = 0;
   for (char *const *at = environ; err == 0 && minio_name_next(&at, name);) {
     const char *suffix = webhook_suffix(name, "ENABLE");
-    if (suffix) err = webhook_add(t, name, suffix);
+    if (suffix) err = webhook_add(&t, name, suffix);
+  }
+  json_object_foreach(stored, key, unused) {
+    const char *suffix = webhook_suffix(key, "ENABLE");
+    if (err == 0 && suffix && !minio_env_text(key)) err = webhook_add_stored(&t, key, suffix);
   }
   return err;
 }
@@ -254,7 +281,7 @@ int minio_env_translate(struct raw *raw, struct start_notes *notes) {
     err = minio_value_read(row->name, &v, raw->error);
     if (err == 0 && v.text) err = takers[row->effect](&t, row->words, &v);
   }
-  return err < 0 ? err : webhooks_add(&t);
+  return err;
 }
 
 /* ---- keys ---- */

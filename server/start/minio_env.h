@@ -4,11 +4,15 @@
 #ifndef KOFN_SERVER_START_MINIO_ENV_H
 #define KOFN_SERVER_START_MINIO_ENV_H
 
+#include <jansson.h>
+
 #include "config/schema.h"
 #include "server/start/volumes.h"
 
 /* Sets the fields, with MinIO's defaults where they differ from kofn's. */
 _must_check_ int minio_env_translate(struct raw *raw, struct start_notes *notes);
+/* `stored`, which may be NULL, has the values for the variables that are not set. */
+_must_check_ int minio_env_add_webhooks(struct raw *raw, json_t *stored, struct start_notes *notes);
 /* Lowers the drives' reserve if a volume is small. */
 _must_check_ int minio_env_fit_reserve(struct raw *raw, const struct dirs *volumes);
 /* Makes a bucket of each directory in the volumes. */

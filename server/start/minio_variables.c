@@ -8,10 +8,9 @@
 
 #include "config/config.h"
 #include "server/start/minio_value.h"
+#include "server/start/volumes.h"
 
-static const char no_cluster[] =
-    "a cluster of several hosts needs a configuration file, as in `kofn server --config FILE`; "
-    "docs/deploy/docker.md has one for Compose";
+static const char no_cluster[] = VOLUMES_NO_CLUSTER;
 static const char no_key_service[] =
     "kofn takes its key only from MINIO_KMS_SECRET_KEY; set that instead";
 static const char no_sign_in[] =

@@ -16,19 +16,23 @@
 #define LOCK_TRIES 50 /* The children of a killed move take a moment to end. */
 #define LOCK_PAUSE_US 100000
 
-int json_file_replace(const char *dir, const char *name, const json_t *doc) {
+int json_file_replace_as(const char *dir, const char *name, const json_t *doc, unsigned mode) {
   const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return -errno;
   _cleanup_free_ char *text = alloc_checked(json_dumps(doc, JSON_COMPACT));
   unlinkat(dir_fd, SCRATCH_FILE, 0);
-  /* The host must be able to read what a command of root has written. */
-  const int fd = openat(dir_fd, SCRATCH_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  const int fd = openat(dir_fd, SCRATCH_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   const bool done = fd >= 0 && dprintf(fd, "%s\n", text) > 0 && fsync(fd) == 0 &&
                     renameat(dir_fd, SCRATCH_FILE, dir_fd, name) == 0 && fsync(dir_fd) == 0;
   const int err = done ? 0 : -errno;
   if (fd >= 0) close(fd);
   close(dir_fd);
   return err;
+}
+
+/* The host must be able to read what a command of root has written. */
+int json_file_replace(const char *dir, const char *name, const json_t *doc) {
+  return json_file_replace_as(dir, name, doc, 0644);
 }
 
 int file_system_sync(const char *dir) {

@@ -49,6 +49,8 @@ int move_lock(const struct dirs *volumes);
 
 /* Replaces a file atomically and durably. */
 _must_check_ int json_file_replace(const char *dir, const char *name, const json_t *doc);
+_must_check_ int json_file_replace_as(const char *dir, const char *name, const json_t *doc,
+                                      unsigned mode);
 int file_system_sync(const char *dir);
 
 static inline json_int_t time_ns_of(struct timespec t) {

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/base/alloc.h"
@@ -24,8 +25,9 @@ struct start {
   const struct start_options *options;
   struct start_notes *notes;
   struct config_error *error;
-  struct dirs dirs, drives; /* `drives` is empty unless `dirs` are volumes */
+  struct dirs dirs, drives;         /* `drives` is empty unless `dirs` are volumes */
   const struct dirs *minio_volumes; /* NULL unless MinIO has used the directories */
+  struct minio_stored stored;
   bool container, minio, ignores_minio;
 };
 
@@ -69,7 +71,8 @@ static int start_dirs(struct start *st) {
     use = DIRS_VOLUMES;
   } else if (st->options->trial_dir) {
     return start_refuse(st->error, "%s",
-                        use == DIRS_NEW ? "these directories hold no data of MinIO (" MINIO_SYSTEM ")"
+                        use == DIRS_NEW ? "these directories hold no data of MinIO (" MINIO_SYSTEM
+                                          ")"
                                         : "kofn has used these directories without a migration");
   } else if (st->dirs.count && minio_files_state(st->dirs.paths[0]) == MINIO_FILES_PRESENT) {
     start_note(st->notes,
@@ -88,17 +91,31 @@ static int start_dirs(struct start *st) {
   return use == DIRS_VOLUMES ? volumes_open(&st->dirs, &st->drives, st->error) : 0;
 }
 
+static void start_stored(struct start *st) {
+  const struct start_options *o = st->options;
+  json_auto_t *found = o->read_stored ? o->read_stored(st->minio_volumes) : NULL;
+  minio_stored_settle(st->minio_volumes, found, st->notes, &st->stored);
+}
+
 /* ---- before the KOFN_* variables ---- */
 
 static int server_put(struct raw *raw, const char *field, const char *text) {
   return raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, NULL);
 }
 
-static int put_certificate(struct raw *raw, const char *dir) {
+/* Like MinIO, a host without a certificate serves HTTP. MINIO_SCHEME=https refuses that. */
+static int put_certificate(struct raw *raw, const char *dir, struct start_notes *notes) {
   static const char *const files[][2] = {{"cert_file", "public.crt"}, {"key_file", "private.key"}};
   char path[PATH_MAX + 16], whole[PATH_MAX];
-  if (!realpath(dir, whole))
-    return start_refuse(raw->error, "--certs-dir %s: %s", dir, next_file_error(-errno, dir).text);
+  if (!realpath(dir, whole)) {
+    const int err = -errno;
+    struct stat link;
+    /* A link that leads nowhere stands for certificates that are not mounted. */
+    if (err != -ENOENT || lstat(dir, &link) == 0)
+      return start_refuse(raw->error, "--certs-dir %s: %s", dir, next_file_error(err, dir).text);
+    start_note(notes, "--certs-dir %s does not exist, so it gives no certificate for HTTPS", dir);
+    return 0;
+  }
   struct raw_item *pair = NULL;
   for (size_t i = 0; i < ARRAY_LEN(files); i++) {
     snprintf(path, sizeof path, "%s/%s", whole, files[i][1]);
@@ -119,16 +136,18 @@ static int put_container(struct raw *raw) {
 static int start_adjust(struct raw *raw, void *arg) {
   const struct start *st = arg;
   const struct start_options *o = st->options;
-  int err = o->certs_dir ? put_certificate(raw, o->certs_dir) : 0;
+  int err = o->certs_dir ? put_certificate(raw, o->certs_dir, st->notes) : 0;
   if (err == 0 && st->container) err = put_container(raw);
   if (err == 0 && st->drives.count > 0) {
     char *state_dir = volumes_state_dir(&st->dirs);
     err = state_dir ? server_put(raw, "state_dir", state_dir) : -ENOMEM;
     free(state_dir);
   }
-  if (err < 0 || !st->minio) return err;
-  err = minio_env_translate(raw, st->notes);
-  if (err < 0 || st->drives.count == 0) return err;
+  if (err == 0 && st->minio) err = minio_env_translate(raw, st->notes);
+  if (err == 0) err = minio_stored_translate(&st->stored, raw);
+  if (err == 0 && (st->minio || st->stored.applies))
+    err = minio_env_add_webhooks(raw, minio_stored_variables(&st->stored), st->notes);
+  if (err < 0 || !st->minio || st->drives.count == 0) return err;
   if (st->minio_volumes) return minio_env_fit_reserve(raw, st->minio_volumes);
   err = minio_env_fit_reserve(raw, &st->dirs);
   return err < 0 ? err : minio_env_add_buckets(raw, &st->dirs, st->notes);
@@ -187,6 +206,7 @@ static int start_finish(const struct start *st, struct config *s) {
   if (err == 0 && st->options->json) err = replace(&s->server.log_format, "json", st->error);
   if (err == 0 && !st->ignores_minio) err = minio_variables_check(s, st->error);
   if (err == 0 && st->minio) err = minio_env_add_keys(s, st->notes, st->error);
+  if (err == 0) err = minio_stored_finish(&st->stored, s, st->notes, st->error);
   if (err == 0 && s->encryption.automatic && s->encryption.key_count == 0)
     err = start_refuse(st->error, "environment: %s: needs a key in MINIO_KMS_SECRET_KEY",
                        getenv("KOFN_ENCRYPTION_AUTOMATIC") ? "KOFN_ENCRYPTION_AUTOMATIC"
@@ -199,26 +219,33 @@ int start_config(const struct start_options *options, struct start_notes *notes,
   const char *container = getenv("container");
   struct start st = {options, notes, ret_error, .container = container && container[0]};
   int err = start_dirs(&st);
+  if (err == 0 && st.minio_volumes) start_stored(&st);
   const struct dirs *drives = st.drives.count > 0 ? &st.drives : &st.dirs;
   if (err == 0)
     err = config_for_dirs_adjusted(drives->paths, drives->count, start_adjust, &st, ret_config,
                                    ret_error);
   if (err == 0) err = start_finish(&st, *ret_config);
   if (options->ret_minio_variables) *options->ret_minio_variables = st.minio;
+  if (options->ret_stored)
+    *options->ret_stored = st.stored;
+  else
+    minio_stored_free(&st.stored);
   dirs_free(&st.dirs);
   dirs_free(&st.drives);
   return err;
 }
 
 int start_config_again(const struct config *running, const char *certs_dir, bool with_minio,
-                       struct config **ret_config, struct config_error *ret_error) {
+                       const struct minio_stored *stored, struct config **ret_config,
+                       struct config_error *ret_error) {
   const struct config_host *self = config_self(running);
   const struct start_options options = {.certs_dir = certs_dir};
   struct start_notes logged_at_start = {0};
-  struct start st = {&options, &logged_at_start, ret_error, .minio = with_minio};
+  struct start st = {&options, &logged_at_start, ret_error, .stored = *stored, .minio = with_minio};
   _cleanup_free_ char **paths = xcalloc(self->drive_count, sizeof *paths);
   for (unsigned i = 0; i < self->drive_count; i++) paths[i] = self->drives[i].path;
   int err =
       config_for_dirs_adjusted(paths, self->drive_count, start_adjust, &st, ret_config, ret_error);
-  return err == 0 && st.minio ? minio_env_add_keys(*ret_config, st.notes, ret_error) : err;
+  if (err == 0 && st.minio) err = minio_env_add_keys(*ret_config, st.notes, ret_error);
+  return err < 0 ? err : minio_stored_finish(stored, *ret_config, st.notes, ret_error);
 }

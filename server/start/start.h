@@ -1,12 +1,14 @@
 /* start.h: the configuration of `kofn server DIR...`, a host without a file.
  *
  *   volumes.h: DIR... -> directories of drives
- *   kofn's defaults -> those of a container -> minio_env.h -> KOFN_* variables -> options
+ *   kofn's defaults -> those of a container -> minio_stored.h -> minio_env.h
+ *     -> KOFN_* variables -> options
  *
  * Each step overrides those before it. A container is where the variable `container` is set. */
 #ifndef KOFN_SERVER_START_START_H
 #define KOFN_SERVER_START_START_H
 
+#include "server/start/minio_stored.h"
 #include "server/start/volumes.h"
 
 struct start_options {
@@ -17,6 +19,10 @@ struct start_options {
   /* If set, the result is that of a first start on MinIO's volumes, except that the drives and the
    * state lie in the subdirectories 1, 2, ... of this directory. The volumes are only read. */
   const char *trial_dir;
+  /* Returns MinIO's stored settings by the names of its variables, or NULL if it cannot read them.
+   * It is called only if MinIO has used the directories. */
+  json_t *(*read_stored)(const struct dirs *volumes);
+  struct minio_stored *ret_stored; /* It may be NULL. The caller saves and frees the result. */
   /* Gets the directories if MinIO has used them, also after a failure. The caller frees them. */
   struct dirs *ret_minio_volumes;
   bool *ret_minio_variables; /* Gets whether MinIO's variables count. It may be NULL. */
@@ -29,7 +35,7 @@ _must_check_ int start_config(const struct start_options *options, struct start_
  * lacks what the other options and the directories gave to `running`. The caller frees it
  * after a failure too. */
 _must_check_ int start_config_again(const struct config *running, const char *certs_dir,
-                                    bool with_minio, struct config **ret_config,
-                                    struct config_error *ret_error);
+                                    bool with_minio, const struct minio_stored *stored,
+                                    struct config **ret_config, struct config_error *ret_error);
 
 #endif

@@ -71,10 +71,7 @@ static int dirs_expand(struct dirs *dirs, unsigned at, const struct range *r,
 
 int dirs_add(struct dirs *dirs, const char *word, struct config_error *ret_error) {
   if (strncmp(word, "http://", 7) == 0 || strncmp(word, "https://", 8) == 0)
-    return start_refuse(ret_error,
-                        "%s: a cluster of several hosts needs a configuration file, as in `kofn "
-                        "server --config FILE`; docs/deploy/docker.md has one for Compose",
-                        word);
+    return start_refuse(ret_error, "%s: " VOLUMES_NO_CLUSTER, word);
   unsigned at = dirs->count;
   struct range r;
   int err = dirs_insert(dirs, at, strdup(word), ret_error);

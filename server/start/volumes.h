@@ -18,6 +18,10 @@
 #define VOLUME_STATE "kofn_state"
 #define VOLUME_BESIDE_MINIO ".kofn"
 #define DRIVE_MARK "drive.id"
+#define VOLUMES_NO_CLUSTER                                                                      \
+  "a cluster of several hosts needs a configuration file, as in `kofn server --config FILE`; "  \
+  "docs/deploy/docker.md has one for Compose. The data of a distributed MinIO then moves with " \
+  "`kofn import`"
 
 struct path {
   char text[PATH_MAX];

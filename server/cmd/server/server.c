@@ -26,6 +26,7 @@
 #include "server/host/reload.h"
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
+#include "server/minio/drives/system.h"
 #include "server/minio/minio.h"
 #include "server/start/minio_variables.h"
 #include "server/start/minio_watch.h"
@@ -198,7 +199,15 @@ struct server {
   const struct capacity *capacity;
   struct reload *reload;
   struct minio_watch watch;
+  const struct minio_stored *stored;
 };
+
+/* The settings may have chosen the pool, so they are written before the drives are formatted. */
+static bool server_save_stored(const struct server *server) {
+  const int err = minio_stored_save(server->stored, server->move.config);
+  if (err < 0) advice_log("cannot keep MinIO's stored settings in any volume: %s", err_words(err));
+  return err == 0 || !server->stored->is_first;
+}
 
 /* See struct host_fronts for `private_ready`. */
 static int server_run(struct server *server, _Atomic bool *private_ready) {
@@ -211,6 +220,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   struct host_console *console = NULL;
   struct drive_error why = {""};
   int result = CMD_REFUSED;
+  if (!server_save_stored(server)) return CMD_REFUSED;
   if (cluster_open(s, map, capacity->drive_readers, &cluster, &why) < 0) {
     advice_log("%s", why.text);
     return CMD_REFUSED;
@@ -323,6 +333,7 @@ struct source {
   const struct config *running;
   bool minio_variables;
   const char *trial_dir; /* for `kofn minio check`, or NULL */
+  struct minio_stored stored;
 };
 
 static int server_config(struct source *source, struct start_notes *notes,
@@ -342,6 +353,8 @@ static int server_config(struct source *source, struct start_notes *notes,
                                         .quiet = a->quiet,
                                         .json = a->json,
                                         .trial_dir = source->trial_dir,
+                                        .read_stored = minio_settings_read,
+                                        .ret_stored = &source->stored,
                                         .ret_minio_variables = &source->minio_variables,
                                         .ret_minio_volumes = ret_minio_volumes};
   return start_config(&options, notes, ret_config, ret_error);
@@ -355,7 +368,7 @@ static int server_config_again(void *arg, struct config **ret_config, struct con
   value_refuse_pipes();
   int err = a->config ? config_load(a->config, ret_config, e)
                       : start_config_again(source->running, a->certs_dir, source->minio_variables,
-                                           ret_config, e);
+                                           &source->stored, ret_config, e);
   if (err == 0) err = cluster_map_build(*ret_config, &map, e);
   cluster_map_free(map);
   if (err == 0) err = cmd_check_pools(*ret_config, e);
@@ -416,10 +429,12 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
   struct reload *reload = reload_new(s, server_config_again, &source);
   struct server server = {
       {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload};
+  server.stored = &source.stored;
   result = trial_dir ? move_check(&server.move) : server_start(&server);
   reload_free(reload);
 out:
   supervisor_close();
+  minio_stored_free(&source.stored);
   tls_free(tls);
   cluster_map_free(map);
   config_free(s);

@@ -53,6 +53,25 @@ int minio_system_read_json(struct minio_volume *v, const char *key, json_t **ret
   return err < 0 ? minio_fail(e, err, "%s is malformed", path) : 0;
 }
 
+/* The secrets are read only if they are needed, because their files may be pipes. */
+json_t *minio_settings_read(const struct dirs *volumes) {
+  static const char key[] = "config/config.json";
+  struct minio_volume *v = NULL;
+  json_auto_t *config = NULL;
+  struct config_error e;
+  if (minio_volume_open(volumes->paths, volumes->count, MINIO_MAY_RUN, &(struct minio_secrets){0},
+                        &v, &e) < 0)
+    return NULL;
+  int err = minio_system_read_json(v, key, &config, &e);
+  if (err == -ENOKEY && minio_secrets_from_env(&v->secrets, &e) == 0)
+    err = minio_system_read_json(v, key, &config, &e);
+  minio_volume_close(v);
+  if (err < 0) return NULL;
+  json_t *variables = json_object();
+  minio_config_variables(config, variables);
+  return variables;
+}
+
 /* ---- buckets ---- */
 
 /* Without settings, a directory on a few drives is not MinIO's. */
@@ -99,19 +118,54 @@ int minio_buckets_list(struct minio_volume *v, json_t *names, struct config_erro
   return err;
 }
 
+/* Returns false if a drive has anything under that name, or cannot tell. Missing drives do not
+ * count: every write reaches more than half of its set, and an open volume has half of each. */
+static bool is_absent(const struct minio_volume *v, const char *key) {
+  char path[PATH_MAX];
+  struct stat st;
+  minio_path(path, MINIO_SYSTEM "/%s", key);
+  for (const struct minio_set *s = v->sets; s < v->sets + v->set_count; s++)
+    for (const struct minio_drive *d = s->drives; d < s->drives + s->width; d++) {
+      if (!d->path) continue;
+      if (fstatat(d->fd, path, &st, AT_SYMLINK_NOFOLLOW) < 0) {
+        if (errno != ENOENT) return false;
+      } else if (!v->fs_mode || !S_ISDIR(st.st_mode)) {
+        return false; /* In FS mode, a directory has the metadata of an object of that name. */
+      }
+    }
+  return true;
+}
+
+static bool is_policy(struct slice text) {
+  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+  return json_object_get(doc, "Statement");
+}
+
+/* Before May 2020, each setting had a file of its own, with the document that the client had sent.
+ * Object Lock had another form then, without versions. */
+static int own_file_read(struct minio_volume *v, struct slice bucket, const char *file,
+                         struct byte_writer *out, struct config_error *e) {
+  const bool of_lock = strcmp(file, "object-lock.xml") == 0;
+  char key[PATH_MAX];
+  minio_path(key, "buckets/%.*s/%s", (int)bucket.len, bucket.data, file);
+  if (of_lock && is_absent(v, key))
+    minio_path(key, "buckets/%.*s/object-lock-enabled.json", (int)bucket.len, bucket.data);
+  if (is_absent(v, key)) return 0;
+  if (!of_lock && minio_system_read(v, key, out, e) == 0 &&
+      (strcmp(file, "policy.json") != 0 || is_policy(written(out))))
+    return 0;
+  out->len = 0;
+  return minio_fail(e, -ENOENT, MINIO_SYSTEM "/%s has a format that kofn does not read", key);
+}
+
 int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *file,
                       struct byte_writer *out, struct config_error *e) {
   _cleanup_(byte_writer_free) struct byte_writer metadata = {0};
   char key[PATH_MAX];
   struct slice text;
   minio_path(key, "buckets/%.*s/.metadata.bin", (int)bucket.len, bucket.data);
+  if (is_absent(v, key)) return own_file_read(v, bucket, file, out, e);
   const int err = minio_system_read(v, key, &metadata, e);
-  /* In FS mode, any directory is a bucket. A setting in a file of its own must not pass unseen. */
-  if (err == -ENOENT && v->fs_mode) {
-    minio_path(key, "buckets/%.*s/%s", (int)bucket.len, bucket.data, file);
-    if (minio_system_read(v, key, &metadata, e) == -ENOENT) return 0;
-    return minio_fail(e, -ENOENT, MINIO_SYSTEM "/%s has a format that kofn does not read", key);
-  }
   if (err < 0) return err;
   if (!minio_bucket_setting(written(&metadata), file, &text))
     return minio_fail(e, ERR_CORRUPT, MINIO_SYSTEM "/%s is malformed", key);

@@ -4,6 +4,7 @@
 
 #include "server/minio/drives/format/documents.h"
 #include "server/minio/drives/volume.h"
+#include "server/start/volumes.h"
 
 /* Reads an object of .minio.sys into an empty writer. Returns -ENOENT if there is none. */
 _must_check_ int minio_system_read(struct minio_volume *v, const char *key, struct byte_writer *out,
@@ -11,11 +12,14 @@ _must_check_ int minio_system_read(struct minio_volume *v, const char *key, stru
 /* Also returns -ENOKEY if the object is encrypted, and the volume's secrets do not fit. */
 _must_check_ int minio_system_read_json(struct minio_volume *v, const char *key, json_t **ret_doc,
                                         struct config_error *e);
+/* Returns the settings of config.json by the names of MinIO's variables, or NULL if the volumes or
+ * that file cannot be read. MinIO may be running. */
+json_t *minio_settings_read(const struct dirs *volumes);
 
 /* Adds the names of the buckets to a set. */
 _must_check_ int minio_buckets_list(struct minio_volume *v, json_t *names, struct config_error *e);
-/* Reads a setting as minio_bucket_setting names it. Returns -ENOENT if the bucket has no settings
- * at all, which is normal only in FS mode and is no error there. */
+/* Reads a setting as minio_bucket_setting names it. One that is certainly unset is empty, also
+ * in a bucket that was made with mkdir. Returns -ENOENT if the setting is unknown. */
 _must_check_ int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *file,
                                    struct byte_writer *out, struct config_error *e);
 /* Fills `files` with the files of MinIO's `export-iam`, without the built-in policies. It fails if

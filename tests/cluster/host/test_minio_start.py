@@ -253,6 +253,15 @@ def test_unreadable_data_of_minio_is_refused_untouched(work):
     assert "does not serve" in kofn("server", work / "d2", env=ROOT | ports, ends=2)
 
 
+def test_certs_dir_may_be_absent_but_not_a_broken_link(work):
+    host = Container(work, "minio", "server", work / "data", "--certs-dir", work / "certs", **ROOT)
+    with host.running():
+        assert host.buckets() == []
+    assert "certs does not exist" in host.log_text()
+    (work / "certs").symlink_to("unmounted")
+    assert "--certs-dir certs: No such" in kofn("server", "data", "--certs-dir", "certs", env=ROOT, cwd=work, ends=2)
+
+
 def test_many_directories_do_not_hide_the_default_password(work):
     for i in range(20):
         (work / f"d/bucket{i}/file").mkdir(parents=True)
@@ -263,6 +272,8 @@ def test_many_directories_do_not_hide_the_default_password(work):
 
 @pytest.mark.parametrize(("words", "env", "said"), [
     (["http://minio{1...4}/data"], {}, "needs a configuration file"),
+    (["http://minio{1...4}/data"], {}, "moves with `kofn import`"),
+    (["d", "--certs-dir", "absent"], {"MINIO_SCHEME": "https"}, "https needs public.crt"),
     (["d{4...1}"], {}, "must go upwards"),
     (["d{1...40}/{1...40}"], {}, "out of range"),
     (["d{1-4}"], {}, "`d{1...4}`"),

@@ -91,6 +91,7 @@ static json_t *account_convert(json_t *doc) {
       slice_eq(minio_json_text(claims, "sa-policy"), SLICE_LIT("inherited-policy"));
   if (!policy && !inherits) return NULL;
   json_object_set(account, "parent", json_object_get(account, "parentUser"));
+  json_object_set(account, "claims", claims);
   if (policy) json_object_set(account, "sessionPolicy", policy);
   return json_incref(account);
 }
@@ -108,25 +109,60 @@ const struct minio_iam_kind minio_iam_kinds[] = {
 
 /* ---- the server's settings ---- */
 
-static void variable_add(json_t *variables, const char *subsystem, const char *target,
-                         const json_t *pair) {
-  const char *key = json_string_value(json_object_get(pair, "key"));
+static void variable_add(json_t *variables, const char *subsystem, const char *key,
+                         const char *target, json_t *value) {
   char head[160], name[2 * sizeof head];
-  if (!key || !minio_json_text(pair, "value").len) return;
-  snprintf(head, sizeof head, "MINIO_%.64s_%.64s", subsystem, key);
+  if (!key || (!json_string_length(value) && !json_is_boolean(value))) return;
+  /* The first releases with subsystems called the switch "state". */
+  snprintf(head, sizeof head, "MINIO_%.64s_%.64s", subsystem,
+           strcmp(key, "state") == 0 ? "enable" : key);
   for (char *c = head; *c; c++) *c = (char)toupper((unsigned char)*c);
   snprintf(name, sizeof name, "%s_%.128s", head, target);
-  json_object_set(variables, strcmp(target, "_") == 0 ? head : name,
-                  json_object_get(pair, "value"));
+  json_object_set_new(
+      variables, strcmp(target, "_") == 0 ? head : name,
+      json_is_string(value) ? json_incref(value) : json_string(json_is_true(value) ? "on" : "off"));
+}
+
+/* Before October 2019, the file was a tree of objects with a version number. */
+static void versioned_config_variables(json_t *config, json_t *variables) {
+  static const struct {
+    const char *path[3], *subsystem, *key;
+  } rows[] = {{{"credential", "accessKey"}, "credentials", "access_key"},
+              {{"credential", "secretKey"}, "credentials", "secret_key"},
+              {{"region"}, "region", "name"},
+              {{"worm"}, "worm", "enable"},
+              {{"storageclass", "standard"}, "storage_class", "standard"},
+              {{"kms", "vault", "endpoint"}, "kms_vault", "endpoint"},
+              {{"openid", "jwks", "url"}, "identity_openid", "jwks_url"},
+              {{"ldapserverconfig", "serverAddr"}, "identity_ldap", "server_addr"},
+              {{"policy", "opa", "url"}, "policy_opa", "url"}};
+  json_t *value;
+  const char *target;
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    value = config;
+    for (size_t n = 0; n < ARRAY_LEN(rows[i].path) && rows[i].path[n]; n++)
+      value = json_object_get(value, rows[i].path[n]);
+    variable_add(variables, rows[i].subsystem, rows[i].key, "_", value);
+  }
+  json_object_foreach(json_object_get(json_object_get(config, "notify"), "webhook"), target,
+                      value) {
+    variable_add(variables, "notify_webhook", "enable", target, json_object_get(value, "enable"));
+    variable_add(variables, "notify_webhook", "endpoint", target,
+                 json_object_get(value, "endpoint"));
+  }
 }
 
 void minio_config_variables(json_t *config, json_t *variables) {
   const char *subsystem, *target;
-  json_t *targets, *pairs;
+  json_t *targets, *pairs, *pair;
+  size_t i;
+  if (minio_json_text(config, "version").len) versioned_config_variables(config, variables);
   json_object_foreach(config, subsystem, targets) {
     json_object_foreach(targets, target, pairs) {
-      for (size_t i = 0; i < json_array_size(pairs); i++)
-        variable_add(variables, subsystem, target, json_array_get(pairs, i));
+      json_array_foreach(pairs, i, pair) {
+        variable_add(variables, subsystem, json_string_value(json_object_get(pair, "key")), target,
+                     json_object_get(pair, "value"));
+      }
     }
   }
 }

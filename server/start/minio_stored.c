@@ -1,0 +1,254 @@
+/* minio_stored.c: see minio_stored.h. */
+#include "server/start/minio_stored.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/config.h"
+#include "config/trim.h"
+#include "config/url.h"
+#include "server/start/minio_value.h"
+#include "server/start/move_record.h"
+
+#define COPY_FILE "settings.json"
+#define COPY_FORM "{s:I, s:b, s:i, s:i, s:O}"
+#define PARITY "MINIO_STORAGE_CLASS_STANDARD"
+#define CORS "MINIO_API_CORS_ALLOW_ORIGIN"
+#define WEBHOOK "MINIO_NOTIFY_WEBHOOK_"
+#define SET_DRIVES_MAX 16    /* in one erasure set of MinIO */
+#define DEFAULT_PARITY_MAX 2 /* of config_for_dirs */
+
+static const struct setting {
+  const char *name;  /* A * at its end stands for the name of a target. */
+  const char *usual; /* MinIO stores this by default; or NULL */
+  enum section section;
+  const char *field; /* that must accept the value; or NULL */
+} settings[] = {
+    {PARITY},
+    {"MINIO_SITE_REGION", NULL, SECTION_SERVER, "region"},
+    {"MINIO_REGION_NAME", NULL, SECTION_SERVER, "region"},
+    {CORS, "*", SECTION_SERVER, "cors_origins"},
+    {WEBHOOK "ENABLE*", "off"},
+    {WEBHOOK "ENDPOINT*", NULL, SECTION_WEBHOOKS, "url"},
+    {WEBHOOK "AUTH_TOKEN*", NULL, SECTION_WEBHOOKS, "secret"},
+    {MINIO_STORED_ROOT_USER, NULL, SECTION_USERS, "access_key"},
+    {MINIO_STORED_ROOT_PASSWORD, "minioadmin", SECTION_USERS, "secret_key"},
+};
+
+static const char *text_in(const json_t *variables, const char *name) {
+  return json_string_value(json_object_get(variables, name));
+}
+
+static bool is_given(const char *name) {
+  char of_file[2 * MINIO_NAME_BYTES];
+  snprintf(of_file, sizeof of_file, "%s" MINIO_FILE_SUFFIX, name);
+  return minio_env_text(name) || minio_env_text(of_file);
+}
+
+/* ---- what kofn can apply ---- */
+
+static const char *setting_fault(const struct setting *row, const char *name, const char *text) {
+  const char *fault = row->field ? schema_text_fault(row->section, row->field, text) : NULL;
+  if (fault || fnmatch(WEBHOOK "ENDPOINT*", name, 0) != 0) return fault;
+  const char *target = name + strlen(WEBHOOK "ENDPOINT");
+  if (*target && schema_text_fault(SECTION_WEBHOOKS, "name", target + 1))
+    return "belongs to a target whose name no webhook can have";
+  return url_parse(text, &(struct url){0});
+}
+
+static json_t *settings_choose(json_t *found, struct start_notes *notes) {
+  json_t *chosen = json_object(), *value;
+  const char *name;
+  for (const struct setting *row = settings; row < settings + ARRAY_LEN(settings); row++) {
+    json_object_foreach(found, name, value) {
+      const struct slice meant = trim(slice_str(json_string_value(value)));
+      json_auto_t *kept = json_stringn((const char *)meant.data, meant.len);
+      const char *text = json_string_value(kept);
+      if (fnmatch(row->name, name, 0) != 0 || !text || !text[0]) continue;
+      if (row->usual && strcmp(text, row->usual) == 0) continue;
+      const char *fault = setting_fault(row, name, text);
+      if (!fault)
+        json_object_set(chosen, name, kept);
+      else if (!is_given(name))
+        start_note(notes, "MinIO's stored %s has no effect, because it %s", name, fault);
+    }
+  }
+  if (!text_in(chosen, MINIO_STORED_ROOT_PASSWORD)) json_object_del(chosen, MINIO_STORED_ROOT_USER);
+  return chosen;
+}
+
+/* Notes the names that differ between two sets of variables, but never a value. */
+static void differences_note(json_t *old, json_t *now, const char *words,
+                             struct start_notes *notes) {
+  json_auto_t *both = json_object();
+  struct start_names names = {""};
+  const char *name;
+  json_t *unused;
+  json_object_update(both, old);
+  json_object_update(both, now);
+  json_object_foreach(both, name, unused) {
+    if (!json_equal(json_object_get(old, name), json_object_get(now, name)) && !is_given(name))
+      start_names_add(&names, name);
+  }
+  if (names.text[0]) start_note(notes, "%s: %s", words, names.text);
+}
+
+/* ---- the pool ---- */
+
+/* Returns 0 if there is none, if MinIO could not have it, or if the variable overrides it. */
+static unsigned parity_of(const struct minio_stored *stored, unsigned drives) {
+  const char *text = text_in(stored->variables, PARITY);
+  if (!text || is_given(PARITY) || fnmatch("EC:[0-9]*", text, 0) != 0) return 0;
+  const unsigned long parity = strtoul(text + strlen("EC:"), NULL, 10);
+  return parity <= MIN(drives, SET_DRIVES_MAX) / 2 ? (unsigned)parity : 0;
+}
+
+static void pool_choose(struct minio_stored *stored, unsigned drives) {
+  const unsigned parity = parity_of(stored, drives);
+  const bool chooses =
+      parity > DEFAULT_PARITY_MAX && !getenv("KOFN_POOLS_0_K") && !getenv("KOFN_POOLS_0_M");
+  stored->k = chooses ? (int)(MIN(drives, SET_DRIVES_MAX) - parity) : 0;
+  stored->m = chooses ? (int)parity : 0;
+}
+
+/* ---- kofn's copy ---- */
+
+static void copy_take_if_newer(const char *volume, struct minio_stored *newest) {
+  json_auto_t *doc = json_load_file(path_in(volume, VOLUME_BESIDE_MINIO "/" COPY_FILE).text, 0, 0);
+  struct minio_stored s = {0};
+  int applies = 0;
+  if (json_unpack(doc, COPY_FORM, "serial", &s.serial, "applies", &applies, "k", &s.k, "m", &s.m,
+                  "variables", &s.variables) < 0)
+    return;
+  s.applies = applies;
+  if (s.serial > newest->serial) {
+    minio_stored_free(newest);
+    *newest = s;
+  } else {
+    minio_stored_free(&s);
+  }
+}
+
+static bool any_is_formatted(const struct dirs *volumes) {
+  static const char mark[] = VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK;
+  for (unsigned i = 0; i < volumes->count; i++)
+    if (access(path_in(volumes->paths[i], mark).text, F_OK) == 0) return true;
+  return false;
+}
+
+/* Formatted drives without a record may have clients' writes. */
+static bool has_served(const struct dirs *volumes) {
+  _cleanup_(move_record_free) struct move_record record;
+  move_record_load(volumes, &record);
+  return any_is_formatted(volumes) && (record.served || record.serial == 0);
+}
+
+void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start_notes *notes,
+                         struct minio_stored *ret) {
+  const bool served = has_served(volumes);
+  struct minio_stored s = {0};
+  for (unsigned i = 0; i < volumes->count; i++) copy_take_if_newer(volumes->paths[i], &s);
+  json_auto_t *now = found ? settings_choose(found, notes) : NULL;
+  if (!now && !served && !s.variables) now = json_object();
+  if (now && !json_equal(now, s.variables)) {
+    const bool applies = !served || s.variables;
+    if (served && applies)
+      differences_note(minio_stored_variables(&s), now,
+                       "MinIO's stored settings have changed, and kofn follows them", notes);
+    minio_stored_free(&s);
+    s = (struct minio_stored){json_incref(now), applies, s.serial + 1, s.k, s.m};
+  }
+  if (!any_is_formatted(volumes)) {
+    s.applies = s.is_first = true;
+    s.serial++;
+    pool_choose(&s, volumes->count);
+  }
+  if (!s.applies)
+    differences_note(NULL, s.variables,
+                     "this store has served without these stored settings of MinIO, so they take "
+                     "effect only if you set them as variables",
+                     notes);
+  s.has_served = served;
+  *ret = s;
+}
+
+int minio_stored_save(const struct minio_stored *stored, const struct config *s) {
+  if (!stored->variables) return 0;
+  const struct config_host *self = config_self(s);
+  json_auto_t *doc = json_pack(COPY_FORM, "serial", stored->serial, "applies", stored->applies, "k",
+                               stored->k, "m", stored->m, "variables", stored->variables);
+  int result = -ENOENT;
+  for (unsigned i = 0; i < self->drive_count; i++) {
+    struct path drive = path_in(self->drives[i].path, "");
+    const char *dir = dirname(drive.text);
+    json_auto_t *there = json_load_file(path_in(dir, COPY_FILE).text, 0, NULL);
+    const int err = json_equal(there, doc) ? 0 : json_file_replace_as(dir, COPY_FILE, doc, 0600);
+    if (result < 0) result = err;
+  }
+  return result;
+}
+
+void minio_stored_free(struct minio_stored *stored) {
+  json_decref(TAKE(stored->variables));
+}
+
+/* ---- the fields ---- */
+
+json_t *minio_stored_variables(const struct minio_stored *stored) {
+  return stored->applies ? stored->variables : NULL;
+}
+
+/* The order is MinIO's. */
+static const char *region_of(const json_t *variables) {
+  const char *of_site = text_in(variables, "MINIO_SITE_REGION");
+  if (is_given("MINIO_REGION") || is_given("MINIO_SITE_REGION")) return NULL;
+  if (of_site || is_given("MINIO_REGION_NAME")) return of_site;
+  return text_in(variables, "MINIO_REGION_NAME");
+}
+
+static int pool_put(struct raw *raw, const char *field, int number) {
+  char text[16];
+  snprintf(text, sizeof text, "%d", number);
+  return raw_put(raw->lists[SECTION_POOLS].items, SECTION_POOLS, field, text, NULL);
+}
+
+int minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
+  const json_t *variables = minio_stored_variables(stored);
+  const char *region = region_of(variables), *origins = text_in(variables, CORS);
+  struct raw_item *server = &raw->singles[SECTION_SERVER];
+  int err = region ? raw_put(server, SECTION_SERVER, "region", region, NULL) : 0;
+  if (err == 0 && origins && !is_given(CORS))
+    err = raw_put(server, SECTION_SERVER, "cors_origins", origins, NULL);
+  if (err == 0 && stored->k) err = pool_put(raw, "k", stored->k);
+  if (err == 0 && stored->k) err = pool_put(raw, "m", stored->m);
+  return err;
+}
+
+int minio_stored_finish(const struct minio_stored *stored, struct config *s,
+                        struct start_notes *notes, struct config_error *ret_error) {
+  const json_t *variables = minio_stored_variables(stored);
+  const char *user = text_in(variables, MINIO_STORED_ROOT_USER);
+  const char *password = text_in(variables, MINIO_STORED_ROOT_PASSWORD);
+  const unsigned parity = parity_of(stored, config_self(s)->drive_count);
+  if (parity > s->pools[0].m && !stored->has_served)
+    return start_refuse(ret_error,
+                        "MinIO's stored parity is EC:%u, but %s the pool %u+%u. %s, or accept less "
+                        "parity with " PARITY "=EC:%u",
+                        parity,
+                        stored->is_first ? "KOFN_POOLS_0_* choose" : "an earlier start has chosen",
+                        s->pools[0].k, s->pools[0].m,
+                        stored->is_first ? "Remove them"
+                                         : "kofn has not served yet, so delete " VOLUME_BESIDE_MINIO
+                                           " in every directory",
+                        s->pools[0].m);
+  if (parity > s->pools[0].m)
+    start_note(notes,
+               "MinIO's stored parity is EC:%u, but kofn's pool is %u+%u and survives the loss of "
+               "fewer drives. The first start chooses the pool",
+               parity, s->pools[0].k, s->pools[0].m);
+  return user && password && s->user_count == 0 ? config_add_user(s, "root", user, password) : 0;
+}
