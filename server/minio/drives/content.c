@@ -6,6 +6,8 @@
 #include "config/base/invariant.h"
 
 #define FILE_BLOCK_BYTES (512u << 10) /* in FS mode */
+#define WINDOW_BYTES (8u << 20)       /* of a part, which a hard disk reads after one seek */
+#define SHARD_WINDOW_BYTES_MIN (1u << 20)
 
 typedef int stage_fn(struct minio_content *c, uint64_t offset, struct slice *ret_bytes);
 
@@ -166,13 +168,37 @@ static int block_unconfirmed(struct minio_content *c, bool is_contradicted) {
   return 0;
 }
 
-static int block_decode(struct minio_content *c, size_t len) {
+/* Returns how many intact pieces a block asks for. */
+static unsigned pieces_wanted(const struct minio_content *c) {
   const unsigned k = c->version->k;
   const bool wants_parity = c->volume->flags & MINIO_HASH_ALL_SHARDS ||
                             (k > 1 && (c->doubts_etag || !minio_version_proves_itself(c->version)));
+  return wants_parity ? MINIO_SHARDS_MAX : k;
+}
+
+/* Asks for the window that begins with the block at `offset`, on all drives at once. */
+static void shards_prefetch(struct minio_content *c, uint64_t offset) {
+  const struct minio_version *v = c->version;
+  if (offset < c->prefetched) return;
+  const uint64_t row_len = HIGHWAY_LEN + DIV_UP(v->block_size, v->k);
+  const uint64_t window = MAX(WINDOW_BYTES, (uint64_t)v->k * SHARD_WINDOW_BYTES_MIN);
+  const uint64_t blocks = DIV_UP(MIN(window, c->part->stored_size - offset), v->block_size);
+  c->prefetched = offset + blocks * v->block_size;
+  for (unsigned i = 0; i < v->shard_count; i++) {
+    const struct minio_shard_file *f = &c->files[i];
+    if (v->shards[i].index >= pieces_wanted(c)) continue;
+    if (!f->tried) shard_open(c, i);
+    if (f->fd >= 0 && !f->is_inline)
+      minio_drive_prefetch(f->fd, offset / v->block_size * row_len, blocks * row_len);
+  }
+}
+
+static int block_decode(struct minio_content *c, size_t len) {
+  const unsigned k = c->version->k;
   struct pieces p = {DIV_UP(len, k)};
   c->error->text[0] = 0;
-  pieces_read(c, &p, wants_parity ? MINIO_SHARDS_MAX : k);
+  shards_prefetch(c, c->block.offset);
+  pieces_read(c, &p, pieces_wanted(c));
   if (p.count < k)
     return c->error->text[0] ? ERR_CORRUPT : part_fail(c, "has too few different shards");
   const bool is_contradicted = p.count > k && !pieces_reconcile(c, &p);
@@ -276,7 +302,7 @@ static void part_close(struct minio_content *c) {
     f->tried = false;
   }
   c->block.bytes.len = c->package.bytes.len = c->frame.bytes.len = 0;
-  c->part_offset = c->part_stored_offset = 0;
+  c->part_offset = c->part_stored_offset = c->prefetched = 0;
   explicit_bzero(c->part_key, sizeof c->part_key);
 }
 
@@ -299,6 +325,12 @@ int minio_content_at(struct minio_content *c, uint64_t offset, struct slice *ret
   if (!c->part || offset < c->part_offset || offset - c->part_offset >= c->part->size)
     part_open(c, offset);
   return decompressed_at(c, offset - c->part_offset, ret_bytes);
+}
+
+void minio_content_prefetch(struct minio_content *c) {
+  if (c->volume->fs_mode || c->version->size == 0) return;
+  part_open(c, 0);
+  shards_prefetch(c, 0);
 }
 
 int minio_content_read_all(struct minio_content *c, struct byte_writer *out) {

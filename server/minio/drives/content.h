@@ -24,6 +24,7 @@ struct minio_content {
 
   const struct minio_part *part; /* that is open */
   uint64_t part_offset, part_stored_offset;
+  uint64_t prefetched; /* The drives have been asked for the part up to here. */
   uint8_t part_key[MINIO_KEY_LEN];
   struct minio_shard_file {
     bool tried, is_inline;
@@ -42,6 +43,8 @@ struct minio_content {
  * can only be closed. */
 _must_check_ int minio_content_at(struct minio_content *c, uint64_t offset,
                                   struct slice *ret_bytes);
+/* Lets the drives begin to read the version's start, and does not wait for them. */
+void minio_content_prefetch(struct minio_content *c);
 /* Appends the whole version to an empty writer. */
 _must_check_ int minio_content_read_all(struct minio_content *c, struct byte_writer *out);
 void minio_content_close(struct minio_content *c);

@@ -8,6 +8,8 @@
 #define WATCHED_MAX 64         /* A crash may have left many directories in tmp. */
 #define DAMAGE_NOTICES_MAX 100 /* One bad drive gives a notice for each of its files. */
 #define NOTICES_MAX 10000      /* of each other kind */
+/* Of one advice, Linux reads only as much as the device takes in a request. */
+#define PREFETCH_STEP_BYTES (256u << 10)
 
 int minio_fail(struct config_error *e, int err, const char *format, ...) {
   va_list args;
@@ -74,6 +76,12 @@ int minio_drive_read(int fd, void *out, size_t len, uint64_t offset) {
     done += (size_t)MAX(got, 0);
   }
   return 0;
+}
+
+void minio_drive_prefetch(int fd, uint64_t offset, uint64_t len) {
+  for (uint64_t done = 0; done < len; done += PREFETCH_STEP_BYTES)
+    posix_fadvise(fd, (off_t)(offset + done), (off_t)MIN(len - done, PREFETCH_STEP_BYTES),
+                  POSIX_FADV_WILLNEED);
 }
 
 int minio_drive_read_json(const struct minio_drive *d, const char *path, json_t **ret_doc) {

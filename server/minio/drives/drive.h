@@ -53,6 +53,8 @@ int minio_drive_open_file(const struct minio_drive *d, const char *path, struct 
 int minio_drive_open(const struct minio_drive *d, const char *path, int flags);
 /* Returns ERR_BODY_SHORT if the file ends early. */
 _must_check_ int minio_drive_read(int fd, void *out, size_t len, uint64_t offset);
+/* Starts to read a range into the page cache, and does not wait for it. */
+void minio_drive_prefetch(int fd, uint64_t offset, uint64_t len);
 /* Returns ERR_INVALID unless the file holds a JSON object. */
 _must_check_ int minio_drive_read_json(const struct minio_drive *d, const char *path,
                                        json_t **ret_doc);

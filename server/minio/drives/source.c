@@ -13,6 +13,7 @@
 #define CACHE_KEYS 1024
 #define CACHE_MEMORY_BYTES (64u << 20)
 #define READERS_MEMORY_BYTES (48u << 20)
+#define PREFETCH_BYTES_MAX (4u << 20) /* of a version that waits for its turn */
 #define BURST_US 100000
 #define ON_A_THREAD RING_BYTES /* as the cost of work that may wait for a disk */
 
@@ -191,6 +192,7 @@ static _waits_ enum outcome source_list(struct copy_store *store, struct slice p
   } else {
     if (!from->key) minio_walk_freep(&s->walk);
     if (!s->walk) s->walk = minio_walk_new(s->volume, store->bucket, "");
+    minio_walk_prefetch_inline_data(s->walk);
     const enum outcome outcome = bucket_page(s, page, why);
     store->keys_max = cache_keys_at_once(s);
     if (outcome) return outcome;
@@ -254,6 +256,12 @@ static int read_work(void *arg) {
                     : minio_content_at(&job->content, job->offset, &job->bytes);
 }
 
+static int prefetch_work(void *content) {
+  minio_content_prefetch(content);
+  minio_content_close(content);
+  return 0;
+}
+
 static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flags, char *why) {
   struct minio_source *s = o->store->arg;
   KEY *key = key_get(o->store, o->key);
@@ -263,8 +271,12 @@ static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flag
   if (outcome) return outcome;
   facts_put(written(&v->facts), ~0u, &o->facts);
   o->foreign_etag = v->shard_count || v->encrypted; /* Nothing else confirms a plain file. */
-  if (!(flags & DESCRIBE_BYTES) || o->size > SMALL_BYTES_MAX) return OUTCOME_OK;
+  if (!(flags & DESCRIBE_BYTES) || o->size > PREFETCH_BYTES_MAX) return OUTCOME_OK;
   struct read_job job = {{s->volume, key, v, &e, .doubts_etag = o->doubts_etag}, &o->bytes};
+  /* Only few threads read, but a disk seeks less if it has the requests of all keys to sort. */
+  struct minio_content ahead = job.content;
+  if (v->shard_count && !v->shards->inline_offset) await_work(prefetch_work, &ahead, ON_A_THREAD);
+  if (o->size > SMALL_BYTES_MAX) return OUTCOME_OK;
   bandwidth_wait(s, o->size);
   /* The list has just brought small inline data into the page cache. */
   const int err = await_work(read_work, &job,

@@ -4,13 +4,20 @@
  * separate entries: "a" and "a/" for those keys, and "a//" for all keys below it. */
 #include "server/minio/drives/walk.h"
 
+#include "server/minio/drives/prefetch.h"
 #include "server/minio/drives/sorter.h"
 
 #define BELOW "//"
+#define BATCH_NAMES 512
+#define META_HEAD_BYTES (16u << 10)
+#define META_INLINE_BYTES (144u << 10) /* MinIO keeps shards of up to 128 KiB in xl.meta. */
 
 struct level {
   struct level *parent;
-  struct sorter entries; /* Their tags are the numbers of the sets that have them. */
+  struct sorter entries;    /* Their tags are the numbers of the sets that have them. */
+  struct minio_name *batch; /* the next entries */
+  size_t batch_count, batch_at;
+  bool is_prefetched; /* with all below it, by a level above */
   size_t path_len;
   bool sets[MINIO_SETS_MAX]; /* that have the directory */
   bool has_shards;
@@ -24,6 +31,7 @@ struct minio_walk {
   bool begun, has_listed, has_skipped;
   unsigned set; /* that is being listed */
   int sort_err;
+  size_t meta_bytes; /* how much of an xl.meta is prefetched */
 };
 
 static bool has_suffix(const char *text, const char *suffix) {
@@ -101,26 +109,51 @@ static void level_push(struct minio_walk *w, const bool *sets) {
   if (level->has_shards && level->parent && !w->volume->fs_mode) shards_check(w);
 }
 
+static void batch_clear(struct level *level) {
+  while (level->batch_count) free(level->batch[--level->batch_count].text);
+  level->batch_at = 0;
+}
+
 static void level_pop(struct minio_walk *w) {
   struct level *level = w->level;
   w->level = level->parent;
+  batch_clear(level);
+  free(level->batch);
   sorter_free(&level->entries);
   json_decref(level->data_dirs);
   free(level);
 }
 
-/* Appends the level's next name to the path, and marks the sets that have it. */
-static bool level_next(struct minio_walk *w, bool sets[MINIO_SETS_MAX]) {
-  struct sorter *entries = &w->level->entries;
-  const struct sorter_entry *entry = sorter_peek(entries);
-  if (!entry) return false;
-  const char *name = memcpy(w->path + w->level->path_len, entry->name, strlen(entry->name) + 1);
-  for (; w->sort_err == 0 && entry && strcmp(entry->name, name) == 0;
-       entry = sorter_peek(entries)) {
-    sets[entry->tag] = true;
-    w->sort_err = sorter_pop(entries);
+static void batch_fill(struct minio_walk *w) {
+  struct level *level = w->level;
+  struct minio_name *last = NULL;
+  batch_clear(level);
+  for (const struct sorter_entry *entry; w->sort_err == 0 && (entry = sorter_peek(&level->entries));
+       w->sort_err = sorter_pop(&level->entries)) {
+    if (!last || strcmp(entry->name, last->text) != 0) {
+      if (level->batch_count == BATCH_NAMES) break;
+      level->batch =
+          alloc_checked(reallocarray(level->batch, level->batch_count + 1, sizeof *last));
+      last = &level->batch[level->batch_count++];
+      *last = (struct minio_name){xmemdup(entry->name, strlen(entry->name))};
+      last->is_wanted =
+          w->volume->fs_mode ? !strchr(last->text, '/') : has_suffix(last->text, BELOW);
+    }
+    last->sets[entry->tag] = true;
   }
-  return w->sort_err == 0;
+  if (last && !level->is_prefetched)
+    minio_prefetch(w->volume, slice_of(w->path, level->path_len), level->batch, level->batch_count,
+                   w->meta_bytes);
+}
+
+/* Appends the level's next name to the path, and returns it. */
+static const struct minio_name *level_next(struct minio_walk *w) {
+  struct level *level = w->level;
+  if (level->batch_at == level->batch_count) batch_fill(w);
+  if (level->batch_count == 0 || w->sort_err < 0) return NULL;
+  const struct minio_name *name = &level->batch[level->batch_at++];
+  memcpy(w->path + level->path_len, name->text, strlen(name->text) + 1);
+  return name;
 }
 
 int minio_walk_next(struct minio_walk *w, struct minio_key **ret_key, struct config_error *e) {
@@ -129,14 +162,16 @@ int minio_walk_next(struct minio_walk *w, struct minio_key **ret_key, struct con
   if (!w->has_listed && !strchr(w->path, '/')[1]) walk_skip(w, "", "no drive can list this bucket");
   w->begun = true;
   while (w->level && w->sort_err == 0) {
-    bool sets[MINIO_SETS_MAX] = {false};
-    if (!level_next(w, sets)) {
+    const struct minio_name *name = level_next(w);
+    if (!name) {
       level_pop(w);
     } else if (has_suffix(w->path, BELOW)) {
       w->path[strlen(w->path) - 1] = 0;
-      level_push(w, sets);
+      level_push(w, name->sets);
+      w->level->is_prefetched = name->is_wanted && !name->has_more;
     } else {
-      _cleanup_(minio_key_unrefp) struct minio_key *key = minio_key_load(w->volume, w->path, sets);
+      _cleanup_(minio_key_unrefp) struct minio_key *key =
+          minio_key_load(w->volume, w->path, name->sets);
       if (key->count == 0) continue;
       *ret_key = TAKE(key);
       return 1;
@@ -150,8 +185,13 @@ int minio_walk_next(struct minio_walk *w, struct minio_key **ret_key, struct con
 struct minio_walk *minio_walk_new(struct minio_volume *v, struct slice bucket, const char *folder) {
   struct minio_walk *w = xcalloc(1, sizeof *w);
   w->volume = v;
+  w->meta_bytes = META_HEAD_BYTES;
   minio_path(w->path, "%.*s/%s", (int)bucket.len, bucket.data, folder);
   return w;
+}
+
+void minio_walk_prefetch_inline_data(struct minio_walk *w) {
+  w->meta_bytes = META_INLINE_BYTES;
 }
 
 bool minio_walk_is_complete(const struct minio_walk *w) {
