@@ -46,6 +46,7 @@ import rights
 import slow_network
 import stores
 import subjects
+import swap_disks
 import writes
 from page import Figures
 from subjects import Subject
@@ -81,6 +82,7 @@ MODULES = {
     "import-memory": importing.memory,
     "swap": importing.swap,
     "swap-memory": importing.swap_memory,
+    "swap-disks": swap_disks.measure,
     "keys": many_keys.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", "clients", *hardware.PARTS, *MODULES]
@@ -513,7 +515,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
                         help="another build of kofn, for the parts `paired`, `write-counts`, `slowed-puts`, "
-                        "`clients`, `hard-disks` and `network`")
+                        "`clients`, `hard-disks`, `network` and `swap-disks`")
     parser.add_argument("--json", type=output_file, metavar="FILE")
     parser.add_argument("--html", type=output_file, metavar="FILE")
     parser.add_argument("--markdown", type=output_file, metavar="FILE")

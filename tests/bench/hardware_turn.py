@@ -140,7 +140,7 @@ def checked(got: Figures) -> Figures:
     return got
 
 
-def upload_s(server: Server, key: str, size: int) -> float:
+def upload_s(server: Kofn | stores.Minio, key: str, size: int) -> float:
     """Sends an object in parts, and returns the seconds that it took."""
     url = server.urls()[0] + key
     whole = os.urandom(PART_BYTES)
