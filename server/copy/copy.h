@@ -204,7 +204,8 @@ struct copy_redo {
   /* What the copy had, while a replacement is unfinished. The caller loads and frees it. */
   struct byte_writer kept;
 
-  bool unproven; /* The source cannot confirm its own bytes. */
+  bool unproven;     /* The source cannot confirm its own bytes. */
+  bool is_permanent; /* REDO_WRONG and REDO_FAILED: another try would end in the same way. */
   char why[REMOTE_WORDS_BYTES + 256];
 };
 /* The copy needs `had_arrived`. Calls for the same key must not overlap. */

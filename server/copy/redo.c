@@ -37,6 +37,13 @@ static _waits_ enum outcome side_list(struct copy_object *side, struct key_versi
   return outcome;
 }
 
+/* Damage at the source and a refusal by the target stay, unlike an offline drive. */
+static enum outcome outcome_note(struct redo *r, enum outcome outcome) {
+  r->job->is_permanent = outcome == OUTCOME_INCONSISTENT || outcome == OUTCOME_BAD_DIGEST ||
+                         outcome == OUTCOME_UNSUPPORTED || outcome == OUTCOME_DENIED;
+  return outcome;
+}
+
 /* ---- the place in the history ---- */
 
 /* A "null" version has no id of its own at the target, nor has any in a bucket without versions. */
@@ -175,7 +182,7 @@ static _waits_ enum outcome version_write(struct redo *r) {
   if (t->overrules) outcome = send_version(t);
   t->source.listed = r->original;
   r->job->unproven |= t->source.unproven;
-  return outcome;
+  return outcome_note(r, outcome);
 }
 
 static _waits_ enum outcome copy_delete(struct redo *r) {
@@ -226,6 +233,7 @@ static _waits_ enum copy_redo_result copy_replace(struct redo *r) {
   if (check_is_under_compliance(&t->target)) {
     explain(OUTCOME_DIFFERS, t->why, "it is locked in COMPLIANCE mode until %.*s",
             (int)fact(&t->target, FACT_LOCK_UNTIL).len, fact(&t->target, FACT_LOCK_UNTIL).data);
+    r->job->is_permanent = true;
     return REDO_WRONG;
   }
   kept_fill(r);
@@ -235,7 +243,7 @@ static _waits_ enum copy_redo_result copy_replace(struct redo *r) {
     r->job->kept.len = 0;
     return is_clients_doing(outcome) ? REDO_SUPERSEDED : REDO_WRONG;
   }
-  outcome = copy_delete(r);
+  outcome = outcome_note(r, copy_delete(r));
   if (!outcome) return missing_write(r);
   if (is_clients_doing(outcome)) return kept_drop(r) ? REDO_FAILED : REDO_SUPERSEDED;
   if (outcome != OUTCOME_DENIED) return REDO_FAILED; /* The deletion may have happened. */
@@ -250,7 +258,7 @@ static _waits_ enum copy_redo_result present_redo(struct redo *r) {
   if (!outcome) outcome = check_bytes(t);
   r->job->unproven = t->source.unproven;
   if (outcome == OUTCOME_DIFFERS) return copy_replace(r);
-  if (outcome) return REDO_FAILED;
+  if (outcome_note(r, outcome)) return REDO_FAILED;
   if (!r->job->kept.len) return REDO_RIGHT;
   return replacement_finish(r) ? REDO_FAILED : REDO_REPLACED;
 }

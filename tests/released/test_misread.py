@@ -88,7 +88,8 @@ def change_as_clients(original):
 
 def expected_from(original, misread):
     expected = {path: [dict(one) for one in versions] for path, versions in misread.items()}
-    for name in ("box/tagged", "box/large", "history/null", "history/long", "history/top", "later/wrong", "locked/held"):
+    for name in ("box/tagged", "box/large", "history/null", "history/long", "history/top", "later/wrong",
+                 "locked/held"):
         right = {one["versionId"]: one["bytes"] for one in original[key(name)]}
         for one in expected[key(name)]:
             if one["versionId"] in right:
@@ -152,12 +153,14 @@ def check_start(work):
     with host.started():
         while host.alive() and "is repaired" not in host.log_text() and "serving S3" not in host.log_text():
             time.sleep(0.002)
+    killed = host.log_text()
     with host.serving():
         expected, repaired = expected_from(original, misread), histories()
         assert repaired == expected, [(path, repaired.get(path), expected.get(path)) for path in repaired | expected
                                       if repaired.get(path) != expected.get(path)]
-        said = host.log_text()
+        said = killed + host.log_text()
         assert f"{key('locked/compliance')[1:]}, version" in said and "kofn serves wrong bytes" in said
+        assert "tried again" not in host.log_text()
         host.run("minio", "remove", ends=None)
         left = {"/" + str(path.parent.relative_to(work / "data2")) for path in work.glob("data2/[a-z]*/*/xl.meta")}
         assert left >= {*map(key, ("box/overwritten", "box/deleted", "locked/compliance", "history/wiped"))}, left
@@ -200,7 +203,8 @@ def check_offline_host(work):
         wrong, listed = c.request("GET", target).body, c.request("GET", "/box?versions").body
         with away(c, c.hosts[2]):
             c.binary = release.TODAY
-            assert "they cannot be replaced" in import_drives(c, work, work / FOUR, "--repair", ends=1)
+            said = import_drives(c, work, work / FOUR, "--repair", ends=1)
+            assert "they are not replaced" in said and "tried again" in said
             assert c.request("GET", target).body == wrong != noise(5000)
         eventually("the repair", lambda: "replaced 1" in import_drives(c, work, work / FOUR, "--repair", ends=None))
         assert c.request("GET", target).body == noise(5000) and c.request("GET", "/box?versions").body == listed

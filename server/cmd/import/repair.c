@@ -22,7 +22,7 @@
 struct repair {
   struct import_run *r;
   uint64_t keys, counts[REDO_RESULTS];
-  bool is_unfinished; /* A version was deleted, and the next run has to write it. */
+  bool is_unfinished; /* The next run has to try a version again. */
 
   /* of the current bucket */
   const char *bucket;
@@ -93,7 +93,7 @@ static void result_report(const struct repair *p, const struct copy_redo *job,
       [REDO_ABSENT] = {"note",
                        "kofn does not have it, and it is not copied, because a client may have "
                        "deleted it. Clients may have missed it, or may have read wrong bytes"},
-      [REDO_WRONG] = {"differs", "kofn serves wrong bytes, and they cannot be replaced: "},
+      [REDO_WRONG] = {"differs", "kofn serves wrong bytes, and they are not replaced: "},
       [REDO_FAILED] = {"failed", "it may be wrong or missing in kofn, and is not repaired: "}};
   if (lines[result].finding)
     version_report(p, job, lines[result].finding, lines[result].words,
@@ -114,19 +114,18 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
 
   enum copy_redo_result result = REDO_SUPERSEDED;
   const int err = p->ledger_path[0] ? kept_load(&one) : 0;
-  const bool resumes = job->kept.len > 0;
   if (err < 0) {
     result = REDO_FAILED;
     snprintf(job->why, sizeof job->why, "%.200s: %s", one.kept_path, err_words(err));
   } else if (p->ledger_path[0]) {
     result = copy_redo(&p->copy, job);
   }
-  /* A write that fails for a second time must not keep a host from starting. */
-  p->is_unfinished |= job->kept.len > 0 && !resumes;
+  const bool is_pending = job->kept.len > 0 || (result >= REDO_WRONG && !job->is_permanent);
+  p->is_unfinished |= is_pending;
   byte_writer_free(&job->kept);
 
   const bool is_there = result <= REDO_ADDED;
-  if (!job->proves_itself && (!is_there || job->unproven))
+  if (!job->proves_itself && !is_pending && (!is_there || job->unproven))
     ledger_mark(&p->ledger, LEDGER_DOUBTED, &candidate);
   if (is_there) ledger_add(&p->ledger, &candidate);
   p->counts[result]++;
@@ -247,8 +246,7 @@ static int verdict(const struct repair *p, json_t *totals) {
         "%llu.\n",
         replaced, added, left);
   if (p->is_unfinished)
-    return import_report_error(r, CMD_FAILED,
-                               "a replacement is unfinished; the next run resumes it");
+    return import_report_error(r, CMD_FAILED, "some versions have to be tried again; see above");
   return r->report.findings && !r->watch ? CMD_FAILED : CMD_OK;
 }
 
