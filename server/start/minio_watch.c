@@ -1,6 +1,7 @@
 /* minio_watch.c: see minio_watch.h. */
 #include "server/start/minio_watch.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -29,11 +30,12 @@ static bool volume_matches(const struct minio_watch *w, const char *volume) {
 }
 
 /* Returns NULL if no volume has changed. A removal retires a volume before it deletes there. */
-static const char *changed_volume(const struct minio_watch *w) {
+static const char *change_find(struct minio_watch *w) {
   for (unsigned i = 0; i < w->volumes->count; i++) {
     const char *volume = w->volumes->paths[i];
-    if (!volume_matches(w, volume) && minio_files_state(volume) == MINIO_FILES_PRESENT)
-      return volume;
+    if (w->is_gone[i] || volume_matches(w, volume)) continue;
+    if (minio_files_state(volume) == MINIO_FILES_PRESENT) return volume;
+    w->is_gone[i] = true;
   }
   return NULL;
 }
@@ -45,7 +47,7 @@ static void change_confirm(struct minio_watch *w) {
   if (lock == -EWOULDBLOCK) return;
   struct move_record stored;
   move_record_load(w->volumes, &stored);
-  const char *volume = changed_volume(w);
+  const char *volume = change_find(w);
   if (volume) {
     json_object_clear(stored.stamps);
     const int err = stored.serial ? move_record_store(w->volumes, &stored) : 0;
@@ -54,6 +56,7 @@ static void change_confirm(struct minio_watch *w) {
              "MinIO has written to %s since the migration, and kofn does not serve those changes. "
              "Stop MinIO and restart kofn, which then migrates what is new",
              volume);
+    w->changed_volume = volume;
     w->changed = true;
   }
   move_record_free(&stored);
@@ -70,10 +73,10 @@ static void *watch_run(void *arg) {
   struct minio_watch *w = arg;
   for (uint64_t work_ms = 0; watch_sleep(w, MAX(work_ms * PAUSE_PER_WORK, (uint64_t)PAUSE_MS));) {
     const uint64_t began_ms = monotonic_ms();
-    const bool suspect = !w->changed && changed_volume(w);
+    const bool suspect = !w->changed && change_find(w);
     work_ms = began_ms < w->surveys_until_ms && !suspect ? monotonic_ms() - began_ms : 0;
     if (suspect) change_confirm(w);
-    if (w->changed && !any_has_files(w->volumes)) w->changed = false;
+    if (w->changed) w->changed = minio_files_state(w->changed_volume) == MINIO_FILES_PRESENT;
   }
   return NULL;
 }

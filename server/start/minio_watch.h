@@ -22,6 +22,8 @@ struct minio_watch {
   /* The rest is private. */
   const struct dirs *volumes;
   struct move_record record;
+  const char *changed_volume;
+  bool is_gone[CONFIG_DRIVES_MAX]; /* MinIO's files there are retired or lost. */
   uint64_t surveys_until_ms;
   pthread_t thread;
   sem_t stop;

@@ -7,6 +7,7 @@
  * The parent opens the listening sockets, and the placeholder and then the real host accept on
  * them. A port is therefore never closed, and never has two servers. The placeholder is a child
  * process, which follows the parent's orders and ends after its last connection. */
+#include <errno.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -96,6 +96,7 @@ def test_early_requests_get_the_real_answer(work, scheme):
         ca_file = pair.cert
     host, body = small_volume(work, **env), noise(12 * MIB)
     length = {"content-length": len(body)}
+    expects = length | {"expect": "100-continue"}
 
     def early(method, path, headers=None):
         return begin(connect(ca_file), method, path, headers)
@@ -111,10 +112,10 @@ def test_early_requests_get_the_real_answer(work, scheme):
         early("PUT", "/box/abandoned", length).close()
         early("GET", "/box/old").close()
         read = pool.submit(finish, early("GET", "/box/old"))
-        refused = pool.submit(finish, early("PUT", "/absent/key", length | {"expect": "100-continue"}))
+        refused = pool.submit(finish, early("PUT", "/absent/key", expects))
         writes = [pool.submit(finish, early("PUT", "/made")),
                   pool.submit(finish, early("PUT", "/box/large", length), body),
-                  pool.submit(finish_after_100, early("PUT", "/box/expects", length | {"expect": "100-continue"}), body),
+                  pool.submit(finish_after_100, early("PUT", "/box/expects", expects), body),
                   pool.submit(finish, early("PUT", "/box/chunked", {"transfer-encoding": "chunked"}),
                               b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body))]
         assert (health("live", ca_file), health("ready", ca_file), health("cluster", ca_file)) == (200, 503, 503)
@@ -146,7 +147,7 @@ def test_held_requests_are_limited_in_number_and_time(work):
 
         socks = [begin(connect(), "GET", "/") for _ in range(HELD_MAX)]
         resume(host, lock)
-        assert {(status, b"box" in page, b"early" in page) for status, page in map(finish, socks)} == {(200, True, False)}
+        assert all(status == 200 and b"box" in page and b"early" not in page for status, page in map(finish, socks))
 
 
 def test_a_refused_start_refuses_the_held_requests(work):
@@ -235,3 +236,12 @@ def test_a_removal_is_not_taken_for_minio(work):
         assert "DELAYED" in (work / "trace").read_text()
         assert status_of(host)["summary"]["verdict"] == "healthy"
     assert "MinIO has written" not in host.log_text()
+
+
+def test_the_problem_ends_with_minios_files(work):
+    host = small_volume(work)
+    with host.serving():
+        (work / "data/.minio.sys/tmp").mkdir()
+        eventually("the host notices", lambda: status_of(host)["summary"]["code"] == "minio_changed")
+        (work / "data/.minio.sys").rename(work / "aside")
+        eventually("the problem ends", lambda: status_of(host)["summary"]["verdict"] == "healthy")
