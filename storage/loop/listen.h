@@ -14,9 +14,9 @@ _must_check_ int listen_open(const char *address);
 /* Does the same without SO_REUSEPORT, so that no other socket can share the port. */
 _must_check_ int listen_open_alone(const char *address);
 
-/* Listens on `address` now, if it can, and shares the port with no other socket. The next of the two
- * calls above for that address returns this socket with the connections that wait in it, once in
- * this process and once in each child. `address` must live until then. No loop may run yet. */
+/* Listens on `address` now, if it can, and shares the port with no other socket. The next call of
+ * listen_open or listen_open_alone for it returns this socket with the connections that wait, once
+ * in this process and once in each child. `address` must live until then. No loop may run yet. */
 void listen_reserve(const char *address);
 /* Closes the reserved sockets that this process has not taken. No loop may run. */
 void listen_unreserve(void);
