@@ -71,8 +71,7 @@ static bool belongs_above(const struct redo *r, const struct copy_version *other
 static struct slice place_find(const struct redo *r) {
   const struct list *top = &r->target.newest;
   for (const struct list *it = top->prev; it != top; it = it->prev)
-    if (it != (r->t.target.listed ? &r->t.target.listed->link : NULL) &&
-        belongs_above(r, version_of(it)))
+    if (version_of(it) != r->t.target.listed && belongs_above(r, version_of(it)))
       return version_of(it)->id;
   return SLICE_LIT("");
 }
