@@ -123,6 +123,7 @@ enum sim_mutant {
   MUTANT_SYNC_FLAGS_ONLY,        /* a syncing drive leaves undecided rows out */
   MUTANT_SYNC_WITHOUT_FLOOR,     /* a drive that has synced has forgotten its promises */
   MUTANT_TRUST_WITHOUT_FLOOR,    /* a trusted drive has forgotten its promises */
+  MUTANT_COPY_UNNOTICED,         /* a drive votes although a copy has served in its place */
   MUTANT_SWEEP_EMPTY_INDEX,      /* a drive that lost its index deletes its chunk files */
   MUTANT_NO_TRACE, /* a drive that has synced says that it has no trace of an older upload */
   MUTANT_UNDECIDED_IS_WHOLE,      /* the poll takes undecided rows for whole ones */

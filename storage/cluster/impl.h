@@ -33,7 +33,6 @@
 #define CONTROL_REPORT 6  /* report.h */
 #define CONTROL_RUNS 7    /* The answer is that of runs_put_list. */
 #define CONTROL_OBSERVE 8 /* report.h */
-#define CONTROL_PONG 9    /* hello_put_pong, for a host that cannot send PING */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -94,10 +93,13 @@ struct own_drive {
     uint64_t untrimmed_mib, due_ms;
   } compaction; /* the keeper's view of an index that cannot be trimmed */
   struct own_compare compare;
+  uint64_t committed_serial; /* Only the thread that commits uses it. */
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */
   struct own_diagnosis diagnosis;
+  /* What each host's last HELLO remembered of the drive, in case it opens later. */
+  struct drive_serial heard_by[MAP_HOSTS_MAX];
   struct drive_error obstacle; /* why its directory cannot be formatted, or "" */
   struct {
     enum drive_action action;   /* DRIVE_ASK: none runs */

@@ -288,7 +288,7 @@ int drive_batch_commit(struct drive *d) {
 /* ---- garbage collection between batches ---- */
 
 bool drive_gc_is_wanted(struct drive *d) {
-  return atomic_load(&d->alias_wish) || format_is_due(d);
+  return atomic_load(&d->alias_wish) || atomic_load(&d->lost_serial) || format_is_due(d);
 }
 
 static uint64_t gc_delay(struct drive *d) {

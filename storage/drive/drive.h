@@ -177,7 +177,7 @@ bool drive_was_denied(const struct drive *d);
 /* Collects garbage between batches: superseded rows and expired trash, at most `budget` items.
  * Returns the milliseconds until the next call is due, or UINT64_MAX if no work is left. */
 uint64_t drive_gc(struct drive *d, unsigned budget);
-/* Returns true if a reader has left work for drive_gc since. */
+/* Returns true if a reader or drive_doubt has left work for drive_gc since. */
 bool drive_gc_is_wanted(struct drive *d);
 
 /* Any thread may read these counters; the drive keeps them in relaxed atomics. */

@@ -240,6 +240,15 @@ void lanes_submit(struct drive_lanes *l, struct drive_job *job) {
   lanes_submit_all(l, &one);
 }
 
+bool lanes_doubt(struct drive_lanes *l, struct drive_serial heard) {
+  if (!drive_doubt(l->drive, heard)) return false;
+  pthread_mutex_lock(&l->mutex);
+  l->gc_is_wanted = true;
+  pthread_cond_signal(&l->writer_wake);
+  pthread_mutex_unlock(&l->mutex);
+  return true;
+}
+
 bool lanes_withdraw(struct drive_lanes *l, struct drive_job *job) {
   pthread_mutex_lock(&l->mutex);
   bool taken = job->queued && job->lane != LANE_LAZY && job->req->verb != PEER_DROP &&

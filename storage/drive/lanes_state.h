@@ -37,6 +37,7 @@ struct drive_lanes {
   unsigned writes_awaited; /* so many wake the writer */
   unsigned chunks_coming;  /* jobs with has_chunk that have not reached the writer */
   struct list lazy;
+  bool gc_is_wanted;    /* by another thread than the writer */
   uint64_t lazy_due_ms; /* of the oldest; LANES_NEVER: none waits */
   pthread_cond_t writer_wake;
   bool stopping;     /* no more submits: readers exit when their queues are empty */

@@ -16,6 +16,7 @@ uint64_t handshake_now_ms(void) {
 static int compose_hello(struct handshake *hs) {
   struct hello *hello = hello_new();
   if (!hello) return -ENOMEM;
+  hs->edition = hello_edition(hs->policy);
   hs->policy->fill(hs->policy, hello);
   hello->protocol_min = HELLO_PROTOCOL_MIN;
   hello->protocol_max = HELLO_PROTOCOL_MAX;

@@ -32,6 +32,7 @@ struct handshake {
   int expect_host; /* the host that the connector dialled; -1 for a listener */
   enum handshake_step step;
   struct byte_writer ours; /* the bytes of our HELLO */
+  uint32_t edition;        /* the policy's, when they were composed */
   uint8_t our_challenge[HELLO_CHALLENGE_BYTES], their_challenge[HELLO_CHALLENGE_BYTES];
   uint8_t *theirs; /* a copy of the bytes of their HELLO; remote borrows from it */
   size_t theirs_len;

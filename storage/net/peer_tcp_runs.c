@@ -1,11 +1,18 @@
 /* peer_tcp_runs.c: what an outgoing connection does for the table of runs (runs.h). */
 #include "storage/net/peer_tcp_impl.h"
 
+bool link_is_outdated(const struct peer_host *h) {
+  return h->stream->hs.edition != hello_edition(h->policy) && h->role != PEER_VISITOR &&
+         !__atomic_load_n(&h->policy->hosts[h->host].greetings, __ATOMIC_RELAXED);
+}
+
 void link_check_run(struct peer_host *h) {
   if (!peer_host_connected(h)) return;
   const struct run_claim *claim = &h->stream->hs.claim;
   if (runs_superseded(claim))
     link_drop(h, STREAM_SUPERSEDED_WORDS);
+  else if (link_is_outdated(h))
+    link_drop(h, "it has never connected to this host, whose drives have changed");
   else if (!h->ping_out && runs_wants_ping(claim, h->ping_ms))
     link_ping(h, uv_now(h->loop));
 }
@@ -34,18 +41,4 @@ void link_take_run(struct peer_host *h, const struct hello *pong) {
     return;
   h->runs_asked_ms = now;
   peer_host_control(h, p->runs_request, PEER_TIMEOUT_MS_DEFAULT, list_received, h);
-}
-
-/* Hosts of 0.4.0 and earlier refuse the request. */
-static void serials_told(void *arg, int err, struct slice reply) {}
-
-void link_tell_serials(struct peer_host *h) {
-  struct hello_policy *p = h->policy;
-  if (__atomic_load_n(&p->hosts[h->host].greetings, __ATOMIC_RELAXED)) return;
-  if (!p->put_pong || !peer_host_connected(h)) return;
-  struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
-  p->put_pong(p, &w);
-  if (w.len && !w.failed)
-    peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, NULL);
-  byte_writer_free(&w);
 }

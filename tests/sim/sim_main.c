@@ -267,6 +267,8 @@ static const struct {
       "a drive that has synced has forgotten its promises"),
     M(TRUST_WITHOUT_FLOOR, "trust_without_floor", "promise_before_trust",
       "a trusted drive has forgotten its promises"),
+    M(COPY_UNNOTICED, "copy_unnoticed", "copy_dies_before_commit",
+      "a drive votes although a copy has served in its place"),
     M(SWEEP_EMPTY_INDEX, "sweep_empty_index", "forget race",
       "a drive that lost its index deletes its chunk files"),
     M(NO_TRACE, "no_trace", "trace_after_rejoin",

@@ -77,6 +77,38 @@ static void promise_before_trust(void) {
   release(B);
 }
 
+/* Starts the drive on another disk, and returns the one that it had. */
+static struct disk *swap_disk(struct sim_drive *d, struct disk *disk) {
+  drive_shut(d);
+  struct disk *before = d->disk;
+  d->disk = disk;
+  drive_start(d);
+  return before;
+}
+
+/* 2+1: a copy of C votes for a row whose COMMIT is lost. The original has the higher serial, from
+ * transactions that no host remembers. */
+static void copy_dies_before_commit(void) {
+  struct sim_drive *d = drive(C);
+  ask(OP_PUT, A);
+  pass(1000);
+  struct disk *copy = disk_copy(d->disk);
+  const struct drive_serial heard = d->serial;
+  for (unsigned boots = 0; boots < 10; boots++) (void)swap_disk(d, d->disk);
+  const uint64_t original_serial = d->serial.number;
+  d->serial = heard;
+  struct disk *original = swap_disk(d, copy);
+  fail(PEER_UNDECIDED, ALL);
+  fail(PEER_COMMIT, ALL);
+  expect(ask(OP_PUT, A)->err == 0, "the copy does not vote");
+  expect(d->serial.number < original_serial, "the copy's serial has passed the original's");
+  disk_free(swap_disk(d, original));
+  ask(OP_GET, C);
+  ungate(2);
+  pass(8000);
+  expect(drive_votes(d->drive), "the original does not rejoin");
+}
+
 /* C needs both others, and A fails every third page. */
 static void source_stumbles(void) {
   play.s->page_entries = 1;
@@ -481,6 +513,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(dead_row_is_copied, "1+2", 60000),
     SCRIPT(promise_of_former_life, "1+2", 60000),
     SCRIPT(promise_before_trust, "1+2", 60000),
+    SCRIPT(copy_dies_before_commit, "2+1", 60000),
     SCRIPT(old_layout_reads, "1+2 of 4", 60000),
     SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),

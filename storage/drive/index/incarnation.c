@@ -2,13 +2,19 @@
  *
  * Every transaction has a serial number, and the hosts remember the last one that they have seen.
  * A drive that starts with a lower number has lost writes. It then begins a new incarnation, which
- * has no vote until it has rejoined (maintain/rejoin.c). */
+ * has no vote until it has rejoined (maintain/rejoin.c).
+ *
+ * Two copies of a drive count through the same numbers, so the hosts also remember which boot made
+ * that transaction. If the drive's own transaction of that number is from another boot, another
+ * copy has served in its place, and the drive lacks that copy's votes. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
 #include "storage/protocol/wire/wire.h"
 
 #define SYS_INCARNATION "life"
 #define INCARNATION_BYTES 34
+#define SYS_BOOTS "boots" /* the boot counter, then each boot's first serial and nonce */
+#define BOOT_BYTES 16
 /* After a loss the transaction counter jumps by this, above any value that peers remember. */
 #define SERIAL_JUMP (1ull << 32)
 #define EPOCH_AFTER_LOSS_MIN (1u << 30)
@@ -41,6 +47,34 @@ int incarnation_load(struct drive *d, struct store_txn *txn) {
    * a host that was away remembers, which would otherwise force a second rejoin. */
   if (inc->serial == 0) atomic_store(&d->lost_serial, d->wall_ms() << 16);
   return r.failed || inc->vote_state > VOTE_STATE_SYNCING ? ERR_CORRUPT : 0;
+}
+
+/* An older release records no boots, so the record counts only if the last boot wrote it. */
+static void boots_load(struct drive *d, struct slice stored) {
+  struct byte_reader r = byte_reader_of(stored);
+  if (get_u64(&r) + 1 != d->identity.boot_counter) return;
+  while (d->boot_count < DRIVE_BOOTS_MAX && byte_reader_left(&r) >= BOOT_BYTES) {
+    struct drive_serial *boot = &d->boots[d->boot_count++];
+    boot->number = get_u64(&r);
+    boot->boot_nonce = get_u64(&r);
+  }
+}
+
+int incarnation_boot(struct drive *d) {
+  uint8_t value[8 + DRIVE_BOOTS_MAX * BOOT_BYTES], *end = value + 8;
+  struct slice stored;
+  int err = store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_BOOTS), &stored);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  d->boots[0] = (struct drive_serial){d->batch.incarnation.serial + 1, d->identity.boot_nonce};
+  d->boot_count = 1;
+  if (err == 0) boots_load(d, stored);
+  store_be64(value, d->identity.boot_counter);
+  for (unsigned i = 0; i < d->boot_count; i++, end += BOOT_BYTES) {
+    store_be64(end, d->boots[i].number);
+    store_be64(end + 8, d->boots[i].boot_nonce);
+  }
+  return store_put(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_BOOTS),
+                   slice_of(value, (size_t)(end - value)));
 }
 
 int incarnation_store(struct drive *d) {
@@ -105,9 +139,24 @@ struct drive_serial drive_serial_of(const struct drive *d) {
   return (struct drive_serial){atomic_load(&d->published.serial), d->identity.boot_nonce};
 }
 
+bool drive_serial_jumped(uint64_t before, uint64_t now) {
+  return now > before && now - before >= SERIAL_JUMP / 2;
+}
+
+/* A transaction from before a jump does not count, because the drive rejoins after the jump. */
+static bool lacks_transaction(const struct drive *d, struct drive_serial heard) {
+  const uint64_t boot_serial = atomic_load(&d->boot_serial);
+  if (heard.boot_nonce == d->identity.boot_nonce) return false;
+  if (heard.number > boot_serial) return true;
+  if (!heard.boot_nonce || MUTANT(COPY_UNNOTICED)) return false;
+  if (drive_serial_jumped(heard.number, boot_serial)) return false;
+  for (unsigned i = 0; i < d->boot_count; i++)
+    if (d->boots[i].number <= heard.number) return d->boots[i].boot_nonce != heard.boot_nonce;
+  return false;
+}
+
 bool drive_doubt(struct drive *d, struct drive_serial heard) {
-  if (heard.boot_nonce == d->identity.boot_nonce || heard.number <= atomic_load(&d->boot_serial))
-    return false;
+  if (!lacks_transaction(d, heard)) return false;
   uint64_t known = 0;
   while (known < heard.number &&
          !atomic_compare_exchange_weak(&d->lost_serial, &known, heard.number))

@@ -105,6 +105,8 @@ _must_check_ int scrub_advance(struct drive *d, const struct peer_request *req);
 /* Marks a new index as that of a drive which has lost everything. */
 _must_check_ int incarnation_format_lost(struct store_txn *txn);
 _must_check_ int incarnation_load(struct drive *d, struct store_txn *txn);
+/* Adds this boot to the record of boots. The batch must be the boot's first transaction. */
+_must_check_ int incarnation_boot(struct drive *d);
 /* Records in the batch what drive_doubt has found. */
 void incarnation_note_loss(struct drive *d);
 /* Counts the transaction, and writes the incarnation into it. */

@@ -1,13 +1,15 @@
 """cloning.py: a copy of a host, as a cloned virtual machine would be, and what the status says of it."""
+import concurrent.futures
 import contextlib
 import signal
 import subprocess
 
 from cluster import Host
-from heal_bed import FILE, B, status
+from heal_bed import FILE, B, status, whole
 from wire import eventually
 
 WORDS = "two machines have been running as host"
+STOPS = {"KOFN_TEST_STOP_AFTER_ACCEPTS": "3"}
 
 
 @contextlib.contextmanager
@@ -58,3 +60,31 @@ def write_through(store, host, prefix):
         body = key.encode().ljust(FILE)
         eventually(f"{key} is written", lambda key=key, body=body: store.c.put(B, key, body, host=host).status == 200)
         store.bodies[store.c.path(B, key)] = body
+
+
+def die_before_commit(store, gateway, *others):
+    """Writes through a host that was started with STOPS, and kills the hosts once all three holders have accepted. The
+    client may have had a 200 by then, so the store expects the object."""
+    path = store.c.path(B, "last")
+    store.bodies[path] = bytes(FILE)
+    with concurrent.futures.ThreadPoolExecutor() as client:
+        client.submit(store.c.request, "PUT", path, store.bodies[path], host=gateway)
+        try:
+            eventually("all holders have accepted", lambda: all(
+                slot.get("rows") for slot in gateway.admin_json(f"/admin/v1/where?bucket={B}&key=last")["slots"]))
+        finally:
+            for host in (gateway, *others):
+                host.kill()
+
+
+def run_ahead(store, original):
+    """Stops the original after many transactions that the other hosts forget, as they may in a power cut. A copy from
+    before them keeps its vote, and does not reach the original's serial with its first writes."""
+    c = store.c
+    for _ in range(100):
+        store.put("original", 100)
+    whole(c)
+    for host in c.hosts:
+        host.kill(signal.SIGTERM)
+        if host is not original:
+            next(host.dir.rglob("serials")).unlink()

@@ -1,10 +1,9 @@
 """test_clones.py: a copy of a host is refused beside the original, and "whole" is true whichever of them is left."""
-import concurrent.futures
 import signal
 
-from cloning import WORDS, copy_of, problem, wait_reported, write_through
+from cloning import STOPS, WORDS, copy_of, die_before_commit, problem, redirect, run_ahead, wait_reported, write_through
 from cluster import SWITCHES
-from heal_bed import FILE, B, logs, start, status, stored, whole
+from heal_bed import B, away, drives, logs, start, status, stored, whole
 from peer_tls_bed import set_encrypt
 from wire import eventually, expect
 
@@ -45,22 +44,56 @@ def test_old_copy_serves_meanwhile():
 
 
 def test_copy_dies_before_commit():
-    """The original must not disprove a write that all holders had accepted, because its client may have had a 200."""
-    with stored(binary=SWITCHES) as (c, store), concurrent.futures.ThreadPoolExecutor() as client:
-        original, path = c.hosts[2], c.path(B, "last")
+    """The original must not disprove a write that all holders had accepted. This copy is old, and has rejoined."""
+    with stored(binary=SWITCHES) as (c, store):
+        original = c.hosts[2]
         with copy_of(original) as clone:
             store.fill("original", 8)
             whole(c)
             original.kill(signal.SIGTERM)
-            clone.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "3"})
+            clone.start(STOPS)
             logs(clone, "n3/d1: the scrub has finished")
             c.wait_whole(clone)
-            store.bodies[path] = bytes(FILE)
-            client.submit(c.request, "PUT", path, store.bodies[path], host=clone)
-            eventually("all holders have accepted", lambda: all(
-                slot.get("rows") for slot in clone.admin_json(f"/admin/v1/where?bucket={B}&key=last")["slots"]))
+            die_before_commit(store, clone)
         start(c, original)
         store.check_without(c.hosts[0])
+
+
+def test_copy_dies_in_first_write():
+    """The copy's serial stays below the original's, which also restarts before it meets another host."""
+    with stored(binary=SWITCHES) as (c, store):
+        *others, original = c.hosts
+        with copy_of(original) as clone:
+            run_ahead(store, original)
+            start(c, *others)
+            start(c, clone, env=STOPS)
+            c.wait_whole(clone)
+            die_before_commit(store, clone)
+        with away(c, *others, sig=signal.SIGTERM):
+            for _ in range(2):
+                original.kill(signal.SIGTERM)
+                original.start()
+                eventually("its drive is open", lambda: problem(original))
+        store.check_without(c.hosts[0])
+
+
+def test_copy_dies_with_gateway():
+    """The copy has the host's address and is only a holder. The gateway, which alone had its ack, stays away."""
+    with stored(binary=SWITCHES) as (c, store):
+        gateway, witness, original = c.hosts
+        with copy_of(original) as clone:
+            redirect(clone, clone, original.peer_port)
+            run_ahead(store, original)
+            start(c, witness, clone)
+            start(c, gateway, env=STOPS)
+            c.wait_whole(gateway)
+            die_before_commit(store, gateway, clone)
+        original.start()
+        eventually("the original is judged", lambda: "lacks transactions" in original.log_text()
+                   or drives(witness)["n3/d1"]["state"] == "up")
+        expect(c.get(B, "last", host=witness), 503)
+        start(c, gateway)
+        store.check_without(gateway)
 
 
 def test_power_cut_is_no_clone():
