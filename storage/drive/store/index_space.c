@@ -261,14 +261,23 @@ void index_space_sample(struct index_space *s, const struct store_files *files,
   s->used_bytes = used_bytes;
 }
 
-void index_space_report(const struct index_space *s, uint64_t pending_bytes,
-                        struct store_space *space) {
+/* Trims and preallocations move the free space around the reserve. Without the hysteresis, a drive
+ * that has just refused objects would be reported ready, with room for a few more. */
+static bool disk_note_full(struct index_space *s, uint64_t free_bytes) {
+  const bool was_full = s->disk_full;
+  const uint64_t margin = was_full ? s->blocks.ahead_bytes / 2 : 0;
+  const bool full = s->disk_apart && free_bytes < disk_reserve(s) + margin;
+  if (full != was_full) s->disk_full = full;
+  return full;
+}
+
+void index_space_report(struct index_space *s, uint64_t pending_bytes, struct store_space *space) {
   const uint64_t growth = s->written_bytes + pending_bytes, used = s->used_bytes;
   const uint64_t limit = s->limit_bytes, left = left_of(limit, used + growth);
   const bool can_grow = s->blocks.ahead_left + s->disk_free_bytes >= s->blocks.ahead_bytes / 4;
   /* A long value may find no run of free pages, so they count only while the file can grow. */
   const uint64_t untrimmed = can_grow && !s->blocks.can_trim ? left_of(s->spare_bytes, growth) : 0;
-  const bool disk_full = s->disk_apart && s->disk_free_bytes + untrimmed < disk_reserve(s);
+  const bool disk_full = disk_note_full(s, s->disk_free_bytes + untrimmed);
   if (!s->disk_apart) {
     space->free_bytes = left_of(space->free_bytes, index_blocks_lent(&s->blocks));
     space->index_untrimmed_bytes = untrimmed;

@@ -49,6 +49,7 @@ struct index_space {
   /* These are of the last sample. */
   _Atomic uint64_t disk_free_bytes, used_bytes, spare_bytes;
   atomic_bool disk_apart;         /* The index lies on another file system than the chunks. */
+  atomic_bool disk_full;          /* That file system was full at the last report. */
   _Atomic uint64_t written_bytes; /* an estimate of the growth since */
 };
 
@@ -56,8 +57,7 @@ struct index_space {
 void index_space_sample(struct index_space *s, const struct store_files *files,
                         const struct store_space *chunks, uint64_t used_bytes);
 /* Adds the index's figures to `space`. `pending_bytes` have yet to come from the log. */
-void index_space_report(const struct index_space *s, uint64_t pending_bytes,
-                        struct store_space *space);
+void index_space_report(struct index_space *s, uint64_t pending_bytes, struct store_space *space);
 /* Returns by how many bytes the records of the log may make the tree grow. */
 uint64_t index_space_room(const struct index_space *s);
 bool index_space_wants_trim(const struct index_space *s);

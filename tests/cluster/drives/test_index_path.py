@@ -3,6 +3,7 @@ import os
 import shlex
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -144,6 +145,12 @@ def test_filled_by_another_program(work):
             assert c.put(B, "more", b"x").status == 507
             each(store.delete, paths[1:])
             store.check()
+            # The reserve is 16 MiB here. A little more must not make the drive ready for a few writes.
+            os.truncate(disk / "other", (disk / "other").stat().st_size + shutil.disk_usage(disk).free - (18 << 20))
+            for _ in range(20):
+                store.delete(paths[1])
+                assert drives(host)["n1/d1"]["index_full"] and not host.ready()
+                time.sleep(0.1)
             (disk / "other").unlink()
             eventually("it has room again", lambda: c.put(B, "more", b"x").status == 200)
             assert "out of service" not in host.log_text()
