@@ -234,6 +234,17 @@ static _waits_ int layout_ask(void *arg, size_t host) {
   return 0;
 }
 
+static void plan_warn_of_passed(struct plan *p, const struct removal *r) {
+  const struct cluster_map *map = r->poll->map;
+  for (unsigned h = 0; h < map->host_count; h++)
+    if (removal_passes(r, h))
+      json_array_append_new(
+          json_object_get(p->forecast, "warnings"),
+          admin_words("host %s does not answer, and --force takes it for stopped. If it is still "
+                      "running, stop it now: it could make buckets in a pool that is removed",
+                      map->hosts[h].id));
+}
+
 /* This and plan_attempt return ADMIN_CONTINUE to ask for another attempt. */
 static _waits_ struct admin_reply plan_store(struct plan *p) {
   struct object_layer *o = &p->worker->objects;
@@ -280,6 +291,7 @@ static _waits_ struct admin_reply plan_attempt(struct plan *p) {
   if (verdict == REMOVAL_LATER && plan_age_ms(p) < PLAN_MS) return ADMIN_CONTINUE;
   if (verdict != REMOVAL_SAFE)
     return admin_message(verdict == REMOVAL_REFUSED ? 409 : 503, "%s", r.why);
+  plan_warn_of_passed(p, &r);
   return p->stores ? plan_store(p) : admin_json(200, TAKE(p->forecast));
 }
 

@@ -116,6 +116,11 @@ bool removal_needs_layouts(const struct removal *r) {
   return r->stores && removal_count(r, POOL_CLOSED) && !removal_count(r, POOL_IN_USE);
 }
 
+bool removal_passes(const struct removal *r, unsigned host) {
+  return r->force && r->layout_of[host] == REMOVAL_SILENT && !r->poll->map->hosts[host].gone &&
+         (removal_count(r, POOL_IN_USE) || removal_count(r, POOL_CLOSED));
+}
+
 static enum removal_verdict removal_judge_hosts(struct removal *r) {
   const struct state_poll *c = r->poll;
   const bool closed = removal_needs_layouts(r);

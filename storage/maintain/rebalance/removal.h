@@ -31,6 +31,8 @@ struct removal {
 
 /* Returns false if `layout_of` only has to say which hosts are silent. */
 bool removal_needs_layouts(const struct removal *r);
+/* Returns true if a pool is removed only because `force` takes this silent host for stopped. */
+bool removal_passes(const struct removal *r, unsigned host);
 /* The caller has set the members up to `layout_of`. A map that removes no pool is safe. */
 _waits_ enum removal_verdict removal_check(struct removal *r);
 

@@ -240,7 +240,7 @@ def test_a_move_to_a_removed_pool_is_cancelled(c):
         last.process.send_signal(signal.SIGSTOP)
         try:
             eventually("the connection is dropped", lambda: "silent for too long" in first.log_text())
-            apply(c)
+            assert re.findall(r"host (\S+) does not answer, and --force", apply(c)) == [last.id]
         finally:
             last.process.send_signal(signal.SIGCONT)
         c.wait_ready()
