@@ -14,6 +14,7 @@ static bool is_kms(const struct transfer *t) {
 }
 
 bool send_etag_digest(const struct transfer *t, uint8_t ret_md5[MD5_LEN]) {
+  if (t->source.stale_etag) return false;
   return !is_kms(t) && etag_digest(fact(&t->source, "etag"), ret_md5);
 }
 

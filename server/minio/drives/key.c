@@ -70,8 +70,7 @@ static void inline_locate(const struct meta_file *f, uint64_t at,
     at += len - byte_reader_left(&in);
     if (shard_len > f->size - at) return;
     if (r && shard_len) r->shard.inline_offset = at;
-    if (r && f->is_kept)
-      r->shard.inline_bytes = slice_of(f->start + at, shard_len);
+    if (r && f->is_kept) r->shard.inline_bytes = slice_of(f->start + at, shard_len);
     at += shard_len;
   }
 }
@@ -133,8 +132,8 @@ static void remnant_note(struct set_load *l, const struct minio_vote *vote) {
   minio_notice(l->volume, MINIO_NOTICE_REMNANT,
                "only %u of %u drives have %sversion %s of %s, so MinIO would not serve it; the "
                "others have lost it, or it is left over from a deletion or a failed write",
-               vote->shard_count, l->volume->sets[l->set].width,
-               lacks_shards ? "the data of " : "", id, l->key->path);
+               vote->shard_count, l->volume->sets[l->set].width, lacks_shards ? "the data of " : "",
+               id, l->key->path);
 }
 
 static void dispute_note(struct set_load *l, const struct minio_vote *vote, const char *id) {
@@ -158,6 +157,11 @@ static void vote_take(void *arg, const struct minio_vote *vote) {
     minio_notice(l->volume, MINIO_NOTICE_DAMAGE,
                  "the checksum of version %s of %s is unreadable, and is left out", v.id,
                  l->key->path);
+  if (v.stays_compressed)
+    minio_notice(l->volume, MINIO_NOTICE_DAMAGE,
+                 "MinIO has forgotten that it compressed version %s of %s; like MinIO, kofn serves "
+                 "the compressed bytes, which any decoder of S2 restores",
+                 v.id, l->key->path);
   if (vote->verdict == MINIO_AGREED && vote->metadata_is_disputed) dispute_note(l, vote, v.id);
   v.set = l->set;
   v.shard_count = vote->shard_count;

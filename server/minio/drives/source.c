@@ -21,6 +21,7 @@ struct minio_source {
   struct minio_volume *volume;
   struct minio_walk *walk;
   bool walk_is_complete; /* as of its last page */
+  bool bucket_has_no_lock;
   uint64_t bytes_per_second, paced_until_us;
   size_t readers_bytes;
   struct fiber_cond reader_ended;
@@ -115,7 +116,7 @@ static _waits_ struct minio_key *key_get(const struct copy_store *store, struct 
 /* If the setting cannot be read, the copy concludes it from the versions' ids. */
 static _waits_ enum outcome source_survey(struct copy_store *store, struct slice prefix,
                                           struct store_traits *traits, char *why) {
-  _cleanup_(byte_writer_free) struct byte_writer xml = {0};
+  _cleanup_(byte_writer_free) struct byte_writer xml = {0}, lock = {0};
   struct minio_source *s = store->arg;
   struct config_error unused;
   INVARIANT(prefix.len == 0);
@@ -123,6 +124,10 @@ static _waits_ enum outcome source_survey(struct copy_store *store, struct slice
   traits->versioned =
       minio_bucket_read(s->volume, store->bucket, "versioning.xml", &xml, &unused) == 0 &&
       xml.len && memmem(xml.data, xml.len, "<Status>", strlen("<Status>"));
+  /* Without its file of settings, which leaves `data` NULL, a bucket may have had object lock. */
+  s->bucket_has_no_lock =
+      minio_bucket_read(s->volume, store->bucket, "object-lock.xml", &lock, &unused) == 0 &&
+      lock.data && lock.len == 0;
   return OUTCOME_OK;
 }
 
@@ -262,6 +267,18 @@ static int prefetch_work(void *content) {
   return 0;
 }
 
+/* Older releases copy a version's lock along with it, even into a bucket that cannot have one. */
+static unsigned groups_wanted(const struct minio_source *s, const struct minio_key *key,
+                              const struct minio_version *v) {
+  const unsigned locks = FACTS_RETENTION | FACTS_HOLD;
+  if (!s->bucket_has_no_lock) return ~0u;
+  if (facts_differ(written(&v->facts), SLICE_LIT(""), locks))
+    minio_notice(s->volume, MINIO_NOTICE_REMNANT,
+                 "the lock of version %s of %s is left out, because its bucket has no object lock",
+                 v->id, key->path);
+  return ~locks;
+}
+
 static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flags, char *why) {
   struct minio_source *s = o->store->arg;
   KEY *key = key_get(o->store, o->key);
@@ -269,7 +286,8 @@ static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flag
   const enum outcome outcome = version_check(o, v, why);
   struct config_error e;
   if (outcome) return outcome;
-  facts_put(written(&v->facts), ~0u, &o->facts);
+  facts_put(written(&v->facts), groups_wanted(s, key, v), &o->facts);
+  o->stale_etag = v->stays_compressed;
   o->foreign_etag = v->shard_count || v->encrypted; /* Nothing else confirms a plain file. */
   if (!(flags & DESCRIBE_BYTES) || o->size > PREFETCH_BYTES_MAX) return OUTCOME_OK;
   struct read_job job = {{s->volume, key, v, &e, .doubts_etag = o->doubts_etag}, &o->bytes};

@@ -161,11 +161,15 @@ static int own_file_read(struct minio_volume *v, struct slice bucket, const char
 int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *file,
                       struct byte_writer *out, struct config_error *e) {
   _cleanup_(byte_writer_free) struct byte_writer metadata = {0};
-  char key[PATH_MAX];
+  char key[PATH_MAX], path[PATH_MAX];
   struct slice text;
   minio_path(key, "buckets/%.*s/.metadata.bin", (int)bucket.len, bucket.data);
   if (is_absent(v, key)) return own_file_read(v, bucket, file, out, e);
-  const int err = minio_system_read(v, key, &metadata, e);
+  _cleanup_(minio_key_unrefp) struct minio_key *loaded =
+      minio_key_load(v, minio_path(path, MINIO_SYSTEM "/%s", key), NULL);
+  /* A bucket that is half made or half deleted has a remnant of this file, which MinIO ignores. */
+  if (loaded->count == 0 && loaded->in_doubt) return 0;
+  const int err = newest_read(v, loaded, &metadata, e);
   if (err < 0) return err;
   if (!minio_bucket_setting(written(&metadata), file, &text))
     return minio_fail(e, ERR_CORRUPT, MINIO_SYSTEM "/%s is malformed", key);

@@ -36,6 +36,14 @@ static bool is_kms(const struct minio_record *r) {
   return minio_attr(r, MINIO_SSE "kms-sealed-key").data;
 }
 
+/* The parts still state their sizes before and after the compression. */
+static bool compression_mark_is_lost(const struct minio_version *v, const struct minio_record *r) {
+  bool sizes_differ = false;
+  for (const struct minio_part *p = r->parts; p < r->parts + r->part_count; p++)
+    sizes_differ |= p->size && p->size != p->stored_size;
+  return sizes_differ && r->k && !v->compressed && !v->encrypted;
+}
+
 static bool sizes_set(struct minio_version *v, const struct minio_record *r) {
   const struct slice text = minio_attr(r, MINIO_INTERNAL "actual-size");
   uint64_t stored = 0, stated = 0;
@@ -104,7 +112,7 @@ static bool facts_set(struct minio_version *v, const struct minio_record *r) {
     facts_add(&v->facts, SLICE_LIT(FACT_SSE), slice_str(is_kms(r) ? "aws:kms" : "AES256"));
   if (is_kms(r) && key_name.len) facts_add(&v->facts, SLICE_LIT(FACT_KMS_KEY), key_name);
   const struct slice checksum = minio_attr(r, MINIO_INTERNAL "crc");
-  v->checksum_is_unreadable = checksum.len && !checksum_add(v, checksum);
+  v->checksum_is_unreadable = checksum.len && !v->stays_compressed && !checksum_add(v, checksum);
   for (unsigned i = 0; i < r->attr_count; i++) {
     const struct minio_attr *a = &r->attrs[i];
     if (!http_slice_is(a->name, "etag") && !http_slice_is(a->name, FACT_TAGS))
@@ -142,6 +150,7 @@ struct minio_version minio_version_of(const struct minio_record *r, const char *
       .has_part_keys = minio_attr(r, MINIO_INTERNAL "encrypted-multipart").data};
   minio_id_format(&r->id, v.id);
   if (v.marker) return v;
+  v.stays_compressed = compression_mark_is_lost(&v, r);
   const bool sizes_fit = sizes_set(&v, r);
   const char *reason = unsupported_reason(r);
   if (!reason && v.encrypted) reason = minio_object_key(secrets, r, path, v.key);
@@ -182,5 +191,6 @@ bool minio_version_proves_itself(const struct minio_version *v) {
   uint8_t md5[MD5_LEN];
   if (v->state != MINIO_READABLE) return false;
   if (v->k == 0 || minio_version_proves_itself_without_etag(v)) return true; /* 0: FS mode */
+  if (v->stays_compressed) return false;
   return etag_digest(etag_of(v), md5) && (!etag_parts(etag_of(v)) || parts_are_kept(v));
 }

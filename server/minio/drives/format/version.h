@@ -31,6 +31,9 @@ struct minio_version {
   struct minio_shard *shards;
   unsigned part_count, shard_count, set, k, block_size;
   bool compressed, encrypted, has_part_keys;
+  /* A copy onto itself has dropped the mark of compression. MinIO serves the compressed bytes, with
+   * the ETag and the checksum of the plain ones. */
+  bool stays_compressed;
   bool misnumbered; /* Release 0.4.0 went by EcIndex, and so may have decoded it wrongly. */
   uint8_t key[MINIO_KEY_LEN];
   struct minio_seek_point last_seek;
