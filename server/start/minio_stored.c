@@ -90,6 +90,7 @@ static void differences_note(json_t *old, json_t *now, const char *words,
   json_t *unused;
   json_object_update(both, old);
   json_object_update(both, now);
+  json_object_del(both, PARITY); /* The pool of a store that has served is fixed. */
   json_object_foreach(both, name, unused) {
     if (!json_equal(json_object_get(old, name), json_object_get(now, name)) && !is_given(name))
       start_names_add(&names, name);

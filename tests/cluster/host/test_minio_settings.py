@@ -112,7 +112,7 @@ def test_pool_stays_when_minio_changes_its_parity(work):
         minio.mc("admin", "config", "set", "m", "storage_class", "standard=EC:3")
     with host.serving():
         assert "pool default: 4+2" in host.log_text() and "stored parity is EC:3" in host.log_text()
-        assert contents() == objects
+        assert contents() == objects and "follows them" not in host.log_text()
 
 
 def test_variables_override_each_stored_value(work):
