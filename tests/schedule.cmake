@@ -17,7 +17,7 @@ set(slow
   # heal
   heal_kinds heal_outage heal_queue purge scrub sealed
   # host
-  minio_remove
+  minio_debris minio_histories minio_remove
   descriptors memory minio_serving minio_start minio_swap old_cpu old_kernel reload reload_load rolling_restart shutdown
   minio_evidence minio_settings start_refusals stop_early
   # lost

@@ -86,13 +86,13 @@ class Minio:
 
 
 @contextlib.contextmanager
-def started(work, ca_file=None, volumes=("data",), **env):
+def started(work, ca_file=None, volumes=("data",), program="minio", log=None, **env):
     links = json.loads(subprocess.check_output(["ip", "-json", "link"]))
     assert not [link for link in links if "UP" in link["flags"] and link["ifname"] != "lo"], "MinIO needs a namespace"
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     minio = Minio(work, ca_file, env)
-    server = subprocess.Popen(["minio", "server", "--quiet", "--address", f"127.0.0.1:{PORT}",
-                               *(work / volume for volume in volumes)], env=minio.env)
+    server = subprocess.Popen([program, "server", "--quiet", "--address", f"127.0.0.1:{PORT}",
+                               *(work / volume for volume in volumes)], env=minio.env, stdout=log, stderr=log)
     minio.process = server
     try:
         eventually("MinIO starts", minio.is_up)
