@@ -249,24 +249,16 @@ static void entry_remove(struct tree *t) {
     tree_fail(t, -errno);
 }
 
-/* In FS mode, a file that someone has moved in since the comparison looks like an object. */
-static bool is_late(const struct stat *st, const struct stat *mark, bool fs_mode) {
-  return fs_mode ? time_ns_of(st->st_ctim) >= time_ns_of(mark->st_mtim)
-                 : time_ns_of(st->st_mtim) > time_ns_of(mark->st_mtim);
-}
-
 int minio_files_remove_objects(const char *volume, struct minio_removal *r) {
   const bool fs_mode = minio_files_are_fs_mode(volume);
-  struct stat mark;
   if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
-  if (stat(path_in(volume, FORMAT_FILE).text, &mark) < 0) return -errno;
   struct tree t = {enters_buckets, r->buckets};
   tree_push(&t, AT_FDCWD, volume, 0);
   while (tree_next(&t)) {
     const bool is_dir = S_ISDIR(t.st.st_mode);
-    if (!is_dir && (!is_minios_file(&t, fs_mode) || is_late(&t.st, &mark, fs_mode)))
+    if (!is_dir && !is_minios_file(&t, fs_mode))
       r->foreign++;
-    else if (is_dir || r->goes(r, volume, t.path))
+    else if (is_dir || r->goes(r, volume, t.path, time_ns_of(t.st.st_ctim)))
       entry_remove(&t);
   }
   return t.err < 0 ? t.err : file_system_sync(volume);

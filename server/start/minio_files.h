@@ -46,8 +46,8 @@ _must_check_ int minio_files_retire(const char *volume);
  * returns true. `path` is relative to the volume. Links, and files that are not MinIO's, stay. */
 struct minio_removal {
   const json_t *buckets;
-  bool (*goes)(struct minio_removal *r, const char *volume, const char *path);
-  uint64_t foreign; /* counts the files that are not MinIO's, or newer than the retirement */
+  bool (*goes)(struct minio_removal *r, const char *volume, const char *path, json_int_t changed_ns);
+  uint64_t foreign; /* counts the files that are not MinIO's */
 };
 _must_check_ int minio_files_remove_objects(const char *volume, struct minio_removal *r);
 /* The second empties .minio.sys but for format.json. With `keeps_settings` it removes only the

@@ -57,4 +57,11 @@ static inline json_int_t time_ns_of(struct timespec t) {
   return (json_int_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
+/* No file that changes from now on gets an earlier time. */
+static inline json_int_t file_clock_ns(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME_COARSE, &now);
+  return time_ns_of(now);
+}
+
 #endif

@@ -288,9 +288,7 @@ static json_t *status_of(const struct dirs *volumes, const struct move_record *r
 int move_run(struct move *m) {
   json_auto_t *buckets = json_object();
   struct attempt a = {m, .buckets_on_disk = buckets};
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME_COARSE, &now); /* Files get their times from this clock. */
-  a.began_ns = time_ns_of(now);
+  a.began_ns = file_clock_ns();
   record_load(&a);
   const bool settled = is_settled(&a);
   if (settled) state_spread(&a);

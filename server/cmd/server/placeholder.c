@@ -22,7 +22,7 @@
 #include "storage/loop/env_uv_fiber.h"
 #include "storage/loop/listen.h"
 
-#define MOVING "kofn is migrating MinIO's data, and serves when that is verified"
+#define MOVING "kofn is migrating MinIO's data, and serves when that is done"
 #define BUFFER_BYTES (1u << 20)
 #define ANSWER_BYTES_MAX 4096
 #define CONNECTIONS_MAX 1024

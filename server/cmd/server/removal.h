@@ -13,6 +13,7 @@ struct removal {
   struct dirs volumes;
   struct move_record record;
   bool resumes; /* An earlier run has retired a volume. */
+  json_int_t began_ns;
   struct path dir;
   struct minio_volume *reader;
   json_t *on_disk; /* the set of the directories that have objects */

@@ -83,6 +83,7 @@ static void sets_close(struct removal *r, bool is_interrupted) {
 
 static int removal_check(struct removal *r) {
   struct config_error e;
+  r->began_ns = file_clock_ns();
   for (unsigned i = 0; i < r->volumes.count; i++)
     r->resumes |= minio_files_state(r->volumes.paths[i]) == MINIO_FILES_RETIRED;
   if (!r->record.served || !r->record.concluded || r->record.code[0])
@@ -135,12 +136,12 @@ static void leftover_name(struct sweep *s, const char *volume, struct slice dir,
   ++*(is_judged ? &s->leftovers : &s->unjudged);
   sentence_add(&line, "kept: %s: %s", path.text,
                is_judged ? "it has leftovers that MinIO would not serve"
-                         : "it is in no bucket that could be read completely");
+                         : "it has just changed, or is in no bucket that could be read completely");
   puts(line.text);
 }
 
 /* A part lies in a data directory of its key, and the other files in the key's own directory. */
-static bool file_goes(struct minio_removal *files, const char *volume, const char *path) {
+static bool file_goes(struct minio_removal *files, const char *volume, const char *path, json_int_t changed_ns) {
   struct sweep *s = container_of(files, struct sweep, files);
   struct removal *r = s->removal;
   const bool is_part = !s->fs_mode && strncmp(strrchr(path, '/'), "/part.", strlen("/part.")) == 0;
@@ -148,8 +149,10 @@ static bool file_goes(struct minio_removal *files, const char *volume, const cha
   if (set_has(&r->this_run, LEDGER_KEPT, dir) ||
       (is_part && set_has(&r->this_run, LEDGER_KEPT, parent_of(dir))) || sets_error(r) < 0)
     return false;
-  if (set_has(&r->removable, LEDGER_REMOVABLE, slice_of(path, dir.len + is_part))) return true;
-  const bool is_judged = !s->fs_mode && json_object_getn(r->judged, path, strcspn(path, "/"));
+  const bool is_late = changed_ns >= r->began_ns;
+  if (!is_late && set_has(&r->removable, LEDGER_REMOVABLE, slice_of(path, dir.len + is_part)))
+    return true;
+  const bool is_judged = !is_late && !s->fs_mode && json_object_getn(r->judged, path, strcspn(path, "/"));
   if (is_judged && r->args->force) return sets_error(r) == 0;
   leftover_name(s, volume, dir, is_judged);
   return false;

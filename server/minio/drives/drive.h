@@ -33,6 +33,7 @@ struct minio_set {
 struct minio_volume {
   char id[64];
   bool fs_mode;
+  bool is_retired; /* `kofn minio remove` has run, so a key that is missing was not deleted. */
   unsigned flags;
   struct minio_secrets secrets;
   struct minio_set sets[MINIO_SETS_MAX]; /* of all pools */

@@ -217,7 +217,7 @@ static _waits_ enum outcome source_exists(const struct copy_object *o, char *why
   struct config_error e;
   if (minio_volume_check_unchanged(s->volume, &e) < 0)
     return explain(OUTCOME_FAILED, why, "%s", e.text);
-  if (minio_key_version(key, o->id)) return OUTCOME_OK;
+  if (minio_key_version(key, o->id) || s->volume->is_retired) return OUTCOME_OK;
   if (!s->walk_is_complete)
     return explain(OUTCOME_EXTRA, why, "it is kept, because a part of its bucket cannot be listed");
   if (!key->in_doubt) return explain(OUTCOME_GONE, why, "the drives do not have it");

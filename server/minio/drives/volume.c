@@ -159,6 +159,7 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
         "`kofn minio remove` has removed MinIO's files from %s. Only --objects-only without "
         "--delete reads the objects that it has kept",
         dir);
+  v->is_retired |= is_retired;
   if (err == 0 &&
       format_json_parse(is_retired ? json_object_get(doc, MINIO_FORMAT_ORIGINAL) : doc, &format))
     return drive_place(v, pools, &format, dir, &fd, e);

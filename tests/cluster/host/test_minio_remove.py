@@ -174,7 +174,7 @@ def test_what_was_never_migrated_stays(work):
             put(f"/box/{key}", b"during the trial")
     with host.minio():
         put("/box/report", noise(MIB + 1))
-    with host.serving(**accepting(host.refusal())):
+    with host.serving(**accepting(host.refusal(**accepting(host.refusal())))):  # the conflict, and then the damage
         said = host.run("minio", "remove", ends=1)
         assert "kept: object box/report, version null: it was never migrated" in said and "box/harmless" not in said
         assert keys_left(work) == {"box/report", "box/rotten", "box/torn"} and "box/torn" in said

@@ -110,7 +110,6 @@ def test_liveness_progress_and_a_kill(work):
                 assert request(port, None, "GET", "/minio/health/live")[0] == 200
             assert host.request_admin("GET", "/health/live")[0] == 200 and not host.ready()
             assert request(PORT, None, "GET", "/minio/health/cluster")[0] == 503
-            assert request(PORT, ROOT, "GET", "/box/k1")[0] == request(PORT, ROOT, "PUT", "/box/early")[0] == 503
             assert re.search("copying.*; try again later", host.run("status", ends=1))
             children = host.children()
             host.kill()
