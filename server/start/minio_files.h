@@ -46,7 +46,8 @@ _must_check_ int minio_files_retire(const char *volume);
  * returns true. `path` is relative to the volume. Links, and files that are not MinIO's, stay. */
 struct minio_removal {
   const json_t *buckets;
-  bool (*goes)(struct minio_removal *r, const char *volume, const char *path, json_int_t changed_ns);
+  bool (*goes)(struct minio_removal *r, const char *volume, const char *path,
+               json_int_t changed_ns);
   uint64_t foreign; /* counts the files that are not MinIO's */
 };
 _must_check_ int minio_files_remove_objects(const char *volume, struct minio_removal *r);

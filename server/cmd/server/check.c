@@ -1,5 +1,5 @@
-/* check.c: `kofn minio check` runs the steps of a first start that come before the copy. Its private
- * host has its drives in a temporary directory, so the volumes are only read. */
+/* check.c: `kofn minio check` runs the steps of a first start that come before the copy. Its
+ * private host has its drives in a temporary directory, so the volumes are only read. */
 #include <ftw.h>
 #include <sys/mman.h>
 #include <uv.h>

@@ -1,5 +1,5 @@
-/* count.c: reads the metadata of all of MinIO's versions before the copy. It adds up their sizes, and
- * names those that the copy could not read. */
+/* count.c: reads the metadata of all of MinIO's versions before the copy. It adds up their sizes,
+ * and names those that the copy could not read. */
 #include <signal.h>
 
 #include "config/config.h"

@@ -1,4 +1,5 @@
-/* findings.c: the list of what a move cannot take over, and the code with which the operator accepts it.
+/* findings.c: the list of what a move cannot take over, and the code with which the operator
+ * accepts it.
  *
  * A code is a letter, seven digits for MinIO's files and the findings before the copy, and six more
  * if the copy has added any. So a code that stays in a Compose file accepts nothing else later, and

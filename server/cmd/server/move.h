@@ -4,8 +4,8 @@
  *   survey and count -> check the space -> plan -> ask -> copy -> record -> serve, or ask again
  *
  * The work is that of `kofn import --from-drives`, against a private host on loopback ports that no
- * client knows. A placeholder answers on the real ports meanwhile. Each step is a child process that
- * dies with its parent, so the host that serves afterwards starts like any other, and inherits
+ * client knows. A placeholder answers on the real ports meanwhile. Each step is a child process
+ * that dies with its parent, so the host that serves afterwards starts like any other, and inherits
  * neither memory nor state. Nothing here writes to MinIO's files. */
 #ifndef KOFN_SERVER_CMD_SERVER_MOVE_H
 #define KOFN_SERVER_CMD_SERVER_MOVE_H
@@ -36,8 +36,8 @@ struct move {
 _must_check_ int move_run(struct move *m);
 /* server.c: is `kofn server`, or with a directory for the drives of a trial, `kofn minio check`. */
 _must_check_ int server_main(const struct cmd_args *a, const char *trial_dir);
-/* check.c: says what move_run would do, and returns the exit status. The configuration must have its
- * drives and its state outside the volumes. */
+/* check.c: says what move_run would do, and returns the exit status. The configuration must have
+ * its drives and its state outside the volumes. */
 _must_check_ int move_check(struct move *m);
 
 /* placeholder.c: the parent calls these in this order. Without a placeholder, the last three do

@@ -1,5 +1,5 @@
-/* refusal.c: words the question of a refused start, and keeps it in the record. A supervisor restarts
- * a refused host again and again, and each of those starts gets the answer at once. */
+/* refusal.c: words the question of a refused start, and keeps it in the record. A supervisor
+ * restarts a refused host again and again, and each of those starts gets the answer at once. */
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,7 +1,7 @@
 /* removable.c: decides which of MinIO's keys `kofn minio remove` may remove; see removal.h.
  *
- * A key goes only if each of its versions has been verified: kofn has the same bytes now, or had them
- * according to the ledger, and something other than the reader vouches for those bytes. */
+ * A key goes only if each of its versions has been verified: kofn has the same bytes now, or had
+ * them according to the ledger, and something other than the reader vouches for those bytes. */
 #include <signal.h>
 
 #include "server/cmd/answer.h"

@@ -1,4 +1,5 @@
-/* removal.h: the state of `kofn minio remove`. removable.c decides which keys go, and remove.c acts.
+/* removal.h: the state of `kofn minio remove`. removable.c decides which keys go, and remove.c
+ * acts.
  *
  * The decision lies in two sets of paths, which are ledgers in DIR/.kofn/removal. `removable`
  * outlasts a kill, because a key that is half removed can no longer be judged. */

@@ -46,7 +46,8 @@ static int health_check(const struct removal *r) {
   return refuse("the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
 }
 
-/* Opens the sets on the volume where an earlier run has left them, or else on the first that works. */
+/* Opens the sets on the volume where an earlier run has left them, or else on the first that
+ * works. */
 static int sets_open(struct removal *r) {
   int err = -ENOENT;
   for (unsigned pass = 0; pass < 2; pass++)
@@ -141,7 +142,8 @@ static void leftover_name(struct sweep *s, const char *volume, struct slice dir,
 }
 
 /* A part lies in a data directory of its key, and the other files in the key's own directory. */
-static bool file_goes(struct minio_removal *files, const char *volume, const char *path, json_int_t changed_ns) {
+static bool file_goes(struct minio_removal *files, const char *volume, const char *path,
+                      json_int_t changed_ns) {
   struct sweep *s = container_of(files, struct sweep, files);
   struct removal *r = s->removal;
   const bool is_part = !s->fs_mode && strncmp(strrchr(path, '/'), "/part.", strlen("/part.")) == 0;
@@ -152,7 +154,8 @@ static bool file_goes(struct minio_removal *files, const char *volume, const cha
   const bool is_late = changed_ns >= r->began_ns;
   if (!is_late && set_has(&r->removable, LEDGER_REMOVABLE, slice_of(path, dir.len + is_part)))
     return true;
-  const bool is_judged = !is_late && !s->fs_mode && json_object_getn(r->judged, path, strcspn(path, "/"));
+  const bool is_judged =
+      !is_late && !s->fs_mode && json_object_getn(r->judged, path, strcspn(path, "/"));
   if (is_judged && r->args->force) return sets_error(r) == 0;
   leftover_name(s, volume, dir, is_judged);
   return false;

@@ -82,7 +82,8 @@ static bool ends_with(const char *text, const char *end) {
   return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
 }
 
-/* Finds import-ID-BUCKET-CREATED.copied. Release 0.4.0 may have left several, and the last counts. */
+/* Finds import-ID-BUCKET-CREATED.copied. Release 0.4.0 may have left several, and the last
+ * counts. */
 static const char *ledger_name(json_t *names, const char *bucket) {
   const char *name, *found = NULL;
   long long newest = -1;

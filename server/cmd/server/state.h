@@ -1,8 +1,9 @@
 /* state.h: what the import of a move has copied: a ledger for each bucket, and the base of the
  * users and settings. It tells what clients have deleted from what was never migrated.
  *
- * The import works on its files in STATE_DIR/kofn, which lies on one drive. Before clients can change
- * anything, every volume gets a copy of them in DIR/.kofn/move, and the record gets their hashes. */
+ * The import works on its files in STATE_DIR/kofn, which lies on one drive. Before clients can
+ * change anything, every volume gets a copy of them in DIR/.kofn/move, and the record gets their
+ * hashes. */
 #ifndef KOFN_SERVER_CMD_SERVER_STATE_H
 #define KOFN_SERVER_CMD_SERVER_STATE_H
 
