@@ -78,8 +78,9 @@ static const struct service {
      OFF_UNLESS_ON},
 };
 
-/* The name of a target may follow that of the address, and then follows that of its switch too. */
-static bool service_is_used(const struct service *s, json_t *variables) {
+/* The name of a target may follow that of the address, and then follows that of its switch too.
+ * The export of a running MinIO leaves out a switch that is on. */
+static bool service_is_used(const struct service *s, json_t *variables, bool exported) {
   char address[MINIO_NAME_BYTES], enable[2 * MINIO_NAME_BYTES];
   const char *name;
   json_t *value;
@@ -88,7 +89,8 @@ static bool service_is_used(const struct service *s, json_t *variables) {
     bool on;
     if (strncmp(name, address, strlen(address)) != 0 || !json_string_length(value)) continue;
     snprintf(enable, sizeof enable, "MINIO_%s_ENABLE%s", s->subsystem, name + strlen(address));
-    if (minio_parse_bool(text_of(variables, enable), &on) < 0) on = s->usual == ON_UNLESS_OFF;
+    if (minio_parse_bool(text_of(variables, enable), &on) < 0)
+      on = exported || s->usual == ON_UNLESS_OFF;
     if (on) return true;
   }
   return false;
@@ -128,7 +130,7 @@ void import_minio_settings_name(struct import_run *r) {
                  "MinIO's config.json has a password for root, but kofn would take the public "
                  "default; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
   for (const struct service *s = services; s < services + ARRAY_LEN(services); s++)
-    if (service_is_used(s, r->needs.variables))
+    if (service_is_used(s, r->needs.variables, !r->volume))
       NAME_SETTING(r, s->decides_access || r->watch, "MinIO has %s, which is not imported: %s",
                    s->what, s->advice);
 }
