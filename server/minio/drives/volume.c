@@ -156,8 +156,8 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
   if (is_retired && !(v->flags & (MINIO_PARTLY_REMOVED | MINIO_RETIRED)))
     return minio_fail(
         e, ERR_REFUSED,
-        "`kofn minio remove` has removed MinIO's files from %s. Only --objects-only without "
-        "--delete reads the objects that it has kept",
+        "`kofn minio remove` has removed MinIO's files from %s, so it is no longer a source. "
+        "--objects-only without --delete reads the objects that it has kept",
         dir);
   v->is_retired |= is_retired;
   if (err == 0 &&

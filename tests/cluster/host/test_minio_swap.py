@@ -392,3 +392,12 @@ def test_volume_restored_from_tar(work):
     with host.minio():
         put("/gone/new", b"4")
     assert "bucket gone: it was deleted in kofn, and MinIO has new objects" in host.refusal()
+
+
+def test_less_parity_than_minios_default_is_named(work):
+    host = Swapped(work, "data{1...6}", TMPDIR=str(work))
+    with host.minio():
+        fill_box({"key": b"1"})
+    assert "up to 3 drives, and kofn's pool of 4+2" in host.run("minio", "check", work / host.volumes)
+    host.env |= {"KOFN_POOLS_0_K": "3", "KOFN_POOLS_0_M": "3"}
+    assert "note" not in host.run("minio", "check", work / host.volumes)
