@@ -159,8 +159,10 @@ static void key_release(struct removal *r, const struct minio_key *key) {
   path_mark(&r->removable, LEDGER_REMOVABLE, key->dir);
 }
 
+/* In FS mode no key is ever half removed, and any program may put a new file under an old name. */
 static void key_judge(struct removal *r, struct ledger *migrated, const struct minio_key *key) {
-  const bool was_released = path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir);
+  const bool was_released =
+      !r->reader->fs_mode && path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir);
   for (size_t i = 0; !was_released && i < key->count; i++) {
     const char *objection = version_objection(r, migrated, key, &key->versions[i]);
     if (!objection) continue;

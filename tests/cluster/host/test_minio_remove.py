@@ -81,6 +81,20 @@ def test_removal_spares_what_was_not_copied(work):
         assert os.listdir(volume / ".minio.sys") == ["format.json"]
 
 
+def test_a_new_file_under_a_removed_name_stays(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    host = Swapped(work)
+    volume = minio_files.write(work / "data", {
+        ".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/daily": b"monday",
+        ".minio.sys/config/iam/users/anna/identity.json": b"damaged"})
+    with host.serving(**accepting(host.refusal())):
+        host.run("minio", "remove", ends=1)
+        assert not (volume / "box").exists()
+        minio_files.write(volume, {"box/daily": b"tuesday"})
+        assert "box/daily, version null: it was never migrated" in host.run("minio", "remove", "--force", ends=1)
+        assert (volume / "box/daily").read_bytes() == b"tuesday"
+
+
 def test_a_resumed_removal_compares_again(work):
     host = Swapped(work, FOUR)
     with host.minio():
