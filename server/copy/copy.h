@@ -121,6 +121,8 @@ struct copy {
   /* Imported versions that the source no longer has are deleted. With `replica` no version is ever
    * deleted by its id: a key that is gone from a source without versioning gets a plain DELETE. */
   bool deletes;
+  /* A version that only the target has is ignored, unless `had_arrived` knows it. */
+  bool spares_other_imports;
   /* A target's bucket that lacks versioning or object lock gets what it can hold, as a replica
    * does. Without this the copy fails there. */
   bool fits_target;

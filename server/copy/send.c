@@ -289,9 +289,19 @@ static _waits_ enum outcome deletion_send(struct transfer *t) {
   return explain(OUTCOME_EXTRA, t->why, "it is gone from the source, but %s", call.words);
 }
 
+/* The copy of a "null" version may have an id of its own. */
+static bool is_of_other_import(const struct transfer *t) {
+  const struct copy_version *v = t->target.listed;
+  struct copy_candidate original = {t->target.key, v->id, v->time_ms, .etag = v->etag};
+  if (t->copy->had_arrived(t->copy, &original)) return false;
+  original.version_id = SLICE_LIT("null");
+  return !t->copy->had_arrived(t->copy, &original);
+}
+
 _waits_ enum outcome send_deletion(struct transfer *t) {
   struct copy *copy = t->copy;
   const struct copy_version *v = t->target.listed;
+  if (copy->spares_other_imports && is_of_other_import(t)) return OUTCOME_UNWANTED;
   /* A list may be old, or may hide a key, as MinIO's hides a/b behind a. */
   const enum outcome outcome = t->source.store->ops->exists(&t->source, t->why);
   if (outcome != OUTCOME_GONE) return outcome;

@@ -166,6 +166,7 @@ static void walk_watch_attach(struct walk *w, struct import_watch *watch) {
   if (watch->bucket_began) watch->bucket_began(watch, w->bucket);
   if (watch->arrived) w->copy.arrived = watch_arrived;
   if (watch->had_arrived) w->copy.had_arrived = watch_had_arrived;
+  w->copy.spares_other_imports = watch->had_arrived && watch->has_served;
   if (watch->scope == IMPORT_ALL) return;
   w->copy.wanted = wants_nothing;
   w->copy.fits_target = true;

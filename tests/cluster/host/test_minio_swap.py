@@ -321,18 +321,25 @@ def test_deletions_in_minio_are_followed_on_request(work):
     host = Swapped(work)
     with host.minio() as minio:
         fill_box(dict.fromkeys(["by-hand", "erased", "replaced"], b"old"))
+        put("/history")
+        s3(PORT, "PUT", "/history", {"versioning": ""}, (VERSIONING % "Enabled").encode())
+        put("/history/key", b"old")
+        s3(PORT, "DELETE", "/history/key")
         minio.add_user("leaver", "readonly")
     with host.serving():
         put("/box/replaced", b"kofn")
+        put("/box/imported", b"from elsewhere", {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"})
     (work / "data/box/by-hand").rename(work / "aside")
     assert re.findall(r"ACCEPT=(\w)", host.refusal(KOFN_MOVE_AGAIN="on")) == ["k"], "MinIO has not run"
     (work / "aside").rename(work / "data/box/by-hand")
     with host.minio() as minio:
         for key in ("erased", "replaced"):
             s3(PORT, "DELETE", f"/box/{key}")
+        minio.mc("rm", "--versions", "--force", "m/history/key")
         minio.mc("admin", "user", "rm", "m", "leaver")
     with host.serving(KOFN_MOVE_ACCEPT=re.search(r"ACCEPT=(d\w+)", host.refusal())[1]):
-        assert contents() == {"by-hand": b"old", "replaced": b"kofn"}
+        assert b"<Key>" not in s3(PORT, "GET", "/history", {"versions": ""})[1]
+        assert contents() == {"by-hand": b"old", "replaced": b"kofn", "imported": b"from elsewhere"}
         assert request(PORT, ("leaver", SECRET), "GET", "/box/by-hand")[0] == 403
 
 
