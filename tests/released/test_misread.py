@@ -167,6 +167,23 @@ def check_start(work):
         assert not left & {*map(key, ("box/large", "box/left", "history/top"))}, left
 
 
+def check_no_false_success(work):
+    host, path = Swapped(work, FOUR), key("locked/compliance")
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        misnumbered(path, noise(5000), OPAQUE)
+        put("/locked/sound", b"1")
+    host.binary = release.BINARY
+    with host.serving():
+        s3(PORT, "PUT", path, {"retention": ""}, (RETENTION % "COMPLIANCE").encode())
+    host.binary = release.TODAY
+    for postponed, removal_ends in (("on", 2), ("off", 1)):
+        with host.serving(KOFN_MOVE_AGAIN="on", KOFN_MOVE_LATER=postponed):
+            assert s3(PORT, "GET", path)[1] != noise(5000)
+            assert "are not verified" in host.log_text() and "and verified" not in host.log_text()
+            assert ("First restart" in host.run("minio", "remove", ends=removal_ends)) == (postponed == "on")
+
+
 def check_command(work):
     wrong, left, tagged = key("box/wrong"), key("box/left"), key("box/tagged")
     with Swapped(work, FOUR).minio():
@@ -213,7 +230,7 @@ def check_offline_host(work):
 
 def main():
     if sys.argv[1:] == ["inside"]:
-        for check in (check_offline_host, check_command, check_start):
+        for check in (check_offline_host, check_command, check_start, check_no_false_success):
             with scratch() as work:
                 check(work)
         return 0

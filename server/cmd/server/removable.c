@@ -146,6 +146,8 @@ static void key_keep(struct removal *r, const struct minio_key *key, const char 
   puts(s.text);
   path_mark(&r->this_run, LEDGER_KEPT, key->dir);
   r->kept_keys++;
+  for (size_t i = 0; i < key->count; i++)
+    r->keeps_misread |= key->versions[i].misnumbered && key->versions[i].k > 1;
 }
 
 static void key_release(struct removal *r, const struct minio_key *key) {

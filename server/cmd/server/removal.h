@@ -25,6 +25,7 @@ struct removal {
   json_t *judged;         /* the set of the buckets of which every key has been seen */
   uint64_t removable_keys, kept_keys;
   bool has_unmigrated_settings;
+  bool keeps_misread; /* A kept key has a version that release 0.4.0 may have misread. */
 };
 
 /* Compares, fills the sets, and prints what stays. Returns an exit status, after a message. */

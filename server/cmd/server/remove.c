@@ -100,6 +100,11 @@ static int removal_check(struct removal *r) {
   if (removal_judge(r) != CMD_OK) return refuse("not everything could be compared; see above");
   const int err = sets_error(r) < 0 ? sets_error(r) : file_system_sync(r->dir.text);
   if (err < 0) return refuse("cannot write to %s: %s", r->dir.text, err_words(err));
+  /* A start does not repair from a retired volume. */
+  if (!r->resumes && r->record.needs_recheck && r->keeps_misread)
+    return refuse(
+        "release 0.4.0 may have misread objects above. First restart `kofn server` with this "
+        "release and without KOFN_MOVE_LATER, which repairs them");
   if (!r->resumes && r->kept_keys && !r->removable_keys)
     return refuse("every object has to stay; see above");
   status = health_check(r); /* The reads may have found damage. */

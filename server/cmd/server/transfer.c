@@ -3,6 +3,7 @@
 
 #include "config/config.h"
 #include "config/util/format.h"
+#include "server/catalog/model.h"
 #include "server/cmd/server/state.h"
 #include "server/cmd/server/steps.h"
 #include "server/identity/principal.h"
@@ -11,7 +12,8 @@ struct transfer {
   struct import_watch watch;
   struct attempt *attempt;
   json_t *ended;        /* the set of the buckets that the import has dealt with */
-  struct ledger ledger; /* of the bucket that is being walked */
+  const char *bucket;   /* that is being walked */
+  struct ledger ledger; /* of that bucket */
   int ledger_err;       /* the first failure of any */
   bool fs_mode;
 };
@@ -85,7 +87,17 @@ static void transfer_ledger_close(struct transfer *t) {
 static void on_bucket_began(struct import_watch *watch, const char *name) {
   struct transfer *t = transfer_of(watch);
   transfer_ledger_close(t);
+  t->bucket = name;
   move_ledger_open(t->attempt->move->config->server.state_dir, name, &t->ledger);
+}
+
+static void doubt_note(const struct transfer *t, const struct copy_candidate *v) {
+  json_auto_t *item = json_pack(
+      "{s:s, s:s, s:o, s:o, s:s, s:b}", "kind", "object", "name", t->bucket, "key",
+      catalog_words("%.*s", (int)v->key.len, (const char *)v->key.data), "version_id",
+      catalog_words("%.*s", (int)v->version_id.len, (const char *)v->version_id.data), "why",
+      "release 0.4.0 may have migrated wrong bytes, and they are not repaired", "unverified", true);
+  findings_add(t->attempt, "note", item);
 }
 
 /* In FS mode a version has the time of its file, of which tar keeps only the seconds. */
@@ -95,6 +107,7 @@ static void on_arrived(struct import_watch *watch, const struct copy_candidate *
   restored.time_ms -= restored.time_ms % 1000;
   ledger_add(&t->ledger, version);
   if (t->fs_mode) ledger_add(&t->ledger, &restored);
+  if (ledger_is_marked(&t->ledger, LEDGER_DOUBTED, version)) doubt_note(t, version);
 }
 
 /* A ledger that fails must not let a deleted version through. The attempt then fails too. */
@@ -133,7 +146,7 @@ static int transfer_import(struct attempt *a, enum import_scope scope, struct tr
                           on_arrived, on_had_arrived, on_screen},
                          a,
                          json_object(),
-                         {.fd = -1},
+                         .ledger.fd = -1,
                          .fs_mode = minio_files_are_fs_mode(a->move->volumes->paths[0])};
   t->watch.has_served = a->record.served;
   /* Until kofn has served, it has nothing of its own, and becomes an exact copy. */
@@ -191,7 +204,9 @@ static int transfer_conclude(const struct transfer *t) {
   r->bytes = (json_int_t)a->shared->counted.bytes;
   findings_code(a, r->code);
   if (!attempt_state_store(a)) return CMD_FAILED;
-  if (findings->has_unverified)
+  if (r->needs_recheck)
+    log_warn("move", "the copy has ended, but the versions from release 0.4.0 are not verified");
+  else if (findings->has_unverified)
     log_warn("move", "the copy has ended, but the versions in the notes above are not verified");
   else if (findings->count == 0)
     log_info("move", "everything is migrated and verified: %llu version%s",
