@@ -36,7 +36,10 @@ if TYPE_CHECKING:
 
 RELEASE = "93e7455"
 VOLUMES = {"800 kB": {800_000: 400}, "mixed": {800_000: 100, 200_000: 200, 20_000: 600, 2_000: 600},
-           "multipart": {4 * PART_BYTES: 12}}  # size: objects
+           "multipart": {4 * PART_BYTES: 12}, "800 kB, scattered": {800_000: 200}}  # size: objects
+# XFS reads 32 inodes at once, and spreads directories over its four allocation groups. In a large volume the other 31
+# are of no use to a walk in the order of the names. So each scattered object is followed by this many unrelated ones.
+FILLER_INODES = 4 * 32
 COPY_BEGINS = r"migrating \d+ version"
 STEP_BEGINS = re.compile(f"{COPY_BEGINS}|comparing every byte")
 SECONDS_MAX = 900
@@ -50,13 +53,16 @@ class Source(stores.Minio):
         return [str(disk.path) for disk in self.disks]
 
 
-def fill(minio: Source, sizes: list[int]) -> None:
+def fill(minio: Source, sizes: list[int], filler_inodes: int) -> None:
     """The names and the order of the sizes are random, and the same in every run."""
     def put(name: str, size: int) -> None:
         if size > PART_BYTES:
             upload_s(minio, name, size)
         else:
             stores.request(minio.user, "PUT", minio.urls()[0] + name, os.urandom(size))
+        for disk in minio.disks:
+            for n in range(filler_inodes):
+                os.makedirs(disk.path / f".filler/{name}{n}")
 
     chance = random.Random(1)
     chance.shuffle(sizes)
@@ -65,7 +71,7 @@ def fill(minio: Source, sizes: list[int]) -> None:
     try:
         minio.start()
         stores.request(minio.user, "DELETE", minio.urls()[0] + "probe")
-        with concurrent.futures.ThreadPoolExecutor(4) as threads:
+        with concurrent.futures.ThreadPoolExecutor(1 if filler_inodes else 4) as threads:
             list(threads.map(put, [chance.randbytes(16).hex() for _ in sizes], sizes))
     finally:
         minio.stop()
@@ -139,7 +145,7 @@ def rows_of(plan: dict[str, str], drives: int, volume: str) -> list[list[str]]:
         minio.disks = [model_disk.Disk(work / f"d{i + 1}") for i in range(drives)]
         for disk in minio.disks:
             cleanup.callback(disk.unmount)
-        fill(minio, sizes)
+        fill(minio, sizes, FILLER_INODES if "scattered" in volume else 0)
         other, this = (figures(start_counts(work, plan[name], minio.disks, len(sizes))) for name in ("other", "this"))
     what = [str(drives), f"{len(sizes):,}, {volume}"]
     return [[*what, name, *(f"{seconds:.1f}" for seconds in got[:2]), *(f"{count:,.0f}" for count in got[2:])]
