@@ -33,6 +33,7 @@
 #define CONTROL_REPORT 6  /* report.h */
 #define CONTROL_RUNS 7    /* The answer is that of runs_put_list. */
 #define CONTROL_OBSERVE 8 /* report.h */
+#define CONTROL_PONG 9    /* hello_put_pong, for a host that cannot send PING */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 

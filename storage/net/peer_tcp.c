@@ -244,6 +244,7 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
     link_demand(h);
     return;
   }
+  if (call->req.verb == PEER_ACCEPT) link_tell_serials(h);
   if (!peer_host_connected(h) || (call->req.verb == PEER_ACCEPT && link_is_outdated(h))) {
     call_finish(h, call, ERR_PEER_DOWN);
     return;

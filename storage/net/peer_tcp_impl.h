@@ -151,13 +151,16 @@ int peer_rx_bulk_done(struct stream *s);
 void host_update_up(struct peer_host *h);
 
 /* peer_tcp_runs.c */
-/* Returns true if the connected host can only learn from a new HELLO which copy of the drives votes
+/* Returns true if the connected host may learn only from a new HELLO which copy of the drives votes
  * here. Until then it gets no ACCEPT, because another copy could later disprove the write. */
 bool link_is_outdated(const struct peer_host *h);
 /* Drops a connection that is outdated or leads to a superseded run, or sends the PING that a
  * handshake waits for. */
 void link_check_run(struct peer_host *h);
 void link_take_run(struct peer_host *h, const struct hello *pong);
+/* A host learns this run's later serials on its own connections. If it has made none, this sends
+ * them, so that it can recognise a copy that was taken earlier in this run. */
+void link_tell_serials(struct peer_host *h);
 
 /* peer_tcp_link.c */
 /* Connects for the first call, at the address that the scout uses. */

@@ -1,9 +1,13 @@
 /* peer_tcp_runs.c: what an outgoing connection does for the table of runs (runs.h). */
 #include "storage/net/peer_tcp_impl.h"
 
+static bool host_has_connected(const struct peer_host *h) {
+  return __atomic_load_n(&h->policy->hosts[h->host].greetings, __ATOMIC_RELAXED) > 0;
+}
+
 bool link_is_outdated(const struct peer_host *h) {
   return h->stream->hs.edition != hello_edition(h->policy) && h->role != PEER_VISITOR &&
-         !__atomic_load_n(&h->policy->hosts[h->host].greetings, __ATOMIC_RELAXED);
+         !host_has_connected(h);
 }
 
 void link_check_run(struct peer_host *h) {
@@ -41,4 +45,17 @@ void link_take_run(struct peer_host *h, const struct hello *pong) {
     return;
   h->runs_asked_ms = now;
   peer_host_control(h, p->runs_request, PEER_TIMEOUT_MS_DEFAULT, list_received, h);
+}
+
+/* Hosts of 0.4.0 and earlier refuse the request. */
+static void serials_told(void *arg, int err, struct slice reply) {}
+
+void link_tell_serials(struct peer_host *h) {
+  struct hello_policy *p = h->policy;
+  if (host_has_connected(h) || !p->put_pong || !peer_host_connected(h)) return;
+  struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
+  p->put_pong(p, &w);
+  if (w.len && !w.failed)
+    peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, NULL);
+  byte_writer_free(&w);
 }

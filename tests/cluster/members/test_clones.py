@@ -5,6 +5,7 @@ from cloning import STOPS, WORDS, copy_of, die_before_commit, problem, redirect,
 from cluster import SWITCHES
 from heal_bed import B, away, drives, logs, start, status, stored, whole
 from peer_tls_bed import set_encrypt
+from program import kofn
 from wire import eventually, expect
 
 
@@ -94,6 +95,23 @@ def test_copy_dies_with_gateway():
         expect(c.get(B, "last", host=witness), 503)
         start(c, gateway)
         store.check_without(gateway)
+
+
+def test_live_copy_of_unreachable_host():
+    """The copy shares all boots with the original, whose later serials no other host can ask for."""
+    with stored(binary=SWITCHES) as (c, store):
+        c.hosts[2].kill(signal.SIGTERM)
+        with copy_of(c.hosts[2]) as unreachable:
+            start(c, unreachable, env=STOPS)
+            c.wait_whole(unreachable)
+            with copy_of(unreachable) as copy:
+                # The scrub stands in for earlier writes, which this gateway would never finish.
+                kofn(unreachable, "scrub", "start", "--wait")
+                die_before_commit(store, unreachable)
+                redirect(copy, copy, c.hosts[2].peer_port)
+                start(c, copy)
+                c.wait_whole(copy)
+                store.check()
 
 
 def test_power_cut_is_no_clone():
