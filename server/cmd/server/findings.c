@@ -69,7 +69,10 @@ static bool is_new(struct move_findings *f, uint64_t hash) {
 void findings_add(const struct attempt *a, const char *finding, const json_t *item) {
   struct move_findings *f = &a->shared->findings;
   const bool is_note = strcmp(finding, "note") == 0, of_object = json_object_get(item, "key");
-  const uint64_t hash = item_hash(item, of_object && !is_note ? "" : text_of(item, "why"));
+  const bool is_gone = strcmp(finding, copy_finding_name(COPY_EXTRA)) == 0;
+  /* A deletion that was offered and then fails is another item. */
+  const uint64_t hash =
+      item_hash(item, of_object && !is_note && !is_gone ? "" : text_of(item, "why"));
   if (!is_new(f, hash)) return;
   struct sentence s = {""};
   sentence_add(&s, "%s: %s %s%s%s%s%s: %s", finding, text_of(item, "kind"), text_of(item, "name"),
@@ -79,7 +82,6 @@ void findings_add(const struct attempt *a, const char *finding, const json_t *it
   move_say(a, is_note ? LOG_WARN : LOG_ERROR, "%s", s.text);
   f->has_unverified |= flag_of(item, "unverified");
   if (is_note) return;
-  const bool is_gone = strcmp(finding, copy_finding_name(COPY_EXTRA)) == 0;
   f->has_deletions |= is_gone;
   f->uncopied += !is_gone && strcmp(finding, "left") != 0;
   f->count++;

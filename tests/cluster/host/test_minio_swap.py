@@ -343,6 +343,21 @@ def test_deletions_in_minio_are_followed_on_request(work):
         assert request(PORT, ("leaver", SECRET), "GET", "/box/by-hand")[0] == 403
 
 
+def test_a_refused_deletion_is_named(work):
+    host = Swapped(work)
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        held = {"versionId": put("/locked/key", b"1")}
+    with host.serving():
+        s3(PORT, "PUT", "/locked/key", held | {"legal-hold": ""}, b"<LegalHold><Status>ON</Status></LegalHold>")
+    with host.minio():
+        s3(PORT, "DELETE", "/locked/key", held)
+    said = host.refusal(KOFN_MOVE_ACCEPT=re.search(r"ACCEPT=(d\w+)", host.refusal())[1])
+    assert said.count("object locked/key") == 2
+    with host.serving(**accepting(said)):
+        assert contents("locked") == {"key": b"1"}
+
+
 def revoke_in_kofn(host):
     """Migrates a public bucket and a user, and takes all of it away again."""
     with host.minio() as minio:
