@@ -46,7 +46,8 @@ def test_removal(work):
         s3(PORT, "DELETE", "/box/dir/k0")
         del objects["dir/k0"]
         remove_killed_at(host, "?renameat,renameat2", 1, "-P", work / "data2/.minio.sys")
-        assert ["removed-by-kofn" in (work / f"data{i}/.minio.sys/format.json").read_text() for i in (1, 2)] == [True, False]
+        first, second = ((work / f"data{i}/.minio.sys/format.json").read_text() for i in (1, 2))
+        assert "removed-by-kofn" in first and "removed-by-kofn" not in second
         assert all(path.exists() for path in files) and "removed" in host.run(*imports, ends=2)
     with host.serving():
         remove_killed_at(host, "unlinkat", 10, "-P", work / "data3/box/dir")
