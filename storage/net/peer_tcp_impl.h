@@ -159,7 +159,8 @@ bool link_is_outdated(const struct peer_host *h);
 void link_check_run(struct peer_host *h);
 void link_take_run(struct peer_host *h, const struct hello *pong);
 /* A host learns this run's later serials on its own connections. If it has made none, this sends
- * them, so that it can recognise a copy that was taken earlier in this run. */
+ * them, so that it can recognise a copy that was taken earlier in this run. Any other host
+ * gets them once after a drive has opened, because its next PING may come too late. */
 void link_tell_serials(struct peer_host *h);
 
 /* peer_tcp_link.c */

@@ -52,7 +52,12 @@ static void serials_told(void *arg, int err, struct slice reply) {}
 
 void link_tell_serials(struct peer_host *h) {
   struct hello_policy *p = h->policy;
-  if (host_has_connected(h) || !p->put_pong || !peer_host_connected(h)) return;
+  if (!p->put_pong || !peer_host_connected(h)) return;
+  if (host_has_connected(h)) {
+    const uint32_t edition = hello_edition(p);
+    if (h->stream->hs.edition == edition) return;
+    h->stream->hs.edition = edition;
+  }
   struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
   p->put_pong(p, &w);
   if (w.len && !w.failed)

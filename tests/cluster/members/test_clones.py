@@ -6,6 +6,7 @@ from cluster import SWITCHES
 from heal_bed import B, away, drives, logs, start, status, stored, whole
 from peer_tls_bed import set_encrypt
 from program import kofn
+from slow_clock import SlowClock
 from wire import eventually, expect
 
 
@@ -95,6 +96,29 @@ def test_copy_dies_with_gateway():
         expect(c.get(B, "last", host=witness), 503)
         start(c, gateway)
         store.check_without(gateway)
+
+
+def test_copy_opens_late_and_dies():
+    """The copy has the host's address, and dies before the others have asked it for its drive's serial."""
+    clock = SlowClock(100)
+    with stored(binary=SWITCHES) as (c, store):
+        *others, original = c.hosts
+        with copy_of(original) as clone:
+            redirect(clone, clone, original.peer_port)
+            run_ahead(store, original)
+            start(c, *others, env=clock.env)
+            aside = clone.drives[0].rename(clone.dir / "aside")
+            clone.drives[0].mkdir()
+            start(c, clone, env=STOPS)
+            for host in others:
+                eventually("the copy is known", lambda host=host: all(h["connected"] for h in status(host)["hosts"]))
+            with clock:
+                aside.rename(clone.drives[0])
+                kofn(clone, "drive", "check", "n3/d1")
+                eventually("its drive is open", lambda: drives(clone)["n3/d1"]["state"] == "up")
+                die_before_commit(store, clone)
+        start(c, original)
+        store.check_without(c.hosts[0])
 
 
 def test_live_copy_of_unreachable_host():
