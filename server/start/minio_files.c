@@ -253,13 +253,15 @@ int minio_files_remove_objects(const char *volume, struct minio_removal *r) {
   const bool fs_mode = minio_files_are_fs_mode(volume);
   if (minio_files_state(volume) != MINIO_FILES_RETIRED) return -EPERM;
   struct tree t = {enters_buckets, r->buckets};
+  r->failed = path_in(volume, "");
   tree_push(&t, AT_FDCWD, volume, 0);
   while (tree_next(&t)) {
-    const bool is_dir = S_ISDIR(t.st.st_mode);
+    const bool is_dir = S_ISDIR(t.st.st_mode), had_failed = t.err < 0;
     if (!is_dir && !is_minios_file(&t, fs_mode))
       r->foreign++;
     else if (is_dir || r->goes(r, volume, t.path, time_ns_of(t.st.st_ctim)))
       entry_remove(&t);
+    if (t.err < 0 && !had_failed) r->failed = path_in(volume, t.path);
   }
   return t.err < 0 ? t.err : file_system_sync(volume);
 }

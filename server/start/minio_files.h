@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "config/base/base.h"
+#include "server/start/volumes.h"
 
 #define MINIO_SYSTEM ".minio.sys"
 /* The "format" in format.json once kofn has begun to remove MinIO's files. */
@@ -48,7 +48,8 @@ struct minio_removal {
   const json_t *buckets;
   bool (*goes)(struct minio_removal *r, const char *volume, const char *path,
                json_int_t changed_ns);
-  uint64_t foreign; /* counts the files that are not MinIO's */
+  struct path failed; /* the first that could not be removed, or else the volume */
+  uint64_t foreign;   /* counts the files that are not MinIO's */
 };
 _must_check_ int minio_files_remove_objects(const char *volume, struct minio_removal *r);
 /* The second empties .minio.sys but for format.json. With `keeps_settings` it removes only the

@@ -53,12 +53,32 @@ static void trial_dirs_list(const char *trial_dir, unsigned count, struct dirs *
   }
 }
 
+/* A mistyped word must not pass for a lost drive of MinIO, because the first start fixes the
+ * directories. A pattern may well include a lost drive. */
+static int words_check(const struct start *st, enum dirs_use use) {
+  const struct start_options *o = st->options;
+  if (!o->trial_dir && use != DIRS_BESIDE_MINIO) return 0;
+  for (unsigned i = 0; !o->trial_dir && i < st->dirs.count; i++)
+    if (access(path_in(st->dirs.paths[i], VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK).text,
+               F_OK) == 0)
+      return 0;
+  for (unsigned i = 0; i < o->dir_count; i++)
+    if (o->dirs[i][0] && !strchr(o->dirs[i], '{') && access(o->dirs[i], F_OK) < 0 &&
+        errno == ENOENT)
+      return start_refuse(st->error,
+                          "there is no directory %s. Correct the name, or if that drive of MinIO "
+                          "is lost, create it with `mkdir`, best on a new disk",
+                          o->dirs[i]);
+  return 0;
+}
+
 static int start_dirs(struct start *st) {
   enum dirs_use use = DIRS_NEW;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < st->options->dir_count; i++)
     err = dirs_add(&st->dirs, st->options->dirs[i], st->error);
   if (err == 0) err = dirs_probe(&st->dirs, &use, st->error);
+  if (err == 0) err = words_check(st, use);
   if (err < 0) return err;
   if (use == DIRS_BESIDE_MINIO) {
     *st->options->ret_minio_volumes = st->dirs;

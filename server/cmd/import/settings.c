@@ -155,12 +155,14 @@ static json_t *merge_send(struct import_run *r, struct import_merge *m, const ch
 }
 
 static struct import_merge merge_of(const struct import_run *r, enum import_stage stage) {
+  /* `kofn minio remove` asks only what the source has in addition. */
+  const bool minds_deletions = !(r->watch && r->a->verify);
   return (struct import_merge){.cluster = r->cluster,
                                .base = r->base,
                                .stage = stage,
                                .ended = r->ended,
-                               .knows_users = r->knows_users,
-                               .knows_buckets = !r->a->bucket,
+                               .knows_users = r->knows_users && minds_deletions,
+                               .knows_buckets = !r->a->bucket && minds_deletions,
                                .force = r->a->force,
                                .deletes = r->a->deletes,
                                .in_place = r->watch};

@@ -85,6 +85,19 @@ static int verdict_print(const struct attempt *a, bool fits, double count_s) {
   return fits && !findings ? CMD_OK : CMD_FAILED;
 }
 
+/* The host's audit lines and its throwaway key are of no interest unless it fails to start. */
+static int plan_run(struct attempt *a) {
+  char text[LOG_LINE_BYTES_MAX];
+  a->move->config->drive.reserve_bytes = 0;
+  a->host_output = memfd_create("log", MFD_CLOEXEC);
+  const int status = steps_run_with_host(a, (step_fn *[]){transfer_plan, NULL});
+  if (a->host_output < 0) return status;
+  const ssize_t len = a->host_refused ? pread(a->host_output, text, sizeof text, 0) : 0;
+  if (len > 0) fwrite(text, 1, (size_t)len, stderr);
+  close(a->host_output);
+  return status;
+}
+
 static int attempt_check(struct attempt *a) {
   const uint64_t began_ns = uv_hrtime();
   const struct child count = child_start(a, "count", count_run);
@@ -93,8 +106,7 @@ static int attempt_check(struct attempt *a) {
   const double count_s = (double)(uv_hrtime() - began_ns) / 1e9;
   if (status != CMD_OK || attempt_is_stopping(a)) return CMD_REFUSED;
   const bool fits = space_suffices(a, &a->shared->to_copy);
-  a->move->config->drive.reserve_bytes = 0;
-  status = steps_run_with_host(a, (step_fn *[]){transfer_plan, NULL});
+  status = plan_run(a);
   if (attempt_is_stopping(a) || a->host_refused) return CMD_REFUSED;
   if (status == CMD_OK) return verdict_print(a, fits, count_s);
   puts("`kofn server` would refuse these directories; see above.");
@@ -105,9 +117,14 @@ int move_check(struct move *m) {
   json_auto_t *buckets = json_object();
   struct attempt a = {m, .buckets_on_disk = buckets, .only_checks = true};
   move_record_load(m->volumes, &a.record);
-  if (a.record.served)
-    puts("note: kofn has migrated these directories before; this check is that of a first start");
+  const bool has_served = a.record.served;
   move_record_free(&a.record);
+  if (has_served) {
+    puts(
+        "kofn has migrated these directories already. After a roll-back, `kofn server` itself "
+        "names the conflicts before it copies.");
+    return CMD_REFUSED;
+  }
   move_record_load(&(struct dirs){0}, &a.record);
   attempt_share(&a);
   const int status = attempt_check(&a);

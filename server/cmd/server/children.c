@@ -76,6 +76,11 @@ static int private_host_run(struct attempt *a) {
   s->server.user_requests_max = s->server.address_requests_max = 0;
   s->server.address_connections_per_second = 0;
   s->server.trusted_proxies = (struct ip_nets){0};
+  if (a->only_checks) s->server.audit_log = NULL;
+  if (a->only_checks && a->host_output >= 0) {
+    dup2(a->host_output, STDOUT_FILENO);
+    dup2(a->host_output, STDERR_FILENO);
+  }
   /* Scripts wait for the line "serving S3". */
   log_level_set(MAX(s->server.log_level, a->only_checks ? LOG_ERROR : LOG_WARN));
   return a->move->run_private_host(a->move, &a->shared->host_ready);

@@ -292,6 +292,10 @@ int move_run(struct move *m) {
   record_load(&a);
   const bool settled = is_settled(&a);
   if (settled) state_spread(&a);
+  if (move_variable_is_on(MOVE_AGAIN) && any_volume_is(m->volumes, MINIO_FILES_RETIRED))
+    log_warn("move", MOVE_AGAIN
+             " has no effect after `kofn minio remove`; `kofn import "
+             "--from-drives DIR... --objects-only` fetches the objects that were kept");
   const int status = settled ? CMD_OK : refusal_repeat(&a) ? CMD_REFUSED : attempt_run_locked(&a);
   if (status == CMD_OK && !attempt_is_stopping(&a)) {
     INVARIANT(settled ||

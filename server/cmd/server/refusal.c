@@ -56,7 +56,8 @@ static void question_log(const struct move_record *r) {
   if (offers_deletion)
     log_error("move",
               "with that code kofn keeps the objects, users and access keys that MinIO no longer "
-              "has. To delete those permanently in kofn too, set " MOVE_ACCEPT "=d%s instead",
+              "has. To delete those permanently in kofn too, but no bucket, set " MOVE_ACCEPT
+              "=d%s instead",
               r->code + 1);
 }
 

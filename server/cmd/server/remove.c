@@ -177,7 +177,7 @@ static int removal_failed(const char *volume, int err) {
 static int volumes_sweep(struct removal *r, struct sweep *s, bool *ret_keeps) {
   char *const *paths = r->volumes.paths;
   r->record.is_retired = true;
-  int err = move_record_store(&r->volumes, &r->record);
+  int status = CMD_OK, err = move_record_store(&r->volumes, &r->record);
   for (unsigned i = 0; i < r->volumes.count; i++) {
     if (err == 0 && minio_files_state(paths[i]) == MINIO_FILES_PRESENT)
       err = minio_files_retire(paths[i]);
@@ -187,8 +187,10 @@ static int volumes_sweep(struct removal *r, struct sweep *s, bool *ret_keeps) {
     if (minio_files_state(paths[i]) == MINIO_FILES_NONE) continue;
     s->fs_mode = minio_files_are_fs_mode(paths[i]);
     err = minio_files_remove_objects(paths[i], &s->files);
-    if (err < 0 || (err = sets_error(r)) < 0) return removal_failed(paths[i], err);
+    if (sets_error(r) < 0) return removal_failed(r->dir.text, sets_error(r));
+    if (err < 0) status = removal_failed(s->files.failed.text, err);
   }
+  if (status != CMD_OK) return status;
   *ret_keeps = r->kept_keys || s->leftovers || s->unjudged ||
                (r->has_unmigrated_settings && !r->args->force);
   for (unsigned i = 0; i < r->volumes.count; i++) {

@@ -46,6 +46,7 @@ struct attempt {
   bool host_refused;                      /* It did not start, so the real one would not either. */
   bool refusal_stands;                    /* Nothing has changed since the record's refusal. */
   bool only_checks;                       /* It is `kofn minio check`. */
+  int host_output;                        /* The private host of a check writes to this file. */
 };
 
 static inline bool attempt_is_stopping(const struct attempt *a) {

@@ -120,6 +120,7 @@ def test_remains_of_lost_versions(work):
     host = Swapped(work, FOUR)
     with host.minio():
         fill_box({key: noise(MIB) for key in ("whole", "remnant", "orphan")})
+        put("/empty")
     for path in (*work.glob("data[123]/box/remnant/xl.meta"), *work.glob("data?/box/orphan/xl.meta")):
         path.unlink()
     with host.serving():
@@ -127,7 +128,7 @@ def test_remains_of_lost_versions(work):
         said = host.run("minio", "remove", ends=1)
         assert "box/remnant" in said and "box/orphan/" in said and "box/whole" not in said
         assert len(list(work.glob("data?/box/*/*/part.1"))) == 8
-        host.run("minio", "remove", "--force")
+        assert "bucket empty" not in host.run("minio", "remove", "--force"), "the first run has removed its directory"
         assert contents() == {"whole": noise(MIB)} and not list(work.glob("data?/box"))
 
 

@@ -299,7 +299,10 @@ def test_check_beside_a_running_minio(work):
         for part in work.glob("data[123]/box/large/*/part.1"):
             os.truncate(part, 1000)
         said = host.run("minio", "check", work / FOUR, ends=1)
+        assert " audit " not in said
         assert "MinIO had 4 drives" in host.run("minio", "check", work / "data{1...3}", ends=2)
+        for command in (["minio", "check"], ["server"]):
+            assert "there is no directory" in host.run(*command, work / "data{1...3}", work / "data5", ends=2)
         assert "no data of MinIO" in host.run("minio", "check", work / "scratch", ends=2)
     assert not list(work.glob("data?/.kofn")) and not os.listdir(work / "scratch")
     items = [line for line in said.splitlines() if line.startswith(("failed:", "left:"))]
@@ -341,6 +344,7 @@ def test_deletions_in_minio_are_followed_on_request(work):
         assert b"<Key>" not in s3(PORT, "GET", "/history", {"versions": ""})[1]
         assert contents() == {"by-hand": b"old", "replaced": b"kofn", "imported": b"from elsewhere"}
         assert request(PORT, ("leaver", SECRET), "GET", "/box/by-hand")[0] == 403
+        assert "migrated these directories already" in host.run("minio", "check", work / "data", ends=2)
 
 
 def test_a_refused_deletion_is_named(work):
