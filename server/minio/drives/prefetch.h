@@ -1,8 +1,8 @@
 /* prefetch.h: brings the metadata of the names that a walk visits next into the kernel's caches.
  *
- * A walk reads one file at a time, in the order of the names, which is random on the disk. Here many
- * threads ask at once, so that all drives work in parallel and each can sort its requests. Nothing
- * depends on the result: errors are ignored, and the walk meets them again. */
+ * A walk reads one file at a time, in the order of the names, which is random on the disk. Here
+ * many threads ask at once, so that all drives work in parallel and each can sort its requests.
+ * Nothing depends on the result: errors are ignored, and the walk meets them again. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_PREFETCH_H
 #define KOFN_SERVER_MINIO_DRIVES_PREFETCH_H
 
