@@ -270,7 +270,7 @@ def swap_rows(plan: dict[str, str], minio: Source, bucket: str, size: int, count
 
 
 def swap(bench: "Bench") -> Table:
-    title = "The start on MinIO's drives with its verification, beside an import over loopback"
+    title = "The start on MinIO's drives, beside an import over loopback"
     try:
         plan = plan_of(bench)
     except LookupError as e:
