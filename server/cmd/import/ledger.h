@@ -25,6 +25,7 @@ enum ledger_mark {
   /* These belong to `kofn minio remove`, and have a path in place of the key. */
   LEDGER_REMOVABLE,
   LEDGER_KEPT,
+  LEDGER_REJECTED, /* Only a key: kofn's side has won a conflict about it. */
 };
 bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
                       const struct copy_candidate *version);

@@ -14,6 +14,7 @@
 #define HELP "run `kofn help minio` for usage"
 #define refuse(...) \
   (advice_print(HELP, "kofn minio: nothing is removed: " __VA_ARGS__), CMD_REFUSED)
+#define HEAL_POLLS_MAX 75
 #define REMOVABLE_FILE "removable"
 #define THIS_RUN_FILE "this-run"
 
@@ -38,12 +39,17 @@ static int files_check(struct removal *r) {
   return CMD_OK;
 }
 
+/* While all drives are up, any write can leave one of them behind for a moment. */
 static int health_check(const struct removal *r) {
-  json_auto_t *status = cmd_ask_ok(r->args->address, "GET", "/admin/v1/status");
-  if (!status) return CMD_FAILED;
-  const char *verdict = text_of(json_object_get(status, "summary"), "storage_verdict");
-  if (strcmp(verdict, "healthy") == 0) return CMD_OK;
-  return refuse("the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
+  for (unsigned polls = 0;; polls++) {
+    json_auto_t *status = cmd_ask_ok(r->args->address, "GET", "/admin/v1/status");
+    if (!status) return CMD_FAILED;
+    const char *verdict = text_of(json_object_get(status, "summary"), "storage_verdict");
+    if (strcmp(verdict, "healthy") == 0) return CMD_OK;
+    if (strcmp(verdict, "degraded") != 0 || drive_down(status) || polls == HEAL_POLLS_MAX)
+      return refuse("the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
+    usleep(ANSWER_POLL_US);
+  }
 }
 
 /* Opens the sets on the volume where an earlier run has left them, or else on the first that

@@ -70,11 +70,27 @@ static void on_bucket_ended(struct import_watch *watch, const char *name) {
   json_object_set_new(transfer_of(watch)->ended, name, json_true());
 }
 
-/* What clients have done to a version after its migration is no conflict. */
+static bool key_was_rejected(struct transfer *t, struct slice key) {
+  return ledger_is_marked(&t->ledger, LEDGER_REJECTED, &(struct copy_candidate){key});
+}
+
+/* What clients have done to a version after its migration is no conflict. A real conflict stays
+ * one, or MinIO's side would arrive once clients have deleted theirs. */
 static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
-  if (!f->had_arrived || (f->kind != COPY_CONFLICT && f->kind != COPY_MISSING)) return true;
-  f->kind = COPY_NOTE;
-  return f->has_copy;
+  struct transfer *t = transfer_of(watch);
+  if (f->kind != COPY_CONFLICT && f->kind != COPY_MISSING) return true;
+  if (key_was_rejected(t, f->key)) {
+    f->words = "both sides have written it, and kofn has kept its own side before";
+    f->version_id = SLICE_LIT("");
+    return true;
+  }
+  if (f->had_arrived) {
+    f->kind = COPY_NOTE;
+    return f->has_copy;
+  }
+  if (f->kind == COPY_CONFLICT && watch->scope == IMPORT_ALL)
+    ledger_mark(&t->ledger, LEDGER_REJECTED, &(struct copy_candidate){f->key});
+  return true;
 }
 
 /* ---- the ledgers ---- */
@@ -114,7 +130,7 @@ static void on_arrived(struct import_watch *watch, const struct copy_candidate *
 static bool on_had_arrived(struct import_watch *watch, const struct copy_candidate *version) {
   struct transfer *t = transfer_of(watch);
   if (!t->attempt->record.served) return false;
-  return ledger_has(&t->ledger, version) || t->ledger.err < 0;
+  return ledger_has(&t->ledger, version) || key_was_rejected(t, version->key) || t->ledger.err < 0;
 }
 
 /* ---- the steps ---- */

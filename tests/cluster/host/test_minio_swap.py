@@ -427,3 +427,22 @@ def test_less_parity_than_minios_default_is_named(work):
     assert "up to 3 drives, and kofn's pool of 4+2" in host.run("minio", "check", work / host.volumes)
     host.env |= {"KOFN_POOLS_0_K": "3", "KOFN_POOLS_0_M": "3"}
     assert "note" not in host.run("minio", "check", work / host.volumes)
+
+
+def test_a_rejected_conflict_does_not_return(work):
+    """A bucket that is created again has no tombstone that would keep MinIO's version out."""
+    host = Swapped(work)
+    with host.minio():
+        fill_box({})
+    with host.serving():
+        put("/box/both", b"kofn")
+    with host.minio():
+        put("/box/both", b"minio")
+    host.env |= accepting(host.refusal())
+    with host.serving():
+        for path in ("/box/both", "/box"):
+            s3(PORT, "DELETE", path)
+        put("/box")
+    with host.started(KOFN_MOVE_AGAIN="on"):
+        eventually("the start decides", lambda: host.ready() or not host.alive(), PATIENCE_S)
+        assert "conflict: object box/both" in host.log_text() and "copied 1" not in host.log_text()
