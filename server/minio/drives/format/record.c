@@ -226,7 +226,7 @@ uint64_t xl_meta_len(struct slice start, uint64_t file_size) {
 const char *xl_meta_parse(struct slice file, struct minio_records *list, size_t *ret_end) {
   struct byte_reader in = byte_reader_of(file);
   const struct slice magic = get_bytes(&in, MAGIC_LEN);
-  if (in.failed || load_be64(magic.data) == 0) return MINIO_TORN;
+  if (!magic.data || in.failed || load_be64(magic.data) == 0) return MINIO_TORN;
   if (!slice_starts_with(magic, SLICE_LIT("XL2 "))) return "it is not in the format of xl.meta";
   const bool is_first = slice_eq(magic, SLICE_LIT("XL2 1   "));
   const unsigned minor = is_first ? 0 : magic.data[6] | (unsigned)magic.data[7] << 8;

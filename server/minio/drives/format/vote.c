@@ -3,6 +3,7 @@
 
 #include "codec/sum/key_hash.h"
 #include "config/base/alloc.h"
+#include "config/base/invariant.h"
 #include "server/http/token.h"
 
 struct ballot {
@@ -127,6 +128,7 @@ void minio_vote(const struct minio_records drives[], unsigned width, unsigned un
   qsort(all, filled, sizeof *all, ballot_cmp);
   for (size_t at = 0; at < filled;) {
     struct poll p = {{all[at]}, 1, width - width / 2, unknown};
+    INVARIANT(p.ballots[0].record);
     const struct id128 *id = &all[at].record->id;
     while (++at < filled && memcmp(&all[at].record->id, id, sizeof *id) == 0)
       if (all[at].drive != all[at - 1].drive) p.ballots[p.count++] = all[at];
