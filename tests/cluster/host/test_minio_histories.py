@@ -11,7 +11,7 @@ one of these rules decide, and the summary counts each use. A version is dispute
               that answer first, so it is repeated.
   by list     The drives have two times for a version, and kofn equals the list, with bytes that a client has sent.
   by headers  MinIO 2024-02 fails the requests for tags and locks after some copies. The headers of the GET count.
-  revived     Older releases list an empty bucket that most drives lack, because it was deleted. kofn may lack it.
+  revived     Older releases list a deleted bucket that most drives lack, and show no key in it. kofn may lack it.
 
 For a key with such a version, kofn's list of current objects must follow from its list of versions. Some copies leave
 MinIO with a checksum or with sizes of parts that contradict the bytes which it serves. Those are not compared.
@@ -80,12 +80,14 @@ def read(store, path, version):
     return found
 
 
-def listed(store):
+def listed(store, deleted=()):
     """Returns the settings of each bucket, and the two lists of each key."""
     settings, lists = {}, collections.defaultdict(lambda: {"versions": {}, "current": []})
     for name in ElementTree.fromstring(store.ask("GET", "/").body).iterfind(".//{*}Name"):
         settings[name.text] = [store.ask("GET", f"/{name.text}", {setting: ""}).text(field)
                                for setting, field in (("versioning", "Status"), ("object-lock", "ObjectLockEnabled"))]
+        if name.text in deleted and store.ask("GET", f"/{name.text}").status == 404:
+            continue
         for key, entry in entries(store, name.text, {"versions": ""}):
             lists[f"/{name.text}/{key}"]["versions"][entry.pop("VersionId")] = entry
         for key, entry in entries(store, name.text, {"list-type": "2"}):
@@ -166,7 +168,7 @@ class Judge:
             yield f"{path}, the lists\n  MinIO {theirs}\n  kofn  {ours}"
 
     def differences(self, settings, lists, reads):
-        their_settings, their_lists = listed(self.minio)
+        their_settings, their_lists = listed(self.minio, self.deleted)
         for name in self.deleted & their_settings.keys():
             if not any(path.startswith(f"/{name}/") for path in their_lists):
                 self.rules["revived"] += 1
