@@ -89,17 +89,22 @@ Test(start, minios_data_stays_untouched) {
   cr_assert(access("old/" VOLUME_DRIVE, F_OK) < 0 && access("old/inside", F_OK) < 0);
 }
 
+static bool always_goes(struct minio_removal *r, const char *volume, const char *path,
+                        json_int_t changed_ns) {
+  return true;
+}
+
 Test(start, in_fs_mode_every_file_of_a_copied_bucket_is_minios) {
   json_auto_t *buckets = json_object();
-  uint64_t kept = 0;
+  struct minio_removal removal = {buckets, always_goes};
   cr_assert(mkdir(".minio.sys", 0700) == 0 && mkdir("box", 0700) == 0 && mkdir("new", 0700) == 0);
   file_write(".minio.sys/format.json", "{\"format\": \"fs\"}");
   const uint64_t empty = minio_files_survey(".", buckets).fingerprint;
   file_write("box/photo", "bytes");
   cr_assert_neq(minio_files_survey(".", buckets).fingerprint, empty);
   file_write("new/photo", "bytes");
-  cr_assert(minio_files_remove(".", buckets, &kept) < 0 && access("box/photo", F_OK) == 0);
-  cr_assert(minio_files_retire(".") == 0 && minio_files_remove(".", buckets, &kept) == 0);
+  cr_assert(minio_files_remove_objects(".", &removal) < 0 && access("box/photo", F_OK) == 0);
+  cr_assert(minio_files_retire(".") == 0 && minio_files_remove_objects(".", &removal) == 0);
   cr_assert(access("box", F_OK) < 0 && access("new/photo", F_OK) == 0);
   cr_assert_eq(minio_files_state("."), MINIO_FILES_RETIRED);
 }
