@@ -287,8 +287,15 @@ int drive_batch_commit(struct drive *d) {
 
 /* ---- garbage collection between batches ---- */
 
+/* Recording a loss raises the serial above that of every other copy. At level 1 no drive can
+ * rejoin, so the right disk could then never be put back. */
+static bool loss_is_due(struct drive *d) {
+  return atomic_load(&d->lost_serial) &&
+         (!d->cluster_level || __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) >= LEVEL_REPAIR);
+}
+
 bool drive_gc_is_wanted(struct drive *d) {
-  return atomic_load(&d->alias_wish) || atomic_load(&d->lost_serial) || format_is_due(d);
+  return atomic_load(&d->alias_wish) || loss_is_due(d) || format_is_due(d);
 }
 
 static uint64_t gc_delay(struct drive *d) {

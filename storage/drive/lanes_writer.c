@@ -177,7 +177,7 @@ void *lanes_writer_main(void *arg) {
   list_init(&jobs);
   pthread_mutex_lock(&l->mutex);
   for (;;) {
-    if (l->gc_is_wanted) l->gc_ms = 0;
+    if (l->gc_is_wanted && drive_gc_is_wanted(l->drive)) l->gc_ms = 0;
     l->gc_is_wanted = false;
     if (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)) writer_await_chunks(l);
     uint64_t began_us = monotonic_us(), now = began_us / 1000;
