@@ -67,7 +67,7 @@ static void version_name(const struct count *c, const struct minio_key *key,
 /* Returns false if a version cannot be read. */
 static bool key_judge(const struct count *c, const struct minio_key *key, bool names) {
   bool is_readable = true;
-  for (const struct minio_version *v = key->versions; v < key->versions + key->count; v++) {
+  for (const struct minio_version *v = key->versions; v && v < key->versions + key->count; v++) {
     struct config_error e;
     const unsigned wanted = v->k + !minio_version_proves_itself(v);
     const unsigned found = v->problem ? 0 : minio_shard_files_count(c->volume, key, v, wanted, &e);
@@ -84,7 +84,7 @@ static bool key_judge(const struct count *c, const struct minio_key *key, bool n
 }
 
 static void key_count(struct count *c, const struct minio_key *key) {
-  for (const struct minio_version *v = key->versions; v < key->versions + key->count; v++) {
+  for (const struct minio_version *v = key->versions; v && v < key->versions + key->count; v++) {
     const struct copy_candidate version = move_candidate(key, v);
     const bool is_new = !ledger_has(&c->ledger, &version);
     const unsigned parity =

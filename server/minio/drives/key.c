@@ -111,7 +111,7 @@ static int dir_add(void *names, const char *name, int type) {
 static void shards_find(const struct minio_drive *d, const char *dir, struct minio_records *list) {
   json_auto_t *names = NULL;
   char name[MINIO_ID_BYTES];
-  for (struct minio_record *r = list->items; r < list->items + list->count; r++) {
+  for (struct minio_record *r = list->items; r && r < list->items + list->count; r++) {
     if (r->shard.inline_offset || !minio_record_has_shards(r)) continue;
     if (!names && minio_drive_list(d, dir, dir_add, names = json_object()) < 0) return;
     minio_id_format(&r->shard.data_dir, name);

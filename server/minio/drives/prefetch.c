@@ -89,7 +89,7 @@ static void jobs_add(struct prefetch *p, struct minio_name *name, const struct m
 void minio_prefetch(const struct minio_volume *v, struct slice dir, struct minio_name *names,
                     size_t count, size_t meta_bytes) {
   struct prefetch p = {v, dir, meta_bytes};
-  for (struct minio_name *name = names; name < names + count; name++)
+  for (struct minio_name *name = names; name && name < names + count; name++)
     for (unsigned set = 0; name->is_wanted && set < v->set_count; set++)
       if (name->sets[set]) jobs_add(&p, name, &v->sets[set]);
   const size_t wanted =

@@ -39,7 +39,7 @@ static bool is_kms(const struct minio_record *r) {
 /* The parts still state their sizes before and after the compression. */
 static bool compression_mark_is_lost(const struct minio_version *v, const struct minio_record *r) {
   bool sizes_differ = false;
-  for (const struct minio_part *p = r->parts; p < r->parts + r->part_count; p++)
+  for (const struct minio_part *p = r->parts; p && p < r->parts + r->part_count; p++)
     sizes_differ |= p->size && p->size != p->stored_size;
   return sizes_differ && r->k && !v->compressed && !v->encrypted;
 }

@@ -40,7 +40,7 @@ static bool name_begins(struct slice name, const char *prefix) {
  * healing, inlining and replication may differ between sound drives. */
 static struct ballot ballot_of(const struct minio_record *r, unsigned drive) {
   struct ballot b = {r, drive, content_hash(r)};
-  for (const struct minio_attr *a = r->attrs; a < r->attrs + r->attr_count; a++) {
+  for (const struct minio_attr *a = r->attrs; a && a < r->attrs + r->attr_count; a++) {
     if (r->type != MINIO_OBJECT || name_begins(a->name, "x-minio-") ||
         name_begins(a->name, "x-amz-replication-"))
       continue;
