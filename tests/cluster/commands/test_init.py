@@ -35,18 +35,26 @@ def test_recommends(work, args, row):
     assert re.search(row.replace("+", r"\+", 1) + " +recommended", said) and not (work / "etc").exists(), said
 
 
+@pytest.mark.unshare("--mount")
 def test_promises_the_space_that_the_status_shows(work):
     """One drive also has a name that a terminal would obey."""
     def usable(pattern, text):
         number, unit = re.search(pattern, text).groups()
         return float(number) * 1024 ** "KMGTP".index(unit)
 
-    drives = [work / name for name in ("d1", "d2", "d\x9b")]
-    for drive in drives:
-        drive.mkdir()
-    with Single(work, drives).running() as host:
-        shown = kofn("status", f"127.0.0.1:{host.admin_port}")
-        promised = init(work, "n1", work / "d{1..3}", "--pool", "2+1", "--dry-run")
+    # On a shared file system, other tests would change the free space between the two answers.
+    disk = work / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8g", "disk", disk], check=True)
+    try:
+        drives = [disk / name for name in ("d1", "d2", "d\x9b")]
+        for drive in drives:
+            drive.mkdir()
+        with Single(work, drives).running() as host:
+            shown = kofn("status", f"127.0.0.1:{host.admin_port}")
+            promised = init(work, "n1", disk / "d{1..3}", "--pool", "2+1", "--dry-run")
+    finally:
+        subprocess.run(["umount", disk])
     assert usable(r"%, ([\d.]+) (.)iB", promised) == pytest.approx(usable(r"([\d.]+) (.)iB usable", shown), rel=0.05)
     assert r"d\xc2\x9b" in shown and "\x9b" not in shown
 
