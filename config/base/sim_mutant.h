@@ -124,6 +124,8 @@ enum sim_mutant {
   MUTANT_SYNC_WITHOUT_FLOOR,     /* a drive that has synced has forgotten its promises */
   MUTANT_TRUST_WITHOUT_FLOOR,    /* a trusted drive has forgotten its promises */
   MUTANT_COPY_UNNOTICED,         /* a drive votes although a copy has served in its place */
+  MUTANT_COPY_FORGOTTEN,         /* a host forgets a copy when the original greets it */
+  MUTANT_LOSS_TELLS_SERIAL,      /* a drive tells its serial before it has recorded its loss */
   MUTANT_SWEEP_EMPTY_INDEX,      /* a drive that lost its index deletes its chunk files */
   MUTANT_NO_TRACE, /* a drive that has synced says that it has no trace of an older upload */
   MUTANT_UNDECIDED_IS_WHOLE,      /* the poll takes undecided rows for whole ones */

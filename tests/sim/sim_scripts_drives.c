@@ -87,8 +87,8 @@ static struct disk *swap_disk(struct sim_drive *d, struct disk *disk) {
 }
 
 /* 2+1: a copy of C votes for a row whose COMMIT is lost. The original has the higher serial, from
- * transactions that no host remembers. */
-static void copy_dies_before_commit(void) {
+ * transactions that no host remembers. Returns the original. */
+static struct disk *copy_votes(void) {
   struct sim_drive *d = drive(C);
   ask(OP_PUT, A);
   pass(1000);
@@ -102,11 +102,41 @@ static void copy_dies_before_commit(void) {
   fail(PEER_COMMIT, ALL);
   expect(ask(OP_PUT, A)->err == 0, "the copy does not vote");
   expect(d->serial.number < original_serial, "the copy's serial has passed the original's");
-  disk_free(swap_disk(d, original));
+  return original;
+}
+
+static void original_rejoins(void) {
   ask(OP_GET, C);
   ungate(2);
   pass(8000);
-  expect(drive_votes(d->drive), "the original does not rejoin");
+  expect(drive_votes(drive(C)->drive), "the original does not rejoin");
+}
+
+static void copy_dies_before_commit(void) {
+  disk_free(swap_disk(drive(C), copy_votes()));
+  original_rejoins();
+}
+
+/* The original tells the hosts its serial, and dies before it has recorded its loss. It sends a
+ * HELLO before it knows what the hosts remember, and a PONG afterwards. */
+static void original_dies(bool after_hello) {
+  struct sim_drive *d = drive(C);
+  struct disk *original = copy_votes();
+  const struct drive_serial known = d->serial;
+  if (after_hello) d->serial = (struct drive_serial){0};
+  disk_free(swap_disk(d, original));
+  const struct slice boots = after_hello ? drive_boots(d->drive) : SLICE_LIT("");
+  d->serial = drive_serial_to_remember(known, drive_serial_to_tell(d->drive), boots);
+  (void)swap_disk(d, d->disk);
+  original_rejoins();
+}
+
+static void original_dies_after_hello(void) {
+  original_dies(true);
+}
+
+static void original_dies_after_pong(void) {
+  original_dies(false);
 }
 
 /* C needs both others, and A fails every third page. */
@@ -514,6 +544,8 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(promise_of_former_life, "1+2", 60000),
     SCRIPT(promise_before_trust, "1+2", 60000),
     SCRIPT(copy_dies_before_commit, "2+1", 60000),
+    SCRIPT(original_dies_after_hello, "2+1", 60000),
+    SCRIPT(original_dies_after_pong, "2+1", 60000),
     SCRIPT(old_layout_reads, "1+2 of 4", 60000),
     SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),

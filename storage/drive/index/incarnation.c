@@ -6,7 +6,10 @@
  *
  * Two copies of a drive count through the same numbers, so the hosts also remember which boot made
  * that transaction. If the drive's own transaction of that number is from another boot, another
- * copy has served in its place, and the drive lacks that copy's votes. */
+ * copy has served in its place, and the drive lacks that copy's votes.
+ *
+ * A drive may crash before it has recorded a loss. Until then, its serial must not displace the one
+ * that proves the loss: see drive_serial_to_tell and drive_serial_to_remember. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
 #include "storage/protocol/wire/wire.h"
@@ -14,9 +17,10 @@
 #define SYS_INCARNATION "life"
 #define INCARNATION_BYTES 34
 #define SYS_BOOTS "boots" /* the boot counter, then each boot's first serial and nonce */
-#define BOOT_BYTES 16
 /* After a loss the transaction counter jumps by this, above any value that peers remember. */
 #define SERIAL_JUMP (1ull << 32)
+/* No drive gains this much in a crash loop, and the rest of a jump still counts as a jump. */
+#define SERIAL_OUT_OF_REACH (SERIAL_JUMP / 4)
 #define EPOCH_AFTER_LOSS_MIN (1u << 30)
 
 int incarnation_format_lost(struct store_txn *txn) {
@@ -53,28 +57,24 @@ int incarnation_load(struct drive *d, struct store_txn *txn) {
 static void boots_load(struct drive *d, struct slice stored) {
   struct byte_reader r = byte_reader_of(stored);
   if (get_u64(&r) + 1 != d->identity.boot_counter) return;
-  while (d->boot_count < DRIVE_BOOTS_MAX && byte_reader_left(&r) >= BOOT_BYTES) {
-    struct drive_serial *boot = &d->boots[d->boot_count++];
-    boot->number = get_u64(&r);
-    boot->boot_nonce = get_u64(&r);
-  }
+  const size_t len = MIN(byte_reader_left(&r), sizeof d->boots - d->boots_len);
+  if (len) memcpy(d->boots + d->boots_len, get_bytes(&r, len).data, len);
+  d->boots_len += len;
 }
 
 int incarnation_boot(struct drive *d) {
-  uint8_t value[8 + DRIVE_BOOTS_MAX * BOOT_BYTES], *end = value + 8;
+  uint8_t value[8 + sizeof d->boots];
   struct slice stored;
   int err = store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_BOOTS), &stored);
   if (err < 0 && err != ERR_NOT_FOUND) return err;
-  d->boots[0] = (struct drive_serial){d->batch.incarnation.serial + 1, d->identity.boot_nonce};
-  d->boot_count = 1;
+  store_be64(d->boots, d->batch.incarnation.serial + 1);
+  store_be64(d->boots + 8, d->identity.boot_nonce);
+  d->boots_len = DRIVE_BOOT_BYTES;
   if (err == 0) boots_load(d, stored);
   store_be64(value, d->identity.boot_counter);
-  for (unsigned i = 0; i < d->boot_count; i++, end += BOOT_BYTES) {
-    store_be64(end, d->boots[i].number);
-    store_be64(end + 8, d->boots[i].boot_nonce);
-  }
+  memcpy(value + 8, d->boots, d->boots_len);
   return store_put(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_BOOTS),
-                   slice_of(value, (size_t)(end - value)));
+                   slice_of(value, 8 + d->boots_len));
 }
 
 int incarnation_store(struct drive *d) {
@@ -143,16 +143,41 @@ bool drive_serial_jumped(uint64_t before, uint64_t now) {
   return now > before && now - before >= SERIAL_JUMP / 2;
 }
 
-/* A transaction from before a jump does not count, because the drive rejoins after the jump. */
+struct slice drive_boots(const struct drive *d) {
+  return slice_of(d->boots, d->boots_len);
+}
+
+/* Returns true if a drive with these boots, which has reached `serial`, did not make `heard`. A
+ * transaction from before a jump does not count, because the drive rejoins after the jump. */
+static bool made_by_copy(struct slice boots, uint64_t serial, struct drive_serial heard) {
+  if (!heard.boot_nonce || MUTANT(COPY_UNNOTICED)) return false;
+  if (drive_serial_jumped(heard.number, serial)) return false;
+  struct byte_reader r = byte_reader_of(boots);
+  while (byte_reader_left(&r) >= DRIVE_BOOT_BYTES) {
+    const uint64_t first = get_u64(&r);
+    const uint64_t nonce = get_u64(&r);
+    if (first <= heard.number) return nonce != heard.boot_nonce;
+  }
+  return false;
+}
+
+struct drive_serial drive_serial_to_tell(const struct drive *d) {
+  if (atomic_load(&d->lost_serial) && !MUTANT(LOSS_TELLS_SERIAL)) return (struct drive_serial){0};
+  return drive_serial_of(d);
+}
+
+/* Keeping the copy's number would not do, because a crash loop pushes it out of the boots. */
+struct drive_serial drive_serial_to_remember(struct drive_serial known, struct drive_serial told,
+                                             struct slice boots) {
+  if (told.number <= known.number) return known;
+  if (!made_by_copy(boots, told.number, known) || MUTANT(COPY_FORGOTTEN)) return told;
+  return (struct drive_serial){told.number + SERIAL_OUT_OF_REACH, known.boot_nonce};
+}
+
 static bool lacks_transaction(const struct drive *d, struct drive_serial heard) {
   const uint64_t boot_serial = atomic_load(&d->boot_serial);
   if (heard.boot_nonce == d->identity.boot_nonce) return false;
-  if (heard.number > boot_serial) return true;
-  if (!heard.boot_nonce || MUTANT(COPY_UNNOTICED)) return false;
-  if (drive_serial_jumped(heard.number, boot_serial)) return false;
-  for (unsigned i = 0; i < d->boot_count; i++)
-    if (d->boots[i].number <= heard.number) return d->boots[i].boot_nonce != heard.boot_nonce;
-  return false;
+  return heard.number > boot_serial || made_by_copy(drive_boots(d), boot_serial, heard);
 }
 
 bool drive_doubt(struct drive *d, struct drive_serial heard) {

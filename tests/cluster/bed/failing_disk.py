@@ -1,4 +1,4 @@
-"""failing_disk.py: a preloaded library that makes the syncs of one drive fail, or its cached reads hang."""
+"""failing_disk.py: a preloaded library that makes the syncs of one drive fail, or its writes or cached reads hang."""
 import os
 import subprocess
 
@@ -45,6 +45,7 @@ static int index_of(void *cursor) {
 }
 HANGS(int, mdb_cursor_get, index_of(at), (void *at, void *key, void *value, int step), (at, key, value, step))
 HANGS(ssize_t, preadv2, fd, (int fd, void *iov, int count, off_t at, int flags), (fd, iov, count, at, flags))
+HANGS(ssize_t, pwrite, fd, (int fd, const void *data, size_t len, off_t at), (fd, data, len, at))
 HANGS(ssize_t, splice, fd, (int fd, void *at, int to, void *to_at, size_t len, unsigned flags),
       (fd, at, to, to_at, len, flags))
 """

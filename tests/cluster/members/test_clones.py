@@ -3,6 +3,7 @@ import signal
 
 from cloning import STOPS, WORDS, copy_of, die_before_commit, problem, redirect, run_ahead, wait_reported, write_through
 from cluster import SWITCHES
+from failing_disk import build_preload
 from heal_bed import B, away, drives, logs, start, status, stored, whole
 from peer_tls_bed import set_encrypt
 from program import kofn
@@ -76,6 +77,30 @@ def test_copy_dies_in_first_write():
                 original.kill(signal.SIGTERM)
                 original.start()
                 eventually("its drive is open", lambda: problem(original))
+        store.check_without(c.hosts[0])
+
+
+def test_original_dies_before_recording_loss():
+    """The original greets the others with a higher serial than the copy's, and its disk takes no write after that."""
+    with stored(binary=SWITCHES) as (c, store):
+        *others, original = c.hosts
+        with copy_of(original) as clone:
+            run_ahead(store, original)
+            start(c, *others)
+            start(c, clone, env=STOPS)
+            c.wait_whole(clone)
+            die_before_commit(store, clone)
+        hangs = c.dir / "hangs"
+        with away(c, *others, sig=signal.SIGTERM):
+            original.start({"LD_PRELOAD": str(build_preload(c.dir)), "FAILING_DIRECTORY": str(original.drives[0]),
+                            "HANGING_pwrite": str(hangs), "ASAN_OPTIONS": "verify_asan_link_order=0"})
+            eventually("its drive is open", lambda: problem(original))
+            hangs.touch()
+        logs(original, "pwrite hangs")
+        for host in others:
+            eventually("it has greeted", lambda host=host: all(h["connected"] for h in status(host)["hosts"]))
+        original.kill()
+        start(c, original)
         store.check_without(c.hosts[0])
 
 

@@ -67,6 +67,27 @@ Test(hello, goes_there_and_back_and_refuses_every_cut) {
   free(back);
 }
 
+Test(hello, boots_are_optional_and_cut_to_fit) {
+  static const uint8_t boots[512] = {7};
+  static struct hello h, back;
+  uint8_t challenge[HELLO_CHALLENGE_BYTES] = {42};
+  h = sample();
+  h.run = 1;
+  for (unsigned i = 1; i < MAP_DRIVES_MAX; i++) h.drives[i].boots = slice_of(boots, sizeof boots);
+  for (; h.drive_count <= MAP_DRIVES_MAX; h.drive_count *= 2) {
+    struct byte_writer w = {.max = HELLO_BYTES_MAX};
+    hello_put(&w, &h, challenge);
+    cr_assert(!w.failed);
+    cr_assert_eq(hello_get(slice_of(w.data, w.len), &back, challenge), 0);
+    const struct slice last = back.drives[h.drive_count - 1].boots;
+    cr_assert_geq(last.len, h.drive_count <= 256 ? sizeof boots : 128);
+    cr_assert(last.data[0] == 7 && !back.drives[0].boots.len);
+    cr_assert_eq(hello_get(slice_of(w.data, w.len - 1), &back, challenge), 0);
+    cr_assert(back.run == 1 && !back.drives[1].boots.len);
+    byte_writer_free(&w);
+  }
+}
+
 Test(hello, flipped_bytes_never_read_beyond_the_end) {
   struct hello h = sample(), *back = calloc(1, sizeof *back);
   uint8_t challenge[HELLO_CHALLENGE_BYTES] = {42};
