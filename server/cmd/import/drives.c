@@ -152,11 +152,10 @@ int import_drives_check(struct import_run *r) {
 /* A migration in place leaves remnants where they are, until the operator removes them. */
 static void notice_report(void *arg, enum minio_notice_kind kind, const char *text) {
   struct import_run *r = arg;
-  static const char *const findings[] = {[MINIO_NOTICE_DAMAGE] = "note",
-                                         [MINIO_NOTICE_ORPHAN] = "note",
-                                         [MINIO_NOTICE_REMNANT] = "left",
-                                         [MINIO_NOTICE_SKIPPED] = "failed",
-                                         [MINIO_NOTICE_UNPROVEN] = "note"};
+  static const char *const findings[] = {
+      [MINIO_NOTICE_DAMAGE] = "note",   [MINIO_NOTICE_ORPHAN] = "note",
+      [MINIO_NOTICE_REMNANT] = "left",  [MINIO_NOTICE_SKIPPED] = "failed",
+      [MINIO_NOTICE_UNPROVEN] = "note", [MINIO_NOTICE_LOCK] = "left"};
   json_t *item = json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
                            catalog_words("%s", text));
   if (kind == MINIO_NOTICE_UNPROVEN) json_object_set_new(item, "unverified", json_true());

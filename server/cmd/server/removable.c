@@ -139,12 +139,17 @@ static bool path_is_marked(struct ledger *set, enum ledger_mark mark, const char
   return ledger_is_marked(set, mark, &entry);
 }
 
-static void key_keep(struct removal *r, const struct minio_key *key, const char *id,
-                     const char *why) {
+static void key_spare(struct removal *r, const struct minio_key *key, const char *id,
+                      const char *why) {
   struct sentence s = {""};
   sentence_add(&s, "kept: object %s%s%s: %s", key->path, id ? ", version " : "", id ? id : "", why);
   puts(s.text);
   path_mark(&r->this_run, LEDGER_KEPT, key->dir);
+}
+
+static void key_keep(struct removal *r, const struct minio_key *key, const char *id,
+                     const char *why) {
+  key_spare(r, key, id, why);
   r->kept_keys++;
   for (size_t i = 0; i < key->count; i++)
     r->keeps_misread |= key->versions[i].misnumbered && key->versions[i].k > 1;
@@ -176,6 +181,12 @@ static void key_judge(struct removal *r, struct ledger *migrated, const struct m
     return;
   }
   r->removable_keys++;
+  for (size_t i = 0; !was_released && !r->args->force && i < key->count; i++) {
+    if (!key->versions[i].missed_locks) continue;
+    key_spare(r, key, key->versions[i].id, "some drives have a stricter lock, which kofn may lack");
+    r->has_unmigrated_settings = true;
+    return;
+  }
   if (!key->in_doubt) key_release(r, key); /* Otherwise it counts as a leftover. */
 }
 

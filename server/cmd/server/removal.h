@@ -24,8 +24,8 @@ struct removal {
   struct ledger this_run; /* what the comparison has found, and the keys that stay */
   json_t *judged;         /* the set of the buckets of which every key has been seen */
   uint64_t removable_keys, kept_keys;
-  bool has_unmigrated_settings;
-  bool keeps_misread; /* A kept key has a version that release 0.4.0 may have misread. */
+  bool has_unmigrated_settings; /* or users, or locks of verified versions */
+  bool keeps_misread;           /* A kept key has a version that release 0.4.0 may have misread. */
 };
 
 /* Compares, fills the sets, and prints what stays. Returns an exit status, after a message. */

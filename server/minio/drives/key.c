@@ -1,6 +1,9 @@
 /* key.c: see key.h. */
 #include "server/minio/drives/key.h"
 
+#include <time.h>
+
+#include "config/util/format.h"
 #include "server/minio/drives/format/msgpack.h"
 #include "server/minio/drives/format/vote.h"
 
@@ -136,12 +139,34 @@ static void remnant_note(struct set_load *l, const struct minio_vote *vote) {
                id, l->key->path);
 }
 
-static void dispute_note(struct set_load *l, const struct minio_vote *vote, const char *id) {
+static void missed_lock_note(struct set_load *l, const char *id, const char *lock,
+                             const char *date) {
+  minio_notice(l->volume, MINIO_NOTICE_LOCK,
+               "the %s%s of version %s of %s is left out: MinIO may have acknowledged it, but goes "
+               "by the first drive, which lacks it. Set it again if it should apply",
+               lock, date, id, l->key->path);
+}
+
+static void dispute_note(struct set_load *l, const struct minio_vote *vote,
+                         struct minio_version *v) {
+  const struct minio_protection *retention = &vote->missed_retention;
+  if (vote->missed_hold.until_ms) {
+    v->missed_locks |= FACTS_HOLD;
+    missed_lock_note(l, v->id, "legal hold", "");
+  }
+  if (retention->until_ms > (uint64_t)time(NULL) * 1000) {
+    v->missed_locks |= FACTS_RETENTION;
+    missed_lock_note(
+        l, v->id,
+        retention->is_compliance ? "COMPLIANCE retention until " : "GOVERNANCE retention until ",
+        time_iso_ms(retention->until_ms).text);
+  }
+  if (v->missed_locks || !vote->metadata_is_disputed) return;
   l->key->in_doubt |= vote->lock_is_disputed;
   minio_notice(l->volume, vote->lock_is_disputed ? MINIO_NOTICE_REMNANT : MINIO_NOTICE_DAMAGE,
                "the drives disagree on the %s of version %s of %s; as in MinIO, the first drive "
                "that has the version decides",
-               vote->lock_is_disputed ? "lock" : "tags or metadata", id, l->key->path);
+               vote->lock_is_disputed ? "lock" : "tags or metadata", v->id, l->key->path);
 }
 
 static void vote_take(void *arg, const struct minio_vote *vote) {
@@ -162,7 +187,7 @@ static void vote_take(void *arg, const struct minio_vote *vote) {
                  "MinIO has forgotten that it compressed version %s of %s; like MinIO, kofn serves "
                  "the compressed bytes, which any decoder of S2 restores",
                  v.id, l->key->path);
-  if (vote->verdict == MINIO_AGREED && vote->metadata_is_disputed) dispute_note(l, vote, v.id);
+  if (vote->verdict == MINIO_AGREED) dispute_note(l, vote, &v);
   v.set = l->set;
   v.shard_count = vote->shard_count;
   v.shards = xmemdup(vote->shards, vote->shard_count * sizeof *v.shards);

@@ -18,6 +18,7 @@ enum minio_notice_kind {
   MINIO_NOTICE_REMNANT,  /* Most drives lack this version or bucket. It was deleted, or is lost. */
   MINIO_NOTICE_SKIPPED,  /* Keys may be missing from the walk. */
   MINIO_NOTICE_UNPROVEN, /* A version was read, but nothing confirms its bytes. */
+  MINIO_NOTICE_LOCK,     /* A version is read without a lock that may have been acknowledged. */
   MINIO_NOTICE_KINDS
 };
 

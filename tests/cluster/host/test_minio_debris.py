@@ -1,13 +1,14 @@
 """What kills and offline drives leave on MinIO's volume is a note, unless it may hide acknowledged data."""
 import hashlib
 import os
+import re
 import shutil
 
 import pytest
 
 import real_minio
 from minio_history import offline
-from minio_swap import FOUR, Swapped, contents, fill_box
+from minio_swap import FOUR, Swapped, accepting, contents, fill_box
 from minio_volume import COMPRESSION, MIB, VERSIONING, noise, prose, put, put_parts, s3
 from real_minio import PORT
 from sign import quote
@@ -81,6 +82,52 @@ def test_unfinished_writes_and_deletions(work):
         assert b">ON<" in s3(PORT, "GET", "/locked/key", HOLD)[1]
         for key in ("half", "emptied", "torn"):
             assert real_minio.request(PORT, real_minio.ROOT, "GET", f"/box/{key}")[0] >= 404
+
+
+def test_asks_about_a_lock_that_the_first_drive_has_missed(work):
+    def retention(mode, year):
+        return {"retention": ""}, (f"<Retention><Mode>{mode}</Mode><RetainUntilDate>{year}-01-01T00:00:00Z"
+                                   "</RetainUntilDate></Retention>").encode()
+
+    def lock(key, change):
+        s3(PORT, "PUT", f"/locked/{key}", *change, {"x-amz-bypass-governance-retention": "true"})
+
+    def named(said):
+        return dict(found[::-1] for found in re.findall(r"left: .*?: the (.*) of version .*?/(\S+) is left", said))
+
+    on, off = ((HOLD, b"<LegalHold><Status>%s</Status></LegalHold>" % status) for status in (b"ON", b"OFF"))
+    short, long = retention("GOVERNANCE", 2070), retention("GOVERNANCE", 2080)
+    # Each key has a lock, a change of it, and the drives that miss the change.
+    keys = {"held": (short, on, [1]), "longer": (short, long, [1]), "healed": (off, on, [1, 2]),
+            "harder": (short, retention("COMPLIANCE", 2070), [1]), "hardly-lifted": (on, off, [2, 3, 4]),
+            "begun": (off, on, [1, 2, 3]), "lifted": (on, off, [4]), "half-lifted": (on, off, [3, 4]),
+            "half-shortened": (long, short, [3, 4]), "still-held": (on, off, [1])}
+    missed = dict.fromkeys(("held", "healed", "hardly-lifted"), "legal hold") | {
+        "longer": "GOVERNANCE retention until 2080-01-01T00:00:00.000Z",
+        "harder": "COMPLIANCE retention until 2070-01-01T00:00:00.000Z"}
+    host = Swapped(work, FOUR)
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        for key, (first, _, _) in keys.items():
+            put(f"/locked/{key}", b"1")
+            lock(key, first)
+        for drive in work.glob("data?"):
+            shutil.copytree(drive / "locked", work / "saved" / drive.name / "locked")
+        for key, (_, change, _) in keys.items():
+            lock(key, change)
+    for key, (_, _, drives) in keys.items():
+        undo(work, f"locked/{key}", *drives)
+    assert named(host.run("minio", "check", work / FOUR, ends=1)) == missed
+    said = host.refusal()
+    assert named(said) == missed and "would not migrate" in said
+    with host.serving(**accepting(said)):
+        assert contents("locked") == dict.fromkeys(keys, b"1")
+        assert named(host.run("import", "--objects-only", "--from-drives", work / FOUR, ends=1)) == missed
+        kept = re.findall("kept: object locked/(.*?),.*stricter lock", host.run("minio", "remove", ends=1))
+        assert set(kept) == set(missed) <= set(os.listdir(work / "data3/locked"))
+        assert not (work / "data3/locked/lifted").exists()
+        host.run("minio", "remove", "--force")
+        assert not list(work.glob("data?/locked"))
 
 
 def test_lock_in_a_bucket_without_object_lock(work):

@@ -34,7 +34,8 @@ struct minio_version {
   /* A copy onto itself has dropped the mark of compression. MinIO serves the compressed bytes, with
    * the ETag and the checksum of the plain ones. */
   bool stays_compressed;
-  bool misnumbered; /* Release 0.4.0 went by EcIndex, and so may have decoded it wrongly. */
+  bool misnumbered;      /* Release 0.4.0 went by EcIndex, and so may have decoded it wrongly. */
+  unsigned missed_locks; /* FACTS_HOLD and FACTS_RETENTION, if other drives have stricter ones */
   uint8_t key[MINIO_KEY_LEN];
   struct minio_seek_point last_seek;
 };

@@ -4,7 +4,9 @@
 #include "codec/sum/key_hash.h"
 #include "config/base/alloc.h"
 #include "config/base/invariant.h"
+#include "server/copy/format/facts.h"
 #include "server/http/token.h"
+#include "server/xml/read.h"
 
 struct ballot {
   const struct minio_record *record;
@@ -15,7 +17,7 @@ struct ballot {
 /* The ballots for one id, at most one of each drive and in the order of the drives. */
 struct poll {
   struct ballot ballots[MINIO_SHARDS_MAX];
-  unsigned count, half, unknown;
+  unsigned count, width, half, unknown;
 };
 
 /* The code of an empty object says nothing about it, and may differ between sound drives. */
@@ -58,14 +60,58 @@ static int ballot_cmp(const void *a, const void *b) {
   return (int)x->record->position - (int)y->record->position;
 }
 
+static uint64_t attr_time_ms(const struct minio_record *r, const char *name) {
+  const struct slice text = minio_attr(r, name);
+  uint64_t ms;
+  return text.len && xml_timestamp_exact(text, &ms) == 0 ? ms : 0;
+}
+
+static struct minio_protection hold_of(const struct minio_record *r) {
+  return (struct minio_protection){
+      http_slice_is(minio_attr(r, FACT_HOLD), "on") ? UINT64_MAX : 0, false,
+      attr_time_ms(r, MINIO_INTERNAL "objectlock-legalhold-timestamp")};
+}
+
+static struct minio_protection retention_of(const struct minio_record *r) {
+  return (struct minio_protection){
+      attr_time_ms(r, FACT_LOCK_UNTIL), http_slice_is(minio_attr(r, FACT_LOCK_MODE), "compliance"),
+      attr_time_ms(r, MINIO_INTERNAL "objectlock-retention-timestamp")};
+}
+
+/* Returns the longest protection that is stricter than that of `first` and may be in force.
+ *
+ * MinIO acknowledges a change once more than half of the set has it. So if most drives have the
+ * version without the protection, it was never acknowledged or has been lifted. Half of them are
+ * no proof, because MinIO may have healed one from the first. The later change wins then. */
+static struct minio_protection protection_missed(
+    const struct minio_record *first, const struct minio_record *const agreeing[], unsigned count,
+    unsigned width, struct minio_protection (*protection_of)(const struct minio_record *)) {
+  const struct minio_protection taken = protection_of(first), none = {0};
+  struct minio_protection longest = none;
+  uint64_t set_ms = 0, lifted_ms = 0;
+  unsigned stricter = 0;
+  for (unsigned i = 0; i < count; i++) {
+    const struct minio_protection other = protection_of(agreeing[i]);
+    if (other.until_ms > taken.until_ms || (other.is_compliance && !taken.is_compliance)) {
+      stricter++;
+      set_ms = MAX(set_ms, other.changed_ms);
+      if (other.until_ms > longest.until_ms) longest = other;
+    } else {
+      lifted_ms = MAX(lifted_ms, other.changed_ms);
+    }
+  }
+  if (2 * stricter > width) return longest;
+  return 2 * (count - stricter) > width || lifted_ms > set_ms ? none : longest;
+}
+
 /* Counts the drives that have the contents of `first`, with its time unless `any_time` is set. */
 static struct minio_vote tally(const struct poll *p, const struct ballot *first, bool any_time) {
-  const struct minio_record *r = first->record;
+  const struct minio_record *r = first->record, *agreeing[MINIO_SHARDS_MAX];
   struct minio_vote vote = {MINIO_REMNANT, r};
   unsigned other_metadata = 0, other_lock = 0;
   for (const struct ballot *b = p->ballots; b < p->ballots + p->count; b++) {
     if (b->content != first->content || (!any_time && b->record->time_ns != r->time_ns)) continue;
-    vote.agreeing++;
+    agreeing[vote.agreeing++] = b->record;
     other_metadata += b->metadata != first->metadata;
     other_lock += b->lock != first->lock;
     if (b->record->shard.is_gone) continue;
@@ -73,6 +119,10 @@ static struct minio_vote tally(const struct poll *p, const struct ballot *first,
   }
   vote.metadata_is_disputed = 2 * other_metadata >= vote.agreeing;
   vote.lock_is_disputed = 2 * other_lock >= vote.agreeing;
+  if (other_lock) {
+    vote.missed_hold = protection_missed(r, agreeing, vote.agreeing, p->width, hold_of);
+    vote.missed_retention = protection_missed(r, agreeing, vote.agreeing, p->width, retention_of);
+  }
   if (vote.agreeing >= p->half && (!minio_record_has_shards(r) || vote.shard_count >= r->k))
     vote.verdict = MINIO_AGREED;
   else if (p->unknown && vote.agreeing + p->unknown >= p->half)
@@ -127,7 +177,7 @@ void minio_vote(const struct minio_records drives[], unsigned width, unsigned un
     for (size_t i = 0; i < drives[d].count; i++) all[filled++] = ballot_of(&drives[d].items[i], d);
   qsort(all, filled, sizeof *all, ballot_cmp);
   for (size_t at = 0; at < filled;) {
-    struct poll p = {{all[at]}, 1, width - width / 2, unknown};
+    struct poll p = {{all[at]}, 1, width, width - width / 2, unknown};
     INVARIANT(p.ballots[0].record);
     const struct id128 *id = &all[at].record->id;
     while (++at < filled && memcmp(&all[at].record->id, id, sizeof *id) == 0)

@@ -8,6 +8,13 @@
 
 #include "server/minio/drives/format/record.h"
 
+/* A retention, or a legal hold, which lasts until UINT64_MAX. All zero is no protection. */
+struct minio_protection {
+  uint64_t until_ms;
+  bool is_compliance;
+  uint64_t changed_ms; /* when a client last set or lifted it; 0: it came with the version */
+};
+
 struct minio_vote {
   enum {
     MINIO_AGREED,
@@ -20,6 +27,8 @@ struct minio_vote {
   unsigned shard_count;
   /* At least half of the drives that agree have other metadata, or another lock, than `record`. */
   bool metadata_is_disputed, lock_is_disputed;
+  /* What other drives have beyond the lock of `record`, if MinIO may have acknowledged it. */
+  struct minio_protection missed_hold, missed_retention;
 };
 
 /* Calls `each` once for every id, and before that for an unfinished overwrite of it. Of the set's
