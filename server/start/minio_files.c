@@ -259,7 +259,7 @@ int minio_files_remove_objects(const char *volume, struct minio_removal *r) {
     const bool is_dir = S_ISDIR(t.st.st_mode), had_failed = t.err < 0;
     if (!is_dir && !is_minios_file(&t, fs_mode))
       r->foreign++;
-    else if (is_dir || r->goes(r, volume, t.path, time_ns_of(t.st.st_ctim)))
+    else if (is_dir ? r->dir_goes(r, t.path) : r->goes(r, volume, t.path, time_ns_of(t.st.st_ctim)))
       entry_remove(&t);
     if (t.err < 0 && !had_failed) r->failed = path_in(volume, t.path);
   }

@@ -48,6 +48,7 @@ struct minio_removal {
   const json_t *buckets;
   bool (*goes)(struct minio_removal *r, const char *volume, const char *path,
                json_int_t changed_ns);
+  bool (*dir_goes)(struct minio_removal *r, const char *path); /* if it is empty */
   struct path failed; /* the first that could not be removed, or else the volume */
   uint64_t foreign;   /* counts the files that are not MinIO's */
 };

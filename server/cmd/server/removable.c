@@ -166,10 +166,19 @@ static void key_release(struct removal *r, const struct minio_key *key) {
   path_mark(&r->removable, LEDGER_REMOVABLE, key->dir);
 }
 
-/* In FS mode no key is ever half removed, and any program may put a new file under an old name. */
+/* A directory that the removal or the operator empties must not pass for a new object later. */
+static void parents_release(struct removal *r, const struct minio_key *key) {
+  char path[PATH_MAX];
+  for (const char *slash = strchr(key->dir, '/'); slash && slash[1]; slash = strchr(slash + 1, '/'))
+    path_mark(&r->removable, LEDGER_REMOVABLE,
+              minio_path(path, "%.*s/", (int)(slash - key->dir), key->dir));
+}
+
+/* In FS mode no file is ever half removed, and any program may put a new file under an old name. */
 static void key_judge(struct removal *r, struct ledger *migrated, const struct minio_key *key) {
-  const bool was_released =
-      !r->reader->fs_mode && path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir);
+  const bool is_file = r->reader->fs_mode && key->dir[strlen(key->dir) - 1] != '/';
+  const bool was_released = !is_file && path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir);
+  if (r->reader->fs_mode) parents_release(r, key);
   for (size_t i = 0; !was_released && i < key->count; i++) {
     const char *objection = version_objection(r, migrated, key, &key->versions[i]);
     if (!objection) continue;

@@ -172,6 +172,17 @@ static bool file_goes(struct minio_removal *files, const char *volume, const cha
   return false;
 }
 
+/* In FS mode an empty directory inside a bucket is an object. */
+static bool dir_goes(struct minio_removal *files, const char *path) {
+  const struct sweep *s = container_of(files, struct sweep, files);
+  struct removal *r = s->removal;
+  char room[PATH_MAX];
+  if (!s->fs_mode || !strchr(path, '/')) return true;
+  const struct slice key = slice_str(minio_path(room, "%s/", path));
+  return set_has(&r->removable, LEDGER_REMOVABLE, key) &&
+         !set_has(&r->this_run, LEDGER_KEPT, key) && sets_error(r) == 0;
+}
+
 static int removal_failed(const char *volume, int err) {
   fflush(stdout);
   advice_print(HELP, "kofn minio: %s: %s; `kofn minio remove` resumes from here", volume,
@@ -231,7 +242,7 @@ static void result_print(const struct removal *r, const struct sweep *s, json_in
 
 static int removal_run(struct removal *r, bool *ret_ended) {
   const json_int_t before = r->record.minio_disk_bytes;
-  struct sweep s = {{r->on_disk, file_goes}, r};
+  struct sweep s = {{r->on_disk, file_goes, dir_goes}, r};
   char route[80];
   bool keeps = false;
   json_object_update(r->on_disk, r->record.buckets);

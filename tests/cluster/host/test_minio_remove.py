@@ -96,6 +96,24 @@ def test_a_new_file_under_a_removed_name_stays(work):
         assert (volume / "box/daily").read_bytes() == b"tuesday"
 
 
+def test_an_empty_directory_that_was_never_migrated_stays(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    host = Swapped(work)
+    volume = minio_files.write(work / "data", {
+        ".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/deep/emptied/file": b"1"})
+    (volume / "box/migrated").mkdir()
+    with host.serving():
+        (volume / "box/new/empty").mkdir(parents=True)
+        remove_killed_at(host, "unlinkat", 1, "-P", volume / "box/deep")
+        assert os.listdir(volume / "box/deep/emptied") == []
+        said = host.run("minio", "remove", "--force", ends=1)
+        assert os.listdir(volume / "box") == ["new"] and said.count("kept:") == 1
+        assert "box/new/empty/, version null: it was never migrated" in said
+        (volume / "box/new/empty").rmdir()
+        host.run("minio", "remove")
+        assert not (volume / "box").exists()
+
+
 def test_a_resumed_removal_compares_again(work):
     host = Swapped(work, FOUR)
     with host.minio():
