@@ -367,7 +367,7 @@ static _waits_ enum outcome object_check(struct transfer *t) {
   outcome = metadata_compare(t);
   if (!outcome && exact) outcome = parts_compare(t);
   if (!outcome && copy_lacks_checksum(t)) outcome = missing_checksum_check(t);
-  if (t->copy->mode != COPY_COMPARE_BYTES) return outcome;
+  if (t->copy->mode != COPY_COMPARE_BYTES && !t->source.may_be_misread) return outcome;
   /* A harmless difference, such as a new tag, must not hide that the copy's bytes are lost. */
   const bool same_etag = exact && slice_eq(fact(&t->source, "etag"), fact(&t->target, "etag"));
   if (outcome && !(outcome == OUTCOME_DIFFERS && same_etag)) return outcome;

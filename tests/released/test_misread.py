@@ -194,11 +194,13 @@ def check_command(work):
         import_drives(c, work, work / FOUR, ends=1)
         s3(c.hosts[0].s3_port, "PUT", tagged, {"tagging": ""}, TAGS)
         c.binary = release.TODAY  # for the commands
-        said = import_drives(c, work, work / FOUR, "--verify=bytes", ends=1)
-        assert said.count("the two differ in their bytes") == 2 and "--repair" in said
+        for verify in ("--verify=bytes", "--verify"):
+            said = import_drives(c, work, work / FOUR, verify, ends=1)
+            assert said.count("the two differ in their bytes") == 2 and "--repair" in said
         assert "replaced 2, added 0, not repaired 1" in import_drives(
             c, work, work / FOUR, "--repair", XDG_STATE_HOME=work / "lost")
         assert "replaced 0, added 1, not repaired 0" in import_drives(c, work, work / FOUR, "--repair")
+        assert "their bytes" not in import_drives(c, work, work / FOUR, "--verify", ends=1)
         assert "a client has changed the tags" in import_drives(c, work, work / FOUR, ends=1)
         assert all(s3(c.hosts[0].s3_port, "GET", path)[1] == noise(300_000) for path in (wrong, left, tagged))
 

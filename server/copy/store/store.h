@@ -93,6 +93,7 @@ struct copy_object {
   /* If the copy sets the first, a source that `confirms` checks the bytes by other means, and sets
    * the second, here or in the ring, where it has none. */
   bool doubts_etag, unproven;
+  bool may_be_misread; /* A copy may have wrong bytes although all else is equal. */
 };
 /* Frees what has been read. */
 void copy_object_clear(struct copy_object *o);
