@@ -10,7 +10,7 @@
 
 #include "config/base/alloc.h"
 
-#define LATER_FORM "{s:b, s:b, s:b, s:I, s:O*, s:O*}"
+#define LATER_FORM "{s:b, s:b, s:b, s:I, s:O*, s:O*, s:b}"
 #define RECORD_FORM "{s:I, s:I, s:b, s:b, s:s, s:I, s:I, s:I, s:I, s:o, s:o, s:o}"
 #define SCRATCH_FILE "kofn.new"
 #define LOCK_TRIES 50 /* The children of a killed move take a moment to end. */
@@ -75,6 +75,9 @@ static void record_take_if_newer(const char *volume, struct move_record *newest)
   json_incref(r.fingerprints);
   json_incref(r.buckets);
   r.needs_recheck = !json_is_false(json_object_get(doc, "needs_recheck"));
+  r.inherits_consent = json_object_get(doc, "needs_recheck")
+                           ? json_is_true(json_object_get(doc, "inherits_consent"))
+                           : served && concluded && !code[0];
   r.state_is_lost = json_is_true(json_object_get(doc, "state_is_lost"));
   r.is_retired = json_is_true(json_object_get(doc, "is_retired"));
   r.served_ns = json_integer_value(json_object_get(doc, "served_ns"));
@@ -100,9 +103,10 @@ int move_record_store(const struct dirs *volumes, struct move_record *r) {
                                "bytes", r->bytes, "stamps", json_incref(r->stamps), "fingerprints",
                                json_incref(r->fingerprints), "buckets", json_incref(r->buckets));
   json_object_update_new(
-      doc, json_pack(LATER_FORM, "needs_recheck", r->needs_recheck, "state_is_lost",
-                     r->state_is_lost, "is_retired", r->is_retired, "served_ns", r->served_ns,
-                     "state", r->state, "refusal", r->refusal));
+      doc,
+      json_pack(LATER_FORM, "needs_recheck", r->needs_recheck, "state_is_lost", r->state_is_lost,
+                "is_retired", r->is_retired, "served_ns", r->served_ns, "state", r->state,
+                "refusal", r->refusal, "inherits_consent", r->inherits_consent));
   int result = -ENOENT;
   for (unsigned i = 0; i < volumes->count; i++) {
     const int err = json_file_replace(path_in(volumes->paths[i], VOLUME_BESIDE_MINIO).text,

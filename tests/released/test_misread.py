@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 import release
 from heal_bed import away
 from minio_shards import OPAQUE, misnumbered
-from minio_swap import FOUR, PATIENCE_S, Swapped, accepting
+from minio_swap import FOUR, PATIENCE_S, Swapped, accepting, damage
 from minio_volume import VERSIONING, import_drives, noise, put, s3, version
 from real_minio import PORT, ROOT
 from scratch import scratch
@@ -184,6 +184,30 @@ def check_no_false_success(work):
             assert ("First restart" in host.run("minio", "remove", ends=removal_ends)) == (postponed == "on")
 
 
+def check_leftover_variables(work):
+    """The release has asked about the remnant and the damage, and has taken the hold from most drives."""
+    host, hold = Swapped(work, FOUR, KOFN_MOVE_AGAIN="on"), {"legal-hold": ""}
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        for name in ("damaged", "remnant", "held"):
+            put(f"/locked/{name}", noise(300_000))
+        stale = (work / "data1/locked/held/xl.meta").read_bytes()
+        s3(PORT, "PUT", "/locked/held", hold, b"<LegalHold><Status>ON</Status></LegalHold>")
+    (work / "data1/locked/held/xl.meta").write_bytes(stale)
+    for n in (1, 2, 3):
+        shutil.rmtree(work / f"data{n}/locked/remnant")
+        damage(next(work.glob(f"data{n}/locked/damaged/*/part.1")))
+    host.binary = release.BINARY
+    host.env |= accepting(host.refusal())
+    for host.binary in (release.BINARY, release.TODAY, release.TODAY):
+        with host.serving():
+            assert "locked/damaged" in host.log_text()
+            assert b">ON<" in s3(PORT, "GET", "/locked/held", hold)[1]
+    for path in work.glob("data?/locked/held"):
+        shutil.rmtree(path)
+    assert "KOFN_MOVE_ACCEPT=" in host.refusal()
+
+
 def check_command(work):
     wrong, left, tagged = key("box/wrong"), key("box/left"), key("box/tagged")
     with Swapped(work, FOUR).minio():
@@ -232,7 +256,7 @@ def check_offline_host(work):
 
 def main():
     if sys.argv[1:] == ["inside"]:
-        for check in (check_offline_host, check_command, check_start, check_no_false_success):
+        for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables):
             with scratch() as work:
                 check(work)
         return 0

@@ -107,6 +107,7 @@ void findings_code(const struct attempt *a, char ret_code[MOVE_CODE_LEN + 1]) {
            (unsigned)((a->fingerprint + f->early_hash) & 0xfffffff),
            (unsigned)(f->hash & 0xffffff));
   if (f->count == f->early_count) ret_code[f->count ? 1 + EARLY_DIGITS : 0] = 0;
+  if (a->record.inherits_consent) ret_code[0] = 0;
 }
 
 static const char *given_digits(void) {
@@ -125,14 +126,15 @@ bool code_permits_copy(const char *code) {
 bool findings_permit_copy(const struct attempt *a) {
   char code[MOVE_CODE_LEN + 1];
   findings_code(a, code);
-  return a->shared->findings.early_count == 0 || code_permits_copy(code);
+  return a->shared->findings.early_count == 0 || !code[0] || code_permits_copy(code);
 }
 
 /* Files that are missing although MinIO has not run were lost or removed by hand. */
 bool findings_offer_deletion(const struct attempt *a) {
   const struct dirs *volumes = a->move->volumes;
   const struct move_record *r = &a->record;
-  if (!a->shared->findings.has_deletions || !r->served || r->is_retired) return false;
+  if (!a->shared->findings.has_deletions || !r->served || r->is_retired || r->inherits_consent)
+    return false;
   for (unsigned i = 0; i < volumes->count; i++)
     if (minio_has_run_since(volumes->paths[i], r->served_ns)) return true;
   return false;

@@ -33,7 +33,7 @@ static void record_load(struct attempt *a) {
   move_record_free(r);
   move_record_load(a->move->volumes, r);
   if (!has_been_formatted(a->move->config)) {
-    r->served = r->concluded = r->needs_recheck = r->state_is_lost = false;
+    r->served = r->concluded = r->needs_recheck = r->state_is_lost = r->inherits_consent = false;
     json_object_clear(r->buckets);
     json_decref(TAKE(r->state));
   } else if (r->serial == 0) {
@@ -96,7 +96,7 @@ void volumes_survey(struct attempt *a) {
     log_warn("move",
              "MinIO's files have changed since the migration. kofn adds what is new there, and "
              "keeps all that its own clients have written or deleted");
-  r->concluded = false;
+  r->concluded = r->inherits_consent = false;
   json_decref(r->fingerprints);
   r->fingerprints = json_incref(now);
 }
@@ -223,6 +223,8 @@ static int attempt_run(struct attempt *a) {
   }
   if (r->code[0])
     log_warn("move", "serving in spite of the items that were listed, as " MOVE_ACCEPT " says");
+  else if (r->inherits_consent && a->shared->findings.count)
+    log_warn("move", "serving in spite of the items that were listed, as release 0.4.0 did");
   return record_serving(a);
 }
 
