@@ -201,8 +201,8 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
       ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
        copy_is_in_clear(t)))
     return send_version(t);
-  for (unsigned left = differing_groups(t, send_groups(t) & FACTS_AMENDABLE); left;
-       left &= left - 1) {
+  const unsigned groups = send_groups(t) & FACTS_AMENDABLE & ~t->source.outdated;
+  for (unsigned left = differing_groups(t, groups); left; left &= left - 1) {
     REQUEST call = request_for(&t->target);
     const unsigned group = left & -left;
     send_mark_import(t, &call);

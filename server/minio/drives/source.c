@@ -288,6 +288,7 @@ static _waits_ enum outcome source_describe(struct copy_object *o, unsigned flag
   if (outcome) return outcome;
   facts_put(written(&v->facts), groups_wanted(s, key, v), &o->facts);
   o->may_be_misread = v->misnumbered && !minio_version_proves_itself(v);
+  o->outdated = v->missed_locks;
   o->stale_etag = v->stays_compressed;
   o->foreign_etag = v->shard_count || v->encrypted; /* Nothing else confirms a plain file. */
   if (!(flags & DESCRIBE_BYTES) || o->size > PREFETCH_BYTES_MAX) return OUTCOME_OK;
