@@ -532,6 +532,18 @@ Test(policy, a_boot_counter_that_goes_back_is_refused_also_after_a_restart) {
 
 /* A snapshot of the boot before, restored with the host's own memory of it, counts the lost boot
  * once more: only the nonce tells them apart. Found by the simulator. */
+Test(policy, a_snapshot_does_not_displace_the_right_disk_at_level_1) {
+  struct policy_bed p;
+  policy_bed_open(&p);
+  believes(&p, 2, p.hello);
+  const uint64_t right = p.hello->drives[0].serial;
+  p.hello->drives[0].usable = false;
+  p.hello->drives[0].serial += 1ull << 32; /* It has recorded its loss. */
+  p.policy->pong(p.policy, p.hello);
+  cr_assert_eq(serials_get(&p.n.cluster->serials, 4).number, right);
+  policy_bed_close(&p);
+}
+
 Test(policy, the_same_boot_twice_is_refused_also_after_a_restart) {
   struct policy_bed p;
   struct drive_error e = {""};
