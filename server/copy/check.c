@@ -191,6 +191,15 @@ static enum outcome amendment_refusal(struct transfer *t, unsigned group,
                  facts_group_words(group), call->words);
 }
 
+/* A lock that may be outdated must not weaken the copy's, but it is better than a weaker one. */
+static unsigned amendable_groups(const struct transfer *t) {
+  unsigned kept = t->source.outdated;
+  if (retained_until_ms(&t->source) >= retained_until_ms(&t->target) &&
+      (check_is_under_compliance(&t->source) || !check_is_under_compliance(&t->target)))
+    kept &= ~(unsigned)FACTS_RETENTION;
+  return send_groups(t) & FACTS_AMENDABLE & ~kept;
+}
+
 static _waits_ enum outcome copy_amend(struct transfer *t) {
   bool amended = false;
   if (copy_lacks_checksum(t))
@@ -201,8 +210,7 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
       ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
        copy_is_in_clear(t)))
     return send_version(t);
-  const unsigned groups = send_groups(t) & FACTS_AMENDABLE & ~t->source.outdated;
-  for (unsigned left = differing_groups(t, groups); left; left &= left - 1) {
+  for (unsigned left = differing_groups(t, amendable_groups(t)); left; left &= left - 1) {
     REQUEST call = request_for(&t->target);
     const unsigned group = left & -left;
     send_mark_import(t, &call);

@@ -224,7 +224,7 @@ static int attempt_run(struct attempt *a) {
   if (r->code[0])
     log_warn("move", "serving in spite of the items that were listed, as " MOVE_ACCEPT " says");
   else if (r->inherits_consent && a->shared->findings.count)
-    log_warn("move", "serving in spite of the items that were listed, as release 0.4.0 did");
+    log_warn("move", "serving in spite of the listed items, since 0.4.0 has served this volume");
   return record_serving(a);
 }
 

@@ -90,7 +90,7 @@ struct copy_object {
   bool foreign_etag; /* Another store may have made its ETag, which need not be an MD5. */
   bool stale_etag;   /* The source knows that its ETag is that of other bytes. */
   unsigned unread;   /* the groups of facts that the source has denied */
-  unsigned outdated; /* those that may be older than a copy's, and so never amend it */
+  unsigned outdated; /* those that may be older than a copy's, and so never weaken it */
   /* If the copy sets the first, a source that `confirms` checks the bytes by other means, and sets
    * the second, here or in the ring, where it has none. */
   bool doubts_etag, unproven;

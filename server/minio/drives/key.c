@@ -143,7 +143,7 @@ static void missed_lock_note(struct set_load *l, const char *id, const char *loc
                              const char *date) {
   minio_notice(l->volume, MINIO_NOTICE_LOCK,
                "the %s%s of version %s of %s is left out: MinIO may have acknowledged it, but goes "
-               "by the first drive, which lacks it. Set it again if it should apply",
+               "by the first drive, which lacks it. Set it again if kofn lacks it and needs it",
                lock, date, id, l->key->path);
 }
 

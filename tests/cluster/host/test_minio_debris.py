@@ -84,14 +84,32 @@ def test_unfinished_writes_and_deletions(work):
             assert real_minio.request(PORT, real_minio.ROOT, "GET", f"/box/{key}")[0] >= 404
 
 
+def retention(mode, year):
+    return {"retention": ""}, (f"<Retention><Mode>{mode}</Mode><RetainUntilDate>{year}-01-01T00:00:00Z"
+                               "</RetainUntilDate></Retention>").encode()
+
+
+def lock(key, change):
+    s3(PORT, "PUT", f"/locked/{key}", *change, {"x-amz-bypass-governance-retention": "true"})
+
+
+def test_a_repeated_migration_adds_the_retention_of_the_first_drive(work):
+    host = Swapped(work, FOUR)
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        put("/locked/key", b"1")
+    with host.serving():
+        assert contents("locked") == {"key": b"1"}
+    with host.minio():
+        lock("key", retention("COMPLIANCE", 2070))
+        shutil.copytree(work / "data1/locked", work / "saved/data1/locked")
+        lock("key", retention("COMPLIANCE", 2080))
+    undo(work, "locked/key", 1)
+    with host.serving(**accepting(host.refusal())):
+        assert b"2070-01-01" in s3(PORT, "GET", "/locked/key", {"retention": ""})[1]
+
+
 def test_asks_about_a_lock_that_the_first_drive_has_missed(work):
-    def retention(mode, year):
-        return {"retention": ""}, (f"<Retention><Mode>{mode}</Mode><RetainUntilDate>{year}-01-01T00:00:00Z"
-                                   "</RetainUntilDate></Retention>").encode()
-
-    def lock(key, change):
-        s3(PORT, "PUT", f"/locked/{key}", *change, {"x-amz-bypass-governance-retention": "true"})
-
     def named(said):
         return dict(found[::-1] for found in re.findall(r"left: .*?: the (.*) of version .*?/(\S+) is left", said))
 
