@@ -58,7 +58,7 @@ static void boots_load(struct drive *d, struct slice stored) {
   struct byte_reader r = byte_reader_of(stored);
   if (get_u64(&r) + 1 != d->identity.boot_counter) return;
   const size_t len = MIN(byte_reader_left(&r), sizeof d->boots - d->boots_len);
-  if (len) memcpy(d->boots + d->boots_len, get_bytes(&r, len).data, len);
+  if (len) memcpy(d->boots + d->boots_len, stored.data + 8, len);
   d->boots_len += len;
 }
 
