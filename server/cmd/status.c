@@ -231,8 +231,8 @@ static void print_minio_files(const json_t *files) {
       &s, "MinIO's files still take %s%s", bytes_words(number_of(files, "bytes")).text,
       flag_of(files, "all_copied")
           ? "; `kofn minio remove` frees that space, after which you cannot return to MinIO"
-          : ", and have objects that kofn could not migrate; `kofn minio remove` frees what is "
-            "verified, and names the rest");
+          : ", and may have objects that kofn could not migrate; `kofn minio remove` frees what "
+            "is verified, and names the rest");
   print_labelled("note", &s);
 }
 

@@ -123,8 +123,8 @@ const struct cmd cmd_rows_data[] = {
           "removes the files of every object that was migrated and verified, and names all that "
           "it keeps. MinIO cannot start on the volume again. If it is interrupted, run it again."}),
    OPTIONS({AT(force), "--force", NULL,
-            "also removes leftovers that MinIO would not serve, and users and settings that were "
-            "not migrated. It never removes an object that kofn did not get."},
+            "also removes leftovers that MinIO would not serve, and users, settings and locks "
+            "that were not migrated. It never removes an object that kofn did not get."},
            {AT(endpoint), "--endpoint", "URL",
             "kofn's S3 address (default: that of the host at ADMIN)"}),
    .notes = {"Run both with the MINIO_* variables of the server, and `remove` where the host runs. "

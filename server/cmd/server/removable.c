@@ -139,17 +139,33 @@ static bool path_is_marked(struct ledger *set, enum ledger_mark mark, const char
   return ledger_is_marked(set, mark, &entry);
 }
 
-static void key_spare(struct removal *r, const struct minio_key *key, const char *id,
+static void key_print(const char *verdict, const struct minio_key *key, const char *id,
                       const char *why) {
   struct sentence s = {""};
-  sentence_add(&s, "kept: object %s%s%s: %s", key->path, id ? ", version " : "", id ? id : "", why);
+  sentence_add(&s, "%s: object %s%s%s: %s", verdict, key->path, id ? ", version " : "",
+               id ? id : "", why);
   puts(s.text);
+}
+
+/* Names the versions with a lock that was left out. Returns true if the key stays for them. */
+static bool locks_pin(struct removal *r, const struct minio_key *key) {
+  bool found = false;
+  for (const struct minio_version *v = key->versions; v < key->versions + key->count; v++) {
+    if (!v->missed_locks) continue;
+    key_print(r->args->force ? "forced" : "kept", key, v->id,
+              "some drives have a stricter lock, which kofn may lack");
+    found = true;
+  }
+  if (!found || r->args->force) return false;
   path_mark(&r->this_run, LEDGER_KEPT, key->dir);
+  r->has_unmigrated_settings = true;
+  return true;
 }
 
 static void key_keep(struct removal *r, const struct minio_key *key, const char *id,
                      const char *why) {
-  key_spare(r, key, id, why);
+  key_print("kept", key, id, why);
+  path_mark(&r->this_run, LEDGER_KEPT, key->dir);
   r->kept_keys++;
   for (size_t i = 0; i < key->count; i++)
     r->keeps_misread |= key->versions[i].misnumbered && key->versions[i].k > 1;
@@ -190,12 +206,7 @@ static void key_judge(struct removal *r, struct ledger *migrated, const struct m
     return;
   }
   r->removable_keys++;
-  for (size_t i = 0; !was_released && !r->args->force && i < key->count; i++) {
-    if (!key->versions[i].missed_locks) continue;
-    key_spare(r, key, key->versions[i].id, "some drives have a stricter lock, which kofn may lack");
-    r->has_unmigrated_settings = true;
-    return;
-  }
+  if (!was_released && locks_pin(r, key)) return;
   if (!key->in_doubt) key_release(r, key); /* Otherwise it counts as a leftover. */
 }
 

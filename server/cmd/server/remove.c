@@ -229,8 +229,8 @@ static void result_print(const struct removal *r, const struct sweep *s, json_in
         bytes_words(MAX(before - left, 0)).text, bytes_words(left).text);
   if (s->leftovers || (left && r->has_unmigrated_settings && !r->args->force))
     puts(
-        "If you need none of the leftovers, locks, users and settings, run `kofn minio remove "
-        "--force`.");
+        "Once kofn has all that you need of the leftovers, locks, users and settings listed above, "
+        "run `kofn minio remove --force`.");
   if (r->kept_keys || s->unjudged)
     puts(
         "MinIO's files may have the only copy of the objects that are kept. If you need none, "

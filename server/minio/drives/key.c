@@ -141,10 +141,12 @@ static void remnant_note(struct set_load *l, const struct minio_vote *vote) {
 
 static void missed_lock_note(struct set_load *l, const char *id, const char *lock,
                              const char *date) {
-  minio_notice(l->volume, MINIO_NOTICE_LOCK,
-               "the %s%s of version %s of %s is left out: MinIO may have acknowledged it, but goes "
-               "by the first drive, which lacks it. Set it again if kofn lacks it and needs it",
-               lock, date, id, l->key->path);
+  minio_notice(
+      l->volume, MINIO_NOTICE_LOCK,
+      "the %s%s of version %s of %s is left out when that version is copied: MinIO may have "
+      "acknowledged it, but goes by the first drive, which lacks it. If it should apply, "
+      "set it again in MinIO, or make sure that kofn has it",
+      lock, date, id, l->key->path);
 }
 
 static void dispute_note(struct set_load *l, const struct minio_vote *vote,

@@ -144,7 +144,7 @@ def test_asks_about_a_lock_that_the_first_drive_has_missed(work):
         kept = re.findall("kept: object locked/(.*?),.*stricter lock", host.run("minio", "remove", ends=1))
         assert set(kept) == set(missed) <= set(os.listdir(work / "data3/locked"))
         assert not (work / "data3/locked/lifted").exists()
-        host.run("minio", "remove", "--force")
+        assert re.findall("forced: object locked/(.*?),", host.run("minio", "remove", "--force")) == kept
         assert not list(work.glob("data?/locked"))
 
 
