@@ -102,14 +102,33 @@ def test_a_repeated_migration_adds_the_retention_of_the_first_drive(work):
         assert contents("locked") == {"key": b"1"}
     with host.minio():
         lock("key", retention("COMPLIANCE", 2070))
-        shutil.copytree(work / "data1/locked", work / "saved/data1/locked")
+        for drive in work.glob("data?"):
+            shutil.copytree(drive / "locked", work / "saved" / drive.name / "locked")
         lock("key", retention("COMPLIANCE", 2080))
-    undo(work, "locked/key", 1)
+    undo(work, "locked/key", 1, 2)
     with host.serving(**accepting(host.refusal())):
         assert b"2070-01-01" in s3(PORT, "GET", "/locked/key", {"retention": ""})[1]
 
 
-def test_asks_about_a_lock_that_the_first_drive_has_missed(work):
+def test_a_repeated_migration_does_not_lift_a_disputed_hold(work):
+    host = Swapped(work, FOUR)
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        put("/locked/key", b"1")
+        for drive in work.glob("data?"):
+            shutil.copytree(drive / "locked", work / "saved" / drive.name / "locked")
+        lock("key", (HOLD, b"<LegalHold><Status>ON</Status></LegalHold>"))
+    undo(work, "locked/key", 1)
+    with host.serving():
+        assert b">ON<" in s3(PORT, "GET", "/locked/key", HOLD)[1]
+    undo(work, "locked/key", 2)
+    host.env["KOFN_MOVE_AGAIN"] = "on"
+    with host.serving(**accepting(host.refusal())):
+        assert b">ON<" in s3(PORT, "GET", "/locked/key", HOLD)[1]
+
+
+def test_locks_that_the_first_drive_has_missed(work):
+    """A stricter lock on most drives is migrated, and one on half of them is a question."""
     def named(said):
         return dict(found[::-1] for found in re.findall(r"left: .*?: the (.*) of version .*?/(\S+) is left", said))
 
@@ -119,10 +138,10 @@ def test_asks_about_a_lock_that_the_first_drive_has_missed(work):
     keys = {"held": (short, on, [1]), "longer": (short, long, [1]), "healed": (off, on, [1, 2]),
             "harder": (short, retention("COMPLIANCE", 2070), [1]), "hardly-lifted": (on, off, [2, 3, 4]),
             "begun": (off, on, [1, 2, 3]), "lifted": (on, off, [4]), "half-lifted": (on, off, [3, 4]),
-            "half-shortened": (long, short, [3, 4]), "still-held": (on, off, [1])}
-    missed = dict.fromkeys(("held", "healed", "hardly-lifted"), "legal hold") | {
-        "longer": "GOVERNANCE retention until 2080-01-01T00:00:00.000Z",
-        "harder": "COMPLIANCE retention until 2070-01-01T00:00:00.000Z"}
+            "half-shortened": (long, short, [3, 4]), "still-held": (on, off, [1]),
+            "half-longer": (short, long, [1, 2]), "half-harder": (short, retention("COMPLIANCE", 2070), [1, 2])}
+    missed = {"healed": "legal hold", "half-longer": "GOVERNANCE retention until 2080-01-01T00:00:00.000Z",
+              "half-harder": "COMPLIANCE retention until 2070-01-01T00:00:00.000Z"}
     host = Swapped(work, FOUR)
     with host.minio():
         put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
@@ -140,6 +159,10 @@ def test_asks_about_a_lock_that_the_first_drive_has_missed(work):
     assert named(said) == missed and "would not migrate" in said
     with host.serving(**accepting(said)):
         assert contents("locked") == dict.fromkeys(keys, b"1")
+        for key, (query, _), shown in (("held", on, b">ON<"), ("hardly-lifted", on, b">ON<"), ("longer", long, b"2080"),
+                                       ("harder", long, b"COMPLIANCE")):
+            assert shown in s3(PORT, "GET", f"/locked/{key}", query)[1]
+            assert f"locked/{key} gets the lock" in host.log_text()
         assert named(host.run("import", "--objects-only", "--from-drives", work / FOUR, ends=1)) == missed
         kept = re.findall("kept: object locked/(.*?),.*stricter lock", host.run("minio", "remove", ends=1))
         assert set(kept) == set(missed) <= set(os.listdir(work / "data3/locked"))

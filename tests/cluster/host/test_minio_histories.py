@@ -9,7 +9,10 @@ one of these rules decide, and the summary counts each use. A version is dispute
   rescued     A GET of a disputed version ends in a server error. kofn may serve bytes that a client has sent.
   by GET      MinIO's list and GET differ for a disputed version, and kofn equals the GET. A GET can go by the drives
               that answer first, so it is repeated.
-  by list     The drives have two times for a version, and kofn equals the list, with bytes that a client has sent.
+  by list     The drives have two times for a version, or a GET does not find it. kofn equals the list, with bytes that
+              a client has sent.
+  outvoted    MinIO shows the lock or the time of the first drive, whose record fewer than half of the drives have.
+              kofn equals what MinIO serves without those records.
   by headers  MinIO 2024-02 fails the requests for tags and locks after some copies. The headers of the GET count.
   revived     Older releases list a deleted bucket that most drives lack, and show no key in it. kofn may lack it.
 
@@ -41,6 +44,7 @@ from wire import eventually
 pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 HEADERS = re.compile(f"etag|last-modified|cache-control|content-.*|x-amz-(meta-.*|storage-class)|{SSE}")
 SUMMARY = "object-lock-mode", "object-lock-retain-until-date", "object-lock-legal-hold"
+OUTVOTED = "hold", "retention", "last-modified"
 ATTEMPTS = 10
 # After a copy onto itself, MinIO can serve an object's compressed bytes, which begin with this.
 COMPRESSED = b"\xff\x06\0\0S2sTwO"
@@ -120,6 +124,7 @@ class Judge:
 
     def __init__(self, drives, sent, rules):
         self.minio, self.sent, self.rules, self.on_drives = Connection(PORT), sent, rules, records(drives)
+        self.drives = drives
         self.disputed = {version for version, found in self.on_drives.items() if found.count(found[0]) < len(drives)}
         self.deleted = {name for name in PASSING if 2 * sum((d / name).exists() for d in drives) < len(drives)}
 
@@ -142,11 +147,23 @@ class Judge:
         if answer in (0, 500, 503):
             return "rescued"
         times = {time for time, _ in self.on_drives[version]}
-        return "by list" if len(times) > 1 and entries[0] == entries[1] else None
+        return "by list" if (len(times) > 1 or answer == 404) and entries[0] == entries[1] else None
+
+    def is_outvoted(self, version, answer, ours):
+        """This changes MinIO's copy of the key, so the key's other versions must have been read."""
+        if not all(isinstance(one, dict) for one in (answer, ours)):
+            return False
+        stale = [drive for drive in self.drives if records([drive])[version] == self.on_drives[version][:1]]
+        if 2 * len(stale) >= len(self.drives) or all(answer.get(name) == ours.get(name) for name in OUTVOTED):
+            return False
+        name = re.sub("/$", "__XLDIR__", version[0][1:]) + "/xl.meta"
+        for drive in stale:
+            (drive.parent / "copy" / drive.name / name).unlink(missing_ok=True)
+        return self.rule_for(version, (None, None), read(self.minio, *version), ours) is not None
 
     def key(self, path, theirs, ours, reads):
         """Yields the differences of one key."""
-        alike = []
+        alike, unlike = [], []
         for one in {**theirs["versions"], **ours["versions"]}:
             version, entries = (path, one), (theirs["versions"].get(one), ours["versions"].get(one))
             for _ in range(ATTEMPTS):
@@ -156,11 +173,16 @@ class Judge:
             else:
                 rule = self.last_rule_for(version, entries, answer, reads.get(version))
             if rule is None:
-                yield (f"{path}, version {one}, {version in self.disputed=}\n"
-                       f"  MinIO {entries[0]} {answer}\n  kofn  {entries[1]} {reads.get(version)}")
-            if entries != (None, None):
+                unlike.append((version, entries, answer))
+            elif entries != (None, None):
                 self.rules[rule or "none"] += 1
             alike += [one] * (rule == "" and entries[0] is not None)
+        for version, entries, answer in unlike:
+            if self.is_outvoted(version, answer, reads.get(version)):
+                self.rules["outvoted"] += 1
+            else:
+                yield (f"{path}, version {version[1]}, {version in self.disputed=}\n"
+                       f"  MinIO {entries[0]} {answer}\n  kofn  {entries[1]} {reads.get(version)}")
         current = theirs["current"]
         if any(version[0] == path for version in self.disputed) or len(alike) < len(theirs["versions"]):
             current = [entry for entry in list(ours["versions"].values())[:1] if "ETag" in entry]
@@ -213,7 +235,7 @@ def play(history, work, kept, rules):
     history.play(work)
     (work / "copy").mkdir()
     subprocess.run(["cp", "-a", *work.glob("data?"), work / "copy"], check=True)
-    judge = Judge(list(work.glob("data?")), history.writes.sent, rules)
+    judge = Judge(sorted(work.glob("data?")), history.writes.sent, rules)
     host = Swapped(work, history.volumes, **VARIABLES)
     host.s3_port, = free_ports(1)
     host.env["KOFN_SERVER_S3_LISTEN"] = f"127.0.0.1:{host.s3_port}"

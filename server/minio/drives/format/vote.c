@@ -117,6 +117,7 @@ static struct minio_vote tally(const struct poll *p, const struct ballot *first,
     if (b->record->shard.is_gone) continue;
     vote.shards[vote.shard_count++] = minio_record_shard(b->record, b->drive);
   }
+  vote.same_metadata = vote.agreeing - other_metadata;
   vote.metadata_is_disputed = 2 * other_metadata >= vote.agreeing;
   vote.lock_is_disputed = 2 * other_lock >= vote.agreeing;
   if (other_lock) {
@@ -148,6 +149,18 @@ static bool etag_decides(const struct poll *p, unsigned agreeing_max, struct min
   return false;
 }
 
+/* A lock on more than half of the set has reached its write quorum, and MinIO enforces it whenever
+ * the other drives are offline. */
+static struct minio_vote with_majority_lock(const struct poll *p, const struct minio_vote *first) {
+  if (!first->missed_hold.until_ms && !first->missed_retention.until_ms) return *first;
+  for (const struct ballot *b = p->ballots; b < p->ballots + p->count; b++) {
+    struct minio_vote vote = tally(p, b, false);
+    vote.first_is_outvoted = true;
+    if (vote.verdict == MINIO_AGREED && 2 * vote.same_metadata > p->width) return vote;
+  }
+  return *first;
+}
+
 static void poll_decide(const struct poll *p, void (*each)(void *arg, const struct minio_vote *),
                         void *arg) {
   struct minio_vote best = tally(p, p->ballots, false), newest = best;
@@ -165,6 +178,7 @@ static void poll_decide(const struct poll *p, void (*each)(void *arg, const stru
     newest.verdict = MINIO_REMNANT;
     each(arg, &newest);
   }
+  best = with_majority_lock(p, &best);
   each(arg, &best);
 }
 

@@ -2,7 +2,8 @@
  *
  * Drives differ after outages and failed writes, so one drive proves nothing. A version needs half
  * of the set with the same time and contents, and k shards if it has any. Of two such states of
- * one id, the newer wins. Tags and locks are not voted on: MinIO takes the first drive's. */
+ * one id, the newer wins. MinIO takes the tags and locks of the first drive. So does this vote,
+ * unless that drive has missed a stricter lock and most of the set agrees on the metadata. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_FORMAT_VOTE_H
 #define KOFN_SERVER_MINIO_DRIVES_FORMAT_VOTE_H
 
@@ -22,7 +23,8 @@ struct minio_vote {
     MINIO_REMNANT,   /* MinIO would not serve it, whatever those drives have. */
   } verdict;
   const struct minio_record *record; /* of the first drive that agrees */
-  unsigned agreeing;
+  bool first_is_outvoted; /* `record` is the majority's instead, for its stricter lock. */
+  unsigned agreeing, same_metadata;
   struct minio_shard shards[MINIO_SHARDS_MAX]; /* without those that are gone */
   unsigned shard_count;
   /* At least half of the drives that agree have other metadata, or another lock, than `record`. */
