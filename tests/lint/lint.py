@@ -22,6 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache"
+PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "kofn/clang-tidy")
 FOLDERS = ("config", "codec", "storage", "server", "tests", "docker", ".ci")
 TIDY_BUDGET_S = 160
 # Findings differ between versions, so Debian's program is used only where it has the version that the settings are for.
@@ -118,8 +119,9 @@ def changed_since(commit, sources):
 
 
 def clang_tidy(tool, everything, since):
-    passed = CACHE / "clang-tidy"
-    passed.mkdir(parents=True, exist_ok=True)
+    database = CACHE / "clang-tidy"
+    for directory in (database, PASSED):
+        directory.mkdir(parents=True, exist_ok=True)
     # clang-tidy checks a file once for each program that compiles it. The first entry is the product's own.
     commands = {entry["file"]: entry for entry in reversed(json.loads(text_of("build/compile_commands.json")))}
     for entry in commands.values():  # Without the precompiled header, a missing #include is an error.
@@ -128,19 +130,20 @@ def clang_tidy(tool, everything, since):
         path = str(ROOT / source)
         commands.setdefault(path, {"directory": str(ROOT), "file": path,
                                    "arguments": ["cc", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-c", path]})
-    (passed / "compile_commands.json").write_text(json.dumps(list(commands.values())))
+    (database / "compile_commands.json").write_text(json.dumps(list(commands.values())))
     end, left_out = time.monotonic() + TIDY_BUDGET_S, []
 
     def check(source):
-        inputs = repr([(path, text_of(path)) for path in (".clang-tidy", *inputs_of(source))])
-        stamp = passed / hashlib.sha256(inputs.encode()).hexdigest()
+        inputs = repr([(path, text_of(path)) for path in (".clang-tidy", "tests/lint/lint.py", *inputs_of(source))])
+        command = repr(commands[str(ROOT / source)]).replace(str(ROOT), "")  # All clones share the stamps.
+        stamp = PASSED / hashlib.sha256((inputs + command).encode()).hexdigest()
         if not everything and stamp.exists():
             return True
         if not everything and not since and time.monotonic() > end:
             left_out.append(source)
             return True
         if not passes(tool, "--quiet", "--extra-arg=-Werror=implicit-function-declaration",
-                      "--extra-arg=-Wno-unknown-warning-option", "-p", passed, source):
+                      "--extra-arg=-Wno-unknown-warning-option", "-p", database, source):
             return False
         stamp.touch()
         return True
