@@ -94,9 +94,13 @@ static bool always_goes(struct minio_removal *r, const char *volume, const char 
   return true;
 }
 
+static bool dir_always_goes(struct minio_removal *r, const char *path) {
+  return true;
+}
+
 Test(start, in_fs_mode_every_file_of_a_copied_bucket_is_minios) {
   json_auto_t *buckets = json_object();
-  struct minio_removal removal = {buckets, always_goes};
+  struct minio_removal removal = {buckets, always_goes, dir_always_goes};
   cr_assert(mkdir(".minio.sys", 0700) == 0 && mkdir("box", 0700) == 0 && mkdir("new", 0700) == 0);
   file_write(".minio.sys/format.json", "{\"format\": \"fs\"}");
   const uint64_t empty = minio_files_survey(".", buckets).fingerprint;

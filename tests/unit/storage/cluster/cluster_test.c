@@ -530,8 +530,6 @@ Test(policy, a_boot_counter_that_goes_back_is_refused_also_after_a_restart) {
   policy_bed_close(&p);
 }
 
-/* A snapshot of the boot before, restored with the host's own memory of it, counts the lost boot
- * once more: only the nonce tells them apart. Found by the simulator. */
 Test(policy, a_snapshot_does_not_displace_the_right_disk_at_level_1) {
   struct policy_bed p;
   policy_bed_open(&p);
@@ -544,6 +542,8 @@ Test(policy, a_snapshot_does_not_displace_the_right_disk_at_level_1) {
   policy_bed_close(&p);
 }
 
+/* A snapshot of the boot before, restored with the host's own memory of it, counts the lost boot
+ * once more: only the nonce tells them apart. Found by the simulator. */
 Test(policy, the_same_boot_twice_is_refused_also_after_a_restart) {
   struct policy_bed p;
   struct drive_error e = {""};
