@@ -144,8 +144,10 @@ def clang_tidy(tool, everything, since):
             return True
         if not passes(tool, "--quiet", "--extra-arg=-Werror=implicit-function-declaration",
                       "--extra-arg=-Wno-unknown-warning-option", "-p", database, source):
+            stamp.unlink(missing_ok=True)
             return False
-        stamp.touch()
+        if all(text_of(path) == pathlib.Path(path).read_text() for path in inputs_of(source)):
+            stamp.touch()
         return True
 
     sources = changed_since(since, files("*.c")) if since else newest_first(files("*.c"))
