@@ -155,7 +155,8 @@ static void notice_report(void *arg, enum minio_notice_kind kind, const char *te
   static const char *const findings[] = {
       [MINIO_NOTICE_DAMAGE] = "note",   [MINIO_NOTICE_ORPHAN] = "note",
       [MINIO_NOTICE_REMNANT] = "left",  [MINIO_NOTICE_SKIPPED] = "failed",
-      [MINIO_NOTICE_UNPROVEN] = "note", [MINIO_NOTICE_LOCK] = "left"};
+      [MINIO_NOTICE_UNPROVEN] = "note", [MINIO_NOTICE_LOCK] = "left",
+      [MINIO_NOTICE_OUTVOTED] = "note"};
   json_t *item = json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
                            catalog_words("%s", text));
   if (kind == MINIO_NOTICE_UNPROVEN) json_object_set_new(item, "unverified", json_true());

@@ -153,7 +153,7 @@ static void dispute_note(struct set_load *l, const struct minio_vote *vote,
                          struct minio_version *v) {
   const struct minio_protection *retention = &vote->missed_retention;
   if (vote->first_is_outvoted)
-    minio_notice(l->volume, MINIO_NOTICE_DAMAGE,
+    minio_notice(l->volume, MINIO_NOTICE_OUTVOTED,
                  "version %s of %s gets the lock and the tags that most drives have. MinIO shows a "
                  "weaker lock, because it goes by the first drive",
                  v->id, l->key->path);

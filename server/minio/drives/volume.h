@@ -19,6 +19,7 @@ enum minio_notice_kind {
   MINIO_NOTICE_SKIPPED,  /* Keys may be missing from the walk. */
   MINIO_NOTICE_UNPROVEN, /* A version was read, but nothing confirms its bytes. */
   MINIO_NOTICE_LOCK,     /* A version is read without a lock that may have been acknowledged. */
+  MINIO_NOTICE_OUTVOTED, /* A version is read with a stricter lock than MinIO shows. */
   MINIO_NOTICE_KINDS
 };
 

@@ -139,9 +139,11 @@ def test_locks_that_the_first_drive_has_missed(work):
             "harder": (short, retention("COMPLIANCE", 2070), [1]), "hardly-lifted": (on, off, [2, 3, 4]),
             "begun": (off, on, [1, 2, 3]), "lifted": (on, off, [4]), "half-lifted": (on, off, [3, 4]),
             "half-shortened": (long, short, [3, 4]), "still-held": (on, off, [1]),
-            "half-longer": (short, long, [1, 2]), "half-harder": (short, retention("COMPLIANCE", 2070), [1, 2])}
+            "half-longer": (short, long, [1, 2]), "half-harder": (short, retention("COMPLIANCE", 2070), [1, 2]),
+            "traded": (on, off, [1])}
     missed = {"healed": "legal hold", "half-longer": "GOVERNANCE retention until 2080-01-01T00:00:00.000Z",
-              "half-harder": "COMPLIANCE retention until 2070-01-01T00:00:00.000Z"}
+              "half-harder": "COMPLIANCE retention until 2070-01-01T00:00:00.000Z",
+              "traded": "GOVERNANCE retention until 2070-01-01T00:00:00.000Z"}
     host = Swapped(work, FOUR)
     with host.minio():
         put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
@@ -152,6 +154,7 @@ def test_locks_that_the_first_drive_has_missed(work):
             shutil.copytree(drive / "locked", work / "saved" / drive.name / "locked")
         for key, (_, change, _) in keys.items():
             lock(key, change)
+        lock("traded", short)  # Now each side has a lock that the other lacks.
     for key, (_, _, drives) in keys.items():
         undo(work, f"locked/{key}", *drives)
     assert named(host.run("minio", "check", work / FOUR, ends=1)) == missed

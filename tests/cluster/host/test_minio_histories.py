@@ -9,9 +9,9 @@ one of these rules decide, and the summary counts each use. A version is dispute
   rescued     A GET of a disputed version ends in a server error. kofn may serve bytes that a client has sent.
   by GET      MinIO's list and GET differ for a disputed version, and kofn equals the GET. A GET can go by the drives
               that answer first, so it is repeated.
-  by list     The drives have two times for a version, or a GET does not find it. kofn equals the list, with bytes that
-              a client has sent.
-  outvoted    MinIO shows the lock or the time of the first drive, whose record fewer than half of the drives have.
+  by list     The drives have two times for a version, or a GET misses one that half of them have. kofn equals the
+              list, with bytes that a client has sent.
+  outvoted    MinIO shows the first drive's weaker lock or older time, and fewer than half have that record.
               kofn equals what MinIO serves without those records.
   by headers  MinIO 2024-02 fails the requests for tags and locks after some copies. The headers of the GET count.
   revived     Older releases list a deleted bucket that most drives lack, and show no key in it. kofn may lack it.
@@ -22,6 +22,7 @@ MinIO with a checksum or with sizes of parts that contradict the bytes which it 
 import collections
 import contextlib
 import hashlib
+import math
 import os
 import re
 import shutil
@@ -29,6 +30,7 @@ import subprocess
 import sys
 import urllib.parse
 import uuid
+from email.utils import parsedate_to_datetime
 from xml.etree import ElementTree
 
 import pytest
@@ -44,7 +46,6 @@ from wire import eventually
 pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 HEADERS = re.compile(f"etag|last-modified|cache-control|content-.*|x-amz-(meta-.*|storage-class)|{SSE}")
 SUMMARY = "object-lock-mode", "object-lock-retain-until-date", "object-lock-legal-hold"
-OUTVOTED = "hold", "retention", "last-modified"
 ATTEMPTS = 10
 # After a copy onto itself, MinIO can serve an object's compressed bytes, which begin with this.
 COMPRESSED = b"\xff\x06\0\0S2sTwO"
@@ -119,6 +120,16 @@ def without(answer, names):
     return {name: answer[name] for name in answer.keys() - names} if isinstance(answer, dict) else answer
 
 
+def is_newer_or_stricter(ours, theirs):
+    def measures(answer):
+        mode, until, hold = answer["summary"][:-1] or ("", "", "")
+        if "hold" in answer and answer["tags"][0] != 500:  # The GET's headers may have come from another drive.
+            mode, until, hold = *answer["retention"], "ON" * answer["hold"]
+        return parsedate_to_datetime(answer["last-modified"]), mode == "COMPLIANCE", until, hold == "ON"
+    a, b = measures(ours), measures(theirs)
+    return a[0] > b[0] or (a != b and all(x >= y for x, y in zip(a, b, strict=True)))
+
+
 class Judge:
     """Compares the stores. `rules` counts how often each rule of this file's header was needed."""
 
@@ -147,14 +158,17 @@ class Judge:
         if answer in (0, 500, 503):
             return "rescued"
         times = {time for time, _ in self.on_drives[version]}
-        return "by list" if (len(times) > 1 or answer == 404) and entries[0] == entries[1] else None
+        is_overlooked = answer == 404 and 2 * len(self.on_drives[version]) >= len(self.drives)
+        return "by list" if (len(times) > 1 or is_overlooked) and entries[0] == entries[1] else None
 
-    def is_outvoted(self, version, answer, ours):
+    def is_outvoted(self, version, entry, answer, ours):
         """This changes MinIO's copy of the key, so the key's other versions must have been read."""
         if not all(isinstance(one, dict) for one in (answer, ours)):
             return False
+        if (entry["ETag"], entry["Size"]) != (ours["etag"], ours["content-length"]):
+            return False
         stale = [drive for drive in self.drives if records([drive])[version] == self.on_drives[version][:1]]
-        if 2 * len(stale) >= len(self.drives) or all(answer.get(name) == ours.get(name) for name in OUTVOTED):
+        if 2 * len(stale) >= len(self.drives) or not is_newer_or_stricter(ours, answer):
             return False
         name = re.sub("/$", "__XLDIR__", version[0][1:]) + "/xl.meta"
         for drive in stale:
@@ -178,7 +192,7 @@ class Judge:
                 self.rules[rule or "none"] += 1
             alike += [one] * (rule == "" and entries[0] is not None)
         for version, entries, answer in unlike:
-            if self.is_outvoted(version, answer, reads.get(version)):
+            if self.is_outvoted(version, entries[1], answer, reads.get(version)):
                 self.rules["outvoted"] += 1
             else:
                 yield (f"{path}, version {version[1]}, {version in self.disputed=}\n"
@@ -273,4 +287,5 @@ def test_histories(work):
         print("  " + "; ".join(history.story), *asked, *found, sep="\n", file=sys.stderr)
     print(f"{len(seeds)} seeds: {len(seeds) - len(asking)} started without a confirmation code, and {len(differing)} "
           f"differ. Rules: {dict(rules)}", file=sys.stderr)
-    assert not differing and len(asking) <= len(seeds) // 20, (differing, asking)
+    # A seed does not fix where a kill lands, so any seed may leave something to ask about.
+    assert not differing and len(asking) <= math.ceil(len(seeds) / 20), (differing, asking)

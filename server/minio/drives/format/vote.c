@@ -78,6 +78,10 @@ static struct minio_protection retention_of(const struct minio_record *r) {
       attr_time_ms(r, MINIO_INTERNAL "objectlock-retention-timestamp")};
 }
 
+static bool is_stricter(struct minio_protection a, struct minio_protection b) {
+  return a.until_ms > b.until_ms || (a.is_compliance && !b.is_compliance);
+}
+
 /* Returns the longest protection that is stricter than that of `first` and may be in force.
  *
  * MinIO acknowledges a change once more than half of the set has it. So if most drives have the
@@ -92,7 +96,7 @@ static struct minio_protection protection_missed(
   unsigned stricter = 0;
   for (unsigned i = 0; i < count; i++) {
     const struct minio_protection other = protection_of(agreeing[i]);
-    if (other.until_ms > taken.until_ms || (other.is_compliance && !taken.is_compliance)) {
+    if (is_stricter(other, taken)) {
       stricter++;
       set_ms = MAX(set_ms, other.changed_ms);
       if (other.until_ms > longest.until_ms) longest = other;
@@ -154,6 +158,9 @@ static bool etag_decides(const struct poll *p, unsigned agreeing_max, struct min
 static struct minio_vote with_majority_lock(const struct poll *p, const struct minio_vote *first) {
   if (!first->missed_hold.until_ms && !first->missed_retention.until_ms) return *first;
   for (const struct ballot *b = p->ballots; b < p->ballots + p->count; b++) {
+    if (is_stricter(hold_of(first->record), hold_of(b->record)) ||
+        is_stricter(retention_of(first->record), retention_of(b->record)))
+      continue;
     struct minio_vote vote = tally(p, b, false);
     vote.first_is_outvoted = true;
     if (vote.verdict == MINIO_AGREED && 2 * vote.same_metadata > p->width) return vote;
