@@ -240,6 +240,8 @@ def start(host):
         eventually("the host serves", lambda: host.ready() or not host.alive(), PATIENCE_S)
         if host.alive():
             return asked
+        if lost := re.findall(" error .*metadata.bin: too few drives agree on it", host.log_text()):
+            return lost  # No code accepts the loss of a bucket's settings.
         assert not code and "KOFN_MOVE_ACCEPT=" in host.log_text(), host.log_text()
         asked, code = re.findall(" error .*", host.log_text()), accepting(host.log_text())
 
@@ -255,6 +257,9 @@ def play(history, work, kept, rules):
     host.env["KOFN_SERVER_S3_LISTEN"] = f"127.0.0.1:{host.s3_port}"
     try:
         asked = start(host)
+        if not host.alive():
+            shutil.copytree(work / "copy", kept)
+            return asked, []
         before = served(Connection(host.s3_port))
         assert before[2], "the history has left no version"
         with history.minio(work / "copy"):
