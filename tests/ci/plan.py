@@ -94,7 +94,7 @@ SUITES = (
     Suite("simulator", f"tests/sim {OBJECTS} storage/drive/ storage/maintain/ storage/fiber/ storage/await/"),
     Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
           "server/cmd/import/ server/cmd/replicate/ server/s3/ storage/object/ storage/fiber/ storage/await/"),
-    Suite("fresh", "tests/fresh/ run CMakeLists.txt tests/CMakeLists.txt tests/sim.cmake server/console/embed.cmake "
+    Suite("fresh", f"tests/fresh/ run CMakeLists.txt {CTEST} tests/sim.cmake server/console/embed.cmake "
           "config/package/package.cmake tests/ci/report.py", guard=False),
     Suite("fuzz", guard=False),
 )
