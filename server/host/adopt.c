@@ -72,6 +72,7 @@ int worker_adopt(struct worker *w) {
   if (err == 0 && !o->map) {
     o->map = map;
     o->placement = p;
+    o->latches = true;
     o->layout_chosen = layout_chosen;
     err = object_layer_open(o);
   } else if (err == 0 && p != o->placement) {

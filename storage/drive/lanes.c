@@ -276,6 +276,10 @@ struct stall_watch *lanes_stall_watch(struct drive_lanes *l) {
 
 /* ---- without a lane ---- */
 
+struct latch_reply lanes_latch(struct drive_lanes *l, const struct peer_request *req) {
+  return latches_serve(&l->latches, req, monotonic_ms());
+}
+
 #define FAULT_US_MIN 10 /* A quicker read has hardly waited for a disk. */
 
 /* Returns the number of major page faults of this thread. */
@@ -332,6 +336,7 @@ static void lanes_free(struct drive_lanes *l) {
   for (unsigned i = 0; i < l->reader_threads_max; i++) pthread_cond_destroy(&l->readers[i].wake);
   pthread_cond_destroy(&l->writer_wake);
   pthread_mutex_destroy(&l->mutex);
+  latches_clear(&l->latches);
   free(l);
 }
 
@@ -385,6 +390,7 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   l->lazy_due_ms = LANES_NEVER;
   l->inspect_ms = monotonic_ms() + LANES_INSPECT_MS;
   l->drive = d;
+  l->latches = LATCHES_EMPTY;
   l->rotates = stats.rotates;
   l->failed = failed;
   l->failed_arg = arg;

@@ -53,6 +53,8 @@ _must_check_ bool lanes_withdraw(struct drive_lanes *lanes, struct drive_job *jo
 /* Calls drive_doubt, and has the writer record a loss at once: a host of 0.4.0 or earlier now
  * remembers this copy instead of the other, and would not report the loss after a restart. */
 bool lanes_doubt(struct drive_lanes *lanes, struct drive_serial heard);
+/* Applies req->latch at once, on any thread (latches.h). */
+struct latch_reply lanes_latch(struct drive_lanes *lanes, const struct peer_request *req);
 /* Any thread may ask. This never waits for the disk. */
 struct stall lanes_stall(struct drive_lanes *lanes);
 struct stall_watch *lanes_stall_watch(struct drive_lanes *lanes); /* its clock is CLOCK_MONOTONIC */

@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "storage/drive/lanes.h"
+#include "storage/drive/latches.h"
 
 #define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
 #define LANES_INSPECT_MS 1000
@@ -27,6 +28,7 @@ struct drive_lanes {
   void *failed_arg;
   atomic_bool failed_told;
   bool rotates;
+  struct latches latches;
   struct stall_watch stall;
   atomic_uint_fast64_t cold_until_ms; /* no READ outside the lanes before this */
 

@@ -33,6 +33,7 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
 };
 
 #define REPLY_HEAD_BYTES 256
+#define READ_IS_LATCH 0x40 /* a flag of READ; see PEER_LATCH */
 
 const struct frame_type_info *frame_type_info(uint8_t type) {
   return type < FRAME_TYPE_END && types[type].name ? &types[type] : NULL;
@@ -128,8 +129,9 @@ uint64_t frame_units_bytes(const struct peer_unit *units, unsigned count) {
 void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_request *req) {
   struct wire_request wire;
   wire_pack_request(req, &wire);
-  put_u8(w, req->verb);
-  put_u8(w, (uint8_t)wire.flags);
+  const bool latch = req->verb == PEER_LATCH;
+  put_u8(w, latch ? PEER_READ : req->verb);
+  put_u8(w, (uint8_t)(wire.flags | (latch ? READ_IS_LATCH : 0)));
   put_u8(w, req->pool);
   put_u8(w, req->slot);
   put_u8(w, (uint8_t)wire.mode);
@@ -163,6 +165,7 @@ int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_reques
   struct wire_request wire;
   req.verb = get_u8(&r);
   wire.flags = get_u8(&r);
+  if (req.verb == PEER_READ && (wire.flags & READ_IS_LATCH)) req.verb = PEER_LATCH;
   req.pool = get_u8(&r);
   req.slot = get_u8(&r);
   wire.mode = get_u8(&r);

@@ -55,6 +55,7 @@ struct local_op {
   struct drive_lanes *lanes; /* of the drive that it is for, from the end of its turn on */
   struct peer_call *call;
   struct span_bulk *bulk;
+  struct latch_reply latch;
   bool served; /* without a lane */
   uint64_t started_ns;
 };
@@ -166,6 +167,7 @@ static void op_deliver(struct mail *m) {
   call->priv[0] = NULL;
   if (p->peer.suspect) watch_look(p);
   peer_local_refresh(&p->peer, p->lanes);
+  if (call->req.verb == PEER_READ) call->reply.latch = op->latch;
   if (call->reply.err == 0) latency_note(p, op, now_ns);
   op_recycle(p, op);
   call->done(call);
@@ -273,10 +275,17 @@ static void peer_local_send(struct peer *peer, struct peer_call *call) {
   call->started_ms = local_now_ms(p);
   if (!p->watch.armed) watch_look(p); /* Another loop's call may hang. */
   watch_arm(p);
+  struct latch_reply latch = {0};
+  if (p->lanes && call->req.latch.op) latch = lanes_latch(p->lanes, &call->req);
   if (!p->lanes || drive_failed(lanes_drive(p->lanes)) ||
       (p->hangs && call->req.verb != PEER_DROP)) {
     peer_set_up(peer, false);
     refuse(p, call, ERR_DRIVE_FAILED);
+    return;
+  }
+  if (call->req.verb == PEER_LATCH) { /* It needs no lane. */
+    call->reply.latch = latch;
+    refuse(p, call, 0);
     return;
   }
   struct local_op *op = op_new(p);
@@ -289,6 +298,7 @@ static void peer_local_send(struct peer *peer, struct peer_call *call) {
       .mail = {.deliver = op_deliver},
       .local = p,
       .call = call,
+      .latch = latch,
       .started_ns = uv_hrtime(),
   };
   call_stats_begin(&p->stats);

@@ -82,7 +82,7 @@ struct object_layer {
   /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for
    * ever. */
   uint64_t purge_after_ms;
-  struct list put_turns; /* conditional PUTs that queue by key; zero until used */
+  bool latches; /* Hosts set it. Tests also run without, since consistency must not need them. */
   struct object_layer_stats stats;
   unsigned running;       /* operations not yet freed */
   unsigned long_puts;     /* those of them that are PUTs and have read two windows of a body */

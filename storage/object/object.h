@@ -275,9 +275,12 @@ struct object_amend_args {
   struct id128 op_id;       /* the version that is meant: what the key must hold */
   const struct attr *attrs; /* all of them, those that stay included */
   unsigned attr_count;
-  struct slice note; /* as in object_put_args */
+  struct slice note;   /* as in object_put_args */
+  struct version read; /* of the row from which those that stay were copied; zero: none were */
+  struct latch *latch; /* an exclusive one of the key, which lives until the callback */
 };
-/* ERR_PRECONDITION means that the key holds another version by now, or none. The other errors are
+/* ERR_PRECONDITION means that the key holds another version by now, or none, and ERR_OVERTAKEN that
+ * the version has another row than `read`. The other errors are
  * ERR_TOO_LARGE, ERR_CONFLICT, ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */
 typedef void (*object_amend_cb)(void *arg, int err);
 /* Starts the change, which is short and cannot be cancelled. After -ENOMEM nothing has started. */

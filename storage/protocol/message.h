@@ -44,6 +44,8 @@ enum peer_verb {
   /* The rest needs LEVEL_HOLDERS. `key` is a consumer (feed/entry.h). */
   PEER_FEED_LIST, /* keys; the body is a struct feed_page */
   PEER_FEED_ACK,  /* feed_ack; drops entries */
+  /* It has only `latch`, and travels as a READ, which hosts up to 0.4.0 answer with a grant. */
+  PEER_LATCH,
   PEER_VERB_END
 };
 
@@ -102,6 +104,24 @@ enum request_origin {
 };
 
 /* ---- the requests of gateways ---- */
+
+#define LATCH_LEASE_MS 3000 /* A drive forgets a ticket that it has not heard of for so long. */
+
+enum latch_op {
+  LATCH_NONE,
+  LATCH_TRY,     /* takes the latch if no other writer is in the way */
+  LATCH_WAIT,    /* gives up an earlier grant, keeps a place in the queue, and asks again */
+  LATCH_RENEW,   /* The sender has the latch. */
+  LATCH_RELEASE, /* `ver` is at least as high as all versions that the sender has used. */
+};
+
+/* LATCH has this. A READ may try a shared latch, and a COMMIT may release one of either kind. */
+struct latch_request {
+  enum latch_op op;
+  bool exclusive;
+  uint64_t ticket; /* random */
+  uint64_t since;  /* WAIT: the version clock when the sender began to wait */
+};
 
 struct read_request {
   bool wants_inline; /* the reply adds the newest row's inline chunk */
@@ -311,6 +331,7 @@ struct peer_request {
   struct slice key;
   struct version ver; /* of the write that the request is about */
   struct slice row;   /* of that write, encoded */
+  struct latch_request latch;
   union {
     struct watch_request watch; /* The largest stands first, so that an initializer clears all. */
     struct read_request read;
@@ -352,6 +373,11 @@ static inline bool peer_is_lazy(const struct peer_request *req) {
 }
 
 /* ---- replies ---- */
+
+struct latch_reply {
+  uint64_t ahead;        /* about so many writes come first; 0 grants the latch */
+  uint64_t released_hlc; /* the highest of all releases, of any key */
+};
 
 struct accept_reply {
   bool superseded; /* the drive has acked without storing, because it has a chosen higher row */
@@ -402,6 +428,7 @@ struct peer_reply {
   struct drive_serial serial; /* with the ack of a VERB_SERIAL */
   union {
     struct install_reply install; /* The largest stands first. */
+    struct latch_reply latch;
     struct accept_reply accept;
     struct verify_reply verify;
     struct repair_reply repair;

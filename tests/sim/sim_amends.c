@@ -5,6 +5,7 @@
  * was acknowledged sees that one, or one that was not over when it began. */
 #include <assert.h>
 
+#include "storage/object/quorum/latch.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_feed.h"
 
@@ -37,6 +38,7 @@ static void amend_done(void *arg, int err) {
   struct sim *s = op->sim;
   struct sim_version *v = version_by_id(s, op->key, &op->marker);
   SIM_CHECK(v);
+  latch_free(TAKE(op->latch));
   if (!op->dead) {
     op->amend_ret = err == ERR_UNKNOWN_OUTCOME ? 0 : ++s->stamp;
     op->amended = err == 0;
@@ -59,6 +61,9 @@ void amend_start(struct sim_op *op, const struct sim_version *v) {
                                    .op_id = v->id,
                                    .attrs = attrs,
                                    .attr_count = v->foreign ? 2 : 1};
+  const struct key_place place =
+      object_layer_place(&op->gw->o, args.bucket->pool, &args.bucket->uuid, args.key);
+  args.latch = op->latch = latch_new(&op->gw->o, &place, args.key, LATCH_EXCLUSIVE);
   args.note = consumers_note(op);
   SIM_CHECK(object_amend_start(&op->gw->o, &args, amend_done, op) == 0);
 }

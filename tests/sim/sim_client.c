@@ -88,6 +88,7 @@ void client_end(struct sim_op *op, int err) {
   sim_stop(s, &op->page_event);
   SIM_TRACE(s, "op%u %s %s ends%s: %s", op->id, op_name(op->kind), s->keys[op->key],
             op->dead ? " unseen" : "", err ? err_name(err) : "ok");
+  progress_check(op, err);
   if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) s->unavailable++;
 }
 
@@ -393,6 +394,7 @@ static void cancel_fire(struct sim_event *e) {
   struct sim_op *op = container_of(e, struct sim_op, cancel);
   if (!op->running) return;
   SIM_TRACE(op->sim, "op%u is cancelled", op->id);
+  op->cancelled = true;
   if (op->put) object_put_cancel(op->put);
   if (op->get) object_get_cancel(op->get);
   if (op->list) object_list_cancel(op->list);
@@ -431,6 +433,7 @@ void client_start(struct sim_op *op, struct sim_host *at) {
     write_start(op);
   else
     read_start(op);
+  progress_disturb(op);
   if (op->running && !op->final && sim_chance(s, 0.03))
     sim_after(s, &op->cancel, NULL, sim_below(s, 60 * SIM_MS), cancel_fire);
 }

@@ -343,6 +343,17 @@ static const struct {
       "the feed takes its place for its promise"),
     M(BENEATH_AT_W, "beneath_at_w", "twin_on_a_silent_drive",
       "its place is chosen without the silent drives"),
+    M(LATCH_NOT_SHARED, "latch_not_shared", "progress", "a write without a promise takes no latch"),
+    M(LATCH_MINORITY, "latch_minority", "progress", "one drive too few grants a latch"),
+    M(LATCH_PREEMPTED, "latch_preempted", "progress", "an older waiter gets a latch that is held"),
+    M(LATCH_OLD_GRANT, "latch_old_grant", "progress",
+      "a waiter counts the grants of earlier polls"),
+    M(LATCH_OLD_VERSION, "latch_old_version", "progress",
+      "a writer ignores the last holder's version"),
+    M(LATCH_NOT_RENEWED, "latch_not_renewed", "progress", "a holder lets its lease run out"),
+    M(LATCH_NEVER_EXPIRES, "latch_never_expires", "latch pull", "a dead gateway keeps its latch"),
+    M(RESOLVE_UNLATCHED, "resolve_unlatched", "progress",
+      "RESOLVE takes its promises without the latch"),
     M(AMNESIA, "amnesia", "crash", "a drive that lost everything votes at once"),
     M(DISK_LIES, "disk_lies", "crash", "a crash takes acknowledged rows away"),
     M(OLD_SNAPSHOT, "old_snapshot", "snapshot", "a restored snapshot votes"),
@@ -587,6 +598,7 @@ int main(int argc, char **argv) {
   signal(SIGABRT, on_abort);
   signal(SIGSEGV, on_abort);
   if (opts.bias) sim_bias = opts.bias;
+  sim_prefers_races = opts.mutants || opts.mutant;
   if (opts.seeds == 0) opts.seeds = opts.mutants ? MUTANT_SEEDS : CAMPAIGN_SEEDS;
   if (opts.jobs == 0) opts.jobs = (unsigned)MAX(sysconf(_SC_NPROCESSORS_ONLN), 1L);
 #ifdef KOFN_SIM_MUTANTS

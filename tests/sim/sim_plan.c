@@ -439,7 +439,7 @@ static void plan_pulls(struct sim *s, uint64_t burst_us) {
 static void plan_keys(struct sim *s) {
   static const size_t fronts[] = {441, 473, 480, 953, 1017};
   size_t front = s->seed % 7 == 0 || biased("long") ? fronts[s->seed / 7 % ARRAY_LEN(fronts)] : 0;
-  s->key_count = biased("race") ? 1 : (unsigned)sim_between(s, 1, SIM_KEYS_MAX);
+  s->key_count = biased("race") || s->progress ? 1 : (unsigned)sim_between(s, 1, SIM_KEYS_MAX);
   for (unsigned i = 0; i < s->key_count; i++) {
     memset(s->keys[i], 'k', front);
     snprintf(s->keys[i] + front, sizeof s->keys[i] - front, "k%u/%x", i,
@@ -447,11 +447,26 @@ static void plan_keys(struct sim *s) {
   }
 }
 
+/* The clients come when the others have noticed a host that is down. */
+static void plan_crowd(struct sim *s) {
+  const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
+  if (pool->n - s->layout->drives_per_host >= pool->w && sim_chance(s, 0.3))
+    plan_nemesis(s, NEMESIS_KILL, s->now_us + SIM_MS, (unsigned)sim_below(s, s->host_count),
+                 UINT64_MAX);
+  if (sim_chance(s, 0.4))
+    for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
+  const uint64_t at = s->now_us + 6000 * SIM_MS, spread = s->delay_us * sim_between(s, 5, 100);
+  for (uint64_t count = sim_between(s, 8, 40); count > 0; count--)
+    plan_op(s, at + sim_below(s, spread));
+  s->end_us = at + 5000 * SIM_MS + 200 * s->delay_us;
+}
+
 void plan_seed(struct sim *s) {
   uint64_t bursts[16] = {0};
   plan_network(s);
-  if (!s->pulls) plan_breakable(s);
+  if (!s->pulls && !s->progress) plan_breakable(s);
   plan_repair(s);
+  if (s->progress) progress_plan(s);
   if (s->pulls) s->loss = s->late = 0;
   /* A survivor that takes longer than this to answer is one more drive that is away. */
   if (s->pulls && s->slow > 0) s->purge_after_ms = 4000;
@@ -468,6 +483,10 @@ void plan_seed(struct sim *s) {
   }
   s->uploads = !documents && (sim_chance(s, 0.2) || biased("upload"));
   s->end_us = s->now_us + sim_between(s, 8, 60) * 1000 * SIM_MS;
+  if (s->progress) {
+    plan_crowd(s);
+    return;
+  }
   unsigned burst_count = (unsigned)sim_between(s, 2, 7), per_burst = (unsigned)sim_between(s, 3, 7);
   uint64_t at = s->now_us + 1500 * SIM_MS,
            spread = sim_chance(s, 0.7) || s->pulls ? 25 * SIM_MS : 2000 * SIM_MS;

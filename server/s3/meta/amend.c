@@ -15,6 +15,7 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 #include "storage/object/bucket/settings.h"
+#include "storage/object/quorum/latch.h"
 
 #define AMEND_ROUNDS_MAX 6
 
@@ -44,7 +45,7 @@ static void amend_answer(struct s3_op *op) {
 
 /* ---- in the register ---- */
 
-static void amend_register(struct s3_op *op);
+static void amend_register(void *arg);
 
 static void amend_written(void *arg, int err) {
   struct s3_op *op = arg;
@@ -73,14 +74,18 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
   }
   if (err == 0) err = s3_lock_decode(s3_register_get(r, S3_LOCK_ATTR), &lock);
   if (err == 0 && lock.deleted) err = ERR_NO_SUCH_VERSION; /* it is going */
+  struct s3_change change = amend_change(op);
+  change.latch = op->latch;
   if (err == 0)
-    err = s3_register_change(amend_change(op), amend_kind(a), &a->version, r, a->name, a->value,
+    err = s3_register_change(change, amend_kind(a), &a->version, r, a->name, a->value,
                              amend_written, op);
   if (err < 0) amend_fail(op, err);
 }
 
-static void amend_register(struct s3_op *op) {
+static void amend_register(void *arg) {
+  struct s3_op *op = arg;
   const struct s3_amend *a = op->state;
+  if (!latch_take(op->latch, amend_register, op)) return;
   int err =
       s3_register_find(op->s3->objects, &op->bucket, op->key, &a->version.op_id, amend_read, op);
   if (err < 0) amend_fail(op, err);
@@ -123,13 +128,16 @@ static void marked_soon(void *arg, int err, const struct bucket_info *info) {
 static void amend_done(void *arg, int err) {
   struct s3_op *op = arg;
   struct s3_amend *a = op->state;
+  const bool raced = err == ERR_PRECONDITION || err == ERR_OVERTAKEN;
   if (err == 0) {
     amend_answer(op);
-  } else if (err == ERR_PRECONDITION && !op->gone && ++a->rounds < AMEND_ROUNDS_MAX) {
-    a->older = s3_param(op, "versionId").data; /* or gone: the next look tells */
+  } else if (raced && !op->gone && ++a->rounds < AMEND_ROUNDS_MAX) {
+    /* It may also be gone, which the next look tells. */
+    a->older = err == ERR_PRECONDITION && s3_param(op, "versionId").data;
+    latch_set_tentative(op->latch, true);
     a->again(op);
   } else {
-    amend_fail(op, err == ERR_PRECONDITION ? ERR_CONFLICT : err);
+    amend_fail(op, raced ? ERR_CONFLICT : err);
   }
 }
 
@@ -157,6 +165,8 @@ static void amend_row(struct s3_op *op, const struct row *row) {
   struct object_amend_args args = {.bucket = &op->bucket,
                                    .key = op->key,
                                    .op_id = a->version.op_id,
+                                   .read = row->ver,
+                                   .latch = op->latch,
                                    .attrs = op->write.attrs,
                                    .attr_count = op->write.attr_count};
   _cleanup_(s3_note_free) struct s3_note note = {0};
@@ -164,6 +174,18 @@ static void amend_row(struct s3_op *op, const struct row *row) {
   int err = s3_change_note(&change, amend_kind(a), &note, &args.note);
   if (err == 0) err = object_amend_start(op->s3->objects, &args, amend_done, op);
   if (err < 0) amend_fail(op, err);
+}
+
+void s3_amend_begin(struct s3_op *op) {
+  const struct s3_amend *a = op->state;
+  struct object_layer *o = op->s3->objects;
+  if (o->latches) {
+    const struct key_place place =
+        object_layer_place(o, op->bucket.pool, &op->bucket.uuid, op->key);
+    op->latch = latch_new(o, &place, op->key, LATCH_EXCLUSIVE);
+    latch_try(op->latch);
+  }
+  a->again(op);
 }
 
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {

@@ -24,6 +24,8 @@ struct s3_amend {
   unsigned rounds;
 };
 
+/* Tries the key's latch, and calls `again` for the first look. */
+void s3_amend_begin(struct s3_op *op);
 /* Sets the attribute of the found version to `value`, which lives as long as the op. It then
  * answers, or calls `again`. It does not need `row` after it returns. */
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value);

@@ -21,6 +21,7 @@ struct s3_change {
   const char *actor;       /* without an op, the event's principal */
   const struct object_version *version; /* of a change in a register, and of a kill */
   bool in_register;
+  struct latch *latch; /* as in object_stamp_start */
 };
 
 static inline struct s3_change s3_change_by(const struct s3_op *op, struct slice key,

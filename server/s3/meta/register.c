@@ -160,8 +160,8 @@ int s3_register_change(struct s3_change change, enum feed_kind kind,
   change.in_register = true;
   int err = w->text.failed ? -ENOMEM : s3_change_note(&change, kind, &w->note, &note);
   if (err == 0 && note.len > 0)
-    err =
-        object_stamp_start(w->o, change.bucket, slice_of(w->at, change.key.len), write_stamped, w);
+    err = object_stamp_start(w->o, change.bucket, slice_of(w->at, change.key.len), change.latch,
+                             write_stamped, w);
   else if (err == 0)
     err = write_start(w);
   if (err < 0 || note.len == 0) write_free(w);

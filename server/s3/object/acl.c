@@ -83,7 +83,7 @@ static void acl_read(struct s3_op *op, struct slice body) {
       .keeps = S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_TAGS | S3_ATTRS_OWNER | S3_ATTRS_LOCK,
       .status = 200,
       .again = acl_begin};
-  acl_begin(op);
+  s3_amend_begin(op);
 }
 
 void s3_get_object_acl(struct s3_op *op) {

@@ -90,7 +90,7 @@ static void tags_read(struct s3_op *op, struct slice body) {
   if (failed)
     s3_answer_error(op, S3E_SLOW_DOWN);
   else
-    tags_begin(op);
+    s3_amend_begin(op);
 }
 
 void s3_object_tagging_get(struct s3_op *op) {
@@ -117,5 +117,5 @@ void s3_object_tagging_put(struct s3_op *op) {
 }
 
 void s3_object_tagging_delete(struct s3_op *op) {
-  if (tags_state(op, 204)) tags_begin(op);
+  if (tags_state(op, 204)) s3_amend_begin(op);
 }

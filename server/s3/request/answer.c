@@ -8,6 +8,7 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 #include "server/s3/request/outcome.h"
+#include "storage/object/quorum/latch.h"
 
 static void op_free(struct s3_op *op) {
   STAT_ADD(op->s3->running, -1);
@@ -25,6 +26,7 @@ static void op_free(struct s3_op *op) {
   explicit_bzero(&op->auth, sizeof op->auth); /* a password, or a key made of one */
   explicit_bzero(&op->sse, sizeof op->sse);
   free(op->log.reason);
+  latch_free(op->latch);
   free(op->state);
   free(op);
 }

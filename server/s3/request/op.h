@@ -133,6 +133,7 @@ struct s3_op {
   /* The handler. */
   void *state;             /* the handler's own; freed with the op */
   struct byte_writer body; /* text that must live as long as the op, such as attribute values */
+  struct latch *latch;     /* of its key, while it changes tags or an ACL */
   struct s3_sse sse;       /* how the data that is written or read is encrypted */
   struct s3_op_write write;
   struct s3_op_import import;

@@ -263,7 +263,7 @@ static bool put_accept_stops(struct object_put *put) {
   if (put->accept.round.pending) return true;
   put->silent = true;
   put->state = PUT_DONE;
-  put_turn_leave(put);
+  latch_free(TAKE(put->latch));
   return true;
 }
 #endif
@@ -277,10 +277,11 @@ bool put_accept_step(struct object_put *put) {
   if (put_accept_is_outbid(put)) return put_accept_lost(put);
   if (!accept_chosen(a) && slots_count(a->acked) >= put->place.w) put_accept_confirm(put);
   if (put_is_admitted(put)) {
-    put_turn_leave(put);
     if (put->shape.is_inline && put->body.size > 0) put_has_space(put, a->acked);
     if (put_accept_waits(put)) return false;
+    if (!put->beneath.on) a->latch = put->latch; /* Such a row is lower than its promise. */
     accept_commit(a, put_accept_missing(put));
+    latch_free(TAKE(put->latch));
     if (put_pause_wait(put, put_unanswered(put), true)) return false; /* Readers have the COMMIT. */
     put->result.missing = slots_all(put->place.n) & ~a->acked;
     put_answer(put, 0);

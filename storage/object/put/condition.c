@@ -2,7 +2,7 @@
  *
  * An unconditional PUT reads R drives, only to find the highest version in sight. A conditional PUT
  * also reads first, which may fail the condition at once. When its body is staged it runs the
- * promise round, one writer of a key at a time in each gateway, and the base of that round decides.
+ * promise round, under the key's exclusive latch, and the base of that round decides.
  *
  * If some drives accepted and others refused because of a higher promise, the same round serves as
  * recovery. The PUT succeeds if its version is chosen or can be settled. A base below that version
@@ -63,9 +63,10 @@ void put_query_start(struct object_put *put) {
                              .ask = gather_pick(place, place->r, gather_all(place)),
                              .spare = gather_all(place),
                              .hedge_ms = GATHER_HEDGE_MS,
+                             .latch = put->conditional ? NULL : put->latch,
                              .step = put_query_step,
                              .arg = put};
-  put->query.done = false;
+  put->query.done = put->query.outdated = false;
   int err = gather_start(put->o, &args, &put->query.gather);
   if (err == 0) return;
   put->query.err = err;
@@ -78,46 +79,25 @@ bool put_check_step(struct object_put *put) {
   return true;
 }
 
-/* ---- the queue of conditional writers of one key at this gateway ---- */
+/* ---- the latch ---- */
 
-static bool put_same_key(const struct object_put *a, const struct object_put *b) {
-  return id128_eq(&a->place.bucket, &b->place.bucket) && slice_eq(a->args.key, b->args.key);
+void put_latch_begin(struct object_put *put) {
+  if (put->args.import) return; /* No promise refuses it. */
+  put->latch = latch_new(put->o, &put->place, put->args.key,
+                         put->conditional ? LATCH_EXCLUSIVE : LATCH_SHARED);
+  if (put->conditional) latch_try(put->latch);
 }
 
-static struct object_put *put_turn_first(struct object_put *put) {
-  list_foreach(it, &put->o->put_turns) {
-    struct object_put *other = container_of(it, struct object_put, turn.link);
-    if (put_same_key(other, put)) return other;
-  }
-  return NULL;
+static void put_latch_moved(void *arg) {
+  struct object_put *put = arg;
+  put->query.outdated = put->conditional && !put->foreign.on && latch_was_contended(put->latch);
+  put_advance(put);
 }
 
-bool put_turn_step(struct object_put *put) {
-  struct list *turns = &put->o->put_turns;
-  if (!turns->next) list_init(turns);
-  if (!list_linked(&put->turn.link)) {
-    put->turn.given = !put_turn_first(put);
-    put->turn.waited = !put->turn.given;
-    list_push_back(turns, &put->turn.link);
-  }
-  if (!put->turn.given) return false;
-  /* Most writers that waited have lost, and a READ is enough to tell them. */
-  if (put->turn.waited && !put->foreign.on) {
-    put->state = PUT_RECHECK;
-    put_query_start(put);
-  } else {
-    put_promise_begin(put, PUT_PROMISE);
-  }
-  return true;
-}
-
-void put_turn_leave(struct object_put *put) {
-  if (!list_linked(&put->turn.link)) return;
-  list_remove(&put->turn.link);
-  struct object_put *next = put->turn.given ? put_turn_first(put) : NULL;
-  if (!next) return;
-  next->turn.given = true;
-  env_timer_start(next->env, &next->kick, 0);
+bool put_latch_step(struct object_put *put) {
+  /* Most conditional writers in a queue have lost, and a READ is enough to tell them. */
+  if (put->query.outdated && put->query.done && put->query.err == 0) put_query_start(put);
+  return latch_take(put->latch, put_latch_moved, put);
 }
 
 /* ---- the promise round ---- */

@@ -12,7 +12,6 @@
 
 static void put_free(struct object_put *put) {
   struct object_layer *o = put->o;
-  put_turn_leave(put);
   put_quota_end(put);
   key_read_close(put->name.look);
   key_read_close(put->foreign.look);
@@ -79,7 +78,7 @@ void put_answer(struct object_put *put, int err) {
   put->state = PUT_DONE;
   put->answered = true;
   env_timer_stop(put->env, &put->timer);
-  put_turn_leave(put);
+  latch_free(TAKE(put->latch));
   if (err != ERR_UNKNOWN_OUTCOME) put_quota_end(put); /* else an ACCEPT may be on its way */
   struct object_put_result *r = &put->result;
   r->err = err;
@@ -131,7 +130,7 @@ void put_fail(struct object_put *put, int err) {
   if (put->state >= PUT_FAIL) return;
   put->state = PUT_FAIL;
   put->fail.err = err;
-  put_turn_leave(put);
+  latch_free(TAKE(put->latch));
   key_read_close(TAKE(put->name.look));
   key_read_close(TAKE(put->foreign.look));
   put_beneath_stop(put);
@@ -197,6 +196,7 @@ static bool put_start_step(struct object_put *put) {
     put_fail(put, err);
     return true;
   }
+  put_latch_begin(put);
   put->query.done = put->args.import || put->foreign.on;
   if (!put->query.done) put_query_start(put);
   if (put->conditional)
@@ -222,7 +222,7 @@ static bool put_takes_promise(const struct object_put *put) {
 }
 
 static bool put_body_then(struct object_put *put) {
-  if (!put->conditional && put->query.done && put->query.err < 0) {
+  if (put->query.done && put->query.err < 0) {
     put_fail(put, put->query.err);
     return true;
   }
@@ -233,7 +233,9 @@ static bool put_body_then(struct object_put *put) {
     put_fail(put, allowed);
     return true;
   }
-  if (!whole || !allowed || (!put->conditional && !put->query.done)) return false;
+  /* A latch that has lapsed is asked for again while the last window is staged. */
+  if (!put->body.ended || !allowed || !put_latch_step(put)) return false;
+  if (!whole || !put->query.done) return false;
   int err = put_note_ask(put);
   if (err == 0) return false;
   env_timer_stop(put->env, &put->timer);
@@ -243,7 +245,7 @@ static bool put_body_then(struct object_put *put) {
   } else if (put->args.import) {
     put_accept_start(put, &put->args.import->ver);
   } else if (put_takes_promise(put)) {
-    put->state = PUT_TURN;
+    put_promise_begin(put, PUT_PROMISE);
   } else {
     struct version ver = object_layer_mint(put->o, &put->query.seen);
     put_accept_start(put, &ver);
@@ -275,12 +277,6 @@ static bool put_step(struct object_put *put) {
       return put_check_then_body(put);
     case PUT_BODY:
       return put_body_then(put);
-    case PUT_TURN:
-      return put_turn_step(put);
-    case PUT_RECHECK:
-      if (!put_check_step(put)) return false;
-      if (put->state == PUT_RECHECK) put_promise_begin(put, PUT_PROMISE);
-      return true;
     case PUT_PROMISE:
       return put_promise_step(put);
     case PUT_SETTLE:
@@ -307,6 +303,9 @@ static bool put_step(struct object_put *put) {
 void put_advance(struct object_put *put) {
   put->refs++;
   while (put_step(put)) continue;
+  /* A look may have to resolve the key, which takes the latch. */
+  if (put->state > PUT_BODY)
+    latch_set_tentative(put->latch, put->name.look || put->foreign.look || put->beneath.look);
   put_lag_update(put);
   if (--put->refs == 0 && put->answered) put_free(put);
 }

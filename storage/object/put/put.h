@@ -8,7 +8,7 @@
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
  *   pause.c      the longer wait of a long PUT for a drive that pauses
- *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
+ *   condition.c  READ, the latch, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
  *   foreign.c    what is different for a version of another store
  *   beneath.c    the place of such a version beneath a newer one
@@ -16,7 +16,7 @@
  *   note.c       the note for the feed, which may be renewed after the body
  *   accept.c     the row, ACCEPT, COMMIT, the answer
  *
- *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE | PLACE] -> ACCEPT -> [RECOVER] -> DONE
+ *   CHECK -> BODY -> [PROMISE -> SETTLE | PLACE] -> ACCEPT -> [RECOVER] -> DONE
  *     (conditional only)                                        FAIL from anywhere before DONE
  *
  * Callbacks record in struct object_put, and put_advance alone decides. A PUT holds at most two
@@ -48,10 +48,8 @@
 
 enum put_state {
   PUT_START,
-  PUT_CHECK,   /* conditional: is the condition false on a chosen base already? */
-  PUT_BODY,    /* read, encode, stage; unconditional: READ runs beside it */
-  PUT_TURN,    /* waits for earlier conditional writers of the key at this gateway */
-  PUT_RECHECK, /* after a wait: as CHECK */
+  PUT_CHECK, /* conditional: is the condition false on a chosen base already? */
+  PUT_BODY,  /* read, encode, stage, take the latch; unconditional: READ runs beside it */
   PUT_PROMISE,
   PUT_SETTLE, /* the condition is false on a base that is not yet chosen */
   PUT_PLACE,  /* The version goes beneath a newer one, and its place is looked for. */
@@ -128,10 +126,11 @@ struct put_args {
   void *arg;
 };
 
-/* The READ of the key: in PUT_CHECK and PUT_RECHECK, or beside PUT_BODY without a condition. */
+/* The READ of the key: in PUT_CHECK, or beside PUT_BODY. */
 struct put_query {
   struct gather *gather;
   bool done;
+  bool outdated; /* another writer has had the latch since it began */
   int err;
   struct version seen; /* the highest version in the replies */
 };
@@ -219,12 +218,6 @@ struct put_note {
   void *arg;              /* owned */
   bool renewing;
   int err;
-};
-
-struct put_turn {
-  struct list link; /* in object_layer.put_turns */
-  bool waited;      /* another writer of the key was ahead */
-  bool given;
 };
 
 /* PUT_PROMISE; PUT_RECOVER uses it too. */
@@ -327,7 +320,7 @@ struct object_put {
   struct put_hash hashes[LANE_KINDS];
   struct put_code code;
   struct put_stage stage;
-  struct put_turn turn;
+  struct latch *latch;
   struct put_promise promise;
   struct put_settle settle;
   struct put_name name;
@@ -398,7 +391,7 @@ uint64_t put_wait_patience(const struct object_put *put);
 bool put_wait_goes_on(struct object_put *put, uint64_t longest_ms);
 /* Slots whose last window is still being staged while the rest goes on. */
 static inline uint32_t put_trailing(const struct object_put *put) {
-  return put->state >= PUT_TURN ? put->stage.pending & put->live : 0;
+  return put->state > PUT_BODY ? put->stage.pending & put->live : 0;
 }
 /* Slots that may still ack the row. */
 static inline uint32_t put_unanswered(const struct object_put *put) {
@@ -443,13 +436,14 @@ unsigned put_stage_drop(struct object_put *put, uint32_t slots);
 /* condition.c */
 void put_query_start(struct object_put *put);
 bool put_check_step(struct object_put *put);
-bool put_turn_step(struct object_put *put);
+void put_latch_begin(struct object_put *put);
+/* Returns whether the PUT has the key's latch. It may start the READ again. */
+bool put_latch_step(struct object_put *put);
 bool put_promise_step(struct object_put *put);
 bool put_settle_step(struct object_put *put);
 void put_recover_begin(struct object_put *put, int err);
 bool put_recover_step(struct object_put *put);
 void put_promise_begin(struct object_put *put, enum put_state state);
-void put_turn_leave(struct object_put *put);
 
 /* quota.c */
 /* Returns 1 if the quotas have room for the PUT as far as it is known, 0 to wait, or an error. */

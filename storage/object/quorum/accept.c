@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/quorum/latch.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
@@ -177,6 +178,7 @@ void accept_commit(struct accept *a, uint32_t missing) {
   }
   slots_foreach(i, to | stale) a->slots[i].told = missing;
   a->committed |= to;
+  latch_release_with(TAKE(a->latch), &commit, to);
   (void)oneway_send(a->o, a->place, a->key, &commit, to, NULL, NULL);
   if (object_layer_level(a->o) >= LEVEL_REPAIR)
     (void)oneway_send(a->o, a->place, a->key, &healed, stale, NULL, NULL);

@@ -44,6 +44,7 @@ struct accept {
   struct slice upload;       /* the key of the register that the row belongs to; the owner's */
   bool to_segment;           /* the units that travel with the row go there */
   struct accept_request ask; /* the owner may set `below` and `promised` */
+  struct latch *latch;       /* The next COMMIT releases it. */
   bool imports;
   bool promised;       /* some refusal was by a promise or a floor */
   struct version nack; /* the highest version that refusals named */

@@ -24,6 +24,7 @@ struct object_amend {
   uint8_t key_bytes[KEY_BYTES_MAX];
   size_t key_len;
   struct id128 op_id;
+  struct version read, proposed;
   struct attr_set attrs;
   struct promise promise;
   unsigned rounds;
@@ -42,7 +43,8 @@ static struct slice amend_key(const struct object_amend *a) {
 static void amend_end(struct object_amend *a, int err) {
   object_amend_cb cb = a->cb;
   void *arg = a->arg;
-  if (a->maybe && err < 0 && err != ERR_PRECONDITION) err = ERR_UNKNOWN_OUTCOME;
+  if (a->maybe && err < 0 && err != ERR_PRECONDITION && err != ERR_OVERTAKEN)
+    err = ERR_UNKNOWN_OUTCOME;
   if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(a->o->stats.unavailable, 1);
   promise_close(&a->promise);
   a->o->running--;
@@ -107,6 +109,7 @@ static int amend_propose(struct object_amend *a) {
   }
   free(bytes);
   if (err == 0) a->maybe = true;
+  a->proposed = a->promise.ver;
   return err;
 }
 
@@ -116,6 +119,13 @@ static int amend_finish_kill(struct object_amend *a) {
   if (a->rounds >= OBJECT_RESOLVE_TRIES) return ERR_CONFLICT;
   return settle_start(a->o, &a->place, amend_key(a), &base->row, &base->row.ver, 0, 0, amend_killed,
                       a);
+}
+
+/* New tags must not bring back the ACL that another amendment has replaced meanwhile. */
+static bool amend_is_stale(const struct object_amend *a) {
+  const struct version *base = &a->promise.base.row.ver;
+  return !version_is_zero(&a->read) && version_cmp(base, &a->read) != 0 &&
+         version_cmp(base, &a->proposed) != 0;
 }
 
 static void amend_promised(struct promise *p, int err) {
@@ -132,6 +142,7 @@ static void amend_promised(struct promise *p, int err) {
   if (err == 0 && (base->verdict == VERDICT_ABSENT || base->row.kind != ROW_PUT ||
                    !id128_eq(&base->row.op_id, &a->op_id)))
     err = ERR_PRECONDITION;
+  if (err == 0 && amend_is_stale(a)) err = ERR_OVERTAKEN;
   if (err == 0) err = amend_propose(a);
   if (err < 0) {
     amend_end(a, err);
@@ -157,10 +168,12 @@ int object_amend_start(struct object_layer *o, const struct object_amend_args *a
   a->o = o;
   a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
   a->op_id = args->op_id;
+  a->read = args->read;
   a->promise = (struct promise){.o = o,
                                 .place = &a->place,
                                 .key = amend_key(a),
                                 .done = amend_promised,
+                                .latch = args->latch,
                                 .thorough = true,
                                 .admits = true};
   a->cb = cb;

@@ -72,6 +72,7 @@ static void gather_reply(struct peer_call *call) {
   unsigned slot = call->req.slot;
   g->pending &= ~(1u << slot);
   if (!g->stopped) {
+    latch_tried(g->args.latch, call);
     gather_note_rows(g, slot);
     if (g->failed >> slot & 1) gather_ask_more(g, gather_pick(&g->place, 1, g->spare));
     gather_run_step(g);
@@ -102,6 +103,7 @@ static void gather_ask(struct gather *g, unsigned slot) {
     gc->call.req.read.beneath = g->args.beneath;
     gc->call.req.read.op_id = g->args.op_id;
   }
+  latch_try_with(g->args.latch, &gc->call.req);
   g->pending |= 1u << slot;
   g->holds++;
   peer_send(g->place.peers[slot], &gc->call);

@@ -10,6 +10,7 @@
 #define KOFN_STORAGE_OBJECT_QUORUM_GATHER_H
 
 #include "storage/object/quorum/classify.h"
+#include "storage/object/quorum/latch.h"
 
 #define GATHER_HEDGE_MS 20 /* a READ silent for this long: ask the spares too */
 
@@ -29,6 +30,7 @@ struct gather_args {
   bool by_op;            /* READ: only of the version op_id; a zero one: the "null" version */
   bool by_name, beneath; /* with by_op, as in struct read_request */
   struct id128 op_id;
+  struct latch *latch; /* a shared one that the READs try; it lives until gather_stop */
   gather_step step;
   void *arg;
 };

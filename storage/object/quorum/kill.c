@@ -25,6 +25,7 @@ struct object_kill {
   struct key_place place;
   uint8_t key[KEY_BYTES_MAX];
   size_t key_len;
+  struct latch *latch;
   struct key_read *read;
   struct gather *look;
   struct object_version version;
@@ -44,6 +45,7 @@ static struct slice kill_key(const struct object_kill *k) {
 }
 
 static void kill_end(struct object_kill *k) {
+  latch_free(k->latch);
   gather_close(TAKE(k->look));
   if (k->result.err == 0) STAT_ADD(k->o->stats.deletes, 1);
   if (k->result.err == ERR_UNAVAILABLE || k->result.err == ERR_UNKNOWN_OUTCOME)
@@ -97,6 +99,7 @@ static void kill_announced(void *arg, int err) {
 
 static void kill_marked(void *arg, int err) {
   struct object_kill *k = arg;
+  latch_free(TAKE(k->latch));
   if (err == 0 && k->note_len && !k->place.by_holders && k->o->announce) {
     k->mark.note = slice_of(k->note, k->note_len);
     err = k->o->announce(k->o, kill_key(k), &k->mark, kill_announced, k);
@@ -105,7 +108,10 @@ static void kill_marked(void *arg, int err) {
   kill_announced(k, err);
 }
 
-static void kill_mark(struct object_kill *k) {
+/* Without the latch, a mark could fail a writer that proposes this version again. */
+static void kill_mark(void *arg) {
+  struct object_kill *k = arg;
+  if (!latch_take(k->latch, kill_mark, k)) return;
   if (k->absent && !k->place.by_holders) {
     kill_marked(k, 0);
     return;
@@ -161,7 +167,7 @@ static void kill_read(void *arg, int err, const struct row *row) {
     return;
   }
   if (err == 0 || k->absent) {
-    if (object_stamp_start(k->o, &k->bucket, kill_key(k), kill_stamped, k) == 0) return;
+    if (object_stamp_start(k->o, &k->bucket, kill_key(k), k->latch, kill_stamped, k) == 0) return;
     err = ERR_UNAVAILABLE;
   }
   k->result.err = err;
@@ -199,14 +205,17 @@ int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bu
   k->absent_counts = note.absent_counts;
   k->absent = note.known_absent;
   assert(!k->absent || k->note_len);
-  int err = k->absent ? object_stamp_start(o, bucket, kill_key(k), kill_stamped, k)
+  k->place = object_layer_place(o, bucket->pool, &bucket->uuid, kill_key(k));
+  k->latch = latch_new(o, &k->place, key, k->note_len ? LATCH_EXCLUSIVE : LATCH_SHARED);
+  latch_try(k->latch);
+  int err = k->absent ? object_stamp_start(o, bucket, kill_key(k), k->latch, kill_stamped, k)
                       : key_read_version_start(o, bucket->pool, &bucket->uuid, key, version,
                                                kill_read, k, &k->read);
   if (err < 0) {
+    latch_free(k->latch);
     free(k);
     return err;
   }
-  k->place = object_layer_place(o, bucket->pool, &bucket->uuid, kill_key(k));
   if (MUTANT(REGISTER_FIRST)) mutant_delete_register(k);
   o->running++;
   return 0;

@@ -142,10 +142,15 @@ static void promise_ask(struct promise *p) {
   if (err < 0) promise_end(p, err);
 }
 
+static void promise_latch(void *arg) {
+  struct promise *p = arg;
+  if (latch_take(p->latch, promise_latch, p)) promise_ask(p);
+}
+
 static void promise_timer(struct env_timer *t) {
   struct promise *p = container_of(t, struct promise, timer);
   if (p->state == PROMISE_BACKOFF)
-    promise_ask(p);
+    promise_latch(p);
   else
     promise_step(p, p->gather);
 }

@@ -32,6 +32,7 @@ struct promise {
   bool thorough;       /* hears all drives that answer within OBJECT_SUSPECT_MS, not only Q */
   bool admits;         /* is for a client's write, and needs W drives */
   bool needs_all;      /* needs all N */
+  struct latch *latch; /* is taken first; it stays the owner's */
   struct version seen; /* the promise goes above it; raised by every refusal */
 
   struct version ver;

@@ -60,6 +60,7 @@ static void resolve_end(struct object_resolve *r, int err) {
   object_resolve_cb cb = r->cb;
   void *arg = r->arg;
   promise_close(&r->promise);
+  latch_free(r->promise.latch);
   if (err == ERR_UNAVAILABLE) STAT_ADD(r->o->stats.unavailable, 1);
   r->o->running--;
   free(r->key);
@@ -454,6 +455,7 @@ int object_resolve_version_start(struct object_layer *o, unsigned pool, const st
                                 .key = resolve_key(r),
                                 .done = resolve_promised,
                                 .thorough = true};
+  if (!MUTANT(RESOLVE_UNLATCHED)) r->promise.latch = latch_new(o, &r->place, key, LATCH_EXCLUSIVE);
   r->by_op = op_id != NULL;
   if (op_id) r->op_id = *op_id;
   r->cb = cb;

@@ -10,8 +10,10 @@
 
 /* The stamp compares like an op_id. The errors are those of a promise round (promise.h). */
 typedef void (*object_stamp_cb)(void *arg, int err, const struct id128 *stamp);
-/* `key` must live until cb. If this returns 0, cb runs exactly once, later. */
+/* `key` must live until cb, like `latch` if the caller has an exclusive one of the key. If this
+ * returns 0, cb runs exactly once, later. */
 _must_check_ int object_stamp_start(struct object_layer *o, const struct bucket_info *bucket,
-                                    struct slice key, object_stamp_cb cb, void *arg);
+                                    struct slice key, struct latch *latch, object_stamp_cb cb,
+                                    void *arg);
 
 #endif

@@ -65,6 +65,9 @@ enum { FORM_ACK = 1, FORM_STALE = 2, FORM_EPOCH = 4 };
 #define VOTE \
   STALE, {REPLY_VALUE(highest, ver), IF_REFUSED}, \
   {REPLY_VALUE(serial.number, ver.hlc), IF_ACK}, {REPLY_VALUE(serial.boot_nonce, ver.nonce), IF_ACK}
+#define LATCH_FIELDS {VALUE(latch.op, small)}, {VALUE(latch.ticket, large)}
+#define LATCHED \
+  {REPLY_VALUE(latch.released_hlc, ver.hlc), IF_ACK}, {REPLY_VALUE(latch.ahead, ver.nonce), IF_ACK}
 #define FENCED_READ (VERB_VOTES | VERB_FENCED)
 #define FENCED_WRITE (VERB_VOTES | VERB_FENCED | VERB_WRITES)
 
@@ -74,7 +77,8 @@ static const struct verb {
   const struct field *request, *reply;
 } verbs[PEER_VERB_END] = {
   [0] = {"unknown verb", 0, NULL, NULL},
-  [PEER_READ] = {"READ", FENCED_READ | VERB_CLIENT | VERB_KEY, FIELDS(READ_FIELDS), FIELDS(STALE)},
+  [PEER_READ] = {"READ", FENCED_READ | VERB_CLIENT | VERB_KEY,
+    FIELDS(READ_FIELDS, LATCH_FIELDS), FIELDS(STALE, LATCHED)},
   [PEER_STAGE] = {"STAGE", VERB_CLIENT | VERB_CHUNK, FIELDS(ORIGIN, CHUNK_FIELDS), NULL},
   [PEER_DROP] = {"DROP", 0, FIELDS(CHUNK_FIELDS), NULL},
   [PEER_ACCEPT] = {"ACCEPT", FENCED_WRITE | VERB_SERIAL | VERB_CLIENT | VERB_KEY | VERB_ROW,
@@ -91,7 +95,8 @@ static const struct verb {
   [PEER_COMMIT] = {"COMMIT", FENCED_WRITE | VERB_SERIAL | VERB_KEY,
     FIELDS({BIT(commit.of_mark, flags, 0x40)},
            {BIT(commit.if_first, mode, 1)},
-           {VALUE(commit.missing, slots)}),
+           {VALUE(commit.missing, slots)},
+           LATCH_FIELDS),
     FIELDS(VOTE)},
   [PEER_DISCARD] = {"DISCARD", FENCED_WRITE | VERB_KEY,
     FIELDS({BIT(discard.ends_upload, flags, 0x04)},
@@ -183,6 +188,11 @@ static const struct verb {
   [PEER_FEED_LIST] = {"FEED_LIST", FENCED_READ | VERB_KEY, FIELDS(KEYS_FIELDS), FIELDS(STALE)},
   [PEER_FEED_ACK] = {"FEED_ACK", FENCED_WRITE | VERB_KEY,
     FIELDS({VALUE(feed_ack.acks, row)}), FIELDS(STALE)},
+  [PEER_LATCH] = {"LATCH", VERB_KEY,
+    FIELDS(ORIGIN, LATCH_FIELDS,
+           {BIT(latch.exclusive, flags, 0x10)},
+           {VALUE(latch.since, ver.nonce)}),
+    FIELDS(LATCHED)},
 };
 /* clang-format on */
 

@@ -80,6 +80,17 @@ static void reply(const char *name, struct peer_request req, struct peer_reply s
 #define REPLY(name, to, ...) reply(name, to, (struct peer_reply){__VA_ARGS__})
 #define TO(...) ((struct peer_request){.verb = __VA_ARGS__})
 
+Test(golden, latches) {
+  REQUEST("read-latch", PEER_READ, AT_KEY, .latch = {LATCH_TRY, .ticket = LARGE});
+  REQUEST("commit-latch", PEER_COMMIT, AT_KEY, .ver = VER,
+          .latch = {LATCH_RELEASE, .ticket = LARGE});
+  REQUEST("latch-wait", PEER_LATCH, AT_KEY, .latch = {LATCH_WAIT, true, LARGE, 7});
+  REQUEST("latch-release", PEER_LATCH, AT_KEY, .ver.hlc = 9,
+          .latch = {LATCH_RELEASE, true, LARGE, 0});
+  REPLY("read-latched", TO(PEER_READ), .latch = {2, LARGE});
+  REPLY("latch-ahead", TO(PEER_LATCH), .latch = {2, LARGE});
+}
+
 Test(golden, requests_of_a_key) {
   REQUEST("read", PEER_READ, AT_KEY);
   REQUEST("read-inline", PEER_READ, AT_KEY, .read.wants_inline = true);

@@ -46,6 +46,9 @@ bool lanes_withdraw(struct drive_lanes *lanes, struct drive_job *job) {
   pthread_mutex_unlock(&lanes->lock);
   return waits;
 }
+struct latch_reply lanes_latch(struct drive_lanes *lanes, const struct peer_request *req) {
+  return (struct latch_reply){0};
+}
 struct stall lanes_stall(struct drive_lanes *lanes) {
   return lanes->stall;
 }

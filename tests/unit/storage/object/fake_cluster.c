@@ -102,6 +102,7 @@ struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
     struct fake_peer *p = &c->drives[i];
     fake_drive_open(&p->drive, bed, i);
     p->drive.level = &c->level;
+    p->latches = LATCHES_EMPTY;
     p->bed = bed;
     p->cluster = c;
     p->peer.ops = &fake_peer_ops;
@@ -134,7 +135,10 @@ void fake_cluster_close(struct fake_cluster *c) {
     FAKE_CHECK(c->more[i].running == 0);
     object_layer_close(&c->more[i]);
   }
-  for (unsigned i = 0; i < c->drive_count; i++) fake_drive_close(&c->drives[i].drive);
+  for (unsigned i = 0; i < c->drive_count; i++) {
+    fake_drive_close(&c->drives[i].drive);
+    latches_clear(&c->drives[i].latches);
+  }
   placement_free(c->placement);
   cluster_map_free(c->map);
   config_unmake(&c->config);

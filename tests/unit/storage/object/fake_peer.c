@@ -13,6 +13,7 @@
 struct fake_flight {
   struct fake_peer *peer;
   struct peer_call *call;
+  struct latch_reply latch;
   struct list link;
   struct fake_event arrive, answer, deadline, suspect;
   uint32_t check; /* over what must not change meanwhile */
@@ -92,7 +93,8 @@ static void flight_execute(struct fake_flight *f) {
   struct fake_fault *fault = fault_due(p, req->verb);
   int err = fault ? fault->err : 0; /* the slot of a fault is free again here */
   if (!fault || fault->applied) {
-    fake_drive_serve(&p->drive, req, &f->call->reply);
+    if (req->verb != PEER_LATCH) fake_drive_serve(&p->drive, req, &f->call->reply);
+    if (req->latch.op) f->call->reply.latch = f->latch;
     if (f->call->reply.err == 0) fetch_damage(p, req);
   }
   if (err < 0) {
@@ -224,6 +226,8 @@ static void fake_send(struct peer *peer, struct peer_call *call) {
     fake_event_start(p->bed, &f->answer, 0, flight_down);
     return;
   }
+  /* Latches need the order of a connection, which the jitter would break. */
+  if (!p->silent) f->latch = latches_serve(&p->latches, &call->req, p->bed->now_ms);
   room_fill(&call->req, ROOM_PATTERN);
   f->check = request_sum(&call->req);
   fake_event_start(p->bed, &f->arrive, half_delay(p), flight_arrive);

@@ -10,6 +10,7 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "storage/drive/latches.h"
 #include "storage/object/object.h"
 #include "tests/unit/storage/object/fake_drive.h"
 
@@ -41,6 +42,7 @@ struct fake_peer {
   struct fake_bed *bed;
   struct fake_cluster *cluster;
   struct fake_drive drive;
+  struct latches latches;
   struct list calls; /* in flight: struct fake_flight */
   /* controls; may be changed at any time, also from on_request */
   bool down;          /* answers ERR_PEER_DOWN at once; calls in flight too (fake_peer_down) */

@@ -1,4 +1,4 @@
-/* condition_test.c: If-None-Match and If-Match on every kind of base, the queue at a gateway,
+/* condition_test.c: If-None-Match and If-Match on every kind of base, the queue of a key,
  * and races between gateways. */
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -248,6 +248,7 @@ Test(put_condition, a_bucket_that_is_being_deleted) {
 Test(put_condition, the_queue_survives_cancels) {
   struct fake_cluster *c = open_cluster();
   struct put_run r[4];
+  c->objects.latches = true;
   for (unsigned i = 0; i < 4; i++) {
     put_run_open(&r[i], c, KEY, "abcd", 4);
     r[i].args.conditions.if_none_match_any = true;
@@ -261,8 +262,8 @@ Test(put_condition, the_queue_survives_cancels) {
   object_put_cancel(r[2].put);
   cr_assert_eq(put_run_wait(&r[0]), ERR_CANCELLED);
   cr_assert_eq(put_run_wait(&r[2]), ERR_CANCELLED);
-  cr_assert_eq(put_run_wait(&r[1]), 0);
-  cr_assert_eq(put_run_wait(&r[3]), ERR_PRECONDITION);
+  const int second = put_run_wait(&r[1]), fourth = put_run_wait(&r[3]);
+  cr_assert(MAX(second, fourth) == 0 && MIN(second, fourth) == ERR_PRECONDITION);
   close_cluster(c);
 }
 
@@ -276,6 +277,7 @@ static unsigned race(uint64_t seed, unsigned k, unsigned m, bool faults) {
   static char bodies[RACERS][16];
   struct object_layer *gateways[4] = {&c->objects};
   for (unsigned g = 1; g < 4; g++) gateways[g] = fake_cluster_gateway(c);
+  for (unsigned g = 0; g < 4; g++) gateways[g]->latches = !faults || g % 2;
   for (unsigned i = 0; i < c->drive_count; i++) {
     c->drives[i].delay_ms = 1 + fake_random_below(&bed, 4);
     c->drives[i].jitter_ms = fake_random_below(&bed, 20);
@@ -297,8 +299,9 @@ static unsigned race(uint64_t seed, unsigned k, unsigned m, bool faults) {
     if (err == 0) winner = i;
     won += err == 0;
     unknown += err == ERR_UNKNOWN_OUTCOME;
-    cr_assert(err == 0 || err == ERR_PRECONDITION || err == ERR_CONFLICT ||
-                  err == ERR_UNKNOWN_OUTCOME || (faults && err == ERR_UNAVAILABLE),
+    cr_assert(err == 0 || err == ERR_PRECONDITION ||
+                  (faults &&
+                   (err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME || err == ERR_UNAVAILABLE)),
               "seed %lu racer %u: %s", (unsigned long)seed, i, err_name(err));
   }
   fake_run(&bed);

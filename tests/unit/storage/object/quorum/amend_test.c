@@ -207,3 +207,22 @@ Test(object_amend, every_call_fails_once) {
       }
   free(data);
 }
+
+Test(amend, attributes_of_an_earlier_row_do_not_come_back) {
+  struct fake_cluster *c = open_cluster();
+  const struct id128 id = put(c, (const uint8_t *)"data", 4);
+  const struct attr copied = {SLICE_LIT(":tags"), SLICE_LIT("earlier")};
+  const struct object_amend_args args = {.bucket = &c->bucket,
+                                         .key = SLICE_LIT(KEY),
+                                         .op_id = id,
+                                         .attrs = &copied,
+                                         .attr_count = 1,
+                                         .read = version_of_id(&id)};
+  struct amend_run r = {0};
+  cr_assert_eq(amend(c, &id, "later"), 0);
+  cr_assert_eq(object_amend_start(&c->objects, &args, amended, &r), 0);
+  cr_assert(fake_run_while_not(&bed, &r.done));
+  cr_assert_eq(r.err, ERR_OVERTAKEN);
+  cr_assert(tagged(c, "later"));
+  close_cluster(c);
+}

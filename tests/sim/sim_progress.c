@@ -1,0 +1,45 @@
+/* sim_progress.c: which hosts use latches, and the seeds in which every request must get a definite
+ * answer. In those, many clients compete for one key. The network may be slow and clocks wrong, and
+ * a host may be down from the start, but nothing fails meanwhile. See sim.h. */
+#include "tests/sim/sim.h"
+
+bool sim_prefers_races;
+
+void progress_choose(struct sim *s) {
+  const bool usual = !sim_prefers_races && !s->script;
+  s->progress = sim_bias[0] ? strstr(sim_bias, "progress") != NULL : usual && s->seed % 11 == 10;
+  /* Hosts of 0.4.0 neither take latches nor keep them. */
+  static const uint32_t upgraded[] = {0, 0x55, 0xff, 0xff};
+  s->latching = usual ? upgraded[s->seed / 13 % ARRAY_LEN(upgraded)] : 0;
+  if (s->progress || strstr(sim_bias, "latch")) s->latching = 0xff;
+}
+
+bool progress_latches(const struct sim_host *h) {
+  return h->sim->latching >> h->index & 1;
+}
+
+void progress_plan(struct sim *s) {
+  s->loss = s->dup = s->late = 0;
+  s->trash_delay_ms = 60000;
+  s->purge_after_ms = 20000;
+  if (s->slow == 0 && sim_chance(s, 0.1)) s->delay_us = 200 * SIM_MS;
+}
+
+static void resolved(void *arg, int err) {}
+
+/* The sweep, or a reader, may resolve a key at any time. */
+void progress_disturb(const struct sim_op *op) {
+  struct sim *s = op->sim;
+  if (!s->progress || op->final || !sim_chance(s, 0.05)) return;
+  SIM_CHECK(object_resolve_start(&op->gw->o, s->bucket.pool, &s->bucket.uuid,
+                                 slice_str(s->keys[op->key]), resolved, NULL) == 0);
+}
+
+void progress_check(const struct sim_op *op, int err) {
+  const bool rivalled = op->of || op->contested; /* Another client may have ended its upload. */
+  if (!op->sim->progress || op->final || op->cancelled || err == 0 || err == op->body_err) return;
+  if (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION) return;
+  if (rivalled && (err == ERR_CONFLICT || err == ERR_INVALID || err == ERR_UPLOAD_OVER)) return;
+  sim_fail(op->sim, "op%u %s: %s, although nothing has failed", op->id, op_name(op->kind),
+           err_name(err));
+}
