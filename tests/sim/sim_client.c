@@ -88,7 +88,7 @@ void client_end(struct sim_op *op, int err) {
   sim_stop(s, &op->page_event);
   SIM_TRACE(s, "op%u %s %s ends%s: %s", op->id, op_name(op->kind), s->keys[op->key],
             op->dead ? " unseen" : "", err ? err_name(err) : "ok");
-  progress_check(op, err);
+  if (!op->tries) progress_check(op, err); /* Each answer to a complete has been checked. */
   if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) s->unavailable++;
 }
 

@@ -72,7 +72,7 @@ static void completed(void *arg, const struct upload_complete_result *r) {
   if (err == ERR_NO_SUCH_KEY && !r->no_object)
     err = op->unsure ? ERR_UNKNOWN_OUTCOME : ERR_CONFLICT;
   SIM_TRACE(s, "op%u complete: %s", op->id, err ? err_name(err) : "ok");
-  progress_check(op, err);
+  progress_check(op, op->contested ? r->err : err);
   bool retry = err == ERR_UNKNOWN_OUTCOME || err == ERR_UNAVAILABLE || err == ERR_CONFLICT;
   if (retry && !op->dead && op->tries < COMPLETES_MAX)
     sim_after(s, &op->again, NULL, sim_below(s, 300 * SIM_MS), again_fire);

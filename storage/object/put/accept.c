@@ -218,6 +218,8 @@ static bool put_accept_lost(struct object_put *put) {
   int err = put_accept_refusal(put);
   if (!a->failed && !a->pending && err == ERR_NO_SPACE && may_recover)
     put_recover_begin(put, err);
+  else if (err == ERR_UPLOAD_OVER && put->args.upload.is_part)
+    put_answer(put, err); /* That is final, so the drives that have the part will drop it. */
   else
     put_answer(put, ERR_UNKNOWN_OUTCOME);
   return true;
