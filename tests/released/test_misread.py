@@ -208,6 +208,32 @@ def check_leftover_variables(work):
     assert "KOFN_MOVE_ACCEPT=" in host.refusal()
 
 
+def check_disputed_hold(work):
+    """The release has left out two versions whose hold is on half of the drives. One lies beneath a newer version."""
+    host, paths = Swapped(work, FOUR), (key("locked/current"), key("locked/older"))
+    with host.minio():
+        put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        ids = {path: {"versionId": misnumbered(path, noise(5000))} for path in paths}
+        put(paths[1], b"newer")
+        stale = {file: file.read_bytes() for file in work.glob("data[12]/locked/*/xl.meta")}
+        for path in paths:
+            s3(PORT, "PUT", path, ids[path] | {"legal-hold": ""}, b"<LegalHold><Status>ON</Status></LegalHold>")
+    for file, before in stale.items():
+        file.write_bytes(before)
+    host.binary = release.BINARY
+    host.env |= accepting(host.refusal())
+    for host.binary in (release.BINARY, release.TODAY):
+        with host.serving():
+            assert s3(PORT, "GET", "/locked", {"versions": ""})[1].count(b"<Version>") == 1
+            assert "could not migrate" in host.run("status", ends=None)
+    assert host.log_text().count("KOFN_MOVE_AGAIN=on asks") == 2
+    said = host.refusal(KOFN_MOVE_AGAIN="on")
+    assert said.count("the legal hold of version") == 2 and "would not migrate" in said
+    with host.serving(KOFN_MOVE_AGAIN="on", **accepting(said)):
+        assert all(s3(PORT, "GET", path, ids[path])[1] == noise(5000) for path in paths)
+        assert s3(PORT, "GET", paths[1])[1] == b"newer"
+
+
 def check_command(work):
     wrong, left, tagged = key("box/wrong"), key("box/left"), key("box/tagged")
     with Swapped(work, FOUR).minio():
@@ -256,7 +282,8 @@ def check_offline_host(work):
 
 def main():
     if sys.argv[1:] == ["inside"]:
-        for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables):
+        for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables,
+                      check_disputed_hold):
             with scratch() as work:
                 check(work)
         return 0

@@ -19,6 +19,8 @@ struct import_watch {
   bool has_served; /* The host has had clients, so the server's settings are only notes. */
   /* Only for --repair: opens the ledger that gets the results, also if the bucket is gone. */
   void (*repair_ledger_open)(struct import_watch *watch, const char *bucket, struct ledger *l);
+  /* A repair adds no version that would lack a disputed lock. With this, it handles only those. */
+  bool repairs_disputed;
 
   /* A plan changes nothing. It has the findings that are known without a copy, and ends each bucket
    * that an import would walk. */

@@ -105,10 +105,13 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   const struct copy_candidate candidate = {key->name, slice_str(v->id), v->time_ns / 1000000,
                                            .etag = remote_headers_find(written(&v->facts), "etag")};
   const bool had_arrived = ledger_has(&p->ledger, &candidate);
-  struct version_repair one = {
-      p,
-      {key->name, candidate.version_id, minio_version_proves_itself(v),
-       !had_arrived && p->knows_history && p->ledger.err == 0, kept_store}};
+  const bool was_rejected =
+      ledger_is_marked(&p->ledger, LEDGER_REJECTED, &(struct copy_candidate){key->name});
+  const bool was_left_out = !had_arrived && !was_rejected && p->knows_history && p->ledger.err == 0;
+  const bool needs_consent = v->missed_locks && p->r->watch && !p->r->watch->repairs_disputed;
+  struct version_repair one = {p,
+                               {key->name, candidate.version_id, minio_version_proves_itself(v),
+                                was_left_out && !needs_consent, kept_store}};
   struct copy_redo *job = &one.job;
   if (had_arrived ? job->proves_itself : v->state == MINIO_DAMAGED) return;
 
@@ -123,18 +126,26 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   const bool is_pending = job->kept.len > 0 || (result >= REDO_WRONG && !job->is_permanent);
   p->is_unfinished |= is_pending;
   byte_writer_free(&job->kept);
+  p->counts[result]++;
+  if (result == REDO_ABSENT && was_left_out) {
+    version_report(
+        p, job, "left",
+        "it was left out as damaged, and a copy would lack a lock that some drives have. ",
+        "A start with KOFN_MOVE_AGAIN=on asks whether to copy it");
+    return;
+  }
 
   const bool is_there = result <= REDO_ADDED;
   if (!job->proves_itself && !is_pending && (!is_there || job->unproven))
     ledger_mark(&p->ledger, LEDGER_DOUBTED, &candidate);
   if (is_there) ledger_add(&p->ledger, &candidate);
-  p->counts[result]++;
   result_report(p, job, result);
 }
 
 /* ---- one bucket ---- */
 
-static bool is_affected(const struct minio_version *v) {
+static bool is_affected(const struct repair *p, const struct minio_version *v) {
+  if (p->r->watch && p->r->watch->repairs_disputed && !v->missed_locks) return false;
   return v->misnumbered && v->state != MINIO_UNSUPPORTED && v->k > 1 && v->size > 0;
 }
 
@@ -147,7 +158,7 @@ static int walk_step(void *arg) {
     if (more <= 0) return more;
     p->keys++;
     for (size_t i = 0; key && i < key->count; i++)
-      if (is_affected(&key->versions[i])) p->key = TAKE(key);
+      if (is_affected(p, &key->versions[i])) p->key = TAKE(key);
   }
   return 1;
 }
@@ -156,7 +167,7 @@ static _waits_ void key_repair(void *arg) {
   struct repair *p = arg;
   _cleanup_(minio_key_unrefp) struct minio_key *key = TAKE(p->key);
   for (size_t i = key->count; i-- > 0 && !import_stopped;)
-    if (is_affected(&key->versions[i])) version_repair(p, key, &key->versions[i]);
+    if (is_affected(p, &key->versions[i])) version_repair(p, key, &key->versions[i]);
 }
 
 static bool repair_had_arrived(struct copy *copy, const struct copy_candidate *version) {

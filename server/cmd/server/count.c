@@ -95,6 +95,8 @@ static void key_count(struct count *c, const struct minio_key *key) {
     c->all.bytes += v->size;
     c->to_copy.versions += is_new;
     c->to_copy.bytes += is_new ? v->size : 0;
+    if (is_new && v->missed_locks && !v->problem && !c->only_counts)
+      c->attempt->shared->findings.drops_lock = true;
   }
   if (c->only_counts) return;
   if (c->attempt->only_checks && !key_judge(c, key, false)) {

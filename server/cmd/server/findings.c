@@ -107,7 +107,7 @@ void findings_code(const struct attempt *a, char ret_code[MOVE_CODE_LEN + 1]) {
            (unsigned)((a->fingerprint + f->early_hash) & 0xfffffff),
            (unsigned)(f->hash & 0xffffff));
   if (f->count == f->early_count) ret_code[f->count ? 1 + EARLY_DIGITS : 0] = 0;
-  if (a->record.inherits_consent) ret_code[0] = 0;
+  if (a->record.inherits_consent && !f->drops_lock) ret_code[0] = 0;
 }
 
 static const char *given_digits(void) {

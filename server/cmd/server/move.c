@@ -142,7 +142,8 @@ static int attempt_copy(struct attempt *a, struct child count) {
     return CMD_REFUSED;
   }
   if (!record_store(a)) return CMD_FAILED;
-  const int status = steps_run_with_host(a, (step_fn *[]){transfer_plan, transfer_run, NULL});
+  const int status =
+      steps_run_with_host(a, (step_fn *[]){transfer_plan, recheck_finish, transfer_run, NULL});
   if (status != CMD_OK) return status;
   record_load(a);
   findings_code(a, r->code);

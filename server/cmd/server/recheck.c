@@ -29,11 +29,22 @@ static void on_ledger_open(struct import_watch *watch, const char *bucket, struc
   move_ledger_open(a->move->config->server.state_dir, bucket, l);
 }
 
-int recheck_run(struct attempt *a) {
+static int repair_run(struct attempt *a, bool disputed) {
   struct recheck r = {{on_finding, on_progress, .repair_ledger_open = on_ledger_open}, a};
+  r.watch.repairs_disputed = disputed;
   transfer_child_prepare(a);
   log_info("move", "looking for objects that release 0.4.0 has misread from MinIO's drives");
   return volumes_import(a->move->volumes,
                         (struct cmd_args){.address = a->admin_address, .repair = "--repair"},
                         &r.watch);
+}
+
+int recheck_run(struct attempt *a) {
+  return repair_run(a, false);
+}
+
+/* Unlike the copy, the repair can put a version beneath newer ones. */
+int recheck_finish(struct attempt *a) {
+  const bool is_due = a->record.inherits_consent && a->shared->findings.drops_lock;
+  return is_due && findings_permit_copy(a) ? repair_run(a, true) : CMD_OK;
 }

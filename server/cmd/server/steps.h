@@ -20,6 +20,7 @@ struct move_findings {
   uint64_t uncopied;                /* those that leave the only copy in MinIO's files */
   bool has_deletions;               /* MinIO no longer has something that kofn could delete. */
   bool has_unverified;
+  bool drops_lock; /* A version that was never migrated would arrive without a disputed lock. */
   size_t named_count, list_count, list_len;
   uint64_t named[2 * MOVE_NAMED_MAX]; /* a hash table of all, with the notes */
   char list[MOVE_LIST_BYTES];         /* the first lines, each with a NUL */
@@ -60,6 +61,7 @@ step_fn count_run;       /* count.c: sets the counts, and names the versions tha
 step_fn transfer_plan;   /* transfer.c: names all else that is known without a copy */
 step_fn transfer_run;    /* transfer.c: if that is accepted, copies, and concludes the record */
 step_fn recheck_run;     /* recheck.c: repairs what 0.4.0 has misread; needs the private host */
+step_fn recheck_finish;  /* recheck.c: adds the versions for which that repair needed a code */
 
 /* move.c: maps a->shared. */
 void attempt_share(struct attempt *a);
