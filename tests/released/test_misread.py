@@ -15,9 +15,9 @@ from xml.etree import ElementTree
 import release
 from heal_bed import away
 from minio_shards import OPAQUE, misnumbered
-from minio_swap import FOUR, PATIENCE_S, Swapped, accepting, damage
+from minio_swap import FOUR, PATIENCE_S, Swapped, accepting, contents, damage
 from minio_volume import VERSIONING, import_drives, noise, put, s3, version
-from real_minio import PORT, ROOT
+from real_minio import PORT, ROOT, request
 from scratch import scratch
 from wire import eventually, expect, running
 
@@ -234,6 +234,35 @@ def check_disputed_hold(work):
         assert s3(PORT, "GET", paths[1])[1] == b"newer"
 
 
+def check_unmounted_drive(work):
+    """The release has its ledgers only on the first drive."""
+    host, (wrong, left, deleted) = Swapped(work, FOUR), map(key, ("box/wrong", "box/left", "box/deleted"))
+    with host.minio():
+        put("/box")
+        misnumbered(wrong, noise(5000), OPAQUE)
+        misnumbered(left, noise(5000))
+        put(deleted, b"1")
+        s3(PORT, "PUT", "/box", {"tagging": ""}, TAGS)
+    host.binary = release.BINARY
+    with host.serving(**accepting(host.refusal())):
+        s3(PORT, "DELETE", deleted)
+        s3(PORT, "DELETE", "/box", {"tagging": ""})
+    host.binary = release.TODAY
+    os.utime(work / "data1/.kofn/kofn_state/lock", (1, 1))  # The next start could come within the same second.
+    (work / "data1").rename(work / "unmounted")
+    (work / "data1").mkdir()
+    with host.serving():
+        assert contents() == {wrong.removeprefix("/box/"): noise(5000)}
+    shutil.rmtree(work / "data1")
+    (work / "unmounted").rename(work / "data1")
+    for again in ("off", "on"):
+        with host.serving(KOFN_MOVE_AGAIN=again):
+            assert contents() == {path.removeprefix("/box/"): noise(5000) for path in (wrong, left)}
+            assert request(PORT, ROOT, "GET", "/box?tagging")[0] == 404
+            assert len({copy.parent for copy in work.glob("data?/.kofn/move/*")}) == 4
+    assert "everything is migrated and verified" in host.log_text()
+
+
 def check_command(work):
     wrong, left, tagged = key("box/wrong"), key("box/left"), key("box/tagged")
     with Swapped(work, FOUR).minio():
@@ -283,7 +312,7 @@ def check_offline_host(work):
 def main():
     if sys.argv[1:] == ["inside"]:
         for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables,
-                      check_disputed_hold):
+                      check_disputed_hold, check_unmounted_drive):
             with scratch() as work:
                 check(work)
         return 0

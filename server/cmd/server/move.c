@@ -42,16 +42,61 @@ static void record_load(struct attempt *a) {
   r->needs_recheck &= a->move->volumes->count > 1; /* One drive has only one shard to choose. */
 }
 
+static bool record_store(struct attempt *a) {
+  const int err = move_record_store(a->move->volumes, &a->record);
+  if (err < 0) log_error("move", "cannot write the record of the migration: %s", err_words(err));
+  return err == 0;
+}
+
+static bool original_state_find(const struct attempt *a, struct path *ret_dir) {
+  const struct move *m = a->move;
+  return any_volume_is(m->volumes, MINIO_FILES_PRESENT) &&
+         move_state_find_original(m->volumes, &a->record, m->config->server.state_dir, ret_dir);
+}
+
+/* Nothing was added while the state was missing, so it is still right. The repair is due again, and
+ * so is the migration if MinIO's files have changed. A failing disk counts as still offline. */
+static void original_state_adopt(struct attempt *a) {
+  struct move_record *r = &a->record;
+  struct path dir;
+  if (!original_state_find(a, &dir)) return;
+  const int err = move_state_adopt(dir.text, a->move->config->server.state_dir);
+  if (err < 0)
+    log_error("move", "cannot copy the record of the migration from %s: %s", dir.text,
+              err_words(err));
+  if (err < 0 || !r->state_is_lost) return;
+  r->state_is_lost = false;
+  r->needs_recheck = a->move->volumes->count > 1;
+  r->concluded &= r->inherits_consent;
+}
+
+/* Only the state of release 0.4.0 can return. After any other loss, an empty set of files keeps an
+ * outdated or partial state from being adopted. That is stored before a repair creates ledgers. */
+static void state_mark_lost(struct attempt *a) {
+  struct move_record *r = &a->record;
+  const bool has_part = move_state_exists(a->move->config->server.state_dir);
+  const bool may_return = r->serial && !r->state && !has_part;
+  json_decref(r->state);
+  r->state = r->served && !may_return ? json_object() : NULL;
+  r->state_is_lost = r->served;
+  r->concluded &= r->served;
+  if (r->served && has_part) record_store(a);
+  if (may_return)
+    log_warn(
+        "move",
+        "release 0.4.0 kept its record of the migration on one drive, and kofn cannot find it. "
+        "Objects that were left out are added at the first start with that drive");
+}
+
 /* Makes the state directory ready for the import, or finds that the import's state is lost. */
 static bool state_load(struct attempt *a) {
   struct move_record *r = &a->record;
   const char *state_dir = a->move->config->server.state_dir;
   if (!has_been_formatted(a->move->config)) move_state_discard(state_dir);
+  original_state_adopt(a);
   const int err = r->served || r->state ? move_state_restore(a->move->volumes, r, state_dir) : 0;
   if (err == -ENOENT) {
-    json_decref(TAKE(r->state));
-    r->state_is_lost = r->served;
-    r->concluded &= r->served;
+    state_mark_lost(a);
   } else if (err < 0) {
     log_error("move", "cannot read the record of the migration: %s", err_words(err));
   }
@@ -60,12 +105,6 @@ static bool state_load(struct attempt *a) {
 
 bool attempt_state_store(struct attempt *a) {
   const int err = move_state_store(a->move->volumes, &a->record, a->move->config->server.state_dir);
-  if (err < 0) log_error("move", "cannot write the record of the migration: %s", err_words(err));
-  return err == 0;
-}
-
-static bool record_store(struct attempt *a) {
-  const int err = move_record_store(a->move->volumes, &a->record);
   if (err < 0) log_error("move", "cannot write the record of the migration: %s", err_words(err));
   return err == 0;
 }
@@ -293,13 +332,16 @@ int move_run(struct move *m) {
   struct attempt a = {m, .buckets_on_disk = buckets};
   a.began_ns = file_clock_ns();
   record_load(&a);
-  const bool settled = is_settled(&a);
+  struct path unused;
+  const bool state_is_back = a.record.state_is_lost && original_state_find(&a, &unused);
+  const bool settled = !state_is_back && is_settled(&a);
   if (settled) state_spread(&a);
   if (move_variable_is_on(MOVE_AGAIN) && any_volume_is(m->volumes, MINIO_FILES_RETIRED))
     log_warn("move", MOVE_AGAIN
              " has no effect after `kofn minio remove`; `kofn import "
              "--from-drives DIR... --objects-only` fetches the objects that were kept");
-  const int status = settled ? CMD_OK : refusal_repeat(&a) ? CMD_REFUSED : attempt_run_locked(&a);
+  const bool is_refused = !settled && !state_is_back && refusal_repeat(&a);
+  const int status = settled ? CMD_OK : is_refused ? CMD_REFUSED : attempt_run_locked(&a);
   if (status == CMD_OK && !attempt_is_stopping(&a)) {
     INVARIANT(settled ||
               (a.record.served && (is_accepted(&a.record) || move_variable_is_on(MOVE_LATER))));

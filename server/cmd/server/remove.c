@@ -97,6 +97,12 @@ static int removal_check(struct removal *r) {
     return refuse(
         "kofn could not migrate MinIO's files to the end. A `kofn server` without KOFN_MOVE_LATER "
         "says why, and tries again");
+  struct path original;
+  if (r->record.state_is_lost && move_state_find_original(&r->volumes, &r->record, NULL, &original))
+    return refuse(
+        "the record of the migration is back in %s. First restart `kofn server`, which "
+        "adds what release 0.4.0 has left out",
+        original.text);
   int status = health_check(r);
   if (status == CMD_OK) status = files_check(r);
   if (status != CMD_OK) return status;

@@ -134,14 +134,53 @@ void move_state_discard(const char *state_dir) {
   rmdir(work.text);
 }
 
-static bool work_is_whole(const char *work, const struct move_record *r) {
-  json_auto_t *names = names_in(work, NAME_START);
+static bool work_is_whole(const char *state_dir, const struct move_record *r) {
+  json_auto_t *names = names_in(path_in(state_dir, WORK).text, NAME_START);
   const char *name;
   json_t *unused;
   json_object_foreach(r->state, name, unused) if (!json_object_get(names, name)) return false;
   if (r->state) return true;
   json_object_foreach(r->buckets, name, unused) if (!ledger_name(names, name)) return false;
-  return has_base(names) || (r->serial && json_object_size(r->buckets) == 0);
+  /* An empty MinIO leaves no files, but a new state directory does not show that it was empty. */
+  const bool is_new = r->concluded && access(path_in(state_dir, "state.json").text, F_OK) < 0;
+  return has_base(names) || (r->serial && !is_new && json_object_size(r->buckets) == 0);
+}
+
+/* ---- the files of release 0.4.0 ---- */
+
+bool move_state_find_original(const struct dirs *volumes, const struct move_record *r,
+                              const char *state_dir, struct path *ret_dir) {
+  unsigned found = 0;
+  if (!r->served || r->serial == 0 || r->state || r->is_retired) return false;
+  if (state_dir && move_state_exists(state_dir)) {
+    *ret_dir = path_in(state_dir, ".");
+    return true;
+  }
+  for (unsigned i = 0; i < volumes->count; i++) {
+    const struct path dir = path_in(volumes->paths[i], VOLUME_BESIDE_MINIO "/" VOLUME_STATE);
+    if (move_state_exists(dir.text) && found++ == 0) *ret_dir = dir;
+  }
+  return found == 1;
+}
+
+/* The base goes last, so an interrupted copy does not count as a state. */
+int move_state_adopt(const char *from_dir, const char *state_dir) {
+  const struct path from = path_in(from_dir, WORK), work = path_in(state_dir, WORK);
+  json_auto_t *names = names_in(from.text, NAME_START);
+  char hash[2 * HASH_LEN + 1];
+  const char *name;
+  json_t *unused;
+  if (move_state_exists(state_dir)) return 0;
+  int err = mkdir(state_dir, 0700) < 0 && errno != EEXIST ? -errno : 0;
+  for (unsigned pass = 0; pass < 2; pass++) {
+    json_object_foreach(names, name, unused) {
+      if (ends_with(name, ".json") != (pass == 1)) continue;
+      const struct path file = path_in(from.text, name);
+      if (err == 0) err = file_pass(file.text, -1, hash);
+      if (err == 0) err = file_copy(file.text, hash, work.text, name);
+    }
+  }
+  return err;
 }
 
 /* ---- the copies ---- */
@@ -167,7 +206,7 @@ int move_state_restore(const struct dirs *volumes, const struct move_record *r,
   json_t *hash;
   if (r->state_is_lost) return -ENOENT;
   if (!r->state || json_equal(origin, r->state)) {
-    if (work_is_whole(work.text, r)) return 0;
+    if (work_is_whole(state_dir, r)) return 0;
     if (!r->state) return -ENOENT;
   }
   if (mkdir(state_dir, 0700) < 0 && errno != EEXIST) return -errno;

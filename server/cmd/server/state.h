@@ -22,6 +22,13 @@ struct copy_candidate move_candidate(const struct minio_key *key, const struct m
  * if they are lost. */
 _must_check_ int move_state_restore(const struct dirs *volumes, const struct move_record *r,
                                     const char *state_dir);
+/* Release 0.4.0 kept the files only in its state directory, and a host begins another of those
+ * while that volume is offline. Returns true if the record has no copies yet, and the files are in
+ * `state_dir`, which may be NULL, or on exactly one volume. */
+bool move_state_find_original(const struct dirs *volumes, const struct move_record *r,
+                              const char *state_dir, struct path *ret_dir);
+/* Copies the files from another state directory, unless `state_dir` has its own. */
+_must_check_ int move_state_adopt(const char *from_dir, const char *state_dir);
 /* Copies the files to every volume, and then stores the record. One volume must succeed. */
 _must_check_ int move_state_store(const struct dirs *volumes, struct move_record *r,
                                   const char *state_dir);
