@@ -225,10 +225,11 @@ def check_disputed_hold(work):
     for host.binary in (release.BINARY, release.TODAY):
         with host.serving():
             assert s3(PORT, "GET", "/locked", {"versions": ""})[1].count(b"<Version>") == 1
-            assert "could not migrate" in host.run("status", ends=None)
+            assert "frees that space" not in " ".join(host.run("status", ends=None).split())
     assert host.log_text().count("KOFN_MOVE_AGAIN=on asks") == 2
     said = host.refusal(KOFN_MOVE_AGAIN="on")
     assert said.count("the legal hold of version") == 2 and "would not migrate" in said
+    assert "the code in KOFN_MOVE_ACCEPT does not match" in said
     with host.serving(KOFN_MOVE_AGAIN="on", **accepting(said)):
         assert all(s3(PORT, "GET", path, ids[path])[1] == noise(5000) for path in paths)
         assert s3(PORT, "GET", paths[1])[1] == b"newer"
@@ -260,6 +261,7 @@ def check_unmounted_drive(work):
             assert contents() == {path.removeprefix("/box/"): noise(5000) for path in (wrong, left)}
             assert request(PORT, ROOT, "GET", "/box?tagging")[0] == 404
             assert len({copy.parent for copy in work.glob("data?/.kofn/move/*")}) == 4
+            assert "frees that space" in " ".join(host.run("status", ends=None).split())
     assert "everything is migrated and verified" in host.log_text()
 
 

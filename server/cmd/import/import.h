@@ -33,6 +33,7 @@ struct import_watch {
   bool (*screen)(struct import_watch *watch, struct copy_finding *finding);
 
   bool has_undeleted; /* A result: --delete would remove a user, key, group or policy. */
+  bool is_complete;   /* A result of --repair: every version on the drives has been migrated. */
 };
 
 /* Prints no verdict, and returns CMD_OK if the run has reached its end, whatever it has found. */

@@ -22,7 +22,9 @@
 struct repair {
   struct import_run *r;
   uint64_t keys, counts[REDO_RESULTS];
-  bool is_unfinished; /* The next run has to try a version again. */
+  bool is_unfinished;   /* The next run has to try a version again. */
+  uint64_t unconfirmed; /* The walk counts the versions that are affected or not in the ledger. */
+  uint64_t confirmed;   /* those of them that kofn has received with the right bytes */
 
   /* of the current bucket */
   const char *bucket;
@@ -69,6 +71,12 @@ static int kept_load(struct version_repair *v) {
 
 /* ---- one version ---- */
 
+static struct copy_candidate candidate_of(const struct minio_key *key,
+                                          const struct minio_version *v) {
+  return (struct copy_candidate){key->name, slice_str(v->id), v->time_ns / 1000000,
+                                 .etag = remote_headers_find(written(&v->facts), "etag")};
+}
+
 static void version_report(const struct repair *p, const struct copy_redo *job, const char *finding,
                            const char *words, const char *reason) {
   import_report_finding(
@@ -102,8 +110,7 @@ static void result_report(const struct repair *p, const struct copy_redo *job,
 
 static _waits_ void version_repair(struct repair *p, const struct minio_key *key,
                                    const struct minio_version *v) {
-  const struct copy_candidate candidate = {key->name, slice_str(v->id), v->time_ns / 1000000,
-                                           .etag = remote_headers_find(written(&v->facts), "etag")};
+  const struct copy_candidate candidate = candidate_of(key, v);
   const bool had_arrived = ledger_has(&p->ledger, &candidate);
   const bool was_rejected =
       ledger_is_marked(&p->ledger, LEDGER_REJECTED, &(struct copy_candidate){key->name});
@@ -113,6 +120,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
                                {key->name, candidate.version_id, minio_version_proves_itself(v),
                                 was_left_out && !needs_consent, kept_store}};
   struct copy_redo *job = &one.job;
+  p->confirmed += had_arrived && job->proves_itself;
   if (had_arrived ? job->proves_itself : v->state == MINIO_DAMAGED) return;
 
   enum copy_redo_result result = REDO_SUPERSEDED;
@@ -139,6 +147,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   if (!job->proves_itself && !is_pending && (!is_there || job->unproven))
     ledger_mark(&p->ledger, LEDGER_DOUBTED, &candidate);
   if (is_there) ledger_add(&p->ledger, &candidate);
+  p->confirmed += is_there && !job->unproven;
   result_report(p, job, result);
 }
 
@@ -152,13 +161,20 @@ static bool is_affected(const struct repair *p, const struct minio_version *v) {
 /* Returns 1 if there may be more keys, and sets p->key if it has come to one that is affected. */
 static int walk_step(void *arg) {
   struct repair *p = arg;
+  struct ledger ledger = {p->ledger.fd}; /* The fibers change the other's error meanwhile. */
   for (unsigned n = 0; n < KEYS_PER_STEP && !p->key; n++) {
     _cleanup_(minio_key_unrefp) struct minio_key *key = NULL;
     const int more = minio_walk_next(p->walk, &key, &p->error);
     if (more <= 0) return more;
     p->keys++;
-    for (size_t i = 0; key && i < key->count; i++)
-      if (is_affected(p, &key->versions[i])) p->key = TAKE(key);
+    bool has_affected = false;
+    for (size_t i = 0; key && i < key->count; i++) {
+      const struct copy_candidate candidate = candidate_of(key, &key->versions[i]);
+      const bool affected = is_affected(p, &key->versions[i]);
+      p->unconfirmed += affected || !ledger_has(&ledger, &candidate);
+      has_affected |= affected;
+    }
+    if (has_affected) p->key = TAKE(key);
   }
   return 1;
 }
@@ -218,6 +234,7 @@ static _waits_ int bucket_repair(struct repair *p) {
   }
   fiber_join(&keys);
   copy_close(&p->copy);
+  p->unconfirmed += !minio_walk_is_complete(p->walk);
   minio_walk_freep(&p->walk);
   ledger_close(&p->ledger);
   if (err == 0 && p->ledger.err != -ENOENT) err = p->ledger.err;
@@ -248,6 +265,7 @@ static int verdict(const struct repair *p, json_t *totals) {
   const unsigned long long left = p->counts[REDO_SUPERSEDED] + p->counts[REDO_ABSENT] +
                                   p->counts[REDO_WRONG] + p->counts[REDO_FAILED];
   import_drives_report(r);
+  if (r->watch) r->watch->is_complete = p->confirmed == p->unconfirmed;
   json_object_set_new(totals, "repair",
                       json_pack("{s:I, s:I, s:I}", "replaced", (json_int_t)replaced, "added",
                                 (json_int_t)added, "not_repaired", (json_int_t)left));

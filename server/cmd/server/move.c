@@ -195,6 +195,7 @@ static void attempt_recheck(struct attempt *a) {
   if (!move_variable_is_on(MOVE_LATER) || !r->served)
     r->needs_recheck = steps_run_with_host(a, (step_fn *[]){recheck_run, NULL}) != CMD_OK ||
                        attempt_is_stopping(a);
+  if (!r->needs_recheck) r->uncopied = a->shared->uncopied_after_repair;
   if (!r->needs_recheck && (r->served ? attempt_state_store(a) : record_store(a))) return;
   r->needs_recheck = true;
   if (!attempt_is_stopping(a))

@@ -8,10 +8,13 @@
 struct recheck {
   struct import_watch watch;
   struct attempt *attempt;
+  bool has_failures;
 };
 
 static void on_finding(struct import_watch *watch, const char *finding, const json_t *item) {
   const enum log_level level = strcmp(finding, "note") == 0 ? LOG_WARN : LOG_ERROR;
+  container_of(watch, struct recheck, watch)->has_failures |=
+      level == LOG_ERROR && strcmp(finding, "left") != 0;
   if (json_object_get(item, "key"))
     log_line(level, "move", "%s/%s, version %s: %s", text_of(item, "name"), text_of(item, "key"),
              text_of(item, "version_id"), text_of(item, "why"));
@@ -29,14 +32,34 @@ static void on_ledger_open(struct import_watch *watch, const char *bucket, struc
   move_ledger_open(a->move->config->server.state_dir, bucket, l);
 }
 
+/* The repair does not see a directory that is no bucket, such as one with an invalid name. */
+static bool has_only_migrated_buckets(const struct attempt *a) {
+  const struct dirs *volumes = a->move->volumes;
+  bool result = true;
+  for (unsigned i = 0; i < volumes->count; i++) {
+    DIR *list = opendir(volumes->paths[i]);
+    if (!list) return false;
+    for (const struct dirent *entry; (entry = readdir(list));)
+      result &= entry->d_name[0] == '.' || entry->d_type == DT_REG ||
+                strcmp(entry->d_name, "lost+found") == 0 ||
+                json_object_get(a->record.buckets, entry->d_name);
+    closedir(list);
+  }
+  return result;
+}
+
 static int repair_run(struct attempt *a, bool disputed) {
   struct recheck r = {{on_finding, on_progress, .repair_ledger_open = on_ledger_open}, a};
   r.watch.repairs_disputed = disputed;
   transfer_child_prepare(a);
   log_info("move", "looking for objects that release 0.4.0 has misread from MinIO's drives");
-  return volumes_import(a->move->volumes,
-                        (struct cmd_args){.address = a->admin_address, .repair = "--repair"},
-                        &r.watch);
+  const int status = volumes_import(
+      a->move->volumes, (struct cmd_args){.address = a->admin_address, .repair = "--repair"},
+      &r.watch);
+  const bool is_complete =
+      r.watch.is_complete && a->record.concluded && has_only_migrated_buckets(a);
+  a->shared->uncopied_after_repair = (is_complete ? 0 : a->record.uncopied) + r.has_failures;
+  return status;
 }
 
 int recheck_run(struct attempt *a) {

@@ -48,6 +48,12 @@ static json_t *refusal_begin(struct attempt *a) {
 
 static void question_log(const struct move_record *r) {
   const bool offers_deletion = flag_of(r->refusal, "offers_deletion");
+  const char *given = getenv(MOVE_ACCEPT);
+  if (given && given[0])
+    log_error("move", "the code in " MOVE_ACCEPT " does not match: %s",
+              r->concluded && code_permits_copy(r->code)
+                  ? "it does not cover what the copy has found"
+                  : "it is mistyped, or was for other items or another state of MinIO's files");
   log_error("move",
             "kofn does not serve, because it %s the items listed above. MinIO's files are "
             "untouched. Remove the cause and start again, or set " MOVE_ACCEPT "=%s to serve %s",

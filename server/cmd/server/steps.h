@@ -34,6 +34,7 @@ struct move_shared {
   uint64_t next_line_ms;
   struct copy_progress counted, to_copy; /* all of MinIO's versions, and those never migrated */
   struct move_findings findings;
+  json_int_t uncopied_after_repair; /* for the record's `uncopied` */
 };
 
 struct attempt {
