@@ -213,7 +213,8 @@ def check_disputed_hold(work):
     host, paths = Swapped(work, FOUR), (key("locked/current"), key("locked/older"))
     with host.minio():
         put("/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
-        ids = {path: {"versionId": misnumbered(path, noise(5000))} for path in paths}
+        ids = {path: {"versionId": write(path, noise(5000))}
+               for path, write in zip(paths, (misnumbered, put), strict=True)}
         put(paths[1], b"newer")
         stale = {file: file.read_bytes() for file in work.glob("data[12]/locked/*/xl.meta")}
         for path in paths:

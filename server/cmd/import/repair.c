@@ -120,8 +120,9 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
                                {key->name, candidate.version_id, minio_version_proves_itself(v),
                                 was_left_out && !needs_consent, kept_store}};
   struct copy_redo *job = &one.job;
-  p->confirmed += had_arrived && job->proves_itself;
-  if (had_arrived ? job->proves_itself : v->state == MINIO_DAMAGED) return;
+  const bool copy_is_right = job->proves_itself || !v->misnumbered;
+  p->confirmed += had_arrived && copy_is_right;
+  if (had_arrived ? copy_is_right : v->state == MINIO_DAMAGED) return;
 
   enum copy_redo_result result = REDO_SUPERSEDED;
   const int err = p->ledger_path[0] ? kept_load(&one) : 0;
@@ -144,7 +145,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   }
 
   const bool is_there = result <= REDO_ADDED;
-  if (!job->proves_itself && !is_pending && (!is_there || job->unproven))
+  if (!copy_is_right && !is_pending && (!is_there || job->unproven))
     ledger_mark(&p->ledger, LEDGER_DOUBTED, &candidate);
   if (is_there) ledger_add(&p->ledger, &candidate);
   p->confirmed += is_there && !job->unproven;
@@ -154,7 +155,8 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
 /* ---- one bucket ---- */
 
 static bool is_affected(const struct repair *p, const struct minio_version *v) {
-  if (p->r->watch && p->r->watch->repairs_disputed && !v->missed_locks) return false;
+  if (v->missed_locks && !v->problem) return true; /* That release left out a version with a tie. */
+  if (p->r->watch && p->r->watch->repairs_disputed) return false;
   return v->misnumbered && v->state != MINIO_UNSUPPORTED && v->k > 1 && v->size > 0;
 }
 

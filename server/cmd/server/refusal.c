@@ -59,6 +59,8 @@ static void question_log(const struct move_record *r) {
             "untouched. Remove the cause and start again, or set " MOVE_ACCEPT "=%s to serve %s",
             r->concluded ? "has not migrated" : "would not migrate", r->code,
             r->served ? "with kofn's side of each of them" : "without them");
+  if (flag_of(r->refusal, "drops_lock"))
+    log_error("move", "with that code kofn serves the listed versions without the listed locks");
   if (offers_deletion)
     log_error("move",
               "with that code kofn keeps the objects, users and access keys that MinIO no longer "
@@ -75,9 +77,10 @@ void refusal_announce(struct attempt *a) {
   if (f->count > f->list_count)
     json_array_append_new(lines, json_sprintf("further items, which are not repeated here: %llu",
                                               (unsigned long long)(f->count - f->list_count)));
-  json_object_update_new(refusal_begin(a),
-                         json_pack("{s:o, s:b}", "lines", lines, "offers_deletion",
-                                   !a->record.concluded && findings_offer_deletion(a)));
+  json_object_update_new(
+      refusal_begin(a),
+      json_pack("{s:o, s:b, s:b}", "lines", lines, "drops_lock", f->drops_lock, "offers_deletion",
+                !a->record.concluded && findings_offer_deletion(a)));
   question_log(&a->record);
 }
 
