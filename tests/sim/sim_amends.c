@@ -61,9 +61,8 @@ void amend_start(struct sim_op *op, const struct sim_version *v) {
                                    .op_id = v->id,
                                    .attrs = attrs,
                                    .attr_count = v->foreign ? 2 : 1};
-  const struct key_place place =
-      object_layer_place(&op->gw->o, args.bucket->pool, &args.bucket->uuid, args.key);
-  args.latch = op->latch = latch_new(&op->gw->o, &place, args.key, LATCH_EXCLUSIVE);
+  args.latch = op->latch =
+      latch_try_exclusive(&op->gw->o, args.bucket->pool, &args.bucket->uuid, args.key);
   args.note = consumers_note(op);
   SIM_CHECK(object_amend_start(&op->gw->o, &args, amend_done, op) == 0);
 }

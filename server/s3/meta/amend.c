@@ -74,10 +74,8 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
   }
   if (err == 0) err = s3_lock_decode(s3_register_get(r, S3_LOCK_ATTR), &lock);
   if (err == 0 && lock.deleted) err = ERR_NO_SUCH_VERSION; /* it is going */
-  struct s3_change change = amend_change(op);
-  change.latch = op->latch;
   if (err == 0)
-    err = s3_register_change(change, amend_kind(a), &a->version, r, a->name, a->value,
+    err = s3_register_change(amend_change(op), amend_kind(a), &a->version, r, a->name, a->value,
                              amend_written, op);
   if (err < 0) amend_fail(op, err);
 }
@@ -85,7 +83,7 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
 static void amend_register(void *arg) {
   struct s3_op *op = arg;
   const struct s3_amend *a = op->state;
-  if (!latch_take(op->latch, amend_register, op)) return;
+  if (!latch_take_to_read(op->latch, amend_register, op)) return;
   int err =
       s3_register_find(op->s3->objects, &op->bucket, op->key, &a->version.op_id, amend_read, op);
   if (err < 0) amend_fail(op, err);
@@ -125,6 +123,12 @@ static void marked_soon(void *arg, int err, const struct bucket_info *info) {
 
 /* ---- in the row ---- */
 
+static void amend_again(void *arg) {
+  struct s3_op *op = arg;
+  const struct s3_amend *a = op->state;
+  if (latch_take_to_read(op->latch, amend_again, op)) a->again(op);
+}
+
 static void amend_done(void *arg, int err) {
   struct s3_op *op = arg;
   struct s3_amend *a = op->state;
@@ -134,8 +138,7 @@ static void amend_done(void *arg, int err) {
   } else if (raced && !op->gone && ++a->rounds < AMEND_ROUNDS_MAX) {
     /* It may also be gone, which the next look tells. */
     a->older = err == ERR_PRECONDITION && s3_param(op, "versionId").data;
-    latch_set_tentative(op->latch, true);
-    a->again(op);
+    amend_again(op);
   } else {
     amend_fail(op, raced ? ERR_CONFLICT : err);
   }
@@ -178,13 +181,7 @@ static void amend_row(struct s3_op *op, const struct row *row) {
 
 void s3_amend_begin(struct s3_op *op) {
   const struct s3_amend *a = op->state;
-  struct object_layer *o = op->s3->objects;
-  if (o->latches) {
-    const struct key_place place =
-        object_layer_place(o, op->bucket.pool, &op->bucket.uuid, op->key);
-    op->latch = latch_new(o, &place, op->key, LATCH_EXCLUSIVE);
-    latch_try(op->latch);
-  }
+  op->latch = latch_try_exclusive(op->s3->objects, op->bucket.pool, &op->bucket.uuid, op->key);
   a->again(op);
 }
 
@@ -202,6 +199,9 @@ void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
     amend_register(op);
   else if (a->older || op->settings->text[S3_SECTION_REGISTERS].data)
     bucket_settings_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);
-  else
+  else if (latch_was_contended(op->latch) && a->rounds == 0) { /* The row is about to change. */
+    a->rounds++;
+    amend_again(op);
+  } else
     amend_row(op, row);
 }

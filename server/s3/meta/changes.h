@@ -26,7 +26,7 @@ struct s3_change {
 
 static inline struct s3_change s3_change_by(const struct s3_op *op, struct slice key,
                                             enum s3_event_type type) {
-  return (struct s3_change){op->s3, op, &op->bucket, op->settings, key, type};
+  return (struct s3_change){op->s3, op, &op->bucket, op->settings, key, type, .latch = op->latch};
 }
 
 /* The caller zeroes this, and frees it once the write has started. */

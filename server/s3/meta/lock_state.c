@@ -16,6 +16,7 @@
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/loop/wall_clock.h"
+#include "storage/object/quorum/latch.h"
 #include "storage/protocol/instance.h"
 
 #define KILL_ROUNDS_MAX 6
@@ -75,12 +76,14 @@ struct version_kill {
   bool unsure;  /* it may have done so */
   bool bypass;
   unsigned rounds;
+  struct latch *latch; /* after a lost race for the register */
   struct env_timer soon;
   object_kill_cb cb;
   void *arg;
 };
 
 static void kill_end(struct version_kill *k, const struct object_kill_result *result) {
+  latch_free(k->latch);
   k->s3->objects->running--;
   k->cb(k->arg, result);
   s3_note_free(&k->note);
@@ -103,6 +106,7 @@ static void kill_done(void *arg, const struct object_kill_result *result) {
 }
 
 static void kill_now(struct version_kill *k) {
+  latch_free(TAKE(k->latch));
   const struct object_kill_note note = {
       k->note_bytes, .absent_counts = k->conditional ? k->claimed : k->change.op != NULL};
   int err =
@@ -112,6 +116,7 @@ static void kill_now(struct version_kill *k) {
 
 /* Makes the change without a kill, which would pass by the lock of a version that has just come. */
 static void kill_absent(struct version_kill *k) {
+  latch_free(TAKE(k->latch));
   const struct object_kill_note note = {k->note_bytes, .absent_counts = true, .known_absent = true};
   int err =
       object_kill_noted_start(k->s3->objects, &k->bucket, k->key, &k->version, note, kill_done, k);
@@ -119,6 +124,13 @@ static void kill_absent(struct version_kill *k) {
 }
 
 static void kill_look(struct version_kill *k);
+
+static void kill_again(void *arg) {
+  struct version_kill *k = arg;
+  if (!k->latch)
+    k->latch = latch_try_exclusive(k->s3->objects, k->bucket.pool, &k->bucket.uuid, k->key);
+  if (latch_take_to_read(k->latch, kill_again, k)) kill_look(k);
+}
 
 static void kill_announced(void *arg, int err) {
   struct version_kill *k = arg;
@@ -130,7 +142,7 @@ static void kill_announced(void *arg, int err) {
   if (err == 0)
     kill_now(k);
   else if (unsure || (s3_register_raced(err) && ++k->rounds < KILL_ROUNDS_MAX))
-    kill_look(k);
+    kill_again(k);
   else
     kill_fail(k, s3_register_raced(err) ? ERR_CONFLICT : err);
 }

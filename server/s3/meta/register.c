@@ -10,6 +10,7 @@
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
+#include "storage/object/quorum/latch.h"
 #include "storage/object/quorum/stamp.h"
 #include "storage/protocol/instance.h"
 #include "storage/protocol/upload_key.h"
@@ -110,6 +111,7 @@ struct register_write {
   uint8_t at[KEY_BYTES_MAX];
   size_t at_len;
   char etag[ETAG_BYTES_MAX + 1];
+  struct latch *latch;
   struct byte_writer text;
   struct s3_note note;
   void (*cb)(void *arg, int err);
@@ -130,6 +132,7 @@ static int write_start(const struct register_write *w) {
 
 static void write_stamped(void *arg, int err, const struct id128 *stamp) {
   struct register_write *w = arg;
+  latch_set_tentative(w->latch, true); /* The write may need a buffer that a waiter has. */
   if (err == 0) {
     feed_note_stamp(w->note.bytes.data, stamp);
     err = write_start(w);
@@ -147,6 +150,7 @@ int s3_register_change(struct s3_change change, enum feed_kind kind,
   if (!w) return -ENOMEM;
   *w = (struct register_write){.o = change.s3->objects,
                                .set = version_registers_of(&change.bucket->uuid),
+                               .latch = change.latch,
                                .text.max = DOC_BYTES_MAX,
                                .cb = cb,
                                .arg = arg};

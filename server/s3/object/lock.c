@@ -15,6 +15,7 @@
 #include "server/s3/object/handlers.h"
 #include "server/s3/request/answer.h"
 #include "storage/loop/wall_clock.h"
+#include "storage/object/quorum/latch.h"
 
 #define LOCK_BODY_BYTES_MAX 4096
 #define LOCK_ROUNDS_MAX 6
@@ -54,6 +55,11 @@ void s3_lock_headers(struct s3_op *op, const struct row *row) {
 
 static void lock_begin(struct s3_op *op);
 
+static void lock_again(void *arg) {
+  struct s3_op *op = arg;
+  if (latch_take_to_read(op->latch, lock_again, op)) lock_begin(op);
+}
+
 static void lock_show(struct s3_op *op, const struct s3_lock *lock) {
   const struct lock_op *l = op->state;
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
@@ -74,7 +80,7 @@ static void lock_changed(void *arg, int err) {
   struct lock_op *l = op->state;
   l->unsure = err == ERR_UNKNOWN_OUTCOME;
   if (!op->gone && (l->unsure || (s3_register_raced(err) && ++l->rounds < LOCK_ROUNDS_MAX)))
-    lock_begin(op);
+    lock_again(op);
   else if (err < 0)
     s3_answer_error(op,
                     s3_register_raced(err) ? S3E_OPERATION_ABORTED : s3_op_error(op, err, false));
@@ -163,6 +169,12 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   enum s3_error refused = err < 0 ? s3_op_error(op, err, false) : S3E_SLOW_DOWN;
   l->foreign = err == 0 && row_attr_find(row, ATTR_FOREIGN).data;
   op->running.get = NULL;
+  if (err == 0 && l->rounds == 0 && latch_was_contended(op->latch)) {
+    l->rounds++;
+    object_get_close(get);
+    lock_again(op);
+    return;
+  }
   if (err == 0) {
     enum s3_error unfit = s3_import_may_change(op, row);
     struct foreign foreign;
@@ -196,6 +208,7 @@ static void lock_may_bypass(void *arg, int err) {
   struct s3_op *op = arg;
   struct lock_op *l = op->state;
   l->bypass = err == 0;
+  op->latch = latch_try_exclusive(op->s3->objects, op->bucket.pool, &op->bucket.uuid, op->key);
   /* The answer only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);

@@ -179,6 +179,9 @@ static void complete_done(void *arg, const struct upload_complete_result *result
   c->result = *result;
   s3_detail_condition(op, result->err, result->unmet);
   const int err = s3_import_result(op, result->err, result->unmet);
+  /* Another request may have completed the upload. An import brings its own ETag. */
+  if (result->err == 0 && !c->refused && !op->import.on)
+    c->refused = s3_parts_match(&c->list, result->etag);
   if (c->refused)
     complete_refuse(op, c->refused, c->words);
   else if (err < 0)

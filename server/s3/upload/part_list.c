@@ -275,6 +275,23 @@ static enum s3_error size_check(const struct upload_part *parts, const struct up
   return S3E_INVALID_REQUEST;
 }
 
+enum s3_error s3_parts_match(const struct s3_parts *list, const char *etag) {
+  struct digest d;
+  uint8_t md5[MD5_LEN] = {0};
+  char hex[2 * MD5_LEN + 1], listed[ETAG_BYTES_MAX + 1];
+  bool same = true;
+  if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN;
+  for (unsigned i = 0; i < list->count; i++) {
+    same &= hex_decode(s3_etag_bare(xml_child_text(list->listed[i].node, "ETag")), md5,
+                       sizeof md5) >= 0;
+    digest_update(&d, md5, sizeof md5);
+  }
+  digest_end(&d, md5);
+  hex_encode(md5, sizeof md5, hex);
+  snprintf(listed, sizeof listed, "%s-%u", hex, list->count);
+  return same && strcmp(listed, etag) == 0 ? S3E_NONE : S3E_NO_SUCH_UPLOAD;
+}
+
 enum s3_error s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
                               const struct s3_upload_sum *sum, const struct upload_part *parts,
                               unsigned count, struct upload_choice *choice,

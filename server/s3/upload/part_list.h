@@ -54,6 +54,8 @@ struct s3_parts {
  * of a number counts. */
 _must_check_ enum s3_error s3_parts_read(struct slice xml, struct s3_parts *ret_parts);
 void s3_parts_free(struct s3_parts *parts);
+/* Returns S3E_NO_SUCH_UPLOAD if the object with this ETag was made of other parts. */
+_must_check_ enum s3_error s3_parts_match(const struct s3_parts *list, const char *etag);
 
 /* What a request says of the whole object; slices with data == NULL where it does not. */
 struct s3_parts_claim {

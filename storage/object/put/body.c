@@ -13,10 +13,13 @@
  * A long and fast body therefore gets *wide* windows while the loop has few long bodies and
  * buffers to spare. */
 #include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
 
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
 #include "storage/object/quorum/rebuild.h"
+#include "storage/protocol/upload_key.h"
 
 /* A body for segments is one window. It may be as large as the two of a body that is staged. */
 #define PUT_APPENDED_BYTES_MAX ((uint64_t)PUT_WINDOWS * PUT_WINDOW_DATA_BYTES)
@@ -28,11 +31,19 @@
 #define WIDE_UPLOADS_MAX 4
 #define WIDE_SPARE_TIMES 3 /* The loop must have spare buffers for so many of them. */
 
+void put_buffer_free(struct object_put *put, struct env_buf *buf) {
+  if (put->body.on_heap)
+    free(buf->data);
+  else if (buf->data)
+    env_buf_put(put->env, buf);
+  *buf = (struct env_buf){0};
+}
+
 void put_window_release(struct object_put *put, struct put_window *w) {
   /* A PUT that fails does not wait for its hashes. That window follows when the PUT is freed. */
   if (put_hash_reads(put, w)) return;
   put_stage_leave(w);
-  if (w->buf.data) env_buf_put(put->env, &w->buf);
+  put_buffer_free(put, &w->buf);
 }
 
 static bool put_length_known(const struct object_put *put) {
@@ -143,7 +154,8 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
     other->buf = (struct env_buf){0};
     return true;
   }
-  if (other->buf.data) return env_buf_try(put->env, put_buffer_size(put), &w->buf);
+  if (other->buf.data)
+    return !put->body.on_heap && env_buf_try(put->env, put_buffer_size(put), &w->buf);
   /* The first buffer is a whole window where memory is plentiful, else one stripe. That choice is
    * the least width of all later windows. */
   if (put->body.seq == 0) {
@@ -151,6 +163,16 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
     if (put->shape.appended && put->shape.stripes > 1)
       put->shape.appended = put->shape.is_inline = false;
     if (!put->shape.is_inline) put->shape.stripes = 1;
+    /* A completion writes its register while it has the key's latch, and the writers that queue
+     * for that may have all buffers. The manifest is on the heap already. */
+    put->body.on_heap = put->place.pool != MAP_POOL_SYSTEM &&
+                        space_of(&put->place.bucket) == SPACE_UPLOADS && !put->args.import;
+  }
+  if (put->body.on_heap) {
+    const size_t size = put_buffer_size(put);
+    w->buf = (struct env_buf){aligned_alloc(4096, DIV_UP(size, 4096) * 4096), size};
+    if (!w->buf.data) put->body.err = -ENOMEM;
+    return w->buf.data != NULL;
   }
   put->body.buf_wait = (struct env_buf_wait){
       .ready = put_buf_ready, .size = put_buffer_size(put), .wait_ms = put->o->buffer_wait_ms};
@@ -230,7 +252,7 @@ static void put_body_read(struct object_put *put) {
   } else {
     struct put_window *w = put_window_of(put, put->body.seq);
     if (w->state != WINDOW_FREE || !put_window_buffer(put, w)) return;
-    put_window_fit(put, w);
+    if (!put->body.on_heap) put_window_fit(put, w);
     w->state = WINDOW_READING;
     dst = w->buf.data;
     put->body.read_ms = env_now_ms(put->env);
@@ -282,7 +304,7 @@ bool put_body_step(struct object_put *put) {
     if (put->state != PUT_BODY) return false;
     put_body_code(put);
     put_body_read(put);
-  } while (staged != put->stage.seq);
+  } while (staged != put->stage.seq || put->body.err < 0);
   if (!put->body.ended || put->code.working || put->code.seq < put->body.seq) return false;
   if (put_hashed(put) < put->body.seq) return false;
   return put->shape.is_inline || (put->stage.seq == put->body.seq && put->stage.open == 0);

@@ -17,6 +17,10 @@
 static int put_condition(struct object_put *put, const struct classification *c) {
   const struct write_conditions *want = &put->args.conditions;
   bool exists = c->verdict != VERDICT_ABSENT && c->row.kind == ROW_PUT;
+  /* Another request has completed the same upload, which is no failed condition. */
+  if (put->in_parts && !put->name.given && exists && c->row.manifest_len &&
+      id128_eq(&c->row.data_id, &put->data_id))
+    return ERR_UPLOAD_OVER;
   int done = put->name.given ? put_upload_condition(put, c) : 0;
   if (done == 0 && put->foreign.on) done = put_foreign_condition(put, c);
   if (done < 0) return done;
@@ -82,6 +86,9 @@ bool put_check_step(struct object_put *put) {
 /* ---- the latch ---- */
 
 void put_latch_begin(struct object_put *put) {
+#ifdef KOFN_TEST_SWITCHES
+  if (put->o->test_skip_promise) return;
+#endif
   if (put->args.import) return; /* No promise refuses it. */
   put->latch = latch_new(put->o, &put->place, put->args.key,
                          put->conditional ? LATCH_EXCLUSIVE : LATCH_SHARED);
@@ -96,7 +103,8 @@ static void put_latch_moved(void *arg) {
 
 bool put_latch_step(struct object_put *put) {
   /* Most conditional writers in a queue have lost, and a READ is enough to tell them. */
-  if (put->query.outdated && put->query.done && put->query.err == 0) put_query_start(put);
+  if (put->state == PUT_BODY && put->query.outdated && put->query.done && put->query.err == 0)
+    put_query_start(put);
   return latch_take(put->latch, put_latch_moved, put);
 }
 

@@ -264,6 +264,11 @@ static void put_give_up(struct object_put *put) {
   }
 }
 
+/* A look may have to resolve the key, which takes the latch. That is tentative meanwhile. */
+static bool put_looks(const struct object_put *put) {
+  return put->name.look || put->foreign.look || put->beneath.look;
+}
+
 /* Does what the state allows; true when the state changed and there may be more to do. */
 static bool put_step(struct object_put *put) {
   if (put->cancelled && !put->answered && put->state != PUT_FAIL) {
@@ -278,11 +283,11 @@ static bool put_step(struct object_put *put) {
     case PUT_BODY:
       return put_body_then(put);
     case PUT_PROMISE:
-      return put_promise_step(put);
+      return !put_looks(put) && put_latch_step(put) && put_promise_step(put);
     case PUT_SETTLE:
       return put_settle_step(put);
     case PUT_PLACE:
-      return put_beneath_step(put);
+      return !put_looks(put) && put_latch_step(put) && put_beneath_step(put);
     case PUT_LOOK:
       return false;
     case PUT_NAME:
@@ -303,9 +308,7 @@ static bool put_step(struct object_put *put) {
 void put_advance(struct object_put *put) {
   put->refs++;
   while (put_step(put)) continue;
-  /* A look may have to resolve the key, which takes the latch. */
-  if (put->state > PUT_BODY)
-    latch_set_tentative(put->latch, put->name.look || put->foreign.look || put->beneath.look);
+  if (put->state > PUT_BODY) latch_set_tentative(put->latch, put_looks(put));
   put_lag_update(put);
   if (--put->refs == 0 && put->answered) put_free(put);
 }

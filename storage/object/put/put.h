@@ -156,6 +156,7 @@ struct put_body {
   uint64_t read_ms; /* when that read began */
   struct env_buf_wait buf_wait;
   bool buf_waiting;
+  bool on_heap; /* Its buffers are not from the pool. */
   bool starved; /* That wait counts in object_layer.starved. */
   int err;
 };
@@ -350,6 +351,7 @@ unsigned put_window_room(const struct object_put *put, const struct put_window *
 /* Starts what can be started; true when the body is read, coded and (unless inline) staged. */
 bool put_body_step(struct object_put *put);
 void put_body_stop(struct object_put *put);
+void put_buffer_free(struct object_put *put, struct env_buf *buf);
 void put_window_release(struct object_put *put, struct put_window *w);
 static inline struct put_window *put_window_of(struct object_put *put, uint64_t seq) {
   return &put->windows[seq % PUT_WINDOWS];

@@ -77,7 +77,7 @@ static struct put_send *send_of(struct list *link) {
 
 static void send_free(struct put_send *send) {
   if (send->window) send->window->send = NULL;
-  if (send->buf.data) env_buf_put(send->put->env, &send->buf);
+  put_buffer_free(send->put, &send->buf);
   list_remove(&send->link);
   free(send);
 }
@@ -89,7 +89,7 @@ static void put_stage_recount(struct object_put *put) {
     struct put_send *send = send_of(l);
     pending |= send->pending;
     if (send->pending) continue;
-    if (send->buf.data) env_buf_put(put->env, &send->buf);
+    put_buffer_free(put, &send->buf);
     if (send->closed) send_free(send);
   }
   put->stage.abandoned &= pending;

@@ -13,6 +13,7 @@
 #include "storage/protocol/slots.h"
 
 #define LATCH_RENEW_MS 500
+#define LATCH_LOOK_MS 1000 /* A latch that was taken once stays tentative for so long. */
 #define LATCH_POLL_MS_MAX 50
 
 enum latch_state { STATE_IDLE, STATE_TRYING, STATE_WAITING, STATE_HELD, STATE_SKIPPED };
@@ -30,7 +31,7 @@ struct latch {
   uint32_t granted, refused, failed; /* by each slot's last reply */
   struct {
     uint32_t asked;   /* 0 once enough have replied */
-    unsigned blocker; /* the last slot that has refused */
+    unsigned blocker; /* the first slot with the shortest queue */
     uint64_t ahead, ahead_before;
     uint64_t all_asked_ms, moved_ms;
   } poll;
@@ -50,6 +51,10 @@ struct latch_call {
 static unsigned latch_quorum(const struct latch *l) {
   const unsigned quorum = l->request.exclusive ? l->place.q : l->place.r;
   return MUTANT(LATCH_MINORITY) ? MAX(quorum - 1, 1u) : quorum;
+}
+
+static bool latch_is_hopeless(const struct latch *l) {
+  return l->place.n - slots_count(l->failed) < latch_quorum(l);
 }
 
 static void latch_unref(struct latch *l) {
@@ -105,8 +110,12 @@ static void latch_replied(struct peer_call *call);
 /* A slot has one call at a time, so a grant is that drive's last word. */
 static void latch_ask(struct latch *l, enum latch_op op, uint32_t to) {
   slots_foreach(i, to & ~l->pending) {
-    struct latch_call *c = calloc(1, sizeof *c);
-    if (!c) continue;
+    if (!MUTANT(LATCH_OLD_GRANT)) l->granted &= ~(1u << i);
+    struct latch_call *c = l->place.peers[i]->up ? calloc(1, sizeof *c) : NULL;
+    if (!c) {
+      l->failed |= 1u << i;
+      continue;
+    }
     c->latch = l;
     c->generation = l->generation;
     c->call.done = latch_replied;
@@ -115,7 +124,6 @@ static void latch_ask(struct latch *l, enum latch_op op, uint32_t to) {
     l->refs++;
     l->known |= 1u << i;
     l->pending |= 1u << i;
-    if (!MUTANT(LATCH_OLD_GRANT)) l->granted &= ~(1u << i);
     peer_send(l->place.peers[i], &c->call);
   }
 }
@@ -123,12 +131,14 @@ static void latch_ask(struct latch *l, enum latch_op op, uint32_t to) {
 /* Far back in the queue, it is enough to watch one drive. */
 static void latch_poll(struct latch *l) {
   const uint64_t now = env_now_ms(l->o->env);
-  const bool all = l->poll.ahead <= 1 || now - l->poll.all_asked_ms >= LATCH_RENEW_MS;
+  const bool all = l->poll.ahead <= 1 || l->granted || !l->place.peers[l->poll.blocker]->up ||
+                   now - l->poll.all_asked_ms >= LATCH_RENEW_MS;
   if (all) l->poll.all_asked_ms = now;
-  l->poll.asked = all ? slots_all(l->place.n) : l->granted | 1u << l->poll.blocker;
+  l->poll.asked = all ? slots_all(l->place.n) : 1u << l->poll.blocker;
   l->poll.ahead = 0;
   latch_ask(l, LATCH_WAIT, l->poll.asked);
   env_timer_start(l->o->env, &l->timer, LATCH_RENEW_MS);
+  if (latch_is_hopeless(l)) latch_skip(l);
 }
 
 static void latch_queue(struct latch *l) {
@@ -166,6 +176,7 @@ static void latch_note(struct latch *l, const struct peer_call *call) {
   } else if (reply->latch.ahead) {
     l->refused |= bit;
     l->contended = true;
+    if (l->poll.ahead && l->poll.ahead <= reply->latch.ahead) return;
     l->poll.blocker = call->req.slot;
     l->poll.ahead = reply->latch.ahead;
   } else {
@@ -184,7 +195,7 @@ static void latch_decide(struct latch *l) {
     if (l->state == STATE_WAITING) env_timer_start(l->o->env, &l->timer, LATCH_RENEW_MS);
     latch_enter(l, STATE_HELD);
     latch_wake(l);
-  } else if (l->place.n - slots_count(l->failed) < latch_quorum(l)) {
+  } else if (latch_is_hopeless(l)) {
     latch_release(l, l->taken ? STATE_SKIPPED : STATE_IDLE);
     latch_wake(l);
   } else if (l->state == STATE_WAITING) {
@@ -226,11 +237,6 @@ static void latch_timer(struct env_timer *t) {
 
 /* ---- the owner's calls ---- */
 
-static void latch_lapse_later(struct latch *l) {
-  const uint64_t far_ms = 2ull * key_place_farthest(&l->place)->round_trip_ms;
-  env_timer_start(l->o->env, &l->timer, LATCH_TENTATIVE_MS + MIN(far_ms, (uint64_t)LATCH_RENEW_MS));
-}
-
 struct latch *latch_new(struct object_layer *o, const struct key_place *place, struct slice key,
                         enum latch_mode mode) {
   /* Below this level, a host may run a release that reads the request differently. */
@@ -252,7 +258,8 @@ struct latch *latch_new(struct object_layer *o, const struct key_place *place, s
   memcpy(l->key, key.data, key.len);
   env_random(o->env, &l->request.ticket, sizeof l->request.ticket);
   o->running++;
-  latch_lapse_later(l);
+  const uint64_t far_ms = 2ull * key_place_farthest(place)->round_trip_ms;
+  env_timer_start(o->env, &l->timer, LATCH_TENTATIVE_MS + MIN(far_ms, (uint64_t)LATCH_RENEW_MS));
   return l;
 }
 
@@ -265,6 +272,15 @@ void latch_free(struct latch *l) {
 
 void latch_try(struct latch *l) {
   if (l) latch_ask(l, LATCH_TRY, slots_all(l->place.n));
+}
+
+struct latch *latch_try_exclusive(struct object_layer *o, unsigned pool, const struct id128 *bucket,
+                                  struct slice key) {
+  if (!o->latches) return NULL;
+  const struct key_place place = object_layer_place(o, pool, bucket, key);
+  struct latch *l = latch_new(o, &place, key, LATCH_EXCLUSIVE);
+  latch_try(l);
+  return l;
 }
 
 void latch_try_with(struct latch *l, struct peer_request *read) {
@@ -290,6 +306,12 @@ bool latch_take(struct latch *l, latch_cb cb, void *arg) {
   return may_write;
 }
 
+bool latch_take_to_read(struct latch *l, latch_cb cb, void *arg) {
+  if (!latch_take(l, cb, arg)) return false;
+  latch_set_tentative(l, true);
+  return true;
+}
+
 bool latch_was_contended(const struct latch *l) {
   return l && l->contended;
 }
@@ -297,7 +319,9 @@ bool latch_was_contended(const struct latch *l) {
 void latch_set_tentative(struct latch *l, bool tentative) {
   if (!l || l->state != STATE_HELD || l->taken == !tentative) return;
   l->taken = !tentative;
-  if (tentative) latch_lapse_later(l);
+  if (!tentative) return;
+  if (l->contended) latch_tell(l, LATCH_RENEW);
+  env_timer_start(l->o->env, &l->timer, LATCH_LOOK_MS);
 }
 
 void latch_release_with(struct latch *l, struct peer_request *commit, uint32_t to) {

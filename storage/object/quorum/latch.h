@@ -31,13 +31,18 @@ void latch_free(struct latch *l);
 
 /* Asks for a new latch without queueing for it. */
 void latch_try(struct latch *l);
-/* Does the same at one slot, within a READ. Pass its reply to latch_tried. */
+/* Combines latch_new and latch_try. */
+struct latch *latch_try_exclusive(struct object_layer *o, unsigned pool, const struct id128 *bucket,
+                                  struct slice key);
+/* Tries a new latch at one slot, within a READ. Pass its reply to latch_tried. */
 void latch_try_with(struct latch *l, struct peer_request *read);
 void latch_tried(struct latch *l, const struct peer_call *read);
 
 /* Returns true if the caller may write: it has the latch, or waiting is useless. Otherwise `cb`
  * runs once, later, when the queue has moved, and the caller asks again. */
 _must_check_ bool latch_take(struct latch *l, latch_cb cb, void *arg);
+/* Does the same, and leaves the latch tentative. */
+_must_check_ bool latch_take_to_read(struct latch *l, latch_cb cb, void *arg);
 /* Returns whether another writer was in the way. */
 bool latch_was_contended(const struct latch *l);
 /* Makes a latch that was taken tentative again, or ends that if it has not lapsed. */

@@ -192,7 +192,7 @@ static const struct verb {
     FIELDS(ORIGIN, LATCH_FIELDS,
            {BIT(latch.exclusive, flags, 0x10)},
            {VALUE(latch.since, ver.nonce)}),
-    FIELDS(LATCHED)},
+    FIELDS(STALE, LATCHED)},
 };
 /* clang-format on */
 
