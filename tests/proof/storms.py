@@ -1,8 +1,8 @@
 """storms.py: many clients at once for one key, through all gateways of six 4+2 hosts.
 
-One object: 64 clients PUT each of 1,000 new keys with `If-None-Match: *` at the same moment, and try again after 409
-and 503. A violation would be: two clients with 200, a client with 200 whose bytes are not what every gateway then
-returns, a 412 for a key that then has no object, no winner at all.
+One object: 64 clients send 64,000 PUTs with `If-None-Match: *`, each for the next key of a log (contention.py). A
+violation would be: any answer but 200 and 412, two clients with 200, a client with 200 whose bytes are not what a GET
+then returns, a 412 for a key that has no object.
 
 Counting: 32 clients make 200 steps each on one key, by GET and PUT with `If-Match`, while hosts are killed (`kill -9`)
 and start again. A violation would be: a step that was acknowledged and is not in the final value, one that is in it
@@ -18,13 +18,14 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster", "bed"))
+import contention
 import races
 import suite
 from cluster import Cluster
 from suite import say
 
 BUCKET = "storms"
-RACERS, KEYS, KEYS_SHORT = 64, 1000, 60
+RACERS, PUTS, PUTS_SHORT = 64, 64_000, 2000
 COUNTERS, STEPS, STEPS_SHORT = 32, 200, 8
 KILLS_MIN = 3  # on a fast machine the clients make more steps, until there were so many
 STEP_S = 300  # one client may have to wait for all others
@@ -38,19 +39,12 @@ class Heedless(races.Client):
         super().send(method, key, body, None)
 
 
-def one_object(c, keys, seed):
-    said = [time.monotonic()]
-
-    def progress(done, race):
-        if time.monotonic() > said[0] + SAY_EVERY_S:
-            said[0] = time.monotonic()
-            say(f"{done} of {keys} keys, answers {race.answers}")
-
-    wrong, race = races.race(c, BUCKET, RACERS, [f"key{i:04}" for i in range(keys)], seed, progress=progress)
-    assert not wrong, f"{len(wrong)} of {keys} keys: {wrong[:5]}"
-    assert race.answers[200] + race.without == keys, f"{race.answers}, {race.without} keys without a 200"
-    assert race.answers[412] >= keys * (RACERS - 1) * 9 // 10, f"that was no race: {race.answers}"
-    say(f"ok: {keys} keys have one winner each; answers {race.answers}, {race.without} winners were told 503")
+def one_object(c, puts):
+    race = contention.Run(contention.gateways(c), BUCKET, "commit", RACERS, puts)
+    wrong = race.violations() + race.failures
+    assert not wrong, f"{len(wrong)} wrong answers: {wrong[:5]}"
+    assert race.committed <= puts // 2, f"that was no race: {race.committed} of {puts} PUTs won"
+    say(f"ok: {race.committed} keys have one winner each")
     return race
 
 
@@ -100,22 +94,21 @@ def run(arguments, directory):
     if arguments.break_promises:
         os.environ["KOFN_TEST_SKIP_PROMISE"] = "1"
         binary = os.environ["KOFN_SWITCHES_BIN"]
-    keys, steps = (KEYS_SHORT, STEPS_SHORT) if arguments.short else (KEYS, STEPS)
+    puts, steps = (PUTS_SHORT, STEPS_SHORT) if arguments.short else (PUTS, STEPS)
     with Cluster(directory, hosts=6, pool="4+2", binary=binary, server="peer_timeout: 5s\nworkers: 2") as c:
         c.start()
         c.make_bucket(BUCKET)
         began = time.monotonic()
-        race = one_object(c, keys, arguments.seed)
+        race = one_object(c, puts)
         raced, began = time.monotonic() - began, time.monotonic()
         if arguments.break_counting:
             races.Client = Heedless
         told, tries, unknown, kills = counting(c, steps, arguments.seed)
         counted = time.monotonic() - began
-    answers = ", ".join(f"{n:,} x {status}" for status, n in race.answers.items() if n)
-    return (f"{RACERS} racers for each of {keys:,} keys with If-None-Match over six gateways; {COUNTERS} clients x "
+    return (f"{RACERS} racers send {puts:,} PUTs with If-None-Match over six gateways; {COUNTERS} clients x "
             f"{steps} steps "
             f"on one key with If-Match under {kills} x `kill -9`",
-            f"race: {answers}, {race.without} winners told 503, {raced:.0f} s; final value exactly "
+            f"race: {race.committed:,} x 200, all others 412, {raced:.0f} s; final value exactly "
             f"{told:,}, "
             f"{tries:,} tries, {unknown} unknown outcomes, {counted:.0f} s")
 

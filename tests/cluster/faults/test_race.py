@@ -1,63 +1,91 @@
-"""Conditional PUTs race through different gateways.
+"""Clients that compete for one key get definite and consistent answers, also while a host is down.
 
-64 clients on six hosts PUT the same 60 keys (200 in the long form) with `If-None-Match: *`, all 64 at once: one gets
-200, the others 412 (or 409 or 503 first, and try again). The same race with the promise round switched off in a test
-build must break this, or the race would prove nothing. Then 16 clients count through If-Match: every value that was
-acknowledged is in the final one, once. (races.py; the same for 1,000 keys, and counted under kills:
-tests/proof/storms.py.)
+Each layout runs each load of contention.py once, and the buckets and numbers of clients rotate.
+KOFN_CONTENTION_REQUESTS=100000 runs every combination instead, with at least so many contended requests in all.
 """
+import collections
+import concurrent.futures
+import itertools
 import os
-import time
 
-from cluster import LONG, SWITCHES, Cluster
-from races import WAIT_S, Counting, check_counters, race
+import pytest
 
-BUCKET = "race"
-CLIENTS, KEYS = 64, [f"key{i:03}" for i in range(200)]
-COUNTERS, COUNTING_CLIENTS, STEPS = 4, 16, 12
+from cluster import SWITCHES
+from contention import LOADS, TAGGING, Run, gateways, make_buckets
+from wire import expect, running
 
-
-def test_one_winner(work):
-    with Cluster(work / "race", hosts=6, pool="4+2") as c:
-        c.start()
-        c.make_bucket(BUCKET)
-        keys = KEYS if LONG else KEYS[:60]
-        started = time.monotonic()
-        wrong, r = race(c, BUCKET, CLIENTS, keys)
-        assert not wrong, f"{len(wrong)} of {len(keys)} keys: {wrong[:5]}"
-        print(f"{CLIENTS} clients on 6 hosts, {len(keys)} keys: one 200 each ({time.monotonic() - started:.0f} s; of "
-              f"{r.without} keys the winner had got 503)")
-        assert r.without <= len(keys) // 10, f"{r.without} of {len(keys)} keys without a 200"
-        counters(c)
+REQUESTS = int(os.environ.get("KOFN_CONTENTION_REQUESTS", "0"))
+LAYOUTS = {  # hosts, drives of each, pool, hosts that are down
+    "one_host": (1, 3, "2+1", 0),
+    "2+1": (3, 1, "2+1", 0),
+    "4+2": (6, 1, "4+2", 0),
+    "2+1_host_down": (3, 1, "2+1", 1),
+    "4+2_host_down": (6, 1, "4+2", 1),
+}
+BUCKETS = ("plain", "versioned")
+CROWDED_LOADS = ("upload_mixed", "overwrite", "commit", "everything", "lock")  # with 128 clients, by layout
 
 
-def test_the_race_can_fail(work):
-    os.environ["KOFN_TEST_SKIP_PROMISE"] = "1"
-    try:
-        with Cluster(work / "broken", hosts=6, pool="4+2", binary=SWITCHES) as c:
-            c.start()
-            c.make_bucket(BUCKET)
-            wrong, _ = race(c, BUCKET, CLIENTS, KEYS, stop_at_first=True)
-    finally:
-        del os.environ["KOFN_TEST_SKIP_PROMISE"]
-    assert wrong, f"without the promise round, {len(KEYS)} keys and still nothing wrong: this race proves nothing"
-    print(f"without the promise round the same race finds: {wrong[0]}")
+@pytest.fixture(scope="module")
+def latencies():
+    seconds = []
+    yield seconds
+    print(f"\ntotal: {len(seconds):,} contended requests, the slowest in {max(seconds, default=0):.1f} s")
 
 
-def counters(cluster):
-    keys = [f"counter{i}" for i in range(COUNTERS)]
-    for key in keys:
-        a = cluster.put(BUCKET, key, b"[]")
-        assert a.status == 200, a
-    threads = [Counting(cluster, BUCKET, i, keys, STEPS) for i in range(COUNTING_CLIENTS)]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join(STEPS * WAIT_S)
-    errors = [t.error for t in threads if t.error]
-    assert not errors, errors[0]
-    told = [step for t in threads for step in t.told]
-    check_counters(cluster, BUCKET, keys, told)
-    assert len(told) == COUNTING_CLIENTS * STEPS, len(told)
-    print(f"{COUNTING_CLIENTS} clients count to {len(told)} on {COUNTERS} keys through If-Match, "
-          f"{sum(t.tries for t in threads)} tries: every step is there once")
+def plan(layout):
+    """Returns the bucket, load, clients and requests of each run."""
+    if not REQUESTS:
+        shift = list(LAYOUTS).index(layout)
+        return [(BUCKETS[i % 2], load, 128 if load == CROWDED_LOADS[shift] else (2, 8, 4, 32, 8)[i % 5], 30)
+                for i, load in enumerate(LOADS, shift)]
+    shares = {2: 1, 8: 1, 32: 2, 128: 4}  # by clients
+    share = REQUESTS / (len(LAYOUTS) * len(BUCKETS) * len(LOADS) * sum(shares.values()))
+    return [(bucket, load, clients, share * shares[clients])
+            for bucket, load, clients in itertools.product(BUCKETS, LOADS, shares)]
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_contention(layout, latencies):
+    """No request fails, no upload is lost, no race has two winners, and no client reads a loser's body"""
+    hosts, drives, pool, down = LAYOUTS[layout]
+    with running(hosts=hosts, drives_per_host=drives, pool=pool, server="workers: 2") as c:
+        make_buckets(c)
+        for dead in c.hosts[:down]:
+            c.wait_whole()
+            dead.kill()
+            for host in c.hosts[down:]:
+                c.wait_sight(host, [dead], up=False)
+        problems = []
+        for bucket, load, clients, requests in plan(layout):
+            run = Run(gateways(c), bucket, load, clients, requests)
+            latencies += run.latencies
+            failures = [f"{count} of {len(run.latencies)}: {failure}"
+                        for failure, count in collections.Counter(run.failures).items()]
+            problems += [f"{bucket}/{run.key}: {text}" for text in failures + run.violations()]
+        if problems:
+            pytest.fail("\n".join(problems), pytrace=False)
+
+
+def test_tags_beside_acl():
+    """A change of the tags does not bring back the earlier ACL, nor a change of the ACL the earlier tags"""
+    with running(server="workers: 2") as c, concurrent.futures.ThreadPoolExecutor(2) as pool:
+        make_buckets(c)
+        for i in range(60):
+            bucket, key = BUCKETS[i % 2], f"key{i}"
+            path = c.path(bucket, key)
+            expect(c.put(bucket, key, b"x", headers={"x-amz-acl": "public-read", "x-amz-tagging": "by=old"}), 200)
+            changes = [pool.submit(c.request, "PUT", f"{path}?tagging", TAGGING.format("new").encode()),
+                       pool.submit(c.request, "PUT", f"{path}?acl", headers={"x-amz-acl": "private"}, host=i % 3)]
+            for change in changes:
+                expect(change.result(), 200)
+            assert c.get(bucket, key, auth=False).status == 403, f"{path} is public again"
+            assert b">new<" in expect(c.request("GET", f"{path}?tagging"), 200).body, f"{path} has its old tags again"
+
+
+def test_the_race_can_fail():
+    """Without the promise round the same checks find two winners"""
+    with running(binary=SWITCHES, env={"KOFN_TEST_SKIP_PROMISE": "1"}) as c:
+        c.make_bucket("plain")
+        runs = (Run(gateways(c), "plain", "commit", 32, 200) for _ in range(50))
+        assert any("two winners" in text for run in runs for text in run.violations())

@@ -1,4 +1,4 @@
-"""races.py: clients that race through conditional PUTs: for one key (`If-None-Match: *`), or to count (`If-Match`)."""
+"""races.py: clients that count through PUTs with `If-Match`, while hosts may fail."""
 import hashlib
 import http.client
 import json
@@ -31,89 +31,6 @@ class Client:
     def close(self):
         self.connection.close()
 
-
-# ---- If-None-Match: * ----
-
-class Race:
-    """All clients PUT a key that does not exist at once, again and again, until each has a 200 or a 412."""
-
-    def __init__(self, cluster, bucket, clients, seed):
-        self.clients = [Client(cluster, bucket, i) for i in range(clients)]
-        self.order = random.Random(f"{seed}/race")
-        self.answers = {200: 0, 409: 0, 412: 0, 503: 0}
-        self.without = 0  # keys whose winner was told 503
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        for c in self.clients:
-            c.close()
-
-    def once(self, key):
-        """What is wrong with this key, or None."""
-        bodies = {c: f"{key} by {c.index} of {c.host.id}".encode() * (1 + 900 * (c.index % 2)) for c in self.clients}
-        racing, winners, unsure = list(self.clients), {}, {}
-        end = time.monotonic() + WAIT_S
-        while racing:
-            self.order.shuffle(racing)
-            for c in racing:
-                c.send("PUT", key, bodies[c], {"If-None-Match": "*"})
-            again, refused = [], []
-            for c in racing:
-                status, _, text = c.answer()
-                assert status in self.answers, f"{key}: {status} {text[:300]}"
-                self.answers[status] += 1
-                if status == 200:
-                    winners[c] = bodies[c]
-                elif status == 412:
-                    refused.append(c)
-                else:
-                    again.append(c)
-                if status == 503:
-                    unsure[c] = bodies[c]
-            if refused and (why := self.false_412(key, self.order.choice(refused))):
-                return why
-            racing = again
-            assert time.monotonic() < end, f"{key}: {len(racing)} of {len(self.clients)} have no answer in {WAIT_S} s"
-        self.without += not winners
-        return self.violation(key, winners, unsure)
-
-    @staticmethod
-    def false_412(key, client):
-        """No client deletes here: where a 412 was right, there is an object from then on."""
-        status, _, body = client.ask("GET", key)
-        if status not in (200, 503):
-            return f"{key}: {client.host.id} said 412, and to a GET {status} {body[:60]!r}"
-        return None
-
-    def violation(self, key, winners, unsure):
-        """A client that got 503 may have won without knowing, but then no other client is told 200."""
-        if len(winners) > 1:
-            return f"{key}: {len(winners)} clients got 200"
-        allowed = set(winners.values()) or set(unsure.values())
-        for c in self.clients[:3]:
-            status, _, body = c.ask("GET", key)
-            if status != 200 or body not in allowed:
-                return f"{key}: {c.host.id} answers {status} {body[:60]!r}, the 200 was for {sorted(allowed)[:1]!r:.80}"
-        return None
-
-
-def race(cluster, bucket, clients, keys, seed=1, stop_at_first=False, progress=None):
-    """(violations, the race): every key of `keys`."""
-    wrong = []
-    with Race(cluster, bucket, clients, seed) as r:
-        for i, key in enumerate(keys):
-            why = r.once(key)
-            wrong += [why] if why else []
-            if wrong and stop_at_first:
-                break
-            if progress:
-                progress(i + 1, r)
-    return wrong, r
-
-
-# ---- If-Match ----
 
 class Counting(threading.Thread):
     """Appends its steps to lists that all share, each step once; what it was told is in `told`. A step has a name of
