@@ -184,7 +184,7 @@ def test_races(c):
         go.set()
         for t in threads:
             t.join()
-        assert results.count(200) == 1 and set(results) <= {200, 409, 412, 503}, results
+        assert sorted(results) == [200, 412, 412, 412], results
     after, blobs = remains.healed(c), set()
     for drive, (files, tables) in after.items():
         # A drive that promised itself to a later racer may have refused a winner: then it has fewer.

@@ -126,18 +126,15 @@ def test_locks(c, delete):
 
 def test_racing_deletes(c, delete):
     """Of clients that race through different hosts, only one is told that it deleted the object"""
-    undecided = {"ServiceUnavailable", "ConditionalRequestConflict"}
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         for bucket, by_id, _ in itertools.product(BUCKETS, (True, False), range(2)):
             key = next(KEYS)
             version, right = put(c, bucket, key)
             racers = [pool.submit(delete, c, bucket, key, version if by_id else None, right, i % 3) for i in range(6)]
             results = [racer.result() for racer in racers]
-            assert set(results) <= {"Deleted", "NoSuchKey", "NoSuchVersion", *undecided}, results
-            assert results.count("Deleted") <= 1, (bucket, by_id, results)
-            if not undecided & set(results):
-                assert "Deleted" in results, (bucket, by_id, results)
-                expect(c.get(bucket, key), 404)
+            assert set(results) <= {"Deleted", "NoSuchKey", "NoSuchVersion"}, results
+            assert results.count("Deleted") == 1, (bucket, by_id, results)
+            expect(c.get(bucket, key), 404)
 
 
 def test_racing_overwrite(c, delete):
@@ -146,7 +143,6 @@ def test_racing_overwrite(c, delete):
         for key in itertools.islice(KEYS, 15):
             _, right = put(c, "suspended", key)
             racer = pool.submit(delete, c, "suspended", key, "null", right, 1)
-            written = c.put("suspended", key, b"newer", host=2)
-            racer.result()
-            if written.status != 503:
-                assert expect(c.get("suspended", key), 200).body == b"newer"
+            expect(c.put("suspended", key, b"newer", host=2), 200)
+            assert racer.result() in ("Deleted", "PreconditionFailed")
+            assert expect(c.get("suspended", key), 200).body == b"newer"

@@ -220,8 +220,8 @@ def test_beside_writes(c):
                 gone = key not in steady and turns.random() < 0.5
                 a = (c.delete("busy", key, host=seed) if gone
                      else c.put("busy", key, b"y" * turns.randrange(9), host=seed))
-                assert a.status in (200, 204, 503), a
-                count += a.status < 300
+                expect(a, 204 if gone else 200)
+                count += 1
             return count
 
         writers = [pool.submit(write, i % len(c.hosts)) for i in range(4)]

@@ -291,7 +291,7 @@ def test_races(c):
                 jobs.append(pool.submit(up.abort, host=i % 3))
             answers = [j.result() for j in jobs]
             codes = {code_of(a) for a in answers}
-            assert codes <= {None, "NoSuchUpload", "ServiceUnavailable", "ConditionalRequestConflict"}, answers
+            assert codes <= {None, "NoSuchUpload"}, answers
             got = c.get("one", f"race/{i}")
             completed = any(code_of(a) is None for a in answers[:3])
             if i % 2 == 0:

@@ -1,13 +1,14 @@
 """test_older_versions.py: tags and ACLs of any version can change, and all of these see it: readers, policies,
 copies and lifecycle rules; also when that version is the newest again, and while a bucket begins with it; on three
 hosts."""
+import concurrent.futures
 import itertools
 import re
 import threading
 
 import pytest
 
-from wire import eventually, expect, running
+from wire import expect, running
 
 TAGGING = "<Tagging><TagSet>{}</TagSet></Tagging>"
 ENABLED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -223,16 +224,12 @@ def test_raced(c):
 
     def change(method, what, body, headers=None):
         for _ in range(5):
-            eventually("it is done", lambda: c.request(method, f"{path}&{what}", body, headers=headers,
-                                                       host=next(turn) % len(c.hosts)).status == 200)
+            ask(c, method, f"{path}&{what}", body, headers=headers)
 
-    some = [threading.Thread(target=change, args=args) for args in (
-        ("PUT", "tagging", tagging(a=1)), ("PUT", "acl", None, {"x-amz-acl": "public-read"}),
-        ("PUT", "legal-hold", "<LegalHold><Status>ON</Status></LegalHold>"))]
-    for t in some:
-        t.start()
-    for t in some:
-        t.join()
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        list(pool.map(lambda args: change(*args), (
+            ("PUT", "tagging", tagging(a=1)), ("PUT", "acl", None, {"x-amz-acl": "public-read"}),
+            ("PUT", "legal-hold", "<LegalHold><Status>ON</Status></LegalHold>"))))
     assert tags(c, path) == {"a": "1"} and b"AllUsers" in ask(c, "GET", f"{path}&acl").body
     ask(c, "DELETE", path, status=403, code="AccessDenied")
 

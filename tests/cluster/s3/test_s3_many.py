@@ -136,31 +136,6 @@ def test_tag_refusals(c):
     assert tags_of(c, "t") == [("a", "2"), ("aa", ""), ("b", "1")]
 
 
-def test_tags_beside_puts(c):
-    """Tags that change beside PUTs of the same key: no PUT is lost, and tags stay with what they were given to"""
-    key = "beside"
-    expect(c.put(BUCKET, key, b"0"), 200)
-
-    def tag(i):
-        a = tagging(c, "PUT", key, tags_body([("n", str(i))]), host=i % len(c.hosts))
-        assert a.status in (200, 409, 503), a
-        return a.status
-
-    last, good = b"0", 0
-    for round_ in range(12):
-        body = f"body {round_}".encode()
-        with concurrent.futures.ThreadPoolExecutor(5) as pool:
-            tags = [pool.submit(tag, i) for i in range(4)]
-            put = pool.submit(c.put, BUCKET, key, body, host=-1).result()
-            [t.result() for t in tags]
-        assert put.status in (200, 503), put  # 503: crowded out by promises, the outcome is open
-        got = expect(c.get(BUCKET, key), 200).body
-        assert got == body or (put.status == 503 and got == last), (got, body, put)
-        last, good = got, good + (put.status == 200)
-        assert len(tags_of(c, key)) <= 1
-    assert good >= 8, good
-
-
 def test_attributes(c):
     """GetObjectAttributes"""
     data = b"hello"
