@@ -27,6 +27,7 @@ import client_loads
 import clients
 import compare
 import compare_page
+import contended
 import counting
 import hardware
 import https
@@ -75,6 +76,7 @@ MODULES = {
     "purge": repair.purge,
     "move": move.move,
     "restart": restart.measure,
+    "contention": contended.measure,
     "write-counts": writes.counts,
     "slowed-puts": writes.slowed,
     "paired": paired.measure,
