@@ -12,6 +12,7 @@ import pytest
 
 from cluster import SWITCHES
 from contention import LOADS, TAGGING, Run, gateways, make_buckets
+from uploads import Upload, code_of
 from wire import expect, running
 
 REQUESTS = int(os.environ.get("KOFN_CONTENTION_REQUESTS", "0"))
@@ -81,6 +82,55 @@ def test_tags_beside_acl():
                 expect(change.result(), 200)
             assert c.get(bucket, key, auth=False).status == 403, f"{path} is public again"
             assert b">new<" in expect(c.request("GET", f"{path}?tagging"), 200).body, f"{path} has its old tags again"
+
+
+def test_one_register():
+    """Holds and tags of one older version all succeed, and so does its deletion among them"""
+    with running(server="workers: 2") as c, concurrent.futures.ThreadPoolExecutor(32) as pool:
+        c.make_bucket("locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        older, _ = (expect(c.put("locked", "key", b"x"), 200).headers["x-amz-version-id"] for _ in range(2))
+        target = f"/locked/key?versionId={older}"
+        changes = (("legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>"), ("tagging", TAGGING.format(1)))
+
+        def change(i):
+            name, body = changes[i % 2]
+            return c.request("PUT", f"{target}&{name}", body.encode(), host=i % 3)
+        for answer in pool.map(change, range(128)):
+            expect(answer, 200)
+        late = pool.map(change, range(1, 128, 2))
+        expect(c.request("DELETE", target), 204)
+        assert {answer.status for answer in late} <= {200, 404}
+
+
+def test_one_upload():
+    """A repeated completion gets 200, also with If-None-Match, and one that lists other parts never does"""
+    with running() as c, concurrent.futures.ThreadPoolExecutor(3) as pool:
+        c.make_bucket("plain")
+        for i in range(10):
+            upload = Upload(c, "plain", f"key{i}")
+            upload.put(1, b"one")
+            upload.put(2, b"two")
+            jobs = [pool.submit(upload.complete, [1], {"if-none-match": "*"}, host=host) for host in range(3)]
+            assert [code_of(job.result()) for job in jobs] == [None] * 3
+            assert code_of(upload.complete([2])) == "NoSuchUpload"
+
+
+def test_queue_has_all_buffers():
+    """A completion that has the key's latch does not wait for the buffers of the writers behind it"""
+    with running(hosts=1, drives_per_host=3, pool="2+1", server="workers: 1\nbuffer_bytes: 4MiB") as c:
+        c.make_bucket("plain")
+        expect(c.put("plain", "key", b"x"), 200)
+        uploads = [Upload(c, "plain", "key") for _ in range(12)]
+        for upload in uploads:
+            upload.put(1, b"one")
+
+        def write(i):
+            exists = {"if-match": "*"}
+            if i % 16 == 8:
+                return uploads[i // 16].complete(headers=exists)
+            return c.put("plain", "key", bytes(120_000), headers=exists)
+        with concurrent.futures.ThreadPoolExecutor(64) as pool:
+            assert {code_of(answer) for answer in pool.map(write, range(16 * len(uploads)))} == {None}
 
 
 def test_the_race_can_fail():
