@@ -268,7 +268,21 @@ static void keep_slot_numbers(struct assign *a) {
   }
 }
 
-static void assign_pool(struct assign *a) {
+/* Slots move one at a time, so two that traded their hosts would both be on one host in between.
+ * This gives a moving slot a new drive of its own host or zone, if the partition gets one. */
+static void keep_within(struct assign *a, unsigned (*domain)(const struct assign *, unsigned)) {
+  for (unsigned at = 0; a->now && at < a->total; at++) {
+    const unsigned own = domain(a, a->now[at]), first = at - at % a->n;
+    for (unsigned i = first; i < first + a->n && domain(a, a->table[at]) != own; i++) {
+      const unsigned drive = a->table[i];
+      if (domain(a, drive) != own || domain(a, a->now[i]) == own) continue;
+      slot_set(a, i, a->table[at]);
+      slot_set(a, at, drive);
+    }
+  }
+}
+
+static void assign_pool(struct assign *a, bool first_start) {
   set_quotas(a);
   for (unsigned first = 0; first < a->total; first += a->n)
     while (evict_one(a, first)) continue;
@@ -286,9 +300,12 @@ static void assign_pool(struct assign *a) {
   while (pass_along(a, 1)) continue;
   while (pass_along(a, UINT_MAX)) continue;
   keep_slot_numbers(a);
+  if (first_start) return; /* Nothing moves, and that table must never change. */
+  keep_within(a, host_of);
+  keep_within(a, zone_of);
 }
 
-int assign_all(const struct cluster_map *map, struct placement *next) {
+static int assign_pools(const struct cluster_map *map, struct placement *next, bool first_start) {
   for (unsigned pool = 0; pool < map->pool_count; pool++) {
     if (pool_is_removed(map, pool)) next->pools_removed |= 1u << pool;
     if (pool_is_removed(map, pool) || (pool == MAP_POOL_SYSTEM && next->copies)) {
@@ -298,7 +315,7 @@ int assign_all(const struct cluster_map *map, struct placement *next) {
     if (map->pools[pool].drive_count < map->pools[pool].n) return ERR_INVALID;
     struct assign *a = assign_open(map, &map->pools[pool], next, pool, next->slots[pool]);
     if (!a) return -ENOMEM;
-    assign_pool(a);
+    assign_pool(a, first_start);
     assign_close(a, next, pool);
     next->n[pool] = map->pools[pool].n;
   }
@@ -309,10 +326,14 @@ int assign_all(const struct cluster_map *map, struct placement *next) {
   return 0;
 }
 
+int assign_all(const struct cluster_map *map, struct placement *next) {
+  return assign_pools(map, next, false);
+}
+
 int assign_first(const struct cluster_map *map, struct placement **ret_table) {
   struct placement *p = NULL;
   int err = placement_build(map, &p);
-  if (err == 0) err = assign_all(map, p);
+  if (err == 0) err = assign_pools(map, p, true);
   if (err < 0) {
     placement_discard(p);
     return err;
@@ -387,7 +408,7 @@ int assign_system(const struct cluster_map *map, struct placement *next) {
   if (!next->copies && mp.drive_count >= mp.n) {
     struct assign *a = assign_open(map, &mp, next, pool, next->slots[pool]);
     if (!a) return -ENOMEM;
-    assign_pool(a);
+    assign_pool(a, false);
     assign_close(a, next, pool);
   }
   for (unsigned drive = 0; drive < map->drive_count; drive++)

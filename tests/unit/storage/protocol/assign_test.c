@@ -101,6 +101,26 @@ static void expect_even(void) {
   }
 }
 
+Test(assign, no_host_is_crowded_on_the_way) {
+  unsigned crowded = 0;
+  begin(3, 2);
+  for (unsigned i = 0; i < N; i++) remove_at(0);
+  for (unsigned h = 0; h < 3; h++) add_drives(h, h, 2);
+  cr_assert_eq(assign_all(&map, p), 0);
+  for (unsigned first = 0; first < TOTAL; first += N) {
+    uint16_t *slots = p->slots[0] + first;
+    unsigned held[] = {2, 2, 2}, most = 0;
+    for (int s; (s = layout_next_slot(&map, slots, p->target[0] + first, N, 0)) >= 0;) {
+      held[map.drives[slots[s]].host]--;
+      slots[s] = p->target[0][first + (unsigned)s];
+      const unsigned count = ++held[map.drives[slots[s]].host];
+      most = MAX(most, count);
+    }
+    crowded += most > 2;
+  }
+  cr_assert_eq(crowded, 0, "%u of %u partitions depend on one host", crowded, partition_count);
+}
+
 Test(assign, evens_the_first_table_then_grows_and_drains) {
   const unsigned shapes[][2] = {{1, 7}, {3, 2}, {3, 4}, {6, 1}, {5, 3}, {12, 4}, {62, 4}};
   for (size_t i = 0; i < ARRAY_LEN(shapes); i++) {
