@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/invariant.h"
+#include "config/base/sim_mutant.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/rules/feed.h"
 #include "storage/protocol/wire/wire.h"
@@ -147,7 +148,19 @@ static void apply_run(void *arg) {
   struct apply_call *c = arg;
   const unsigned verb = c->req->verb;
   const bool writes = peer_verb_traits(verb) & VERB_WRITES;
-  c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
+  if (c->reply->err < 0)
+    c->reply->err = trash_keep_refused(c->d, c->req, c->reply);
+  else
+    c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
+}
+
+/* Returns whether a request that was not admitted is the write of an object whose slot moves. */
+static bool is_write_in_move(struct drive *d, const struct peer_request *req) {
+  const struct drive_tranches *tranches = &d->batch.incarnation.tranches;
+  const uint32_t tranche = epoch_tranche(req->epoch);
+  if (req->verb != PEER_ACCEPT || req->pool == MAP_POOL_SYSTEM || !drive_votes(d)) return false;
+  return (uint32_t)req->epoch == 0 || tranche < tranches->low ||
+         ((req->epoch & EPOCH_ARRIVING) && tranches->arrived < tranche);
 }
 
 void drive_batch_apply(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
@@ -159,7 +172,7 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
   INVARIANT(d->batch.txn);
   drive_note_load(d, req);
   reply->err = incarnation_admits(&d->batch.incarnation, d, req, reply);
-  if (reply->err < 0) return;
+  if (reply->err < 0 && (!is_write_in_move(d, req) || MUTANT(REFUSED_CHUNK_DROPPED))) return;
   if (d->batch.err < 0) {
     reply->err = d->batch.err;
     return;

@@ -166,9 +166,9 @@ bool upload_may_have_trace(void) {
 /* ---- a run ---- */
 
 static const struct sim_script *script_at(size_t i) {
-  static const struct sim_script *const tables[] = {scripts_of_keys,    scripts_of_drives,
-                                                    scripts_of_holders, scripts_of_copies,
-                                                    scripts_of_scrub,   scripts_of_clocks};
+  static const struct sim_script *const tables[] = {
+      scripts_of_keys,  scripts_of_drives, scripts_of_holders, scripts_of_copies,
+      scripts_of_scrub, scripts_of_clocks, scripts_of_outages};
   const struct sim_script *at = NULL;
   for (size_t t = 0; t < ARRAY_LEN(tables); t++)
     for (at = tables[t]; at->name; at++)
@@ -204,7 +204,7 @@ void name_hosts(void) {
   unsigned partition = placement_partition(&s->bucket.uuid, slice_str(s->keys[0]));
   const uint16_t *drives = placement_slots(s->layout->placement, s->bucket.pool, partition);
   unsigned n = s->placement->n[s->bucket.pool];
-  for (unsigned i = 0; i < n; i++) play.hosts[i] = &s->hosts[drives[i]];
+  for (unsigned i = 0; i < n; i++) play.hosts[i] = s->drives[drives[i]].host;
   for (unsigned i = 0; i < s->host_count; i++)
     if (!name_of(&s->hosts[i])) play.hosts[n++] = &s->hosts[i];
 }

@@ -16,7 +16,7 @@ enum { A = 1, B = 2, C = 4, D = 8, E = 16, F = 32, ALL = 63 };
 
 extern struct play {
   struct sim *s;
-  struct sim_host *hosts[6];
+  struct sim_host *hosts[SIM_HOSTS_MAX];
   struct gate {
     enum sim_gate does;
     unsigned verb, from, to;
@@ -24,7 +24,7 @@ extern struct play {
     unsigned lets_pass, seen; /* It lets so many through before each that it takes. */
   } gates[GATES_MAX];
   unsigned gate_count;
-  uint64_t released_us[6];
+  uint64_t released_us[SIM_HOSTS_MAX];
   uint64_t hold_ms; /* If not 0, a gate holds each request only for this long. */
   bool answered, maybe;
   int err;
@@ -43,7 +43,7 @@ struct sim_script {
   { #name, name, layout, .purge_after_ms = (age_ms) }
 /* Each ends with a script that has no name. */
 extern const struct sim_script scripts_of_keys[], scripts_of_drives[], scripts_of_holders[],
-    scripts_of_copies[], scripts_of_scrub[], scripts_of_clocks[];
+    scripts_of_copies[], scripts_of_scrub[], scripts_of_clocks[], scripts_of_outages[];
 
 void gate(enum sim_gate does, unsigned verb, unsigned from, unsigned to);
 void fail(unsigned verb, unsigned to);

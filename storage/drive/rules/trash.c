@@ -12,6 +12,9 @@
  * checks the key's rows again, because a new ACCEPT may have named the chunk. It deletes the record
  * before the file, so a crash in between leaves an orphan that the next open removes.
  *
+ * The trash also holds the chunks of writes on which the drive could not vote during a rebalance,
+ * until heal brings their rows (docs/internals/moves.md).
+ *
  * Deadlines are times of steady.h. Those of an earlier start may be wrong, so none ends within
  * trash_delay of this start, and one that is too far ahead is set anew. */
 #include <stdlib.h>
@@ -25,6 +28,11 @@ _Static_assert(REPROPOSALS_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows fol
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
 #define TRASH_AGAIN_MS_MIN 100 /* A chunk that is put back must not be due again at once. */
+
+/* The entry of a refused write's chunk has this tag in the top 16 bits of its number. Below are the
+ * tranche in which the drive must arrive, and 8 bits for the periods that it stays after that. */
+#define REFUSED_TAG 0xa5c3ull
+#define REFUSED_PERIODS 10
 
 /* ---- rows ---- */
 
@@ -277,6 +285,29 @@ int drive_drop_superseded(struct drive *d, unsigned budget) {
 
 /* ---- trash ---- */
 
+int trash_keep_refused(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  const uint64_t awaited = req->epoch & EPOCH_ARRIVING ? epoch_tranche(req->epoch) : 0;
+  struct key_ref ref = key_ref_of(req);
+  struct row row;
+  if (!keys_valid(req->key) || row_decode(req->row, &req->bucket, req->key, &row) < 0 ||
+      !row_has_data(&row) || !profile_has_slot(&row.profile, req->slot) ||
+      drive_index_refuses(d, req->pool) ||
+      chunk_present(d->batch.txn, &row.data_id, req->slot) != ERR_NOT_FOUND)
+    return reply->err;
+  if (accept_fresh_chunk(d, req, &row) < 0) return d->batch.err < 0 ? d->batch.err : reply->err;
+  ref.number = REFUSED_TAG << 48 | awaited << 8 | REFUSED_PERIODS;
+  int err = trash_chunks(d, STORE_BLOB, &ref, &row.data_id);
+  if (err == 0) err = trash_chunks(d, STORE_INLINE, &ref, &row.data_id);
+  return err < 0 ? err : reply->err;
+}
+
+/* Returns whether a refused write's chunk stays for another period, which it counts in `ref`. */
+static bool trash_awaits_row(const struct drive *d, struct key_ref *ref) {
+  if (ref->number >> 48 != REFUSED_TAG || (uint8_t)ref->number == 0) return false;
+  if (d->batch.incarnation.tranches.arrived >= (uint32_t)(ref->number >> 8)) ref->number--;
+  return true;
+}
+
 struct trash_run {
   struct drive *d;
   unsigned budget, count;
@@ -297,7 +328,7 @@ static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
 }
 
 /* Takes one entry out of the trash, and with it the chunk if that is due and not named again. */
-static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref *ref) {
+static int trash_entry(struct trash_run *t, struct slice k, struct key_ref *ref) {
   struct drive *d = t->d;
   if (k.len != TRASH_KEY_BYTES || ref->key.len == 0) return batch_del(d, STORE_TRASH, k);
   struct chunk_name name = {.index = k.data[8 + 16], .gen = load_be64(k.data + 8 + BLOB_KEY_BYTES)};
@@ -311,7 +342,8 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;
-  if (!t->full && (load_be64(k.data) > drive_steady_ms(d) || parts_are_read(d, ref)))
+  if (!t->full && (load_be64(k.data) > drive_steady_ms(d) || parts_are_read(d, ref) ||
+                   trash_awaits_row(d, ref)))
     return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   if (name.gen == 0) return inline_drop(d, blob_key);
   struct chunk_name now = {0};

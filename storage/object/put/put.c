@@ -137,6 +137,7 @@ void put_fail(struct object_put *put, int err) {
   gather_close(TAKE(put->query.gather));
   promise_close(&put->promise.round);
   put_body_stop(put);
+  put_follow_stop(put);
   put_stage_stop(put);
   /* Waits this long for the drives to say that they have dropped their stages. */
   env_timer_start(put->env, &put->timer, OBJECT_SUSPECT_MS);
@@ -236,12 +237,22 @@ static bool put_body_then(struct object_put *put) {
   /* A latch that has lapsed is asked for again while the last window is staged. */
   if (!put->body.ended || !allowed || !put_latch_step(put)) return false;
   if (!whole || !put->query.done) return false;
-  int err = put_note_ask(put);
-  if (err == 0) return false;
   env_timer_stop(put->env, &put->timer);
-  if (err > 0) err = put_code_end(put);
-  if (err < 0) {
+  int err = put_code_end(put);
+  if (err < 0)
     put_fail(put, err);
+  else
+    put->state = PUT_FOLLOW;
+  return true;
+}
+
+static bool put_follow_then(struct object_put *put) {
+  if (!put_follow_step(put) || !put_latch_step(put)) return false;
+  int allowed = put_quota_ask(put); /* A copy may outlast the claim. */
+  if (allowed > 0) allowed = put_note_ask(put);
+  if (allowed == 0) return false;
+  if (allowed < 0) {
+    put_fail(put, allowed);
   } else if (put->args.import) {
     put_accept_start(put, &put->args.import->ver);
   } else if (put_takes_promise(put)) {
@@ -282,6 +293,8 @@ static bool put_step(struct object_put *put) {
       return put_check_then_body(put);
     case PUT_BODY:
       return put_body_then(put);
+    case PUT_FOLLOW:
+      return put_follow_then(put);
     case PUT_PROMISE:
       return !put_looks(put) && put_latch_step(put) && put_promise_step(put);
     case PUT_SETTLE:
@@ -308,7 +321,7 @@ static bool put_step(struct object_put *put) {
 void put_advance(struct object_put *put) {
   put->refs++;
   while (put_step(put)) continue;
-  if (put->state > PUT_BODY) latch_set_tentative(put->latch, put_looks(put));
+  if (put->state > PUT_BODY) latch_set_tentative(put->latch, put_looks(put) || put->follow.copy);
   put_lag_update(put);
   if (--put->refs == 0 && put->answered) put_free(put);
 }

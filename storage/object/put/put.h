@@ -8,6 +8,7 @@
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
  *   pause.c      the longer wait of a long PUT for a drive that pauses
+ *   follow.c     the chunks of slots that have moved while the body came
  *   condition.c  READ, the latch, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
  *   foreign.c    what is different for a version of another store
@@ -48,8 +49,9 @@
 
 enum put_state {
   PUT_START,
-  PUT_CHECK, /* conditional: is the condition false on a chosen base already? */
-  PUT_BODY,  /* read, encode, stage, take the latch; unconditional: READ runs beside it */
+  PUT_CHECK,  /* conditional: is the condition false on a chosen base already? */
+  PUT_BODY,   /* read, encode, stage, take the latch; unconditional: READ runs beside it */
+  PUT_FOLLOW, /* Chunks follow the slots that a rebalance has moved. */
   PUT_PROMISE,
   PUT_SETTLE, /* the condition is false on a base that is not yet chosen */
   PUT_PLACE,  /* The version goes beneath a newer one, and its place is looked for. */
@@ -201,6 +203,12 @@ struct put_stage {
   unsigned dropping;  /* groups of DROPs that still await their replies */
 };
 
+/* PUT_FOLLOW. */
+struct put_follow {
+  struct put_copy *copy; /* the one that runs, or NULL */
+  uint32_t tried;
+};
+
 /* This PUT's share of the peers' lag_ops and lag_bytes. */
 struct put_lag {
   uint32_t slots;
@@ -322,6 +330,7 @@ struct object_put {
   struct put_code code;
   struct put_stage stage;
   struct latch *latch;
+  struct put_follow follow;
   struct put_promise promise;
   struct put_settle settle;
   struct put_name name;
@@ -393,7 +402,7 @@ uint64_t put_wait_patience(const struct object_put *put);
 bool put_wait_goes_on(struct object_put *put, uint64_t longest_ms);
 /* Slots whose last window is still being staged while the rest goes on. */
 static inline uint32_t put_trailing(const struct object_put *put) {
-  return put->state > PUT_BODY ? put->stage.pending & put->live : 0;
+  return put->state > PUT_FOLLOW ? put->stage.pending & put->live : 0;
 }
 /* Slots that may still ack the row. */
 static inline uint32_t put_unanswered(const struct object_put *put) {
@@ -408,6 +417,11 @@ bool put_pause_keeps(const struct object_put *put, const struct peer *peer);
 /* Returns true, and arms the timer, while the PUT waits for one of the `late` slots. It must
  * follow put_wait_w. `last` says that no window follows. */
 bool put_pause_wait(struct object_put *put, uint32_t late, bool last);
+
+/* follow.c */
+/* Returns false while a chunk is on its way to its slot's new drive. */
+bool put_follow_step(struct object_put *put);
+void put_follow_stop(struct object_put *put);
 
 /* stage.c */
 _must_check_ int put_stage_start(struct object_put *put, struct put_window *w);

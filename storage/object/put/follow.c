@@ -1,0 +1,103 @@
+/* follow.c: takes a PUT's chunk to the new drive of a slot that has moved while the body came
+ * (docs/internals/moves.md); see put.h.
+ *
+ *   the former drive refuses an ACCEPT, and keeps the chunk -> copy it -> the slot changes drives
+ *
+ * This happens before any drive has the row, so the copy may take any time. If it fails, the PUT
+ * goes on without that slot's vote. */
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/invariant.h"
+#include "storage/object/put/put.h"
+#include "storage/object/quorum/rebuild.h"
+
+struct put_copy {
+  struct object_put *put;
+  unsigned slot;
+  struct peer *to;
+  struct key_place place;
+  struct accept accept;
+  struct rebuild *rebuild;
+};
+
+static void put_change_drive(struct object_put *put, unsigned slot, struct peer *to) {
+  struct key_place *place = &put->place;
+  place->peers[slot] = to;
+  place->moving = placement_moving(put->o->placement, place->pool, place->partition);
+  object_layer_epochs(put->o, place, place->epochs);
+}
+
+static void copy_done(void *arg, int err, uint32_t ready) {
+  struct put_copy *c = arg;
+  struct object_put *put = c->put;
+  if (err == 0 && put->state == PUT_FOLLOW) {
+    (void)put_stage_drop(put, ready);
+    put_change_drive(put, c->slot, c->to);
+    put->stage.held |= ready;
+  } else if (err == 0) {
+    rebuild_discard(c->rebuild);
+  }
+  rebuild_close(c->rebuild);
+  accept_close(&c->accept);
+  free(TAKE(put->follow.copy));
+  put_unref_advance(put);
+}
+
+static void copy_refused(void *arg) {
+  struct put_copy *c = arg;
+  const uint32_t bit = 1u << c->slot;
+  const struct rebuild_args args = {.place = &c->place,
+                                    .key = c->accept.key,
+                                    .row = &c->accept.row,
+                                    .healthy = bit,
+                                    .want = bit,
+                                    .avoid = ~bit,
+                                    .cb = copy_done,
+                                    .arg = c};
+  const bool goes_on = c->put->state == PUT_FOLLOW && c->accept.refused;
+  const int err = goes_on ? rebuild_start(c->put->o, &args, &c->rebuild) : ERR_CANCELLED;
+  /* The rebuild reads from the place as it was at its start, and stages at the present one. */
+  c->place.peers[c->slot] = c->to;
+  if (err < 0) copy_done(c, err, 0);
+}
+
+static void copy_start(struct object_put *put, unsigned slot, struct peer *to) {
+  struct put_copy *c = malloc(sizeof *c);
+  const struct version ver = object_layer_mint(put->o, &put->query.seen);
+  uint8_t *bytes = NULL;
+  size_t len = 0;
+  if (!c) return;
+  *c = (struct put_copy){put, slot, to, put->place};
+  if (put_row_encode(put, &ver, &bytes, &len) < 0 ||
+      accept_open(&c->accept, put->o, &c->place, put->args.key, bytes, len, copy_refused, c) < 0) {
+    free(bytes);
+    free(c);
+    return;
+  }
+  INVARIANT((uint32_t)c->accept.epochs[slot] == 0); /* No drive stores this row. */
+  for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
+  accept_send(&c->accept, slot, NULL, 0);
+  put->follow.copy = c;
+  put_ref(put);
+}
+
+bool put_follow_step(struct object_put *put) {
+  const struct key_place *place = &put->place;
+  if (place->pool == MAP_POOL_SYSTEM || put->args.import || MUTANT(PUT_STAYS_BEHIND)) return true;
+  const uint16_t *drives = placement_slots(put->o->placement, place->pool, place->partition);
+  slots_foreach(i, put->live & ~put->stage.pending & ~put->follow.tried) {
+    struct peer *to = put->o->peers[drives[i]];
+    if (put->follow.copy || to == place->peers[i] || !to->up || to->suspect) continue;
+    put->follow.tried |= 1u << i;
+    if (!(put->stage.held >> i & 1))
+      put_change_drive(put, i, to);
+    else if (key_place_awake(place) >> i & 1)
+      copy_start(put, i, to);
+  }
+  return !put->follow.copy;
+}
+
+void put_follow_stop(struct object_put *put) {
+  if (put->follow.copy && put->follow.copy->rebuild) rebuild_cancel(put->follow.copy->rebuild);
+}
