@@ -115,8 +115,8 @@ static void print_plan_caution(const json_t *pool) {
     if (!loses_tolerance(pool, worst_first[i].requests, worst_first[i].units)) continue;
     struct sentence s = {""};
     sentence_add(&s,
-                 "pool %s %s for the objects that are being moved. Keep all hosts running until "
-                 "the rebalance has finished.",
+                 "pool %s %s while a step of the rebalance copies metadata. If a host fails then, "
+                 "some requests get 503 until that copy is complete.",
                  text_of(pool, "name"), worst_first[i].effect);
     sentence_print("CAUTION: ", &s);
     return;
