@@ -62,14 +62,26 @@ static bool is_everywhere(const struct port *p) {
   return !p->hostname[0] || strcmp(p->hostname, "0.0.0.0") == 0 || strcmp(p->hostname, "::") == 0;
 }
 
-/* The kernel gives a client to the listener with the more exact address, and deals out the clients
- * between equals. The console shares its port with no listener that covers its address. */
+static bool ports_overlap(const struct port *a, const struct port *b) {
+  const struct port *wide = is_everywhere(a) ? a : b, *exact = wide == a ? b : a;
+  return a->number == b->number && is_everywhere(wide) &&
+         (wide->hostname[0] != '0' || !strchr(exact->hostname, ':'));
+}
+
+/* The kernel gives a client to the listener with the more exact address. The console shares its
+ * port with no listener that covers its address. */
 static bool ports_clash(const struct port *a, const struct port *b) {
   if (a->number != b->number) return false;
   if (strcmp(a->hostname, b->hostname) == 0 || (is_everywhere(a) && is_everywhere(b))) return true;
-  const struct port *wide = is_everywhere(a) ? a : b, *exact = wide == a ? b : a;
-  return strcmp(a->field, "console_listen") == 0 && is_everywhere(wide) &&
-         (wide->hostname[0] != '0' || !strchr(exact->hostname, ':'));
+  return strcmp(a->field, "console_listen") == 0 && ports_overlap(a, b);
+}
+
+bool preflight_port_overlaps(const struct config *s, const char *address) {
+  const struct listeners l = listeners_of(s);
+  for (const struct port *a = l.ports; a < l.ports + l.count; a++)
+    for (const struct port *b = l.ports; b < l.ports + l.count; b++)
+      if (a != b && strcmp(a->address, address) == 0 && ports_overlap(a, b)) return true;
+  return false;
 }
 
 static struct next_text ca_fault(const char *path, const char *fault) {

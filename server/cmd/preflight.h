@@ -13,6 +13,9 @@ _must_check_ int preflight_config(const struct config *s, struct config_error *r
 /* Does the same without the listeners. */
 _must_check_ int preflight_lists(const struct config *s, struct config_error *ret_error);
 
+/* Returns whether `address` and another listener are a wildcard and an address that it covers. */
+bool preflight_port_overlaps(const struct config *s, const char *address);
+
 /* Warns of secrets that begin or end with something invisible. They keep it, because other hosts
  * and clients may know them so. With `strict`, such a secret of a user is an error. */
 _must_check_ int preflight_secrets(const struct config *s, bool strict, preflight_warn_fn warn,

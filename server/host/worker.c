@@ -78,7 +78,6 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
   const struct http_handler handler = console->handler(console, w);
   limits.throttle = w->host->throttle;
   limits.uses_reserve = false;
-  limits.alone = true; /* Another process would not know the sessions. */
   int err = http_server_start(w->env, console->address,
                               w->host->tls ? &w->host->tls->optional.ops : &transport_tcp, &handler,
                               &limits, &w->console_server);

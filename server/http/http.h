@@ -92,7 +92,6 @@ struct http_limits {
   uint64_t idle_timeout_ms;   /* between requests */
   uint64_t body_timeout_ms;   /* without a byte of the body, or without progress of an answer */
   unsigned connections_max;   /* beyond: 503 SlowDown and close */
-  bool alone;                 /* no other loop or process may share the port */
   bool uses_reserve;          /* connections may take the last file descriptors */
   /* These may be NULL, and must outlive the server. */
   const struct ip_nets *trusted_proxies;
@@ -101,7 +100,7 @@ struct http_limits {
 
 struct http_server;
 
-/* Listens with SO_REUSEPORT on `address` ("host:port"). */
+/* Listens on `address` ("host:port"), which other loops of this process may share. */
 _must_check_ int http_server_start(struct env_uv *env, const char *address,
                                    const struct transport_ops *transport,
                                    const struct http_handler *handler,

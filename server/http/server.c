@@ -262,7 +262,6 @@ int http_server_listen(struct http_server *s, const char *address,
   struct http_port *port = &s->ports[s->port_count];
   *port = (struct http_port){.server = s, .transport = transport};
   port->listener = (struct listener){.accepted = on_connection, .closed = on_listener_closed};
-  port->listener.alone = s->limits.alone;
   port->listener.for_clients = !s->limits.uses_reserve;
   int err = listener_start(&port->listener, s->env_uv, address);
   if (err < 0) return err;

@@ -1,5 +1,5 @@
-/* listen.c: opens listening sockets. SO_REUSEPORT gives every loop its own socket but hides that
- * another process has the port, so listen_probe first binds without it. */
+/* listen.c: see listen.h. A socket for each loop would need SO_REUSEPORT, and then any process of
+ * the same user that sets it too, as MinIO does, would get a share of the connections. */
 #include "storage/loop/listen.h"
 
 #include <errno.h>
@@ -10,21 +10,24 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/base/list.h"
 #include "config/config.h"
 #include "storage/loop/pacing.h"
 
 #define LISTEN_HOST_BYTES 256
-#define RESERVED_MAX 4
 
-static struct {
-  pthread_mutex_t lock;
-  unsigned count;
-  struct reservation {
-    const char *address;
-    int fd;
-  } list[RESERVED_MAX];
-} reserved = {PTHREAD_MUTEX_INITIALIZER};
+struct port {
+  struct list link;
+  int fd;
+  unsigned users;
+  pid_t claimed_by; /* or 0; a child process inherits the list */
+  char address[];
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct list ports = {&ports, &ports};
 
 /* Translates an error of getaddrinfo into a kofn error. */
 static int resolve_error(int gai) {
@@ -90,33 +93,93 @@ int listen_probe(const char *address) {
   return 0;
 }
 
-void listen_reserve(const char *address) {
-  const int fd = reserved.count < RESERVED_MAX ? bind_address(address, false) : -1;
-  if (fd >= 0) reserved.list[reserved.count++] = (struct reservation){address, fd};
+/* ---- the list of ports; callers hold the lock ---- */
+
+static struct port *port_add(const char *address, int fd) {
+  struct port *p = xcalloc(1, sizeof *p + strlen(address) + 1);
+  p->fd = fd;
+  memcpy(p->address, address, strlen(address) + 1);
+  list_push_back(&ports, &p->link);
+  return p;
 }
 
-void listen_unreserve(void) {
-  while (reserved.count > 0) close(reserved.list[--reserved.count].fd);
+static void port_free(struct port *p) {
+  list_remove(&p->link);
+  close(p->fd);
+  free(p);
 }
 
-/* The lock keeps other loops from binding until the reserved socket shares its port. */
-static int take_or_bind(const char *address, bool reuse_port) {
-  int fd = -1;
-  pthread_mutex_lock(&reserved.lock);
-  for (unsigned i = 0; i < reserved.count && fd < 0; i++) {
-    if (strcmp(reserved.list[i].address, address) != 0) continue;
-    fd = reserved.list[i].fd;
-    reserved.list[i] = reserved.list[--reserved.count];
-    if (reuse_port) set_option(fd, SOL_SOCKET, SO_REUSEPORT, 1);
+static struct port *port_find(const char *address) {
+  const char *number = strrchr(address, ':');
+  if (!number || strcmp(number, ":0") == 0) return NULL;
+  list_foreach(it, &ports) {
+    struct port *p = container_of(it, struct port, link);
+    if (strcmp(p->address, address) == 0) return p;
   }
-  pthread_mutex_unlock(&reserved.lock);
-  return fd < 0 ? bind_address(address, reuse_port) : fd;
+  return NULL;
 }
 
-int listen_open_alone(const char *address) {
-  return take_or_bind(address, false);
+/* Stops listening but stays bound, so that clients and health checks are refused and do not hang.
+ * The socket must have listened: until then, Linux lets others with SO_REUSEADDR bind unchecked. */
+static void port_refuse(const struct port *p) {
+  set_option(p->fd, SOL_SOCKET, SO_REUSEADDR, 0);
+  shutdown(p->fd, SHUT_RD);
+}
+
+static int port_listen(const struct port *p) {
+  int err = set_option(p->fd, SOL_SOCKET, SO_REUSEADDR, 1);
+  if (err == 0 && listen(p->fd, LISTEN_BACKLOG) < 0) err = -errno;
+  return err;
+}
+
+/* ---- claims and uses ---- */
+
+int listen_claim(const char *address, bool overlaps) {
+  const int fd = bind_address(address, overlaps);
+  if (fd < 0) return fd;
+  pthread_mutex_lock(&lock);
+  struct port *p = port_add(address, fd);
+  p->claimed_by = getpid();
+  port_refuse(p);
+  pthread_mutex_unlock(&lock);
+  return 0;
+}
+
+void listen_early(const char *address) {
+  pthread_mutex_lock(&lock);
+  const struct port *p = port_find(address);
+  if (p) port_listen(p); /* listen_open tries again, and reports an error. */
+  pthread_mutex_unlock(&lock);
+}
+
+void listen_release_all(void) {
+  pthread_mutex_lock(&lock);
+  list_foreach_safe(it, &ports) port_free(container_of(it, struct port, link));
+  pthread_mutex_unlock(&lock);
 }
 
 int listen_open(const char *address) {
-  return take_or_bind(address, true);
+  pthread_mutex_lock(&lock);
+  struct port *p = port_find(address);
+  int result = p ? port_listen(p) : bind_address(address, false);
+  if (result >= 0) {
+    if (!p) p = port_add(address, result);
+    p->users++;
+    result = p->fd;
+  }
+  pthread_mutex_unlock(&lock);
+  return result;
+}
+
+void listen_close(int fd) {
+  pthread_mutex_lock(&lock);
+  list_foreach_safe(it, &ports) {
+    struct port *p = container_of(it, struct port, link);
+    if (p->fd != fd || --p->users > 0) continue;
+    if (p->claimed_by == getpid())
+      port_refuse(p);
+    else
+      port_free(p);
+  }
+  pthread_mutex_unlock(&lock);
 }

@@ -1,5 +1,10 @@
 /* listener.h: accepts TCP connections on one loop, also across a shortage of descriptors or memory.
  *
+ * The listeners of one address share a socket (listen.h). At most LISTENER_POLLERS of them poll it,
+ * and they distribute the connections evenly over all that are not paused:
+ *
+ *   backlog -> accept on a polling loop -> inbox of the next listener -> `accepted` on its loop
+ *
  * During a shortage the listener stops polling and tries again every LISTENER_PAUSE_MS, on a timer
  * of its own. Clients wait in the kernel's backlog meanwhile.
  *
@@ -12,6 +17,8 @@
 
 #define LISTENER_PAUSE_MS 100
 #define LISTENER_ACCEPTS_PER_TURN 32 /* then the loop serves its other sockets */
+#define LISTENER_POLLERS 2 /* A connection wakes each of them. A single one might be busy. */
+#define LISTENER_INBOX_MAX 128
 #define LISTENER_ACTION_BYTES 320
 
 /* The owner embeds this struct and sets the two callbacks. */
@@ -21,25 +28,34 @@ struct listener {
   int (*accepted)(struct listener *l, int fd);
   /* Runs once, after listener_close has returned. The owner may then free the listener. */
   void (*closed)(struct listener *l);
-  bool alone;       /* The owner may set this to listen without SO_REUSEPORT. */
   bool for_clients; /* Its connections leave a reserve of descriptors (fd_limit.h). */
 
   struct env *env;
   uv_poll_t poll;
+  uv_async_t wake;
+  unsigned handles_open;
   struct env_timer pause;
   bool open;
+  bool active; /* open and not paused */
   int fd;
   int offered_fd;                     /* accepted but not yet taken by the owner, or -1 */
   char action[LISTENER_ACTION_BYTES]; /* for the log */
+
+  /* Other loops use these too, under the lock in listener.c. */
+  struct listener_group *group;
+  struct list link; /* in the group, while the listener is active */
+  unsigned inbox_first, inbox_count;
+  int inbox[LISTENER_INBOX_MAX];
 };
 
-/* Listens on "hostname:port" with SO_REUSEPORT. After an error there is nothing to close. */
+/* Listens on "hostname:port", once for each loop. After an error there is nothing to close. */
 _must_check_ int listener_start(struct listener *l, struct env_uv *env, const char *address);
-/* Leaves new connections in the kernel's backlog for so long, in place of an earlier pause. */
+/* Leaves new connections to other loops, or in the kernel's backlog, for so long. This replaces
+ * an earlier pause. */
 void listener_pause(struct listener *l, uint64_t ms);
-/* Accepts what waits in the backlog, which a close would reset. */
+/* Accepts what waits in the backlog, which a close would reset. Only the close may follow. */
 void listener_flush(struct listener *l);
-/* Gives up the port at once. Further calls do nothing. */
+/* Stops accepting at once. Further calls do nothing. */
 void listener_close(struct listener *l);
 /* Returns the port that the listener is bound to, or -errno. */
 int listener_port(const struct listener *l);

@@ -1,5 +1,5 @@
 /* chunk_server.h: serves this process's drives to peers over TCP. Each loop has its own server,
- * which listens with SO_REUSEPORT.
+ * and all share the listening socket.
  *
  * Each frame becomes a peer_call on the local peer of its drive; replies go back in any order.
  * STAGE payloads are read into buffers of a small pool of the server's own (not the gateways'

@@ -136,11 +136,9 @@ static void servers_start(struct placeholder *p) {
   struct tls *tls = p->attempt->move->tls;
   const struct transport_ops *required = tls ? &tls->required.ops : &transport_tcp;
   const struct transport_ops *optional = tls ? &tls->optional.ops : &transport_tcp;
-  const struct http_limits limits = {s->server.header_timeout_ms,
-                                     s->server.idle_timeout_ms,
-                                     s->server.body_timeout_ms,
-                                     CONNECTIONS_MAX,
-                                     .alone = true,
+  const struct http_limits limits = {s->server.header_timeout_ms, s->server.idle_timeout_ms,
+                                     s->server.body_timeout_ms, CONNECTIONS_MAX,
+
                                      .trusted_proxies = &s->server.trusted_proxies};
   const struct {
     const struct transport_ops *transport;
@@ -213,7 +211,7 @@ bool placeholder_prepare(struct move *m) {
     return false;
   }
   for (enum port i = 0; i < PORTS; i++)
-    if (port_address(m->config, i)) listen_reserve(port_address(m->config, i));
+    if (port_address(m->config, i)) listen_early(port_address(m->config, i));
   return true;
 }
 
@@ -246,7 +244,7 @@ _waits_ void placeholder_relieve(void *move, struct http_server *s3) {
 }
 
 void placeholder_stop(struct move *m) {
-  listen_unreserve();
+  listen_release_all();
   if (has_ended(m)) return;
   stage_send(m->channel[OF_PARENT], STAGE_END);
   for (unsigned ms = 0; !has_ended(m); ms += POLL_MS) {

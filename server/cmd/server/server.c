@@ -149,8 +149,18 @@ static int server_local_keys(struct config *s) {
   return config_add_user(s, "root", access_key, secret_key);
 }
 
-/* Reports a port that is in use before anything is opened, because SO_REUSEPORT would hide that. */
-static int server_probe_ports(const struct config *s, bool peers) {
+static int server_port_failed(const char *name, const char *address, int err) {
+  if (err == -EADDRINUSE)
+    advice_log("%s: the port of %s is in use by another process%s", name, address,
+               next_step_words(NEXT_PORT_OWNER, NULL).text);
+  else
+    advice_log("%s: cannot listen on %s: %s", name, address, next_listen_error(err).text);
+  return err;
+}
+
+/* Takes the ports before anything else is opened. The claim of overlapping addresses would not
+ * notice another server, so a probe comes first for those. */
+static int server_claim_ports(const struct config *s, bool peers) {
   const char *console = s->server.console_listen;
   if (strcmp(console, "off") == 0 || strcmp(console, CONFIG_CONSOLE_LISTEN) == 0) console = NULL;
   const struct {
@@ -161,16 +171,18 @@ static int server_probe_ports(const struct config *s, bool peers) {
                {"server.console_listen", console},
                {"server.peer_listen", peers ? s->server.peer_listen : NULL}};
   for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
+    if (!ports[i].address || !preflight_port_overlaps(s, ports[i].address)) continue;
+    const int err = listen_probe(ports[i].address);
+    if (err < 0) return server_port_failed(ports[i].name, ports[i].address, err);
+    log_warn("server",
+             "%s: %s overlaps another listener, so a program such as MinIO could bind it too; give "
+             "each listener its own port",
+             ports[i].name, ports[i].address);
+  }
+  for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
     if (!ports[i].address) continue;
-    int err = listen_probe(ports[i].address);
-    if (err == 0) continue;
-    if (err == -EADDRINUSE)
-      advice_log("%s: the port of %s is in use by another process%s", ports[i].name,
-                 ports[i].address, next_step_words(NEXT_PORT_OWNER, NULL).text);
-    else
-      advice_log("%s: cannot listen on %s: %s", ports[i].name, ports[i].address,
-                 next_listen_error(err).text);
-    return err;
+    const int err = listen_claim(ports[i].address, preflight_port_overlaps(s, ports[i].address));
+    if (err < 0) return server_port_failed(ports[i].name, ports[i].address, err);
   }
   return 0;
 }
@@ -200,6 +212,7 @@ struct server {
   struct reload *reload;
   struct minio_watch watch;
   const struct minio_stored *stored;
+  struct host_console *console;
 };
 
 /* The settings may have chosen the pool, so they are written before the drives are formatted. */
@@ -217,7 +230,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   struct tls *tls = private_ready ? NULL : server->move.tls;
   struct cluster *cluster = NULL;
   struct cpu_lanes *cpu = NULL;
-  struct host_console *console = NULL;
+  struct host_console *console = private_ready ? NULL : server->console;
   struct drive_error why = {""};
   int result = CMD_REFUSED;
   if (!server_save_stored(server)) return CMD_REFUSED;
@@ -237,7 +250,6 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   }
   if (!private_ready) server_say_layout(cluster);
   result = CMD_FAILED;
-  if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
   struct host_fronts fronts = {admin_handler, minio_takes, console, private_ready,
                                .minio_changed = &server->watch.changed};
@@ -254,20 +266,23 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
       host_run(s, cluster, cpu, capacity, tls, &fronts) == 0)
     result = CMD_OK;
 out:
-  console_free(console);
   if (cpu) cpu_lanes_stop(cpu);
   cluster_close(cluster);
   return result;
 }
 
 static int server_run_private(struct move *m, _Atomic bool *ready) {
-  if (server_probe_ports(m->config, false) < 0) return CMD_REFUSED;
+  if (server_claim_ports(m->config, false) < 0) return CMD_REFUSED;
   return server_run(container_of(m, struct server, move), ready);
 }
 
 static int server_start(struct server *server) {
   struct move *m = &server->move;
-  if (server_probe_ports(m->config, m->map->host_count > 1) < 0) return CMD_REFUSED;
+  if (server_claim_ports(m->config, m->map->host_count > 1) < 0) return CMD_REFUSED;
+  if (console_new(m->config, m->map, &server->console) < 0) return CMD_FAILED;
+  const struct host_console *console = server->console;
+  if (console && console->optional && listen_claim(console->address, false) < 0)
+    log_debug("server", "cannot claim %s for the console yet", console->address);
   if (m->volumes->count == 0) return server_run(server, NULL);
   int result = move_run(m);
   if (result == CMD_OK && !__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST))
@@ -431,6 +446,8 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
       {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload};
   server.stored = &source.stored;
   result = trial_dir ? move_check(&server.move) : server_start(&server);
+  console_free(server.console);
+  listen_release_all();
   reload_free(reload);
 out:
   supervisor_close();

@@ -506,16 +506,16 @@ static void test_bootstrap_serves_controls_only(void) {
 }
 
 static void test_listen(void) {
-  TEST("a taken port is found though SO_REUSEPORT would hide it");
+  TEST("a port is taken until its last user closes it");
   char address[32];
   bed_free_address(address);
   CHECK(listen_probe(address) == 0);
   int a = listen_open(address), b = listen_open(address);
   CHECK(a >= 0 && b >= 0); /* two loops of one process */
   CHECK(listen_probe(address) == -EADDRINUSE);
-  close(a);
+  listen_close(a);
   CHECK(listen_probe(address) == -EADDRINUSE);
-  close(b);
+  listen_close(b);
   CHECK(listen_probe(address) == 0);
   CHECK(listen_probe("no port here") < 0);
   CHECK(listen_probe("127.0.0.1:99999") < 0);
