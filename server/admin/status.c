@@ -112,6 +112,8 @@ static void status_drive_report(const struct worker *w, const struct health *hea
   const struct incarnation t = cluster_incarnation(w->host->cluster, d);
   json_object_set_new(out, "to_be_replaced", json_boolean(incarnation_is_ordered(&t)));
   if (!r->heard) return;
+  if (r->medium != MEDIUM_UNKNOWN)
+    json_object_set_new(out, "rotational", json_boolean(r->medium == MEDIUM_HARD_DISK));
   json_object_set_new(out, "shares_file_system", json_boolean(r->sharers > 1 && health->up[d]));
   if (health->up[d] && !w->local[d]) return;
   json_object_set_new(out, "trouble",
@@ -146,7 +148,6 @@ static json_t *status_drive(struct worker *w, const struct health *health, const
   json_object_set_new(out, "index_used_bytes", json_integer((json_int_t)s.index_used_bytes));
   json_object_set_new(out, "index_limit_bytes", json_integer((json_int_t)s.index_limit_bytes));
   json_object_set_new(out, "full", json_boolean(s.full));
-  json_object_set_new(out, "rotational", json_boolean(s.rotates));
   return out;
 }
 

@@ -12,7 +12,7 @@
 #include "server/cmd/answer.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */
-#define FIGURES_COLUMNS 44 /* of the table, after the name */
+#define FIGURES_COLUMNS 49 /* of the table, after the name */
 #define BUCKET_MOVES_MAX 3
 
 /* What monitoring plugins exit with. */
@@ -273,9 +273,8 @@ static void print_row(const char *indent, const char *name, const char *state, s
 }
 
 static void print_figures(const char *state, const char *size, const char *used, const char *room) {
-  printf("%*s %10s %10s %10s\n",
-         (int)(strlen("destroyed") - MIN(strlen(state), strlen("destroyed"))), "", size, used,
-         room);
+  printf("%*s %10s %10s %10s", (int)(strlen("destroyed") - MIN(strlen(state), strlen("destroyed"))),
+         "", size, used, room);
 }
 
 static void print_remark(const char *indent, const char *before, const char *text) {
@@ -290,8 +289,8 @@ static void print_drive(const json_t *drive, bool of_host_down, size_t width) {
   if (size && flag_of(drive, "up"))
     print_figures(text_of(drive, "state"), bytes_words(size).text, bytes_words(size - room).text,
                   bytes_words(room).text);
-  else
-    putchar('\n');
+  if (flag_of(drive, "up") && flag_of(drive, "rotational")) printf("  HDD");
+  putchar('\n');
   if (!of_host_down) print_remark("    ", "", text_of(drive, "reason"));
   if (flag_of(drive, "index_full")) print_remark("    ", "", "its index is full");
   print_remark("    ", "WARNING: this drive is on ", text_of(drive, "filesystem_warning"));
@@ -304,6 +303,7 @@ static void print_table(const json_t *doc) {
   width = MIN(width, COLUMNS_MAX - FIGURES_COLUMNS);
   print_row("", "NAME", "STATE", width);
   print_figures("STATE", "SIZE", "USED", "FREE");
+  putchar('\n');
   for (size_t h = 0; (host = json_array_get(json_object_get(doc, "hosts"), h)); h++) {
     const bool down = is(host, "state", "down");
     print_row("", text_of(host, "id"), text_of(host, "state"), width);

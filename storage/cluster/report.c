@@ -9,6 +9,7 @@
 #include "storage/cluster/impl.h"
 
 #define ENTRY_BYTES_MIN 18
+#define DETAILS_END_WORDS 7 /* of 16 bits */
 
 /* Until own_look_for_disk has ended, the host cannot tell whether a failed disk is gone. */
 static enum drive_fault fault_unknown(struct drive_error *cause) {
@@ -96,6 +97,14 @@ static void detail_put(const struct own_drive *o, struct byte_writer *reply) {
   put_str16(reply, slice_str(next_make_directory(own_path(o)).text));
 }
 
+static enum drive_medium medium_of(const struct own_drive *o) {
+  struct drive_lanes *lanes = o->lanes;
+  struct drive_stats s;
+  if (!lanes) return MEDIUM_UNKNOWN;
+  drive_stats_get(lanes_drive(lanes), &s);
+  return s.rotates ? MEDIUM_HARD_DISK : MEDIUM_SOLID_STATE;
+}
+
 int reports_answer(struct cluster *c, struct byte_writer *reply) {
   if (!c->keeper.runs) return ERR_PROTOCOL;
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
@@ -119,6 +128,13 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
   state_unlock(c->dir);
   put_u64(reply, monotonic_ms() - c->started_ms + 1);
   for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++) detail_put(o, reply);
+  for (unsigned i = 0; i < DETAILS_END_WORDS; i++) put_u16(reply, UINT16_MAX);
+  const uint16_t count = (uint16_t)c->own_count;
+  put_u16(reply, count);
+  for (const struct own_drive *o = c->own; o < c->own + count; o++) {
+    put_u16(reply, o->drive);
+    put_u8(reply, (uint8_t)medium_of(o));
+  }
   return 0;
 }
 
@@ -146,6 +162,10 @@ bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive,
 bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive,
                        struct drive_detail *ret_detail) {
   const uint16_t drive = get_u16(r);
+  if (drive == UINT16_MAX) {
+    for (unsigned i = 1; i < DETAILS_END_WORDS; i++) get_u16(r);
+    return false;
+  }
   struct drive_detail detail = {.heard = true, .has_data = get_u8(r) != 0};
   detail.defect = get_u8(r);
   detail.chunk_bytes = get_u64(r);

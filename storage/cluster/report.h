@@ -8,6 +8,8 @@
  *   a str16: the summary of the host's configuration
  *   a u64: the host's uptime in ms, at least 1
  *   a detail for each drive
+ *   14 bytes of 0xff, at which release 0.4.0 stops reading: it sees a string longer than the rest
+ *   a u16 count, and for so many drives a u16 number and a u8 `enum drive_medium`
  *
  * A host of a release before 0.3.0 refuses the request. */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H
@@ -36,6 +38,9 @@ enum drive_defect {
   DEFECT_LOG_DAMAGED,   /* an operator must accept the loss */
 };
 
+/* How a host treats a drive. These values travel. */
+enum drive_medium { MEDIUM_UNKNOWN, MEDIUM_SOLID_STATE, MEDIUM_HARD_DISK };
+
 #define CHUNK_BYTES_UNKNOWN UINT64_MAX
 
 /* What the status needs to give advice. */
@@ -52,6 +57,7 @@ struct drive_report {
   bool heard;
   bool slow;
   uint8_t fault;        /* enum drive_fault */
+  uint8_t medium;       /* enum drive_medium */
   uint16_t sharers;     /* the host's drives on its file system, with itself */
   uint64_t room_bytes;  /* what that file system has free beyond the reserve */
   struct slice cause;   /* a few words, or empty without a fault */

@@ -40,6 +40,12 @@ static void report_parse(struct reports *r, const struct cluster_map *map, unsig
   for (struct drive_detail detail; drive_detail_next(&reader, &drive, &detail);)
     if (drive < map->drive_count && map->drives[drive].host == host)
       r->drives[drive].detail = detail;
+  for (unsigned left = get_u16(&reader); left > 0; left--) {
+    drive = get_u16(&reader);
+    const uint8_t medium = get_u8(&reader);
+    if (!reader.failed && drive < map->drive_count && map->drives[drive].host == host)
+      r->drives[drive].medium = medium;
+  }
 }
 
 /* ---- the query ---- */

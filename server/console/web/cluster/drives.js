@@ -78,7 +78,7 @@ function actions({ name, advice, to_be_replaced: pending }, hostUp) {
 function driveRow(drive, hostUp) {
   const { name, state, total_bytes: total, free_bytes: free } = drive;
   const remarks = [hostUp && drive.reason, drive.index_full && say.indexFull, drive.to_be_replaced && say.pendingNote,
-    drive.filesystem_warning && say.fileSystem(drive.filesystem_warning)];
+    drive.filesystem_warning && say.fileSystem(drive.filesystem_warning), drive.rotational && say.hardDisk];
   return h('div.drive', { role: 'group', 'aria-label': name },
     h('div.heading', h('span', { title: drive.path }, name), badge(say.states[state], TONES[state] ?? 'bad')),
     drive.up && total > 0 &&

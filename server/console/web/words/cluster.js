@@ -80,6 +80,7 @@ export const clusterWords = {
     release: version => `Release ${version}`,
     uptime: time => `up ${time}`,
     states: { up: 'Up', down: 'Down', slow: 'Slow', full: 'Full', draining: 'Draining', destroyed: 'Destroyed' },
+    hardDisk: 'Treated as a hard disk.',
     indexFull: 'Its index is full.',
     fileSystem: text => `This drive is on ${text}`,
     check: 'Check',
