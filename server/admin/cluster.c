@@ -145,7 +145,7 @@ _waits_ struct admin_reply admin_cluster(struct worker *w, struct http_request *
                           "target", (int)m.drives[d].target));
   if (health->use) {
     struct space space;
-    space_count(health, &space);
+    space_count(w->host->cluster, health, &space);
     admin_moves_estimate(&m, health, &space, doc);
     drives_weigh(&m, &space, drives);
   }

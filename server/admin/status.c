@@ -285,7 +285,7 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   struct clocks clocks;
   wall_clock_get(&clocks);
   struct space space;
-  space_count(health, &space);
+  space_count(w->host->cluster, health, &space);
   struct moves m;
   admin_moves_count(&m, health->poll);
   json_t *hosts = json_array(), *pools = json_array();

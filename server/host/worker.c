@@ -129,6 +129,8 @@ static int worker_open_servers(struct worker *w) {
     if (err < 0) return err;
   }
   err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
+  if (err == 0 && w->host->fronts.space_watch)
+    err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;
   bool sweeps = true;
 #ifdef KOFN_TEST_SWITCHES

@@ -177,6 +177,25 @@ bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive,
   return true;
 }
 
+void cluster_room_remember(struct cluster *c, const struct map_drive *drive, uint64_t bytes) {
+  const uint64_t percent = bytes / 100;
+  struct state_drive *d = state_drive(state_lock(c->dir), drive_first_name(drive), false);
+  if (d && (!d->room_known || d->room_bytes > bytes || d->room_bytes < bytes - 2 * percent)) {
+    d->room_known = true;
+    d->room_bytes = bytes - percent;
+    state_touch(c->dir);
+  }
+  state_unlock(c->dir);
+}
+
+bool cluster_room_recall(struct cluster *c, const struct map_drive *drive, uint64_t *ret_bytes) {
+  const struct state_drive *d = state_drive(state_lock(c->dir), drive_first_name(drive), false);
+  const bool known = d && d->room_known;
+  if (known) *ret_bytes = d->room_bytes;
+  state_unlock(c->dir);
+  return known;
+}
+
 void cluster_set_config_summary(struct cluster *c, char *text) {
   state_lock(c->dir);
   free(c->config_summary);

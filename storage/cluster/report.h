@@ -71,6 +71,12 @@ bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_
 /* Does the same for the details. */
 bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive, struct drive_detail *ret_detail);
 
+/* Keeps the free space of any host's drive across restarts. The kept figure is up to 2 % lower, so
+ * that the state is seldom written. Neither function waits for a disk. */
+void cluster_room_remember(struct cluster *c, const struct map_drive *drive, uint64_t bytes);
+/* Returns false if this host has never learned it. */
+bool cluster_room_recall(struct cluster *c, const struct map_drive *drive, uint64_t *ret_bytes);
+
 /* Sets the text that this host reports about its configuration, and takes ownership of it. */
 void cluster_set_config_summary(struct cluster *c, char *text);
 /* Finds that text in an answer. It is empty if the host has none. */

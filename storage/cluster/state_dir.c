@@ -124,6 +124,7 @@ static json_t *drive_to_json(const struct state_drive *d) {
                                   (json_int_t)d->failed_ms[1]));
   if (d->failed[0]) json_object_set_new(j, "failed", json_text(d->failed));
   if (d->denied) json_object_set_new(j, "denied", json_true());
+  if (d->room_known) json_object_set_new(j, "room_bytes", json_integer((json_int_t)d->room_bytes));
   return j;
 }
 
@@ -231,6 +232,9 @@ static bool drive_from_json(const json_t *j, struct state *s) {
   const json_t *nonce = json_object_get(j, "boot_nonce");
   if (nonce && (!json_is_integer(nonce) || json_integer_value(nonce) < 0)) return false;
   d->boot_nonce = nonce ? (uint64_t)json_integer_value(nonce) : 0;
+  const json_t *room = json_object_get(j, "room_bytes");
+  d->room_known = json_is_integer(room) && json_integer_value(room) >= 0;
+  d->room_bytes = d->room_known ? (uint64_t)json_integer_value(room) : 0;
   const json_t *failures = json_object_get(j, "failures");
   d->failures = (uint64_t)json_integer_value(json_array_get(failures, 0));
   for (size_t i = 0; i < ARRAY_LEN(d->failed_ms); i++)

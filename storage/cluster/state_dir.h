@@ -24,6 +24,8 @@ struct state_drive {
   bool denied;                        /* That failure was a lack of permissions. */
   uint64_t failed_ms[2];              /* when it failed last, and before that */
   uint64_t failures;                  /* within a day up to the last */
+  bool room_known;
+  uint64_t room_bytes; /* see cluster_room_remember */
 };
 
 struct state {

@@ -1,19 +1,69 @@
 /* space.c: see space.h.
  *
  * Keys are hashed, so each drive gets a fixed part of every byte that is written to a pool. The
- * pool is full when the first of its drives is. A drive that does not answer sets no limit. */
+ * pool is full when the first of its drives is. An offline drive counts with its last known free
+ * space, less the chunks that it will get when it returns. */
 #include "server/admin/health/space.h"
 
 #include "server/admin/health/usage.h"
 
 #define NO_LIMIT (-1.0)
+#define WATCH_MS 30000
+#define WATCH_FIRST_MS 1000 /* The interval doubles from here, while the other hosts start. */
 
-static double room_of(const struct health *health, unsigned drive) {
+/* Returns false unless both the drive and its host have answered. */
+static bool room_measure(struct cluster *cluster, const struct health *health, unsigned drive,
+                         uint64_t *ret_bytes) {
   const struct peer_state *s = state_of(health->poll, drive);
   const struct drive_report *r = health->reports ? &health->reports->drives[drive] : NULL;
-  if (!s || !s->total_bytes) return NO_LIMIT;
-  if (s->full || s->index_full) return 0;
-  return r && r->heard ? (double)r->room_bytes / r->sharers : (double)s->free_bytes;
+  if (!s || !s->total_bytes || !r || !r->heard) return false;
+  *ret_bytes = s->full || s->index_full ? 0 : r->room_bytes / r->sharers;
+  cluster_room_remember(cluster, &health->poll->map->drives[drive], *ret_bytes);
+  return true;
+}
+
+_waits_ void space_watch(void *worker) {
+  struct worker *w = worker;
+  for (unsigned ms = WATCH_FIRST_MS; fiber_sleep(ms) == 0; ms = MIN(2 * ms, WATCH_MS)) {
+    _cleanup_(health_freep) struct health *health = admin_health_explain(w, POLL_QUICK);
+    uint64_t bytes;
+    for (unsigned d = 0; d < health->poll->map->drive_count; d++)
+      room_measure(w->host->cluster, health, d, &bytes);
+  }
+}
+
+static double room_of(struct cluster *cluster, const struct health *health, unsigned drive) {
+  const struct peer_state *s = state_of(health->poll, drive);
+  const uint64_t size = (uint64_t)health->poll->placement->drives[drive].size_mib << 20;
+  uint64_t bytes;
+  if (room_measure(cluster, health, drive, &bytes)) return (double)bytes;
+  if (s && (s->full || s->index_full)) return 0;
+  if (cluster_room_recall(cluster, &health->poll->map->drives[drive], &bytes)) return (double)bytes;
+  if (s && s->total_bytes) return (double)s->free_bytes;
+  return size ? (double)size : NO_LIMIT;
+}
+
+/* Takes the pool's pending repairs from the offline drives, assuming that they are spread evenly
+ * over the partitions of those drives. */
+static void take_missed(const struct health *health, unsigned pool, double *room) {
+  const struct placement *p = health->poll->placement;
+  const struct cluster_map *map = health->poll->map;
+  unsigned slots[MAP_DRIVES_MAX] = {0}, degraded = 0;
+  for (unsigned partition = 0; partition < partition_count; partition++) {
+    bool lacks = false;
+    for (unsigned slot = 0; slot < p->n[pool]; slot++) {
+      const unsigned d = p->slots[pool][partition * p->n[pool] + slot];
+      if (state_of(health->poll, d)) continue;
+      slots[d]++;
+      lacks = true;
+    }
+    degraded += lacks;
+  }
+  if (degraded == 0) return;
+  const double slot_bytes =
+      (double)health->pools[pool].distinct_bytes / degraded / map->pools[pool].profile.k;
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (room[d] >= 0) room[d] = MAX(room[d] - slots[d] * slot_bytes, 0);
 }
 
 /* Returns the bytes that fit into a pool, and takes what they would need from `room`. */
@@ -31,15 +81,18 @@ static uint64_t pool_fill(const struct state_poll *c, unsigned pool, double *roo
   return (uint64_t)fits;
 }
 
-static void count_free(const struct health *health, struct space *s) {
+static void count_free(struct cluster *cluster, const struct health *health, struct space *s) {
   const struct cluster_map *map = health->poll->map;
-  double room[MAP_DRIVES_MAX] = {0}, left[MAP_DRIVES_MAX] = {0};
-  for (unsigned d = 0; d < map->drive_count; d++) left[d] = room_of(health, d);
+  double now[MAP_DRIVES_MAX] = {0}, room[MAP_DRIVES_MAX], left[MAP_DRIVES_MAX];
+  for (unsigned d = 0; d < map->drive_count; d++) now[d] = room_of(cluster, health, d);
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < map->pool_count; pool++)
+    if (!pool_is_removed(map, pool)) take_missed(health, pool, now);
+  memcpy(left, now, sizeof left);
   for (unsigned i = 0; i < map->pool_count; i++) {
     const unsigned pool =
         (map->pool_default + i) % map->pool_count; /* The default pool is first. */
     if (pool == MAP_POOL_SYSTEM || pool_is_removed(map, pool)) continue;
-    for (unsigned d = 0; d < map->drive_count; d++) room[d] = room_of(health, d);
+    memcpy(room, now, sizeof room);
     s->pools[pool].free_bytes = pool_fill(health->poll, pool, room);
     s->all.free_bytes += pool_fill(health->poll, pool, left);
   }
@@ -51,7 +104,7 @@ static void count_bucket(struct pool_space *s, const struct measured *b) {
   usage_add(&s->used, &b->used);
 }
 
-void space_count(const struct health *health, struct space *s) {
+void space_count(struct cluster *cluster, const struct health *health, struct space *s) {
   const struct use_report *use = health->use;
   *s = (struct space){.all.counted = use != NULL};
   for (unsigned i = 0; i < MAP_POOLS_MAX; i++) s->pools[i].counted = use != NULL;
@@ -59,7 +112,7 @@ void space_count(const struct health *health, struct space *s) {
     count_bucket(&s->all, &use->of[i]);
     if (use->of[i].pool < MAP_POOLS_MAX) count_bucket(&s->pools[use->of[i].pool], &use->of[i]);
   }
-  count_free(health, s);
+  count_free(cluster, health, s);
 }
 
 void space_describe(const struct health *health, const struct pool_space *s, json_t *out) {

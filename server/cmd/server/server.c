@@ -17,6 +17,7 @@
 #include "config/base/random.h"
 #include "config/schema.h"
 #include "server/admin/admin.h"
+#include "server/admin/health/space.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/cmd/preflight.h"
@@ -255,6 +256,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
                                .minio_changed = &server->watch.changed};
   if (!private_ready) {
     fronts.minio_files = server->move.status;
+    fronts.space_watch = space_watch;
     fronts.reload = server->reload;
     fronts.serving = placeholder_relieve;
     fronts.serving_arg = &server->move;
