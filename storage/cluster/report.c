@@ -100,7 +100,7 @@ static void detail_put(const struct own_drive *o, struct byte_writer *reply) {
 static enum drive_medium medium_of(const struct own_drive *o) {
   struct drive_lanes *lanes = o->lanes;
   struct drive_stats s;
-  if (!lanes) return MEDIUM_UNKNOWN;
+  if (!lanes || drive_failed(lanes_drive(lanes))) return MEDIUM_UNKNOWN;
   drive_stats_get(lanes_drive(lanes), &s);
   return s.rotates ? MEDIUM_HARD_DISK : MEDIUM_SOLID_STATE;
 }

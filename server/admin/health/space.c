@@ -17,6 +17,7 @@ static bool room_measure(struct cluster *cluster, const struct health *health, u
   const struct peer_state *s = state_of(health->poll, drive);
   const struct drive_report *r = health->reports ? &health->reports->drives[drive] : NULL;
   if (!s || !s->total_bytes || !r || !r->heard) return false;
+  if (r->fault != FAULT_NONE && r->fault != FAULT_SYNCING) return false;
   *ret_bytes = s->full || s->index_full ? 0 : r->room_bytes / r->sharers;
   cluster_room_remember(cluster, &health->poll->map->drives[drive], *ret_bytes);
   return true;
