@@ -89,11 +89,11 @@ SUITES = (
           "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md",
           guard=False),
     Suite("helm", "docker/helm/ tests/docker/ tests/proof/netns docs/deploy/kubernetes.md", guard=False),
+    Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
+          "server/cmd/import/ server/cmd/replicate/ server/s3/ storage/object/ storage/fiber/ storage/await/"),
     Suite("compilers", "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt", guard=False),
     Suite("asan-units", f"tests/unit/ {PRODUCT} CMakeLists.txt"),
     Suite("simulator", f"tests/sim {OBJECTS} storage/drive/ storage/maintain/ storage/fiber/ storage/await/"),
-    Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
-          "server/cmd/import/ server/cmd/replicate/ server/s3/ storage/object/ storage/fiber/ storage/await/"),
     Suite("fresh", f"tests/fresh/ run CMakeLists.txt {CTEST} tests/sim.cmake server/console/embed.cmake "
           "config/package/package.cmake tests/ci/report.py", guard=False),
     Suite("fuzz", guard=False),
