@@ -28,6 +28,10 @@ enum sim_mutant {
   MUTANT_ADMIT_AT_Q,             /* a write is answered before W drives have it */
   MUTANT_CONFIRM_AT_W,           /* a PUT confirms without waiting for its holders */
   MUTANT_CONFIRM_OUTBID,         /* a PUT confirms although a holder has promised more */
+  MUTANT_SHORT_REPLIES,          /* a read gets only eight rows from each drive */
+  MUTANT_FORWARD_REREADS,        /* a read starts over after it has rolled a row forward */
+  MUTANT_FORWARD_UNCHECKED,      /* a read returns a row that it has failed to roll forward */
+  MUTANT_CHUNKS_CHASED,          /* a GET looks only for the chunks of the newest version */
   MUTANT_THINNED_IS_WHOLE,       /* a reply that leaves out marks is taken to have none there */
   MUTANT_RAISE_OVER_DEAD,        /* RESOLVE proposes above marks and leaves dead rows below */
   MUTANT_DISCARD_OLDER,          /* RESOLVE discards an undecided row below the chosen one */

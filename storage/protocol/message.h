@@ -111,6 +111,9 @@ struct read_request {
    * mark that it must stand above (docs/internals/foreign.md). */
   bool beneath;
   struct id128 op_id; /* zero: the "null" version */
+  /* Hosts up to 0.4.0 ignore the rest. */
+  bool takes_long;      /* the reply may have up to PEER_ROWS_LONG_MAX rows */
+  struct slice data_id; /* READ: unless it is empty, the reply says whether this chunk is there */
 };
 
 struct chunk_request {

@@ -13,6 +13,8 @@
 #define ROWS_MORE 1u
 #define ROWS_INLINE 2u
 #define ROWS_THINNED 4u /* A release that does not know it takes the drive for no replier. */
+#define ROWS_LONG 0x40u /* The count has 16 bits. This flag and the next come only on request. */
+#define ROWS_HAS_CHUNK 0x80u
 #define ROW_CHOSEN 1u
 #define ROW_DOUBTED 2u
 #define ROWS_HEAD_BYTES 256 /* all but rows and chunk */
@@ -106,7 +108,8 @@ static int rows_get_killed(struct byte_reader *r, struct peer_rows *rows) {
 
 int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body, size_t *ret_len) {
   bool has_inline = rows->inline_chunk.data != NULL;
-  assert(rows->count <= PEER_ROWS_MAX && rows->inline_unit_count <= PEER_UNITS_MAX);
+  const bool is_long = rows->count > PEER_ROWS_MAX;
+  assert(rows->count <= PEER_ROWS_LONG_MAX && rows->inline_unit_count <= PEER_UNITS_MAX);
   assert(rows->killed_count <= PEER_KILLED_MAX);
   assert(!has_inline || (rows->count > 0 && rows->inline_chunk.len <= PEER_INLINE_BYTES_MAX));
 
@@ -117,10 +120,14 @@ int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body, size_t *r
   bytes += killed_len;
   byte_writer_reserve(&w, bytes); /* a chunk is not copied as the writer grows */
   put_u8(&w, (uint8_t)((rows->more ? ROWS_MORE : 0) | (rows->thinned ? ROWS_THINNED : 0) |
-                       (has_inline ? ROWS_INLINE : 0)));
+                       (has_inline ? ROWS_INLINE : 0) | (is_long ? ROWS_LONG : 0) |
+                       (rows->has_chunk ? ROWS_HAS_CHUNK : 0)));
   put_version(&w, &rows->promised);
   put_version(&w, &rows->floor);
-  put_u8(&w, (uint8_t)rows->count);
+  if (is_long)
+    put_u16(&w, (uint16_t)rows->count);
+  else
+    put_u8(&w, (uint8_t)rows->count);
   for (unsigned i = 0; i < rows->count; i++) {
     put_u8(&w, rows->rows[i].chosen ? ROW_CHOSEN : rows->rows[i].doubted ? ROW_DOUBTED : 0);
     put_u8(&w, rows->rows[i].chunk_state);
@@ -161,18 +168,31 @@ static int rows_get_row(struct byte_reader *r, const struct id128 *bucket, struc
 
 int peer_rows_decode(struct slice body, const struct id128 *bucket, struct slice key,
                      struct peer_rows *rows) {
+  return peer_rows_decode_long(body, bucket, key, rows, NULL);
+}
+
+int peer_rows_decode_long(struct slice body, const struct id128 *bucket, struct slice key,
+                          struct peer_rows *rows, struct peer_row **ret_room) {
   struct byte_reader r = byte_reader_of(body);
   uint8_t flags = get_u8(&r);
+  const bool is_long = flags & ROWS_LONG;
+  rows->has_chunk = flags & ROWS_HAS_CHUNK;
   rows->more = flags & ROWS_MORE;
   rows->thinned = flags & ROWS_THINNED;
   rows->promised = get_version(&r);
   rows->floor = get_version(&r);
-  rows->count = get_u8(&r);
+  rows->count = is_long ? get_u16(&r) : get_u8(&r);
+  rows->rows = rows->rows_room;
   rows->inline_chunk = (struct slice){0};
   rows->inline_unit_count = 0;
-  if (r.failed || rows->count > PEER_ROWS_MAX ||
-      (flags & ~(ROWS_MORE | ROWS_INLINE | ROWS_THINNED)))
+  if (r.failed || is_long != (rows->count > PEER_ROWS_MAX) ||
+      (flags & ~(ROWS_MORE | ROWS_INLINE | ROWS_THINNED | ROWS_LONG | ROWS_HAS_CHUNK)))
     return ERR_PROTOCOL;
+  if (is_long) {
+    if (!ret_room || rows->count > PEER_ROWS_LONG_MAX) return ERR_PROTOCOL;
+    rows->rows = *ret_room = malloc(rows->count * sizeof *rows->rows);
+    if (!rows->rows) return -ENOMEM;
+  }
   for (unsigned i = 0; i < rows->count; i++) {
     int err = rows_get_row(&r, bucket, key, &rows->rows[i]);
     if (err < 0) return err;

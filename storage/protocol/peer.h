@@ -17,6 +17,7 @@
 
 #define PEER_BODY_BYTES_MAX (4u << 20) /* encoded reply body */
 #define PEER_ROWS_MAX 8                /* rows of one key in a reply */
+#define PEER_ROWS_LONG_MAX 512         /* the same, with `takes_long` */
 #define PEER_KILLED_MAX 2048           /* marks of killed versions above them */
 #define PEER_KILLED_BYTES 17
 #define PEER_ROUND_MS_MAX 600000u /* whatever repair.purge_after allows */
@@ -122,14 +123,16 @@ struct peer_row {
   uint8_t chunk_state; /* of this drive's chunk of row.data_id; CHUNK_WHOLE for rows without data */
 };
 
-/* The rows of a key, from the newest down to the newest C row. `more` says that PEER_ROWS_MAX cut
- * them off. */
+/* The rows of a key, from the newest down to the newest C row. `more` says that the limit cut them
+ * off. */
 struct peer_rows {
   struct version promised, floor;
   unsigned count;
   bool more;
-  bool thinned; /* Below the first mark, flagged marks with KEEP are left out. */
-  struct peer_row rows[PEER_ROWS_MAX];
+  bool thinned;          /* Below the first mark, flagged marks with KEEP are left out. */
+  bool has_chunk;        /* of the request's data_id, even if no row names it any more */
+  struct peer_row *rows; /* points to rows_room, unless the reply is long */
+  struct peer_row rows_room[PEER_ROWS_MAX];
   struct slice killed; /* killed_count records, newest first: of versions above the last row */
   unsigned killed_count;
   /* A reply that is built from a list entry keeps its marks here. */
@@ -153,6 +156,10 @@ void peer_killed_put(uint8_t record[PEER_KILLED_BYTES], const struct peer_killed
  * then not a replier. */
 _must_check_ int peer_rows_decode(struct slice body, const struct id128 *bucket, struct slice key,
                                   struct peer_rows *ret_rows);
+/* Also takes a long reply. It then allocates *ret_room, which the caller frees even on failure. */
+_must_check_ int peer_rows_decode_long(struct slice body, const struct id128 *bucket,
+                                       struct slice key, struct peer_rows *ret_rows,
+                                       struct peer_row **ret_room);
 _must_check_ int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body,
                                   size_t *ret_len);
 

@@ -1,11 +1,13 @@
 /* read.c: builds the reply to READ and PROMISE: the rows of a key that a gateway needs. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/rules/rules.h"
 
 #define WALK_ROWS_LONG 32 /* A READ of one version that passes so many rows asks for aliases. */
+#define ROWS_BYTES_MAX (PEER_BODY_BYTES_MAX / 4 * 3) /* The rest is for marks and a chunk. */
 
 /* What a READ collects, and what it asks for. */
 struct rows_run {
@@ -13,6 +15,8 @@ struct rows_run {
   struct store_txn *txn;
   const struct peer_request *req;
   struct peer_rows *rows;
+  struct peer_row *long_room; /* allocated once the rows outgrow rows_room */
+  size_t rows_bytes;
   struct byte_writer killed;
   struct id128 first_killed;
   bool null_killed; /* older rows without KEEP do not end the reply */
@@ -58,6 +62,19 @@ static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, b
   run->rows->killed_count++;
 }
 
+/* Makes room for one more row. Returns false if the reply must be cut here. */
+static bool rows_make_room(struct rows_run *run) {
+  struct peer_rows *rows = run->rows;
+  if (rows->count < PEER_ROWS_MAX) return true;
+  if (!run->req->read.takes_long || MUTANT(SHORT_REPLIES)) return false;
+  if (!run->long_room) {
+    run->long_room = malloc(PEER_ROWS_LONG_MAX * sizeof *run->long_room);
+    if (!run->long_room) return false;
+    rows->rows = memcpy(run->long_room, rows->rows_room, sizeof rows->rows_room);
+  }
+  return rows->count < PEER_ROWS_LONG_MAX && run->rows_bytes < ROWS_BYTES_MAX;
+}
+
 /* A kill mark never ends a reply, because other drives may still hold the rows that it killed. */
 static int rows_add(struct rows_run *run, const struct key_row *at) {
   struct peer_rows *rows = run->rows;
@@ -76,11 +93,12 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
     run->null_killed = run->null_killed || !peek.keep;
     return 0;
   }
-  if (rows->count == PEER_ROWS_MAX) {
+  if (!rows_make_room(run)) {
     rows->more = run->done = true;
     return 0;
   }
   struct peer_row *out = &rows->rows[rows->count++];
+  run->rows_bytes += at->value.len;
   out->bytes = at->value;
   out->chosen = at->chosen;
   out->doubted =
@@ -178,6 +196,7 @@ static int rows_thinned(struct rows_run *run, const struct index_key *prefix) {
   struct key_row at;
   run->rows->thinned = true;
   run->rows->count = 0;
+  run->rows_bytes = 0;
   run->rows->killed_count = 1;
   run->killed.len = PEER_KILLED_BYTES;
   run->null_killed = false;
@@ -224,6 +243,13 @@ static int rows_inline(struct store_txn *txn, const struct peer_request *req,
   return 0;
 }
 
+static bool rows_has_chunk(struct store_txn *txn, const struct peer_request *req) {
+  struct id128 data_id;
+  if (req->read.data_id.len != sizeof data_id) return false;
+  memcpy(&data_id, req->read.data_id.data, sizeof data_id);
+  return chunk_present(txn, &data_id, req->slot) == 0;
+}
+
 int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
   struct peer_rows rows;
@@ -231,6 +257,8 @@ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request
   struct rows_run run = {.d = d, .txn = txn, .req = req, .rows = &rows};
   run.killed.max = (size_t)PEER_KILLED_MAX * PEER_KILLED_BYTES;
   rows.count = rows.inline_unit_count = rows.killed_count = 0;
+  rows.rows = rows.rows_room;
+  rows.has_chunk = rows_has_chunk(txn, req);
   rows.more = rows.thinned = false;
   rows.promised = rows.floor = (struct version){0};
   rows.inline_chunk = (struct slice){0};
@@ -240,6 +268,7 @@ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request
   if (err == 0 && req->read.wants_inline) err = rows_inline(txn, req, &chunk, &rows);
   if (err == 0) err = peer_rows_encode(&rows, &reply->body, &reply->body_len);
   byte_writer_free(&run.killed);
+  free(run.long_room);
   return err;
 }
 

@@ -97,6 +97,7 @@ void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows) {
 bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer_rows *rows) {
   bool here = list_is_at_key(s, key);
   rows->promised = rows->floor = (struct version){0};
+  rows->rows = rows->rows_room;
   rows->count = rows->killed_count = 0;
   rows->more = rows->thinned = false;
   rows->killed = slice_of(rows->killed_room, 0);

@@ -14,10 +14,14 @@
 struct gather_call {
   struct peer_call call;
   struct gather *gather;
+  struct peer_row *long_room;
 };
 
 static void gather_free(struct gather *g) {
-  for (unsigned i = 0; i < g->place.n; i++) peer_call_release(&g->calls[i].call);
+  for (unsigned i = 0; i < g->place.n; i++) {
+    peer_call_release(&g->calls[i].call);
+    free(g->calls[i].long_room);
+  }
   g->o->running--;
   free((void *)(uintptr_t)g->key.data);
   free(g->replies);
@@ -41,7 +45,8 @@ static void gather_note_rows(struct gather *g, unsigned slot) {
   int err = reply->err;
   if (err == 0 && object_layer_outlasted(g->o, g->began_ms)) err = ERR_TIMEOUT;
   if (err == 0)
-    err = peer_rows_decode(slice_of(reply->body, reply->body_len), &g->place.bucket, g->key, rows);
+    err = peer_rows_decode_long(slice_of(reply->body, reply->body_len), &g->place.bucket, g->key,
+                                rows, &g->calls[slot].long_room);
   const bool promises = g->args.verb == PEER_PROMISE;
   bool witness = key_place_is_witness(&g->place, slot);
   if (MUTANT(WITNESS_IS_BASE) && promises) witness = false;
@@ -96,6 +101,9 @@ static void gather_ask(struct gather *g, unsigned slot) {
   object_layer_request(g->o, &g->place, slot, g->key, g->args.verb, &gc->call);
   gc->call.req.ver = g->args.ver;
   gc->call.req.read.wants_inline = g->args.want_inline >> slot & 1;
+  gc->call.req.read.takes_long = !g->args.newest_only;
+  if (!id128_is_zero(&g->args.data_id))
+    gc->call.req.read.data_id = slice_of(&g->args.data_id, sizeof g->args.data_id);
   if (g->args.by_op) {
     gc->call.req.read.by_op = true;
     gc->call.req.read.by_name = g->args.by_name;
@@ -159,6 +167,16 @@ bool gather_needs_op_id(const struct gather *g, const struct classification *c) 
   if (c->verdict != VERDICT_CHOSEN && c->verdict != VERDICT_UNDETERMINED) return false;
   return g->args.by_name && c->row.kind != ROW_KILLED && !id128_eq(&c->row.op_id, &g->args.op_id) &&
          slots_count(c->acked) < g->place.r;
+}
+
+bool gather_forward_answers(const struct gather *g, const struct classification *c) {
+  return c->row.kind != ROW_KILLED && !g->replies->by_op && version_is_zero(&g->replies->under) &&
+         !MUTANT(FORWARD_REREADS);
+}
+
+bool gather_awaits_chunks(const struct gather *g, const struct classification *c) {
+  return g->pending && c->replies < key_place_quorum(&g->place) && row_has_data(&c->row) &&
+         !object_layer_decodable(g->o, &g->place, c->healthy);
 }
 
 void gather_stop(struct gather *g) {

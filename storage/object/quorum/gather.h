@@ -29,6 +29,8 @@ struct gather_args {
   bool by_op;            /* READ: only of the version op_id; a zero one: the "null" version */
   bool by_name, beneath; /* with by_op, as in struct read_request */
   struct id128 op_id;
+  bool newest_only;     /* The caller needs no verdict, so the replies may be short. */
+  struct id128 data_id; /* READ: unless it is zero, the replies tell `has_chunk` */
   gather_step step;
   void *arg;
 };
@@ -72,6 +74,12 @@ static inline uint32_t gather_expects(const struct gather *g) {
 /* Returns whether a READ by name must be repeated by the op_id of the row that it has found. Any
  * drive without that row may have its mark, and need not know the mark's name. */
 bool gather_needs_op_id(const struct gather *g, const struct classification *c);
+/* Returns whether the undetermined row answers the read once it has been rolled forward. A mark
+ * does not, and a read of one named version has no stream of writes to escape. */
+bool gather_forward_answers(const struct gather *g, const struct classification *c);
+/* Returns whether the undetermined row cannot be decoded, nor the key resolved, without the drives
+ * that have yet to reply. */
+bool gather_awaits_chunks(const struct gather *g, const struct classification *c);
 /* Stops asking and calling `step`. The replies stay until the close. */
 void gather_stop(struct gather *g);
 /* Frees the replies and cancels pending calls, though a PROMISE may still take effect. It may be

@@ -1,4 +1,4 @@
-/* key_read.c: READ -> CLASSIFY -> (wait, confirm, READ again, RESOLVE, READ again).
+/* key_read.c: READ -> CLASSIFY -> (wait, READ again, roll forward, RESOLVE, READ again).
  *
  * One round is one gather. A settle or RESOLVE cannot be called off, so a read that was closed
  * meanwhile stays until it reports. */
@@ -8,9 +8,11 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/quorum/gather.h"
 #include "storage/object/quorum/promise.h"
+#include "storage/object/quorum/reread.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -23,9 +25,11 @@ struct key_read {
   void *arg;
   struct gather *gather; /* the running round */
   struct env_timer wait; /* how long an undetermined version may settle by itself */
+  struct reread reread;
   unsigned rounds;
+  unsigned tries;    /* the rounds that count towards KEY_READ_ROUNDS */
   uint64_t round_ms; /* when the running round began */
-  bool waited, resolving, closed;
+  bool waited, pausing, resolving, closed;
   bool undecided; /* A verdict was UNDETERMINED. */
   bool any_kind;
   bool by_op; /* one version; op_id zero: the "null" version */
@@ -76,7 +80,8 @@ static int key_read_round(struct key_read *read) {
       .step = key_read_step,
       .arg = read};
   read->rounds++;
-  read->waited = false;
+  read->tries += !read->reread.allowed;
+  read->waited = read->pausing = false;
   read->round_ms = env_now_ms(read->o->env);
   int err = gather_start(read->o, &args, &read->gather);
   if (err < 0) return err;
@@ -104,7 +109,7 @@ static void key_read_again(struct key_read *read) {
 static void key_read_resolve(struct key_read *read) {
   env_timer_stop(read->o->env, &read->wait);
   gather_close(TAKE(read->gather));
-  int err = read->rounds < KEY_READ_ROUNDS ? 0 : ERR_UNAVAILABLE;
+  int err = read->tries < KEY_READ_ROUNDS ? 0 : ERR_UNAVAILABLE;
   read->resolving = true;
   if (err == 0)
     err = object_resolve_version_start(read->o, read->place.pool, &read->place.bucket,
@@ -115,8 +120,41 @@ static void key_read_resolve(struct key_read *read) {
   key_read_finish(read, ERR_UNAVAILABLE, NULL);
 }
 
-static void key_read_confirmed(void *arg, int err) {
-  key_read_resolved(arg, 0);
+/* Goes on after a round that only a writer or RESOLVE can get past. A read under a promise belongs
+ * to the writer itself. */
+static void key_read_blocked(struct key_read *read) {
+  if (read->promised) read->reread.allowed = false;
+  if (!read->reread.allowed && read->rounds > 1) {
+    key_read_resolve(read);
+    return;
+  }
+  gather_stop(read->gather);
+  read->pausing = true;
+  env_timer_start(read->o->env, &read->wait, REREAD_PAUSE_MS);
+}
+
+/* Ends the read with the chosen row, or with NULL if there is none. */
+static void key_read_answer(struct key_read *read, const struct row *row) {
+  if (row && (row->kind == ROW_PUT || read->any_kind || (read->by_op && row->marker)))
+    key_read_finish(read, 0, row);
+  else
+    key_read_finish(read, read->by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, NULL);
+}
+
+static void key_read_forwarded(void *arg, int err) {
+  struct key_read *read = arg;
+  struct classification c;
+  classify(&read->place, read->gather->replies, &c);
+  INVARIANT(c.verdict == VERDICT_UNDETERMINED && id128_eq(&c.row.op_id, &read->doubt));
+  read->resolving = false;
+  if (read->closed)
+    key_read_free(read);
+  else if (err < 0)
+    key_read_blocked(read);
+  else if (gather_forward_answers(read->gather, &c))
+    key_read_answer(read, &c.row);
+  else
+    key_read_again(read);
 }
 
 /* Returns whether a drive that may decide the row is still worth waiting for. */
@@ -129,16 +167,19 @@ static bool key_read_waits(struct key_read *read, const struct classification *c
   return true;
 }
 
-/* Only silent holders keep the row from being decided. A confirmation breaks no PUT in flight, so
- * it begins at once. Returns false if RESOLVE must decide. */
-static bool key_read_confirm(struct key_read *read, const struct classification *c) {
-  struct slice key = key_read_key(read);
-  if (settle_start_forward(read->o, &read->place, key, c, key_read_confirmed, read) < 0)
-    return false;
+/* Rolls an undetermined row forward, which breaks no write in flight. */
+static void key_read_forward(struct key_read *read, const struct classification *c) {
+  if (gather_awaits_chunks(read->gather, c)) return;
+  reread_note(&read->reread, read->o, &read->place, c);
+  if (read->tries >= KEY_READ_ROUNDS ||
+      settle_start_forward(read->o, &read->place, key_read_key(read), c, key_read_forwarded, read) <
+          0) {
+    key_read_blocked(read);
+    return;
+  }
   env_timer_stop(read->o->env, &read->wait);
-  gather_close(TAKE(read->gather));
+  gather_stop(read->gather);
   read->resolving = true;
-  return true;
 }
 
 /* Returns the newest mark in the replies to a READ by name, with a zero op_id if there is none. A
@@ -169,6 +210,7 @@ static bool key_read_named(struct key_read *read, const struct classification *c
   read->by_name = false;
   read->op_id = c->row.op_id;
   read->rounds--;
+  read->tries -= !read->reread.allowed;
   key_read_again(read);
   return true;
 }
@@ -178,40 +220,38 @@ static void key_read_advance(struct key_read *read) {
   struct classification c;
   classify(&read->place, g->replies, &c);
   if (read->by_name && key_read_named(read, &c)) return;
-  bool shown = c.row.kind == ROW_PUT || read->any_kind || (read->by_op && c.row.marker);
-  if (c.verdict == VERDICT_CHOSEN && shown) {
-    key_read_finish(read, 0, &c.row);
-    return;
-  }
   if (c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_ABSENT) {
-    key_read_finish(read, read->by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, NULL);
+    key_read_answer(read, c.verdict == VERDICT_CHOSEN ? &c.row : NULL);
     return;
   }
   bool undetermined = c.verdict == VERDICT_UNDETERMINED;
   if (undetermined) read->doubt = c.row.op_id;
   read->undecided = read->undecided || undetermined;
   if (c.replies >= read->place.r) gather_ask_more(g, g->spare);
-  if (undetermined && key_read_waits(read, &c)) return;
-  if (undetermined && c.row.rule == RULE_HOLDERS && read->rounds == 1 && key_read_confirm(read, &c))
-    return;
-  bool heard = c.replies >= read->place.r && (read->waited || !gather_expects(g));
-  if (!gather_done(g) && !heard) return;
-  if (c.replies < read->place.r) {
-    key_read_finish(read, ERR_UNAVAILABLE, NULL);
-    return;
+  if (undetermined) {
+    if (key_read_waits(read, &c)) return;
+    /* A row with holders lacks only silent drives. Any other gets a moment to arrive by itself. */
+    if (c.row.rule == RULE_HOLDERS || read->rounds > 1)
+      key_read_forward(read, &c);
+    else if (read->waited)
+      key_read_again(read);
+  } else if (c.replies < read->place.r) {
+    if (gather_done(g)) key_read_finish(read, ERR_UNAVAILABLE, NULL);
+  } else if (!gather_expects(g)) { /* A reply was cut off above the deciding row. */
+    reread_note(&read->reread, read->o, &read->place, &c);
+    key_read_blocked(read);
+  } else { /* No reply says that a drive has become suspect. */
+    env_timer_start(read->o->env, &read->wait, OBJECT_UNDETERMINED_MS);
   }
-  /* This is usually a PUT in flight, which a RESOLVE would break, so we wait a moment and read
-   * again. */
-  if (read->rounds > 1)
-    key_read_resolve(read);
-  else if (read->waited)
-    key_read_again(read);
 }
 
 static void key_read_waited(struct env_timer *timer) {
   struct key_read *read = container_of(timer, struct key_read, wait);
   read->waited = true;
-  key_read_advance(read);
+  if (read->pausing)
+    key_read_again(read);
+  else
+    key_read_advance(read);
 }
 
 int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,

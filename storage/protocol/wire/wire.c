@@ -57,7 +57,8 @@ enum { FORM_ACK = 1, FORM_STALE = 2, FORM_EPOCH = 4 };
 #define ORIGIN {VALUE(origin, mode)}
 #define READ_FIELDS \
   ORIGIN, {BIT(read.wants_inline, flags, 0x01)}, {BIT(read.by_op, flags, 0x08)}, \
-  {BIT(read.by_name, flags, 0x02)}, {BIT(read.beneath, flags, 0x04)}, {VALUE(read.op_id, id)}
+  {BIT(read.by_name, flags, 0x02)}, {BIT(read.beneath, flags, 0x04)}, {VALUE(read.op_id, id)}, \
+  {BIT(read.takes_long, flags, 0x40)}
 #define CHUNK_FIELDS \
   {VALUE(chunk.data_id, id)}, {VALUE(chunk.profile, profile)}, {VALUE(chunk.unit_first, unit)}
 #define KEYS_FIELDS {VALUE(keys.cursor, from)}, {VALUE(keys.limit, small)}
@@ -74,7 +75,8 @@ static const struct verb {
   const struct field *request, *reply;
 } verbs[PEER_VERB_END] = {
   [0] = {"unknown verb", 0, NULL, NULL},
-  [PEER_READ] = {"READ", FENCED_READ | VERB_CLIENT | VERB_KEY, FIELDS(READ_FIELDS), FIELDS(STALE)},
+  [PEER_READ] = {"READ", FENCED_READ | VERB_CLIENT | VERB_KEY,
+    FIELDS(READ_FIELDS, {VALUE(read.data_id, prefix)}), FIELDS(STALE)},
   [PEER_STAGE] = {"STAGE", VERB_CLIENT | VERB_CHUNK, FIELDS(ORIGIN, CHUNK_FIELDS), NULL},
   [PEER_DROP] = {"DROP", 0, FIELDS(CHUNK_FIELDS), NULL},
   [PEER_ACCEPT] = {"ACCEPT", FENCED_WRITE | VERB_SERIAL | VERB_CLIENT | VERB_KEY | VERB_ROW,

@@ -8,6 +8,7 @@
 
 /* The rows of `k` as a reply, newest first, down to and including the newest C row. */
 static int rows_fill(struct fake_drive *d, struct fake_key *k, struct peer_rows *rows) {
+  rows->rows = rows->rows_room;
   list_foreach(it, &k->rows) {
     struct fake_row *r = container_of(it, struct fake_row, link);
     if (r->corrupt) return ERR_CORRUPT;

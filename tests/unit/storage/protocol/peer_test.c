@@ -22,6 +22,7 @@ static struct slice sample_rows(struct peer_rows *rows) {
   static uint8_t chunk[100];
   *rows = (struct peer_rows){
       .promised = {9, 9}, .floor = {1, 2}, .count = 2, .more = true, .inline_unit_count = 2};
+  rows->rows = rows->rows_room;
   rows->rows[0] = (struct peer_row){.bytes = tomb_bytes(8), .chunk_state = CHUNK_MISSING};
   rows->rows[1] = (struct peer_row){.bytes = tomb_bytes(5), .chosen = true, .chunk_state = 1};
   rows->inline_chunk = slice_of(chunk, sizeof chunk);
@@ -85,7 +86,7 @@ Test(peer, a_rotten_row_is_corrupt_not_absent) {
 }
 
 Test(peer, rows_out_of_order_are_refused) {
-  struct peer_rows rows = {.count = 2}, got;
+  struct peer_rows rows = {.count = 2, .rows = rows.rows_room}, got;
   rows.rows[0].bytes = tomb_bytes(5);
   rows.rows[1].bytes = tomb_bytes(5);
   uint8_t *body = NULL;

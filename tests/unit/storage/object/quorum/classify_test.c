@@ -32,6 +32,7 @@ static struct key_place place_of(unsigned shape) {
 }
 
 static void add_row(struct peer_rows *rows, unsigned ver, bool chosen, uint8_t chunk) {
+  rows->rows = rows->rows_room;
   struct peer_row *row = &rows->rows[rows->count++];
   *row = (struct peer_row){.chosen = chosen, .chunk_state = chunk};
   row->row.ver = (struct version){ver, 1};

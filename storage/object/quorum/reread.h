@@ -1,0 +1,24 @@
+/* reread.h: tells a read without a verdict whether to try again or to run RESOLVE.
+ *
+ * RESOLVE's promises refuse the writes in flight, and those writes would decide the key anyway. A
+ * read therefore resolves only a key that has stopped changing. Safety does not depend on this. */
+#ifndef KOFN_STORAGE_OBJECT_QUORUM_REREAD_H
+#define KOFN_STORAGE_OBJECT_QUORUM_REREAD_H
+
+#include "storage/object/quorum/classify.h"
+
+#define REREAD_PAUSE_MS 10  /* between two looks at a version that may be on its way */
+#define REREAD_QUIET_MS 200 /* A key without a new row or promise for so long has no writer. */
+
+/* Zero it to begin. */
+struct reread {
+  bool allowed; /* The read may try again, and the round does not count towards its limit. */
+  struct version seen;
+  uint64_t began_ms, changed_ms;
+};
+
+/* Records a round that has ended without an answer, and sets `allowed`. */
+void reread_note(struct reread *r, const struct object_layer *o, const struct key_place *place,
+                 const struct classification *c);
+
+#endif
