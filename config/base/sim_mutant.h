@@ -33,6 +33,9 @@ enum sim_mutant {
   MUTANT_FORWARD_UNCHECKED,      /* a read returns a row that it has failed to roll forward */
   MUTANT_CHUNKS_CHASED,          /* a GET looks only for the chunks of the newest version */
   MUTANT_THINNED_IS_WHOLE,       /* a reply that leaves out marks is taken to have none there */
+  MUTANT_THINNED_IS_KILLED,      /* a version that a thinned reply lacks is taken to be killed */
+  MUTANT_MARK_UNASKED,           /* nobody asks for a mark that a reply may have left out */
+  MUTANT_MARKS_COUNTED,          /* a read passes on only a few marks before it fails */
   MUTANT_RAISE_OVER_DEAD,        /* RESOLVE proposes above marks and leaves dead rows below */
   MUTANT_DISCARD_OLDER,          /* RESOLVE discards an undecided row below the chosen one */
   MUTANT_RECOVER_THIN,           /* a PUT settles its row without the chunk that a drive refused */

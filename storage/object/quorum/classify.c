@@ -7,6 +7,7 @@
 
 #include <assert.h>
 
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/slots.h"
 
@@ -125,9 +126,10 @@ static bool beyond_a_cut(const struct key_place *place, const struct key_replies
   return false;
 }
 
-/* Returns true if a reply may have left out the mark of the version at the current place. A drive
- * that has a row of the version has no mark of it. */
-static bool mark_may_be_unsaid(const struct walk *w) {
+/* Returns the slots whose replies may have left out the mark of the version at the current place. A
+ * drive that has a row of the version has no mark of it. */
+static uint32_t mark_may_be_unsaid(const struct walk *w) {
+  uint32_t slots = 0;
   for (unsigned s = 0; s < w->place->n && w->keep; s++) {
     const struct peer_rows *rows = &w->replies->rows[s];
     if (!w->replies->replied[s] || !rows->thinned) continue;
@@ -138,9 +140,9 @@ static bool mark_may_be_unsaid(const struct walk *w) {
     }
     for (unsigned i = 0; i < rows->count; i++)
       lives = lives || id128_eq(&rows->rows[i].row.op_id, &w->op_id);
-    if (!lives && !MUTANT(THINNED_IS_WHOLE)) return true;
+    if (!lives && !MUTANT(THINNED_IS_WHOLE)) slots |= 1u << s;
   }
-  return false;
+  return slots;
 }
 
 /* The same chunk serves every version that carries its data_id (a value that was proposed again).
@@ -229,6 +231,17 @@ static uint32_t silent_below(const struct walk *w) {
   return slots;
 }
 
+unsigned key_replies_find_probe(const struct key_replies *replies, const struct id128 *op_id) {
+  unsigned i = 0;
+  while (i < replies->probe_count && !id128_eq(&replies->probes[i].op_id, op_id)) i++;
+  return i;
+}
+
+static struct mark_probe probe_of(const struct walk *w, const struct id128 *op_id) {
+  const unsigned i = key_replies_find_probe(w->replies, op_id);
+  return i < w->replies->probe_count ? w->replies->probes[i] : (struct mark_probe){0};
+}
+
 /* Gives the verdict that the mark must first reach Q drives, or those that missed it, before the
  * walk may go below it. */
 static bool tell_first(const struct walk *w, const struct id128 *killed, bool keep,
@@ -236,23 +249,30 @@ static bool tell_first(const struct walk *w, const struct id128 *killed, bool ke
   bool sure;
   c->verdict = VERDICT_UNDETERMINED;
   c->acked = c->healthy = find_marks(w, killed, &sure);
+  /* Sending a mark deletes the version, so some drive must have shown that mark. */
+  INVARIANT(c->acked || probe_of(w, killed).marked);
   c->flagged = c->confirmed = 0;
   c->row = row_killed(killed, keep, 0);
   c->bytes = (struct slice){0};
   return true;
 }
 
-/* The walk may pass a killed version once R repliers have reported what is below it, because they
- * meet every chosen version and every mark there. Returns true if there is a verdict. */
-static bool judge_killed(struct walk *w, const struct id128 *killed, struct classification *c) {
-  bool sure;
+/* Records the replies that end at this killed version. */
+static void walk_silence(struct walk *w, const struct id128 *killed) {
   unsigned before = slots_count(w->silent);
-  find_marks(w, killed, &sure);
   w->silent = silent_below(w);
   if (slots_count(w->silent) > before) {
     w->untold = *killed;
     w->untold_keep = w->keep;
   }
+}
+
+/* The walk may pass a killed version once R repliers have reported what is below it, because they
+ * meet every chosen version and every mark there. Returns true if there is a verdict. */
+static bool judge_killed(struct walk *w, const struct id128 *killed, struct classification *c) {
+  bool sure;
+  find_marks(w, killed, &sure);
+  walk_silence(w, killed);
   if (!sure) return tell_first(w, killed, w->keep, c);
   if (c->replies - slots_count(w->silent) >= w->place->r || MUTANT(KILL_ENDS_REPLY)) return false;
   return tell_first(w, &w->untold, w->untold_keep, c);
@@ -342,6 +362,26 @@ static bool judge(const struct key_place *place, const struct walk *w, struct cl
   return false;
 }
 
+/* Judges a row whose mark is in no reply. Returns true if the walk ends here. */
+static bool judge_unmarked(struct walk *w, struct classification *c) {
+  if (!judge(w->place, w, c)) return false; /* It does not matter whether a dead row was killed. */
+  if (c->row.kind == ROW_KILLED) return true;
+  const struct mark_probe probe = probe_of(w, &w->op_id);
+  const uint32_t unsaid = mark_may_be_unsaid(w) & ~probe.unmarked;
+  if (!unsaid) return true;
+  c->verdict = VERDICT_TOO_FEW;
+  if (!probe.marked) {
+    c->unsaid = unsaid;
+    c->unsaid_of = w->op_id;
+    return true;
+  }
+  /* The mark may be younger than the replies, and so may a write above it. The walk therefore goes
+   * on only if R replies lack the row, since those alone would have led past it. */
+  walk_silence(w, &w->op_id);
+  if (c->replies - slots_count(w->silent | c->acked | c->doubted) >= w->place->r) return false;
+  return tell_first(w, &w->op_id, true, c);
+}
+
 void classify(const struct key_place *place, const struct key_replies *replies,
               struct classification *c) {
   *c = (struct classification){.verdict = VERDICT_TOO_FEW};
@@ -360,7 +400,7 @@ void classify(const struct key_place *place, const struct key_replies *replies,
     } else if (!w.keep && !id128_is_zero(&null_gone)) {
       if (judge_killed(&w, &null_gone, c)) return;
       note_untold(&w, &null_gone, c);
-    } else if (mark_may_be_unsaid(&w) || judge(place, &w, c)) {
+    } else if (judge_unmarked(&w, c)) {
       return;
     }
   }

@@ -14,6 +14,12 @@ enum verdict {
   VERDICT_UNDETERMINED,
 };
 
+/* What the drives with thinned replies have said when they were asked for one version's mark. */
+struct mark_probe {
+  struct id128 op_id;
+  uint32_t asked, marked, unmarked; /* slots */
+};
+
 /* The replies about one key, by slot. replied[i] is false if the drive was silent or could not read
  * its rows. */
 struct key_replies {
@@ -23,6 +29,9 @@ struct key_replies {
   struct version under;
   /* The rows of a witness, which is no replier, or NULL. See key_place_is_witness. */
   const struct peer_rows *witness;
+  /* A walk goes on below a probed version only if a reply ends there, so it needs few probes. */
+  unsigned probe_count;
+  struct mark_probe probes[MAP_SLOTS_MAX];
   bool replied[MAP_SLOTS_MAX];
   struct peer_rows rows[MAP_SLOTS_MAX];
 };
@@ -43,14 +52,19 @@ struct classification {
    * mark can decide it. */
   uint32_t untold;
   struct id128 untold_of;
+  /* TOO_FEW: the thinned replies of these slots may have left out the mark of this version. */
+  uint32_t unsaid;
+  struct id128 unsaid_of;
   unsigned dead_count; /* newer versions that are provably not chosen */
   struct version dead[PEER_ROWS_MAX];
 };
 
 /* Classifies a key, or one version if the replies are of a READ with `by_op`. `replies` must
- * outlive the result. If the walk would pass the end of a reply with `more`, or judge a version
- * whose mark a thinned reply may lack, the verdict is TOO_FEW. */
+ * outlive the result. If the walk would pass the end of a reply with `more`, or needs a probe
+ * that has not been answered, the verdict is TOO_FEW. */
 void classify(const struct key_place *place, const struct key_replies *replies,
               struct classification *ret);
+/* Returns the index of the version's probe, or probe_count if it has none. */
+unsigned key_replies_find_probe(const struct key_replies *replies, const struct id128 *op_id);
 
 #endif

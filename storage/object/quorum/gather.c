@@ -9,12 +9,21 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "storage/protocol/slots.h"
 
 struct gather_call {
   struct peer_call call;
   struct gather *gather;
   struct peer_row *long_room;
+  struct probe_call *probe; /* while it is pending */
+};
+
+/* A READ by op_id, for a mark that the slot's thinned reply may have left out. */
+struct probe_call {
+  struct peer_call call;
+  struct gather *gather;
+  struct mark_probe *result;
 };
 
 static void gather_free(struct gather *g) {
@@ -71,6 +80,64 @@ static void gather_note_rows(struct gather *g, unsigned slot) {
   g->failed |= 1u << slot;
 }
 
+static void gather_probe_reply(struct peer_call *call);
+
+/* Sends the probes that CLASSIFY needs. If one fails, the round stays without a verdict. */
+static void gather_probe(struct gather *g) {
+  struct key_replies *replies = g->replies;
+  bool thinned = false;
+  slots_foreach(i, g->replied) thinned |= replies->rows[i].thinned;
+  if (!thinned || g->args.newest_only || MUTANT(MARK_UNASKED)) return;
+  struct classification c;
+  classify(&g->place, replies, &c);
+  const unsigned at = key_replies_find_probe(replies, &c.unsaid_of);
+  if (!c.unsaid || at == ARRAY_LEN(replies->probes)) return;
+  /* "No mark" holds for the time of a reply only if the drive says so after that reply. */
+  INVARIANT(!(c.unsaid & ~g->replied));
+  if (at == replies->probe_count)
+    replies->probes[replies->probe_count++] = (struct mark_probe){.op_id = c.unsaid_of};
+  const uint32_t slots = c.unsaid & ~replies->probes[at].asked & ~g->pending;
+  slots_foreach(i, slots) {
+    struct probe_call *probe = g->calls[i].probe = malloc(sizeof *probe);
+    if (!probe) return;
+    *probe = (struct probe_call){{.done = gather_probe_reply}, g, &replies->probes[at]};
+    object_layer_request(g->o, &g->place, i, g->key, PEER_READ, &probe->call);
+    probe->call.req.read.by_op = true;
+    probe->call.req.read.op_id = c.unsaid_of;
+    probe->result->asked |= 1u << i;
+    g->pending |= 1u << i;
+    g->holds++;
+    peer_send(g->place.peers[i], &probe->call);
+  }
+}
+
+static void gather_note_probe(const struct gather *g, const struct probe_call *probe) {
+  const struct peer_reply *reply = &probe->call.reply;
+  struct peer_rows rows;
+  if (reply->err < 0 || object_layer_outlasted(g->o, g->began_ms) ||
+      peer_rows_decode(slice_of(reply->body, reply->body_len), &g->place.bucket, g->key, &rows) < 0)
+    return;
+  if (rows.killed_count || MUTANT(THINNED_IS_KILLED))
+    probe->result->marked |= 1u << probe->call.req.slot;
+  else
+    probe->result->unmarked |= 1u << probe->call.req.slot;
+}
+
+static void gather_probe_reply(struct peer_call *call) {
+  struct probe_call *probe = container_of(call, struct probe_call, call);
+  struct gather *g = probe->gather;
+  g->pending &= ~(1u << call->req.slot);
+  g->calls[call->req.slot].probe = NULL;
+  if (!g->stopped) {
+    gather_note_probe(g, probe);
+    gather_probe(g);
+    gather_run_step(g);
+  }
+  peer_call_release(call);
+  free(probe);
+  gather_drop(g);
+}
+
 static void gather_reply(struct peer_call *call) {
   struct gather_call *gc = container_of(call, struct gather_call, call);
   struct gather *g = gc->gather;
@@ -78,6 +145,7 @@ static void gather_reply(struct peer_call *call) {
   g->pending &= ~(1u << slot);
   if (!g->stopped) {
     gather_note_rows(g, slot);
+    gather_probe(g);
     if (g->failed >> slot & 1) gather_ask_more(g, gather_pick(&g->place, 1, g->spare));
     gather_run_step(g);
   }
@@ -144,6 +212,7 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   memset(g->replies->replied, 0, sizeof g->replies->replied);
   g->replies->under = (struct version){0};
   g->replies->witness = NULL;
+  g->replies->probe_count = 0;
   g->replies->by_op = args->by_op && !id128_is_zero(&args->op_id);
   g->o = o;
   g->place = *args->place;
@@ -184,7 +253,8 @@ void gather_stop(struct gather *g) {
   g->stopped = true;
   env_timer_stop(g->o->env, &g->hedge);
   for (unsigned i = 0; i < g->place.n; i++)
-    if (g->pending >> i & 1) peer_cancel(&g->calls[i].call);
+    if (g->pending >> i & 1)
+      peer_cancel(g->calls[i].probe ? &g->calls[i].probe->call : &g->calls[i].call);
 }
 
 void gather_close(struct gather *g) {

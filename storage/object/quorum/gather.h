@@ -36,7 +36,7 @@ struct gather_args {
 };
 
 /* The caller may only read this struct. Its masks are of slots, and asked = pending | replied |
- * nacked | failed. */
+ * nacked | failed. A slot that has replied is pending again while it is probed for a mark. */
 struct gather {
   struct object_layer *o;
   struct key_place place;

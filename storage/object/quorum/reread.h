@@ -14,11 +14,15 @@
 struct reread {
   bool allowed; /* The read may try again, and the round does not count towards its limit. */
   struct version seen;
+  struct version mark; /* the lowest one that the read has passed on, or zero */
   uint64_t began_ms, changed_ms;
 };
 
 /* Records a round that has ended without an answer, and sets `allowed`. */
 void reread_note(struct reread *r, const struct object_layer *o, const struct key_place *place,
                  const struct classification *c);
+/* Returns whether the verdict is a mark below all those that earlier rounds have passed on. A drive
+ * may have missed any number of kills, so such a round neither waits nor counts. */
+bool reread_is_next_mark(const struct reread *r, const struct classification *c);
 
 #endif

@@ -20,6 +20,7 @@
 #include "storage/object/object.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/promise.h"
+#include "storage/object/quorum/reread.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -32,6 +33,9 @@ struct object_resolve {
   size_t key_len;
   struct promise promise;
   unsigned rounds;
+  struct reread marks;
+  bool next_mark; /* The settle passes on one of many marks, so its round does not count. */
+  struct version discarded; /* the highest dead row of the last round that was cut */
   unsigned discarding;
   bool again;            /* once the dead rows are gone */
   bool raising, pushing; /* what the settle that goes on is for */
@@ -74,9 +78,12 @@ static void resolve_settled(void *arg, int err) {
   bool killed = err == ERR_CONFLICT || (err == 0 && r->pushing);
   bool again = err == ERR_PROMISED || killed;
   bool raising = r->raising;
-  r->raising = r->pushing = false;
+  const bool advanced = err == 0 && r->next_mark;
+  r->raising = r->pushing = r->next_mark = false;
   if (raising && err < 0) { /* what the key holds is decided all the same */
     resolve_finish(r);
+  } else if (advanced) {
+    promise_start(&r->promise, 0);
   } else if (again && ++r->rounds < OBJECT_RESOLVE_TRIES) {
     promise_start(&r->promise, r->rounds);
   } else if (err < 0 || killed) {
@@ -172,9 +179,16 @@ static void resolve_promised(struct promise *p, int err) {
     resolve_over(r);
     return;
   }
-  if (resolve_is_cut(r, err) && ++r->rounds < OBJECT_RESOLVE_TRIES) {
+  if (resolve_is_cut(r, err) &&
+      (version_cmp(&p->base.dead[0], &r->discarded) < 0 || ++r->rounds < OBJECT_RESOLVE_TRIES)) {
+    r->discarded = p->base.dead[0];
     r->again = true;
     resolve_decided(r);
+    return;
+  }
+  /* Unflagged marks may fill the replies. The sweep flags them one by one, through their op_ids. */
+  if (err == ERR_UNAVAILABLE && r->by_op && p->base.verdict == VERDICT_TOO_FEW && p->base.buried) {
+    resolve_finish(r);
     return;
   }
   if (err < 0) {
@@ -200,6 +214,8 @@ static void resolve_promised(struct promise *p, int err) {
     resolve_decided(r);
     return;
   }
+  r->next_mark = reread_is_next_mark(&r->marks, c);
+  reread_note(&r->marks, r->o, &r->place, c);
   r->pushing = c->row.kind == ROW_KILLED;
   if (r->pushing) r->chosen = (struct version){0};
   const struct row base = settle_base(c);
