@@ -209,6 +209,8 @@ bool put_promise_step(struct object_put *put) {
   const struct classification *base = &put->promise.round.base;
   if (base->verdict == VERDICT_UNDETERMINED && base->row.kind == ROW_KILLED) {
     /* A version that is being deleted is neither there nor gone until that is finished. */
+    if (version_cmp(&base->row.ver, &put->settle.mark) < 0) put->promise.rounds = 0; /* progress */
+    put->settle.mark = base->row.ver;
     put->settle.result = 0;
     put->state = PUT_SETTLE;
     put_settle_begin(put, &base->row);

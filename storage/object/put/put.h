@@ -239,7 +239,8 @@ struct put_promise {
 struct put_settle {
   bool running;
   int err;
-  int result; /* the error to answer with once the base is chosen; 0: promise again */
+  int result;          /* the error to answer with once the base is chosen; 0: promise again */
+  struct version mark; /* the last one that the PUT has passed on */
 };
 
 /* PUT_LOOK and PUT_NAME: the name of a multipart object's version. */

@@ -25,6 +25,7 @@ struct object_amend {
   size_t key_len;
   struct id128 op_id;
   struct attr_set attrs;
+  struct version mark; /* the last one that it has passed on */
   struct promise promise;
   unsigned rounds;
   bool maybe; /* a drive may have accepted */
@@ -113,6 +114,8 @@ static int amend_propose(struct object_amend *a) {
 /* A newer version is being deleted: what the key holds is known once that is finished. */
 static int amend_finish_kill(struct object_amend *a) {
   const struct classification *base = &a->promise.base;
+  if (version_cmp(&base->row.ver, &a->mark) < 0) a->rounds = 0; /* progress */
+  a->mark = base->row.ver;
   if (a->rounds >= OBJECT_RESOLVE_TRIES) return ERR_CONFLICT;
   return settle_start(a->o, &a->place, amend_key(a), &base->row, &base->row.ver, 0, 0, amend_killed,
                       a);
