@@ -3,7 +3,8 @@
 
 #include "server/cmd/answer.h"
 
-#define UNDECIDED_WORDS "a key with an undecided write answers 503 until one of its drives is back"
+#define UNDECIDED_WORDS \
+  "a key with an undecided write answers 503 until enough drives can decide it"
 
 struct tally {
   long long lost, waiting, forgotten, outdated, mended, not_heard;

@@ -76,7 +76,10 @@ json_t *headline_warnings(const json_t *doc) {
   json_t *list = json_array(), *item;
   size_t i;
   if (json_array_size(json_object_get(json_object_get(doc, "undecided"), "keys")))
-    warn(list, "", "some keys answer 503 until a drive is back; `kofn lost list` names them");
+    warn(list,
+         status_has_drive_down(doc) ? "some keys answer 503 until a drive is back"
+                                    : "some keys answer 503",
+         "; `kofn lost list` names them");
   if (json_is_true(json_object_get(json_object_get(doc, "minio_files"), "changed")))
     warn(list, "", "clients do not see what MinIO has written since the migration");
   json_array_foreach(json_object_get(doc, "certificates"), i, item) {

@@ -1,5 +1,5 @@
 /* verdict.c: what the status says about data that must leave the cluster: copies and events,
- * and about data that has not arrived: a restore, and late writes of MinIO.
+ * and about data that has not arrived: a restore, late writes of MinIO, and undecided keys.
  *
  * Their problems make a healthy cluster degraded. `storage_verdict` stays that of the drives alone,
  * for callers that ask whether the local data is safe. Readiness depends on neither. */
@@ -19,6 +19,9 @@
 struct remedy {
   const char *code, *action, *next;
 };
+static const struct remedy keys_undecided = {
+    "keys_undecided", "if this persists, check the hosts' logs; the keys are named by",
+    "kofn lost list"};
 static const struct remedy minio_changed = {
     "minio_changed", "stop MinIO and restart kofn, which then migrates what is new"};
 static const struct remedy copy_failing = {"copy_failing", "fix the cause that is named by",
@@ -172,6 +175,8 @@ _waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
   const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0 &&
                     object_layer_level(&w->objects) >= LEVEL_HOLDERS;
   json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
+  if (json_array_size(json_object_get(json_object_get(status, "undecided"), "keys")))
+    json_decref(degrade(summary, &keys_undecided, json_string("some keys cannot be decided")));
   if (json_is_true(json_object_get(json_object_get(status, "minio_files"), "changed")))
     json_decref(degrade(summary, &minio_changed,
                         json_string("MinIO has written to its files since the migration")));

@@ -125,8 +125,8 @@ void s3_answer_unread(struct s3_op *op, enum s3_error e, struct slice undecided)
   }
   snprintf(
       words, sizeof words,
-      "The key \"%.*s\" was being written when drives went offline, and those that are left cannot "
-      "tell whether that write took effect. It becomes available again when a drive returns.",
+      "The key \"%.*s\" was being written, and its drives cannot tell yet whether that write took "
+      "effect. Try again; if one of them is offline, the key becomes available when it returns.",
       (int)undecided.len, (const char *)undecided.data);
   s3_detail(op, "Key", undecided);
   s3_answer_error_words(op, e, words);

@@ -10,6 +10,23 @@
 #include "storage/object/quorum/gather.h"
 #include "storage/protocol/slots.h"
 
+#define OVERDUE_MS 30000 /* The sweeps of all hosts have tried a row of this age several times. */
+
+/* Returns whether enough drives reply, and yet CLASSIFY gets no verdict. The newest row of the
+ * first drive that has an undecided one speaks for the key. */
+static bool key_is_cut(const struct undecided_key *k, const struct gather *g, unsigned drive) {
+  struct classification c;
+  classify(&g->place, g->replies, &c);
+  if (c.verdict != VERDICT_TOO_FEW || c.replies < g->place.r) return false;
+  slots_foreach(s, g->replied) {
+    const struct peer_rows *rows = &g->replies->rows[s];
+    if (rows->count == 0 || rows->rows[0].chosen) continue;
+    return g->place.peers[s]->drive == drive &&
+           version_cmp(&rows->rows[0].row.ver, &k->entry.ver) == 0;
+  }
+  return false;
+}
+
 /* A kept version has an entry of its own. The first drive with the row speaks for the others. */
 static bool key_is_stuck(struct undecided_key *k, const struct gather *g, unsigned drive) {
   struct classification c;
@@ -19,6 +36,7 @@ static bool key_is_stuck(struct undecided_key *k, const struct gather *g, unsign
   row_version_id(&c.row, k->id);
   const uint32_t holders = c.acked | c.doubted;
   if (!holders || g->place.peers[slots_first(holders)]->drive != drive) return false;
+  if (k->entry.age_ms >= OVERDUE_MS && version_cmp(&c.row.ver, &k->entry.ver) == 0) return true;
   if (c.replies < object_layer_quorum(g->o, g->place.pool)) return true;
   return row_has_data(&c.row) &&
          !codec_decodable(g->o->codecs[g->place.pool], c.healthy | (g->place.moving & holders));
@@ -64,13 +82,14 @@ static _waits_ int key_judge(void *arg, size_t i) {
   struct undecided_key *k = &p->keys[i];
   struct gather *g = key_gather(p, &k->entry, false);
   if (!g) return 0;
-  if (key_is_plain(k, g)) {
+  const bool cut = k->entry.age_ms >= OVERDUE_MS && key_is_cut(k, g, p->drive);
+  if (cut || key_is_plain(k, g)) {
     k->entry.op_id = (struct id128){{0}};
   } else {
     gather_close(g);
     g = key_gather(p, &k->entry, true);
   }
-  k->found = g && key_is_stuck(k, g, p->drive);
+  k->found = cut || (g && key_is_stuck(k, g, p->drive));
   gather_close(g);
   return 0;
 }

@@ -1,7 +1,8 @@
 /* undecided.h: finds the keys whose write cannot be decided with the drives that are left.
  *
  * Such a write may be chosen, and fewer than Q drives or too few of its chunks are in reach. A GET
- * of its key answers 503. The search only reads. */
+ * of its key answers 503. A key that the sweep keeps failing to decide counts too, whatever the
+ * cause. The search only reads. */
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_UNDECIDED_H
 #define KOFN_STORAGE_MAINTAIN_LOST_UNDECIDED_H
 

@@ -27,7 +27,7 @@ struct get_search {
   bool by_name;       /* op_id is still its name */
   struct id128 doubt; /* the version that could not be decided */
   bool spread;        /* some chunks may lie below where the replies ended, so READ asks by op_id */
-  bool undecided;     /* The last verdict was UNDETERMINED. */
+  bool undecided;     /* The last verdict was UNDETERMINED, or a reply was cut. */
   struct version thin; /* the last chosen version of which too few chunks were in sight */
   struct reread reread;
   unsigned rounds, relooks;

@@ -30,7 +30,7 @@ struct key_read {
   unsigned tries;    /* the rounds that count towards KEY_READ_ROUNDS */
   uint64_t round_ms; /* when the running round began */
   bool waited, pausing, resolving, closed;
-  bool undecided; /* A verdict was UNDETERMINED. */
+  bool undecided; /* A verdict was UNDETERMINED, or a reply was cut. */
   bool any_kind;
   bool by_op; /* one version; op_id zero: the "null" version */
   bool by_name, place_only;
@@ -238,6 +238,7 @@ static void key_read_advance(struct key_read *read) {
   } else if (c.replies < read->place.r) {
     if (gather_done(g)) key_read_finish(read, ERR_UNAVAILABLE, NULL);
   } else if (!gather_expects(g)) { /* A reply was cut off above the deciding row. */
+    read->undecided = true;
     reread_note(&read->reread, read->o, &read->place, &c);
     key_read_blocked(read);
   } else { /* No reply says that a drive has become suspect. */
