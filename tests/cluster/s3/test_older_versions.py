@@ -3,14 +3,18 @@ copies and lifecycle rules; also when that version is the newest again, and whil
 hosts."""
 import itertools
 import re
+import socket
 import threading
 
 import pytest
 
+from cluster import SWITCHES
+from heal_bed import B, each, metric, start, stored, whole
 from wire import eventually, expect, running
 
 TAGGING = "<Tagging><TagSet>{}</TagSet></Tagging>"
 ENABLED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+NO_SWEEP = {"KOFN_TEST_NO_SWEEP": "1"}
 turn = itertools.count()
 
 
@@ -270,3 +274,60 @@ def test_one_down(c):
     path = f"{b}/down?versionId={old}"
     expect(c.request("PUT", f"{path}&tagging", tagging(a=1), host=0), 200)
     assert b"<Key>a</Key>" in expect(c.request("GET", f"{path}&tagging", host=1), 200).body
+
+
+def leave_failed_write(c, key):
+    """The first host dies when one drive has accepted its PUT."""
+    gateway = c.hosts[0]
+    gateway.kill()
+    gateway.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "1", **NO_SWEEP})
+    c.wait_ready()
+    with socket.create_connection((gateway.address, gateway.s3_port)) as s:
+        s.sendall(f"PUT /{B}/{key} HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n"
+                  f"Authorization: {c.auth()['Authorization']}\r\n\r\nx".encode())
+        eventually("a drive has the row", lambda: undecided_rows(c))
+        gateway.kill()
+    gateway.start(NO_SWEEP)
+    c.wait_ready()
+
+
+def undecided_rows(c):
+    return sum(metric(host, "kofn_drive_undecided_rows") for host in c.hosts)
+
+
+def restart_all(c, env=None):
+    for host in c.hosts:
+        host.kill()
+        host.start(env)
+    c.wait_ready()
+
+
+def test_many_marks():
+    """Over 2,048 deleted versions block nothing, though a host has missed the deletes or holds a failed write."""
+    with stored(binary=SWITCHES) as (c, store):
+        key, late = f"/{B}/key", c.hosts[2]
+        expect(store.ask("PUT", f"/{B}?versioning", ENABLED), 200)
+        first = store.put("key", 10)
+        middle = each(lambda _: store.put("key", 0), range(2100))
+        last = store.put("key", 0)
+        late.kill()
+        each(store.delete, middle)
+        start(c, late)
+        store.delete(last)
+        for host in c.hosts:
+            assert expect(c.request("GET", key, host=host), 200).body == store.bodies[first]
+            assert c.list_keys(B, host=host) == ["key"]
+
+        whole(c)
+        eventually("all rows are decided", lambda: not undecided_rows(c))
+        restart_all(c, NO_SWEEP)
+        leave_failed_write(c, "key")
+        last = store.put("key", 0)
+        store.delete(first)
+        store.delete(last)
+        for host in c.hosts:
+            expect(c.request("GET", key, host=host), 404)
+            assert c.list_keys(B, host=host) == []
+        restart_all(c)
+        eventually("the failed write is gone", lambda: not undecided_rows(c))
+        expect(store.ask("PUT", key, b"new", {"If-None-Match": "*"}), 200)
