@@ -19,6 +19,7 @@ static void many_writes_in_flight(void) {
   gate(GATE_HOLD, PEER_ACCEPT, A, B | C);
   for (unsigned i = 0; i < PEER_ROWS_MAX + 2; i++) begin(OP_PUT, A, 10);
   pass(100);
+  fail(PEER_READ, C);
   expect_answer(begin(OP_GET, C, 400), C);
   expect_answer(begin(OP_LIST, C, 400), C);
 }

@@ -28,7 +28,8 @@ struct get_search {
   struct id128 doubt; /* the version that could not be decided */
   bool spread;        /* some chunks may lie below where the replies ended, so READ asks by op_id */
   bool undecided;     /* The last verdict was UNDETERMINED, or a reply was cut. */
-  struct version thin; /* the last chosen version of which too few chunks were in sight */
+  struct version thin;       /* the last chosen version of which too few chunks were in sight */
+  struct id128 settled_mark; /* as in struct key_replies */
   struct reread reread;
   unsigned rounds, relooks;
   uint64_t read_ms;         /* when the last round of READ began */

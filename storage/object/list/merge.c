@@ -209,6 +209,7 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
   memset(m->replies->replied, 0, sizeof m->replies->replied);
   m->replies->under = (struct version){0};
   m->replies->probe_count = 0;
+  m->replies->settled_mark = (struct id128){{0}};
   m->replies->witness = NULL;
   m->replies->by_op = args->versions; /* read place by place */
   (void)list_begin(m, args);          /* false: no streams, an empty page */

@@ -29,6 +29,8 @@ struct key_replies {
   struct version under;
   /* The rows of a witness, which is no replier, or NULL. See key_place_is_witness. */
   const struct peer_rows *witness;
+  /* The reader has brought this mark to Q drives before the round, or it is zero. */
+  struct id128 settled_mark;
   /* A walk goes on below a probed version only if a reply ends there, so it needs few probes. */
   unsigned probe_count;
   struct mark_probe probes[MAP_SLOTS_MAX];

@@ -213,6 +213,7 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   g->replies->under = (struct version){0};
   g->replies->witness = NULL;
   g->replies->probe_count = 0;
+  g->replies->settled_mark = (struct id128){{0}};
   g->replies->by_op = args->by_op && !id128_is_zero(&args->op_id);
   g->o = o;
   g->place = *args->place;

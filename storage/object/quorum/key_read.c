@@ -23,8 +23,9 @@ struct key_read {
   size_t key_len;
   key_read_cb cb;
   void *arg;
-  struct gather *gather; /* the running round */
-  struct env_timer wait; /* how long an undetermined version may settle by itself */
+  struct gather *gather;     /* the running round */
+  struct env_timer wait;     /* how long an undetermined version may settle by itself */
+  struct id128 settled_mark; /* as in struct key_replies */
   struct reread reread;
   unsigned rounds;
   unsigned tries;    /* the rounds that count towards KEY_READ_ROUNDS */
@@ -86,6 +87,7 @@ static int key_read_round(struct key_read *read) {
   int err = gather_start(read->o, &args, &read->gather);
   if (err < 0) return err;
   read->gather->replies->under = read->under;
+  read->gather->replies->settled_mark = read->settled_mark;
   env_timer_start(read->o->env, &read->wait, OBJECT_UNDETERMINED_MS);
   return 0;
 }
@@ -146,12 +148,13 @@ static void key_read_forwarded(void *arg, int err) {
   struct classification c;
   classify(&read->place, read->gather->replies, &c);
   INVARIANT(c.verdict == VERDICT_UNDETERMINED && id128_eq(&c.row.op_id, &read->doubt));
+  if (err == 0 && c.row.kind == ROW_KILLED) read->settled_mark = c.row.op_id;
   read->resolving = false;
   if (read->closed)
     key_read_free(read);
   else if (err < 0)
     key_read_blocked(read);
-  else if (gather_forward_answers(read->gather, &c))
+  else if (gather_forward_answers(read->gather, &c) && !MUTANT(LIST_HASTY))
     key_read_answer(read, &c.row);
   else
     key_read_again(read);

@@ -83,6 +83,7 @@ static void resolve_settled(void *arg, int err) {
   if (raising && err < 0) { /* what the key holds is decided all the same */
     resolve_finish(r);
   } else if (advanced) {
+    r->rounds = 0;
     promise_start(&r->promise, 0);
   } else if (again && ++r->rounds < OBJECT_RESOLVE_TRIES) {
     promise_start(&r->promise, r->rounds);
