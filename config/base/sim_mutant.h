@@ -34,7 +34,7 @@ enum sim_mutant {
   MUTANT_CHUNKS_CHASED,          /* a GET looks only for the chunks of the newest version */
   MUTANT_THINNED_IS_WHOLE,       /* a reply that leaves out marks is taken to have none there */
   MUTANT_THINNED_IS_KILLED,      /* a version that a thinned reply lacks is taken to be killed */
-  MUTANT_MARK_UNASKED,           /* nobody asks for a mark that a reply may have left out */
+  MUTANT_MARK_UNASKED,           /* a gateway never probes for a mark that was left out */
   MUTANT_MARKS_COUNTED,          /* a read passes on only a few marks before it fails */
   MUTANT_RAISE_OVER_DEAD,        /* RESOLVE proposes above marks and leaves dead rows below */
   MUTANT_DISCARD_OLDER,          /* RESOLVE discards an undecided row below the chosen one */

@@ -201,6 +201,7 @@ static void one_copy_gains_a_second(void) {
   fail(PEER_COMMIT, ALL);
   expect(run(prepare(OP_PUT, 0, "v1"), C)->err == 0, "writes wait for the second copy");
   expect(ask(OP_GET, B)->err == 0 && ask(OP_LIST, B)->err == 0, "reads wait for the second copy");
+  expect(layer(B)->stats.roll_forwards == 0, "a read does not count the vote of the witness");
 }
 
 /* B has read A's rows, and stores them after the key has been deleted. */

@@ -78,7 +78,7 @@ static const struct {
     M(THINNED_IS_KILLED, "thinned_is_killed", "thinned_reply_lacks_row",
       "a version that a thinned reply lacks is taken to be killed"),
     M(MARK_UNASKED, "mark_unasked", "thinned_reply_lacks_row",
-      "nobody asks for a mark that a reply may have left out"),
+      "a gateway never probes for a mark that was left out"),
     M(MARKS_COUNTED, "marks_counted", "many_missed_kills",
       "a read passes on only a few marks before it fails"),
     M(RAISE_OVER_DEAD, "raise_over_dead", "dead_row_above_marks",

@@ -35,7 +35,7 @@ struct object_resolve {
   unsigned rounds;
   struct reread marks;
   bool next_mark; /* The settle passes on one of many marks, so its round does not count. */
-  struct version discarded; /* the highest dead row of the last round that was cut */
+  struct version discarded; /* the highest dead row of the last round that advanced */
   unsigned discarding;
   bool again;            /* once the dead rows are gone */
   bool raising, pushing; /* what the settle that goes on is for */
@@ -113,6 +113,14 @@ static bool resolve_is_cut(const struct object_resolve *r, int err) {
   return err == ERR_UNAVAILABLE && c->verdict == VERDICT_TOO_FEW && c->dead_count > 0;
 }
 
+/* Returns whether this round's dead rows are below those of all earlier rounds, and notes them. */
+static bool resolve_advances(struct object_resolve *r) {
+  const struct version *dead = &r->promise.base.dead[0];
+  if (!version_is_zero(&r->discarded) && version_cmp(dead, &r->discarded) >= 0) return false;
+  r->discarded = *dead;
+  return true;
+}
+
 /* Rows below the chosen version are left to the heal, even on a drive that lacks that version. Such
  * a row may be a vote that a slow reader still counts, or hold the chosen version's chunk. */
 static void resolve_decided(struct object_resolve *r) {
@@ -180,9 +188,7 @@ static void resolve_promised(struct promise *p, int err) {
     resolve_over(r);
     return;
   }
-  if (resolve_is_cut(r, err) &&
-      (version_cmp(&p->base.dead[0], &r->discarded) < 0 || ++r->rounds < OBJECT_RESOLVE_TRIES)) {
-    r->discarded = p->base.dead[0];
+  if (resolve_is_cut(r, err) && (resolve_advances(r) || ++r->rounds < OBJECT_RESOLVE_TRIES)) {
     r->again = true;
     resolve_decided(r);
     return;
@@ -212,6 +218,8 @@ static void resolve_promised(struct promise *p, int err) {
     return;
   }
   if (!undetermined) {
+    /* Long replies may show more dead rows than one verdict names. */
+    r->again = c->dead_count == ARRAY_LEN(c->dead) && resolve_advances(r);
     resolve_decided(r);
     return;
   }

@@ -1,6 +1,7 @@
 """test_older_versions.py: tags and ACLs of any version can change, and all of these see it: readers, policies,
 copies and lifecycle rules; also when that version is the newest again, and while a bucket begins with it; on three
 hosts."""
+import contextlib
 import itertools
 import re
 import socket
@@ -276,16 +277,18 @@ def test_one_down(c):
     assert b"<Key>a</Key>" in expect(c.request("GET", f"{path}&tagging", host=1), 200).body
 
 
-def leave_failed_write(c, key):
-    """The first host dies when one drive has accepted its PUT."""
+def leave_failed_writes(c, key, count):
+    """The first host dies when one drive has accepted its PUTs."""
     gateway = c.hosts[0]
     gateway.kill()
     gateway.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "1", **NO_SWEEP})
     c.wait_ready()
-    with socket.create_connection((gateway.address, gateway.s3_port)) as s:
-        s.sendall(f"PUT /{B}/{key} HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n"
-                  f"Authorization: {c.auth()['Authorization']}\r\n\r\nx".encode())
-        eventually("a drive has the row", lambda: undecided_rows(c))
+    with contextlib.ExitStack() as sockets:
+        for _ in range(count):
+            s = sockets.enter_context(socket.create_connection((gateway.address, gateway.s3_port)))
+            s.sendall(f"PUT /{B}/{key} HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n"
+                      f"Authorization: {c.auth()['Authorization']}\r\n\r\nx".encode())
+        eventually("a drive has the rows", lambda: undecided_rows(c) >= count)
         gateway.kill()
     gateway.start(NO_SWEEP)
     c.wait_ready()
@@ -321,7 +324,7 @@ def test_many_marks():
         whole(c)
         eventually("all rows are decided", lambda: not undecided_rows(c))
         restart_all(c, NO_SWEEP)
-        leave_failed_write(c, "key")
+        leave_failed_writes(c, "key", 1)
         last = store.put("key", 0)
         store.delete(first)
         store.delete(last)
@@ -331,3 +334,20 @@ def test_many_marks():
         restart_all(c)
         eventually("the failed write is gone", lambda: not undecided_rows(c))
         expect(store.ask("PUT", key, b"new", {"If-None-Match": "*"}), 200)
+
+
+@pytest.mark.long
+def test_many_failed_writes():
+    """The status names a key with more failed writes than a reply holds, until the sweep has decided it."""
+    with stored(binary=SWITCHES) as (c, store):
+        def status():
+            return c.hosts[1].admin_json("/admin/v1/status")
+        store.put("key", 10)
+        eventually("all rows are decided", lambda: not undecided_rows(c))
+        restart_all(c, NO_SWEEP)
+        leave_failed_writes(c, "key", 600)
+        eventually("the status names the key", lambda: status()["summary"]["code"] == "keys_undecided", 120)
+        store.check()
+        restart_all(c)
+        eventually("the failed writes are gone", lambda: not undecided_rows(c))
+        eventually("the cluster is healthy", lambda: status()["summary"]["verdict"] == "healthy")
