@@ -33,7 +33,7 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
 };
 
 #define REPLY_HEAD_BYTES 256
-#define READ_IS_LATCH 0x40 /* a flag of READ; see PEER_LATCH */
+#define READ_IS_LATCH 0x20 /* a flag of READ; see PEER_LATCH */
 
 const struct frame_type_info *frame_type_info(uint8_t type) {
   return type < FRAME_TYPE_END && types[type].name ? &types[type] : NULL;

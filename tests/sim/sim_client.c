@@ -2,6 +2,7 @@
  * compared with what was written; and the entries they leave in the histories. See sim.h. */
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_feed.h"
+#include "tests/sim/sim_progress.h"
 
 static const char *const names[] = {"PUT",      "DELETE", "GET",  "HEAD", "LIST",
                                     "RMBUCKET", "LISTV",  "GETV", "KILL", "AMEND",

@@ -12,6 +12,7 @@
 
 #include "config/base/log.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_progress.h"
 #include "tests/sim/sim_record.h"
 
 #ifdef KOFN_SIM_MUTANTS
@@ -65,8 +66,22 @@ static const struct {
     M(CONFIRM_AT_W, "confirm_at_w", "pull", "a PUT confirms without waiting for its holders"),
     M(CONFIRM_OUTBID, "confirm_outbid", "holder_has_promised",
       "a PUT confirms although a holder has promised more"),
+    M(SHORT_REPLIES, "short_replies", "many_writes_in_flight",
+      "a read gets only eight rows from each drive"),
+    M(FORWARD_REREADS, "forward_rereads", "stream_of_deletes",
+      "a read starts over after it has rolled a row forward"),
+    M(FORWARD_UNCHECKED, "forward_unchecked", "forward_fails",
+      "a read returns a row that it has failed to roll forward"),
+    M(CHUNKS_CHASED, "chunks_chased", "replaced_between_replies",
+      "a GET looks only for the chunks of the newest version"),
     M(THINNED_IS_WHOLE, "thinned_is_whole", "mark_is_left_out",
       "a reply that leaves out marks is taken to have none there"),
+    M(THINNED_IS_KILLED, "thinned_is_killed", "thinned_reply_lacks_row",
+      "a version that a thinned reply lacks is taken to be killed"),
+    M(MARK_UNASKED, "mark_unasked", "thinned_reply_lacks_row",
+      "a gateway never probes for a mark that was left out"),
+    M(MARKS_COUNTED, "marks_counted", "many_missed_kills",
+      "a read passes on only a few marks before it fails"),
     M(RAISE_OVER_DEAD, "raise_over_dead", "dead_row_above_marks",
       "RESOLVE proposes above marks and leaves dead rows below"),
     M(DISCARD_OLDER, "discard_older", "slow_list_counts_older_row",

@@ -2,6 +2,8 @@
  * tried when, and which faults come. Not every seed has every kind of fault: some are only seen
  * where others do not get in the way. See sim.h. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_progress.h"
+#include "tests/sim/sim_pull.h"
 
 const char *sim_bias = "";
 

@@ -1,7 +1,5 @@
-/* sim_progress.c: which hosts use latches, and the seeds in which every request must get a definite
- * answer. In those, many clients compete for one key. The network may be slow and clocks wrong, and
- * a host may be down from the start, but nothing fails meanwhile. See sim.h. */
-#include "tests/sim/sim.h"
+/* sim_progress.c: see sim_progress.h. */
+#include "tests/sim/sim_progress.h"
 
 bool sim_prefers_races;
 

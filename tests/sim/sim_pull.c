@@ -2,6 +2,8 @@
  *
  * These seeds have no other fault, so the pool must survive: every key and every list answers in
  * time, and writes go on where W drives are left. */
+#include "tests/sim/sim_pull.h"
+
 #include "storage/protocol/slots.h"
 #include "tests/sim/sim.h"
 

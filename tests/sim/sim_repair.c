@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "storage/object/quota/limits.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_pull.h"
 
 #define REPAIR_TICK_US (1000 * SIM_MS)
 #define REPAIR_TICKS_MAX 400

@@ -3,6 +3,7 @@
 #include "storage/await/layout.h"
 #include "storage/protocol/slots.h"
 #include "tests/sim/sim_play.h"
+#include "tests/sim/sim_pull.h"
 
 #define WRITES_MAX 90
 #define OUTAGE_PAUSE_MS 15000 /* A silent host costs a poll and an INSTALL their timeouts. */

@@ -3,6 +3,7 @@
  * same gateway or another: it must not take effect again. See sim.h. */
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_feed.h"
+#include "tests/sim/sim_progress.h"
 
 #define COMPLETES_MAX 3
 

@@ -97,6 +97,7 @@ void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows) {
 bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer_rows *rows) {
   bool here = list_is_at_key(s, key);
   rows->promised = rows->floor = (struct version){0};
+  rows->rows = rows->rows_room;
   rows->count = rows->killed_count = 0;
   rows->more = rows->thinned = false;
   rows->killed = slice_of(rows->killed_room, 0);
@@ -207,6 +208,8 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
   if (!m->streams || !m->replies) return -ENOMEM;
   memset(m->replies->replied, 0, sizeof m->replies->replied);
   m->replies->under = (struct version){0};
+  m->replies->probe_count = 0;
+  m->replies->settled_mark = (struct id128){{0}};
   m->replies->witness = NULL;
   m->replies->by_op = args->versions; /* read place by place */
   (void)list_begin(m, args);          /* false: no streams, an empty page */

@@ -20,6 +20,7 @@
 #include "storage/object/object.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/promise.h"
+#include "storage/object/quorum/reread.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -32,6 +33,9 @@ struct object_resolve {
   size_t key_len;
   struct promise promise;
   unsigned rounds;
+  struct reread marks;
+  bool next_mark; /* The settle passes on one of many marks, so its round does not count. */
+  struct version discarded; /* the highest dead row of the last round that advanced */
   unsigned discarding;
   bool again;            /* once the dead rows are gone */
   bool raising, pushing; /* what the settle that goes on is for */
@@ -75,9 +79,13 @@ static void resolve_settled(void *arg, int err) {
   bool killed = err == ERR_CONFLICT || (err == 0 && r->pushing);
   bool again = err == ERR_PROMISED || killed;
   bool raising = r->raising;
-  r->raising = r->pushing = false;
+  const bool advanced = err == 0 && r->next_mark;
+  r->raising = r->pushing = r->next_mark = false;
   if (raising && err < 0) { /* what the key holds is decided all the same */
     resolve_finish(r);
+  } else if (advanced) {
+    r->rounds = 0;
+    promise_start(&r->promise, 0);
   } else if (again && ++r->rounds < OBJECT_RESOLVE_TRIES) {
     promise_start(&r->promise, r->rounds);
   } else if (err < 0 || killed) {
@@ -104,6 +112,14 @@ static void resolve_discarded(void *arg) {
 static bool resolve_is_cut(const struct object_resolve *r, int err) {
   const struct classification *c = &r->promise.base;
   return err == ERR_UNAVAILABLE && c->verdict == VERDICT_TOO_FEW && c->dead_count > 0;
+}
+
+/* Returns whether this round's dead rows are below those of all earlier rounds, and notes them. */
+static bool resolve_advances(struct object_resolve *r) {
+  const struct version *dead = &r->promise.base.dead[0];
+  if (!version_is_zero(&r->discarded) && version_cmp(dead, &r->discarded) >= 0) return false;
+  r->discarded = *dead;
+  return true;
 }
 
 /* Rows below the chosen version are left to the heal, even on a drive that lacks that version. Such
@@ -173,9 +189,14 @@ static void resolve_promised(struct promise *p, int err) {
     resolve_over(r);
     return;
   }
-  if (resolve_is_cut(r, err) && ++r->rounds < OBJECT_RESOLVE_TRIES) {
+  if (resolve_is_cut(r, err) && (resolve_advances(r) || ++r->rounds < OBJECT_RESOLVE_TRIES)) {
     r->again = true;
     resolve_decided(r);
+    return;
+  }
+  /* Unflagged marks may fill the replies. The sweep flags them one by one, through their op_ids. */
+  if (err == ERR_UNAVAILABLE && r->by_op && p->base.verdict == VERDICT_TOO_FEW && p->base.buried) {
+    resolve_finish(r);
     return;
   }
   if (err < 0) {
@@ -198,9 +219,13 @@ static void resolve_promised(struct promise *p, int err) {
     return;
   }
   if (!undetermined) {
+    /* Long replies may show more dead rows than one verdict names. */
+    r->again = c->dead_count == ARRAY_LEN(c->dead) && resolve_advances(r);
     resolve_decided(r);
     return;
   }
+  r->next_mark = reread_is_next_mark(&r->marks, c);
+  reread_note(&r->marks, r->o, &r->place, c);
   r->pushing = c->row.kind == ROW_KILLED;
   if (r->pushing) r->chosen = (struct version){0};
   const struct row base = settle_base(c);
