@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/util/machine.h"
 #include "server/bench/codec.h"
-#include "server/host/machine.h"
 
 #define ITERATIONS_MAX UINT64_C(1000000000)
 #define SECONDS_GRID 600

@@ -5,8 +5,8 @@
 #include "codec/xor/blocks.h"
 #include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/util/machine.h"
 #include "server/bench/codec.h"
-#include "server/host/machine.h"
 
 #define RANDOM_PATTERNS 16 /* they fit the cache of plans */
 

@@ -8,7 +8,7 @@
 #define KOFN_SERVER_HOST_CAPACITY_H
 
 #include "config/cluster_map.h"
-#include "server/host/machine.h"
+#include "config/util/machine.h"
 
 #define CAPACITY_WORDS_BYTES_MAX 512
 

@@ -1,6 +1,6 @@
 /* machine_test.c: what a process may use, in every layout of cgroups; and what a host makes of it.
  */
-#include "server/host/machine.h"
+#include "config/util/machine.h"
 
 #include <criterion/criterion.h>
 #include <ftw.h>

@@ -1,5 +1,5 @@
 /* machine.c: see machine.h. */
-#include "server/host/machine.h"
+#include "config/util/machine.h"
 
 #include <inttypes.h>
 #include <limits.h>

@@ -8,8 +8,8 @@
  *
  * libuv has uv_available_parallelism and uv_get_constrained_memory, which look at the process's own
  * cgroup alone, and in Debian 12 at no quota and no version 2. */
-#ifndef KOFN_SERVER_HOST_MACHINE_H
-#define KOFN_SERVER_HOST_MACHINE_H
+#ifndef KOFN_CONFIG_UTIL_MACHINE_H
+#define KOFN_CONFIG_UTIL_MACHINE_H
 
 #include "config/base/base.h"
 
