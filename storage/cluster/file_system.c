@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#define ZFS_MAGIC 0x2fc12fc1
 #define UNRELIABLE ", where syncs, locks and memory maps may not work as on a local disk"
 #define IN_MEMORY ", which loses all data when the machine restarts"
 
@@ -21,6 +22,8 @@ static const struct file_system_risk risks[] = {
     {"ramfs" IN_MEMORY, RAMFS_MAGIC, true},
     {"overlayfs, which loses all data when its container is removed; mount a volume there",
      OVERLAYFS_SUPER_MAGIC, false},
+    {"ZFS, which cannot set blocks aside, so the drive fails if another program fills the dataset",
+     ZFS_MAGIC, false},
 };
 
 const struct file_system_risk *file_system_risk_of(uint32_t magic) {
