@@ -161,7 +161,9 @@ void transfer_open(struct transfer *t, const char *url, X509_STORE *trust) {
   TRANSFER_SET(t, HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
   TRANSFER_SET(t, PROXY, "");
   TRANSFER_SET(t, NOSIGNAL, 1L);
-  TRANSFER_SET(t, QUICK_EXIT, 1L); /* Otherwise transfer_close would wait for a name lookup. */
+  /* Otherwise transfer_close would block the loop until a name lookup ends. libcurl detaches the
+   * lookup's thread instead, which frees its memory and sockets when getaddrinfo returns. */
+  TRANSFER_SET(t, QUICK_EXIT, 1L);
   if (strncasecmp(url, "https:", 6) != 0) return;
   TRANSFER_SET(t, SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
   TRANSFER_SET(t, CAINFO, NULL);
