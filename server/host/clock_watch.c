@@ -14,6 +14,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/util/state_file.h"
 
 #define FILE_MAGIC 0x6b636c31u /* "kcl1" */
 #define FILE_BYTES 40
@@ -167,4 +168,5 @@ void clock_watch_open(struct clock_watch *w, struct cluster *cluster, const char
   *w = (struct clock_watch){.cluster = cluster, .state_dir = state_dir};
   file_load(w);
   clock_watch_tick(w);
+  state_file_reserve(state_dir, "clock", FILE_BYTES);
 }

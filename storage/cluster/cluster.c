@@ -14,6 +14,7 @@
 #include "config/cluster_members.h"
 #include "config/config.h"
 #include "config/util/clock.h"
+#include "config/util/state_file.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/drive/store/spin_up.h"
@@ -226,10 +227,23 @@ static void announce_address(const struct cluster *c, struct state *s) {
   memcpy(move->address, s->address, sizeof move->address);
 }
 
+/* Returns true if this start changes nothing in the state but the boot counters. */
+static bool start_is_routine(const struct cluster *c, struct state *s) {
+  for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
+    if (!o->open) continue;
+    const struct state_drive *known = state_drive(s, own_first_name(o), false);
+    if (!known || !id128_eq(&known->id, &drive_identity_of(o->open)->drive_id)) return false;
+  }
+  return id128_eq(&s->cluster_id, &c->id) &&
+         strcmp(s->address, config_self(c->config)->address) == 0;
+}
+
 /* Saves the drive ids and boot counters before the first HELLO, because peers will remember
- * them. */
+ * them. A state file without a spare may wait for room: each boot is a transaction, so the serials
+ * expose every restored drive that the boot counters would. */
 static int remember_drives(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
+  const bool may_wait = c->level >= LEVEL_REPAIR && start_is_routine(c, s);
   /* The process may have stopped after formatting and before recording it. */
   if (!id128_is_zero(&s->init_id)) s->initialising = c->map->self != COORDINATOR_HOST;
   /* A host that has lost its state cannot tell a joining drive from a disk that is not mounted. */
@@ -242,7 +256,11 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   for (unsigned i = 0; err == 0 && i < c->own_count; i++)
     if (c->own[i].open) err = own_remember(&c->own[i], s);
   state_unlock(c->dir);
-  if (err == 0) err = state_save(c->dir);
+  if (err == 0) err = serials_save(&c->serials, c->config->server.state_dir);
+  if (err == 0) {
+    err = state_save(c->dir);
+    if (may_wait && err_is_full_disk(err)) err = 0;
+  }
   if (err < 0)
     return error_words(e, err, "cannot record the boot counters in state directory %s: %s",
                        c->config->server.state_dir,

@@ -11,9 +11,9 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/cluster_members.h"
+#include "config/util/state_file.h"
 
 #define FILE_FORMAT 1
-#define FILE_ASIDE LAYOUT_FILE ".new"
 #define FILE_BYTES_MAX (PLACEMENT_BYTES_MAX + MEMBERS_BYTES_MAX)
 
 static int file_check(const struct layout_file *f) {
@@ -81,20 +81,13 @@ int layout_file_read(const char *dir, struct layout_file **ret_file) {
   return err;
 }
 
-static int file_replace(const struct layout_file *f, int dir_fd) {
-  int fd = openat(dir_fd, FILE_ASIDE, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-  if (fd < 0) return -errno;
-  ssize_t len = write(fd, f->bytes, f->len);
-  int err = len < 0 || fsync(fd) < 0 ? -errno : (size_t)len < f->len ? -ENOSPC : 0;
-  if (close(fd) < 0 && err == 0) err = -errno;
-  if (err < 0) return err;
-  return renameat(dir_fd, FILE_ASIDE, dir_fd, LAYOUT_FILE) < 0 || fsync(dir_fd) < 0 ? -errno : 0;
-}
-
 int layout_file_write(const struct layout_file *f, const char *dir, const char *beside) {
   int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return -errno;
-  int err = faccessat(dir_fd, beside, F_OK, 0) < 0 ? -errno : file_replace(f, dir_fd);
+  int err = beside && faccessat(dir_fd, beside, F_OK, 0) < 0 ? -errno : 0;
+  if (err == 0)
+    err = state_file_replace(dir_fd, LAYOUT_FILE, slice_of(f->bytes, f->len),
+                             beside ? 0 : STATE_FILE_SPARE);
   close(dir_fd);
   return err;
 }

@@ -25,7 +25,8 @@ _must_check_ int layout_file_get(struct slice bytes, struct layout_file **ret_fi
 _must_check_ int layout_file_make(const struct id128 *cluster_id, const char *canonical,
                                   struct slice layout, struct layout_file **ret_file);
 _must_check_ int layout_file_read(const char *dir, struct layout_file **ret_file);
-/* Replaces the file durably. Returns -ENOENT unless `dir` has an entry with the name `beside`. */
+/* Replaces the file durably. Returns -ENOENT unless `dir` has an entry with the name `beside`.
+ * That is NULL for the state directory, which also gets a spare for a full disk. */
 _must_check_ int layout_file_write(const struct layout_file *f, const char *dir,
                                    const char *beside);
 /* These two accept NULL. */

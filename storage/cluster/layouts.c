@@ -9,8 +9,10 @@
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
+#include "config/util/state_file.h"
 #include "storage/cluster/impl.h"
 
+#define SPARE_BYTES (256u << 10) /* for the layout that adds drives to a full cluster */
 #define RETRY_NS 1000000000
 
 static struct layout_file *layouts_newest(struct cluster *c) {
@@ -80,7 +82,7 @@ static int store_in(const struct layout_file *f, const char *dir, const char *be
 
 int layouts_store(struct cluster *c, const struct layout_file *f) {
   if (!f || f->layout->number <= c->layouts.stored) return 0;
-  int err = store_in(f, c->config->server.state_dir, ".");
+  int err = store_in(f, c->config->server.state_dir, NULL);
   if (err == 0) c->layouts.stored = f->layout->number;
   return err;
 }
@@ -139,6 +141,7 @@ static void *copier_main(void *arg) {
 
 int layouts_start(struct cluster *c) {
   void *(*const mains[])(void *) = {adopter_main, copier_main};
+  state_file_add_spare(c->config->server.state_dir, LAYOUT_FILE, SPARE_BYTES);
   for (struct layouts *l = &c->layouts; l->thread_count < ARRAY_LEN(mains); l->thread_count++) {
     int err = cluster_thread_start(&l->threads[l->thread_count], mains[l->thread_count], c);
     if (err < 0) return err;

@@ -11,6 +11,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/util/state_file.h"
 
 #define RECORD_BYTES 20
 
@@ -25,13 +26,19 @@ void serials_init(struct serials *s, const struct cluster_map *map) {
   s->fd = -1;
 }
 
-int serials_open(struct serials *s, const char *state_dir, const struct id128 *cluster_id) {
+static int file_open(struct serials *s, const char *state_dir) {
   char path[PATH_MAX];
-  uint8_t record[RECORD_BYTES];
   snprintf(path, sizeof path, "%s/serials", state_dir);
-  s->seed = crc32c(0, cluster_id, sizeof *cluster_id);
+  if (s->fd >= 0) close(s->fd);
   s->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (s->fd < 0) return -errno;
+  return s->fd < 0 ? -errno : 0;
+}
+
+int serials_open(struct serials *s, const char *state_dir, const struct id128 *cluster_id) {
+  uint8_t record[RECORD_BYTES];
+  s->seed = crc32c(0, cluster_id, sizeof *cluster_id);
+  int err = file_open(s, state_dir);
+  if (err < 0) return err;
   for (unsigned d = 0; d < s->map->drive_count; d++) {
     if (pread(s->fd, record, sizeof record, (off_t)d * RECORD_BYTES) != sizeof record) break;
     if (load_be32(record + 16) == record_crc(s, d, record))
@@ -62,7 +69,7 @@ void serials_heard(struct serials *s, unsigned drive, struct drive_serial serial
   pthread_mutex_unlock(&s->mutex);
 }
 
-void serials_write(struct serials *s, unsigned drive) {
+static int record_write(struct serials *s, unsigned drive) {
   uint8_t record[RECORD_BYTES];
   pthread_mutex_lock(&s->mutex);
   bool changed = s->unwritten[drive];
@@ -70,9 +77,27 @@ void serials_write(struct serials *s, unsigned drive) {
   store_be64(record, s->of[drive].number);
   store_be64(record + 8, s->of[drive].boot_nonce);
   pthread_mutex_unlock(&s->mutex);
-  if (!changed) return;
+  if (!changed) return 0;
   store_be32(record + 16, record_crc(s, drive, record));
-  if (pwrite(s->fd, record, sizeof record, (off_t)drive * RECORD_BYTES) < 0)
+  const ssize_t n = pwrite(s->fd, record, sizeof record, (off_t)drive * RECORD_BYTES);
+  if (n == sizeof record) return 0;
+  const int err = n < 0 ? -errno : -ENOSPC;
+  pthread_mutex_lock(&s->mutex);
+  s->unwritten[drive] = true;
+  pthread_mutex_unlock(&s->mutex);
+  return err;
+}
+
+int serials_save(struct serials *s, const char *state_dir) {
+  state_file_reserve(state_dir, "serials", (size_t)MAP_DRIVES_MAX * RECORD_BYTES);
+  int err = file_open(s, state_dir);
+  for (unsigned d = 0; err == 0 && d < s->map->drive_count; d++) err = record_write(s, d);
+  return err == 0 && fdatasync(s->fd) < 0 ? -errno : err;
+}
+
+void serials_write(struct serials *s, unsigned drive) {
+  const int err = record_write(s, drive);
+  if (err < 0)
     log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
-                "cannot write the file `serials`: %s", err_words(-errno));
+                "cannot write the file `serials`: %s", err_words(err));
 }

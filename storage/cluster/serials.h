@@ -2,8 +2,8 @@
  * (docs/internals/repair.md).
  *
  * The numbers stand in the file `serials` of the state directory. They change with every write, so
- * the host never syncs that file: it survives kill -9, and a power cut can only lower a number,
- * which other hosts then still know. Any thread may call these functions. */
+ * the host syncs that file only at its start. It survives kill -9, and a power cut can only lower a
+ * number, which other hosts then still know. Any thread may call these functions. */
 #ifndef KOFN_STORAGE_CLUSTER_SERIALS_H
 #define KOFN_STORAGE_CLUSTER_SERIALS_H
 
@@ -24,6 +24,9 @@ void serials_init(struct serials *s, const struct cluster_map *map);
 /* Reads the file, leaving out records that are torn or of another cluster. */
 _must_check_ int serials_open(struct serials *s, const char *state_dir,
                               const struct id128 *cluster_id);
+/* Gives the file the blocks for all records, then writes and syncs the numbers. No other call may
+ * overlap with it. */
+_must_check_ int serials_save(struct serials *s, const char *state_dir);
 void serials_close(struct serials *s);
 
 struct drive_serial serials_get(struct serials *s, unsigned drive);

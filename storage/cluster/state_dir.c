@@ -16,14 +16,13 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "config/base/fd_limit.h"
-#include "config/base/log.h"
+#include "config/base/log_limit.h"
 #include "config/base/next_step.h"
+#include "config/util/state_file.h"
 #include "storage/loop/cpu_lanes.h"
 
 #define STATE_FORMAT 1
 #define STATE_FILE "state.json"
-#define STATE_FILE_ASIDE "state.json.new"
 #define STATE_LOCK "lock"
 /* JSON strings must be UTF-8, so other names are stored in hex after this prefix. */
 #define HEX_PREFIX "hex:"
@@ -323,39 +322,24 @@ void state_touch(struct state_dir *dir) {
 
 /* ---- the file ---- */
 
-static int write_all(int fd, const char *text, size_t len) {
-  while (len > 0) {
-    ssize_t n = write(fd, text, len);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return -errno;
-    text += n;
-    len -= (size_t)n;
-  }
-  return 0;
-}
-
-static int state_write(struct state_dir *dir, const char *text) {
-  int fd = FD_OPEN(
-      openat(dir->dir_fd, STATE_FILE_ASIDE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (fd < 0) return fd_limit_note(-errno, "save the state file");
-  int err = write_all(fd, text, strlen(text));
-  if (err == 0 && fsync(fd) < 0) err = -errno;
-  if (close(fd) < 0 && err == 0) err = -errno;
-  if (err < 0) return err;
-  if (renameat(dir->dir_fd, STATE_FILE_ASIDE, dir->dir_fd, STATE_FILE) < 0) return -errno;
-  return fsync(dir->dir_fd) < 0 ? -errno : 0;
-}
-
 int state_save(struct state_dir *dir) {
   pthread_mutex_lock(&dir->write_lock);
   pthread_mutex_lock(&dir->lock);
   char *text = state_to_json(&dir->state);
   dir->dirty = false;
   pthread_mutex_unlock(&dir->lock);
-  int err = text ? state_write(dir, text) : -ENOMEM;
+  const unsigned flags = STATE_FILE_SPARE | STATE_FILE_PAD;
+  int err = text ? state_file_replace(dir->dir_fd, STATE_FILE, slice_str(text), flags) : -ENOMEM;
   free(text);
   pthread_mutex_unlock(&dir->write_lock);
-  if (err < 0) log_error("state", "cannot write %s/" STATE_FILE ": %s", dir->path, err_words(err));
+  if (err < 0)
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
+                "cannot write %s/" STATE_FILE ": %s", dir->path, err_words(err));
+  if (err_is_full_disk(err)) { /* The thread tries again until there is room. */
+    state_lock(dir);
+    state_touch(dir);
+    state_unlock(dir);
+  }
   return err;
 }
 
@@ -379,7 +363,7 @@ static void *writer_main(void *arg) {
     writer_wait(dir);
     if (dir->stop || !dir->dirty) continue;
     pthread_mutex_unlock(&dir->lock);
-    int err = state_save(dir); /* logs its error; the next change tries again */
+    int err = state_save(dir); /* logs its error */
     (void)err;
     pthread_mutex_lock(&dir->lock);
   }
@@ -415,8 +399,10 @@ static int lock_dir(struct state_dir *dir, struct drive_error *e) {
                        pid[0] ? pid : "unknown", next_step_words(NEXT_HOSTS_RUNNING, NULL).text);
   }
   int len = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
+  /* The pid only serves the error message of a second process. The lock works without it. */
   if (ftruncate(dir->lock_fd, 0) < 0 || pwrite(dir->lock_fd, pid, (size_t)len, 0) != len)
-    return fail(e, errno ? -errno : -EIO, dir, "cannot write its lock file");
+    log_warn("state", "cannot write the pid to %s/" STATE_LOCK ": %s", dir->path,
+             err_words(-errno));
   return 0;
 }
 

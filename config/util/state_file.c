@@ -1,0 +1,116 @@
+/* state_file.c: see state_file.h. */
+#include "config/util/state_file.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <unistd.h>
+
+#include "config/base/alloc.h"
+#include "config/base/fd_limit.h"
+
+#define BLOCK_BYTES 4096u /* A shorter file may be stored in its inode, and own no block. */
+
+static size_t whole_blocks(size_t bytes) {
+  return DIV_UP(bytes, BLOCK_BYTES) * BLOCK_BYTES;
+}
+
+static bool copies_on_write(int fd) {
+  struct statfs fs;
+  int flags = 0;
+  return fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC &&
+         ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL);
+}
+
+/* Returns 0 for a missing file. */
+static size_t file_size(int dir_fd, const char *name) {
+  struct stat st;
+  return fstatat(dir_fd, name, &st, 0) == 0 ? (size_t)st.st_size : 0;
+}
+
+/* Writes `content`, padded with spaces to at least `size` bytes, and syncs it. */
+static int file_write(int dir_fd, const char *name, int open_flags, struct slice content,
+                      size_t size) {
+  const int fd =
+      FD_OPEN(openat(dir_fd, name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | open_flags, 0600));
+  if (fd < 0) return fd_limit_note(-errno, "save the state file");
+  if (copies_on_write(fd)) (void)ioctl(fd, FS_IOC_SETFLAGS, &(int){FS_NOCOW_FL});
+  size = MAX(size, content.len);
+  _cleanup_free_ char *bytes = xcalloc(size + 1, 1);
+  memset(bytes, ' ', size);
+  memcpy(bytes, content.data, content.len);
+  int err = 0;
+  for (size_t done = 0; err == 0 && done < size;) {
+    const ssize_t n = write(fd, bytes + done, size - done);
+    if (n < 0 && errno != EINTR) err = -errno;
+    done += (size_t)MAX(n, 0);
+  }
+  if (err == 0 && file_size(dir_fd, name) > size && ftruncate(fd, (off_t)size) < 0) err = -errno;
+  if (err == 0 && fsync(fd) < 0) err = -errno;
+  if (close(fd) < 0 && err == 0) err = -errno;
+  return err;
+}
+
+static int replace_with_new(int dir_fd, const char *name, struct slice content, size_t size) {
+  char fresh[NAME_MAX + sizeof ".new"];
+  snprintf(fresh, sizeof fresh, "%s.new", name);
+  int err = file_write(dir_fd, fresh, O_CREAT | O_TRUNC, content, size);
+  if (err == 0 && (renameat(dir_fd, fresh, dir_fd, name) < 0 || fsync(dir_fd) < 0)) err = -errno;
+  if (err < 0) (void)unlinkat(dir_fd, fresh, 0);
+  return err;
+}
+
+/* The first sync is for a process that was killed right after an exchange. On the disk, the spare
+ * may then still be the current file. */
+static bool replace_with_spare(int dir_fd, const char *name, const char *spare,
+                               struct slice content, size_t size) {
+  const unsigned how = faccessat(dir_fd, name, F_OK, 0) == 0 ? RENAME_EXCHANGE : 0;
+  return fsync(dir_fd) == 0 && file_write(dir_fd, spare, 0, content, size) == 0 &&
+         renameat2(dir_fd, spare, dir_fd, name, how) == 0 && fsync(dir_fd) == 0;
+}
+
+static void spare_grow(int dir_fd, const char *spare, size_t bytes) {
+  if (file_size(dir_fd, spare) < bytes) (void)replace_with_new(dir_fd, spare, SLICE_LIT(""), bytes);
+}
+
+void state_file_add_spare(const char *dir, const char *name, size_t bytes) {
+  char spare[NAME_MAX];
+  snprintf(spare, sizeof spare, "%s.spare", name);
+  const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (dir_fd < 0) return;
+  spare_grow(dir_fd, spare, bytes);
+  close(dir_fd);
+}
+
+int state_file_replace(int dir_fd, const char *name, struct slice content, unsigned flags) {
+  const bool pad = flags & STATE_FILE_PAD;
+  const size_t roomy = whole_blocks(content.len + content.len / 2 + BLOCK_BYTES);
+  const int err = replace_with_new(dir_fd, name, content, pad ? roomy : 0);
+  if (!(flags & STATE_FILE_SPARE)) return err;
+  char spare[NAME_MAX];
+  snprintf(spare, sizeof spare, "%s.spare", name);
+  if (err == 0) spare_grow(dir_fd, spare, roomy);
+  if (!err_is_full_disk(err)) return err;
+  const size_t size = pad ? file_size(dir_fd, spare) : 0;
+  return replace_with_spare(dir_fd, name, spare, content, size) ? 0 : err;
+}
+
+void state_file_reserve(const char *dir, const char *name, size_t bytes) {
+  const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (dir_fd < 0) return;
+  const int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
+  const size_t size = file_size(dir_fd, name), wanted = whole_blocks(bytes);
+  if (fd >= 0 && (size < wanted || copies_on_write(fd))) {
+    _cleanup_free_ char *copy = xcalloc(wanted, 1);
+    if (read(fd, copy, wanted) == (ssize_t)size)
+      (void)replace_with_new(dir_fd, name, slice_of(copy, wanted), 0);
+  }
+  if (fd >= 0) close(fd);
+  close(dir_fd);
+}

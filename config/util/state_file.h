@@ -1,0 +1,31 @@
+/* state_file.h: small files that a host can still write when their disk is full.
+ *
+ * While there is room, each file gets the blocks for its later writes. On btrfs these files are
+ * written in place. That does not help on ZFS or after a snapshot, where every write needs new
+ * blocks. All calls block, and calls for one file must not overlap. */
+#ifndef KOFN_CONFIG_UTIL_STATE_FILE_H
+#define KOFN_CONFIG_UTIL_STATE_FILE_H
+
+#include <errno.h>
+
+#include "config/base/base.h"
+
+enum {
+  STATE_FILE_SPARE = 1, /* Keep NAME.spare, which a full disk overwrites and exchanges with NAME. */
+  STATE_FILE_PAD = 2,   /* Append spaces, so that the file is a roomy spare after an exchange. */
+};
+
+/* Replaces a file atomically and durably, by way of NAME.new. Returns 0 or -errno. */
+_must_check_ int state_file_replace(int dir_fd, const char *name, struct slice content,
+                                    unsigned flags);
+/* Tries to create a spare for a file that may not exist yet. */
+void state_file_add_spare(const char *dir, const char *name, size_t bytes);
+/* Tries to give an existing file the blocks for overwriting its first `bytes`. It may replace the
+ * file with a copy that ends in zeros, so the caller must open it again. */
+void state_file_reserve(const char *dir, const char *name, size_t bytes);
+
+static inline bool err_is_full_disk(int err) {
+  return err == -ENOSPC || err == -EDQUOT;
+}
+
+#endif
