@@ -60,6 +60,8 @@ static void active_freeze(struct logged *l) {
 /* A writer that outruns the disk waits for one step at a time, not for a whole checkpoint. */
 int checkpoint_pace(struct logged *l) {
   while (l->failure == 0 && l->frozen && 2 * active_fill(l) > WHOLE + l->progress) {
+    if (l->refusal == ERR_NO_SPACE && *l->options.tree_sparse)
+      return 0; /* until the ring is full */
     if (l->refusal < 0) return l->refusal;
     pthread_cond_wait(&l->progressed, &l->mutex);
   }
@@ -158,7 +160,7 @@ static void checkpoint_frozen(struct logged *l) {
   struct store *tree = l->options.tree;
   struct checkpoint c = {.logged = l, .generation = l->frozen};
   struct generation *done = NULL;
-  if (l->refusal < 0 && *l->options.tree_sparse) c.step_shift = SHORT_STEP_SHIFT;
+  if (l->refusal < 0) c.step_shift = SHORT_STEP_SHIFT;
   pthread_mutex_unlock(&l->mutex);
   int err = tree->ops->guarded(tree, checkpoint_run, &c);
   if (err == 0) err = c.err;

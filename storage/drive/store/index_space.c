@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -16,18 +17,26 @@
 #include "config/util/clock.h"
 
 #define AHEAD_BYTES_MAX (64ull << 20)
+#define AHEAD_PIECE_BYTES (256u << 10)
 #define AHEAD_RETRY_COMMITS 64
 #define AHEAD_FREE_PART 16 /* One allocation takes about this part of the free space at most. */
-#define SPARSE_BYTES_MIN (1u << 20)    /* LMDB itself leaves a few pages unwritten. */
-#define COMMIT_BASE_BYTES (256u << 10) /* the upper levels and the list of free pages */
-#define WORKING_PART 8                 /* of ahead_bytes: free pages that commits keep reusing */
-#define WORKING_FREE_PART 256          /* of all free pages, since a trim reads their whole list */
+#define SPARSE_BYTES_MIN (1u << 20) /* LMDB itself leaves a few pages unwritten. */
+#define COMMIT_BASE_PAGES 64ull     /* the upper levels and the list of free pages */
+#define WORKING_PART 8              /* of ahead_bytes: free pages that commits keep reusing */
+#define WORKING_FREE_PART 256       /* of all free pages, since a trim reads their whole list */
 #define TRIM_MS_MAX 100
 #define FREE_TABLE 0
+/* A trim relies on LMDB's internals. These are the versions of Debian 12 and 13. */
+#define TRIM_LMDB_OLDEST MDB_VERINT(0, 9, 24)
+#define TRIM_LMDB_NEWEST MDB_VERINT(0, 9, 31)
 /* LMDB may go through all free pages for each long value, which takes some 25 us for this much. */
 #define LOOSE_BYTES (64ull << 20)
 /* An index is trimmed once its spare pages exceed this part of the room above the reserve. */
 #define TRIM_ROOM_PART 4
+
+static uint64_t left_of(uint64_t bytes, uint64_t taken_bytes) {
+  return bytes - MIN(taken_bytes, bytes);
+}
 
 static uint64_t disk_free_bytes(int fd) {
   struct statvfs fs;
@@ -44,6 +53,13 @@ static bool holes_free_pages(int fd, uint32_t page_bytes) {
   struct statfs fs;
   return fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type != BTRFS_SUPER_MAGIC &&
          (uint64_t)fs.f_bsize <= page_bytes;
+}
+
+static bool lmdb_is_tested(void) {
+  int major = 0, minor = 0, patch = 0;
+  (void)mdb_version(&major, &minor, &patch);
+  const int version = MDB_VERINT(major, minor, patch);
+  return version >= TRIM_LMDB_OLDEST && version <= TRIM_LMDB_NEWEST;
 }
 
 static bool file_is_sparse(int fd) {
@@ -70,28 +86,43 @@ static void ahead_measure(struct index_blocks *b) {
   b->ahead_left = b->allocated_bytes - MIN(end, b->allocated_bytes);
 }
 
-/* It is not an error if the file system is full or cannot preallocate, because the reserve stops
- * new data in time. */
+/* Returns false if the disk is full, but true if the file system cannot preallocate. */
+static bool range_allocate(int fd, uint64_t from, uint64_t bytes) {
+  return fallocate(fd, FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)bytes) == 0 ||
+         (errno != ENOSPC && errno != EDQUOT);
+}
+
+/* On a nearly full disk, a sparse file takes back what it has released for a commit, before another
+ * program does. Beyond that it leaves half of the space, which other indexes may need. */
+static uint64_t ahead_wanted(const struct index_blocks *b) {
+  const uint64_t free_bytes = disk_free_bytes(b->fd), available = free_bytes + b->ahead_left;
+  if (b->sparse && available < b->ahead_bytes)
+    return MIN(MAX(b->released_bytes, available / 2), MIN(available, b->ahead_bytes / 2));
+  return MIN(b->ahead_bytes / 2 + free_bytes / AHEAD_FREE_PART, b->ahead_bytes);
+}
+
+/* XFS wants free space for a whole range, even for the blocks that the file has already. A refused
+ * range is therefore allocated in pieces, as far as the space goes. */
 static void ahead_allocate(struct index_blocks *b) {
-  const uint64_t has_bytes = b->ahead_left;
-  const uint64_t free_bytes = disk_free_bytes(b->fd), end = b->file_bytes, map_left = b->map_left;
-  if (b->sparse && free_bytes + has_bytes < b->ahead_bytes) return;
-  const uint64_t ahead = MAX(b->ahead_bytes / 2 + free_bytes / AHEAD_FREE_PART, has_bytes);
-  const uint64_t from = b->sparse ? end : 0, to = end + MIN(MIN(ahead, b->ahead_bytes), map_left);
-  if (fallocate(b->fd, FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)(to - from)) != 0 &&
-      (errno == ENOSPC || errno == EDQUOT))
-    b->ahead_wait = AHEAD_RETRY_COMMITS;
-  else
-    b->allocated_bytes = to; /* even if the file system cannot preallocate */
+  const uint64_t wanted = ahead_wanted(b), end = b->file_bytes, map_left = b->map_left;
+  const uint64_t to = end + MIN(wanted, map_left);
+  uint64_t at = range_allocate(b->fd, end, to - end) ? to : end;
+  while (at < to && range_allocate(b->fd, at, AHEAD_PIECE_BYTES)) at += AHEAD_PIECE_BYTES;
+  if (at < to) b->ahead_wait = AHEAD_RETRY_COMMITS;
+  b->allocated_bytes = MAX(b->allocated_bytes, at);
+  b->released_bytes = 0;
   ahead_measure(b);
 }
 
 /* The sync makes the file system count the blocks as free. */
 static int ahead_release(struct index_blocks *b) {
+  const uint64_t had_bytes = file_block_bytes(b->fd);
   const off_t size = lseek(b->fd, 0, SEEK_END);
   if (size < 0 || ftruncate(b->fd, size) != 0) return 0;
+  b->released_bytes = left_of(had_bytes, file_block_bytes(b->fd));
   b->allocated_bytes = 0;
   b->ahead_left = 0;
+  b->ahead_wait = 0;
   return fsync(b->fd) == 0 ? 0 : -EIO;
 }
 
@@ -102,24 +133,52 @@ void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_byte
   b->env = env;
   b->page_bytes = stat.ms_psize;
   b->ahead_bytes = MIN(AHEAD_BYTES_MAX, limit_bytes / 4);
-  b->can_trim = holes_free_pages(b->fd, b->page_bytes);
-  b->sparse = b->can_trim && file_is_sparse(b->fd);
-  if (b->sparse)
-    (void)ahead_release(b); /* Its count of blocks does not tell what lies ahead. */
-  else
-    b->allocated_bytes = file_block_bytes(b->fd);
+  const bool holes_free = holes_free_pages(b->fd, b->page_bytes);
+  b->can_trim = holes_free && lmdb_is_tested();
+  b->sparse = holes_free && file_is_sparse(b->fd);
   ahead_measure(b);
+  if (b->sparse) {
+    (void)ahead_release(b); /* Its count of blocks does not tell what lies ahead. */
+  } else {
+    (void)range_allocate(b->fd, 0, b->file_bytes); /* fills the few holes that it may have */
+    b->allocated_bytes = file_block_bytes(b->fd);
+  }
   ahead_allocate(b);
 }
 
-int index_blocks_before_commit(struct index_blocks *b, uint64_t write_bytes) {
-  const uint64_t need = COMMIT_BASE_BYTES + MIN(write_bytes, b->ahead_bytes / 4);
-  if (!b->sparse || disk_free_bytes(b->fd) >= 2 * need) return 0;
+static int sparse_before_commit(struct index_blocks *b, uint64_t need) {
+  const uint64_t free_bytes = disk_free_bytes(b->fd);
+  if (free_bytes >= 2 * need) return 0;
+  if (free_bytes + b->ahead_left < need) return ERR_NO_SPACE;
   int err = b->ahead_left ? ahead_release(b) : 0;
   return err == 0 && disk_free_bytes(b->fd) < need ? ERR_NO_SPACE : err;
 }
 
+/* Commits stop before the last blocks, which the drive's next start needs. Only half of the free
+ * pages count, because LMDB cannot reuse the latest ones yet. */
+int index_space_before_commit(struct index_space *s, uint64_t write_bytes) {
+  struct index_blocks *b = &s->blocks;
+  const uint64_t base = COMMIT_BASE_PAGES * b->page_bytes;
+  const uint64_t need = base + MIN(write_bytes, b->ahead_bytes / 4);
+  if (b->sparse) return sparse_before_commit(b, need);
+  if (b->ahead_left >= need || (!b->has_committed && write_bytes <= base)) return 0;
+  const uint64_t reusable = left_of(b->file_bytes, s->used_bytes + s->written_bytes + base) / 2;
+  return b->ahead_left + reusable + disk_free_bytes(b->fd) < need ? ERR_NO_SPACE : 0;
+}
+
+/* LMDB reports a short write as EIO, and errno is then 0. It writes the meta page last, and begins
+ * no transaction after a failure there. Any earlier failure has changed only free pages. */
+bool index_blocks_were_taken(const struct index_blocks *b, int rc, int commit_errno) {
+  MDB_txn *probe;
+  if (rc != ENOSPC && (rc != EIO || commit_errno != 0)) return false;
+  if (disk_free_bytes(b->fd) >= b->ahead_bytes / 4) return false;
+  if (mdb_txn_begin(b->env, NULL, 0, &probe) != 0) return false;
+  mdb_txn_abort(probe);
+  return true;
+}
+
 bool index_blocks_after_commit(struct index_blocks *b) {
+  b->has_committed = true;
   ahead_measure(b);
   if (b->ahead_left >= b->ahead_bytes / 2 || (b->ahead_wait > 0 && b->ahead_wait-- > 1))
     return b->sparse;
@@ -191,12 +250,18 @@ static bool free_pages_read(MDB_env *env, size_t oldest, struct page_set *set) {
   return rc == MDB_NOTFOUND;
 }
 
-/* LMDB shows its readers only as text. The line of one with a snapshot ends with its number. */
+/* LMDB shows its readers only as text: a process, a thread, and a snapshot's number or "-". Returns
+ * -1 for an unknown line, which might stand for a reader. */
 static int reader_note(const char *line, void *arg) {
   size_t *oldest = arg;
-  const char *word = strrchr(line, ' ');
-  if (word && word[1] >= '0' && word[1] <= '9')
-    *oldest = MIN(*oldest, (size_t)strtoull(word, NULL, 10));
+  char number[21];
+  int len = 0;
+  if (strcmp(line, "(no active readers)\n") == 0) return 0;
+  if (strcmp(line, "    pid     thread     txnid\n") == 0) return 0;
+  if (sscanf(line, " %*[0-9]%*[ ]%*[0-9a-f] %20s %n", number, &len) != 1 || line[len]) return -1;
+  if (strcmp(number, "-") == 0) return 0;
+  if (number[strspn(number, "0123456789")]) return -1;
+  *oldest = MIN(*oldest, (size_t)strtoull(number, NULL, 10));
   return 0;
 }
 
@@ -222,7 +287,8 @@ static void trim_locked(struct index_blocks *b, size_t last_txn) {
   MDB_envinfo info;
   size_t oldest = last_txn;
   if (mdb_env_info(b->env, &info) != 0 || info.me_last_txnid != last_txn) return;
-  if (mdb_reader_list(b->env, reader_note, &oldest) < 0 || oldest == b->trimmed_txn) return;
+  if (mdb_reader_list(b->env, reader_note, &oldest) < 0) b->can_trim = false;
+  if (!b->can_trim || oldest == b->trimmed_txn) return;
   struct page_set set = {calloc(info.me_last_pgno / 64 + 1, 8), info.me_last_pgno + 1};
   if (b->trim_page == 0) b->trim_txn = oldest;
   if (set.words && free_pages_read(b->env, oldest, &set) && pages_punch(b, &set)) {
@@ -240,10 +306,6 @@ void index_blocks_trim(struct index_blocks *b) {
 }
 
 /* ---- room ---- */
-
-static uint64_t left_of(uint64_t bytes, uint64_t taken_bytes) {
-  return bytes - MIN(taken_bytes, bytes);
-}
 
 /* The drive's reserve does not protect another file system. That one is full once the index could
  * not allocate ahead twice, and what it has allocated then serves the deletes. */
@@ -294,7 +356,7 @@ uint64_t index_space_room(const struct index_space *s) {
   const uint64_t in_map = s->blocks.map_left;
   uint64_t on_disk = s->blocks.ahead_left + s->disk_free_bytes;
   /* On a full disk a sparse tree refuses commits, so the log keeps the deletes meanwhile. */
-  if (s->blocks.sparse) on_disk = MAX(on_disk, s->blocks.ahead_bytes);
+  if (s->blocks.sparse) on_disk = in_map;
   const uint64_t in_limit = left_of(s->limit_bytes / 8 * 7, s->used_bytes + s->written_bytes);
   return MIN(MIN(in_map, on_disk), in_limit);
 }

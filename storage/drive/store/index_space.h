@@ -25,6 +25,8 @@ struct index_blocks {
 
   /* These belong to the thread that commits. */
   uint64_t allocated_bytes;
+  uint64_t released_bytes; /* since the last allocation */
+  bool has_committed;
   unsigned ahead_wait; /* commits until a refused allocation is tried again */
 
   /* LMDB's write lock guards these. */
@@ -34,8 +36,9 @@ struct index_blocks {
 
 /* These calls read LMDB's map, so the caller guards them. */
 void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_bytes);
-/* Returns ERR_NO_SPACE if the disk may lack the blocks for a commit that writes so much. */
-_must_check_ int index_blocks_before_commit(struct index_blocks *b, uint64_t write_bytes);
+/* Returns true if a commit has failed with `rc` because the disk was full, and has had no effect.
+ * Another program can take the free blocks at any time. The caller clears errno beforehand. */
+bool index_blocks_were_taken(const struct index_blocks *b, int rc, int commit_errno);
 /* Allocates ahead. Returns true if the commit or this call may have taken free blocks. */
 bool index_blocks_after_commit(struct index_blocks *b);
 /* Punches holes for a bounded time. The calling thread has no write transaction. */
@@ -53,6 +56,9 @@ struct index_space {
   _Atomic uint64_t written_bytes; /* an estimate of the growth since */
 };
 
+/* Returns ERR_NO_SPACE if the disk may lack the blocks for a commit that writes so much. Only the
+ * thread that commits may call it. */
+_must_check_ int index_space_before_commit(struct index_space *s, uint64_t write_bytes);
 /* `chunks` is from store_files_space, and `used_bytes` counts the pages of all tables. */
 void index_space_sample(struct index_space *s, const struct store_files *files,
                         const struct store_space *chunks, uint64_t used_bytes);

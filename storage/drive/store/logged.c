@@ -11,17 +11,23 @@
 
 #define RING_PART 16 /* of the index's limit */
 #define RING_BYTES_MIN (128u << 10)
-#define RINGS_FREE_MIN 4 /* A log begins only where the disk has room for so many. */
+#define RINGS_FREE_MIN 4 /* A ring is allocated only where the disk has room for so many. */
 #define COUNT_ENTRY_BYTES (WAL_ENTRY_HEAD_BYTES + 8)
 #define RECORD_OVERHEAD_BYTES (WAL_HEAD_BYTES + STORE_TABLE_COUNT * COUNT_ENTRY_BYTES)
 #define MEMTABLE_BYTES_MAX (4 * (size_t)GENERATION_MEMORY_BYTES)
 /* A change can make the tree copy a leaf and a branch, and leave the pages of its value half
  * empty. A checkpoint also needs the upper levels, and the list of free pages. */
-#define GROWTH_ENTRY_BYTES 8192u
-#define GROWTH_BASE_BYTES (1u << 20)
+#define GROWTH_ENTRY_PAGES 2
+#define GROWTH_BASE_PAGES 256
+#define START_ENTRIES 64 /* The first transaction always has room for so many. */
+#define START_RING_PART 8
 
-static uint64_t growth_of(const struct wal_entry *entry) {
-  return GROWTH_ENTRY_BYTES + 2 * (uint64_t)entry->value.len;
+static uint64_t growth_base(const struct logged *l) {
+  return (uint64_t)GROWTH_BASE_PAGES * l->options.page_bytes;
+}
+
+static uint64_t growth_of(const struct logged *l, uint64_t entry_count, uint64_t value_bytes) {
+  return entry_count * GROWTH_ENTRY_PAGES * l->options.page_bytes + 2 * value_bytes;
 }
 
 static uint32_t ring_bytes_wanted(const struct logged *l) {
@@ -172,7 +178,7 @@ static uint64_t number_oldest(struct logged *l) {
 static int writer_begin_logged(struct logged_txn *t) {
   struct logged *l = t->logged;
   struct store *tree = l->options.tree;
-  uint64_t growth_bytes = GROWTH_BASE_BYTES;
+  uint64_t growth_bytes = growth_base(l);
   pthread_mutex_lock(&l->mutex);
   int err = checkpoint_pace(l);
   const bool layered = layers_take(t);
@@ -190,6 +196,7 @@ static int writer_begin_logged(struct logged_txn *t) {
     if (t->layers[i]) growth_bytes += t->layers[i]->growth_bytes;
   const uint64_t room_bytes = l->options.tree_room(tree);
   t->room_bytes = room_bytes - MIN(growth_bytes, room_bytes);
+  if (!l->has_committed) t->room_bytes = MAX(t->room_bytes, growth_of(l, START_ENTRIES, 0));
   return 0;
 }
 
@@ -247,7 +254,8 @@ static bool record_takes(const struct logged_txn *t, uint64_t bytes, uint64_t gr
 static int change_prepare(struct logged_txn *t, const struct wal_entry *e) {
   if (t->err < 0 || t->direct) return t->err;
   const bool sound = e->key.len > 0 && e->key.len <= STORE_KEY_BYTES_MAX; /* or the tree refuses */
-  if (sound && record_takes(t, WAL_ENTRY_HEAD_BYTES + e->key.len + e->value.len, growth_of(e)))
+  const uint64_t growth_bytes = growth_of(t->logged, 1, e->value.len);
+  if (sound && record_takes(t, WAL_ENTRY_HEAD_BYTES + e->key.len + e->value.len, growth_bytes))
     return 0;
   return txn_go_direct(t);
 }
@@ -268,7 +276,7 @@ static int change_log(struct logged_txn *t, struct wal_entry e, uint8_t **ret_va
   err = memtable_add(&(*g)->memtable, t->record, &e, existed);
   if (err < 0) return err;
   t->body_bytes = (uint32_t)(value + e.value.len - body);
-  t->growth_bytes += growth_of(&e);
+  t->growth_bytes += growth_of(t->logged, 1, e.value.len);
   t->changes++;
   t->counted |= 1u << e.table;
   if (e.kind == WAL_DEL) t->counts[e.table]--;
@@ -326,6 +334,11 @@ int logged_clear(struct store_txn *txn, enum store_table table) {
 
 /* ---- committing ---- */
 
+static bool ring_has_space(const struct logged *l, uint32_t ring_bytes) {
+  const uint64_t need = growth_base(l) + (uint64_t)RINGS_FREE_MIN * ring_bytes;
+  return l->options.tree_room(l->options.tree) >= need || wal_has_blocks(&l->wal, ring_bytes);
+}
+
 /* The mark comes and goes in the same transaction of the tree as the changes. */
 static int commit_direct(struct logged_txn *t) {
   struct logged *l = t->logged;
@@ -335,8 +348,7 @@ static int commit_direct(struct logged_txn *t) {
   bool on = l->on && (t->txn.may_log || *l->options.tree_sparse);
   int err = 0;
   if (l->on && !on) err = store_forget(t->direct, STORE_SYS, SLICE_LIT(WAL_MARK_KEY));
-  if (!l->on && t->txn.may_log &&
-      l->options.tree_room(tree) >= GROWTH_BASE_BYTES + (uint64_t)RINGS_FREE_MIN * ring_bytes) {
+  if (!l->on && t->txn.may_log && ring_has_space(l, ring_bytes)) {
     wal_allocate(&l->wal, ring_bytes);
     on = l->wal.capacity >= ring_bytes;
     first.salt = tree->ops->random(tree);
@@ -364,7 +376,8 @@ static bool ring_find_position(struct logged *l, uint32_t span, uint64_t *ret_po
     tail = container_of(l->generations.next, struct generation, link)->position;
   pthread_mutex_unlock(&l->mutex);
   *ret_position = position;
-  return position + span - tail <= capacity;
+  const bool keeps_part = l->has_committed && *l->options.tree_sparse;
+  return position + span - tail <= capacity - (keeps_part ? capacity / START_RING_PART : 0);
 }
 
 /* Returns the length of the body with the counts behind the changes. */
@@ -424,6 +437,7 @@ int logged_commit(struct store_txn *txn) {
   if (err == 0 && t->write && !t->direct && !txn->may_log) err = txn_go_direct(t);
   if (err == 0 && !t->direct && t->body_bytes > 0) err = commit_logged(t);
   if (err == 0 && t->direct) err = commit_direct(t);
+  if (err == 0 && t->write) t->logged->has_committed = true;
   txn_end(t, t->body_bytes > 0);
   return err;
 }
@@ -454,7 +468,7 @@ static int replay_record(struct logged *l, struct slice body) {
   int err = memtable_replay(&g->memtable, at.number, body, l->counts);
   l->head = position + span;
   generation_extend(l, g, body.len);
-  g->growth_bytes = g->memtable.node_count * GROWTH_ENTRY_BYTES + 2 * g->body_bytes;
+  g->growth_bytes = growth_of(l, g->memtable.node_count, g->body_bytes);
   return err;
 }
 

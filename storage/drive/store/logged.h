@@ -7,6 +7,9 @@
  * if it lacks `may_log`, if it is too large for a record, or if the tree might have no room for it
  * later. One without `may_log` also ends the log, unless the tree is sparse.
  *
+ * A drive cannot start without its first transaction. That one is therefore logged even if the tree
+ * has no room, and a sparse tree keeps a part of the ring for it.
+ *
  * The functions are those of struct store_ops. While the tree has everything, a reader gets the
  * tree's own transaction. */
 #ifndef KOFN_STORAGE_DRIVE_STORE_LOGGED_H
@@ -23,6 +26,7 @@ struct logged_options {
   uint64_t limit_bytes;                      /* of the index; a small one gets a short log */
   /* While this is true the log does not end, so that the next start needs no free block. */
   const _Atomic bool *tree_sparse;
+  uint32_t page_bytes; /* of the tree */
 };
 
 /* Replays the log in `dir` into memory. It changes neither log nor tree before the first write

@@ -55,7 +55,8 @@ struct logged {
   uint64_t wrote_ms;
 
   /* The writer's. */
-  bool on; /* the tree has a mark */
+  bool on;            /* the tree has a mark */
+  bool has_committed; /* since it was opened */
   bool has_thread;
   pthread_t thread;
   struct wal_mark next;

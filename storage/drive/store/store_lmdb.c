@@ -40,7 +40,7 @@
 #define INDEX_READERS_MAX 512
 #define INDEX_READERS_KEPT 64
 #define INDEX_MAP_BYTES_SMALL (1ull << 30) /* what any machine has the address space for */
-#define INDEX_PAGE_BYTES 4096              /* for estimating the growth since the last sample */
+#define PREFETCH_BYTES 4096                /* the smallest page */
 #define INDEX_SCAN_STEPS 8 /* A cursor that has gone so far will read whole pages. */
 #define CACHE_LINE_BYTES 64
 #define INDEX_ENTRY_BYTES 16 /* estimated overhead of an entry */
@@ -275,9 +275,10 @@ static int lmdb_get(struct store_txn *txn, enum store_table table, struct slice 
 static int finger_put(struct lmdb_txn *t, enum store_table table, MDB_val k, MDB_val *v,
                       unsigned flags) {
   uint64_t bytes = k.mv_size + v->mv_size + INDEX_ENTRY_BYTES; /* an estimate of the growth */
-  if (v->mv_size > INDEX_PAGE_BYTES / 2) bytes = DIV_UP(bytes, INDEX_PAGE_BYTES) * INDEX_PAGE_BYTES;
-  atomic_fetch_add_explicit(&lmdb_of(t->txn.store)->space.written_bytes, bytes,
-                            memory_order_relaxed);
+  struct index_space *space = &lmdb_of(t->txn.store)->space;
+  const uint32_t page_bytes = space->blocks.page_bytes;
+  if (v->mv_size > page_bytes / 2) bytes = DIV_UP(bytes, page_bytes) * page_bytes;
+  atomic_fetch_add_explicit(&space->written_bytes, bytes, memory_order_relaxed);
   t->put_bytes += bytes;
   t->changes++;
   int rc = finger_open(t, table);
@@ -353,11 +354,11 @@ static int cursor_move(struct lmdb_cursor *c, MDB_val k, MDB_cursor_op op, struc
   int rc = mdb_cursor_get(c->mdb, &k, &v, op);
   if (rc != 0) return lmdb_err(rc);
   /* The entries of a page lie in no order, so the processor cannot foresee a scan's next one. */
-  uintptr_t page = (uintptr_t)k.mv_data / INDEX_PAGE_BYTES * INDEX_PAGE_BYTES;
+  uintptr_t page = (uintptr_t)k.mv_data / PREFETCH_BYTES * PREFETCH_BYTES;
   c->steps = op == MDB_NEXT ? c->steps + 1 : 0;
   if (c->steps >= INDEX_SCAN_STEPS && page != c->page) {
     c->page = page;
-    for (unsigned at = 0; at < INDEX_PAGE_BYTES; at += CACHE_LINE_BYTES)
+    for (unsigned at = 0; at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
       __builtin_prefetch((const void *)(page + at));
   }
   *ret_key = slice_of_val(k);
@@ -438,19 +439,21 @@ static int lmdb_commit(struct store_txn *txn) {
   struct lmdb_txn *t = txn_of(txn);
   struct store_lmdb *s = lmdb_of(txn->store);
   const uint64_t write_bytes = t->put_bytes + 2 * t->changes * s->space.blocks.page_bytes;
-  int err = t->write ? index_blocks_before_commit(&s->space.blocks, write_bytes) : 0;
+  int err = t->write ? index_space_before_commit(&s->space, write_bytes) : 0;
   if (!t->write || err < 0) {
     lmdb_abort(txn);
     return err;
   }
   fingers_close(t);
   era_end(s);
-  int rc = mdb_txn_commit(t->mdb);
+  errno = 0;
+  const int rc = mdb_txn_commit(t->mdb), commit_errno = errno;
   era_end(s);
   txn_free(s, t);
   /* A commit also records the pages that it frees, so it can find the map full. That happens before
-   * it writes any page. After ENOSPC, in contrast, the state of the disk is unknown. */
+   * it writes any page. */
   if (rc == MDB_MAP_FULL || rc == MDB_TXN_FULL) return ERR_NO_SPACE;
+  if (index_blocks_were_taken(&s->space.blocks, rc, commit_errno)) return ERR_NO_SPACE;
   if (rc != 0) return rc > 0 ? -rc : -EIO;
   if (index_blocks_after_commit(&s->space.blocks)) store_files_space_expire(&s->files);
   lmdb_trim(s);
@@ -628,12 +631,13 @@ static void lmdb_map_run(void *arg) {
 static void lmdb_open_run(void *arg) {
   struct open_call *c = arg;
   struct store_lmdb *s = c->s;
-  const struct logged_options options = {&s->files.store, &s->tree, lmdb_room, s->space.limit_bytes,
-                                         &s->space.blocks.sparse};
   char dir[PATH_MAX];
   index_file_path(c->path, "", dir);
   c->err = lmdb_open_tables(s, c->create);
   if (c->err == 0) index_blocks_open(&s->space.blocks, s->env, s->space.limit_bytes);
+  const struct logged_options options = {
+      &s->files.store,           &s->tree, lmdb_room, s->space.limit_bytes, &s->space.blocks.sparse,
+      s->space.blocks.page_bytes};
   if (c->err == 0) c->err = logged_open(&options, c->without_log ? NULL : dir, &s->logged);
 }
 

@@ -235,10 +235,16 @@ void wal_close(struct wal *wal) {
   *wal = (struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1};
 }
 
+bool wal_has_blocks(const struct wal *wal, uint32_t bytes) {
+  struct stat st;
+  return wal->fd >= 0 && fstat(wal->fd, &st) == 0 && (uint64_t)st.st_blocks * 512 >= bytes;
+}
+
+/* A full XFS refuses the call even if the file has all these blocks. */
 void wal_allocate(struct wal *wal, uint32_t bytes) {
   if (wal->fd < 0) return;
   const bool full = fallocate(wal->fd, FALLOC_FL_KEEP_SIZE, 0, bytes) != 0 &&
-                    (errno == ENOSPC || errno == EDQUOT);
+                    (errno == ENOSPC || errno == EDQUOT) && !wal_has_blocks(wal, bytes);
   wal->capacity = MAX(wal->file_bytes, full ? 0 : bytes);
 }
 

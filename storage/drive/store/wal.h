@@ -71,6 +71,7 @@ struct wal {
  * After an error nothing is left to close. */
 _must_check_ int wal_open(struct wal *wal, const char *dir, bool needed);
 void wal_close(struct wal *wal);
+bool wal_has_blocks(const struct wal *wal, uint32_t bytes);
 /* Allocates a ring of `bytes`. On a full disk the ring is only as long as the file is. */
 void wal_allocate(struct wal *wal, uint32_t bytes);
 _must_check_ int wal_sync_name(struct wal *wal);

@@ -1,20 +1,25 @@
 """test_full_drives.py: deleting makes room on full drives without an operator, and they still take settings.
+A host also starts and serves when another program has taken the last block of a disk.
 
 Each drive has a small file system of its own, in a mount namespace of the test."""
 import base64
 import contextlib
+import errno
 import hashlib
 import itertools
 import json
 import os
 import pathlib
 import random
+import re
 import shutil
+import signal
 import subprocess
 
 import pytest
 
 from cluster import Cluster
+from growing import apply
 from heal_bed import VERSIONING, B, Store, drives, each, logs, whole
 from program import kofn
 from scratch import scratch
@@ -38,27 +43,68 @@ def leave_free(disk, free):
             subprocess.run(["sync", "-f", disk], check=True)  # btrfs counts late.
 
 
+def take_last_blocks(disk):
+    """A new file can get a block that a long one cannot, and freed blocks return only with a sync."""
+    for size in (16 * MIB, MIB, 65536, 4096, 4096, 4096):
+        subprocess.run(["sync", "-f", disk], check=True)
+        with pytest.raises(OSError) as refusal, open(disk / f"foreign{os.urandom(8).hex()}", "wb") as foreign:
+            for offset in range(0, 320 * MIB, size):
+                os.posix_fallocate(foreign.fileno(), offset, size)
+        assert refusal.value.errno == errno.ENOSPC
+    with contextlib.suppress(OSError):
+        for _ in range(2000):
+            (disk / f"foreign{os.urandom(8).hex()}").write_bytes(bytes(4096))
+
+
+def give_back(disk):
+    for path in disk.glob("foreign*"):
+        path.unlink()
+    subprocess.run(["sync", "-f", disk], check=True)
+
+
+def reboot_full(c, sig=signal.SIGTERM):
+    """The new mount empties the page cache."""
+    for host in c.hosts:
+        host.kill(sig)
+    for host in c.hosts:
+        subprocess.run(["umount", host.dir / "disk"], check=True)
+        subprocess.run(["mount", "-o", "loop", host.dir / "image", host.dir / "disk"], check=True)
+        take_last_blocks(host.dir / "disk")
+    c.start(wait="read")
+
+
+def boot_counter(host):
+    drives = json.loads((host.dir / "state/state.json").read_text())["drives"]
+    return next(drive["boot_counter"] for drive in drives if drive["name"].startswith(host.id))
+
+
 @contextlib.contextmanager
-def small_disks(kind, hosts=1, pool="1+0", index_apart=False, mkfs=()):
-    """Yields a cluster and its Store. Each drive, or each index, has ROOM for objects."""
+def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_host=1, index_mib=64):
+    """Yields a cluster and its Store. Each host has a disk with ROOM, which holds its state, index or drives."""
     if not shutil.which(f"mkfs.{kind}") or kind not in pathlib.Path("/proc/filesystems").read_text():
         pytest.skip(f"there is no mkfs.{kind}, or the kernel lacks {kind}")
     if subprocess.run(["losetup", "--find"], capture_output=True).returncode:
         pytest.skip("there is no loop device")
     with scratch() as directory, contextlib.ExitStack() as stack:
-        c = Cluster(directory, hosts=hosts, pool=pool, server="workers: 1\nlifecycle_day: 1s",
-                    settings=f"index_map_bytes: 64MiB\nreserve_bytes: {RESERVE}\ninline_max: 64KiB\ntrash_delay: 0s")
+        c = Cluster(directory, hosts=hosts, pool=pool, drives_per_host=drives_per_host,
+                    server="workers: 1\nlifecycle_day: 1s",
+                    settings=f"index_map_bytes: {index_mib}MiB\nreserve_bytes: {RESERVE}\n"
+                             "inline_max: 64KiB\ntrash_delay: 0s")
         for host in c.hosts:
             image, disk = host.dir / "image", host.dir / "disk"
             for command in (["truncate", "-s", "320M", image], ["mkdir", disk],
                             [f"mkfs.{kind}", "-q", *MKFS[kind], *mkfs, image],
-                            ["mount", "-o", "loop", image, disk], ["mkdir", disk / "d1"]):
+                            ["mount", "-o", "loop", image, disk]):
                 subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
             stack.callback(subprocess.run, ["umount", "-l", disk])
-            if index_apart:
-                host.index_path = disk / "d1"
-            else:
-                host.drives = [disk / "d1"]
+            for name in ("state", "index", *(drive.name for drive in host.drives)):
+                (disk / name).mkdir()
+            if "state" in holds:
+                (host.dir / "state").symlink_to(disk / "state")
+            if "index" in holds:
+                host.index_path = disk / "index"
+            if "drives" in holds:
+                host.drives = [disk / drive.name for drive in host.drives]
         for host in c.hosts:
             c.write_config(host)
         whole(stack.enter_context(c).start())
@@ -94,6 +140,18 @@ def fill(store, size, prefix="fill"):
 def has_room(store, *sizes):
     for size in sizes:
         eventually(f"there is room for {size} bytes", lambda size=size: takes(store, f"new{size}", size))
+
+
+def delete_until_refused(c):
+    """Adds deletion records, first in batches and then one at a time."""
+    def refused(count):
+        keys = "".join(f"<Object><Key>{os.urandom(200).hex()}</Key></Object>" for _ in range(count))
+        body = f"<Delete>{keys}</Delete>".encode()
+        digest = base64.b64encode(hashlib.md5(body).digest()).decode()
+        return b"<Error" in c.request("POST", f"/{B}?delete", body, {"Content-MD5": digest}).body
+
+    for count in (100, 1):
+        assert any(refused(count) for _ in range(2000))
 
 
 def configure(c, what, text):
@@ -163,7 +221,7 @@ def test_without_holes():
 
 def test_index_apart():
     """Deleting makes room on the disk of the indexes"""
-    with small_disks("ext4", index_apart=True) as (c, store):
+    with small_disks("ext4", holds="index") as (c, store):
         paths = fill(store, INLINE)
         configure(c, "versioning", VERSIONING.replace("Enabled", "Suspended"))
         for path in paths[20:]:
@@ -192,3 +250,113 @@ def test_lifecycle_in_a_cluster():
         store.bodies.update(dict.fromkeys(paths))
         has_room(store, 2 * LARGE, 100)
         store.check()
+
+
+@pytest.mark.parametrize(("kind", "holds", "hosts", "drives_per_host"), [
+    *((kind, "state drives", 1, 1) for kind in MKFS), ("xfs", "index", 1, 3),
+    *(pytest.param(kind, holds, hosts, 1, marks=pytest.mark.long)
+      for kind in MKFS for holds, hosts in (("state", 1), ("index", 1), ("state drives", 3)))])
+def test_start_without_a_block(kind, holds, hosts, drives_per_host):
+    """Hosts start, record that start, read and delete, and the deletes make room"""
+    pool = "1+0" if hosts == drives_per_host else "2+1"
+    with small_disks(kind, hosts, pool, holds, drives_per_host=drives_per_host) as (c, store):
+        for host in c.hosts:
+            give_back(host.dir / "disk")
+        small, large = store.fill("small", 6, (100, INLINE, SEGMENT)), store.fill("large", 6, (16 * MIB,))
+        for sig in (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM):
+            before = boot_counter(c.hosts[0])
+            reboot_full(c, sig)
+            assert boot_counter(c.hosts[0]) == before + 1
+            store.delete(small.pop())
+        store.check()
+        each(store.delete, large)
+        if holds == "index":
+            give_back(c.hosts[0].dir / "disk")
+        eventually("there is room", lambda: not subprocess.call(["sync", "-f", c.hosts[0].dir / "disk"])
+                   and takes(store, "new", LARGE))
+        assert not re.search("cannot write.*(state.json|serials|clock)", c.hosts[0].log_text())
+
+
+@pytest.mark.parametrize("spare", [True, False])
+def test_restored_drive_and_full_state(spare):
+    """A drive from before a start on a full disk is noticed, also in a state directory of 0.4.0, which has no spare"""
+    with small_disks("ext4", pool="2+1", holds="state", drives_per_host=3) as (c, store):
+        host = c.hosts[0]
+        store.put("key", 100)
+        c.stop()
+        shutil.copytree(host.drives[0], host.dir / "copy")
+        if not spare:
+            (host.dir / "state/state.json.spare").unlink()
+        reboot_full(c)
+        host.kill()
+        shutil.rmtree(host.drives[0])
+        (host.dir / "copy").rename(host.drives[0])
+        reboot_full(c)
+        logs(host, "lacks transactions that it has acknowledged")
+        store.check()
+        give_back(host.dir / "disk")
+        eventually("the state is saved", lambda: boot_counter(host) > 1)
+
+
+def test_new_drive_for_a_full_host():
+    """The host stores the new layout although its state and all its drives are on a full disk"""
+    with small_disks("ext4", pool="2+1", holds="state drives", drives_per_host=3) as (c, store):
+        host = c.hosts[0]
+        store.put("key", 100)
+        host.drives.append(host.dir / "d4")
+        host.drives[-1].mkdir()
+        c.write_config(host)
+        reboot_full(c)
+        apply(c)
+        eventually("the new drive is formatted", (host.dir / "d4/drive.id").exists)
+        reboot_full(c, signal.SIGKILL)
+        store.check()
+
+
+def test_start_with_a_full_log():
+    """Deletes leave room in the log for the next starts, while a trimmed index gets no block for a checkpoint"""
+    with small_disks("ext4", index_mib=40) as (c, store):
+        paths, disk = fill(store, INLINE), c.hosts[0].dir / "disk"
+        each(store.delete, paths[20:])
+        has_room(store, LARGE)
+        c.stop()
+        index = disk / "d1/index/data.mdb"
+        os.truncate(index, index.stat().st_size)  # Another program gets the blocks that it releases for a commit.
+        for sig in (signal.SIGTERM, signal.SIGKILL) * 2:
+            reboot_full(c, sig)
+            assert any(c.delete(B, os.urandom(8).hex()).status != 204 for _ in range(5000))
+            store.check()
+        give_back(disk)
+        has_room(store, LARGE + 1)
+
+
+def test_large_index_on_xfs():
+    """An index that is larger than the free space keeps its blocks for deletes"""
+    with small_disks("xfs", index_mib=128) as (c, store):
+        disk = c.hosts[0].dir / "disk"
+        give_back(disk)
+        store.fill("first", 600, (INLINE,))
+        leave_free(disk, RESERVE + ROOM)
+        paths = fill(store, INLINE)
+        c.stop()
+        index = (disk / "d1/index/data.mdb").stat()
+        assert index.st_size > shutil.disk_usage(disk).free
+        reboot_full(c)
+        assert (disk / "d1/index/data.mdb").stat().st_blocks * 512 - index.st_size >= 15 * MIB
+        each(store.delete, paths)
+        store.check()
+
+
+@pytest.mark.parametrize("kind", ["ext4", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("xfs", "btrfs"))])
+def test_blocks_for_deletes_run_out(kind):
+    """The drive then refuses delete markers, but stays in service and starts again"""
+    with small_disks(kind, index_mib=16) as (c, store):
+        configure(c, "versioning", VERSIONING)
+        store.fill("kept", 3, (100, INLINE, LARGE))
+        reboot_full(c)
+        delete_until_refused(c)
+        for sig in (signal.SIGKILL, signal.SIGTERM):
+            store.check()
+            reboot_full(c, sig)
+        give_back(c.hosts[0].dir / "disk")
+        has_room(store, LARGE)

@@ -1,5 +1,11 @@
 /* store_test.c: the real index beside a model, because it reuses cursors and snapshots. */
 #include <criterion/criterion.h>
+#include <dlfcn.h>
+#include <lmdb.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "tests/unit/storage/drive/drive_bed.h"
 
@@ -132,6 +138,97 @@ Test(store, a_trim_spares_the_pages_of_an_old_reader) {
     store_abort(early);
     store_abort(check_snapshot(store, &now));
   }
+  store->ops->close(store);
+  cr_assert_eq(store_lmdb_check(b.path, BED_MAP_BYTES), 0);
+  bed_end(&b);
+}
+
+/* These two take the place of LMDB's functions, to act as a later version of it. */
+static int fake_patch;
+static const char *fake_line;
+
+char *mdb_version(int *major, int *minor, int *patch) {
+  *major = 0;
+  *minor = 9;
+  *patch = fake_patch ? fake_patch : 24;
+  return NULL;
+}
+
+int mdb_reader_list(MDB_env *env, MDB_msg_func *func, void *ctx) {
+  int (*real)(MDB_env *, MDB_msg_func *, void *);
+  *(void **)&real = dlsym(RTLD_NEXT, "mdb_reader_list");
+  return fake_line ? func(fake_line, ctx) : real(env, func, ctx);
+}
+
+/* Returns whether a trim gives the blocks of free pages back. */
+static bool trims(int patch, const char *line) {
+  struct bed b;
+  struct store *store = NULL;
+  struct model now = {{0}};
+  struct stat before, after;
+  char path[sizeof b.path + 16];
+  fake_patch = patch;
+  fake_line = line;
+  bed_format(&b);
+  snprintf(path, sizeof path, "%s/index/data.mdb", b.path);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  struct store_txn *early = check_snapshot(store, &now); /* It makes the file grow. */
+  for (unsigned i = 0; i < 6; i++) commit_changes(store, &now, 9);
+  store_abort(early);
+  store->ops->close(store);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  cr_assert_eq(stat(path, &before), 0);
+  store->ops->trim(store, 1ull << 62);
+  cr_assert_eq(stat(path, &after), 0);
+  store->ops->close(store);
+  bed_end(&b);
+  return after.st_blocks < before.st_blocks;
+}
+
+Test(store, an_unknown_lmdb_is_not_trimmed) {
+  if (!trims(0, NULL)) cr_skip_test("this file system gives no pages back");
+  cr_assert(trims(31, "        12 7f00ab -\n"));
+  cr_assert(!trims(99, NULL));
+  cr_assert(!trims(0, "        12 7f00ab txn=3\n"));
+  cr_assert(!trims(0, "        12 7f00ab 3 900\n"));
+  cr_assert(!trims(0, "(no reader locks)\n"));
+}
+
+static bool fake_full;
+
+int fstatvfs(int fd, struct statvfs *buf) {
+  char path[32];
+  snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+  const int result = statvfs(path, buf);
+  if (fake_full) buf->f_bavail = 0;
+  return result;
+}
+
+/* A limit on the file's size cuts a write short, as a disk does that has just become full. */
+Test(store, a_commit_that_meets_a_full_disk_is_refused) {
+  static const uint8_t value[1 << 20];
+  struct bed b;
+  struct store *store = NULL;
+  struct store_txn *txn = NULL;
+  struct model now = {{0}};
+  struct rlimit limit;
+  bed_format(&b);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  cr_assert_eq(getrlimit(RLIMIT_FSIZE, &limit), 0);
+  for (unsigned full = 0; full < 2; full++) {
+    fake_full = full;
+    CHECK(store_begin(store, true, &txn) == 0);
+    CHECK(store_put(txn, STORE_SYS, SLICE_LIT("long"), slice_of(value, sizeof value)) == 0);
+    CHECK(setrlimit(RLIMIT_FSIZE, &(struct rlimit){sizeof value, limit.rlim_max}) == 0);
+    const int err = store_commit(txn);
+    CHECK(setrlimit(RLIMIT_FSIZE, &limit) == 0);
+    cr_assert_eq(err, full ? ERR_NO_SPACE : -EIO);
+  }
+  fake_full = false;
+  commit_changes(store, &now, 9);
+  txn = check_snapshot(store, &now);
+  cr_assert_eq(store_get(txn, STORE_SYS, SLICE_LIT("long"), &(struct slice){0}), ERR_NOT_FOUND);
+  store_abort(txn);
   store->ops->close(store);
   cr_assert_eq(store_lmdb_check(b.path, BED_MAP_BYTES), 0);
   bed_end(&b);
