@@ -236,6 +236,17 @@ def check_disputed_hold(work):
         assert s3(PORT, "GET", paths[1])[1] == b"newer"
 
 
+@contextlib.contextmanager
+def unmounted(drive):
+    for lock in drive.glob(".kofn/kofn_state/lock"):
+        os.utime(lock, (1, 1))  # The next start could come within the same second.
+    aside = drive.rename(drive.with_name("unmounted"))
+    drive.mkdir()
+    yield
+    shutil.rmtree(drive)
+    aside.rename(drive)
+
+
 def check_unmounted_drive(work):
     """The release has its ledgers only on the first drive."""
     host, (wrong, left, deleted) = Swapped(work, FOUR), map(key, ("box/wrong", "box/left", "box/deleted"))
@@ -250,13 +261,8 @@ def check_unmounted_drive(work):
         s3(PORT, "DELETE", deleted)
         s3(PORT, "DELETE", "/box", {"tagging": ""})
     host.binary = release.TODAY
-    os.utime(work / "data1/.kofn/kofn_state/lock", (1, 1))  # The next start could come within the same second.
-    (work / "data1").rename(work / "unmounted")
-    (work / "data1").mkdir()
-    with host.serving():
+    with unmounted(work / "data1"), host.serving():
         assert contents() == {wrong.removeprefix("/box/"): noise(5000)}
-    shutil.rmtree(work / "data1")
-    (work / "unmounted").rename(work / "data1")
     for again in ("off", "on"):
         with host.serving(KOFN_MOVE_AGAIN=again):
             assert contents() == {path.removeprefix("/box/"): noise(5000) for path in (wrong, left)}
@@ -264,6 +270,46 @@ def check_unmounted_drive(work):
             assert len({copy.parent for copy in work.glob("data?/.kofn/move/*")}) == 4
             assert "frees that space" in " ".join(host.run("status", ends=None).split())
     assert "everything is migrated and verified" in host.log_text()
+
+
+def check_outdated_state(work, is_outdated=True):
+    """The release migrates twice. If the first drive misses the second migration, that state is on the second drive."""
+    host, left = Swapped(work, FOUR), key("box/left")
+    with host.minio():
+        put("/box")
+        put("/other")
+        misnumbered(left, noise(5000))
+    host.binary = release.BINARY
+    with host.serving(**accepting(host.refusal())):
+        pass
+    with host.minio():
+        put("/other/deleted", b"1")
+        s3(PORT, "PUT", "/other", {"tagging": ""}, TAGS)
+    if is_outdated:
+        with unmounted(work / "data1"), host.serving(**accepting(host.refusal())):
+            s3(PORT, "DELETE", "/other/deleted")
+            s3(PORT, "DELETE", "/other", {"tagging": ""})
+    host.binary = release.TODAY
+    with unmounted(work / "data2"):
+        assert_adds_nothing(host)
+    if is_outdated:
+        assert_adds_nothing(host)
+    else:
+        with host.serving():
+            assert s3(PORT, "GET", left)[1] == noise(5000)
+
+
+def check_doubted_state(work):
+    """A state that only might have been outdated counts again when all drives are back."""
+    check_outdated_state(work, is_outdated=False)
+
+
+def assert_adds_nothing(host):
+    said = host.refusal()
+    with host.serving(**accepting(said)):
+        assert request(PORT, ROOT, "GET", "/other?tagging")[0] == 404
+        assert contents() == contents("other") == {}
+    assert "the record of what was migrated is lost" in said
 
 
 def check_command(work):
@@ -315,7 +361,7 @@ def check_offline_host(work):
 def main():
     if sys.argv[1:] == ["inside"]:
         for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables,
-                      check_disputed_hold, check_unmounted_drive):
+                      check_disputed_hold, check_unmounted_drive, check_outdated_state, check_doubted_state):
             with scratch() as work:
                 check(work)
         return 0

@@ -48,22 +48,19 @@ static bool record_store(struct attempt *a) {
   return err == 0;
 }
 
-static bool original_state_find(const struct attempt *a, struct path *ret_dir) {
+static enum move_original original_state_find(const struct attempt *a, struct path *ret_dir) {
   const struct move *m = a->move;
-  return any_volume_is(m->volumes, MINIO_FILES_PRESENT) &&
-         move_state_find_original(m->volumes, &a->record, m->config->server.state_dir, ret_dir);
+  if (!any_volume_is(m->volumes, MINIO_FILES_PRESENT)) return ORIGINAL_NONE;
+  return move_state_find_original(m->volumes, &a->record, m->config->server.state_dir, ret_dir);
 }
 
 /* Nothing was added while the state was missing, so it is still right. The repair is due again, and
  * so is the migration if MinIO's files have changed. A failing disk counts as still offline. */
-static void original_state_adopt(struct attempt *a) {
+static void original_state_adopt(struct attempt *a, const char *dir) {
   struct move_record *r = &a->record;
-  struct path dir;
-  if (!original_state_find(a, &dir)) return;
-  const int err = move_state_adopt(dir.text, a->move->config->server.state_dir);
+  const int err = move_state_adopt(dir, a->move->config->server.state_dir);
   if (err < 0)
-    log_error("move", "cannot copy the record of the migration from %s: %s", dir.text,
-              err_words(err));
+    log_error("move", "cannot copy the record of the migration from %s: %s", dir, err_words(err));
   if (err < 0 || !r->state_is_lost) return;
   r->state_is_lost = false;
   r->needs_recheck = a->move->volumes->count > 1;
@@ -71,21 +68,26 @@ static void original_state_adopt(struct attempt *a) {
 }
 
 /* Only the state of release 0.4.0 can return. After any other loss, an empty set of files keeps an
- * outdated or partial state from being adopted. That is stored before a repair creates ledgers. */
-static void state_mark_lost(struct attempt *a) {
+ * outdated or partial state from being adopted. */
+static void state_mark_lost(struct attempt *a, enum move_original original) {
   struct move_record *r = &a->record;
-  const bool has_part = move_state_exists(a->move->config->server.state_dir);
-  const bool may_return = r->serial && !r->state && !has_part;
+  const bool has_part =
+      original == ORIGINAL_SPLIT || move_state_exists(a->move->config->server.state_dir);
+  const bool may_return = original == ORIGINAL_DOUBTED || (r->serial && !r->state && !has_part);
   json_decref(r->state);
   r->state = r->served && !may_return ? json_object() : NULL;
   r->state_is_lost = r->served;
   r->concluded &= r->served;
   if (r->served && has_part) record_store(a);
+  if (original == ORIGINAL_SPLIT)
+    log_warn("move",
+             "release 0.4.0 has left records of separate migrations on several drives. None of "
+             "them is complete, so kofn adds no objects that were left out");
   if (may_return)
     log_warn(
         "move",
-        "release 0.4.0 kept its record of the migration on one drive, and kofn cannot find it. "
-        "Objects that were left out are added at the first start with that drive");
+        "release 0.4.0 kept the record of its last migration on one drive, which may be missing. "
+        "Without that record, kofn adds no objects that were left out. Restart with all drives");
 }
 
 /* Makes the state directory ready for the import, or finds that the import's state is lost. */
@@ -93,12 +95,18 @@ static bool state_load(struct attempt *a) {
   struct move_record *r = &a->record;
   const char *state_dir = a->move->config->server.state_dir;
   if (!has_been_formatted(a->move->config)) move_state_discard(state_dir);
-  original_state_adopt(a);
+  struct path dir;
+  const enum move_original original = original_state_find(a, &dir);
+  const bool adopts = original == ORIGINAL_FOUND && !move_state_exists(state_dir);
+  if (original == ORIGINAL_FOUND) original_state_adopt(a, dir.text);
+  r->state_is_lost |= original == ORIGINAL_DOUBTED || original == ORIGINAL_SPLIT;
   const int err = r->served || r->state ? move_state_restore(a->move->volumes, r, state_dir) : 0;
   if (err == -ENOENT) {
-    state_mark_lost(a);
+    state_mark_lost(a, original);
   } else if (err < 0) {
     log_error("move", "cannot read the record of the migration: %s", err_words(err));
+  } else if (adopts) {
+    attempt_state_store(a); /* Otherwise the next start would take the copy for a second state. */
   }
   return err == 0 || err == -ENOENT;
 }
@@ -334,7 +342,8 @@ int move_run(struct move *m) {
   a.began_ns = file_clock_ns();
   record_load(&a);
   struct path unused;
-  const bool state_is_back = a.record.state_is_lost && original_state_find(&a, &unused);
+  const bool state_is_back =
+      a.record.state_is_lost && original_state_find(&a, &unused) == ORIGINAL_FOUND;
   const bool settled = !state_is_back && is_settled(&a);
   if (settled) state_spread(&a);
   if (move_variable_is_on(MOVE_AGAIN) && any_volume_is(m->volumes, MINIO_FILES_RETIRED))

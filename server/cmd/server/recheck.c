@@ -29,6 +29,8 @@ static void on_progress(struct import_watch *watch, const char *words) {
 
 static void on_ledger_open(struct import_watch *watch, const char *bucket, struct ledger *l) {
   const struct attempt *a = container_of(watch, struct recheck, watch)->attempt;
+  *l = (struct ledger){.fd = -1, .err = -ENOENT};
+  if (a->record.state_is_lost) return; /* A ledger that is still there may be outdated. */
   move_ledger_open(a->move->config->server.state_dir, bucket, l);
 }
 

@@ -98,7 +98,8 @@ static int removal_check(struct removal *r) {
         "kofn could not migrate MinIO's files to the end. A `kofn server` without KOFN_MOVE_LATER "
         "says why, and tries again");
   struct path original;
-  if (r->record.state_is_lost && move_state_find_original(&r->volumes, &r->record, NULL, &original))
+  if (r->record.state_is_lost &&
+      move_state_find_original(&r->volumes, &r->record, NULL, &original) == ORIGINAL_FOUND)
     return refuse(
         "the record of the migration is back in %s. First restart `kofn server`, which "
         "adds what release 0.4.0 has left out",

@@ -6,6 +6,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
+#include "server/start/minio_files.h"
 
 #define WORK "kofn" /* the import's folder in a state directory */
 #define COPIES VOLUME_BESIDE_MINIO "/move"
@@ -148,19 +149,48 @@ static bool work_is_whole(const char *state_dir, const struct move_record *r) {
 
 /* ---- the files of release 0.4.0 ---- */
 
-bool move_state_find_original(const struct dirs *volumes, const struct move_record *r,
-                              const char *state_dir, struct path *ret_dir) {
-  unsigned found = 0;
-  if (!r->served || r->serial == 0 || r->state || r->is_retired) return false;
-  if (state_dir && move_state_exists(state_dir)) {
-    *ret_dir = path_in(state_dir, ".");
-    return true;
+/* Returns when the base or a ledger was last written. */
+static json_int_t state_written_ns(const char *state_dir) {
+  const struct path work = path_in(state_dir, WORK);
+  json_auto_t *names = names_in(work.text, NAME_START);
+  json_int_t newest_ns = 0;
+  struct stat st;
+  const char *name;
+  json_t *unused;
+  json_object_foreach(names, name, unused) {
+    if (!ends_with(name, ".repair") && stat(path_in(work.text, name).text, &st) == 0)
+      newest_ns = MAX(newest_ns, time_ns_of(st.st_mtim));
   }
+  return newest_ns;
+}
+
+/* After a roll-back, a later migration may have left its state on a volume that is missing now. */
+static bool may_be_outdated(const struct dirs *volumes, json_int_t written_ns) {
+  bool lacks_volume = false, minio_has_run = false;
+  for (unsigned i = 0; i < volumes->count; i++) {
+    if (minio_files_state(volumes->paths[i]) == MINIO_FILES_PRESENT)
+      minio_has_run |= minio_has_run_since(volumes->paths[i], written_ns);
+    else
+      lacks_volume = true;
+  }
+  return lacks_volume && minio_has_run;
+}
+
+enum move_original move_state_find_original(const struct dirs *volumes, const struct move_record *r,
+                                            const char *state_dir, struct path *ret_dir) {
+  unsigned found = 0;
+  if (!r->served || r->serial == 0 || r->state || r->is_retired) return ORIGINAL_NONE;
   for (unsigned i = 0; i < volumes->count; i++) {
     const struct path dir = path_in(volumes->paths[i], VOLUME_BESIDE_MINIO "/" VOLUME_STATE);
     if (move_state_exists(dir.text) && found++ == 0) *ret_dir = dir;
   }
-  return found == 1;
+  if (found > 1) return ORIGINAL_SPLIT;
+  if (state_dir && move_state_exists(state_dir))
+    *ret_dir = path_in(state_dir, ".");
+  else if (found == 0)
+    return ORIGINAL_NONE;
+  return may_be_outdated(volumes, state_written_ns(ret_dir->text)) ? ORIGINAL_DOUBTED
+                                                                   : ORIGINAL_FOUND;
 }
 
 /* The base goes last, so an interrupted copy does not count as a state. */

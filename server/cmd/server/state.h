@@ -11,6 +11,13 @@
 #include "server/minio/drives/key.h"
 #include "server/start/move_record.h"
 
+enum move_original {
+  ORIGINAL_NONE,
+  ORIGINAL_FOUND,
+  ORIGINAL_DOUBTED, /* A volume that is missing may have the state of a later migration. */
+  ORIGINAL_SPLIT,   /* Several volumes have a state, and each may lack what clients have deleted. */
+};
+
 bool move_state_exists(const char *state_dir);
 /* The ledger goes by the bucket's name, so it outlasts a bucket that clients delete and create
  * again. l->err is -ENOENT unless the state exists. */
@@ -23,10 +30,10 @@ struct copy_candidate move_candidate(const struct minio_key *key, const struct m
 _must_check_ int move_state_restore(const struct dirs *volumes, const struct move_record *r,
                                     const char *state_dir);
 /* Release 0.4.0 kept the files only in its state directory, and a host begins another of those
- * while that volume is offline. Returns true if the record has no copies yet, and the files are in
- * `state_dir`, which may be NULL, or on exactly one volume. */
-bool move_state_find_original(const struct dirs *volumes, const struct move_record *r,
-                              const char *state_dir, struct path *ret_dir);
+ * while that volume is offline. If the record has no copies yet, this looks for the files on every
+ * volume and in `state_dir`, which may be NULL. */
+enum move_original move_state_find_original(const struct dirs *volumes, const struct move_record *r,
+                                            const char *state_dir, struct path *ret_dir);
 /* Copies the files from another state directory, unless `state_dir` has its own. */
 _must_check_ int move_state_adopt(const char *from_dir, const char *state_dir);
 /* Copies the files to every volume, and then stores the record. One volume must succeed. */
