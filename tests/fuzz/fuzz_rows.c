@@ -94,9 +94,11 @@ static void rows(struct slice in, bool repair) {
   uint8_t *bytes = fuzz_copy(in), *again;
   size_t len;
   if (repair) fix_rows(bytes, in.len, key);
-  int err = peer_rows_decode(slice_of(bytes, in.len), &bucket, key, &decoded);
+  struct peer_row *room = NULL;
+  int err = peer_rows_decode_long(slice_of(bytes, in.len), &bucket, key, &decoded, &room);
   if (err == 0) {
-    FUZZ_CHECK(decoded.count <= PEER_ROWS_MAX && decoded.inline_unit_count <= PEER_UNITS_MAX);
+    FUZZ_CHECK((room || decoded.count <= PEER_ROWS_MAX) &&
+               decoded.inline_unit_count <= PEER_UNITS_MAX);
     FUZZ_CHECK(decoded.inline_chunk.len <= PEER_INLINE_BYTES_MAX);
     for (unsigned i = 1; i < decoded.count; i++)
       FUZZ_CHECK(version_cmp(&decoded.rows[i - 1].row.ver, &decoded.rows[i].row.ver) > 0);
@@ -106,6 +108,7 @@ static void rows(struct slice in, bool repair) {
   } else {
     FUZZ_CHECK(err == ERR_PROTOCOL || err == ERR_CORRUPT);
   }
+  free(room);
   free(bytes);
 }
 

@@ -187,6 +187,11 @@ void s3_amend_begin(struct s3_op *op) {
 
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
   struct s3_amend *a = op->state;
+  if (a->rounds == 0 && latch_was_contended(op->latch)) { /* The row is about to change. */
+    a->rounds++;
+    amend_again(op);
+    return;
+  }
   a->value = value;
   a->version = s3_version_of_row(row);
   a->foreign = row_attr_find(row, ATTR_FOREIGN).data;
@@ -199,9 +204,6 @@ void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
     amend_register(op);
   else if (a->older || op->settings->text[S3_SECTION_REGISTERS].data)
     bucket_settings_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);
-  else if (latch_was_contended(op->latch) && a->rounds == 0) { /* The row is about to change. */
-    a->rounds++;
-    amend_again(op);
-  } else
+  else
     amend_row(op, row);
 }

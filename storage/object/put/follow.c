@@ -3,14 +3,16 @@
  *
  *   the former drive refuses an ACCEPT, and keeps the chunk -> copy it -> the slot changes drives
  *
- * This happens before any drive has the row, so the copy may take any time. If it fails, the PUT
- * goes on without that slot's vote. */
+ * This happens before any drive has the row, so the copy may take any time. If it fails, or
+ * one of the two drives falls silent, the PUT goes on without that slot's vote. */
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "storage/object/put/put.h"
 #include "storage/object/quorum/rebuild.h"
+
+#define FOLLOW_WATCH_MS 100
 
 struct put_copy {
   struct object_put *put;
@@ -26,12 +28,16 @@ static void put_change_drive(struct object_put *put, unsigned slot, struct peer 
   place->peers[slot] = to;
   place->moving = placement_moving(put->o->placement, place->pool, place->partition);
   object_layer_epochs(put->o, place, place->epochs);
+  latch_free(TAKE(put->latch));
+  put_latch_begin(put);
 }
 
 static void copy_done(void *arg, int err, uint32_t ready) {
   struct put_copy *c = arg;
   struct object_put *put = c->put;
-  if (err == 0 && put->state == PUT_FOLLOW) {
+  const bool wanted = put->follow.copy == c;
+  if (wanted) put->follow.copy = NULL;
+  if (err == 0 && wanted) {
     (void)put_stage_drop(put, ready);
     put_change_drive(put, c->slot, c->to);
     put->stage.held |= ready;
@@ -40,7 +46,7 @@ static void copy_done(void *arg, int err, uint32_t ready) {
   }
   rebuild_close(c->rebuild);
   accept_close(&c->accept);
-  free(TAKE(put->follow.copy));
+  free(c);
   put_unref_advance(put);
 }
 
@@ -55,7 +61,7 @@ static void copy_refused(void *arg) {
                                     .avoid = ~bit,
                                     .cb = copy_done,
                                     .arg = c};
-  const bool goes_on = c->put->state == PUT_FOLLOW && c->accept.refused;
+  const bool goes_on = c->put->follow.copy == c && c->accept.refused;
   const int err = goes_on ? rebuild_start(c->put->o, &args, &c->rebuild) : ERR_CANCELLED;
   /* The rebuild reads from the place as it was at its start, and stages at the present one. */
   c->place.peers[c->slot] = c->to;
@@ -85,6 +91,10 @@ static void copy_start(struct object_put *put, unsigned slot, struct peer *to) {
 bool put_follow_step(struct object_put *put) {
   const struct key_place *place = &put->place;
   if (place->pool == MAP_POOL_SYSTEM || put->args.import || MUTANT(PUT_STAYS_BEHIND)) return true;
+  const struct put_copy *c = put->follow.copy;
+  const uint64_t now = env_now_ms(put->env);
+  if (c && (peer_pause_is_over(c->to, now) || peer_pause_is_over(place->peers[c->slot], now)))
+    put_follow_stop(put);
   const uint16_t *drives = placement_slots(put->o->placement, place->pool, place->partition);
   slots_foreach(i, put->live & ~put->stage.pending & ~put->follow.tried) {
     struct peer *to = put->o->peers[drives[i]];
@@ -95,9 +105,11 @@ bool put_follow_step(struct object_put *put) {
     else if (key_place_awake(place) >> i & 1)
       copy_start(put, i, to);
   }
+  if (put->follow.copy) env_timer_start(put->env, &put->timer, FOLLOW_WATCH_MS);
   return !put->follow.copy;
 }
 
 void put_follow_stop(struct object_put *put) {
-  if (put->follow.copy && put->follow.copy->rebuild) rebuild_cancel(put->follow.copy->rebuild);
+  const struct put_copy *c = TAKE(put->follow.copy);
+  if (c && c->rebuild) rebuild_cancel(c->rebuild);
 }

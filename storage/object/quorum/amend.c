@@ -44,8 +44,7 @@ static struct slice amend_key(const struct object_amend *a) {
 static void amend_end(struct object_amend *a, int err) {
   object_amend_cb cb = a->cb;
   void *arg = a->arg;
-  if (a->maybe && err < 0 && err != ERR_PRECONDITION && err != ERR_OVERTAKEN)
-    err = ERR_UNKNOWN_OUTCOME;
+  if (a->maybe && err < 0 && err != ERR_PRECONDITION) err = ERR_UNKNOWN_OUTCOME;
   if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(a->o->stats.unavailable, 1);
   promise_close(&a->promise);
   a->o->running--;

@@ -172,7 +172,15 @@ static bool key_read_waits(struct key_read *read, const struct classification *c
 
 /* Rolls an undetermined row forward, which breaks no write in flight. */
 static void key_read_forward(struct key_read *read, const struct classification *c) {
-  if (gather_awaits_chunks(read->gather, c)) return;
+  /* A local drive that hangs never times out. */
+  const uint64_t now = env_now_ms(read->o->env), until = read->round_ms + read->o->peer_timeout_ms;
+  if (gather_awaits_chunks(read->gather, c)) {
+    if (now < until)
+      env_timer_start(read->o->env, &read->wait, until - now);
+    else
+      key_read_finish(read, ERR_UNAVAILABLE, NULL);
+    return;
+  }
   reread_note(&read->reread, read->o, &read->place, c);
   if (read->tries >= KEY_READ_ROUNDS ||
       settle_start_forward(read->o, &read->place, key_read_key(read), c, key_read_forwarded, read) <

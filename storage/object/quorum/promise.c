@@ -123,6 +123,11 @@ static void promise_step(void *arg, struct gather *g) {
     env_timer_start(p->o->env, &p->timer, patience - waited);
     return;
   }
+  if (p->base.unsaid && p->tries < OBJECT_RESOLVE_TRIES) { /* A probe for a mark has failed. */
+    gather_close(TAKE(p->gather));
+    promise_backoff(p, p->tries);
+    return;
+  }
   promise_end(p, p->base.verdict == VERDICT_TOO_FEW ? ERR_UNAVAILABLE : 0);
 }
 
