@@ -315,17 +315,18 @@ def test_new_drive_for_a_full_host():
 
 def test_start_with_a_full_log():
     """Deletes leave room in the log for the next starts, while a trimmed index gets no block for a checkpoint"""
-    with small_disks("ext4", index_mib=40) as (c, store):
+    with small_disks("ext4", mkfs=["-m15"]) as (c, store):
         paths, disk = fill(store, INLINE), c.hosts[0].dir / "disk"
         each(store.delete, paths[20:])
         has_room(store, LARGE)
         c.stop()
         index = disk / "d1/index/data.mdb"
         os.truncate(index, index.stat().st_size)  # Another program gets the blocks that it releases for a commit.
-        for sig in (signal.SIGTERM, signal.SIGKILL) * 2:
+        for sig in (signal.SIGTERM, signal.SIGKILL) * 3:
             reboot_full(c, sig)
-            assert any(c.delete(B, os.urandom(8).hex()).status != 204 for _ in range(5000))
+            assert any(c.delete(B, "one key").status != 204 for _ in range(5000))
             store.check()
+        logs(c.hosts[0], "a checkpoint of an index has failed")
         give_back(disk)
         has_room(store, LARGE + 1)
 
