@@ -182,20 +182,29 @@ static int worker_open(struct worker *w) {
 
 /* ---- the worker's own fiber ---- */
 
+static bool all_workers_listen(struct host *h) {
+  pthread_mutex_lock(&h->look);
+  const bool serving = h->serving;
+  pthread_mutex_unlock(&h->look);
+  return serving;
+}
+
 static bool worker_is_ready(struct worker *w) {
   bool met = w->index == 0 || __atomic_load_n(&w->host->scouted, __ATOMIC_ACQUIRE);
   worker_follow(w);
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h] && peer_host_pending(w->peer_hosts[h])) met = false;
   if (met && w->index == 0) __atomic_store_n(&w->host->scouted, true, __ATOMIC_RELEASE);
-  return met && (w->host->config->bucket_count == 0 ||
-                 __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE));
+  return met && all_workers_listen(w->host) &&
+         (w->host->config->bucket_count == 0 ||
+          __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE));
 }
 
 /* A client that came before the first connections to the other hosts would get 503, and one
- * that came before the buckets of the configuration would get 404. */
+ * that came before the buckets of the configuration would get 404. A loop that began before the
+ * others listen would keep the whole backlog. */
 static _waits_ void worker_hold_clients(struct worker *w) {
-  if (!w->chunk_server && w->host->config->bucket_count == 0) return;
+  if (!w->chunk_server && w->host->config->bucket_count == 0 && w->host->worker_count == 1) return;
   const uint64_t wait_ms = w->chunk_server ? WORKER_MEET_MS : WORKER_BUCKETS_MS;
   uv_update_time(&w->loop);
   http_server_pause(w->s3_server, wait_ms);

@@ -13,12 +13,14 @@
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 
+enum listener_state { STATE_OUT, STATE_HELD, STATE_ACCEPTING };
+
 /* The listeners of one socket. */
 struct listener_group {
   struct list link;
   int fd;
   unsigned members;
-  struct list active; /* The members that are not paused. The first ones poll. */
+  struct list active; /* The first ones poll, and the held ones are last. */
   unsigned active_count;
   unsigned round_left; /* A round gives each active member one connection. */
   uint32_t round_start;
@@ -65,17 +67,17 @@ static struct listener *group_active_at(const struct listener_group *g, unsigned
 }
 
 /* Wakes the listeners that must poll after the change. */
-static void set_active(struct listener *l, bool active) {
+static void set_state(struct listener *l, enum listener_state state) {
   struct listener_group *g = l->group;
   pthread_mutex_lock(&lock);
-  if (active && !l->active) {
-    list_push_back(&g->active, &l->link);
-    g->active_count++;
-  } else if (!active && l->active) {
-    list_remove(&l->link);
-    g->active_count--;
-  }
-  l->active = active;
+  if (l->active) list_remove(&l->link);
+  g->active_count -= l->active;
+  l->active = state != STATE_OUT;
+  l->held = state == STATE_HELD;
+  g->active_count += l->active;
+  struct list *next = g->active.next;
+  while (next != &g->active && !container_of(next, struct listener, link)->held) next = next->next;
+  if (l->active) list_push_back(next, &l->link); /* before the first held one */
   g->round_left = 0;
   for (unsigned i = 0; i < g->active_count && i < LISTENER_POLLERS; i++)
     uv_async_send(&group_active_at(g, i)->wake);
@@ -146,6 +148,13 @@ static int accept_one(struct listener *l, bool from_backlog) {
   return err;
 }
 
+static void pause_as(struct listener *l, enum listener_state state, uint64_t ms) {
+  if (!l->open) return;
+  set_state(l, state);
+  uv_poll_stop(&l->poll);
+  env_timer_start(l->env, &l->pause, ms);
+}
+
 /* The socket stays readable during a shortage, so polling it would spin. */
 static void pause_accepting(struct listener *l, int err) {
   if (err == -EMFILE || err == -ENFILE)
@@ -153,7 +162,7 @@ static void pause_accepting(struct listener *l, int err) {
   else
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server", "cannot %s: %s", l->action,
                 err_words(err));
-  listener_pause(l, LISTENER_PAUSE_MS);
+  pause_as(l, STATE_OUT, LISTENER_PAUSE_MS);
 }
 
 static void accept_some(struct listener *l, int err, bool from_backlog) {
@@ -169,13 +178,14 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
 
 static void on_wake(uv_async_t *wake) {
   struct listener *l = container_of(wake, struct listener, wake);
+  if (l->held) return;
   const bool starts = !uv_is_active((uv_handle_t *)&l->poll) && is_poller(l);
   accept_some(l, starts ? uv_poll_start(&l->poll, UV_READABLE, on_readable) : 0, false);
 }
 
 static void on_pause_over(struct env_timer *timer) {
   struct listener *l = container_of(timer, struct listener, pause);
-  set_active(l, true);
+  set_state(l, STATE_ACCEPTING);
   on_wake(&l->wake); /* A connection that was accepted already causes no event. */
 }
 
@@ -215,22 +225,25 @@ int listener_start(struct listener *l, struct env_uv *env, const char *address) 
   l->fd = fd;
   l->offered_fd = -1;
   snprintf(l->action, sizeof l->action, "accept a connection on %s", address);
+  l->inbox = xcalloc(LISTENER_INBOX_MAX, sizeof *l->inbox);
   group_join(l);
-  set_active(l, true);
+  set_state(l, STATE_ACCEPTING);
   return 0;
 }
 
 void listener_pause(struct listener *l, uint64_t ms) {
-  if (!l->open) return;
-  set_active(l, false);
-  uv_poll_stop(&l->poll);
-  env_timer_start(l->env, &l->pause, ms);
+  pause_as(l, STATE_HELD, ms);
+}
+
+static void accept_all(struct listener *l, bool from_backlog) {
+  for (unsigned i = 0; i < LISTEN_BACKLOG + LISTENER_INBOX_MAX && l->open; i++)
+    if (accept_one(l, from_backlog) < 0) break;
 }
 
 void listener_flush(struct listener *l) {
-  if (l->open) set_active(l, false);
-  for (unsigned i = 0; i < LISTEN_BACKLOG + LISTENER_INBOX_MAX && l->open; i++)
-    if (accept_one(l, true) < 0) break;
+  accept_all(l, true);
+  if (l->open) set_state(l, STATE_OUT);
+  accept_all(l, false); /* what other loops have passed on meanwhile */
 }
 
 static void on_closed(uv_handle_t *handle) {
@@ -241,7 +254,7 @@ static void on_closed(uv_handle_t *handle) {
 void listener_close(struct listener *l) {
   if (!l->open) return;
   l->open = false;
-  set_active(l, false);
+  set_state(l, STATE_OUT);
   group_leave(l);
   env_timer_stop(l->env, &l->pause);
   uv_close((uv_handle_t *)&l->poll, on_closed);
@@ -249,6 +262,7 @@ void listener_close(struct listener *l) {
   listen_close(l->fd);
   l->fd = -1;
   for (int fd; (fd = take_waiting(l)) >= 0;) close(fd);
+  free(TAKE(l->inbox));
 }
 
 int listener_port(const struct listener *l) {

@@ -1,7 +1,7 @@
 /* listener.h: accepts TCP connections on one loop, also across a shortage of descriptors or memory.
  *
  * The listeners of one address share a socket (listen.h). At most LISTENER_POLLERS of them poll it,
- * and they distribute the connections evenly over all that are not paused:
+ * and they distribute the connections evenly over all that have no shortage:
  *
  *   backlog -> accept on a polling loop -> inbox of the next listener -> `accepted` on its loop
  *
@@ -17,8 +17,8 @@
 
 #define LISTENER_PAUSE_MS 100
 #define LISTENER_ACCEPTS_PER_TURN 32 /* then the loop serves its other sockets */
-#define LISTENER_POLLERS 2 /* A connection wakes each of them. A single one might be busy. */
-#define LISTENER_INBOX_MAX 128
+#define LISTENER_POLLERS 2      /* A connection wakes each of them. A single one might be busy. */
+#define LISTENER_INBOX_MAX 2048 /* half of the backlog that Linux allows by default */
 #define LISTENER_ACTION_BYTES 320
 
 /* The owner embeds this struct and sets the two callbacks. */
@@ -36,7 +36,7 @@ struct listener {
   unsigned handles_open;
   struct env_timer pause;
   bool open;
-  bool active; /* open and not paused */
+  bool active; /* open and without a shortage */
   int fd;
   int offered_fd;                     /* accepted but not yet taken by the owner, or -1 */
   char action[LISTENER_ACTION_BYTES]; /* for the log */
@@ -44,16 +44,17 @@ struct listener {
   /* Other loops use these too, under the lock in listener.c. */
   struct listener_group *group;
   struct list link; /* in the group, while the listener is active */
+  bool held;        /* by listener_pause: its inbox fills, but it accepts nothing */
   unsigned inbox_first, inbox_count;
-  int inbox[LISTENER_INBOX_MAX];
+  int *inbox;
 };
 
 /* Listens on "hostname:port", once for each loop. After an error there is nothing to close. */
 _must_check_ int listener_start(struct listener *l, struct env_uv *env, const char *address);
-/* Leaves new connections to other loops, or in the kernel's backlog, for so long. This replaces
- * an earlier pause. */
+/* Takes no connection for so long, but keeps its share of those that other loops accept. This
+ * replaces an earlier pause. */
 void listener_pause(struct listener *l, uint64_t ms);
-/* Accepts what waits in the backlog, which a close would reset. Only the close may follow. */
+/* Distributes what waits in the backlog, which a close would reset. Only the close may follow. */
 void listener_flush(struct listener *l);
 /* Stops accepting at once. Further calls do nothing. */
 void listener_close(struct listener *l);

@@ -138,7 +138,6 @@ static void servers_start(struct placeholder *p) {
   const struct transport_ops *optional = tls ? &tls->optional.ops : &transport_tcp;
   const struct http_limits limits = {s->server.header_timeout_ms, s->server.idle_timeout_ms,
                                      s->server.body_timeout_ms, CONNECTIONS_MAX,
-
                                      .trusted_proxies = &s->server.trusted_proxies};
   const struct {
     const struct transport_ops *transport;

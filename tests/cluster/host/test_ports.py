@@ -93,6 +93,29 @@ def test_connections_spread_over_the_loops(work):
                    lambda: sum(len(files - before) >= 20 for files in watched_files(host).values()) == 4)
 
 
+@pytest.mark.parametrize("moment", ["start", "stop"])
+def test_backlog_spreads_over_the_loops(work, moment):
+    """Each loop has a quarter of the limit, so one that kept the backlog would refuse most of it."""
+    with (Cluster(work, hosts=2, pool="1+1", server="workers: 4\nconnections_max: 240") as c,
+          contextlib.ExitStack() as stack):
+        host, silent = c.start().hosts
+        eventually("the first start", lambda: "serving S3" in host.log_text())
+        host.kill()
+        silent.kill(signal.SIGSTOP)  # The host holds its clients while it waits for this one.
+        host.start()
+        eventually("all loops listen", lambda: host.log_text().count("serving S3") == 2)
+        with c.paused():
+            clients = [stack.enter_context(socket.create_connection((host.address, host.s3_port), 60))
+                       for _ in range(200)]
+            for client in clients:
+                client.sendall(b"GET /minio/health/live HTTP/1.1\r\nHost: kofn\r\n\r\n")
+            if moment == "stop":
+                host.process.terminate()
+        assert {client.recv(12) for client in clients} == {b"HTTP/1.1 200"}
+        if moment == "stop":
+            assert host.process.wait(60) == 0
+
+
 def test_a_wildcard_and_an_exact_address_on_one_port(work):
     with Cluster(work, **ALONE) as c:
         host = c.hosts[0]
