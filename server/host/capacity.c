@@ -25,7 +25,7 @@
 #define CONNECTION_MEMORY_BYTES (512u << 10) /* several times its longest head and its TLS */
 
 /* The descriptors that are always open, and the further ones that a light load takes. */
-#define DRIVE_FDS (STORE_CHUNK_DIRS + 7)
+#define DRIVE_FDS (STORE_CHUNK_DIRS + 8)
 #define DRIVE_FDS_MORE 1
 #define LOOP_FDS 5
 #define LOOP_FDS_MORE 3

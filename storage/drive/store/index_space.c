@@ -167,11 +167,15 @@ int index_space_before_commit(struct index_space *s, uint64_t write_bytes) {
 }
 
 /* LMDB reports a short write as EIO, and errno is then 0. It writes the meta page last, and begins
- * no transaction after a failure there. Any earlier failure has changed only free pages. */
-bool index_blocks_were_taken(const struct index_blocks *b, int rc, int commit_errno) {
+ * no transaction after a failure there. Any earlier failure has changed only free pages.
+ * Its ENOSPC may come from a write or from the sync. Linux reports a failed writeback once to each
+ * open file, so the witness still gets the error that LMDB's sync has consumed. */
+bool index_blocks_were_taken(const struct index_blocks *b, int witness_fd, int rc,
+                             int commit_errno) {
   MDB_txn *probe;
   if (rc != ENOSPC && (rc != EIO || commit_errno != 0)) return false;
   if (disk_free_bytes(b->fd) >= b->ahead_bytes / 4) return false;
+  if (fdatasync(witness_fd) != 0) return false;
   if (mdb_txn_begin(b->env, NULL, 0, &probe) != 0) return false;
   mdb_txn_abort(probe);
   return true;

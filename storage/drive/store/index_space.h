@@ -37,8 +37,10 @@ struct index_blocks {
 /* These calls read LMDB's map, so the caller guards them. */
 void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_bytes);
 /* Returns true if a commit has failed with `rc` because the disk was full, and has had no effect.
- * Another program can take the free blocks at any time. The caller clears errno beforehand. */
-bool index_blocks_were_taken(const struct index_blocks *b, int rc, int commit_errno);
+ * Another program can take the free blocks at any time. The caller clears errno beforehand.
+ * `witness_fd` is the index file, opened separately before the commit. */
+bool index_blocks_were_taken(const struct index_blocks *b, int witness_fd, int rc,
+                             int commit_errno);
 /* Allocates ahead. Returns true if the commit or this call may have taken free blocks. */
 bool index_blocks_after_commit(struct index_blocks *b);
 /* Punches holes for a bounded time. The calling thread has no write transaction. */

@@ -85,6 +85,7 @@ struct store_lmdb {
   struct store tree;
   MDB_env *env;
   MDB_dbi tables[STORE_TABLE_COUNT];
+  int witness_fd; /* see index_blocks_were_taken */
   int sigbus_slot;
   struct iovec map;
   atomic_bool faulted; /* the map cannot be read: the env is never touched again, not even closed */
@@ -453,7 +454,8 @@ static int lmdb_commit(struct store_txn *txn) {
   /* A commit also records the pages that it frees, so it can find the map full. That happens before
    * it writes any page. */
   if (rc == MDB_MAP_FULL || rc == MDB_TXN_FULL) return ERR_NO_SPACE;
-  if (index_blocks_were_taken(&s->space.blocks, rc, commit_errno)) return ERR_NO_SPACE;
+  if (index_blocks_were_taken(&s->space.blocks, s->witness_fd, rc, commit_errno))
+    return ERR_NO_SPACE;
   if (rc != 0) return rc > 0 ? -rc : -EIO;
   if (index_blocks_after_commit(&s->space.blocks)) store_files_space_expire(&s->files);
   lmdb_trim(s);
@@ -476,6 +478,7 @@ static void lmdb_close(struct store *store) {
   logged_close(s->logged); /* A checkpoint that is still committing reads this pointer. */
   s->logged = NULL;
   store_files_close(&s->files);
+  if (s->witness_fd >= 0) close(s->witness_fd);
   sigbus_map_remove(s->sigbus_slot);
   if (atomic_load(&s->faulted)) { /* interrupted transactions cannot be ended */
     munmap(s->map.iov_base, s->map.iov_len);
@@ -623,6 +626,7 @@ static void lmdb_map_run(void *arg) {
   if (err == 0) err = map_detach(locks);
   index_file_path(c->path, "data.mdb", file);
   if (err == 0) err = map_find(file, &s->map);
+  if (err == 0 && (s->witness_fd = open(file, O_RDWR | O_CLOEXEC)) < 0) err = -errno;
   if (err == 0) s->sigbus_slot = sigbus_map_add(s->map.iov_base, s->map.iov_len);
   c->err = err < 0 ? err : MIN(s->sigbus_slot, 0);
 }
@@ -646,7 +650,7 @@ static int lmdb_open(struct open_call call, uint64_t index_map_bytes, struct sto
   if (!s) return -ENOMEM;
   s->files.store.ops = &front_ops;
   s->tree.ops = &tree_ops;
-  s->sigbus_slot = -1;
+  s->witness_fd = s->sigbus_slot = -1;
   int err = store_files_open(&s->files, call.path);
   if (err < 0) {
     free(s);

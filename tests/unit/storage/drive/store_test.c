@@ -1,11 +1,13 @@
 /* store_test.c: the real index beside a model, because it reuses cursors and snapshots. */
 #include <criterion/criterion.h>
 #include <dlfcn.h>
+#include <errno.h>
 #include <lmdb.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "tests/unit/storage/drive/drive_bed.h"
 
@@ -231,5 +233,33 @@ Test(store, a_commit_that_meets_a_full_disk_is_refused) {
   store_abort(txn);
   store->ops->close(store);
   cr_assert_eq(store_lmdb_check(b.path, BED_MAP_BYTES), 0);
+  bed_end(&b);
+}
+
+static bool fake_lost_write;
+
+/* Like Linux, this reports a failed writeback once to each open file. */
+int fdatasync(int fd) {
+  static bool told[1024];
+  int (*real)(int);
+  *(void **)&real = dlsym(RTLD_NEXT, "fdatasync");
+  if (!fake_lost_write || told[fd % 1024]) return real(fd);
+  told[fd % 1024] = true;
+  errno = ENOSPC;
+  return -1;
+}
+
+Test(store, a_failed_sync_on_a_full_disk_is_no_refusal) {
+  struct bed b;
+  struct store *store = NULL;
+  struct store_txn *txn = NULL;
+  bed_format(&b);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  CHECK(store_begin(store, true, &txn) == 0);
+  CHECK(store_put(txn, STORE_SYS, SLICE_LIT("key"), SLICE_LIT("value")) == 0);
+  fake_full = fake_lost_write = true;
+  cr_assert_eq(store_commit(txn), -ENOSPC);
+  fake_full = fake_lost_write = false;
+  store->ops->close(store);
   bed_end(&b);
 }
