@@ -12,8 +12,9 @@
 #include "server/cmd/answer.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */
-#define FIGURES_COLUMNS 49 /* of the table, after the name */
+#define FIGURES_COLUMNS 44 /* of the table, after the name */
 #define BUCKET_MOVES_MAX 3
+#define HARD_DISKS_NAMED_MAX 8
 
 /* What monitoring plugins exit with. */
 enum check { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL };
@@ -273,8 +274,9 @@ static void print_row(const char *indent, const char *name, const char *state, s
 }
 
 static void print_figures(const char *state, const char *size, const char *used, const char *room) {
-  printf("%*s %10s %10s %10s", (int)(strlen("destroyed") - MIN(strlen(state), strlen("destroyed"))),
-         "", size, used, room);
+  printf("%*s %10s %10s %10s\n",
+         (int)(strlen("destroyed") - MIN(strlen(state), strlen("destroyed"))), "", size, used,
+         room);
 }
 
 static void print_remark(const char *indent, const char *before, const char *text) {
@@ -289,11 +291,27 @@ static void print_drive(const json_t *drive, bool of_host_down, size_t width) {
   if (size && flag_of(drive, "up"))
     print_figures(text_of(drive, "state"), bytes_words(size).text, bytes_words(size - room).text,
                   bytes_words(room).text);
-  if (flag_of(drive, "up") && flag_of(drive, "rotational")) printf("  HDD");
-  putchar('\n');
+  else
+    putchar('\n');
   if (!of_host_down) print_remark("    ", "", text_of(drive, "reason"));
   if (flag_of(drive, "index_full")) print_remark("    ", "", "its index is full");
   print_remark("    ", "WARNING: this drive is on ", text_of(drive, "filesystem_warning"));
+}
+
+static void print_hard_disks(const json_t *doc) {
+  const json_t *host, *drive;
+  struct sentence s = {""};
+  unsigned count = 0, up = 0;
+  foreach_drive(doc, host, drive) {
+    if (!flag_of(drive, "up")) continue;
+    up++;
+    if (flag_of(drive, "rotational") && count++ < HARD_DISKS_NAMED_MAX)
+      sentence_add(&s, "%s%s", count > 1 ? ", " : "", text_of(drive, "name"));
+  }
+  if (count > HARD_DISKS_NAMED_MAX)
+    sentence_add(&s, " and %u more; --json has all", count - HARD_DISKS_NAMED_MAX);
+  if (count)
+    print_remark("", "Treated as hard disks: ", count == up ? "all online drives" : s.text);
 }
 
 static void print_table(const json_t *doc) {
@@ -303,7 +321,6 @@ static void print_table(const json_t *doc) {
   width = MIN(width, COLUMNS_MAX - FIGURES_COLUMNS);
   print_row("", "NAME", "STATE", width);
   print_figures("STATE", "SIZE", "USED", "FREE");
-  putchar('\n');
   for (size_t h = 0; (host = json_array_get(json_object_get(doc, "hosts"), h)); h++) {
     const bool down = is(host, "state", "down");
     print_row("", text_of(host, "id"), text_of(host, "state"), width);
@@ -314,6 +331,7 @@ static void print_table(const json_t *doc) {
     for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
       print_drive(drive, down, width);
   }
+  print_hard_disks(doc);
 }
 
 /* ---- the command ---- */

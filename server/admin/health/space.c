@@ -2,7 +2,8 @@
  *
  * Keys are hashed, so each drive gets a fixed part of every byte that is written to a pool. The
  * pool is full when the first of its drives is. An offline drive counts with its last known free
- * space, less the chunks that it will get when it returns. */
+ * space, less the chunks that it will get when it returns. One that was never measured counts as
+ * full: even its size may be unknown, so any other guess could make the usable space grow. */
 #include "server/admin/health/space.h"
 
 #include "server/admin/health/usage.h"
@@ -35,13 +36,11 @@ _waits_ void space_watch(void *worker) {
 
 static double room_of(struct cluster *cluster, const struct health *health, unsigned drive) {
   const struct peer_state *s = state_of(health->poll, drive);
-  const uint64_t size = (uint64_t)health->poll->placement->drives[drive].size_mib << 20;
   uint64_t bytes;
   if (room_measure(cluster, health, drive, &bytes)) return (double)bytes;
   if (s && (s->full || s->index_full)) return 0;
   if (cluster_room_recall(cluster, &health->poll->map->drives[drive], &bytes)) return (double)bytes;
-  if (s && s->total_bytes) return (double)s->free_bytes;
-  return size ? (double)size : NO_LIMIT;
+  return s && s->total_bytes ? (double)s->free_bytes : 0;
 }
 
 /* Takes the pool's pending repairs from the offline drives, assuming that they are spread evenly
@@ -63,8 +62,7 @@ static void take_missed(const struct health *health, unsigned pool, double *room
   if (degraded == 0) return;
   const double slot_bytes =
       (double)health->pools[pool].distinct_bytes / degraded / map->pools[pool].profile.k;
-  for (unsigned d = 0; d < map->drive_count; d++)
-    if (room[d] >= 0) room[d] = MAX(room[d] - slots[d] * slot_bytes, 0);
+  for (unsigned d = 0; d < map->drive_count; d++) room[d] = MAX(room[d] - slots[d] * slot_bytes, 0);
 }
 
 /* Returns the bytes that fit into a pool, and takes what they would need from `room`. */
@@ -74,11 +72,9 @@ static uint64_t pool_fill(const struct state_poll *c, unsigned pool, double *roo
   for (unsigned at = 0; at < partition_count * p->n[pool]; at++)
     part[p->slots[pool][at]] += 1.0 / partition_count / c->map->pools[pool].profile.k;
   for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (part[d] > 0 && room[d] >= 0 && (fits < 0 || room[d] / part[d] < fits))
-      fits = room[d] / part[d];
+    if (part[d] > 0 && (fits < 0 || room[d] / part[d] < fits)) fits = room[d] / part[d];
   fits = MAX(fits, 0);
-  for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (room[d] >= 0) room[d] = MAX(room[d] - fits * part[d], 0);
+  for (unsigned d = 0; d < c->map->drive_count; d++) room[d] = MAX(room[d] - fits * part[d], 0);
   return (uint64_t)fits;
 }
 

@@ -48,6 +48,11 @@ def test_usable_space_with_host_offline(work):
             c.wait_ready([unasked.start()])
             eventually("the missed write is sized", lambda: status(unasked)["heal"]["bytes_left"] == 16 * MIB)
             assert usable(unasked, 16 * MIB) == pytest.approx(offline, abs=MIB)
+            unasked.kill()
+            state = unasked.dir / "state/state.json"
+            state.write_text(state.read_text().replace("room_bytes", "never_measured"))
+            c.wait_ready([unasked.start()])
+            assert usable(unasked, 16 * MIB) <= before
     finally:
         subprocess.run(["umount", *(host.drives[0] for host in c.hosts)])
 
@@ -61,4 +66,4 @@ def test_hard_disks_of_every_host(work):
             eventually("both hosts have reported",
                        lambda host=host: [d.get("rotational") for d in drives(host).values()] == [False, True])
         lines = kofn(c.hosts[1], "status").splitlines()
-        assert [line.split()[0] for line in lines if line.endswith("HDD")] == ["n2/d1"]
+        assert lines[-1] == "Treated as hard disks: n2/d1" and lines[-2].endswith("iB")
