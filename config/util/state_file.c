@@ -51,7 +51,6 @@ static int file_write(int dir_fd, const char *name, int open_flags, struct slice
     if (n < 0 && errno != EINTR) err = -errno;
     done += (size_t)MAX(n, 0);
   }
-  if (err == 0 && file_size(dir_fd, name) > size && ftruncate(fd, (off_t)size) < 0) err = -errno;
   if (err == 0 && fsync(fd) < 0) err = -errno;
   if (close(fd) < 0 && err == 0) err = -errno;
   return err;
@@ -66,39 +65,58 @@ static int replace_with_new(int dir_fd, const char *name, struct slice content, 
   return err;
 }
 
-/* The first sync is for a process that was killed right after an exchange. On the disk, the spare
- * may then still be the current file. */
-static bool replace_with_spare(int dir_fd, const char *name, const char *spare,
-                               struct slice content, size_t size) {
-  const unsigned how = faccessat(dir_fd, name, F_OK, 0) == 0 ? RENAME_EXCHANGE : 0;
-  return fsync(dir_fd) == 0 && file_write(dir_fd, spare, 0, content, size) == 0 &&
-         renameat2(dir_fd, spare, dir_fd, name, how) == 0 && fsync(dir_fd) == 0;
+struct spare {
+  char name[NAME_MAX];
+  size_t bytes;
+};
+
+static struct spare spare_of(int dir_fd, const char *name, bool second) {
+  struct spare s;
+  snprintf(s.name, sizeof s.name, "%s.spare%s", name, second ? "2" : "");
+  s.bytes = file_size(dir_fd, s.name);
+  return s;
 }
 
-static void spare_grow(int dir_fd, const char *spare, size_t bytes) {
-  if (file_size(dir_fd, spare) < bytes) (void)replace_with_new(dir_fd, spare, SLICE_LIT(""), bytes);
+static struct spare spare_largest(int dir_fd, const char *name) {
+  const struct spare first = spare_of(dir_fd, name, false), second = spare_of(dir_fd, name, true);
+  return second.bytes > first.bytes ? second : first;
 }
 
-void state_file_add_spare(const char *dir, const char *name, size_t bytes) {
-  char spare[NAME_MAX];
-  snprintf(spare, sizeof spare, "%s.spare", name);
+static void spare_grow(int dir_fd, const char *name, bool second, size_t bytes) {
+  const struct spare s = spare_of(dir_fd, name, second);
+  if (s.bytes < bytes) (void)replace_with_new(dir_fd, s.name, SLICE_LIT(""), bytes);
+}
+
+void state_file_add_spares(const char *dir, const char *name, size_t bytes) {
   const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return;
-  spare_grow(dir_fd, spare, bytes);
+  spare_grow(dir_fd, name, false, bytes);
+  spare_grow(dir_fd, name, true, bytes);
   close(dir_fd);
 }
 
-int state_file_replace(int dir_fd, const char *name, struct slice content, unsigned flags) {
-  const bool pad = flags & STATE_FILE_PAD;
-  const size_t roomy = whole_blocks(content.len + content.len / 2 + BLOCK_BYTES);
-  const int err = replace_with_new(dir_fd, name, content, pad ? roomy : 0);
-  if (!(flags & STATE_FILE_SPARE)) return err;
-  char spare[NAME_MAX];
-  snprintf(spare, sizeof spare, "%s.spare", name);
-  if (err == 0) spare_grow(dir_fd, spare, roomy);
-  if (!err_is_full_disk(err)) return err;
-  const size_t size = pad ? file_size(dir_fd, spare) : 0;
-  return replace_with_spare(dir_fd, name, spare, content, size) ? 0 : err;
+size_t state_file_spare_bytes(int dir_fd, const char *name) {
+  return spare_largest(dir_fd, name).bytes;
+}
+
+/* The first sync is for a process that was killed right after an exchange. On the disk, the spare
+ * may then still be the current file. */
+bool state_file_exchange(int dir_fd, const char *name, struct slice content) {
+  const struct spare s = spare_largest(dir_fd, name);
+  const unsigned how = faccessat(dir_fd, name, F_OK, 0) == 0 ? RENAME_EXCHANGE : 0;
+  return fsync(dir_fd) == 0 && file_write(dir_fd, s.name, 0, content, s.bytes) == 0 &&
+         renameat2(dir_fd, s.name, dir_fd, name, how) == 0 && fsync(dir_fd) == 0;
+}
+
+int state_file_replace(int dir_fd, const char *name, struct slice content) {
+  return replace_with_new(dir_fd, name, content, 0);
+}
+
+int state_file_save_text(int dir_fd, const char *name, struct slice text) {
+  const size_t roomy = whole_blocks(text.len + text.len / 2 + BLOCK_BYTES);
+  const int err = replace_with_new(dir_fd, name, text, roomy);
+  if (err == 0) spare_grow(dir_fd, name, false, roomy);
+  return err_is_full_disk(err) && state_file_exchange(dir_fd, name, text) ? 0 : err;
 }
 
 void state_file_reserve(const char *dir, const char *name, size_t bytes) {

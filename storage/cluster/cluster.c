@@ -152,6 +152,10 @@ static bool opening_begin(struct opening *p, struct own_drive *o, enum config_sw
   const struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), false);
   if (known && known->failed[0]) own_say_failed(o, known);
   state_unlock(c->dir);
+  if (!o->trouble.text[0] && c->serials.failed[o->drive]) {
+    own_record_failed(o, "it failed while its host could not save its state", false);
+    keeper_postpone(o, 0);
+  }
   p->options = own_options(o);
   p->options.rotational = rotational;
   if (o->trouble.text[0]) return false;

@@ -163,6 +163,7 @@ static int job_serve(struct own_drive *o, struct drive_error *e) {
   if (err < 0)
     error_words(e, err, "cannot write state directory %s: %s", c->config->server.state_dir,
                 err_words(err));
+  if (err == 0) serials_set_failed(&c->serials, o->drive, false);
   if (err == 0) err = own_serve(o, e);
   drive_close(TAKE(o->open));
   return err;

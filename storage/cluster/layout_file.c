@@ -55,14 +55,34 @@ int layout_file_get(struct slice bytes, struct layout_file **ret_file) {
   return err;
 }
 
-int layout_file_make(const struct id128 *cluster_id, const char *canonical, struct slice layout,
-                     struct layout_file **ret_file) {
+/* Zeros after the membership text pad the file to `size`. Every release reads such a file. */
+static struct byte_writer file_encode(const struct id128 *cluster_id, const char *canonical,
+                                      struct slice layout, size_t size) {
   struct byte_writer w = {.max = FILE_BYTES_MAX};
+  const struct slice text = slice_str(canonical);
+  const size_t used = 1 + sizeof *cluster_id + 3 * sizeof(uint32_t) + text.len + layout.len;
+  const size_t zeros = size > used ? size - used : 1;
   put_u8(&w, FILE_FORMAT);
   put_id(&w, cluster_id);
-  put_str32(&w, slice_of(canonical, strlen(canonical) + 1));
+  put_u32(&w, (uint32_t)(text.len + zeros));
+  put_bytes(&w, text);
+  for (size_t i = 0; i < zeros; i++) put_u8(&w, 0);
   put_str32(&w, layout);
   if (!w.failed) put_u32(&w, crc32c(0, w.data, w.len));
+  return w;
+}
+
+static struct slice encoded_layout(const struct layout_file *f) {
+  struct byte_reader r = byte_reader_of(slice_of(f->bytes, f->len));
+  get_u8(&r);
+  get_id(&r);
+  get_str32(&r);
+  return get_str32(&r);
+}
+
+int layout_file_make(const struct id128 *cluster_id, const char *canonical, struct slice layout,
+                     struct layout_file **ret_file) {
+  struct byte_writer w = file_encode(cluster_id, canonical, layout, 0);
   int err = w.failed ? -ENOMEM : layout_file_get(slice_of(w.data, w.len), ret_file);
   byte_writer_free(&w);
   return err;
@@ -75,19 +95,32 @@ int layout_file_read(const char *dir, struct layout_file **ret_file) {
   if (fd < 0) return -errno;
   uint8_t *bytes = malloc(FILE_BYTES_MAX);
   ssize_t len = bytes ? read(fd, bytes, FILE_BYTES_MAX) : -1;
-  int err = len < 0 ? -errno : layout_file_get(slice_of(bytes, (size_t)len), ret_file);
+  struct layout_file *padded = NULL;
+  int err = len < 0 ? -errno : layout_file_get(slice_of(bytes, (size_t)len), &padded);
+  if (padded)
+    err =
+        layout_file_make(&padded->cluster_id, padded->canonical, encoded_layout(padded), ret_file);
+  layout_file_free(padded);
   free(bytes);
   close(fd);
   return err;
+}
+
+/* The file fills its spare, so that it keeps all blocks for later layouts. */
+static bool file_exchange(const struct layout_file *f, int dir_fd) {
+  struct byte_writer w = file_encode(&f->cluster_id, f->canonical, encoded_layout(f),
+                                     state_file_spare_bytes(dir_fd, LAYOUT_FILE));
+  const bool done = !w.failed && state_file_exchange(dir_fd, LAYOUT_FILE, slice_of(w.data, w.len));
+  byte_writer_free(&w);
+  return done;
 }
 
 int layout_file_write(const struct layout_file *f, const char *dir, const char *beside) {
   int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return -errno;
   int err = beside && faccessat(dir_fd, beside, F_OK, 0) < 0 ? -errno : 0;
-  if (err == 0)
-    err = state_file_replace(dir_fd, LAYOUT_FILE, slice_of(f->bytes, f->len),
-                             beside ? 0 : STATE_FILE_SPARE);
+  if (err == 0) err = state_file_replace(dir_fd, LAYOUT_FILE, slice_of(f->bytes, f->len));
+  if (!beside && err_is_full_disk(err) && file_exchange(f, dir_fd)) err = 0;
   close(dir_fd);
   return err;
 }

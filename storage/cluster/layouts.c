@@ -8,6 +8,7 @@
  * again. The copies have a thread of their own, because a drive may hang. */
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "config/cluster_members.h"
 #include "config/config.h"
 #include "config/util/state_file.h"
 #include "storage/cluster/impl.h"
@@ -80,10 +81,17 @@ static int store_in(const struct layout_file *f, const char *dir, const char *be
   return err;
 }
 
+static void spares_add(const struct cluster *c, size_t layout_bytes) {
+  const size_t bytes = (2 * layout_bytes / SPARE_BYTES + 1) * SPARE_BYTES;
+  state_file_add_spares(c->config->server.state_dir, LAYOUT_FILE,
+                        MIN(bytes, (size_t)PLACEMENT_BYTES_MAX + MEMBERS_BYTES_MAX));
+}
+
 int layouts_store(struct cluster *c, const struct layout_file *f) {
   if (!f || f->layout->number <= c->layouts.stored) return 0;
   int err = store_in(f, c->config->server.state_dir, NULL);
   if (err == 0) c->layouts.stored = f->layout->number;
+  if (err == 0) spares_add(c, f->len);
   return err;
 }
 
@@ -141,7 +149,9 @@ static void *copier_main(void *arg) {
 
 int layouts_start(struct cluster *c) {
   void *(*const mains[])(void *) = {adopter_main, copier_main};
-  state_file_add_spare(c->config->server.state_dir, LAYOUT_FILE, SPARE_BYTES);
+  struct layout_file *f = layouts_newest(c);
+  spares_add(c, f ? f->len : 0);
+  layout_file_free(f);
   for (struct layouts *l = &c->layouts; l->thread_count < ARRAY_LEN(mains); l->thread_count++) {
     int err = cluster_thread_start(&l->threads[l->thread_count], mains[l->thread_count], c);
     if (err < 0) return err;

@@ -135,6 +135,8 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
     put_u16(reply, o->drive);
     put_u8(reply, (uint8_t)medium_of(o));
   }
+  put_u8(reply, state_lock(c->dir)->unsaved);
+  state_unlock(c->dir);
   return 0;
 }
 

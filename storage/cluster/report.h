@@ -10,6 +10,7 @@
  *   a detail for each drive
  *   14 bytes of 0xff, at which release 0.4.0 stops reading: it sees a string longer than the rest
  *   a u16 count, and for so many drives a u16 number and a u8 `enum drive_medium`
+ *   a u8: 1 if the host cannot save its state
  *
  * A host of a release before 0.3.0 refuses the request. */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H

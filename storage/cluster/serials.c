@@ -1,5 +1,5 @@
 /* serials.c: see serials.h. A record holds the number, the nonce, and a CRC32C that also covers the
- * cluster's id and the drive's name. */
+ * cluster's id and the drive's name. An inverted CRC marks a failed drive. */
 #include "storage/cluster/serials.h"
 
 #include <errno.h>
@@ -41,7 +41,9 @@ int serials_open(struct serials *s, const char *state_dir, const struct id128 *c
   if (err < 0) return err;
   for (unsigned d = 0; d < s->map->drive_count; d++) {
     if (pread(s->fd, record, sizeof record, (off_t)d * RECORD_BYTES) != sizeof record) break;
-    if (load_be32(record + 16) == record_crc(s, d, record))
+    const uint32_t stored = load_be32(record + 16), crc = record_crc(s, d, record);
+    s->failed[d] = stored == ~crc;
+    if (stored == crc || s->failed[d])
       s->of[d] = (struct drive_serial){load_be64(record), load_be64(record + 8)};
   }
   return 0;
@@ -69,19 +71,30 @@ void serials_heard(struct serials *s, unsigned drive, struct drive_serial serial
   pthread_mutex_unlock(&s->mutex);
 }
 
+/* It repeats a write that may have overwritten a newer one. */
+static int record_put(struct serials *s, unsigned drive) {
+  for (;;) {
+    uint8_t record[RECORD_BYTES];
+    const bool failed = s->failed[drive];
+    const struct drive_serial serial = serials_get(s, drive);
+    store_be64(record, serial.number);
+    store_be64(record + 8, serial.boot_nonce);
+    const uint32_t crc = record_crc(s, drive, record);
+    store_be32(record + 16, failed ? ~crc : crc);
+    const ssize_t n = pwrite(s->fd, record, sizeof record, (off_t)drive * RECORD_BYTES);
+    if (n != sizeof record) return n < 0 ? -errno : -ENOSPC;
+    if (failed == s->failed[drive] && (!failed || serial.number == serials_get(s, drive).number))
+      return 0;
+  }
+}
+
 static int record_write(struct serials *s, unsigned drive) {
-  uint8_t record[RECORD_BYTES];
   pthread_mutex_lock(&s->mutex);
   bool changed = s->unwritten[drive];
   s->unwritten[drive] = false;
-  store_be64(record, s->of[drive].number);
-  store_be64(record + 8, s->of[drive].boot_nonce);
   pthread_mutex_unlock(&s->mutex);
-  if (!changed) return 0;
-  store_be32(record + 16, record_crc(s, drive, record));
-  const ssize_t n = pwrite(s->fd, record, sizeof record, (off_t)drive * RECORD_BYTES);
-  if (n == sizeof record) return 0;
-  const int err = n < 0 ? -errno : -ENOSPC;
+  const int err = changed ? record_put(s, drive) : 0;
+  if (err == 0) return 0;
   pthread_mutex_lock(&s->mutex);
   s->unwritten[drive] = true;
   pthread_mutex_unlock(&s->mutex);
@@ -95,9 +108,19 @@ int serials_save(struct serials *s, const char *state_dir) {
   return err == 0 && fdatasync(s->fd) < 0 ? -errno : err;
 }
 
-void serials_write(struct serials *s, unsigned drive) {
-  const int err = record_write(s, drive);
+static void error_log(int err) {
   if (err < 0)
     log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
                 "cannot write the file `serials`: %s", err_words(err));
+}
+
+void serials_write(struct serials *s, unsigned drive) {
+  error_log(record_write(s, drive));
+}
+
+void serials_set_failed(struct serials *s, unsigned drive, bool failed) {
+  if (!failed && !s->failed[drive]) return;
+  s->failed[drive] = failed;
+  const int err = record_put(s, drive);
+  error_log(err == 0 && fdatasync(s->fd) < 0 ? -errno : err);
 }

@@ -18,6 +18,7 @@ struct serials {
   uint32_t seed;
   struct drive_serial of[MAP_DRIVES_MAX];
   bool unwritten[MAP_DRIVES_MAX];
+  _Atomic bool failed[MAP_DRIVES_MAX]; /* see serials_set_failed */
 };
 
 void serials_init(struct serials *s, const struct cluster_map *map);
@@ -34,5 +35,8 @@ struct drive_serial serials_get(struct serials *s, unsigned drive);
 void serials_heard(struct serials *s, unsigned drive, struct drive_serial serial);
 /* Writes a drive's number if it has changed. Calls for one drive must not overlap. */
 void serials_write(struct serials *s, unsigned drive);
+/* Durably marks a drive whose failure the state file could not record, or clears that mark. This
+ * needs no free block, and may overlap with serials_write. */
+void serials_set_failed(struct serials *s, unsigned drive, bool failed);
 
 #endif

@@ -328,18 +328,15 @@ int state_save(struct state_dir *dir) {
   char *text = state_to_json(&dir->state);
   dir->dirty = false;
   pthread_mutex_unlock(&dir->lock);
-  const unsigned flags = STATE_FILE_SPARE | STATE_FILE_PAD;
-  int err = text ? state_file_replace(dir->dir_fd, STATE_FILE, slice_str(text), flags) : -ENOMEM;
+  int err = text ? state_file_save_text(dir->dir_fd, STATE_FILE, slice_str(text)) : -ENOMEM;
   free(text);
+  state_lock(dir)->unsaved = err < 0;
+  if (err < 0) state_touch(dir); /* The thread tries again, with a new file. */
+  state_unlock(dir);
   pthread_mutex_unlock(&dir->write_lock);
   if (err < 0)
     log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
                 "cannot write %s/" STATE_FILE ": %s", dir->path, err_words(err));
-  if (err_is_full_disk(err)) { /* The thread tries again until there is room. */
-    state_lock(dir);
-    state_touch(dir);
-    state_unlock(dir);
-  }
   return err;
 }
 

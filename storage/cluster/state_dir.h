@@ -35,6 +35,7 @@ struct state {
   struct id128 init_id;
   /* This host's drives are formatted, but other hosts' may still be empty. */
   bool initialising;
+  bool unsaved;         /* The last write of this state has failed. */
   bool compare_pending; /* as in storage/net/runs/runs.h */
   unsigned level;       /* enum cluster_level, or 0 */
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];

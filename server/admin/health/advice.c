@@ -118,6 +118,9 @@ static const struct {
     [PROBLEM_FEW_DESCRIPTORS] = {"few_descriptors",
                                  {"unless clients can use fewer connections, raise the hard limit "
                                   "of open files of {host} and restart it{with_restart}"}},
+    [PROBLEM_STATE_UNSAVED] =
+        {"state_unsaved",
+         {"free some space in the state directory of {host}, or fix the error in its log"}},
     [PROBLEM_HEAL_PAUSED] =
         {"heal_paused", {"repairs are paused; to resume them, run `{kofn} heal bandwidth auto`"}},
     [PROBLEM_HEAL_BLOCKED] =

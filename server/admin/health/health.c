@@ -46,6 +46,7 @@ static void report_parse(struct reports *r, const struct cluster_map *map, unsig
     if (!reader.failed && drive < map->drive_count && map->drives[drive].host == host)
       r->drives[drive].medium = medium;
   }
+  of->state_unsaved = get_u8(&reader) != 0;
 }
 
 /* ---- the query ---- */

@@ -25,6 +25,7 @@ struct reports {
   struct drive_report drives[MAP_DRIVES_MAX];
   struct host_report {
     bool answers;                /* also with a refusal, as an earlier release does */
+    bool state_unsaved;          /* It cannot write its state directory. */
     uint64_t exhausted_fd_limit; /* 0 unless the host is short of file descriptors */
     struct slice config_summary; /* server/host/reload.h; empty if it is unknown */
     uint64_t uptime_ms;          /* 0 if it is unknown */

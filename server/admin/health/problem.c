@@ -239,6 +239,16 @@ static json_t *find_shortage(const struct scene *s) {
   return NULL;
 }
 
+static json_t *find_unsaved(const struct scene *s) {
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    const unsigned h = s->map->drives[d].host;
+    if (s->health->reports->hosts[h].state_unsaved)
+      return problem_json(s, PROBLEM_STATE_UNSAVED, d,
+                          admin_words("host %s cannot save its state", s->map->hosts[h].id));
+  }
+  return NULL;
+}
+
 static json_t *find_unreadable(const struct scene *s) {
   unsigned long long count = 0;
   for (unsigned i = 0; i < s->map->pool_count; i++) count += s->health->pools[i].unreadable;
@@ -305,7 +315,8 @@ static json_t *find_doubt(const struct scene *s) {
 
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
   static json_t *(*const finders[])(const struct scene *) = {
-      find_clone, find_down, find_unreadable, find_full, find_shortage, find_lack, find_doubt};
+      find_clone,    find_down,    find_unreadable, find_full,
+      find_shortage, find_unsaved, find_lack,       find_doubt};
   const struct scene s = {w, health, m, health->poll->map};
   json_t *found = NULL;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);

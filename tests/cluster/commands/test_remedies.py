@@ -154,6 +154,16 @@ def test_low_limit_of_open_files(t):
         t.follow("few_descriptors", host=host, by_hand={"raise the hard limit": lambda: setattr(host, "prefix", plain)})
 
 
+@case("state_unsaved")
+def test_state_cannot_be_written(t):
+    host = t.c.hosts[2]
+    obstacle = host.dir / "state/state.json.new"
+    eventually("no write is under way", lambda: subprocess.call(["mkdir", obstacle]) == 0)
+    with stopped(t, t.c.hosts[1]):  # The others record its new boot counter.
+        pass
+    t.follow("state_unsaved", words="host n3 cannot save", by_hand={"fix the error": obstacle.rmdir})
+
+
 # ---- disks ----
 
 def mount_disks(t):

@@ -20,7 +20,7 @@ import pytest
 
 from cluster import Cluster
 from growing import apply
-from heal_bed import VERSIONING, B, Store, drives, each, logs, whole
+from heal_bed import VERSIONING, B, Store, drives, each, logs, status, whole
 from program import kofn
 from scratch import scratch
 from wire import eventually, expect
@@ -79,7 +79,7 @@ def boot_counter(host):
 
 
 @contextlib.contextmanager
-def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_host=1, index_mib=64):
+def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_host=1, index_mib=64, fails=False):
     """Yields a cluster and its Store. Each host has a disk with ROOM, which holds its state, index or drives."""
     if not shutil.which(f"mkfs.{kind}") or kind not in pathlib.Path("/proc/filesystems").read_text():
         pytest.skip(f"there is no mkfs.{kind}, or the kernel lacks {kind}")
@@ -112,7 +112,7 @@ def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_h
         for host in c.hosts:
             leave_free(host.dir / "disk", RESERVE + ROOM)
         yield c, Store(c)
-        assert not any("out of service" in host.log_text() for host in c.hosts)
+        assert fails == any("out of service" in host.log_text() for host in c.hosts)
 
 
 def takes(store, key, size):
@@ -311,6 +311,55 @@ def test_new_drive_for_a_full_host():
         eventually("the new drive is formatted", (host.dir / "d4/drive.id").exists)
         reboot_full(c, signal.SIGKILL)
         store.check()
+
+
+def test_rebalance_past_a_full_host():
+    """A host without any room stores each layout of a rebalance to another host's new drive"""
+    with small_disks("xfs", hosts=2, pool="1+1", holds="state drives") as (c, store):
+        grown, full = c.hosts
+        store.put("key", 100)
+        c.stop()
+        grown.drives.append(grown.dir / "d2")
+        grown.drives[-1].mkdir()
+        for host in c.hosts:
+            c.write_config(host)
+        take_last_blocks(full.dir / "disk")
+        c.start(wait="read")
+        take_last_blocks(full.dir / "disk")
+        apply(c)
+
+        def has_moved():
+            with c.paused(), contextlib.suppress(OSError), open(full.dir / "disk/foreign", "ab", 0) as foreign:
+                for _ in range(ROOM // 4096):  # The other program takes each block that is freed.
+                    foreign.write(bytes(4096))
+            moves = status(full)["moves"]
+            return len(drives(full)) == 3 and not moves["slots_left"] and not moves["slots_moving"]
+        eventually("the rebalance ends", has_moved)
+        assert "state/layout:" not in full.log_text()
+        reboot_full(c, signal.SIGKILL)
+        assert has_moved()
+        store.check()
+
+
+def test_failed_drive_and_full_state():
+    """A state directory of 0.4.0 has no spare. The status says so, and a failed drive stays out until its check"""
+    with small_disks("ext4", pool="2+1", holds="state", drives_per_host=3, fails=True) as (c, _):
+        host = c.hosts[0]
+        c.stop()
+        (host.dir / "state/state.json.spare").unlink()
+        reboot_full(c)
+        eventually("the problem", lambda: status(host)["summary"]["code"] == "state_unsaved")
+        shelf = host.drives[0].rename(host.dir / "shelf")
+        logs(host, "is out of service")
+        c.stop()
+        shelf.rename(host.drives[0])
+        reboot_full(c)
+        assert not drives(host)["n1/d1"]["up"]
+        give_back(host.dir / "disk")
+        kofn(c, "drive", "check", "n1/d1")
+        host.kill()
+        whole(c.start())
+        assert host.log_text().count("starting without n1/d1") == 1
 
 
 def test_start_with_a_full_log():
