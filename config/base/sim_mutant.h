@@ -207,8 +207,6 @@ enum sim_mutant {
   MUTANT_LATCH_MINORITY,          /* one drive too few grants a latch */
   MUTANT_LATCH_PREEMPTED,         /* an older waiter gets a latch that is held */
   MUTANT_LATCH_OLD_GRANT,         /* a waiter counts the grants of earlier polls */
-  MUTANT_LATCH_OLD_VERSION,       /* a writer ignores the last holder's version */
-  MUTANT_LATCH_NOT_RENEWED,       /* a holder lets its lease run out */
   MUTANT_LATCH_NEVER_EXPIRES,     /* a dead gateway keeps its latch */
   MUTANT_RESOLVE_UNLATCHED,       /* RESOLVE takes its promises without the latch */
   /* These mutants break the simulated machines, not the code. */

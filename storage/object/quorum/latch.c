@@ -182,8 +182,7 @@ static void latch_note(struct latch *l, const struct peer_call *call) {
   } else {
     l->granted |= bit;
     /* The caller may have read the key before the last holder took its promises. */
-    if (!MUTANT(LATCH_OLD_VERSION))
-      object_layer_saw(l->o, &(struct version){.hlc = reply->latch.released_hlc});
+    object_layer_saw(l->o, &(struct version){.hlc = reply->latch.released_hlc});
   }
 }
 
@@ -225,7 +224,7 @@ static void latch_timer(struct env_timer *t) {
   if (!l->taken) {
     latch_release(l, STATE_IDLE);
   } else if (l->state == STATE_HELD) {
-    if (!MUTANT(LATCH_NOT_RENEWED)) latch_tell(l, LATCH_RENEW);
+    latch_tell(l, LATCH_RENEW);
   } else if (l->state == STATE_TRYING) { /* Its READ waits for a disk, while the lease runs. */
     latch_queue(l);
   } else if (env_now_ms(l->o->env) - l->poll.moved_ms >= LATCH_WAIT_MS_MAX) {

@@ -68,6 +68,22 @@ Test(latch, writers_keep_their_order_beside_silent_drives) {
   close_cluster();
 }
 
+Test(latch, the_next_writer_goes_above_the_last_promise) {
+  open_cluster();
+  struct writer first, next;
+  writer_start(&first, KEY, LATCH_EXCLUSIVE);
+  struct version promise = object_layer_mint(&c->objects, NULL);
+  promise.hlc += 10000ull << VERSION_HLC_SHIFT;
+  c->objects.hlc_last = promise;
+  writer_end(&first);
+  c->objects.hlc_last = (struct version){0}; /* as at another gateway */
+  cr_assert_lt(object_layer_mint(&c->objects, NULL).hlc, promise.hlc);
+  writer_start(&next, KEY, LATCH_SHARED);
+  cr_assert_gt(object_layer_mint(&c->objects, NULL).hlc, promise.hlc);
+  writer_end(&next);
+  close_cluster();
+}
+
 Test(latch, a_lost_release_costs_one_lease) {
   open_cluster();
   struct writer dead, next;
