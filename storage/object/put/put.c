@@ -234,6 +234,7 @@ static bool put_body_then(struct object_put *put) {
     put_fail(put, allowed);
     return true;
   }
+  if (!allowed) latch_set_tentative(put->latch, true); /* The waiters may have the quota. */
   /* A latch that has lapsed is asked for again while the last window is staged. */
   if (!put->body.ended || !allowed || !put_latch_step(put)) return false;
   if (!whole || !put->query.done) return false;

@@ -13,7 +13,8 @@
 #include "storage/protocol/slots.h"
 
 #define LATCH_RENEW_MS 500
-#define LATCH_LOOK_MS 1000 /* A latch that was taken once stays tentative for so long. */
+#define LATCH_LOOK_MS 1000      /* A latch that was taken once yields only after so long. */
+#define LATCH_IDLE_MS_MAX 30000 /* After that, renewals cost more than asking again. */
 #define LATCH_POLL_MS_MAX 50
 
 enum latch_state { STATE_IDLE, STATE_TRYING, STATE_WAITING, STATE_HELD, STATE_SKIPPED };
@@ -35,6 +36,7 @@ struct latch {
     uint64_t ahead, ahead_before;
     uint64_t all_asked_ms, moved_ms;
   } poll;
+  uint64_t created_ms, renewed_ms;
   struct env_timer timer, wake;
   latch_cb cb;
   void *arg;
@@ -211,18 +213,33 @@ static void latch_replied(struct peer_call *call) {
   struct latch *l = c->latch;
   if (c->generation == l->generation) {
     latch_note(l, call);
-    latch_decide(l);
+    if (l->state != STATE_HELD)
+      latch_decide(l);
+    else if (l->refused && !l->taken) /* Another writer waits. */
+      latch_release(l, STATE_IDLE);
   }
   peer_call_release(call);
   free(c);
   latch_unref(l);
 }
 
+/* Keeps a tentative latch. The replies tell whether another writer wants it. */
+static void latch_linger(struct latch *l) {
+  const uint64_t now = env_now_ms(l->o->env);
+  env_timer_start(l->o->env, &l->timer, LATCH_TENTATIVE_MS);
+  if (now - l->renewed_ms >= LATCH_LEASE_MS * 2 / 3 || now - l->created_ms >= LATCH_IDLE_MS_MAX) {
+    latch_release(l, STATE_IDLE);
+  } else if (l->state == STATE_HELD) {
+    if (slots_count(l->known & ~l->pending & ~l->failed) >= latch_quorum(l)) l->renewed_ms = now;
+    latch_ask(l, LATCH_RENEW, l->known);
+  }
+}
+
 static void latch_timer(struct env_timer *t) {
   struct latch *l = container_of(t, struct latch, timer);
   env_timer_start(l->o->env, t, LATCH_RENEW_MS);
   if (!l->taken) {
-    latch_release(l, STATE_IDLE);
+    latch_linger(l);
   } else if (l->state == STATE_HELD) {
     latch_tell(l, LATCH_RENEW);
   } else if (l->state == STATE_TRYING) { /* Its READ waits for a disk, while the lease runs. */
@@ -257,8 +274,8 @@ struct latch *latch_new(struct object_layer *o, const struct key_place *place, s
   memcpy(l->key, key.data, key.len);
   env_random(o->env, &l->request.ticket, sizeof l->request.ticket);
   o->running++;
-  const uint64_t far_ms = 2ull * key_place_farthest(place)->round_trip_ms;
-  env_timer_start(o->env, &l->timer, LATCH_TENTATIVE_MS + MIN(far_ms, (uint64_t)LATCH_RENEW_MS));
+  l->created_ms = l->renewed_ms = env_now_ms(o->env);
+  env_timer_start(o->env, &l->timer, LATCH_TENTATIVE_MS);
   return l;
 }
 
@@ -319,6 +336,7 @@ void latch_set_tentative(struct latch *l, bool tentative) {
   if (!l || l->state != STATE_HELD || l->taken == !tentative) return;
   l->taken = !tentative;
   if (!tentative) return;
+  l->renewed_ms = env_now_ms(l->o->env);
   if (l->contended) latch_tell(l, LATCH_RENEW);
   env_timer_start(l->o->env, &l->timer, LATCH_LOOK_MS);
 }

@@ -124,6 +124,7 @@ Test(latch, a_slow_client_holds_up_no_other) {
   put_run_start(&slow);
   fake_run_for(&bed, LATCH_TENTATIVE_MS);
   writer_start(&other, KEY, LATCH_EXCLUSIVE);
+  fake_run_for(&bed, LATCH_TENTATIVE_MS);
   cr_assert(other.writes);
   fake_run_for(&bed, 20000);
   cr_assert_not(slow.done);
@@ -145,6 +146,7 @@ static struct cost put_cost(bool latches, bool conditional, size_t len) {
   struct put_run r;
   put_run_open(&r, c, KEY, data, len);
   r.args.conditions.if_none_match_any = conditional;
+  if (len == 100) r.body.delay_ms = 2ull * LATCH_LEASE_MS;
   const uint64_t began_ms = bed.now_ms;
   cr_assert_eq(put_run_all(&r), 0);
   struct cost cost = {.ms = bed.now_ms - began_ms};
@@ -158,7 +160,7 @@ static struct cost put_cost(bool latches, bool conditional, size_t len) {
 }
 
 Test(latch, a_writer_alone_keeps_its_round_trips) {
-  static const size_t sizes[] = {0, 100, 200000, 6 << 20};
+  static const size_t sizes[] = {0, 10, 100, 200000, 6 << 20};
   for (unsigned i = 0; i < 2 * ARRAY_LEN(sizes); i++) {
     const bool conditional = i % 2;
     const size_t len = sizes[i / 2];
