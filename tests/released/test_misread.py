@@ -305,7 +305,7 @@ def check_doubted_state(work):
 
 
 def assert_adds_nothing(host):
-    said = host.refusal()
+    said = host.refusal(KOFN_MOVE_AGAIN="on")  # A returning drive may have the same fingerprint as the others.
     with host.serving(**accepting(said)):
         assert request(PORT, ROOT, "GET", "/other?tagging")[0] == 404
         assert contents() == contents("other") == {}
