@@ -148,6 +148,8 @@ class Judge:
             rule, ignored = "by headers", ["tags", "retention", "hold", "first part"]
         if isinstance(answer, dict) and "first part" in answer and not answer["checksum"]:
             ignored.append("checksum")  # Older releases store the checksum of an upload, but do not show it.
+        if isinstance(answer, dict) and answer.get("first part") == "0" and answer["etag"].endswith('-1"'):
+            answer = answer | {"first part": answer["content-length"]}  # The only part is the whole object.
         if without(answer, ignored) != without(ours, ignored):
             return None
         return rule if entries[0] == entries[1] else "by GET" if version in self.disputed else None
