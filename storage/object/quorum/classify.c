@@ -268,7 +268,7 @@ static void walk_silence(struct walk *w, const struct id128 *killed) {
   }
 }
 
-/* The walk may pass a killed version once R repliers have reported what is below it, because they
+/* The walk can skip a killed version once R repliers have reported what is below it, because they
  * meet every chosen version and every mark there. Returns true if there is a verdict. */
 static bool judge_killed(struct walk *w, const struct id128 *killed, struct classification *c) {
   bool sure;
