@@ -17,6 +17,7 @@
 #include "storage/loop/pacing.h"
 
 #define LISTEN_HOST_BYTES 256
+#define TTL_MAX 255
 
 struct port {
   struct list link;
@@ -39,11 +40,19 @@ static int set_option(int fd, int level, int option, int value) {
   return setsockopt(fd, level, option, &value, sizeof value) < 0 ? -errno : 0;
 }
 
-/* Returns a socket bound to one address, or -errno. */
+/* With TTL_MAX a socket ignores the SYNs of ordinary clients, which send them again; 0 ends that. */
+static void set_min_ttl(int fd, int ttl) {
+  set_option(fd, IPPROTO_IP, IP_MINTTL, ttl);
+  set_option(fd, IPPROTO_IPV6, IPV6_MINHOPCOUNT, ttl);
+}
+
+/* Returns a socket bound to one address, or -errno. It takes no connection until it is used,
+ * because a claim or a probe would reset it. */
 static int bind_one(const struct addrinfo *ai, bool reuse_port) {
   int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return -errno;
   pacing_prepare(fd);
+  set_min_ttl(fd, TTL_MAX);
   /* SO_REUSEADDR: a restart must not wait for the last connections' TIME_WAIT. It does not let two
    * listeners share a port. */
   int err = set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
@@ -127,6 +136,7 @@ static void port_refuse(const struct port *p) {
 }
 
 static int port_listen(const struct port *p) {
+  set_min_ttl(p->fd, 0);
   int err = set_option(p->fd, SOL_SOCKET, SO_REUSEADDR, 1);
   if (err == 0 && listen(p->fd, LISTEN_BACKLOG) < 0) err = -errno;
   return err;
@@ -164,6 +174,7 @@ int listen_open(const char *address) {
   int result = p ? port_listen(p) : bind_address(address, false);
   if (result >= 0) {
     if (!p) p = port_add(address, result);
+    set_min_ttl(p->fd, 0);
     p->users++;
     result = p->fd;
   }

@@ -8,6 +8,7 @@ import socket
 
 import pytest
 
+import strace
 from cluster import Cluster, free_ports
 from program import kofn
 from wire import eventually
@@ -60,6 +61,25 @@ def test_second_kofn_during_start(work):
         eventually("the second server decides", lambda: not rival.alive() or "serving S3" in rival.log_text())
         assert rival.process.poll() == 2 and "in use by another process" in rival.log_text()
         assert c.hosts[0].kill(signal.SIGTERM) == 0
+
+
+def test_a_client_during_the_claim_is_not_reset(work):
+    """The claim of a port listens until its shutdown(), which strace delays."""
+    def answer():
+        with (contextlib.suppress(ConnectionRefusedError),
+              contextlib.closing(http.client.HTTPConnection(host.address, host.s3_port, timeout=60)) as client):
+            client.request("GET", "/minio/health/live")
+            return client.getresponse().status
+        return None
+
+    if why := strace.why_not():
+        pytest.skip(why)
+    with Cluster(work, **ALONE) as c:
+        host = c.hosts[0]
+        host.prefix = ["strace", "-D", "-e", "trace=shutdown", "-e", "inject=shutdown:delay_enter=500000:when=1"]
+        host.start()
+        assert eventually("the host serves", answer) == 200
+        host.kill()
 
 
 def test_two_start_together(work):
