@@ -304,6 +304,29 @@ def check_doubted_state(work):
     check_outdated_state(work, is_outdated=False)
 
 
+def check_replaced_drive(work):
+    """Nothing shows whether the old disk had another record, even after MinIO has filled the new one."""
+    host, left = Swapped(work, FOUR), key("box/left")
+    with host.minio():
+        put("/box")
+        misnumbered(left, noise(5000))
+    host.binary = release.BINARY
+    with host.serving(**accepting(host.refusal())):
+        pass
+    host.binary = release.TODAY
+    old = (work / "data2").rename(work / "old")
+    (work / "data2").mkdir()
+    with host.serving():
+        assert contents() == {} and "KOFN_MOVE_TRUST_RECORD=on" in host.log_text()
+    shutil.copytree(old, work / "data2", ignore=shutil.ignore_patterns(".kofn"), copy_function=shutil.copy,
+                    dirs_exist_ok=True)
+    with host.serving(**accepting(host.refusal(KOFN_MOVE_AGAIN="on"))):
+        assert contents() == {}
+    for trusts in ("on", "off"):
+        with host.serving(KOFN_MOVE_TRUST_RECORD=trusts):
+            assert s3(PORT, "GET", left)[1] == noise(5000)
+
+
 def assert_adds_nothing(host):
     said = host.refusal(KOFN_MOVE_AGAIN="on")  # A returning drive may have the same fingerprint as the others.
     with host.serving(**accepting(said)):
@@ -361,7 +384,8 @@ def check_offline_host(work):
 def main():
     if sys.argv[1:] == ["inside"]:
         for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables,
-                      check_disputed_hold, check_unmounted_drive, check_outdated_state, check_doubted_state):
+                      check_disputed_hold, check_unmounted_drive, check_outdated_state, check_doubted_state,
+                      check_replaced_drive):
             with scratch() as work:
                 check(work)
         return 0

@@ -83,7 +83,14 @@ static void state_mark_lost(struct attempt *a, enum move_original original) {
     log_warn("move",
              "release 0.4.0 has left records of separate migrations on several drives. None of "
              "them is complete, so kofn adds no objects that were left out");
-  if (may_return)
+  if (original == ORIGINAL_DOUBTED)
+    log_warn("move",
+             "a drive is missing or new, and release 0.4.0 may have kept the record of another "
+             "migration there, so kofn adds no objects that were left out. Restart with the "
+             "original drives. If 0.4.0 has migrated only once, " MOVE_TRUST
+             "=on uses the record "
+             "that is left; otherwise that could bring back what was deleted or revoked");
+  else if (may_return)
     log_warn(
         "move",
         "release 0.4.0 kept the record of its last migration on one drive, which may be missing. "

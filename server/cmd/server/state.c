@@ -6,6 +6,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
+#include "server/cmd/server/steps.h"
 #include "server/start/minio_files.h"
 
 #define WORK "kofn" /* the import's folder in a state directory */
@@ -164,16 +165,23 @@ static json_int_t state_written_ns(const char *state_dir) {
   return newest_ns;
 }
 
-/* After a roll-back, a later migration may have left its state on a volume that is missing now. */
-static bool may_be_outdated(const struct dirs *volumes, json_int_t written_ns) {
-  bool lacks_volume = false, minio_has_run = false;
+static json_int_t file_written_ns(const char *volume, const char *name) {
+  struct stat st;
+  return stat(path_in(volume, name).text, &st) == 0 ? time_ns_of(st.st_mtim) : INT64_MAX;
+}
+
+/* Another migration may have left its state on a disk that is missing or has been replaced. MinIO
+ * fills a new disk after a roll-back, but its format.json is then newer than kofn's files. */
+static bool may_be_incomplete(const struct dirs *volumes, json_int_t written_ns) {
+  json_int_t formatted_ns = 0;
+  if (volumes->count == 1 || move_variable_is_on(MOVE_TRUST)) return false;
   for (unsigned i = 0; i < volumes->count; i++) {
-    if (minio_files_state(volumes->paths[i]) == MINIO_FILES_PRESENT)
-      minio_has_run |= minio_has_run_since(volumes->paths[i], written_ns);
-    else
-      lacks_volume = true;
+    const char *volume = volumes->paths[i];
+    formatted_ns = MAX(formatted_ns, file_written_ns(volume, MINIO_SYSTEM "/format.json"));
+    written_ns = MIN(written_ns,
+                     file_written_ns(volume, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK));
   }
-  return lacks_volume && minio_has_run;
+  return formatted_ns > written_ns;
 }
 
 enum move_original move_state_find_original(const struct dirs *volumes, const struct move_record *r,
@@ -189,8 +197,8 @@ enum move_original move_state_find_original(const struct dirs *volumes, const st
     *ret_dir = path_in(state_dir, ".");
   else if (found == 0)
     return ORIGINAL_NONE;
-  return may_be_outdated(volumes, state_written_ns(ret_dir->text)) ? ORIGINAL_DOUBTED
-                                                                   : ORIGINAL_FOUND;
+  return may_be_incomplete(volumes, state_written_ns(ret_dir->text)) ? ORIGINAL_DOUBTED
+                                                                     : ORIGINAL_FOUND;
 }
 
 /* The base goes last, so an interrupted copy does not count as a state. */

@@ -14,7 +14,7 @@
 enum move_original {
   ORIGINAL_NONE,
   ORIGINAL_FOUND,
-  ORIGINAL_DOUBTED, /* A volume that is missing may have the state of a later migration. */
+  ORIGINAL_DOUBTED, /* A missing or replaced disk may have had the state of another migration. */
   ORIGINAL_SPLIT,   /* Several volumes have a state, and each may lack what clients have deleted. */
 };
 

@@ -9,6 +9,7 @@
 #define MOVE_ACCEPT "KOFN_MOVE_ACCEPT"
 #define MOVE_AGAIN "KOFN_MOVE_AGAIN"
 #define MOVE_LATER "KOFN_MOVE_LATER"
+#define MOVE_TRUST "KOFN_MOVE_TRUST_RECORD"
 #define MOVE_PROGRESS_BYTES 256
 #define MOVE_NAMED_MAX 100000 /* Beyond this, a later step may name a finding a second time. */
 #define MOVE_LIST_BYTES (128u << 10)
