@@ -40,7 +40,7 @@ static int set_option(int fd, int level, int option, int value) {
   return setsockopt(fd, level, option, &value, sizeof value) < 0 ? -errno : 0;
 }
 
-/* With TTL_MAX a socket ignores the SYNs of ordinary clients, which send them again; 0 ends that. */
+/* With TTL_MAX a socket ignores ordinary clients' SYNs, which they send again; 0 ends that. */
 static void set_min_ttl(int fd, int ttl) {
   set_option(fd, IPPROTO_IP, IP_MINTTL, ttl);
   set_option(fd, IPPROTO_IPV6, IPV6_MINHOPCOUNT, ttl);

@@ -305,7 +305,7 @@ def check_doubted_state(work):
 
 
 def check_replaced_drive(work):
-    """Nothing shows whether the old disk had another record, even after MinIO has filled the new one."""
+    """Nothing shows whether the old disk had another record, even after MinIO's files are restored."""
     host, left = Swapped(work, FOUR), key("box/left")
     with host.minio():
         put("/box")
@@ -318,10 +318,9 @@ def check_replaced_drive(work):
     (work / "data2").mkdir()
     with host.serving():
         assert contents() == {} and "KOFN_MOVE_TRUST_RECORD=on" in host.log_text()
-    shutil.copytree(old, work / "data2", ignore=shutil.ignore_patterns(".kofn"), copy_function=shutil.copy,
-                    dirs_exist_ok=True)
-    with host.serving(**accepting(host.refusal(KOFN_MOVE_AGAIN="on"))):
-        assert contents() == {}
+    shutil.copytree(old, work / "data2", ignore=shutil.ignore_patterns(".kofn"), dirs_exist_ok=True)
+    with host.serving(KOFN_MOVE_AGAIN="on"):
+        assert contents() == {} and "KOFN_MOVE_TRUST_RECORD=on" in host.log_text()
     for trusts in ("on", "off"):
         with host.serving(KOFN_MOVE_TRUST_RECORD=trusts):
             assert s3(PORT, "GET", left)[1] == noise(5000)

@@ -83,14 +83,7 @@ static void state_mark_lost(struct attempt *a, enum move_original original) {
     log_warn("move",
              "release 0.4.0 has left records of separate migrations on several drives. None of "
              "them is complete, so kofn adds no objects that were left out");
-  if (original == ORIGINAL_DOUBTED)
-    log_warn("move",
-             "a drive is missing or new, and release 0.4.0 may have kept the record of another "
-             "migration there, so kofn adds no objects that were left out. Restart with the "
-             "original drives. If 0.4.0 has migrated only once, " MOVE_TRUST
-             "=on uses the record "
-             "that is left; otherwise that could bring back what was deleted or revoked");
-  else if (may_return)
+  if (may_return && original != ORIGINAL_DOUBTED)
     log_warn(
         "move",
         "release 0.4.0 kept the record of its last migration on one drive, which may be missing. "
@@ -340,7 +333,8 @@ static json_t *status_of(const struct dirs *volumes, const struct move_record *r
     if (whole) json_array_append_new(paths, json_string(whole));
   }
   return json_pack("{s:I, s:b, s:o, s:I}", "bytes", r->minio_disk_bytes, "all_copied",
-                   r->uncopied == 0 && !r->needs_recheck, "volumes", paths, "move_id", r->id);
+                   r->uncopied == 0 && !r->needs_recheck && !r->state_is_lost, "volumes", paths,
+                   "move_id", r->id);
 }
 
 int move_run(struct move *m) {
@@ -349,8 +343,16 @@ int move_run(struct move *m) {
   a.began_ns = file_clock_ns();
   record_load(&a);
   struct path unused;
-  const bool state_is_back =
-      a.record.state_is_lost && original_state_find(&a, &unused) == ORIGINAL_FOUND;
+  const enum move_original original = original_state_find(&a, &unused);
+  if (original == ORIGINAL_DOUBTED)
+    log_warn(
+        "move",
+        "a drive is missing, new or copied, and release 0.4.0 may have kept the record of another "
+        "migration there, so kofn adds no objects that were left out. Restart with the "
+        "original drives. If 0.4.0 has migrated only once, " MOVE_TRUST
+        "=on uses the record "
+        "that is left; otherwise that could bring back what was deleted or revoked");
+  const bool state_is_back = a.record.state_is_lost && original == ORIGINAL_FOUND;
   const bool settled = !state_is_back && is_settled(&a);
   if (settled) state_spread(&a);
   if (move_variable_is_on(MOVE_AGAIN) && any_volume_is(m->volumes, MINIO_FILES_RETIRED))

@@ -170,18 +170,20 @@ static json_int_t file_written_ns(const char *volume, const char *name) {
   return stat(path_in(volume, name).text, &st) == 0 ? time_ns_of(st.st_mtim) : INT64_MAX;
 }
 
-/* Another migration may have left its state on a disk that is missing or has been replaced. MinIO
- * fills a new disk after a roll-back, but its format.json is then newer than kofn's files. */
+/* Another migration may have left its state on a disk that is missing, replaced or restored. On the
+ * original disks, MinIO formatted all before kofn formatted any, and the state came last. */
 static bool may_be_incomplete(const struct dirs *volumes, json_int_t written_ns) {
-  json_int_t formatted_ns = 0;
+  json_int_t last_minio_ns = 0, first_kofn_ns = INT64_MAX;
   if (volumes->count == 1 || move_variable_is_on(MOVE_TRUST)) return false;
   for (unsigned i = 0; i < volumes->count; i++) {
     const char *volume = volumes->paths[i];
-    formatted_ns = MAX(formatted_ns, file_written_ns(volume, MINIO_SYSTEM "/format.json"));
-    written_ns = MIN(written_ns,
-                     file_written_ns(volume, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK));
+    const json_int_t kofn_ns =
+        file_written_ns(volume, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK);
+    if (kofn_ns > written_ns) return true;
+    first_kofn_ns = MIN(first_kofn_ns, kofn_ns);
+    last_minio_ns = MAX(last_minio_ns, file_written_ns(volume, MINIO_SYSTEM "/format.json"));
   }
-  return formatted_ns > written_ns;
+  return last_minio_ns > first_kofn_ns;
 }
 
 enum move_original move_state_find_original(const struct dirs *volumes, const struct move_record *r,
