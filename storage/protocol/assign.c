@@ -14,6 +14,7 @@
 
 #include "config/base/err.h"
 #include "storage/protocol/caps.h"
+#include "storage/protocol/layout.h"
 
 #define NO_DRIVE UINT16_MAX
 #define UNREACHED UINT_MAX
@@ -268,20 +269,6 @@ static void keep_slot_numbers(struct assign *a) {
   }
 }
 
-/* Slots move one at a time, so two that traded their hosts would both be on one host in between.
- * This gives a moving slot a new drive of its own host or zone, if the partition gets one. */
-static void keep_within(struct assign *a, unsigned (*domain)(const struct assign *, unsigned)) {
-  for (unsigned at = 0; a->now && at < a->total; at++) {
-    const unsigned own = domain(a, a->now[at]), first = at - at % a->n;
-    for (unsigned i = first; i < first + a->n && domain(a, a->table[at]) != own; i++) {
-      const unsigned drive = a->table[i];
-      if (domain(a, drive) != own || domain(a, a->now[i]) == own) continue;
-      slot_set(a, i, a->table[at]);
-      slot_set(a, at, drive);
-    }
-  }
-}
-
 static void assign_pool(struct assign *a, bool first_start) {
   set_quotas(a);
   for (unsigned first = 0; first < a->total; first += a->n)
@@ -301,8 +288,8 @@ static void assign_pool(struct assign *a, bool first_start) {
   while (pass_along(a, UINT_MAX)) continue;
   keep_slot_numbers(a);
   if (first_start) return; /* Nothing moves, and that table must never change. */
-  keep_within(a, host_of);
-  keep_within(a, zone_of);
+  for (unsigned first = 0; a->now && first < a->total; first += a->n)
+    layout_pair(a->map, a->now + first, a->table + first, a->n); /* A mover of 0.4.0 does not. */
 }
 
 static int assign_pools(const struct cluster_map *map, struct placement *next, bool first_start) {
@@ -350,10 +337,10 @@ int assign_first(const struct cluster_map *map, struct placement **ret_table) {
 /* ---- the slots of one drive ---- */
 
 /* Returns the drive that exceeds the caps least, then one that has the slot still, then the
- * emptiest; or NO_DRIVE. */
-static unsigned stand_in(const struct assign *a, unsigned at) {
+ * emptiest; or NO_DRIVE. `needed` slots are to survive the loss of a host. */
+static unsigned stand_in(const struct assign *a, unsigned at, unsigned needed) {
   struct crowd c = crowd_beside(a, at);
-  unsigned host_max = MAX(a->n - a->pool->d, c.hosts[host_of(a, a->table[at])] + 1u);
+  unsigned host_max = MAX(a->n - needed, c.hosts[host_of(a, a->table[at])] + 1u);
   for (unsigned first = at - at % a->n, i = first; i < first + a->n; i++) {
     host_max = MAX(host_max, c.hosts[host_of(a, a->table[i])]);
     if (i != at) c.drives[a->now[i]]++; /* It would have to change its slot. */
@@ -382,8 +369,11 @@ static int pool_without(const struct cluster_map *map, const struct map_pool *mp
       assign_open(map, mp, next, pool, next->target[pool] ? next->target[pool] : next->slots[pool]);
   if (!a) return -ENOMEM;
   a->drives[drive].weight = 0;
+  /* A host that got a quorum of its own would keep it after an abandoned drive has returned. */
+  const unsigned needed =
+      next->drives[drive].status == PLACED_DESTROYED ? mp->d : MAX(mp->d, mp->r);
   for (unsigned at = 0; at < a->total; at++) {
-    unsigned other = a->table[at] == drive ? stand_in(a, at) : NO_DRIVE;
+    unsigned other = a->table[at] == drive ? stand_in(a, at, needed) : NO_DRIVE;
     if (other != NO_DRIVE) slot_set(a, at, other);
     redirected += other != NO_DRIVE;
   }

@@ -20,8 +20,8 @@ _must_check_ int assign_all(const struct cluster_map *map, struct placement *nex
 _must_check_ int assign_first(const struct cluster_map *map, struct placement **ret_table);
 
 /* Changes the targets so that just the slots of `drive` go to drives of PLACED_IN. It leaves a slot
- * alone if a host would get more than m of its partition, and more than any has now. Returns how
- * many slots it has redirected, or -ENOMEM. */
+ * alone if a host would get more of its partition than reads can lose (m if the drive is
+ * destroyed), and more than any has now. Returns how many slots it has redirected, or -ENOMEM. */
 int assign_without(const struct cluster_map *map, struct placement *next, unsigned drive);
 
 /* Does the work of assign_all for the system pool alone, with the N that it has in `next`. */

@@ -232,8 +232,36 @@ unsigned layout_slots_left(const struct placement *p) {
   return left;
 }
 
-int layout_next_slot(const struct cluster_map *map, const uint16_t *slots, const uint16_t *target,
+static unsigned host_of(const struct cluster_map *map, unsigned drive) {
+  return map->drives[drive].host;
+}
+
+static unsigned zone_of(const struct cluster_map *map, unsigned drive) {
+  return map->hosts[host_of(map, drive)].zone_index;
+}
+
+static void pair_within(const struct cluster_map *map, const uint16_t *slots, uint16_t *target,
+                        unsigned n, unsigned (*domain)(const struct cluster_map *, unsigned)) {
+  for (unsigned s = 0; s < n; s++) {
+    const unsigned own = domain(map, slots[s]);
+    for (unsigned i = 0; i < n && domain(map, target[s]) != own; i++) {
+      const uint16_t drive = target[i];
+      if (domain(map, drive) != own || domain(map, slots[i]) == own) continue;
+      target[i] = target[s];
+      target[s] = drive;
+    }
+  }
+}
+
+void layout_pair(const struct cluster_map *map, const uint16_t *slots, uint16_t *target,
+                 unsigned n) {
+  pair_within(map, slots, target, n, host_of);
+  pair_within(map, slots, target, n, zone_of);
+}
+
+int layout_next_slot(const struct cluster_map *map, const uint16_t *slots, uint16_t *target,
                      unsigned n, uint32_t first) {
+  layout_pair(map, slots, target, n);
   int best = ERR_NOT_FOUND;
   unsigned least = UINT_MAX;
   for (unsigned s = 0; s < n; s++) {

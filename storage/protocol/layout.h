@@ -27,10 +27,14 @@ bool layout_fits(const struct placement *p, const struct cluster_map *map);
 void layout_drives_used(const struct placement *p, bool ret_used[MAP_DRIVES_MAX]);
 /* Counts the slots that are moving or still have to. */
 unsigned layout_slots_left(const struct placement *p);
-/* Chooses which of a partition's n slots moves next, so that no host or zone holds more of them on
- * the way than it must. Slots in `first` go before all others. Returns ERR_NOT_FOUND at the
- * target. */
-int layout_next_slot(const struct cluster_map *map, const uint16_t *slots, const uint16_t *target,
+/* Reorders a partition's target, so that a slot moves within its host, or else its zone, if that
+ * gets a new drive. No host or zone then both gains and loses slots, so in any order of moves it
+ * never has more than at the start or at the end. */
+void layout_pair(const struct cluster_map *map, const uint16_t *slots, uint16_t *target,
+                 unsigned n);
+/* Calls layout_pair, and chooses which of the n slots moves next: one of `first` if possible, and
+ * to the least crowded host. Returns ERR_NOT_FOUND at the target. */
+int layout_next_slot(const struct cluster_map *map, const uint16_t *slots, uint16_t *target,
                      unsigned n, uint32_t first);
 
 #endif

@@ -63,10 +63,11 @@ static struct outlook outlook_moves(const struct cluster_map *map, const struct 
                                     const struct placement *p, unsigned pool, const bool *absent) {
   const struct losses any = {INT_MAX, INT_MAX, INT_MAX, INT_MAX};
   const struct survived all = {any, any};
-  const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
+  const uint16_t *targets = p->target[pool] ? p->target[pool] : p->slots[pool];
   struct outlook o = {.before = all, .during = all, .after = all};
-  for (unsigned part = 0; part < p->partitions; part++, target += mp->n) {
-    uint16_t slots[MAP_SLOTS_MAX];
+  for (unsigned part = 0; part < p->partitions; part++) {
+    uint16_t slots[MAP_SLOTS_MAX], target[MAP_SLOTS_MAX];
+    memcpy(target, targets + (size_t)part * mp->n, mp->n * sizeof *target);
     memcpy(slots, placement_slots(p, pool, part), mp->n * sizeof *slots);
     uint32_t lost = slots_absent(slots, mp->n, absent);
     survived_lower(&o.before, map, mp, slots, lost);

@@ -198,7 +198,7 @@ static bool tranche_add(struct tranche *w, unsigned pool, unsigned part) {
   struct placement *p = w->next;
   unsigned n = p->n[pool];
   uint16_t *slots = p->slots[pool] + (size_t)part * n;
-  const uint16_t *target = p->target[pool] + (size_t)part * n;
+  uint16_t *target = p->target[pool] + (size_t)part * n;
   uint32_t absent = 0;
   if (memcmp(slots, target, n * sizeof *slots) == 0) return false;
   for (unsigned i = 0; i < n; i++)

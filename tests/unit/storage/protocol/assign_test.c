@@ -101,24 +101,68 @@ static void expect_even(void) {
   }
 }
 
-Test(assign, no_host_is_crowded_on_the_way) {
+/* Moves as the tranches would, and expects that no host ever has more than m slots. */
+static void expect_no_crowd(void) {
   unsigned crowded = 0;
-  begin(3, 2);
-  for (unsigned i = 0; i < N; i++) remove_at(0);
-  for (unsigned h = 0; h < 3; h++) add_drives(h, h, 2);
-  cr_assert_eq(assign_all(&map, p), 0);
-  for (unsigned first = 0; first < TOTAL; first += N) {
-    uint16_t *slots = p->slots[0] + first;
-    unsigned held[] = {2, 2, 2}, most = 0;
-    for (int s; (s = layout_next_slot(&map, slots, p->target[0] + first, N, 0)) >= 0;) {
-      held[map.drives[slots[s]].host]--;
-      slots[s] = p->target[0][first + (unsigned)s];
-      const unsigned count = ++held[map.drives[slots[s]].host];
-      most = MAX(most, count);
+  for (unsigned first = 0; p->target[0] && first < TOTAL; first += N) {
+    uint16_t *slots = p->slots[0] + first, *target = p->target[0] + first;
+    unsigned most = 0;
+    for (int s = 0; s >= 0;) {
+      unsigned held[MAP_HOSTS_MAX] = {0};
+      uint32_t absent = 0;
+      for (unsigned i = 0; i < N; i++) {
+        const unsigned count = ++held[map.drives[slots[i]].host];
+        most = MAX(most, count);
+        absent |= (uint32_t)(p->drives[slots[i]].status != PLACED_IN) << i;
+      }
+      s = layout_next_slot(&map, slots, target, N, absent);
+      if (s >= 0) slots[s] = target[s];
     }
     crowded += most > 2;
   }
   cr_assert_eq(crowded, 0, "%u of %u partitions depend on one host", crowded, partition_count);
+}
+
+static void plan_new_drives(void) {
+  begin(3, 2);
+  for (unsigned i = 0; i < N; i++) remove_at(0);
+  for (unsigned h = 0; h < 3; h++) add_drives(h, h, 2);
+  cr_assert_eq(assign_all(&map, p), 0);
+}
+
+Test(assign, no_host_is_crowded_on_the_way) {
+  plan_new_drives();
+  expect_no_crowd();
+}
+
+Test(assign, no_host_is_crowded_by_a_stored_plan_whose_slots_trade_hosts) {
+  plan_new_drives();
+  for (unsigned at = 0; at < TOTAL; at++) p->target[0][at] = (uint16_t)(N + at % N);
+  expect_no_crowd();
+}
+
+Test(assign, no_host_is_crowded_after_drives_are_abandoned) {
+  for (unsigned first = 0; first < 12; first++) {
+    begin(3, 3);
+    add_drives(3, 3, 3);
+    cr_assert_eq(assign_all(&map, p), 0);
+    for (unsigned d = first; d < 12; d += 7) {
+      p->drives[d].status = PLACED_OUT;
+      cr_assert_gt(assign_without(&map, p, d), 0);
+    }
+    expect_no_crowd();
+  }
+}
+
+Test(assign, without_gives_no_host_a_quorum_unless_the_drive_is_destroyed) {
+  begin(3, 4);
+  pool_set_copies(&map.pools[0], 3);
+  finish();
+  cr_assert_eq(placement_build(&map, &p), 0);
+  for (unsigned d = 0; d < 4; d++) p->drives[d].status = PLACED_OUT;
+  cr_assert_eq(assign_without(&map, p, 0), 0);
+  p->drives[0].status = PLACED_DESTROYED;
+  cr_assert_gt(assign_without(&map, p, 0), 0);
 }
 
 Test(assign, evens_the_first_table_then_grows_and_drains) {
