@@ -144,14 +144,20 @@ struct apply_call {
   struct peer_reply *reply;
 };
 
+/* A drive raises its floor when it arrives, and so refuses the writes that were on their way. */
+static bool is_below_new_floor(const struct peer_request *req, int err) {
+  return err == ERR_FLOOR && req->verb == PEER_ACCEPT && req->pool != MAP_POOL_SYSTEM &&
+         (req->epoch & EPOCH_ARRIVING) && !MUTANT(REFUSED_CHUNK_DROPPED);
+}
+
 static void apply_run(void *arg) {
   struct apply_call *c = arg;
   const unsigned verb = c->req->verb;
   const bool writes = peer_verb_traits(verb) & VERB_WRITES;
-  if (c->reply->err < 0)
+  const bool admitted = c->reply->err == 0;
+  if (admitted) c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
+  if (!admitted || is_below_new_floor(c->req, c->reply->err))
     c->reply->err = trash_keep_refused(c->d, c->req, c->reply);
-  else
-    c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
 }
 
 /* Returns whether a request that was not admitted is the write of an object whose slot moves. */

@@ -132,17 +132,74 @@ static void write_before_arrival(void) {
   expect_service_without(host(B));
 }
 
-/* 2+1: a whole tranche passes while the body comes, and B fails at the acknowledgement. */
-static void write_across_tranche(void) {
-  choose_chunk_kind();
-  begin();
+/* Returns a PUT that has just ended. A whole tranche has passed while its body came. */
+static const struct sim_op *put_across_tranche(void) {
   struct sim_op *op = prepare(OP_PUT, 0, "");
+  play.s->values[op->value].size = (uint32_t)sim_between(play.s, 1, 20000 >> play.s->seed % 11);
   op->body_delay_us = 8000 * SIM_MS;
   run(op, C);
   move_slot_to_d(play.s->seed % 2 * 2);
   op->body_delay_us = 100;
   while (!op->ended && sim_next(play.s)) continue;
+  return op;
+}
+
+/* 2+1: B fails at the acknowledgement. */
+static void write_across_tranche(void) {
+  choose_chunk_kind();
+  begin();
+  expect(put_across_tranche()->err == 0, "a write fails because its slot has moved");
+  expect_service_without(host(B));
+}
+
+/* The same, but the gateway cannot copy the chunk, although all drives answer. */
+static void copy_fails_in_move(void) {
+  choose_chunk_kind();
+  begin();
+  gate(GATE_FAIL, PEER_STAGE, C, D);
+  play.gates[0].spares_system = true;
+  (void)put_across_tranche();
+  ungate(1);
+  expect_service_without(host(B));
+}
+
+/* 2+1: a tranche passes between a conditional PUT's body and its row. */
+static void promise_across_tranche(void) {
+  struct sim *s = play.s;
+  choose_chunk_kind();
+  begin();
+  struct sim_op *op = prepare(OP_PUT, 0, ask(OP_PUT, A)->etag);
+  gate(GATE_HOLD_REPLY, PEER_PROMISE, C, ALL);
+  play.gates[0].spares_system = true;
+  client_start(op, host(C));
+  pass(100);
+  move_slot_to_d(0);
+  while (phase_of(s->bucket.pool, drive(D)->index) != ENDED && sim_next(s)) continue;
+  ungate(1);
+  play.hold_ms = 1;
+  while (!op->ended && sim_next(s)) continue;
   expect(op->err == 0, "a write fails because its slot has moved");
+  expect_service_without(host(B));
+}
+
+/* 2+1: D arrives just before an ACCEPT, with a floor that a later write has raised above it. */
+static void write_below_new_floor(void) {
+  struct sim *s = play.s;
+  s->maintenance.tranche_grace_ms = 300;
+  choose_chunk_kind();
+  begin();
+  move_slot_to_d(0);
+  while (!layer(C)->placement->tranche && sim_next(s)) continue;
+  gate(GATE_HOLD, PEER_ACCEPT, C, D);
+  play.gates[0].spares_system = true;
+  struct sim_op *op = prepare(OP_PUT, 0, "");
+  client_start(op, host(C));
+  pass(100);
+  client_start(prepare(OP_PUT, 1, ""), host(B));
+  while (phase_of(s->bucket.pool, drive(D)->index) < ARRIVED && sim_next(s)) continue;
+  ungate(1);
+  play.hold_ms = 1;
+  while (!op->ended && sim_next(s)) continue;
   expect_service_without(host(B));
 }
 
@@ -229,6 +286,9 @@ const struct sim_script scripts_of_outages[] = {
     {"host_fails_in_mirror_move", host_fails_in_move, "1+2 of 4", 60000},
     SCRIPT(write_before_arrival, "2+1 of 5", 60000),
     SCRIPT(write_across_tranche, "2+1 of 5", 60000),
+    SCRIPT(copy_fails_in_move, "2+1 of 5", 60000),
+    SCRIPT(promise_across_tranche, "2+1 of 5", 60000),
+    SCRIPT(write_below_new_floor, "2+1 of 5", 60000),
     SCRIPT(two_fail_under_load, "4+2", 60000),
     SCRIPT(degraded_write_in_doubt, "4+2", 60000),
     {0},

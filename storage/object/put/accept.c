@@ -117,6 +117,7 @@ static void put_accept_cannot(struct object_put *put, int err) {
 }
 
 void put_accept_start(struct object_put *put, const struct version *ver) {
+  if (!put_follow_allows(put)) return;
   if (put->in_parts && put_upload_name(put, ver)) return;
   slots_foreach(i, put->live) if (!put->place.peers[i]->up) put->live &= ~(1u << i);
   if (slots_count(put->live) < put->place.w) {

@@ -3,8 +3,9 @@
  *
  *   the former drive refuses an ACCEPT, and keeps the chunk -> copy it -> the slot changes drives
  *
- * This happens before any drive has the row, so the copy may take any time. If it fails, or
- * one of the two drives falls silent, the PUT goes on without that slot's vote. */
+ * This happens before any drive has the row, so the copy may take any time. If one of the two
+ * drives is silent, the PUT goes on without that slot, as any PUT does. If both answer, it does not
+ * propose a row that would survive no failure for lack of that chunk. */
 #include <stdlib.h>
 
 #include "config/base/err.h"
@@ -23,9 +24,26 @@ struct put_copy {
   struct rebuild *rebuild;
 };
 
+static struct peer *put_present_drive(const struct object_put *put, unsigned slot) {
+  const struct key_place *place = &put->place;
+  return put->o->peers[placement_slots(put->o->placement, place->pool, place->partition)[slot]];
+}
+
+/* Returns the slots that have moved, unless a slow or silent drive keeps the PUT from following. */
+static uint32_t put_left_behind(const struct object_put *put) {
+  uint32_t behind = 0;
+  if (put->place.pool == MAP_POOL_SYSTEM || MUTANT(PUT_STAYS_BEHIND)) return 0;
+  slots_foreach(i, put->live & ~put->stage.pending) {
+    const struct peer *to = put_present_drive(put, i);
+    if (to != put->place.peers[i] && to->up && !to->suspect) behind |= 1u << i;
+  }
+  return behind & (~put->stage.held | key_place_awake(&put->place));
+}
+
 static void put_change_drive(struct object_put *put, unsigned slot, struct peer *to) {
   struct key_place *place = &put->place;
   place->peers[slot] = to;
+  put->follow.tried &= ~(1u << slot); /* It may move again. */
   place->moving = placement_moving(put->o->placement, place->pool, place->partition);
   object_layer_epochs(put->o, place, place->epochs);
   latch_free(TAKE(put->latch));
@@ -90,23 +108,35 @@ static void copy_start(struct object_put *put, unsigned slot, struct peer *to) {
 
 bool put_follow_step(struct object_put *put) {
   const struct key_place *place = &put->place;
-  if (place->pool == MAP_POOL_SYSTEM || put->args.import || MUTANT(PUT_STAYS_BEHIND)) return true;
+  if (put->args.import) return true;
   const struct put_copy *c = put->follow.copy;
   const uint64_t now = env_now_ms(put->env);
   if (c && (peer_pause_is_over(c->to, now) || peer_pause_is_over(place->peers[c->slot], now)))
     put_follow_stop(put);
-  const uint16_t *drives = placement_slots(put->o->placement, place->pool, place->partition);
-  slots_foreach(i, put->live & ~put->stage.pending & ~put->follow.tried) {
-    struct peer *to = put->o->peers[drives[i]];
-    if (put->follow.copy || to == place->peers[i] || !to->up || to->suspect) continue;
+  slots_foreach(i, put_left_behind(put) & ~put->follow.tried) {
+    if (put->follow.copy) break;
     put->follow.tried |= 1u << i;
-    if (!(put->stage.held >> i & 1))
-      put_change_drive(put, i, to);
-    else if (key_place_awake(place) >> i & 1)
-      copy_start(put, i, to);
+    if (put->stage.held >> i & 1)
+      copy_start(put, i, put_present_drive(put, i));
+    else
+      put_change_drive(put, i, put_present_drive(put, i));
   }
   if (put->follow.copy) env_timer_start(put->env, &put->timer, FOLLOW_WATCH_MS);
   return !put->follow.copy;
+}
+
+bool put_follow_allows(struct object_put *put) {
+  const uint32_t behind = put_left_behind(put);
+  if (!behind || !put->body.size || put->accept.maybe || MUTANT(ACK_LEFT_BEHIND)) return true;
+  if (put->args.import || !(behind & ~put->follow.tried)) {
+    if (object_layer_has_spare(put->o, &put->place, slots_count(put->live & ~behind))) return true;
+    put_fail(put, ERR_UNAVAILABLE);
+  } else if (put->name.given && !put->name.again) {
+    put_fail(put, ERR_CONFLICT); /* The completion begins again. */
+  } else {
+    put->state = PUT_FOLLOW; /* It takes a new version, as the new drive's floor may be higher. */
+  }
+  return false;
 }
 
 void put_follow_stop(struct object_put *put) {

@@ -422,6 +422,8 @@ bool put_pause_wait(struct object_put *put, uint32_t late, bool last);
 /* follow.c */
 /* Returns false while a chunk is on its way to its slot's new drive. */
 bool put_follow_step(struct object_put *put);
+/* Returns whether the row may be proposed. If not, the PUT has failed or is in PUT_FOLLOW again. */
+bool put_follow_allows(struct object_put *put);
 void put_follow_stop(struct object_put *put);
 
 /* stage.c */
