@@ -88,15 +88,9 @@ static void thinned_reply_lacks_row(void) {
   expect_answer(get_without(A), C);
 }
 
-/* C has missed more kills than an operation has tries, and then A falls silent. */
-static void many_missed_kills(void) {
+/* Runs one operation at C, which must get past the marks to the first version. */
+static void expect_past_marks(void) {
   const struct bucket_info *bucket = &play.s->bucket;
-  thin_replies();
-  for (unsigned i = 0; i < 20; i++) ask(OP_PUT, A);
-  fail(PEER_ACCEPT, C);
-  kill_versions(1, 20);
-  ungate(2);
-  fail(ANY_VERB, A);
   if (play.s->seed % 4 == 3) {
     expect(run(prepare(OP_PUT, 0, "v1"), C)->err == 0, "a conditional PUT fails");
     return;
@@ -110,15 +104,36 @@ static void many_missed_kills(void) {
   }
   gate(GATE_HOLD, PEER_ACCEPT, C, C);
   play.hold_ms = 50;
-  expect_answer(begin(play.s->seed % 4 == 1 ? OP_GET : OP_LIST, C, 4000), C);
+  fail(PEER_PROMISE, ALL); /* Neither the read nor the sweep can run RESOLVE. */
+  const struct sim_op *read = begin(play.s->seed % 4 == 1 ? OP_GET : OP_LIST, C, 4000);
+  expect(read->ended && read->err == 0, "a read gets no answer");
+}
+
+/* C has missed more kills than an operation has tries, and then A falls silent. */
+static void many_missed_kills(void) {
+  thin_replies();
+  for (unsigned i = 0; i < 20; i++) ask(OP_PUT, A);
+  fail(PEER_ACCEPT, C);
+  kill_versions(1, 20);
+  ungate(2);
+  fail(ANY_VERB, A);
+  expect_past_marks();
+}
+
+/* One drive, or each, has lost the COMMITs of more marks than a thinned reply holds. */
+static void many_unflagged_marks(void) {
+  thin_replies();
+  for (unsigned i = 0; i < 20; i++) ask(OP_PUT, A);
+  fail(PEER_COMMIT, play.s->seed / 4 % 2 ? C : ALL);
+  kill_versions(1, 20);
+  ungate(2);
+  if (play.s->seed / 8 % 2) fail(ANY_VERB, A);
+  expect_past_marks();
 }
 
 const struct sim_script scripts_of_reads[] = {
-    SCRIPT(many_writes_in_flight, "2+1", 60000),
-    SCRIPT(stream_of_deletes, "2+1", 60000),
-    SCRIPT(forward_fails, "1+2", 60000),
-    SCRIPT(replaced_between_replies, "2+1", 60000),
-    SCRIPT(thinned_reply_lacks_row, "1+2", 60000),
-    SCRIPT(many_missed_kills, "1+2", 60000),
-    {0},
+    SCRIPT(many_writes_in_flight, "2+1", 60000),   SCRIPT(stream_of_deletes, "2+1", 60000),
+    SCRIPT(forward_fails, "1+2", 60000),           SCRIPT(replaced_between_replies, "2+1", 60000),
+    SCRIPT(thinned_reply_lacks_row, "1+2", 60000), SCRIPT(many_missed_kills, "1+2", 60000),
+    SCRIPT(many_unflagged_marks, "1+2", 60000),    {0},
 };

@@ -52,7 +52,9 @@ static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, b
   if (run->rows->thinned && ((chosen && peek->keep) || id128_eq(&peek->op_id, &run->first_killed)))
     return;
   if (run->rows->killed_count == 0) run->first_killed = peek->op_id;
-  if (run->rows->killed_count == PEER_KILLED_MAX) {
+  /* Tests lower marks_max. Their thinned replies are cut only some marks later. */
+  const unsigned most = run->rows->thinned ? run->d->marks_max + 2 : PEER_KILLED_MAX;
+  if (run->rows->killed_count == MIN(most, (unsigned)PEER_KILLED_MAX)) {
     run->rows->more = run->done = true;
     return;
   }

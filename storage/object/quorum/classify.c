@@ -331,6 +331,7 @@ static bool is_enough(const struct key_place *place, const struct row *first, ui
 /* Returns whether the row is chosen. A witness's row is a vote, but its lack proves nothing. */
 static bool is_chosen(const struct walk *w, const struct row *first, uint32_t votes,
                       uint32_t confirmed) {
+  assert(w->place->n > 0);
   const struct peer_row *row = w->replies->witness ? find_row(w->replies->witness, &w->ver) : NULL;
   if (row && !row->doubted && !MUTANT(WITNESS_UNHEARD))
     *(row->row.rule == RULE_CONFIRMED ? &confirmed : &votes) |= 1u << (w->place->n - 1);
@@ -383,6 +384,28 @@ static bool judge_unmarked(struct walk *w, struct classification *c) {
   return tell_first(w, &w->op_id, true, c);
 }
 
+/* A drive never omits an unflagged mark, so those can fill a thinned reply. The verdict is then
+ * the highest of them: sending it gets it flagged, and the next reply reaches further. Returns true
+ * if there is such a verdict. */
+static bool judge_overflow(const struct walk *w, struct classification *c) {
+  const struct key_replies *replies = w->replies;
+  const struct id128 *sent = &replies->settled_mark; /* Flags down to here are on their way. */
+  struct peer_killed highest = {0};
+  bool overflows = false;
+  for (unsigned s = 0; s < w->place->n; s++)
+    overflows |= replies->replied[s] && replies->rows[s].thinned && replies->rows[s].more;
+  for (unsigned s = 0; s < w->place->n && overflows; s++) {
+    for (unsigned i = 0; replies->replied[s] && i < replies->rows[s].killed_count; i++) {
+      const struct peer_killed mark = peer_killed_at(&replies->rows[s], i);
+      if (mark.chosen || (!id128_is_zero(sent) && memcmp(&mark.op_id, sent, sizeof *sent) >= 0))
+        continue;
+      if (memcmp(&mark.op_id, &highest.op_id, sizeof mark.op_id) > 0) highest = mark;
+      break;
+    }
+  }
+  return !id128_is_zero(&highest.op_id) && tell_first(w, &highest.op_id, highest.keep, c);
+}
+
 void classify(const struct key_place *place, const struct key_replies *replies,
               struct classification *c) {
   *c = (struct classification){.verdict = VERDICT_TOO_FEW};
@@ -390,6 +413,7 @@ void classify(const struct key_place *place, const struct key_replies *replies,
   if (c->replies < place->r && !MUTANT(ABSENT_BELOW_R)) return;
 
   struct walk w = {.place = place, .replies = replies};
+  if (judge_overflow(&w, c)) return;
   struct id128 null_gone = {{0}}; /* a "null" version that was killed: older ones went with it */
   while (walk_next(&w)) {
     bool sure;

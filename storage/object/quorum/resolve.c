@@ -194,7 +194,7 @@ static void resolve_promised(struct promise *p, int err) {
     resolve_decided(r);
     return;
   }
-  /* Unflagged marks may fill the replies. The sweep flags them one by one, through their op_ids. */
+  /* A mark can be flagged through its op_id even while the key itself has no verdict. */
   if (err == ERR_UNAVAILABLE && r->by_op && p->base.verdict == VERDICT_TOO_FEW && p->base.buried) {
     resolve_finish(r);
     return;

@@ -253,8 +253,10 @@ int settle_start_write(struct object_layer *o, const struct key_place *place, st
 int settle_start_forward(struct object_layer *o, const struct key_place *place, struct slice key,
                          const struct classification *c, settle_cb cb, void *arg) {
   bool confirms = key_place_confirms(place, &c->row) && !MUTANT(HELD_IS_CONFIRMED);
-  return settle_start(o, place, key, &c->row, &c->row.ver, confirms ? c->confirmed : c->acked,
-                      c->healthy, cb, arg);
+  uint32_t acked = confirms ? c->confirmed : c->acked;
+  /* One of many marks goes to its holders too, because that flushes the previous mark's COMMIT. */
+  if (c->row.kind == ROW_KILLED && c->buried >= PEER_KILLED_MAX) acked = 0;
+  return settle_start(o, place, key, &c->row, &c->row.ver, acked, c->healthy, cb, arg);
 }
 
 /* Drives that have the row are asked too, because it counts only where nothing higher has been
