@@ -321,8 +321,7 @@ static uint64_t gc_delay(struct drive *d) {
   if (drive_gc_is_wanted(d) || d->heal.sizing) return 0;
   if (d->drops_waiting || (!d->usage_rests && d->incarnation.level >= LEVEL_REPAIR)) return 0;
   if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
-  if (drive_below_reserve(d)) return 0;
-  uint64_t now = drive_steady_ms(d);
+  uint64_t now = drive_steady_ms(d) + (drive_below_reserve(d) ? trash_early_ms(d) : 0);
   return d->trash_due_ms > now ? d->trash_due_ms - now : 0;
 }
 

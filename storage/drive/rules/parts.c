@@ -258,7 +258,7 @@ void parts_note_read(struct drive *d, struct slice upload) {
   atomic_store_explicit(read_entry(d, &id), note, memory_order_relaxed);
 }
 
-bool parts_are_read(struct drive *d, const struct key_ref *ref) {
+bool parts_are_read(struct drive *d, const struct key_ref *ref, uint64_t period_ms) {
   struct id128 upload;
   unsigned partition, number;
   if (space_of(&ref->bucket) != SPACE_PARTS ||
@@ -266,7 +266,7 @@ bool parts_are_read(struct drive *d, const struct key_ref *ref) {
     return false;
   uint64_t note = atomic_load_explicit(read_entry(d, &upload), memory_order_relaxed);
   uint32_t ticks = (uint32_t)(drive_steady_ms(d) >> READ_TICK_SHIFT) - (uint32_t)note;
-  return note && note >> 32 == read_tag(&upload) && ticks < d->trash_delay_ms >> READ_TICK_SHIFT;
+  return note && note >> 32 == read_tag(&upload) && ticks < period_ms >> READ_TICK_SHIFT;
 }
 
 /* ---- dropping queued parts ---- */

@@ -68,6 +68,8 @@ _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
 drive_writer trash_keep_refused;
 /* Deletes at most `budget` chunks whose time has come, and returns the next deadline. */
 uint64_t trash_collect(struct drive *d, unsigned budget);
+/* Returns how long before its deadline a chunk is due while the drive is below its reserve. */
+uint64_t trash_early_ms(const struct drive *d);
 
 /* ---- parts.c ---- */
 
@@ -100,10 +102,10 @@ _must_check_ int parts_named(struct store_txn *txn, const struct index_key *pref
                              const struct key_ref *ref, const struct id128 *upload,
                              bool *ret_named);
 /* parts_note_read records that a FETCH named this upload (16 bytes). parts_are_read returns true if
- * that happened within trash_delay for the part `ref`. The part then stays in the trash, like a
+ * that happened within `period_ms` for the part `ref`. The part then stays in the trash, like a
  * file that is being read. */
 void parts_note_read(struct drive *d, struct slice upload);
-bool parts_are_read(struct drive *d, const struct key_ref *ref);
+bool parts_are_read(struct drive *d, const struct key_ref *ref, uint64_t period_ms);
 /* Ends the upload of the part req->key, because another drive has reported it as over. */
 _must_check_ int drive_parts_told(struct drive *d, const struct peer_request *req);
 /* Processes one STORE_DROP entry that names the parts of an upload. */

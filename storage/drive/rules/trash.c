@@ -12,6 +12,8 @@
  * checks the key's rows again, because a new ACCEPT may have named the chunk. It deletes the record
  * before the file, so a crash in between leaves an orphan that the next open removes.
  *
+ * A drive below its reserve shortens both periods, but still waits for running GETs.
+ *
  * The trash also holds the chunks of writes on which the drive could not vote during a rebalance,
  * until heal brings their rows (docs/internals/moves.md).
  *
@@ -28,6 +30,9 @@ _Static_assert(REPROPOSALS_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows fol
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
 #define TRASH_AGAIN_MS_MIN 100 /* A chunk that is put back must not be due again at once. */
+/* Below the reserve, a GET has this long for its first FETCH, and this long for each later one. */
+#define FULL_DELAY_MS_MAX UINT64_C(2000)
+#define FULL_PERIOD_MS_MAX UINT64_C(60000)
 
 /* The entry of a refused write's chunk has this tag in the top 16 bits of its number. Below are the
  * tranche in which the drive must arrive, and 8 bits for the periods that it stays after that. */
@@ -311,9 +316,15 @@ static bool trash_awaits_row(const struct drive *d, struct key_ref *ref) {
 struct trash_run {
   struct drive *d;
   unsigned budget, count;
-  bool full; /* free space is below the reserve: ignore deadlines */
+  bool full;          /* free space is below the reserve */
+  uint64_t early_ms;  /* Entries are due this long before their deadlines. */
+  uint64_t period_ms; /* A chunk stays if it was fetched within this time. */
   uint64_t next_due_ms;
 };
+
+uint64_t trash_early_ms(const struct drive *d) {
+  return d->trash_delay_ms - MIN(d->trash_delay_ms, FULL_DELAY_MS_MAX);
+}
 
 /* A deadline from this time on was set during an earlier start, whose clock was ahead. */
 static uint64_t trash_horizon_ms(struct drive *d) {
@@ -321,10 +332,9 @@ static uint64_t trash_horizon_ms(struct drive *d) {
 }
 
 /* Returns true if a GET, perhaps of a slow client, is still reading the superseded chunk. */
-static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
+static bool trash_is_read(struct drive *d, const struct chunk_name *name, uint64_t period_ms) {
   uint64_t now = drive_steady_ms(d);
-  return chunk_cache_used(&d->cache, &name->data_id, name->index,
-                          now - MIN(now, d->trash_delay_ms));
+  return chunk_cache_used(&d->cache, &name->data_id, name->index, now - MIN(now, period_ms));
 }
 
 /* Takes one entry out of the trash, and with it the chunk if that is due and not named again. */
@@ -342,16 +352,16 @@ static int trash_entry(struct trash_run *t, struct slice k, struct key_ref *ref)
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;
-  if (!t->full && (load_be64(k.data) > drive_steady_ms(d) || parts_are_read(d, ref) ||
-                   trash_awaits_row(d, ref)))
-    return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
+  const uint64_t again_ms = t->early_ms + MAX(t->period_ms, (uint64_t)TRASH_AGAIN_MS_MIN);
+  if (load_be64(k.data) > drive_steady_ms(d) + t->early_ms ||
+      parts_are_read(d, ref, t->period_ms) || (!t->full && trash_awaits_row(d, ref)))
+    return trash_put(d, ref, blob_key, name.gen, again_ms);
   if (name.gen == 0) return inline_drop(d, blob_key);
   struct chunk_name now = {0};
   err = blob_get(d->batch.txn, &name.data_id, name.index, &now);
   if (err == ERR_NOT_FOUND || (err == 0 && now.gen != name.gen)) return 0;
   if (err < 0 && err != ERR_CORRUPT) return err;
-  if (!t->full && trash_is_read(d, &name))
-    return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
+  if (trash_is_read(d, &name, t->period_ms)) return trash_put(d, ref, blob_key, name.gen, again_ms);
   return blob_drop(d, &name.data_id, name.index);
 }
 
@@ -367,7 +377,7 @@ static uint64_t trash_take(struct trash_run *t, bool beyond) {
     if (err == ERR_NOT_FOUND) break;
     uint64_t deadline = at.len == TRASH_KEY_BYTES ? load_be64(at.bytes) : 0;
     deadline = MAX(deadline, d->steady_start_ms + d->trash_delay_ms);
-    bool waits = deadline > drive_steady_ms(d) && !t->full && !beyond;
+    bool waits = deadline > drive_steady_ms(d) + t->early_ms && !beyond;
     if (err == 0 && (waits || t->count == t->budget)) return deadline;
     if (err == 0) err = trash_entry(t, index_key_slice(&at), &ref);
     if (err < 0) batch_break(d, err);
@@ -378,6 +388,8 @@ static uint64_t trash_take(struct trash_run *t, bool beyond) {
 static void trash_run(void *arg) {
   struct trash_run *t = arg;
   t->full = drive_below_reserve(t->d);
+  t->early_ms = t->full ? trash_early_ms(t->d) : 0;
+  t->period_ms = MIN(t->d->trash_delay_ms, t->full ? FULL_PERIOD_MS_MAX : UINT64_MAX);
   const bool more_beyond = trash_take(t, true) != UINT64_MAX;
   t->next_due_ms = more_beyond ? 0 : trash_take(t, false);
 }

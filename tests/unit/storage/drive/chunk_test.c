@@ -329,7 +329,7 @@ Test(chunk, trash_that_is_being_read_lets_the_drive_rest_without_a_delay_too) {
   bed_object_free(&next);
 }
 
-Test(chunk, below_the_reserve_trash_goes_at_once) {
+Test(chunk, below_the_reserve_trash_goes_early) {
   struct bed_object next;
   bed_object(&next, "big", ROW_PUT, 20, BIG_BYTES, 2, 2);
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
@@ -338,8 +338,33 @@ Test(chunk, below_the_reserve_trash_goes_at_once) {
   bed.opt.reserve_bytes = UINT64_MAX - 1;
   bed_reopen(&bed);
   bed_gc(&bed);
+  cr_assert_eq(bed_files(&bed), 2, "a GET that has just read the row goes on");
+  cr_assert_eq(drive_gc(bed.drive, 10), 2000);
+  atomic_fetch_add(&bed_now_ms, 2000);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 1);
   cr_assert_eq(bed_fetch(&bed, &next), 0);
+  bed_object_free(&next);
+}
+
+Test(chunk, below_the_reserve_trash_waits_for_a_get_but_not_for_a_long_delay) {
+  struct bed_object next;
+  bed_object(&next, "big", ROW_PUT, 20, BIG_BYTES, 2, 2);
+  cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
+  cr_assert_eq(bed_accept_staged(&bed, &next).err, 0);
+  bed.drive->reserve_bytes = UINT64_MAX - 1;
+  bed.drive->trash_delay_ms = 86400000;
+  bed_commit(&bed, "big", 20, 0);
+  bed_gc(&bed);
+  for (int i = 0; i < 5; i++) {
+    cr_assert_eq(bed_fetch(&bed, &big), 0, "turn %d", i);
+    atomic_fetch_add(&bed_now_ms, 50000);
+    bed_gc(&bed);
+  }
+  cr_assert_eq(drive_gc(bed.drive, 10), 60000, "the drive rests meanwhile");
+  atomic_fetch_add(&bed_now_ms, 60000);
+  bed_gc(&bed);
+  cr_assert_eq(bed_files(&bed), 1);
   bed_object_free(&next);
 }
 
