@@ -48,6 +48,7 @@ void usage_check(struct sim_drive *d) {
   struct sim *s = d->sim;
   if (!d->drive || d->out || !drive_votes(d->drive) || drive_level(d->drive) < LEVEL_REPAIR) return;
   if (s->bucket.pool == MAP_POOL_SYSTEM) return;
+  if (d->disk->tables[STORE_DROP].count) return; /* The recount would include replaced rows. */
   sim_at = d->host;
   for (unsigned odd = 0; odd < 2; odd++) {
     uint8_t partitions[PARTITIONS_USUAL];

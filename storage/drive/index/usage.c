@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/index/alias.h"
 
 #define COUNTER_KEY_BYTES (16 + 2)
 #define CHANGE_BYTES (COUNTER_KEY_BYTES + USAGE_BYTES)
@@ -39,6 +39,10 @@ static struct usage usage_of(const struct id128 *space, const struct row *row) {
                         .bytes = kind == SPACE_UPLOADS || row->manifest_len ? 0 : row->size,
                         .uploads = kind == SPACE_UPLOADS,
                         .blobs = row_has_data(row)};
+}
+
+static struct usage usage_negated(struct usage u) {
+  return (struct usage){-u.objects, -u.bytes, -u.uploads, -u.blobs};
 }
 
 /* A kept version that was proposed again has two rows, and counts at its original stamp. */
@@ -209,7 +213,7 @@ int usage_note(struct drive *d, const struct key_ref *ref, const struct row *row
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
   if (!walk_has_passed(v, ref, &row->ver)) return 0;
   struct usage u = usage_of(&ref->bucket, row);
-  if (!gained) u = (struct usage){-u.objects, -u.bytes, -u.uploads, -u.blobs};
+  if (!gained) u = usage_negated(u);
   /* A caller that has found the row by a walk does not know its partition. */
   unsigned partition =
       ref->partition ? ref->partition : placement_partition(&ref->bucket, ref->key);
@@ -253,8 +257,7 @@ static void report_logged(struct report *r, struct slice k, struct slice v) {
                    slice_of(v.data + at + COUNTER_KEY_BYTES, USAGE_BYTES));
 }
 
-/* Takes an entry of STORE_UNDECIDED, or one of STORE_DROP, under whose key no row stands. */
-static void report_change(struct report *r, struct slice k, struct slice v) {
+static void report_undecided(struct report *r, struct slice k, struct slice v) {
   struct key_ref ref;
   struct row row;
   struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? NULL : report_find(r, &ref.bucket);
@@ -264,6 +267,33 @@ static void report_change(struct report *r, struct slice k, struct slice v) {
     return;
   struct usage u = usage_of(&ref.bucket, &row);
   usage_add(&to->undecided, &u);
+}
+
+/* Takes an entry of STORE_DROP, and subtracts the key's replaced rows, which the counters include
+ * until they are dropped. A key that is overwritten all the time nearly always has some. */
+static void report_replaced(struct report *r, struct slice k, struct slice v) {
+  const struct slice slots = r->req->work.slots;
+  struct key_ref ref;
+  struct index_key prefix;
+  struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? NULL : report_find(r, &ref.bucket);
+  if (!to) return;
+  to->changing = true;
+  if (!slots.len || space_of(&ref.bucket) == SPACE_PARTS ||
+      slots.data[placement_partition(&ref.bucket, ref.key)] == WORK_NO_SLOT ||
+      keys_find(r->txn, &ref.bucket, ref.key, &prefix) < 0)
+    return;
+  struct named_rows it;
+  struct key_row at;
+  struct row row;
+  bool replaced = false;
+  const int err = named_rows_open(r->txn, &prefix, ALIAS_NULL, &it);
+  while (err == 0 && named_rows_next(&it, &at) > 0) {
+    if (!at.chosen || row_decode(at.value, &ref.bucket, ref.key, &row) < 0 || row.keep) continue;
+    const struct usage u = usage_negated(usage_of(&ref.bucket, &row));
+    if (replaced) usage_add(&to->counted, &u);
+    replaced = true;
+  }
+  named_rows_close(&it);
 }
 
 static int report_table(struct report *r, enum store_table table, struct slice prefix,
@@ -293,8 +323,8 @@ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_reques
   if (adds && req->work.slots.len != partition_count) return ERR_INVALID;
   if (store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX) return ERR_TOO_LARGE;
 
-  int err = report_table(&r, STORE_UNDECIDED, all, report_change);
-  if (err == 0) err = report_table(&r, STORE_DROP, all, report_change);
+  int err = report_table(&r, STORE_UNDECIDED, all, report_undecided);
+  if (err == 0) err = report_table(&r, STORE_DROP, all, report_replaced);
   if (err == 0 && adds) err = report_table(&r, STORE_SYS, SYS_RECENT, report_logged);
   if (err == 0 && adds) err = report_table(&r, STORE_USAGE_LOG, all, report_logged);
   for (size_t i = 0; err == 0 && adds && i < r.count; i++)

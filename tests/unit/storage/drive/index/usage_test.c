@@ -74,14 +74,30 @@ static void teardown(void) {
 }
 TestSuite(usage, .init = setup, .fini = teardown);
 
-static void check_exact(void) {
+static void check_now(void) {
   struct usage have[2], want[2] = {{0}};
-  bed_gc(&bed);
   cr_assert(counted(have));
   for (unsigned i = 0; i < KEYS; i++)
     if (sizes[i])
       usage_add(&want[i % 2], &(struct usage){.objects = 1, .bytes = sizes[i], .blobs = 1});
   cr_assert_arr_eq(have, want, sizeof want);
+}
+
+static void check_exact(void) {
+  bed_gc(&bed);
+  check_now();
+}
+
+Test(usage, replaced_rows_do_not_count_while_they_wait_to_be_dropped) {
+  check_exact();
+  for (unsigned i = 0; i < 4; i++) {
+    cr_assert_eq(drive_batch_begin(bed.drive), 0);
+    key_write(i, 50);
+    if (i > 0) key_write(i, i % 2 ? 70 : 0);
+    cr_assert_eq(drive_batch_commit(bed.drive), 0);
+    check_now();
+  }
+  check_exact();
 }
 
 Test(usage, an_idle_drive_goes_on_counting_after_a_restart) {
