@@ -1,11 +1,15 @@
 /* serials.c: see serials.h. A record holds the number, the nonce, and a CRC32C that also covers the
- * cluster's id and the drive's name. An inverted CRC marks a failed drive. */
+ * cluster's id and the drive's name. An inverted CRC marks a failed drive.
+ *
+ * Release 0.4.0 created the file with copy-on-write, so a full btrfs cannot overwrite it. A record
+ * then goes into an extended attribute of the file, which needs no data block. */
 #include "storage/cluster/serials.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "codec/sum/crc32c.h"
@@ -14,6 +18,16 @@
 #include "config/util/state_file.h"
 
 #define RECORD_BYTES 20
+
+struct attribute_name {
+  char text[32];
+};
+
+static struct attribute_name attribute_name(unsigned drive) {
+  struct attribute_name name;
+  snprintf(name.text, sizeof name.text, "user.kofn.%u", drive);
+  return name;
+}
 
 static uint32_t record_crc(const struct serials *s, unsigned drive, const uint8_t *record) {
   const char *name = drive_first_name(&s->map->drives[drive]);
@@ -34,17 +48,24 @@ static int file_open(struct serials *s, const char *state_dir) {
   return s->fd < 0 ? -errno : 0;
 }
 
+static void record_load(struct serials *s, unsigned drive, const uint8_t *record) {
+  const uint32_t stored = load_be32(record + 16), crc = record_crc(s, drive, record);
+  if (stored != crc && stored != ~crc) return;
+  s->failed[drive] = stored != crc;
+  s->of[drive] = (struct drive_serial){load_be64(record), load_be64(record + 8)};
+}
+
 int serials_open(struct serials *s, const char *state_dir, const struct id128 *cluster_id) {
   uint8_t record[RECORD_BYTES];
   s->seed = crc32c(0, cluster_id, sizeof *cluster_id);
   int err = file_open(s, state_dir);
   if (err < 0) return err;
   for (unsigned d = 0; d < s->map->drive_count; d++) {
-    if (pread(s->fd, record, sizeof record, (off_t)d * RECORD_BYTES) != sizeof record) break;
-    const uint32_t stored = load_be32(record + 16), crc = record_crc(s, d, record);
-    s->failed[d] = stored == ~crc;
-    if (stored == crc || s->failed[d])
-      s->of[d] = (struct drive_serial){load_be64(record), load_be64(record + 8)};
+    if (pread(s->fd, record, sizeof record, (off_t)d * RECORD_BYTES) == sizeof record)
+      record_load(s, d, record);
+    if (fgetxattr(s->fd, attribute_name(d).text, record, sizeof record) != sizeof record) continue;
+    if (load_be64(record) >= s->of[d].number) record_load(s, d, record);
+    s->in_attribute[d] = true;
   }
   return 0;
 }
@@ -71,6 +92,22 @@ void serials_heard(struct serials *s, unsigned drive, struct drive_serial serial
   pthread_mutex_unlock(&s->mutex);
 }
 
+static int record_store(struct serials *s, unsigned drive, const uint8_t *record) {
+  const ssize_t n = pwrite(s->fd, record, RECORD_BYTES, (off_t)drive * RECORD_BYTES);
+  if (n != RECORD_BYTES) {
+    const int err = n < 0 ? -errno : -ENOSPC;
+    if (!err_is_full_disk(err) ||
+        fsetxattr(s->fd, attribute_name(drive).text, record, RECORD_BYTES, 0) < 0)
+      return err;
+    s->in_attribute[drive] = true;
+  } else if (s->in_attribute[drive]) {
+    if (fdatasync(s->fd) < 0) return -errno;
+    if (fremovexattr(s->fd, attribute_name(drive).text) < 0 && errno != ENODATA) return -errno;
+    s->in_attribute[drive] = false;
+  }
+  return 0;
+}
+
 /* It repeats a write that may have overwritten a newer one. */
 static int record_put(struct serials *s, unsigned drive) {
   for (;;) {
@@ -81,8 +118,8 @@ static int record_put(struct serials *s, unsigned drive) {
     store_be64(record + 8, serial.boot_nonce);
     const uint32_t crc = record_crc(s, drive, record);
     store_be32(record + 16, failed ? ~crc : crc);
-    const ssize_t n = pwrite(s->fd, record, sizeof record, (off_t)drive * RECORD_BYTES);
-    if (n != sizeof record) return n < 0 ? -errno : -ENOSPC;
+    const int err = record_store(s, drive, record);
+    if (err < 0) return err;
     if (failed == s->failed[drive] && (!failed || serial.number == serials_get(s, drive).number))
       return 0;
   }
@@ -102,10 +139,15 @@ static int record_write(struct serials *s, unsigned drive) {
 }
 
 int serials_save(struct serials *s, const char *state_dir) {
-  state_file_reserve(state_dir, "serials", (size_t)MAP_DRIVES_MAX * RECORD_BYTES);
+  bool may_copy = true; /* A copy of the file would lack the attributes. */
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    if (s->in_attribute[d]) (void)record_put(s, d);
+    may_copy = may_copy && !s->in_attribute[d];
+  }
+  if (may_copy) state_file_reserve(state_dir, "serials", (size_t)MAP_DRIVES_MAX * RECORD_BYTES);
   int err = file_open(s, state_dir);
   for (unsigned d = 0; err == 0 && d < s->map->drive_count; d++) err = record_write(s, d);
-  return err == 0 && fdatasync(s->fd) < 0 ? -errno : err;
+  return err == 0 && fsync(s->fd) < 0 ? -errno : err;
 }
 
 static void error_log(int err) {
@@ -122,5 +164,5 @@ void serials_set_failed(struct serials *s, unsigned drive, bool failed) {
   if (!failed && !s->failed[drive]) return;
   s->failed[drive] = failed;
   const int err = record_put(s, drive);
-  error_log(err == 0 && fdatasync(s->fd) < 0 ? -errno : err);
+  error_log(err == 0 && fsync(s->fd) < 0 ? -errno : err);
 }

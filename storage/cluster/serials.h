@@ -18,7 +18,8 @@ struct serials {
   uint32_t seed;
   struct drive_serial of[MAP_DRIVES_MAX];
   bool unwritten[MAP_DRIVES_MAX];
-  _Atomic bool failed[MAP_DRIVES_MAX]; /* see serials_set_failed */
+  _Atomic bool failed[MAP_DRIVES_MAX];       /* see serials_set_failed */
+  _Atomic bool in_attribute[MAP_DRIVES_MAX]; /* see serials.c */
 };
 
 void serials_init(struct serials *s, const struct cluster_map *map);

@@ -277,16 +277,18 @@ def test_start_without_a_block(kind, holds, hosts, drives_per_host):
         assert not re.search("cannot write.*(state.json|serials|clock)", c.hosts[0].log_text())
 
 
-@pytest.mark.parametrize("spare", [True, False])
-def test_restored_drive_and_full_state(spare):
+@pytest.mark.parametrize(("kind", "spare"), [("ext4", True), ("ext4", False), ("btrfs", False)])
+def test_restored_drive_and_full_state(kind, spare):
     """A drive from before a start on a full disk is noticed, also in a state directory of 0.4.0, which has no spare"""
-    with small_disks("ext4", pool="2+1", holds="state", drives_per_host=3) as (c, store):
+    with small_disks(kind, pool="2+1", holds="state", drives_per_host=3) as (c, store):
         host = c.hosts[0]
         store.put("key", 100)
         c.stop()
         shutil.copytree(host.drives[0], host.dir / "copy")
         if not spare:
             (host.dir / "state/state.json.spare").unlink()
+            for path in (host.dir / "state/serials", host.dir / "state/clock"):  # New files are copy-on-write.
+                shutil.copyfile(path, path.with_suffix(".copy")).rename(path)
         reboot_full(c)
         host.kill()
         shutil.rmtree(host.drives[0])
@@ -296,6 +298,9 @@ def test_restored_drive_and_full_state(spare):
         store.check()
         give_back(host.dir / "disk")
         eventually("the state is saved", lambda: boot_counter(host) > 1)
+        c.stop()
+        c.start(wait="read")
+        assert "user.kofn.0" not in os.listxattr(host.dir / "state/serials")
 
 
 def test_new_drive_for_a_full_host():
