@@ -2,8 +2,8 @@
  *
  * Keys are hashed, so each drive gets a fixed part of every byte that is written to a pool. The
  * pool is full when the first of its drives is. An offline drive counts with its last known free
- * space, less the chunks that it will get when it returns. One that was never measured counts as
- * full: even its size may be unknown, so any other guess could make the usable space grow. */
+ * space, less the chunks that it will get when it returns. One that was never measured sets no
+ * limit. The free space is then only an upper bound, and the usable space is unknown. */
 #include "server/admin/health/space.h"
 
 #include "server/admin/health/usage.h"
@@ -40,7 +40,7 @@ static double room_of(struct cluster *cluster, const struct health *health, unsi
   if (room_measure(cluster, health, drive, &bytes)) return (double)bytes;
   if (s && (s->full || s->index_full)) return 0;
   if (cluster_room_recall(cluster, &health->poll->map->drives[drive], &bytes)) return (double)bytes;
-  return s && s->total_bytes ? (double)s->free_bytes : 0;
+  return s && s->total_bytes ? (double)s->free_bytes : NO_LIMIT;
 }
 
 /* Takes the pool's pending repairs from the offline drives, assuming that they are spread evenly
@@ -62,20 +62,28 @@ static void take_missed(const struct health *health, unsigned pool, double *room
   if (degraded == 0) return;
   const double slot_bytes =
       (double)health->pools[pool].distinct_bytes / degraded / map->pools[pool].profile.k;
-  for (unsigned d = 0; d < map->drive_count; d++) room[d] = MAX(room[d] - slots[d] * slot_bytes, 0);
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (room[d] >= 0) room[d] = MAX(room[d] - slots[d] * slot_bytes, 0);
 }
 
-/* Returns the bytes that fit into a pool, and takes what they would need from `room`. */
-static uint64_t pool_fill(const struct state_poll *c, unsigned pool, double *room) {
+/* Adds the bytes that fit into a pool to `s`, and takes what they would need from `room`. */
+static void pool_fill(const struct state_poll *c, unsigned pool, double *room,
+                      struct pool_space *s) {
   const struct placement *p = c->placement;
   double part[MAP_DRIVES_MAX] = {0}, fits = NO_LIMIT;
   for (unsigned at = 0; at < partition_count * p->n[pool]; at++)
     part[p->slots[pool][at]] += 1.0 / partition_count / c->map->pools[pool].profile.k;
-  for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (part[d] > 0 && (fits < 0 || room[d] / part[d] < fits)) fits = room[d] / part[d];
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    if (part[d] <= 0) continue;
+    if (room[d] < 0)
+      s->unmeasured = true;
+    else if (fits < 0 || room[d] / part[d] < fits)
+      fits = room[d] / part[d];
+  }
   fits = MAX(fits, 0);
-  for (unsigned d = 0; d < c->map->drive_count; d++) room[d] = MAX(room[d] - fits * part[d], 0);
-  return (uint64_t)fits;
+  for (unsigned d = 0; d < c->map->drive_count; d++)
+    if (room[d] >= 0) room[d] = MAX(room[d] - fits * part[d], 0);
+  s->free_bytes += (uint64_t)fits;
 }
 
 static void count_free(struct cluster *cluster, const struct health *health, struct space *s) {
@@ -90,8 +98,8 @@ static void count_free(struct cluster *cluster, const struct health *health, str
         (map->pool_default + i) % map->pool_count; /* The default pool is first. */
     if (pool == MAP_POOL_SYSTEM || pool_is_removed(map, pool)) continue;
     memcpy(room, now, sizeof room);
-    s->pools[pool].free_bytes = pool_fill(health->poll, pool, room);
-    s->all.free_bytes += pool_fill(health->poll, pool, left);
+    pool_fill(health->poll, pool, room, &s->pools[pool]);
+    pool_fill(health->poll, pool, left, &s->all);
   }
 }
 
@@ -114,7 +122,7 @@ void space_count(struct cluster *cluster, const struct health *health, struct sp
 
 void space_describe(const struct health *health, const struct pool_space *s, json_t *out) {
   json_object_set_new(out, "usable_bytes",
-                      count_or_null(s->counted, s->used.bytes + s->free_bytes));
+                      count_or_null(s->counted && !s->unmeasured, s->used.bytes + s->free_bytes));
   json_object_set_new(out, "used_bytes", count_or_null(s->counted, s->used.bytes));
   json_object_set_new(out, "free_bytes", json_integer((json_int_t)s->free_bytes));
   json_object_set_new(out, "objects", count_or_null(s->counted, s->used.objects));

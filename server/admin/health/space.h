@@ -7,7 +7,8 @@
 
 struct space {
   struct pool_space {
-    bool counted; /* `used` is known */
+    bool counted;    /* `used` is known */
+    bool unmeasured; /* free_bytes leaves out a drive, so it is an upper bound */
     struct usage used;
     unsigned buckets;
     uint64_t free_bytes;       /* an estimate, if only this pool were written to */

@@ -52,7 +52,8 @@ def test_usable_space_with_host_offline(work):
             state = unasked.dir / "state/state.json"
             state.write_text(state.read_text().replace("room_bytes", "never_measured"))
             c.wait_ready([unasked.start()])
-            assert usable(unasked, 16 * MIB) <= before
+            eventually("an upper bound", lambda: "space: 16.0 MiB used, at most 1." in kofn(unasked, "status"))
+            assert status(unasked)["summary"]["usable_bytes"] is None
     finally:
         subprocess.run(["umount", *(host.drives[0] for host in c.hosts)])
 

@@ -126,7 +126,7 @@ async function bucketList() {
 function capacity() {
   const element = h('section.capacity', { 'aria-label': say.capacity, hidden: true });
   readStatus().then(({ summary: { usable_bytes: usable, used_bytes: used, free_bytes: free } }) => {
-    if (used === null) return;
+    if (usable === null) return;
     fill(element, h('p', h('strong', say.free(bytes(free), bytes(usable))), h('span.muted', say.used(bytes(used)))),
       progress(words.cluster.used, usable - free, usable)).hidden = !usable;
   }, () => {});
