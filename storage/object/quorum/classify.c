@@ -406,14 +406,13 @@ static bool judge_overflow(const struct walk *w, struct classification *c) {
   return !id128_is_zero(&highest.op_id) && tell_first(w, &highest.op_id, highest.keep, c);
 }
 
-void classify(const struct key_place *place, const struct key_replies *replies,
-              struct classification *c) {
+static void classify_rows(const struct key_place *place, const struct key_replies *replies,
+                          struct classification *c) {
   *c = (struct classification){.verdict = VERDICT_TOO_FEW};
   note_seen(place, replies, c);
   if (c->replies < place->r && !MUTANT(ABSENT_BELOW_R)) return;
 
   struct walk w = {.place = place, .replies = replies};
-  if (judge_overflow(&w, c)) return;
   struct id128 null_gone = {{0}}; /* a "null" version that was killed: older ones went with it */
   while (walk_next(&w)) {
     bool sure;
@@ -431,4 +430,13 @@ void classify(const struct key_place *place, const struct key_replies *replies,
   }
   c->acked = c->confirmed = c->doubted = c->flagged = c->healthy = 0;
   if (!beyond_a_cut(place, replies, NULL)) c->verdict = VERDICT_ABSENT;
+}
+
+void classify(const struct key_place *place, const struct key_replies *replies,
+              struct classification *c) {
+  classify_rows(place, replies, c);
+  if (c->verdict == VERDICT_CHOSEN || c->verdict == VERDICT_ABSENT || c->replies < place->r) return;
+  struct classification mark = {.verdict = VERDICT_TOO_FEW};
+  note_seen(place, replies, &mark);
+  if (judge_overflow(&(struct walk){.place = place, .replies = replies}, &mark)) *c = mark;
 }
