@@ -132,7 +132,7 @@ bool put_follow_allows(struct object_put *put) {
     if (object_layer_has_spare(put->o, &put->place, slots_count(put->live & ~behind))) return true;
     put_fail(put, ERR_UNAVAILABLE);
   } else if (put->name.given && !put->name.again) {
-    put_fail(put, ERR_CONFLICT); /* The completion begins again. */
+    return true; /* Its version is fixed, and without the latch another write could overtake it. */
   } else {
     put->state = PUT_FOLLOW; /* It takes a new version, as the new drive's floor may be higher. */
   }
