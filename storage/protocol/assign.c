@@ -391,6 +391,21 @@ int assign_without(const struct cluster_map *map, struct placement *next, unsign
   return redirected;
 }
 
+int assign_abandon(const struct cluster_map *map, struct placement *next, unsigned drive,
+                   const bool *votes) {
+  bool avoided[MAP_DRIVES_MAX] = {0};
+  next->drives[drive].status = PLACED_OUT;
+  for (unsigned d = 0; d < map->drive_count; d++) {
+    avoided[d] = !votes[d] && next->drives[d].status == PLACED_IN &&
+                 map->drives[d].host == map->drives[drive].host;
+    if (avoided[d]) next->drives[d].status = PLACED_OUT;
+  }
+  const int redirected = assign_without(map, next, drive);
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (avoided[d]) next->drives[d].status = PLACED_IN;
+  return redirected;
+}
+
 int assign_system(const struct cluster_map *map, struct placement *next) {
   const unsigned pool = MAP_POOL_SYSTEM;
   struct map_pool mp = map->pools[pool];

@@ -23,6 +23,10 @@ _must_check_ int assign_first(const struct cluster_map *map, struct placement **
  * alone if a host would get more of its partition than reads can lose (m if the drive is
  * destroyed), and more than any has now. Returns how many slots it has redirected, or -ENOMEM. */
 int assign_without(const struct cluster_map *map, struct placement *next, unsigned drive);
+/* Marks the drive as PLACED_OUT, and does the same. Drives of its host that do not vote get
+ * nothing, or the last drive of an offline host would collect the slots of all the others. */
+int assign_abandon(const struct cluster_map *map, struct placement *next, unsigned drive,
+                   const bool *votes);
 
 /* Does the work of assign_all for the system pool alone, with the N that it has in `next`. */
 _must_check_ int assign_system(const struct cluster_map *map, struct placement *next);

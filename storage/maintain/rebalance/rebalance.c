@@ -45,15 +45,15 @@ static bool rebalance_is_overdue(const struct rebalance *b, unsigned d) {
 static bool rebalance_statuses(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
   const struct cluster_map *map = r->o->map;
-  bool changed = false;
+  bool changed = false, votes[MAP_DRIVES_MAX] = {0};
+  for (unsigned d = 0; d < map->drive_count; d++) votes[d] = state_poll_votes(r->poll, d);
   for (unsigned d = 0; d < map->drive_count; d++) {
     struct placed_drive *placed = &next->drives[d];
-    if (placed->status != PLACED_IN && state_poll_votes(r->poll, d)) {
+    if (placed->status != PLACED_IN && votes[d]) {
       placed->status = PLACED_IN;
       changed = true;
     } else if (placed->status == PLACED_IN && rebalance_is_overdue(b, d)) {
-      placed->status = PLACED_OUT;
-      bool matters = assign_without(map, next, d) > 0 || layout_slots_left(next) > 0;
+      bool matters = assign_abandon(map, next, d, votes) > 0 || layout_slots_left(next) > 0;
       changed = changed || matters;
       if (matters) continue;
       placed->status = PLACED_IN; /* No other drive can take its slots. */

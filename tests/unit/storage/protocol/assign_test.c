@@ -165,6 +165,19 @@ Test(assign, without_gives_no_host_a_quorum_unless_the_drive_is_destroyed) {
   cr_assert_gt(assign_without(&map, p, 0), 0);
 }
 
+Test(assign, an_offline_host_piles_no_slots_on_its_last_drive) {
+  bool votes[12];
+  begin(3, 4);
+  pool_set_copies(&map.pools[0], 3);
+  finish();
+  cr_assert_eq(placement_build(&map, &p), 0);
+  for (unsigned d = 0; d < 12; d++) votes[d] = d >= 4;
+  cr_assert_eq(assign_abandon(&map, p, 0, votes), 0);
+  cr_assert_eq(p->drives[3].status, PLACED_IN);
+  votes[3] = true;
+  cr_assert_gt(assign_abandon(&map, p, 0, votes), 0);
+}
+
 Test(assign, evens_the_first_table_then_grows_and_drains) {
   const unsigned shapes[][2] = {{1, 7}, {3, 2}, {3, 4}, {6, 1}, {5, 3}, {12, 4}, {62, 4}};
   for (size_t i = 0; i < ARRAY_LEN(shapes); i++) {
