@@ -262,7 +262,7 @@ class Full:
 
     def cycle_one(self, where, restart):
         drive = self.rng.choice(self.host.drives)
-        # A drive frees its trash at once only until it is above the reserve, and its figures are a second old. So
+        # A drive frees its trash early only until it is above the reserve, and its figures are a second old. So
         # "not full" does not yet mean that these PUTs fit.
         room = (RESERVE_MIB + ONE_CYCLE_MIB) * MIB
         wait_for(lambda: all(d["free_bytes"] >= room for d in self.drives()), f"{where}: deleted space is back",

@@ -97,7 +97,10 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes, json_t 
   if (import_walk(r, COPY_COUNT, false, NULL, &whole) != CMD_OK) return CMD_FAILED;
   const long long held = bytes_held(r), room = number_of(summary, "free_bytes");
   const long long needed = MAX((long long)whole.bytes - held, 0);
-  const bool known = json_is_integer(json_object_get(summary, "free_bytes"));
+  const bool is_upper_bound = json_is_null(json_object_get(summary, "usable_bytes")) &&
+                              json_is_integer(json_object_get(summary, "used_bytes"));
+  const bool known =
+      json_is_integer(json_object_get(summary, "free_bytes")) && (needed > room || !is_upper_bound);
   sum_words(&s, COPY_COUNT, &whole, totals);
   if (known)
     sentence_add(&s, " It %s: about %s more are needed, and there is room for %s.",

@@ -316,14 +316,17 @@ static void sum_print(const struct restore *r, enum copy_mode mode) {
 }
 
 static _waits_ int fill_plan(struct restore *r) {
-  const json_t *room = json_object_get(json_object_get(r->run.status, "summary"), "free_bytes");
+  const json_t *summary = json_object_get(r->run.status, "summary");
+  const json_t *room = json_object_get(summary, "free_bytes");
   const int status = restore_fill(r, COPY_COUNT);
   if (status != CMD_OK) return status;
   sum_print(r, COPY_COUNT);
   if (r->sum.encrypted && !json_array_size(json_object_get(r->run.s3, "encryption_keys")))
     return REFUSE(r, "some objects are encrypted, and this cluster has no encryption.keys");
   if (!json_is_integer(room)) return CMD_OK;
-  printf("There is room for %s.\n", bytes_words(json_integer_value(room)).text);
+  printf("There is room for %s%s.\n",
+         json_is_null(json_object_get(summary, "usable_bytes")) ? "at most " : "",
+         bytes_words(json_integer_value(room)).text);
   if (r->sum.bytes <= (uint64_t)json_integer_value(room) || flag_of(r->record, "unfinished"))
     return CMD_OK;
   return FAIL(r, "the backup is larger than the free space");

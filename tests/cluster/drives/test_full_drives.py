@@ -79,7 +79,8 @@ def boot_counter(host):
 
 
 @contextlib.contextmanager
-def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_host=1, index_mib=64, fails=False):
+def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_host=1, index_mib=64, fails=False,
+                trash_delay="0s"):
     """Yields a cluster and its Store. Each host has a disk with ROOM, which holds its state, index or drives."""
     if not shutil.which(f"mkfs.{kind}") or kind not in pathlib.Path("/proc/filesystems").read_text():
         pytest.skip(f"there is no mkfs.{kind}, or the kernel lacks {kind}")
@@ -89,7 +90,7 @@ def small_disks(kind, hosts=1, pool="1+0", holds="drives", mkfs=(), drives_per_h
         c = Cluster(directory, hosts=hosts, pool=pool, drives_per_host=drives_per_host,
                     server="workers: 1\nlifecycle_day: 1s",
                     settings=f"index_map_bytes: {index_mib}MiB\nreserve_bytes: {RESERVE}\n"
-                             "inline_max: 64KiB\ntrash_delay: 0s")
+                             f"inline_max: 64KiB\ntrash_delay: {trash_delay}")
         for host in c.hosts:
             image, disk = host.dir / "image", host.dir / "disk"
             for command in (["truncate", "-s", "320M", image], ["mkdir", disk],
@@ -186,6 +187,17 @@ def test_holes_on_a_disk_without_blocks():
         each(store.delete, paths[10:100])
         c.stop()  # This makes a checkpoint.
         c.start(wait="read")
+        store.check()
+
+
+def test_deletes_with_the_default_trash_delay():
+    """The trash waits briefly even without a free block, and the deletes meanwhile do not use up their reserve"""
+    with small_disks("ext4", trash_delay="60s") as (c, store):
+        paths = fill(store, INLINE)
+        with c.paused(), contextlib.suppress(OSError):
+            leave_free(c.hosts[0].dir / "disk", 0)
+        each(store.delete, paths[10:])
+        eventually("the space returns", lambda: shutil.disk_usage(c.hosts[0].dir / "disk").free > ROOM // 4)
         store.check()
 
 

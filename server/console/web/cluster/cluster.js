@@ -25,7 +25,7 @@ function totalCards(status) {
   const total = (title, value, detail) => card(title, h('strong', value), h('small', detail));
   return [
     total(say.capacity, usable === null ? say.unknown : bytes(usable),
-      say.space(used !== null && bytes(used), bytes(free))),
+      (usable === null && used !== null ? say.spaceBound : say.space)(used !== null && bytes(used), bytes(free))),
     objects === null ? total(say.objects, say.unknown, say.uncounted)
       : total(say.objects, number(objects), say.inBuckets(buckets)),
     total(say.drivesUp, say.share(drives.filter(drive => drive.up).length, drives.length),

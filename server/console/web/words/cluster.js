@@ -38,6 +38,7 @@ export const clusterWords = {
     unknown: 'Unknown',
     capacity: 'Usable capacity',
     space: (used, free) => used ? `${used} used, about ${free} free` : `About ${free} free`,
+    spaceBound: (used, free) => `${used} used, at most ${free} free`,
     objects: 'Objects',
     inBuckets: n => `in ${count(n, 'bucket')}, with versions`,
     uncounted: 'They cannot be counted now.',
