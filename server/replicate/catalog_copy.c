@@ -136,12 +136,15 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
   const struct s3_target_key key = catalog_copy_key(c->site->config);
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const uint64_t generation = watch_read_generation(c->site->o, c->site->config->name);
+  const bool unchanged = generation && generation == c->generation;
+  c->generation = generation;
   int err = await_doc_read(c->site->o, &record_docs, slice_str(key.text), &doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   const struct catalog_record old =
       err == 0 ? catalog_record_decode(doc.text) : (struct catalog_record){0};
   struct catalog_record now = {old.content_hash, old.copied_ms};
-  remote_update(c, &now);
+  if (!unchanged || err < 0 || last_copy_is_gone(c->site, old.copied_ms)) remote_update(c, &now);
   if (fiber_cancelled()) return ERR_CANCELLED;
   if (now.error[0] && !old.error[0])
     log_warn("replicate", "the catalog is not replicated to %s: %s", c->site->config->name,
@@ -163,7 +166,10 @@ static _waits_ void catalog_round(void *arg) {
   const int err = catalog_replicate(c);
   c->due_ms = env_now_ms(fiber_env()) + (err < 0 ? MIN(every_ms, RETRY_MS) : every_ms);
   if (err == ERR_PRECONDITION || err == ERR_CONFLICT) c->due_ms = 0;
-  if (err < 0) return;
+  if (err < 0) {
+    c->generation = 0;
+    return;
+  }
   c->through_ms = c->began_wall_ms;
   c->refused_ms = 0;
   c->must_upload = false;
@@ -181,6 +187,6 @@ void catalog_copy_tick(struct catalog_copy *c, bool serves) {
 
 void catalog_copy_hurry(struct catalog_copy *c, uint64_t since_ms) {
   if (c->through_ms >= since_ms) return;
-  if (c->began_wall_ms < since_ms) c->due_ms = 0;
+  if (c->began_wall_ms < since_ms) c->due_ms = c->generation = 0;
   catalog_copy_tick(c, true);
 }

@@ -26,6 +26,7 @@ struct catalog_copy {
 
   struct fiber_group round;
   uint64_t due_ms, began_wall_ms;
+  uint64_t generation; /* of the drives before the last export; 0 forces the next one */
   /* The record's copy is gone, or is another host's and may not be the last by its name. */
   bool must_upload;
 };

@@ -112,6 +112,8 @@ int replicator_new(struct s3 *s3, const struct config *config, struct replicator
 
 int replicator_start(struct replicator *r) {
   int err = watch_start(&r->watch);
+  /* A reload may have changed what the catalog takes from the configuration. */
+  for (unsigned i = 0; i < r->remote_count; i++) r->remotes[i].catalog.generation = 0;
   for (unsigned i = 0; err == 0 && i < r->remote_count; i++)
     if (!r->remotes[i].site.feed) err = shipper_start(&r->remotes[i], &r->fibers);
   return err;

@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/catalog/model.h"
 #include "server/replicate/backup.h"
 #include "server/s3/meta/import.h"
@@ -30,8 +31,8 @@ static void backlog_counted(void *wait, int err, const struct feed_backlog *back
   fiber_done(wait, err);
 }
 
-_waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
-                               struct s3_board_remote *ret) {
+static _waits_ int feed_read(struct object_layer *o, const char *consumer,
+                             struct s3_board_remote *ret, uint64_t *ret_generation) {
   const uint64_t asked_ms = env_date_ms(o->env);
   struct feed_backlog backlog;
   struct fiber_wait wait = FIBER_WAIT(&backlog);
@@ -45,7 +46,20 @@ _waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
       .newest_ms = backlog.newest_ms,
       .through_ms = ahead ? 0 : time_earlier(backlog.oldest_ms, asked_ms),
       .none_ahead = !ahead && !backlog.gaps && backlog.count < FEED_WINDOW};
+  *ret_generation = SITE_MUTANT(generation_frozen) ? 1 : backlog.generation;
+  if (SITE_MUTANT(generation_unknown)) *ret_generation = 0;
   return 0;
+}
+
+_waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
+                               struct s3_board_remote *ret) {
+  return feed_read(o, consumer, ret, &(uint64_t){0});
+}
+
+_waits_ uint64_t watch_read_generation(struct object_layer *o, const char *remote) {
+  uint64_t generation = 0;
+  feed_read(o, s3_remote_consumer(remote).text, &(struct s3_board_remote){0}, &generation);
+  return generation;
 }
 
 /* ---- the records ---- */
@@ -54,6 +68,10 @@ static void records_add(struct watched_records *list, struct watched_record *r) 
   list->items = alloc_checked(reallocarray(list->items, list->count + 1, sizeof(void *)));
   list->items[list->count++] = r;
   r->refs++;
+}
+
+static void records_share(struct watched_records *list, const struct watched_records *from) {
+  for (size_t i = 0; i < from->count; i++) records_add(list, from->items[i]);
 }
 
 static void records_free(struct watched_records *list) {
@@ -130,6 +148,7 @@ static _waits_ int records_read(struct watch *w, struct watched_records *list) {
     records_add(list, r);
     const int err = record_read(it.o, r, old);
     if (err < 0) return err;
+    if (!r->etag[0]) list->generation = 0;
   }
   return it.err;
 }
@@ -166,6 +185,7 @@ static _waits_ int bucket_add(struct watch *w, const struct bucket_info *bucket,
   const int err =
       same || json_object_get(known->plain, id) ? 0 : await_settings(w->s3, bucket, &read);
   if (err < 0 && !old && err != ERR_CORRUPT && err != ERR_NO_SUCH_BUCKET) return err;
+  if (err < 0) list->generation = 0;
   struct s3_settings *settings = old && (same || err < 0) ? old->settings : read;
   if (settings && settings->replication) {
     list->items = alloc_checked(reallocarray(list->items, list->count + 1, sizeof *list->items));
@@ -196,9 +216,10 @@ static void gaps_add(const struct bucket_info *bucket, const struct s3_replicati
   }
 }
 
-static _waits_ int buckets_read(struct watch *w) {
+static _waits_ int buckets_read(struct watch *w, uint64_t generation) {
   _cleanup_(iter_free) struct iter it = {w->s3->objects, .page_items = PAGE};
-  struct watched_buckets list = {.plain = json_object(), .uncopied = json_array()};
+  struct watched_buckets list = {
+      .plain = json_object(), .uncopied = json_array(), .generation = generation};
   it.err = backup_plans_read(it.o, &list.plans);
   for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));) {
     const size_t at = list.count;
@@ -263,7 +284,7 @@ static _waits_ void board_publish(void *arg) {
   struct s3_board_remote feeds[CONFIG_REMOTES_MAX];
   struct watched_records records = {0};
   memcpy(feeds, w->feeds, sizeof feeds);
-  for (size_t i = 0; i < w->records.count; i++) records_add(&records, w->records.items[i]);
+  records_share(&records, &w->records);
   for (size_t i = 0; i < records.count; i++) {
     struct watched_failures *f = records.items[i]->failures;
     if (f->complete) continue;
@@ -275,19 +296,29 @@ static _waits_ void board_publish(void *arg) {
 
 /* ---- rounds ---- */
 
+static bool is_current(uint64_t read_at, uint64_t generation) {
+  return generation && read_at == generation;
+}
+
 static _waits_ int round_run(struct watch *w, bool with_rules) {
   const struct config *config = w->s3->config;
   struct s3_board_remote feeds[CONFIG_REMOTES_MAX] = {0};
-  struct watched_records records = {0};
+  uint64_t generation = 0;
   int err = 0;
   if (object_layer_level(w->s3->objects) < LEVEL_HOLDERS) return 0;
   for (unsigned i = 0; err == 0 && i < config->remote_count; i++)
-    err = watch_read_backlog(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text,
-                             &feeds[i]);
-  if (err == 0) err = records_read(w, &records);
+    err = feed_read(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text, &feeds[i],
+                    &generation);
+  if (err < 0) return err;
+  struct watched_records records = {.generation = generation};
+  if (is_current(w->records.generation, generation))
+    records_share(&records, &w->records);
+  else
+    err = records_read(w, &records);
   /* A cluster that has never replicated need not read its buckets. */
   with_rules &= records.count || !watch_is_unused(w);
-  if (err == 0 && with_rules) err = buckets_read(w);
+  if (err == 0 && with_rules && !is_current(w->buckets.generation, generation))
+    err = buckets_read(w, generation);
   records_free(err < 0 ? &records : &w->records);
   if (err < 0) return err;
   w->records = records;
@@ -305,6 +336,7 @@ static _waits_ void watch_run(void *arg) {
   while (fiber_cond_wait(&w->wake, w->refresh_wanted ? 0 : pause_ms) != ERR_CANCELLED) {
     w->began_ms = env_now_ms(fiber_env());
     const bool with_rules = w->refresh_wanted || w->began_ms >= rules_due_ms;
+    if (w->refresh_wanted) w->records.generation = w->buckets.generation = 0;
     w->refresh_wanted = false;
     w->rounds_begun++;
     w->err = round_run(w, with_rules);

@@ -3,7 +3,8 @@
  *   the feed of each remote -> the records -> (now and then: the buckets' rules) -> the board
  *
  * A change moves from the feed to a record and never back, so this order misses none. Each round
- * replaces the lists, so no pointer into them outlives a wait. */
+ * replaces the lists, so no pointer into them outlives a wait. A round that no caller has asked for
+ * reads only the feeds if those show that no drive has stored anything since the last one. */
 #ifndef KOFN_SERVER_REPLICATE_WATCH_H
 #define KOFN_SERVER_REPLICATE_WATCH_H
 
@@ -28,6 +29,7 @@ struct watched_buckets {
   } * pending;
   size_t pending_count;
   struct json_t *uncopied; /* the names of buckets without a target, except other sites' backups */
+  uint64_t generation;     /* of the drives before the list was read (struct feed_backlog), or 0 */
 };
 
 /* A target's failed keys at one generation. */
@@ -53,6 +55,7 @@ struct watched_record {
 struct watched_records {
   struct watched_record **items;
   size_t count;
+  uint64_t generation; /* as in struct watched_buckets */
 };
 
 /* The caller fills in the first two members, and zeroes the others. */
@@ -90,6 +93,8 @@ bool watch_is_unused(const struct watch *w);
 /* Asks the drives what waits for any consumer of the feed. */
 _waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
                                struct s3_board_remote *ret);
+/* Asks the drives for the `generation` of struct feed_backlog. Returns 0 after an error. */
+_waits_ uint64_t watch_read_generation(struct object_layer *o, const char *remote);
 /* Returns an empty record if there is none. */
 const struct watched_record *watch_record(const struct watch *w, struct s3_target_key key);
 /* Returns whether the last round has failed, or this one takes too long. */

@@ -22,6 +22,7 @@ set(mutated
   replicate/shipper.c
   replicate/target.c
   replicate/verify.c
+  replicate/watch.c
   s3/history/journal.c)
 list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
 list(APPEND mutated ${CMAKE_SOURCE_DIR}/storage/object/put/foreign.c)

@@ -81,6 +81,8 @@ static const struct mutant {
     {"history_since_written", "history", "before the theft"},
     {"copies_unchecked", "import", "other tags"},
     {"extras_unseen", "import", "is not erased"},
+    {"generation_frozen", "idle calm", "not copied after a rest"},
+    {"generation_unknown", "idle calm", "grow with the buckets"},
 };
 
 const char *site_mutant;

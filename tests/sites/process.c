@@ -278,14 +278,15 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
   FILE *f = fopen("kofn.yaml", "w");
   SIM_CHECK(f);
   fprintf(f, "cluster: {name: %s, secret: %s}\n", site_names[site], SECRET SECRET);
-  fprintf(f, "server: {host: n%02u, lifecycle_day: %llums}\n", host, LIFECYCLE_DAY_MS);
+  fprintf(f, "server: {host: n%02u, lifecycle_day: %llums}\n", host,
+          biased("idle") && site == SITE_MAIN ? 86400 * SECOND_MS : LIFECYCLE_DAY_MS);
   fputs("encryption: {keys: [{name: k1, file: /proc/self/cwd/key}]}\n", f);
   fprintf(f, "pools: [{name: default, k: %u, m: %u}]\n", layout->k, layout->m);
   fprintf(f, "users: [{name: root, access_key: %s, secret_key: %s}]\nhosts:\n", ROOT_KEY, SECRET);
   for (unsigned i = 0; i < layout->hosts; i++)
     fprintf(f, "- {id: n%02u, address: 'n%02u:9001', drives: [/data/d00]}\n", i, i);
   if (site == SITE_MAIN && (story_is_chosen(world.bias, "replicate") || biased("history") ||
-                            biased("undelete") || biased("delayed"))) {
+                            biased("undelete") || biased("delayed") || biased("idle"))) {
     fputs("remotes:\n", f);
     for (enum site to = SITE_BACKUP; to < SITES; to++)
       fprintf(f, "- {name: %s, url: 'http://%s.invalid:%d', access_key: %s, secret_key: %s, %s}\n",

@@ -13,7 +13,7 @@ const char *const site_names[SITES] = {"main", "backup", "foreign"};
 
 static const struct story *const stories[] = {&story_replicate, &story_import,  &story_lifecycle,
                                               &story_users,     &story_history, &story_undelete,
-                                              &story_late};
+                                              &story_late,      &story_idle};
 
 struct text text(const char *format, ...) {
   struct text t;
@@ -53,7 +53,7 @@ static _waits_ void world_main(void *arg) {
   struct fiber_group clocks = {0}, playing = {0};
   cluster_open_site(SITE_MAIN);
   if (story_is_chosen(world.bias, "replicate") || story_is_chosen(world.bias, "import") ||
-      biased("history") || biased("delayed"))
+      biased("history") || biased("delayed") || biased("idle"))
     cluster_open_site(SITE_BACKUP);
   foreign_open();
   fiber_spawn(&clocks, 1, clocks_run, NULL);

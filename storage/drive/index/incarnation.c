@@ -11,7 +11,7 @@
  * A drive may crash before it has recorded a loss. Until then, its serial must not displace the one
  * that proves the loss: see drive_serial_to_tell and drive_serial_to_remember. */
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/index/serial.h"
 #include "storage/protocol/wire/wire.h"
 
 #define SYS_INCARNATION "life"
@@ -90,6 +90,13 @@ int incarnation_store(struct drive *d) {
   store_be32(value + 26, inc->tranches.evicted);
   store_be32(value + 30, inc->tranches.joined);
   return batch_put(d, STORE_SYS, SLICE_LIT(SYS_INCARNATION), slice_of(value, sizeof value));
+}
+
+struct drive_serial snapshot_serial(const struct drive *d, struct store_txn *txn) {
+  struct slice v;
+  if (store_get(txn, STORE_SYS, SLICE_LIT(SYS_INCARNATION), &v) < 0 || v.len < sizeof(uint64_t))
+    return (struct drive_serial){0};
+  return (struct drive_serial){load_be64(v.data), d->identity.boot_nonce};
 }
 
 void incarnation_publish(struct drive *d) {

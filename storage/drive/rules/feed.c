@@ -11,6 +11,7 @@
 #include "storage/drive/rules/feed.h"
 
 #include "config/base/sim_mutant.h"
+#include "storage/drive/index/serial.h"
 
 #define GAP_BYTES_MAX 256
 /* A row that has been undecided for longer no longer holds up the gap of its bucket. */
@@ -241,6 +242,7 @@ int drive_feed_list(struct drive *d, struct store_txn *txn, const struct peer_re
   if (err == 0) err = list_entries(txn, c, req, &page, &w);
   store_cursor_close(c);
   if (err == 0 && !w.failed) feed_page_encode(&page, w.data);
+  if (err == 0) reply->serial = snapshot_serial(d, txn);
   return reply_take(reply, &w, err);
 }
 

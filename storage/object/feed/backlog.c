@@ -57,6 +57,7 @@ static void count_done(struct feed_scan *s, int err) {
     err = 0;
   else if (!s->covered)
     err = ERR_UNAVAILABLE;
+  b->backlog.generation = s->generation;
   s->o->running--;
   b->cb(b->arg, err, &b->backlog);
   free(b);

@@ -68,6 +68,9 @@ struct feed_backlog {
   uint64_t oldest_ms; /* the time of the oldest, or 0 if there is none */
   unsigned gaps;      /* buckets that are to be compared */
   uint64_t newest_ms; /* the latest time among those that feed_backlog_start has read */
+  /* If two calls of feed_backlog_start give the same value, no drive has stored anything between
+   * them. It is 0, for unknown, while a drive is silent or runs a release up to 0.4.0. */
+  uint64_t generation;
 };
 bool feed_serves(const struct feed *f);
 /* Returns what this host saw last. It is zero unless the host serves. */

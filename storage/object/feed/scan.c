@@ -232,6 +232,19 @@ static bool scan_is_gentle(const struct feed_scan *s) {
   return env_now_ms(s->o->env) < s->gentle_until_ms;
 }
 
+/* A serial only rises during a boot, and each boot has a random nonce, so a sum is enough. */
+static uint64_t scan_generation(const struct feed_scan *s) {
+  uint64_t sum = object_layer_level(s->o);
+  for (unsigned i = 0; i < s->drive_count; i++) {
+    if (!s->o->used[i]) continue;
+    if (!s->drives[i].answers) return 0;
+    const struct drive_serial serial = s->drives[i].call->call.reply.serial;
+    if (!serial.number) return 0;
+    sum += serial.number + serial.boot_nonce;
+  }
+  return sum;
+}
+
 static void scan_ask(struct feed_scan *s);
 
 static void scan_paged(struct feed_scan *s) {
@@ -250,6 +263,7 @@ static void scan_paged(struct feed_scan *s) {
     return;
   }
   s->covered = scan_covers_all(s, true);
+  s->generation = scan_generation(s);
   if (!s->has_cursor && !s->repeats) scan_first_page(s);
   if (!s->repeats) {
     s->stopped = !scan_merge(s, more ? &horizon : NULL);
@@ -336,7 +350,7 @@ int feed_scan_start(struct feed_scan *s) {
   s->placement = placement_hold(o->placement);
   s->running = true;
   s->ended = s->covered = s->has_cursor = s->repeats = s->stopped = false;
-  s->entries = 0;
+  s->entries = s->generation = 0;
   s->cursor = (struct id128){{0}};
   s->flagged = (struct byte_writer){.max = PEER_BODY_BYTES_MAX};
   s->patience.fire = scan_impatient;

@@ -48,9 +48,10 @@ struct feed_scan {
   void (*done)(struct feed_scan *s, int err); /* The error is ERR_UNAVAILABLE. */
 
   bool running;
-  bool ended;       /* The scan has found all entries. */
-  bool covered;     /* R drives of every partition have answered. */
-  uint64_t entries; /* on all drives that have answered */
+  bool ended;          /* The scan has found all entries. */
+  bool covered;        /* R drives of every partition have answered. */
+  uint64_t entries;    /* on all drives that have answered */
+  uint64_t generation; /* as in struct feed_backlog */
 
   /* The rest is private. */
   const struct cluster_map *map;

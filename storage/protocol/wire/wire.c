@@ -64,9 +64,9 @@ enum { FORM_ACK = 1, FORM_STALE = 2, FORM_EPOCH = 4 };
   {VALUE(chunk.data_id, id)}, {VALUE(chunk.profile, profile)}, {VALUE(chunk.unit_first, unit)}
 #define KEYS_FIELDS {VALUE(keys.cursor, from)}, {VALUE(keys.limit, small)}
 #define STALE {REPLY_VALUE(epoch, ver.nonce), IF_STALE}
-#define VOTE \
-  STALE, {REPLY_VALUE(highest, ver), IF_REFUSED}, \
+#define SERIAL \
   {REPLY_VALUE(serial.number, ver.hlc), IF_ACK}, {REPLY_VALUE(serial.boot_nonce, ver.nonce), IF_ACK}
+#define VOTE STALE, {REPLY_VALUE(highest, ver), IF_REFUSED}, SERIAL
 #define LATCH_FIELDS {VALUE(latch.op, small)}, {VALUE(latch.ticket, large)}
 #define LATCHED \
   {REPLY_VALUE(latch.released_hlc, ver.hlc), IF_ACK}, {REPLY_VALUE(latch.ahead, ver.nonce), IF_ACK}
@@ -187,7 +187,8 @@ static const struct verb {
            {REPLY_BIT(watch.more, 0x04)},
            {REPLY_BIT(watch.undecided, 0x08)},
            {REPLY_BIT(watch.frozen, 0x10)})},
-  [PEER_FEED_LIST] = {"FEED_LIST", FENCED_READ | VERB_KEY, FIELDS(KEYS_FIELDS), FIELDS(STALE)},
+  [PEER_FEED_LIST] = {"FEED_LIST", FENCED_READ | VERB_KEY,
+    FIELDS(KEYS_FIELDS), FIELDS(STALE, SERIAL)},
   [PEER_FEED_ACK] = {"FEED_ACK", FENCED_WRITE | VERB_KEY,
     FIELDS({VALUE(feed_ack.acks, row)}), FIELDS(STALE)},
   [PEER_LATCH] = {"LATCH", VERB_KEY,

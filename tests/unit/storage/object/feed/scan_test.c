@@ -41,6 +41,7 @@ Test(feed_scan, asks_suspect_drives_if_the_rest_are_too_few) {
   fake_run(&bed);
   cr_assert_eq(result, 0, "%s", err_name(result));
   cr_assert(s.ended && s.covered);
+  cr_assert_eq(s.generation, 0, "like those of 0.4.0, the fake drives send no serial");
   fake_cluster_close(c);
   fake_bed_close(&bed);
 }
