@@ -1,7 +1,10 @@
 /* clock_watch.c: see clock_watch.h.
  *
  * The file holds a magic, the two marks, the two waits and a CRC32C. It is far smaller than a
- * sector and is written in place. Without it a host goes by the marks of its peers. */
+ * sector and is written in place. Without it a host goes by the marks of its peers.
+ *
+ * While no drive of the cluster writes, the saved date covers all writes, and the watch rests so
+ * that the disk can sleep. The first commit of a local drive saves the marks before its ack. */
 #include "server/host/clock_watch.h"
 
 #include <errno.h>
@@ -15,11 +18,13 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/util/state_file.h"
+#include "storage/cluster/serials.h"
 
 #define FILE_MAGIC 0x6b636c31u /* "kcl1" */
 #define FILE_BYTES 40
 #define SAVE_EVERY_MS 45000
-#define SAVE_AHEAD_MS 50000 /* The saved date covers the writes up to the next save. */
+#define SAVE_AHEAD_MS 50000              /* The saved date covers the writes up to the next save. */
+#define REST_MS_MAX (6 * CLOCKS_HOUR_MS) /* After a crash, a day would look like a leap. */
 #define WAITING "; lifecycle rules and retention expiry are paused"
 
 /* ---- words ---- */
@@ -139,15 +144,32 @@ static int file_save(const struct clock_watch *w, const struct clocks *c) {
   return err;
 }
 
-static void watch_save(struct clock_watch *w, const struct clocks *c) {
-  if (llabs((int64_t)(c->self.latest_ms - w->saved.latest_ms)) < SAVE_EVERY_MS &&
-      llabs((int64_t)(c->self.proven_ms - w->saved.proven_ms)) < SAVE_EVERY_MS)
-    return;
+/* It may run on a drive's thread. The next tick then saves again, and reports errors. */
+static void rest_end(void *watch) {
+  struct clocks c;
+  wall_clock_get(&c);
+  (void)file_save(watch, &c);
+}
+
+void clock_watch_save(struct clock_watch *w, const struct clocks *c, uint64_t activity) {
+  const int64_t latest_ms = (int64_t)(c->self.latest_ms - w->saved.latest_ms);
+  const int64_t proven_ms = (int64_t)(c->self.proven_ms - w->saved.proven_ms);
+  if (llabs(latest_ms) < SAVE_EVERY_MS && llabs(proven_ms) < SAVE_EVERY_MS) return;
+  const bool settled = !c->verdict.doubt && !c->verdict.leap_ms;
+  const bool rests = settled && w->saved_settled && !w->save_failed &&
+                     activity == w->saved_activity && MIN(latest_ms, proven_ms) >= 0 &&
+                     MAX(latest_ms, proven_ms) < (int64_t)REST_MS_MAX;
+  if (rests && !w->rests) activity_on_commit(rest_end, w);
+  w->rests = rests;
+  if (rests) return;
   const int err = file_save(w, c);
   if (err < 0 && !w->save_failed)
     log_warn("clock", "cannot write %s/clock: %s", w->state_dir, err_words(err));
   w->save_failed = err < 0;
   w->saved = c->self;
+  w->saved_activity = activity;
+  w->saved_settled = settled;
+  activity_on_commit(NULL, NULL);
 }
 
 /* ---- the watch ---- */
@@ -161,7 +183,7 @@ void clock_watch_tick(struct clock_watch *w) {
   wall_clock_tick(host_count);
   wall_clock_get(&c);
   watch_log(w, &c, map);
-  watch_save(w, &c);
+  clock_watch_save(w, &c, activity_count(w->cluster));
 }
 
 void clock_watch_open(struct clock_watch *w, struct cluster *cluster, const char *state_dir) {
@@ -169,4 +191,9 @@ void clock_watch_open(struct clock_watch *w, struct cluster *cluster, const char
   file_load(w);
   clock_watch_tick(w);
   state_file_reserve(state_dir, "clock", FILE_BYTES);
+}
+
+void clock_watch_close(struct clock_watch *w) {
+  activity_on_commit(NULL, NULL);
+  if (w->rests) rest_end(w);
 }

@@ -10,7 +10,9 @@ struct clock_watch {
   struct cluster *cluster;
   const char *state_dir;
   struct clock_report saved;
-  bool save_failed;
+  uint64_t saved_activity;
+  bool saved_settled; /* The clocks were not in doubt then, and no wait was running. */
+  bool save_failed, rests;
   /* what the log has said last */
   enum clocks_doubt doubt;
   int64_t offset_ms[MAP_HOSTS_MAX];
@@ -20,6 +22,9 @@ struct clock_watch {
 void clock_watch_open(struct clock_watch *w, struct cluster *cluster, const char *state_dir);
 /* Logs changes and saves the marks when that is due. See wall_clock_tick for how often. */
 void clock_watch_tick(struct clock_watch *w);
+/* The part of a tick that saves. `activity` is the cluster's activity_count. */
+void clock_watch_save(struct clock_watch *w, const struct clocks *c, uint64_t activity);
+void clock_watch_close(struct clock_watch *w);
 
 struct clock_words {
   char text[256];

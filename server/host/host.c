@@ -200,6 +200,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   for (unsigned i = 0; i < started; i++)
     worker_run_stop(&runs[i], err < 0 ? 0 : s->server.shutdown_grace_ms);
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
+  clock_watch_close(&clocks);
   cluster_set_observe_answer(cluster, NULL, NULL);
   traffic_free(host.traffic);
   free(host.workers);

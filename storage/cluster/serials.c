@@ -166,3 +166,38 @@ void serials_set_failed(struct serials *s, unsigned drive, bool failed) {
   const int err = record_put(s, drive);
   error_log(err == 0 && fsync(s->fd) < 0 ? -errno : err);
 }
+
+/* ---- the next commit ---- */
+
+#define HOOK_POLL_NS 1000000
+#define HOOK_POLLS_MAX 1000
+
+static struct {
+  pthread_mutex_t lock; /* guards fn and arg, and is held during the call */
+  _Atomic bool pending;
+  void (*fn)(void *arg);
+  void *arg;
+} hook = {PTHREAD_MUTEX_INITIALIZER};
+
+void activity_on_commit(void (*fn)(void *arg), void *arg) {
+  pthread_mutex_lock(&hook.lock);
+  hook.fn = fn;
+  hook.arg = arg;
+  hook.pending = fn != NULL;
+  pthread_mutex_unlock(&hook.lock);
+}
+
+/* It polls, because the deadline of a timed lock would depend on the wall clock. */
+void activity_committed(void) {
+  for (unsigned polls = 0; hook.pending; polls++) {
+    if (pthread_mutex_trylock(&hook.lock) == 0) {
+      if (hook.pending) hook.fn(hook.arg);
+      hook.pending = false;
+      pthread_mutex_unlock(&hook.lock);
+    } else if (polls < HOOK_POLLS_MAX) {
+      nanosleep(&(struct timespec){.tv_nsec = HOOK_POLL_NS}, NULL);
+    } else {
+      hook.pending = false; /* One disk that hangs must not stop all drives. */
+    }
+  }
+}

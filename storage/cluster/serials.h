@@ -40,4 +40,17 @@ void serials_write(struct serials *s, unsigned drive);
  * needs no free block, and may overlap with serials_write. */
 void serials_set_failed(struct serials *s, unsigned drive, bool failed);
 
+/* ---- whether the cluster writes, for state that an idle host need not save ---- */
+
+struct cluster;
+
+/* Returns a number that changes when a drive commits; for other hosts, with their next PONG. */
+uint64_t activity_count(struct cluster *c);
+
+/* The next drive of this process that commits calls `fn` on its thread, before it acknowledges
+ * anything. Other drives wait up to a second for that. NULL cancels the call, or awaits it. */
+void activity_on_commit(void (*fn)(void *arg), void *arg);
+/* Each drive calls this after a commit. */
+void activity_committed(void);
+
 #endif
