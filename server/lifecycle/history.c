@@ -124,8 +124,8 @@ static _waits_ void key_add(struct key_pass *k, const struct listed *v) {
   k->count++;
 }
 
-_waits_ void history_expire(struct scan *s) {
-  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket};
+_waits_ void history_expire(struct scan *s, struct slice prefix) {
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   uint8_t key[OBJECT_KEY_BYTES_MAX];
   struct key_pass k = {s};
   while (wall_clock_sure_ms()) {

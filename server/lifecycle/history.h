@@ -7,6 +7,6 @@
 
 #include "server/lifecycle/scan.h"
 
-_waits_ void history_expire(struct scan *s);
+_waits_ void history_expire(struct scan *s, struct slice prefix);
 
 #endif

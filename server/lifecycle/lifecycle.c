@@ -79,8 +79,8 @@ static _waits_ void object_expire(struct scan *s, const struct object_list_item 
   fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args, await_put_done, &wait, &put));
 }
 
-static _waits_ void objects_expire(struct scan *s) {
-  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket};
+static _waits_ void objects_expire(struct scan *s, struct slice prefix) {
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   for (const struct object_list_item *item; clocks_await() && (item = iter_next_object(&it));)
     object_expire(s, item);
 }
@@ -122,8 +122,8 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
                                      SITE_MUTANT(governance_bypassed), await_kill_done, &wait));
 }
 
-static _waits_ void versions_expire(struct scan *s) {
-  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket};
+static _waits_ void versions_expire(struct scan *s, struct slice prefix) {
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   uint8_t key[OBJECT_KEY_BYTES_MAX];
   struct listed_version v = {0};
   while (clocks_await()) {
@@ -169,8 +169,8 @@ static _waits_ bool upload_is_due(const struct scan *s, const struct upload_item
   return fiber_await(&wait, err) == 0 && active_ms + s->day_ms <= sure_now_ms();
 }
 
-static _waits_ void uploads_abort(struct scan *s) {
-  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket};
+static _waits_ void uploads_abort(struct scan *s, struct slice prefix) {
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   for (const struct upload_item *item; clocks_await() && (item = iter_next_upload(&it));) {
     if (!scan_refresh(s) || !upload_is_due(s, item) || SITE_MUTANT(uploads_skipped)) continue;
     struct fiber_wait wait = FIBER_WAIT(NULL);
@@ -189,18 +189,28 @@ static bool bucket_is_ours(struct object_layer *o, const struct bucket_info *buc
   return false;
 }
 
+static _waits_ void prefixes_visit(struct scan *s, enum s3_lifecycle_of kind,
+                                   void (*visit)(struct scan *s, struct slice prefix)) {
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = s->settings;
+  settings->refs++; /* A visit replaces s->settings. */
+  for (const struct slice *p = NULL; (p = s3_lifecycle_next_prefix(settings->lifecycle, kind, p));)
+    if (p->len <= OBJECT_KEY_BYTES_MAX) visit(s, *p);
+}
+
 static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket) {
   struct scan s = {s3, s3->config->server.lifecycle_day_ms, *bucket};
   if (!bucket_is_ours(s3->objects, bucket) || await_settings(s3, bucket, &s.settings) < 0) return;
-  const unsigned kinds = s.settings->lifecycle ? s3_lifecycle_is_about(s.settings->lifecycle) : 0;
   if (s3_keeps_history(s3->objects, bucket, s.settings)) {
-    if (kinds & S3_LIFECYCLE_VERSIONS) history_expire(&s);
+    prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, history_expire);
   } else {
-    if (kinds & S3_LIFECYCLE_OBJECTS) objects_expire(&s);
-    if ((kinds & S3_LIFECYCLE_VERSIONS) && bucket->versioning != VERSIONING_OFF)
-      versions_expire(&s);
+    prefixes_visit(&s, S3_LIFECYCLE_OBJECTS, objects_expire);
+    if (bucket->versioning != VERSIONING_OFF)
+      prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, versions_expire);
   }
-  if ((kinds & S3_LIFECYCLE_UPLOADS) || bucket->dialect == DIALECT_MINIO) uploads_abort(&s);
+  if (bucket->dialect == DIALECT_MINIO)
+    uploads_abort(&s, (struct slice){0});
+  else
+    prefixes_visit(&s, S3_LIFECYCLE_UPLOADS, uploads_abort);
   s3_settings_unref(s.settings);
 }
 

@@ -371,17 +371,26 @@ bool s3_lifecycle_wants_tags(const struct s3_lifecycle *l) {
   return false;
 }
 
-unsigned s3_lifecycle_is_about(const struct s3_lifecycle *l) {
+static unsigned rule_is_about(const struct s3_lifecycle_rule *rule) {
   unsigned about = 0;
-  for (unsigned i = 0; i < l->count; i++) {
-    const struct s3_lifecycle_rule *rule = &l->rules[i];
-    if (!rule->enabled) continue;
-    /* An age ends delete markers, too. */
-    if (rule->days || rule->date_ms) about |= S3_LIFECYCLE_OBJECTS | S3_LIFECYCLE_VERSIONS;
-    if (rule->noncurrent_days || rule->delete_marker) about |= S3_LIFECYCLE_VERSIONS;
-    if (rule->abort_days) about |= S3_LIFECYCLE_UPLOADS;
-  }
+  if (!rule->enabled) return 0;
+  /* An age ends delete markers, too. */
+  if (rule->days || rule->date_ms) about |= S3_LIFECYCLE_OBJECTS | S3_LIFECYCLE_VERSIONS;
+  if (rule->noncurrent_days || rule->delete_marker) about |= S3_LIFECYCLE_VERSIONS;
+  if (rule->abort_days) about |= S3_LIFECYCLE_UPLOADS;
   return about;
+}
+
+const struct slice *s3_lifecycle_next_prefix(const struct s3_lifecycle *l,
+                                             enum s3_lifecycle_of kind, const struct slice *last) {
+  const struct slice *next = NULL;
+  for (unsigned i = 0; l && i < l->count; i++) {
+    const struct slice *prefix = &l->rules[i].prefix;
+    if (!(rule_is_about(&l->rules[i]) & kind)) continue;
+    if (last && (slice_cmp(*prefix, *last) < 0 || slice_starts_with(*prefix, *last))) continue;
+    if (!next || slice_cmp(*prefix, *next) < 0) next = prefix;
+  }
+  return next;
 }
 
 /* Days end at midnight UTC, unless they are shorter. */

@@ -82,7 +82,10 @@ enum s3_lifecycle_of {
   S3_LIFECYCLE_VERSIONS = 2, /* what stands below, and delete markers */
   S3_LIFECYCLE_UPLOADS = 4
 };
-unsigned s3_lifecycle_is_about(const struct s3_lifecycle *l);
+/* Iterates over disjoint prefixes that cover all enabled rules of one kind. `last` is NULL at
+ * first, and the result at the end. `l` may be NULL. */
+const struct slice *s3_lifecycle_next_prefix(const struct s3_lifecycle *l,
+                                             enum s3_lifecycle_of kind, const struct slice *last);
 /* Returns when a noncurrent version expires, or UINT64_MAX. It has been noncurrent since
  * `since_ms`, and `newer` noncurrent versions stand above it. */
 uint64_t s3_lifecycle_noncurrent_ms(const struct s3_lifecycle *l,

@@ -83,6 +83,25 @@ FIBER_TEST(lifecycle, only_what_a_rule_selects_and_is_due_expires) {
   cr_assert(exists("b") && exists("c"));
 }
 
+static char listed[64]; /* the prefixes that the first drive was asked for */
+
+static void list_note(struct fake_cluster *c, struct fake_peer *p, const struct peer_request *req) {
+  const size_t len = strlen(listed);
+  if (p == c->drives && req->verb == PEER_LIST && id128_eq(&req->bucket, &c->bucket.uuid))
+    snprintf(listed + len, sizeof listed - len, "(%.*s)", (int)req->list.prefix.len,
+             (const char *)req->list.prefix.data);
+}
+
+FIBER_TEST(lifecycle, a_round_lists_each_prefix_once_and_nothing_else) {
+  cluster->on_request = list_note;
+  store("ab", "old");
+  round_begin(RULES(RULE("<Prefix>c</Prefix>", 1) RULE("<Prefix>ab</Prefix>", 1)
+                        RULE("<Prefix>a</Prefix>", 36500) RULE("<Prefix>c</Prefix>", 2)));
+  round_end();
+  cr_assert_str_eq(listed, "(a)(c)");
+  cr_assert(exists("a") && !exists("ab") && !exists("c"));
+}
+
 FIBER_TEST(lifecycle, the_bucket_of_another_host_is_left_alone) {
   for (unsigned d = 0; d < cluster->drive_count; d++) cluster->drives[d].peer.local = false;
   round_begin(RULES(RULE("", 1)));

@@ -32,9 +32,16 @@ static void rules_are(const char *text) {
 static const struct s3_lifecycle_object object = {
     .key = SLICE_LIT("a/b"), .size = 100, .mtime_ms = 5000};
 
+static unsigned kinds_of(const struct s3_lifecycle *l) {
+  unsigned kinds = 0;
+  for (unsigned kind = S3_LIFECYCLE_OBJECTS; kind <= S3_LIFECYCLE_UPLOADS; kind *= 2)
+    if (s3_lifecycle_next_prefix(l, (enum s3_lifecycle_of)kind, NULL)) kinds |= kind;
+  return kinds;
+}
+
 Test(s3_lifecycle, noncurrent_versions) {
   rules_are(RULE("<Prefix>a/</Prefix>", NONCURRENT("")));
-  cr_assert_eq(s3_lifecycle_is_about(rules), S3_LIFECYCLE_VERSIONS);
+  cr_assert_eq(kinds_of(rules), S3_LIFECYCLE_VERSIONS);
   cr_assert_eq(s3_lifecycle_noncurrent_ms(rules, &object, 7000, 0, DAY), 9000);
   cr_assert_eq(s3_lifecycle_marker_ms(rules, &object, DAY), NEVER);
   rules_are(RULE("<Prefix>c/</Prefix>", NONCURRENT("")));
@@ -65,7 +72,7 @@ Test(s3_lifecycle, a_rule_that_only_keeps_delete_markers_reads_back) {
                  "</Expiration>"));
   s3_lifecycle_write(rules, 1, &w);
   cr_assert_eq(s3_lifecycle_parse(slice_of(w.data, w.len), &read, &why), 0);
-  cr_assert_eq(s3_lifecycle_is_about(read), 0);
+  cr_assert_eq(kinds_of(read), 0);
   s3_lifecycle_free(read);
   cr_assert_eq(s3_lifecycle_parse(of_release, &read, &why), ERR_INVALID);
   cr_assert_eq(s3_lifecycle_load(of_release, &read), 0);
@@ -76,17 +83,17 @@ Test(s3_lifecycle, delete_markers) {
   rules_are(RULE("",
                  "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>"
                  "</Expiration>"));
-  cr_assert_eq(s3_lifecycle_is_about(rules), S3_LIFECYCLE_VERSIONS);
+  cr_assert_eq(kinds_of(rules), S3_LIFECYCLE_VERSIONS);
   cr_assert_eq(s3_lifecycle_marker_ms(rules, &object, DAY), 5000);
   rules_are(RULE("", "<Expiration><Days>4</Days></Expiration>"));
-  cr_assert_eq(s3_lifecycle_is_about(rules), S3_LIFECYCLE_OBJECTS | S3_LIFECYCLE_VERSIONS);
+  cr_assert_eq(kinds_of(rules), S3_LIFECYCLE_OBJECTS | S3_LIFECYCLE_VERSIONS);
   cr_assert_eq(s3_lifecycle_marker_ms(rules, &object, DAY), 9000);
 }
 
 Test(s3_lifecycle, uploads) {
   const struct s3_lifecycle_rule *rule = NULL;
   rules_are(RULE("<Prefix>a/</Prefix>", ABORT));
-  cr_assert_eq(s3_lifecycle_is_about(rules), S3_LIFECYCLE_UPLOADS);
+  cr_assert_eq(kinds_of(rules), S3_LIFECYCLE_UPLOADS);
   cr_assert_eq(s3_lifecycle_upload_ms(rules, SLICE_LIT("a/x"), 1000, DAY, &rule), 4000);
   cr_assert_eq(rule, s3_lifecycle_rule(rules, 0));
   cr_assert_eq(s3_lifecycle_upload_ms(rules, SLICE_LIT("b"), 1000, DAY, &rule), NEVER);
