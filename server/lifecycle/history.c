@@ -31,6 +31,15 @@ struct key_pass {
   uint64_t replaced_ms;
 };
 
+/* The versions of one key that are listed, and have yet to be judged. */
+struct key_job {
+  struct key_pass pass;
+  uint8_t key[OBJECT_KEY_BYTES_MAX];
+  bool whole; /* The last of them is the key's oldest. */
+  unsigned count;
+  struct listed items[SCAN_JOB_VERSIONS_MAX];
+};
+
 static struct listed listed_of(const struct object_version_item *item) {
   const bool unnamed = item->replica && item->keep && !item->foreign_id.len;
   struct listed v = {s3_version_of_item(item), item->size, item->mtime_ms, .marker = item->marker,
@@ -124,20 +133,36 @@ static _waits_ void key_add(struct key_pass *k, const struct listed *v) {
   k->count++;
 }
 
+static _waits_ void key_expire(struct scan *s, void *arg) {
+  struct key_job *job = arg;
+  struct key_pass *k = &job->pass;
+  k->scan = s;
+  k->key.data = job->key;
+  for (unsigned i = 0; i < job->count; i++) key_add(k, &job->items[i]);
+  job->count = 0;
+  if (job->whole && k->oldest.marker && (k->count == 1 || k->oldest.unnamed))
+    needless_expire(k, &k->oldest);
+}
+
+static bool key_has_work(const struct key_job *job) {
+  return job->pass.count + job->count > 1 || job->items[0].marker;
+}
+
 _waits_ void history_expire(struct scan *s, struct slice prefix) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
-  uint8_t key[OBJECT_KEY_BYTES_MAX];
-  struct key_pass k = {s};
+  _cleanup_free_ struct key_job *job = xcalloc(1, sizeof *job);
   while (wall_clock_sure_ms()) {
     const struct object_version_item *item = iter_next_version(&it);
-    if (!item || !slice_eq(item->key, k.key)) {
-      if (it.err == 0 && k.oldest.marker && (k.count == 1 || k.oldest.unnamed))
-        needless_expire(&k, &k.oldest);
+    if (!item || !slice_eq(item->key, job->pass.key)) {
+      job->whole = it.err == 0;
+      if (key_has_work(job)) scan_spawn(s, key_expire, job, sizeof *job);
       if (!item) return;
-      memcpy(key, item->key.data, item->key.len);
-      k = (struct key_pass){s, slice_of(key, item->key.len)};
+      memcpy(job->key, item->key.data, item->key.len);
+      job->pass = (struct key_pass){s, slice_of(job->key, item->key.len)};
+      job->whole = false;
+      job->count = 0;
     }
-    const struct listed v = listed_of(item);
-    key_add(&k, &v);
+    if (job->count == ARRAY_LEN(job->items)) key_expire(s, job);
+    job->items[job->count++] = listed_of(item);
   }
 }

@@ -1,7 +1,7 @@
 /* lifecycle.c: see lifecycle.h.
  *
- * One operation runs at a time, so that clients hardly notice the task. Errors need no handling,
- * because the next round finds the same object again. */
+ * A pass lists the prefixes of the rules, and starts a job for each key that has something due.
+ * Errors need no handling, because the next round finds the same object again. */
 #include "server/lifecycle/lifecycle.h"
 
 #include "config/base/invariant.h"
@@ -57,10 +57,19 @@ static bool object_is_due(const struct scan *s, const struct s3_lifecycle_object
   return rules && s3_lifecycle_expires_ms(rules, object, s->day_ms, &rule) <= sure_now_ms();
 }
 
+static struct s3_lifecycle_object object_of(const struct object_list_item *item) {
+  return (struct s3_lifecycle_object){item->key, item->size, item->mtime_ms, .any_tags = true};
+}
+
 /* Deletes the object only if it still has the ETag, size and time that were judged. */
-static _waits_ void object_expire(struct scan *s, const struct object_list_item *item) {
-  struct s3_lifecycle_object object = {
-      .key = item->key, .size = item->size, .mtime_ms = item->mtime_ms, .any_tags = true};
+static _waits_ void object_expire(struct scan *s, void *arg) {
+  struct object_list_item *item = arg;
+  /* The list's page may go during the first wait. */
+  _cleanup_free_ void *key = xmemdup(item->key.data, item->key.len);
+  _cleanup_free_ void *etag = xmemdup(item->etag.data, item->etag.len);
+  item->key.data = key;
+  item->etag.data = etag;
+  struct s3_lifecycle_object object = object_of(item);
   struct s3_tags tags;
   if (!object_is_due(s, &object) || !scan_refresh(s)) return;
   if (rules_need_tags(s) && !tags_read(s, NULL, &object, &tags)) return;
@@ -81,8 +90,10 @@ static _waits_ void object_expire(struct scan *s, const struct object_list_item 
 
 static _waits_ void objects_expire(struct scan *s, struct slice prefix) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
-  for (const struct object_list_item *item; clocks_await() && (item = iter_next_object(&it));)
-    object_expire(s, item);
+  for (const struct object_list_item *item; clocks_await() && (item = iter_next_object(&it));) {
+    const struct s3_lifecycle_object object = object_of(item);
+    if (object_is_due(s, &object)) scan_spawn(s, object_expire, item, sizeof *item);
+  }
 }
 
 /* ---- noncurrent versions, and delete markers with nothing beneath ---- */
@@ -93,6 +104,13 @@ struct listed_version {
   bool marker, latest;
   unsigned newer;         /* how many versions are above it */
   uint64_t noncurrent_ms; /* when the next one was written */
+};
+
+/* The due versions of one key, which are deleted one after the other. */
+struct due_versions {
+  uint8_t key[OBJECT_KEY_BYTES_MAX];
+  unsigned count;
+  struct listed_version items[SCAN_JOB_VERSIONS_MAX];
 };
 
 static bool version_is_due(const struct scan *s, const struct listed_version *v) {
@@ -110,8 +128,6 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
   _cleanup_(object_head_free) struct object_head current = {0};
   struct s3_tags tags;
   INVARIANT(v.newer > 0 || v.marker);
-  if (SITE_MUTANT(noncurrent_since_written)) v.noncurrent_ms = v.object.mtime_ms;
-  if (SITE_MUTANT(current_counts_as_kept) && v.newer) v.newer++;
   if (!version_is_due(s, &v) || !scan_refresh(s)) return;
   await_head(s->s3->objects, &s->bucket, v.object.key, NULL, &current);
   if (!current.found || id128_eq(&current.row.op_id, &v.id.op_id) != (v.newer == 0)) return;
@@ -122,18 +138,39 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
                                      SITE_MUTANT(governance_bypassed), await_kill_done, &wait));
 }
 
+static _waits_ void due_expire(struct scan *s, void *arg) {
+  struct due_versions *due = arg;
+  for (unsigned i = 0; i < due->count && !fiber_cancelled(); i++) {
+    due->items[i].object.key.data = due->key;
+    version_expire(s, due->items[i]);
+  }
+  due->count = 0;
+}
+
+static _waits_ void due_add(struct scan *s, struct due_versions *due, struct listed_version v) {
+  if (SITE_MUTANT(noncurrent_since_written)) v.noncurrent_ms = v.object.mtime_ms;
+  if (SITE_MUTANT(current_counts_as_kept) && v.newer) v.newer++;
+  if (!version_is_due(s, &v)) return;
+  if (due->count == ARRAY_LEN(due->items)) due_expire(s, due);
+  due->items[due->count++] = v;
+}
+
 static _waits_ void versions_expire(struct scan *s, struct slice prefix) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
-  uint8_t key[OBJECT_KEY_BYTES_MAX];
+  _cleanup_free_ struct due_versions *due = xcalloc(1, sizeof *due);
   struct listed_version v = {0};
   while (clocks_await()) {
     const struct object_version_item *item = iter_next_version(&it);
     const bool same_key = item && slice_eq(item->key, v.object.key);
     const bool was_oldest = (!same_key && it.err == 0) || SITE_MUTANT(marker_not_alone);
-    if (was_oldest && v.marker && v.latest && !v.newer) version_expire(s, v);
+    if (was_oldest && v.marker && v.latest && !v.newer) due_add(s, due, v);
+    if (!same_key && due->count) {
+      scan_spawn(s, due_expire, due, sizeof *due);
+      due->count = 0;
+    }
     if (!item) return;
-    memcpy(key, item->key.data, item->key.len);
-    v = (struct listed_version){.object = {.key = slice_of(key, item->key.len),
+    memcpy(due->key, item->key.data, item->key.len);
+    v = (struct listed_version){.object = {.key = slice_of(due->key, item->key.len),
                                            .size = item->size,
                                            .mtime_ms = item->mtime_ms,
                                            .any_tags = !item->marker},
@@ -142,7 +179,7 @@ static _waits_ void versions_expire(struct scan *s, struct slice prefix) {
                                 .latest = item->latest,
                                 .newer = same_key ? v.newer + 1 : 0,
                                 .noncurrent_ms = v.object.mtime_ms};
-    if (same_key) version_expire(s, v);
+    if (same_key) due_add(s, due, v);
   }
 }
 
@@ -195,6 +232,7 @@ static _waits_ void prefixes_visit(struct scan *s, enum s3_lifecycle_of kind,
   settings->refs++; /* A visit replaces s->settings. */
   for (const struct slice *p = NULL; (p = s3_lifecycle_next_prefix(settings->lifecycle, kind, p));)
     if (p->len <= OBJECT_KEY_BYTES_MAX) visit(s, *p);
+  fiber_join(&s->jobs);
 }
 
 static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket) {

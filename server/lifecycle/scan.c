@@ -6,6 +6,17 @@
 #include "storage/await/await.h"
 #include "storage/protocol/instance.h"
 
+/* A few deletions run one at a time, so that clients hardly notice them. The rest of a backlog
+ * runs in batches, which share the drives' syncs. */
+#define JOBS_MAX 64
+#define SERIAL_JOBS 32
+
+struct job {
+  const struct scan *scan;
+  void (*run)(struct scan *s, void *arg);
+  struct slice arg;
+};
+
 /* A pass can take hours, so each deletion is judged again by the current rules and versioning. */
 _waits_ bool scan_refresh(struct scan *s) {
   struct bucket_info now;
@@ -18,6 +29,23 @@ _waits_ bool scan_refresh(struct scan *s) {
   s->settings = settings;
   s->bucket = now;
   return true;
+}
+
+static _waits_ void job_run(void *arg) {
+  const struct job job = *(struct job *)arg;
+  struct scan own = {job.scan->s3, job.scan->day_ms, job.scan->bucket, job.scan->settings};
+  _cleanup_free_ void *own_arg = xmemdup(job.arg.data, job.arg.len);
+  own.settings->refs++;
+  if (!fiber_cancelled()) job.run(&own, own_arg);
+  s3_settings_unref(own.settings);
+}
+
+_waits_ void scan_spawn(struct scan *s, void (*run)(struct scan *s, void *arg), const void *arg,
+                        size_t arg_bytes) {
+  const unsigned width = s->jobs_started++ < SERIAL_JOBS ? 1 : JOBS_MAX;
+  if (s->jobs.count >= width) fiber_join(&s->jobs); /* Jobs that start together stay in step. */
+  if (s->jobs.count == 0 && !scan_refresh(s)) return;
+  fiber_spawn(&s->jobs, width, job_run, &(struct job){s, run, slice_of(arg, arg_bytes)});
 }
 
 struct s3_change expiry_of(const struct scan *s, struct slice key) {

@@ -5,15 +5,23 @@
 #include "server/s3/meta/changes.h"
 #include "storage/fiber/fiber.h"
 
+/* A job gets at most so many versions of its key. The pass itself deals with the earlier ones. */
+#define SCAN_JOB_VERSIONS_MAX 64
+
 struct scan {
   struct s3 *s3;
   uint64_t day_ms;
   struct bucket_info bucket;
   struct s3_settings *settings;
+  struct fiber_group jobs;
+  uint64_t jobs_started;
 };
 
 /* Reads the bucket and its rules again. Nothing may be deleted if it returns false. */
 _waits_ bool scan_refresh(struct scan *s);
+/* Runs a job for one key in the group `jobs`, with its own copies of the scan and of `arg`. */
+_waits_ void scan_spawn(struct scan *s, void (*run)(struct scan *s, void *arg), const void *arg,
+                        size_t arg_bytes);
 struct s3_change expiry_of(const struct scan *s, struct slice key);
 
 #endif

@@ -6,7 +6,9 @@
 #include "tests/sites/story.h"
 
 #define SIZE_LIMIT 100
-#define BULK_OBJECTS 40
+#define BULK_OBJECTS 80
+#define BULK_SERIAL 24 /* A pass that has deleted fewer has not begun its batches. */
+#define BULK_BATCH 64
 #define UPLOADS_MAX 64
 
 enum rule_kind { BY_AGE, BY_TAG, BY_SIZE, NONCURRENT, UPLOADS, DISABLED, BULK, RULES };
@@ -258,7 +260,7 @@ static _waits_ unsigned bulk_count(void) {
 }
 
 /* A slow pass has listed many objects that are due. A client overwrites some of them, and then the
- * rule is removed. Only the deletion that is under way may still happen. */
+ * rule is removed. Only the deletions that are under way may still happen. */
 static _waits_ void long_pass_play(void) {
   struct sim *site = &world.sites[SITE_MAIN];
   const uint64_t delay_us = site->delay_us, began_ms = now_ms();
@@ -271,15 +273,19 @@ static _waits_ void long_pass_play(void) {
     if (now_ms() > began_ms + PROGRESS_MS) run_fail("no progress without faults: bulk/ stays");
   for (unsigned ahead = 4; ahead <= 8; ahead += 2)
     write_send(&bucket, write_new(&bucket, text("bulk/%02u", BULK_OBJECTS - left + ahead).s, 8));
-  fiber_sleep(2 * SECOND_MS);
+  fiber_sleep(SECOND_MS);
   rules[BULK].enabled = false;
   rules_send();
   left = bulk_count();
   site->delay_us = delay_us;
   fiber_sleep(2 * SECOND_MS);
   const unsigned late = left - bulk_count();
-  if (late > 1) run_fail("%u objects expire after their rule was removed", late);
-  if (left > 1) COUNT(cut_passes);
+  const unsigned at_once = BULK_OBJECTS - left < BULK_SERIAL ? 1 : BULK_BATCH;
+  if (late > at_once) run_fail("%u objects expire after their rule was removed", late);
+  if (left > at_once) COUNT(cut_passes);
+  rules[BULK].enabled = true;
+  rules_send();
+  for (uint64_t waited_ms = 0; bulk_count() > 3;) retry_pause(&waited_ms, "bulk/ stays");
 }
 
 /* All clocks of the cluster leap ahead and return. That must not age anything. No client can sign

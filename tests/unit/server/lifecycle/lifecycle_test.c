@@ -116,6 +116,44 @@ FIBER_TEST(lifecycle, an_object_that_is_overwritten_after_the_list_stays) {
   cr_assert(exists("y") && !exists("z"));
 }
 
+/* A drive syncs once for the writes that reach it together. */
+static void batch_count(struct fake_cluster *c, struct fake_peer *p,
+                        const struct peer_request *req) {
+  static uint64_t last_ms;
+  if (p != c->drives || req->verb != PEER_ACCEPT || last_ms == bed.now_ms) return;
+  last_ms = bed.now_ms;
+  ++*(unsigned *)c->on_request_arg;
+}
+
+static void backlog_store(void) {
+  char key[8];
+  for (unsigned i = 0; i < 500; i++) {
+    snprintf(key, sizeof key, "%03u", i);
+    store(key, "old");
+  }
+}
+
+FIBER_TEST(lifecycle, no_batch_begins_after_its_rule_is_removed) {
+  backlog_store();
+  for (unsigned d = 0; d < cluster->drive_count; d++) cluster->drives[d].delay_ms = 400;
+  round_begin(RULES(RULE("", 1)));
+  while (exists("040")) cr_assert_lt(bed.now_ms, ROUND_MS);
+  rules_set(RULES(RULE("", 36500)));
+  round_end();
+  cr_assert(exists("499"));
+}
+
+FIBER_TEST(lifecycle, a_backlog_expires_in_batches) {
+  static unsigned batches;
+  backlog_store();
+  cluster->on_request = batch_count;
+  cluster->on_request_arg = &batches;
+  round_begin(RULES(RULE("", 1)));
+  round_end();
+  cr_assert(!exists("000") && !exists("499") && !exists("z"));
+  cr_assert_leq(batches, 125, "%u", batches);
+}
+
 FIBER_TEST(lifecycle, a_running_round_obeys_new_rules) {
   round_begin_slowly();
   rules_set(RULES(RULE("<Prefix>z</Prefix>", 1)));
