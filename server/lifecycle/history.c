@@ -1,6 +1,9 @@
-/* history.c: see history.h. */
+/* history.c: see history.h.
+ *
+ * Lists only rule out the versions that cannot be due. Each deletion rests on a read. */
 #include "server/lifecycle/history.h"
 
+#include "codec/sum/crc32c.h"
 #include "config/util/copy_id.h"
 #include "config/util/site_mutant.h"
 #include "server/s3/format/lifecycle.h"
@@ -9,7 +12,9 @@
 #include "server/s3/meta/versions.h"
 #include "storage/await/iter.h"
 #include "storage/loop/wall_clock.h"
+#include "storage/protocol/upload_key.h"
 
+#define FILTER_BITS (1u << 24)
 #define VERSION _cleanup_(s3_history_version_free) struct s3_history_version
 
 struct listed {
@@ -17,6 +22,7 @@ struct listed {
   uint64_t size, mtime_ms;
   char etag[ETAG_BYTES_MAX + 1];
   bool marker, null, unnamed, stand_in;
+  bool may_expire;
 };
 
 /* What a pass has seen of one key, from its newest version down. */
@@ -100,7 +106,7 @@ static _waits_ bool is_replaced(struct key_pass *k, const struct listed *v) {
 /* The current version stays even if it is lost, because an older one would take its place. */
 static _waits_ void version_visit(struct key_pass *k, const struct listed *v, bool current) {
   VERSION stored = {0};
-  if (!version_read(k, &v->id, &stored)) return;
+  if ((!v->may_expire && !v->null) || !version_read(k, &v->id, &stored)) return;
   const struct s3_history_entry *e = &stored.entry;
   const bool is_spare = e->lost || v->stand_in || SITE_MUTANT(history_expires_all);
   if (!current && (is_spare || is_replaced(k, v)) &&
@@ -145,7 +151,39 @@ static _waits_ void key_expire(struct scan *s, void *arg) {
 }
 
 static bool key_has_work(const struct key_job *job) {
-  return job->pass.count + job->count > 1 || job->items[0].marker;
+  for (unsigned i = 0; i < job->count; i++)
+    if (job->items[i].may_expire) return true;
+  return false;
+}
+
+/* Returns a Bloom filter of the versions that have a register. After an error it has them all. */
+static _waits_ uint8_t *registers_list(const struct scan *s) {
+  const struct id128 set = version_registers_of(&s->bucket.uuid);
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, .set = &set};
+  uint8_t *filter = xcalloc(FILTER_BITS / 8, 1);
+  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
+    const uint32_t bit = crc32c(0, item->key.data, item->key.len) % FILTER_BITS;
+    filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+  }
+  if (it.err < 0) memset(filter, 0xff, FILTER_BITS / 8);
+  return filter;
+}
+
+/* Only its register can say that a version is lost. */
+static _waits_ bool may_be_lost(struct scan *s, struct slice key, const struct listed *v) {
+  uint8_t name[KEY_BYTES_MAX];
+  const uint32_t bit = crc32c(0, name, upload_key(key, &v->id.op_id, name)) % FILTER_BITS;
+  if (!s->registers) s->registers = registers_list(s);
+  return (s->registers[bit / 8] & 1u << bit % 8) || SITE_MUTANT(history_expires_all);
+}
+
+/* A version is not lost before it is written. A date in the future proves nothing. */
+static _waits_ bool may_expire(struct scan *s, struct slice key, const struct listed *v,
+                               unsigned newer) {
+  const struct key_pass k = {s, key, .count = newer + 1};
+  if (newer == 0 && !v->marker && !v->stand_in) return false;
+  if (!is_due(&k, v, v->mtime_ms > wall_clock_sure_ms() ? 0 : v->mtime_ms)) return false;
+  return v->null || v->stand_in || may_be_lost(s, key, v);
 }
 
 _waits_ void history_expire(struct scan *s, struct slice prefix) {
@@ -163,6 +201,8 @@ _waits_ void history_expire(struct scan *s, struct slice prefix) {
       job->count = 0;
     }
     if (job->count == ARRAY_LEN(job->items)) key_expire(s, job);
-    job->items[job->count++] = listed_of(item);
+    struct listed v = listed_of(item);
+    v.may_expire = may_expire(s, item->key, &v, job->pass.count + job->count);
+    job->items[job->count++] = v;
   }
 }

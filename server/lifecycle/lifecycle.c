@@ -249,6 +249,7 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket)
     uploads_abort(&s, (struct slice){0});
   else
     prefixes_visit(&s, S3_LIFECYCLE_UPLOADS, uploads_abort);
+  free(s.registers);
   s3_settings_unref(s.settings);
 }
 

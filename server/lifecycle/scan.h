@@ -15,6 +15,7 @@ struct scan {
   struct s3_settings *settings;
   struct fiber_group jobs;
   uint64_t jobs_started;
+  uint8_t *registers; /* a filter that history.c allocates when it first needs it */
 };
 
 /* Reads the bucket and its rules again. Nothing may be deleted if it returns false. */

@@ -5,6 +5,7 @@
 
 #include <criterion/criterion.h>
 
+#include "server/lifecycle/history.h"
 #include "server/s3/dispatch.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/await.h"
@@ -159,4 +160,24 @@ FIBER_TEST(lifecycle, a_running_round_obeys_new_rules) {
   rules_set(RULES(RULE("<Prefix>z</Prefix>", 1)));
   round_end();
   cr_assert(exists("y") && !exists("z"));
+}
+
+FIBER_TEST(lifecycle, a_backup_reads_no_version_that_its_source_still_has) {
+  rules_set(
+      RULES("<Rule><Status>Enabled</Status><Filter/><NoncurrentVersionExpiration>"
+            "<NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule>"));
+  struct scan s = {&s3, cluster->config.server.lifecycle_day_ms, cluster->bucket};
+  s.bucket.versioning = VERSIONING_ENABLED;
+  const struct object_put_args marker = {
+      .bucket = &s.bucket, .key = SLICE_LIT("key"), .kind = ROW_TOMB};
+  cr_assert_eq(await_put(s3.objects, &marker, NULL), 0);
+  cr_assert_eq(await_settings(&s3, &s.bucket, &s.settings), 0);
+  fiber_sleep(1000);
+  const unsigned reads = fake_calls(cluster, PEER_READ);
+  history_expire(&s, SLICE_LIT("key"));
+  fiber_join(&s.jobs);
+  cr_assert(s.registers, "the marker is old enough");
+  cr_assert_eq(fake_calls(cluster, PEER_READ), reads);
+  free(s.registers);
+  s3_settings_unref(s.settings);
 }

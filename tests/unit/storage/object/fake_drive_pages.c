@@ -81,6 +81,8 @@ static void list_rows(struct fake_key *k, struct peer_list_entry *e) {
     }
     e->rows[e->row_count++] = (struct peer_list_row){.ver = row.ver,
                                                      .kind = row.kind,
+                                                     .keep = row.keep,
+                                                     .marker = row.marker,
                                                      .chosen = r->chosen,
                                                      .rule = row.rule,
                                                      .holders = row.holders,
