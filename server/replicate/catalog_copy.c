@@ -152,7 +152,7 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
   if (now.error[0]) now.failing_since_ms = time_earlier(old.failing_since_ms, c->began_wall_ms);
   catalog_record_encode(&now, &w);
   if (w.failed) return -ENOMEM;
-  if (now.copied_ms != old.copied_ms || strcmp(now.error, old.error) != 0)
+  if (now.copied_ms != old.copied_ms || !error_repeats(old.error, now.error))
     err = await_doc_write(c->site->o, &record_docs, slice_str(key.text), slice_of(w.data, w.len),
                           doc.etag);
   return err == 0 && now.error[0] ? ERR_UNAVAILABLE : err;

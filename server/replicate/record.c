@@ -21,6 +21,18 @@ void error_copy(char to[RECORD_ERROR_BYTES], const char *text) {
   snprintf(to, RECORD_ERROR_BYTES, "%.*s", RECORD_ERROR_BYTES - 1, text);
 }
 
+bool error_repeats(const char *stored, const char *text) {
+  static const char after[] = " after ", digits[] = "0123456789";
+  if (strncmp(stored, text, RECORD_ERROR_BYTES - 1) == 0) return true;
+  const char *at = strstr(stored, after);
+  if (!at) return false;
+  const size_t len = (size_t)(at - stored) + strlen(after);
+  if (strncmp(stored, text, len) != 0) return false;
+  stored += len;
+  text += len;
+  return strcmp(stored + strspn(stored, digits), text + strspn(text, digits)) == 0;
+}
+
 void key_filter_add(struct key_filter *f, struct slice key) {
   const unsigned bit = s3_key_hash(key) % (8 * sizeof f->bits);
   f->bits[bit / 8] |= (uint8_t)(1u << bit % 8);

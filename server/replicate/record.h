@@ -131,6 +131,8 @@ struct failure *failure_page_add(struct failure_page *page, struct slice key);
 void failure_page_free(struct failure_page *page);
 /* Copies as much of the text as fits. */
 void error_copy(char to[RECORD_ERROR_BYTES], const char *text);
+/* Compares a stored error with a new one, except for the time after which each request failed. */
+bool error_repeats(const char *stored, const char *text);
 
 void key_filter_add(struct key_filter *f, struct slice key);
 bool key_filter_may_have(const struct key_filter *f, struct slice key);

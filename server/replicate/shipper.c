@@ -13,6 +13,8 @@
 #define PACED_AGE_MS (2 * TARGET_RACE_MS)
 #define PACE_DIVISOR 64
 #define YIELD_AFTER_MS 30000 /* Perhaps only this host cannot reach the remote. */
+#define PROBE_EVERY_MS 5000
+#define PROBED_TARGETS_MAX 10 /* More targets of a silent remote take turns, one a second. */
 
 static bool is_ours(const struct shipper *s, const struct s3_replication_target *to) {
   return to->enabled && strcmp(to->remote, s->site.config->name) == 0;
@@ -93,7 +95,35 @@ static _waits_ void job_run(void *arg) {
 
 /* ---- the targets ---- */
 
+static _waits_ void standby_probe(void *arg) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  struct shipper *s = arg;
+  bool versioned;
+  const bool answers = site_probe(&s->site, &call, s->probe.to.bucket, NULL, &versioned) ||
+                       (call.err == 0 && !remote_call_may_pass(&call));
+  if (answers && !SITE_MUTANT(cut_off_for_ever)) s->cut_off = false;
+  s->probe.due_ms = env_now_ms(fiber_env()) + PROBE_EVERY_MS;
+}
+
+/* Asks for the buckets in turn, because one of them may be silent for a reason of its own. */
+static void standby_follow(struct shipper *s, const struct watched_buckets *all) {
+  struct env *env = s->site.o->env;
+  if (s->probe.fiber.count || env_now_ms(env) < s->probe.due_ms) return;
+  for (size_t i = 0; i < all->count; i++) {
+    const struct s3_replication *rules =
+        all->items[s->probe.turn++ % all->count].settings->replication;
+    for (unsigned index = 0; index < rules->target_count; index++) {
+      if (!is_ours(s, &rules->targets[index])) continue;
+      s->probe.to = rules->targets[index];
+      (void)!fiber_start(env, &s->probe.fiber, "replicate probe", standby_probe, s);
+      return;
+    }
+  }
+  s->cut_off = false;
+}
+
 void shipper_follow(struct shipper *s, const struct watch *w) {
+  if (!s->serves && s->cut_off) standby_follow(s, &w->buckets);
   if (!s->serves) return;
   backup_enroll(&s->enroller, &s->site, w);
   for (size_t i = 0; i < w->buckets.count; i++) {
@@ -113,19 +143,22 @@ void shipper_follow(struct shipper *s, const struct watch *w) {
 /* ---- the main loop ---- */
 
 static void shipper_tick(struct shipper *s, uint64_t now_ms) {
+  const unsigned offline_count = s->site.offline_count;
+  unsigned turn = 0;
+  if (offline_count == 0) s->online_ms = now_ms;
+  if (s->serves) s->cut_off = now_ms > MAX(s->online_ms, s->site.answered_ms) + YIELD_AFTER_MS;
+  if (!s->serves && SITE_MUTANT(lease_circles)) s->cut_off = false;
   list_foreach_safe(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);
+    t->probe_waits = s->cut_off && offline_count > PROBED_TARGETS_MAX &&
+                     t->health == TARGET_OFFLINE && turn++ != now_ms / 1000 % offline_count;
     if (s->serves) target_tick(t);
     if (!s->serves || t->tracker.closed) target_stop(t);
     if (t->tracker.closed && t->fibers.count == 0) target_free(t);
   }
   catalog_copy_tick(&s->catalog, s->serves);
   recheck_tick(&s->site);
-  const bool offline = s->site.offline_count > 0 && s->site.answered_ms + YIELD_AFTER_MS < now_ms;
-  if (offline && !s->offline_since_ms) s->offline_since_ms = now_ms;
-  if ((s->serves && !offline) || now_ms > s->offline_since_ms + 2 * YIELD_AFTER_MS)
-    s->offline_since_ms = 0;
-  feed_yield(s->site.feed, s->offline_since_ms && now_ms > s->offline_since_ms + YIELD_AFTER_MS);
+  feed_yield(s->site.feed, s->cut_off);
 }
 
 /* While all targets are offline, every change would only return to the feed. */
@@ -173,7 +206,9 @@ static _waits_ void shipper_run(void *arg) {
     fiber_spawn(&s->changes, s->site.config->connections, job_run, &job);
     shipper_pace(s, changed_ms);
   }
-  s->serves = false;
+  s->serves = s->cut_off = false;
+  fiber_group_cancel(&s->probe.fiber);
+  fiber_join(&s->probe.fiber);
   fiber_group_cancel(&s->enroller.pass);
   fiber_join(&s->enroller.pass);
   /* A change waits for a fiber of its target. */

@@ -24,7 +24,16 @@ struct shipper {
   struct list targets;
   struct fiber_group changes;
   struct fiber_cond wake;
-  uint64_t offline_since_ms;
+  uint64_t online_ms; /* when this host last had no offline target */
+  /* The remote does not answer this host, which therefore neither renews the lease nor asks for it.
+   * Once that holds for all hosts, the last one keeps the lease, and the drives can rest. */
+  bool cut_off;
+  struct {
+    struct fiber_group fiber;
+    struct s3_replication_target to;
+    uint64_t due_ms;
+    size_t turn;
+  } probe; /* of a host that is cut off, and no longer serves */
 };
 
 /* It runs until its fiber in `group` is cancelled. */

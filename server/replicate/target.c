@@ -555,7 +555,7 @@ void target_tick(struct target *t) {
   rules_follow(t);
   if (tr->dirty && !t->syncing) background_start(t, "replicate record", target_sync);
   /* A good bucket shows that the remote works while another of its buckets is silent. */
-  if ((!good || t->site->offline_count) &&
+  if ((!good || t->site->offline_count) && !t->probe_waits &&
       schedule_is_due(&t->probe, now_ms, good ? PROBE_PAUSE_MS_MAX : 0, PROBE_PAUSE_MS_MAX))
     background_start(t, "replicate probe", target_probe);
   if (!good) return;

@@ -48,6 +48,7 @@ struct target {
   struct schedule probe;
   struct fiber_cond probed;
   enum target_health health;
+  bool probe_waits; /* The owner sets this while it is the turn of another target. */
   bool versioned;
   bool missing;        /* A backup's bucket has gone, and is not completely set up again. */
   bool lock_passed_on; /* A backup has been asked to enable object lock, like its source. */

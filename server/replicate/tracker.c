@@ -59,7 +59,7 @@ _waits_ bool tracker_sync(struct tracker *tr) {
 }
 
 void tracker_set_error(struct tracker *tr, const char *error) {
-  if (strncmp(tr->record.error, error, RECORD_ERROR_BYTES - 1) == 0) return;
+  if (error_repeats(tr->record.error, error)) return;
   if (!tr->record.error[0])
     log_warn("replicate", "bucket %s: replication to %s is failing: %s", tr->bucket->name,
              tr->target, error);

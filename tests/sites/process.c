@@ -307,7 +307,7 @@ void cluster_open_site(enum site site) {
   s->layout = sim_layout_at(below(3));
   s->delay_us = 500;
   s->trash_delay_ms = 60 * SECOND_MS;
-  s->purge_after_ms = 600 * SECOND_MS;
+  s->purge_after_ms = (biased("idle") ? 60 : 600) * SECOND_MS;
   s->server_start = server_start;
   s->server_kill = server_kill;
   TRACE("%s has the layout %s; %s", site_names[site], s->layout->name, fields);

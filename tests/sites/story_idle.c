@@ -52,6 +52,19 @@ static _waits_ void bucket_add(unsigned number) {
   request_must(SITE_MAIN, "POST", "/admin/v1/catalog/apply", catalog.s);
 }
 
+/* Each host tries the remote once, and then the drives rest until one of the hosts reaches it. */
+static _waits_ void outage_play(void) {
+  struct line *line = &world.lines[SITE_BACKUP];
+  line->cuts++;
+  request_must(SITE_MAIN, "PUT", "/idle00/waits", "x");
+  fiber_sleep((MAIN->host_count + 1) * SETTLE_MS);
+  const struct cost cost = cost_sample(MAIN);
+  if (cost.commits) run_fail("%llu commits while the remote is offline", cost.commits);
+  line->spared = &MAIN->hosts[below(MAIN->host_count)];
+  copy_await("/idle00/waits");
+  *line = line_sound;
+}
+
 static _waits_ void idle_finish(void) {
   if (!biased("idle")) return;
   const struct cost none = cost_sample(MAIN);
@@ -60,6 +73,7 @@ static _waits_ void idle_finish(void) {
   const struct cost many = cost_sample(MAIN);
   if (many.reads > none.reads + none.reads / 10)
     run_fail("idle reads grow with the buckets, from %llu to %llu", none.reads, many.reads);
+  outage_play();
 }
 
 const struct story story_idle = {"idle", .finish = idle_finish};

@@ -105,7 +105,7 @@ static uint64_t line_delay_us(const struct line *line) {
 static void carry_fire(struct sim_event *e) {
   struct connection *c = container_of(e, struct connection, carry);
   if (c->reset || c == held.connection) return;
-  if (c->line->cuts) {
+  if (c->line->cuts && !(c->line->spared && c->line->spared == host_of(c->client))) {
     sim_after(OUTSIDE, e, NULL, below(CUT_POLL_MS * SIM_MS), carry_fire);
     return;
   }

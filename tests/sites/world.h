@@ -71,8 +71,9 @@ struct outcome {
 struct line {
   unsigned cuts; /* Nothing passes while this is above zero. */
   uint64_t delay_ms;
-  size_t segment_bytes; /* pass in each delay */
-  double breaks;        /* the chance that a segment resets its connection */
+  size_t segment_bytes;          /* pass in each delay */
+  double breaks;                 /* the chance that a segment resets its connection */
+  const struct sim_host *spared; /* Its connections pass a cut. */
 };
 
 struct world {

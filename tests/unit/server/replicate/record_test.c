@@ -65,3 +65,10 @@ Test(record, dates_that_are_ahead_come_back) {
   r.refused_ms = near_ms;
   cr_assert(!record_rewind(&r, now_ms));
 }
+
+Test(record, an_error_repeats_however_long_the_request_took) {
+  cr_assert(error_repeats("port 9 after 0 ms: refused", "port 9 after 12 ms: refused"));
+  cr_assert(!error_repeats("port 9 after 0 ms: refused", "port 9 after 0 ms: no route"));
+  cr_assert(!error_repeats("port 9 after 0 ms: refused", ""));
+  cr_assert(!error_repeats("HTTP 500", "HTTP 503"));
+}
