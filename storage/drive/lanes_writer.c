@@ -5,6 +5,7 @@
 #include "config/base/log.h"
 #include "config/util/clock.h"
 #include "storage/drive/chunk/pending_entry.h"
+#include "storage/drive/internal.h"
 #include "storage/drive/lanes_state.h"
 #include "storage/protocol/wire/wire.h"
 
@@ -13,6 +14,7 @@
 /* Each run of drive_gc is a transaction with its own syncs. A pause between runs lets more work
  * share one. */
 #define LANES_GC_PAUSE_MS 100
+#define LANES_GC_SLACK_MS_MAX 8000u
 #define LANES_LINGER_US_MAX 3000
 #define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
 #define LANES_LINGER_BYTES_MAX (1u << 20)
@@ -66,6 +68,9 @@ static void writer_run(struct drive_lanes *l, struct list *jobs) {
 
 static void writer_gc(struct drive_lanes *l) {
   uint64_t delay = drive_gc(l->drive, LANES_GC_ITEMS);
+  /* An idle drive wakes a little late, and collects the trash of several seconds at once. */
+  if (delay > 0 && !l->drive->drops_waiting)
+    delay = lanes_later(delay, MIN(l->drive->trash_delay_ms / 8, (uint64_t)LANES_GC_SLACK_MS_MAX));
   if (delay > 0) delay = MAX(delay, (uint64_t)LANES_GC_PAUSE_MS); /* 0: there is more */
   l->gc_ms = lanes_later(monotonic_ms(), delay);
   lanes_check_failed(l);
