@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/lifecycle/history.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/history/history.h"
 #include "server/s3/meta/lock_state.h"
@@ -199,7 +200,9 @@ static _waits_ bool upload_is_due(const struct scan *s, const struct upload_item
   uint64_t due_ms = UINT64_MAX, active_ms = item->begun_ms;
   if (rules) due_ms = s3_lifecycle_upload_ms(rules, item->key, item->begun_ms, s->day_ms, &rule);
   if (due_ms != UINT64_MAX) return due_ms <= sure_now_ms() || SITE_MUTANT(upload_age_ignored);
-  if (s->bucket.dialect != DIALECT_MINIO || active_ms + s->day_ms > sure_now_ms()) return false;
+  if (!s3_behaviour(s->bucket.dialect)->aborts_idle_uploads ||
+      active_ms + s->day_ms > sure_now_ms())
+    return false;
   struct fiber_wait wait = FIBER_WAIT(&active_ms);
   const int err = upload_parts_start(s->s3->objects, &s->bucket, item->key, &item->upload, 0,
                                      PART_NUMBER_MAX, parts_listed, &wait);
@@ -245,7 +248,7 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket)
     if (bucket->versioning != VERSIONING_OFF)
       prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, versions_expire);
   }
-  if (bucket->dialect == DIALECT_MINIO)
+  if (s3_behaviour(bucket->dialect)->aborts_idle_uploads)
     uploads_abort(&s, (struct slice){0});
   else
     prefixes_visit(&s, S3_LIFECYCLE_UPLOADS, uploads_abort);

@@ -9,6 +9,7 @@
 #include "server/admin/bucket/deny.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/identity/policy/policy_flaw.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
@@ -41,7 +42,7 @@ struct access_scan {
 };
 
 static bool public_acls_apply(const struct access_scan *scan) {
-  return scan->bucket.dialect != DIALECT_MINIO && !scan->settings->ignore_acls &&
+  return !s3_behaviour(scan->bucket.dialect)->ignores_acls && !scan->settings->ignore_acls &&
          !slice_eq(scan->settings->text[S3_SECTION_OWNERSHIP], SLICE_LIT(S3_OWNER_ENFORCED));
 }
 

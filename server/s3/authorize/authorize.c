@@ -9,6 +9,7 @@
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/authorize/minio.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -33,7 +34,8 @@ static bool may_passes(struct s3_may *m) {
 
 /* MinIO tells exactly those callers that a key is missing who would be allowed to read it. */
 static bool follows_minio(const struct s3_op *op, const struct bucket_info *bucket) {
-  return bucket->dialect == DIALECT_MINIO || s3_identity_follows_minio(op->identity);
+  return s3_behaviour(bucket->dialect)->readers_see_missing ||
+         s3_identity_follows_minio(op->identity);
 }
 
 /* A caller that may list a key may learn that it is missing. */
@@ -319,8 +321,8 @@ static void authorize_refuse(struct s3_op *op, const char *reason) {
 /* The client names the owner that it expects, lest it writes to a stranger's bucket. */
 static bool is_expected_owner(const struct s3_op *op) {
   struct slice expected = http_header_find(op->req, "x-amz-expected-bucket-owner");
-  return !expected.data || follows_minio(op, &op->bucket) ||
-         slice_eq(expected, slice_str(op->bucket.owner));
+  return !expected.data || s3_behaviour(op->bucket.dialect)->has_no_owner ||
+         s3_identity_follows_minio(op->identity) || slice_eq(expected, slice_str(op->bucket.owner));
 }
 
 static void authorize_in_bucket(struct s3_op *op) {
@@ -368,7 +370,7 @@ static void authorize_decide(struct s3_op *op, struct slice body) {
 
 /* A bucket of the dialect minio is open to all origins unless the configuration names some. */
 static void cors_default(struct s3_op *op) {
-  if (op->bucket.dialect != DIALECT_MINIO || op->req->review || op->settings->cors ||
+  if (!s3_behaviour(op->bucket.dialect)->cors_is_open || op->req->review || op->settings->cors ||
       op->is_relayed)
     return;
   op->req->review = s3_cors_open_answer;

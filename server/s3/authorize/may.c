@@ -3,6 +3,7 @@
 
 #include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/minio.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/tags.h"
 
 #define ARN_S3 "arn:aws:s3:::"
@@ -56,7 +57,7 @@ bool may_is_of_object(const char *action) {
 }
 
 enum s3_acls may_acls(const struct s3_may *m) {
-  if (m->bucket.dialect == DIALECT_MINIO) return S3_ACLS_NONE;
+  if (s3_behaviour(m->bucket.dialect)->ignores_acls) return S3_ACLS_NONE;
   return s3_acls_in(m->op->s3, m->settings->text[S3_SECTION_OWNERSHIP]);
 }
 
@@ -169,7 +170,8 @@ static void question_init(struct question *q, const struct s3_may *m, const char
   if (q->minio.on_bucket) key.len = 0;
   q->r.minio.on_bucket = key.len == 0;
   /* MinIO drops the slashes at the beginning of a key. */
-  while (m->bucket.dialect == DIALECT_MINIO && key.len > 1 && key.data[0] == '/')
+  while (s3_behaviour(m->bucket.dialect)->drops_leading_slashes && key.len > 1 &&
+         key.data[0] == '/')
     key = slice_of(key.data + 1, key.len - 1);
   q->r.minio.path = slice_of(q->path, path_write(name, key, q->path));
   question_for_minio(q, q->minio.action);
@@ -226,7 +228,8 @@ static bool may_import(struct s3_may *m, const struct policy_request *r) {
 
 static bool may_decide(struct s3_may *m, const char *action, const struct policy_request *r) {
   const struct s3_identity *i = m->op->identity;
-  const bool root = i && i->principal->is_root, minio = m->bucket.dialect == DIALECT_MINIO;
+  const bool root = i && i->principal->is_root;
+  const bool minio = s3_behaviour(m->bucket.dialect)->policy_is_for_anonymous;
   const bool owner = m->foreign && may_is_of_object(action) ? m->mine || root : asks_as_owner(m);
   if (minio && !i && s3_minio_needs_signature(m->op)) return decided(m, REASON_ANONYMOUS, false);
   if (caller_verdict(m, r) == POLICY_DENY) return false;

@@ -7,6 +7,7 @@
 #include "server/http/token.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_keys.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/tags.h"
 
 static bool is(const char *text, const char *other) {
@@ -82,7 +83,9 @@ bool s3_minio_refuses_key(const struct s3_op *op) {
   static const char *const odd[] = {"*//*", ".",    "..",    "./*",   "../*",
                                     "*/.",  "*/..", "*/./*", "*/../*"};
   const struct s3_identity *i = op->identity;
-  if (op->bucket.dialect != DIALECT_MINIO || !operation_needs(op, "s3:PutObject")) return false;
+  if (!s3_behaviour(op->bucket.dialect)->refuses_odd_segments ||
+      !operation_needs(op, "s3:PutObject"))
+    return false;
   if (i && i->principal->is_root && !s3_identity_is_limited(i)) return false;
   for (size_t n = 0; n < ARRAY_LEN(odd); n++)
     if (policy_like(slice_str(odd[n]), op->key)) return true;

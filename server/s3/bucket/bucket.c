@@ -8,6 +8,7 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/dialect.h"
@@ -46,8 +47,8 @@ static void bucket_put_again(struct s3_op *op) {
   if (elsewhere)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
   else if (other_acl || (put->lock && !op->settings->lock.on))
-    s3_answer_error(
-        op, op->bucket.dialect == DIALECT_MINIO ? S3E_BUCKET_OWNED_BY_YOU : S3E_BUCKET_EXISTS);
+    s3_answer_error(op, s3_behaviour(op->bucket.dialect)->has_no_owner ? S3E_BUCKET_OWNED_BY_YOU
+                                                                       : S3E_BUCKET_EXISTS);
   else if (put->tags.data)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
   else

@@ -2,6 +2,7 @@
 #include "server/s3/meta/acl.h"
 
 #include "config/config.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/request/answer.h"
@@ -21,15 +22,16 @@ enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership) {
 }
 
 bool s3_acl_is_ignored(const struct s3_op *op) {
-  if (!op->route->lookup) return s3_bucket_dialect_for(op) == DIALECT_MINIO;
+  if (!op->route->lookup) return s3_behaviour(s3_bucket_dialect_for(op))->ignores_acls;
   const enum dialect dialect = op->bucket.dialect;
   if (op->import.on) return false; /* A copy keeps what its source has stored. */
   return s3_identity_follows_minio(op->identity) ||
-         (dialect == DIALECT_UNSET ? op->s3->config->server.dialect : dialect) == DIALECT_MINIO;
+         s3_behaviour(dialect == DIALECT_UNSET ? op->s3->config->server.dialect : dialect)
+             ->ignores_acls;
 }
 
 enum s3_acls s3_acls_of(const struct s3_op *op) {
-  if (op->bucket.dialect == DIALECT_MINIO) return S3_ACLS_CANNED;
+  if (s3_behaviour(op->bucket.dialect)->ignores_acls) return S3_ACLS_CANNED;
   return s3_acls_in(op->s3, op->settings->text[S3_SECTION_OWNERSHIP]);
 }
 
@@ -337,7 +339,8 @@ static void grant_write(struct byte_writer *w, const struct s3_op *op, const cha
 
 void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *owner,
                   struct slice acl) {
-  struct slice left = s3_grants_begin(op->bucket.dialect == DIALECT_MINIO ? SLICE_LIT("") : acl);
+  struct slice left =
+      s3_grants_begin(s3_behaviour(op->bucket.dialect)->ignores_acls ? SLICE_LIT("") : acl);
   struct s3_grant grant;
   xml_prolog(w);
   xml_open(w, "AccessControlPolicy", XML_S3_NAMESPACE);

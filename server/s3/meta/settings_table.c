@@ -7,6 +7,7 @@
 
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/logging.h"
@@ -185,7 +186,7 @@ static int policy_load(struct s3_settings *settings, struct slice text) {
 static void policy_status_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
   const struct s3_settings *c = op->settings;
   bool acl = s3_grants_public(c->text[S3_SECTION_ACL]) && !c->ignore_acls &&
-             op->bucket.dialect != DIALECT_MINIO;
+             !s3_behaviour(op->bucket.dialect)->has_no_owner;
   xml_prolog(w);
   xml_open(w, "PolicyStatus", XML_S3_NAMESPACE);
   xml_bool(w, "IsPublic", acl || (c->policy && policy_is_public(c->policy)));

@@ -3,6 +3,7 @@
 
 #include "server/http/query.h"
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
@@ -106,8 +107,8 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
     return;
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
-  if (expected.data && info->dialect != DIALECT_MINIO && !s3_identity_follows_minio(op->identity) &&
-      !slice_eq(expected, slice_str(info->owner))) {
+  if (expected.data && !s3_behaviour(info->dialect)->has_no_owner &&
+      !s3_identity_follows_minio(op->identity) && !slice_eq(expected, slice_str(info->owner))) {
     s3_op_note_reason(op,
                       "the source has another owner than x-amz-source-expected-bucket-owner names");
     s3_answer_error(op, S3E_ACCESS_DENIED);

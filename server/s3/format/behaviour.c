@@ -1,0 +1,21 @@
+/* behaviour.c: see behaviour.h. */
+#include "server/s3/format/behaviour.h"
+
+static const struct s3_behaviour aws = {0};
+
+static const struct s3_behaviour minio = {
+    .drops_leading_slashes = true,
+    .refuses_odd_segments = true,
+
+    .has_no_owner = true,
+    .ignores_acls = true,
+    .policy_is_for_anonymous = true,
+    .readers_see_missing = true,
+    .cors_is_open = true,
+
+    .aborts_idle_uploads = true,
+};
+
+const struct s3_behaviour *s3_behaviour(enum dialect dialect) {
+  return dialect == DIALECT_MINIO ? &minio : &aws;
+}
