@@ -7,8 +7,10 @@
 #include "config/config.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/empty_headers.h"
+#include "server/s3/lenient.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/limits.h"
@@ -17,6 +19,7 @@
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/routes.h"
 #include "server/s3/sts/sts.h"
+#include "server/s3/understood.h"
 #include "storage/object/bucket/move.h"
 
 static enum s3_error route_key(struct s3_op *op, struct slice raw) {
@@ -53,7 +56,12 @@ static enum s3_error route_path(struct s3_op *op) {
 
 static void route_run(struct s3_op *op) {
   op->log.authorized = true;
-  op->route->run(op);
+  enum s3_error refused = s3_lenient_check(op);
+  if (!refused) refused = s3_understood_in_bucket(op);
+  if (refused)
+    s3_answer_refusal(op, refused);
+  else
+    op->route->run(op);
 }
 
 static void route_authorize(struct s3_op *op) {
@@ -104,13 +112,14 @@ static void s3_gone(struct http_request *req) {
 }
 
 /* Continues once the caller is known. */
-static void route_authenticated(struct s3_op *op) {
+static void route_request(struct s3_op *op, bool lenient) {
   op->log.signed_in = true;
   if (!s3_limits_admit_user(op)) return;
-  bool parsed = s3_params_parse(op) == 0;
+  const enum s3_error bad_path = route_path(op);
+  bool parsed = (lenient ? s3_lenient_finish(op) : s3_params_parse(op)) == 0;
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
   enum s3_error refused = s3_payload_begin(op);
-  if (!refused) refused = route_path(op);
+  if (!refused) refused = bad_path;
   if (refused) {
     s3_answer_refusal(op, refused);
     return;
@@ -130,6 +139,43 @@ static void route_authenticated(struct s3_op *op) {
                   op);
   else
     route_authorize(op);
+}
+
+static void route_authenticated(struct s3_op *op) {
+  route_request(op, false);
+}
+
+static void route_authenticated_leniently(struct s3_op *op) {
+  route_request(op, true);
+}
+
+static void route_authenticate(struct s3_op *op, enum dialect dialect) {
+  const bool lenient = s3_behaviour(dialect)->is_lenient;
+  /* A request that fails to sign in is not reported under its bucket and key. */
+  op->key = (struct slice){NULL, 0};
+  if (!op->host_bucket.data) op->bucket_name[0] = 0;
+  if (lenient) s3_lenient_begin(op);
+  s3_authenticate(op, lenient ? route_authenticated_leniently : route_authenticated);
+}
+
+static void route_dialect_found(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (op->gone)
+    s3_answer_error(op, S3E_INTERNAL);
+  else if (err < 0 && err != ERR_NO_SUCH_BUCKET)
+    s3_answer_error(op, s3_op_error(op, err, true));
+  else
+    route_authenticate(op, err == 0 ? info->dialect : op->s3->config->server.dialect);
+}
+
+/* Looks the bucket up before authentication only if its dialect decides how to read the request. */
+static void route_begin(struct s3_op *op) {
+  if (route_path(op) || !s3_lenient_matters(op))
+    route_authenticate(op, DIALECT_AWS);
+  else if (!op->bucket_name[0])
+    route_authenticate(op, op->s3->config->server.dialect);
+  else
+    bucket_lookup(op->s3->objects, slice_str(op->bucket_name), false, route_dialect_found, op);
 }
 
 static void route_preflight(struct s3_op *op) {
@@ -211,7 +257,7 @@ void s3_handle(void *arg, struct http_request *req) {
   else if (s3_sts_is_meant(op))
     s3_sts_handle(op);
   else
-    s3_authenticate(op, route_authenticated);
+    route_begin(op);
 }
 
 static void s3_describe(void *arg, int status, const char *code, const char *message,

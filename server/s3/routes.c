@@ -184,9 +184,7 @@ static bool names_alike(struct slice name, const char *right) {
   return right && !*right;
 }
 
-/* Returns the parameter that `name` is or resembles, among those that select a route, a version or
- * a part. Otherwise returns NULL. */
-static const char *route_param_like(struct slice name) {
+const char *s3_route_param_like(struct slice name) {
   if (names_alike(name, "versionId")) return "versionId";
   if (names_alike(name, "partNumber")) return "partNumber";
   for (size_t i = 0; i < ARRAY_LEN(routes); i++)
@@ -201,7 +199,7 @@ static const char *route_param_like(struct slice name) {
 static enum s3_error route_check_spelling(struct s3_op *op) {
   for (unsigned i = 0; i < op->params.count; i++) {
     const struct slice name = op->params.items[i].name;
-    const char *right = route_param_like(name);
+    const char *right = s3_route_param_like(name);
     if (right && !s3_param(op, right).data)
       return s3_refuse(op, S3E_INVALID_ARGUMENT, "The parameter %.*s must be spelled %s.",
                        (int)MIN(name.len, (size_t)64), (const char *)name.data, right);

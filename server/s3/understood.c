@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "server/http/token.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/request/answer.h"
 
 #define NAME_SHOWN(name) (int)MIN((name).len, (size_t)64), (const char *)(name).data
@@ -49,6 +50,12 @@ static const struct {
     {"x-minio-force-delete", "DeleteObject"},
     {"x-minio-source-deletemarker", NULL},
 };
+
+/* AWS ignores these headers of a write and parameters of a list, and MinIO acts on them. */
+static const char *const extension_headers[] = {
+    "x-amz-meta-snowball-auto-extract", "x-minio-source-etag", "x-minio-source-mtime",
+    "x-minio-source-replication-request", "x-minio-source-replication-check"};
+static const char *const extension_params[] = {"minio-inventory", "ping"};
 
 static bool is_among(struct slice name, const char *const *names, size_t count) {
   for (size_t i = 0; i < count; i++)
@@ -133,6 +140,20 @@ static enum s3_error headers_check(struct s3_op *op, const struct s3_route *rout
   op->refusal =
       "A PUT replaces the whole object, so its Content-Range cannot specify a partial range.";
   return S3E_INVALID_REQUEST;
+}
+
+enum s3_error s3_understood_in_bucket(struct s3_op *op) {
+  if (!s3_behaviour(op->bucket.dialect)->refuses_extensions || op->import.on) return S3E_NONE;
+  const char *name = NULL;
+  for (size_t i = 0; op->route->write && i < ARRAY_LEN(extension_headers); i++) {
+    const struct slice value = http_header_find(op->req, extension_headers[i]);
+    if (value.len > 0 && !http_slice_is(value, "false")) name = extension_headers[i];
+  }
+  for (size_t i = 0; op->route->on == S3_ON_BUCKET && i < ARRAY_LEN(extension_params); i++)
+    if (s3_param(op, extension_params[i]).data) name = extension_params[i];
+  if (!name) return S3E_NONE;
+  return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%s with %s is not offered by this server.",
+                   op->route->name, name);
 }
 
 enum s3_error s3_understood(struct s3_op *op, const struct s3_route *route) {

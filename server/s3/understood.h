@@ -11,5 +11,7 @@
 /* Checks the query and the headers against the route that was found for them. An error has its
  * message in op->refusal. */
 _must_check_ enum s3_error s3_understood(struct s3_op *op, const struct s3_route *route);
+/* Does the same for what has a meaning only in the dialect of op->bucket. */
+_must_check_ enum s3_error s3_understood_in_bucket(struct s3_op *op);
 
 #endif

@@ -86,7 +86,7 @@ static void bucket_put_repair(struct s3_op *op) {
 /* MinIO's buckets have no owner, so it tells every caller that the bucket is its own. */
 static void bucket_put_exists(struct s3_op *op) {
   const enum dialect dialect = s3_bucket_dialect_repaired(op);
-  const bool minio = dialect == DIALECT_MINIO || s3_identity_follows_minio(op->identity);
+  const bool minio = s3_behaviour(dialect)->has_no_owner || s3_identity_follows_minio(op->identity);
   if (!bucket_is_callers(op, &op->bucket))
     s3_answer_error(op, minio ? S3E_BUCKET_OWNED_BY_YOU : S3E_BUCKET_EXISTS);
   else
@@ -221,6 +221,10 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
     return;
   }
   int pool = bucket_put_pool(op, location);
+  if (pool < 0 && s3_behaviour(s3_bucket_dialect_for(op))->takes_any_location) {
+    location.len = 0;
+    pool = bucket_put_pool(op, location);
+  }
   if (pool < 0) {
     s3_answer_error(op, s3_region_first(op) ? S3E_INVALID_LOCATION : S3E_ILLEGAL_LOCATION);
     return;

@@ -9,6 +9,8 @@
 
 #include "config/config.h"
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/bucket/list_metadata.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/request/answer.h"
 #include "storage/protocol/instance.h"
 
@@ -28,6 +30,7 @@ struct list_answer {
   struct list_query q;
   uint8_t from[TOKEN_BYTES_MAX];
   size_t from_len;
+  struct s3_list_metadata *metadata;
 };
 
 static struct slice token_secret(const struct s3_op *op) {
@@ -80,7 +83,7 @@ static enum s3_error list_query_parse(struct list_answer *a, const char **words)
     *words = "list-type is 2, or absent for version 1.";
     return S3E_INVALID_ARGUMENT;
   }
-  if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) {
+  if (s3_list_encoding(op, &q->url) < 0) {
     *words = "encoding-type is url, or absent.";
     return S3E_INVALID_ARGUMENT;
   }
@@ -106,7 +109,8 @@ static enum s3_error list_query_parse(struct list_answer *a, const char **words)
       return S3E_INVALID_ARGUMENT;
     }
   } else if (q->start.len > 0) {
-    struct slice from = q->v2 ? q->start : s3_list_marker(q->start, q->prefix, q->delimiter);
+    const bool exact = q->v2 && !s3_behaviour(op->bucket.dialect)->start_is_marker;
+    struct slice from = exact ? q->start : s3_list_marker(q->start, q->prefix, q->delimiter);
     memcpy(a->from, from.data, from.len);
     a->from_len = from.len;
   }
@@ -126,6 +130,7 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
     xml_u64(w, "Size", item->size);
     s3_list_class(w, item->class);
     if (!a->q.v2 || a->q.fetch_owner) s3_list_owner(w, a->op);
+    s3_list_metadata_mark(a->metadata, w, item->key, NULL);
     xml_close(w, "Contents");
   }
   for (unsigned i = 0; i < r->count; i++) {
@@ -162,7 +167,7 @@ static void list_write(struct byte_writer *w, const struct list_answer *a,
   s3_list_text(w, a->q.url, "Prefix", a->q.prefix);
   if (a->q.delimiter.len > 0) s3_list_text(w, a->q.url, "Delimiter", a->q.delimiter);
   xml_u64(w, "MaxKeys", a->q.max_keys);
-  if (a->q.url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  if (a->q.url) xml_text(w, "EncodingType", s3_param(a->op, "encoding-type"));
   xml_bool(w, "IsTruncated", r->truncated);
   if (a->q.v2)
     list_head_v2(w, a, r);
@@ -182,9 +187,10 @@ static void list_done(void *arg, const struct object_list_result *r) {
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  a->metadata = s3_list_metadata_new(op, r->count);
   list_write(&w, a, r);
+  s3_list_metadata_answer(op, a->metadata, &w);
   free(a);
-  s3_answer_xml(op, &w);
 }
 
 void s3_bucket_list(struct s3_op *op) {

@@ -7,6 +7,7 @@
 
 #include "server/http/token.h"
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/bucket/list_metadata.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
@@ -26,6 +27,7 @@ struct versions_answer {
   struct s3_op *op;
   struct versions_query q;
   struct object_versions *list;
+  struct s3_list_metadata *metadata;
   /* While the history of a page is read: a copy of the page, and an entry for each item. */
   struct object_versions_result page;
   struct s3_history_entry *entries;
@@ -39,7 +41,7 @@ static enum s3_error versions_query_parse(struct s3_op *op, struct versions_quer
   q->id_marker = s3_param(op, "version-id-marker");
   q->imports = http_slice_is(http_header_find(op->req, S3_IMPORT_LIST), "true");
   *words = "encoding-type is url, or absent.";
-  if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) return S3E_INVALID_ARGUMENT;
+  if (s3_list_encoding(op, &q->url) < 0) return S3E_INVALID_ARGUMENT;
   q->key_marker = s3_list_marker_read(q->url, s3_param(op, "key-marker"), q->marker_bytes);
   *words = "max-keys is a number from 0 to 2147483647.";
   if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) return S3E_INVALID_ARGUMENT;
@@ -85,6 +87,7 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
   if (a->q.imports && item->foreign) xml_bool(w, "Imported", true);
   if (a->q.imports && item->replica) xml_bool(w, "Replica", true);
   if (a->entries) versions_history(w, item, &a->entries[item - a->page.items]);
+  if (!item->marker) s3_list_metadata_mark(a->metadata, w, item->key, &version);
   xml_close(w, element);
 }
 
@@ -99,7 +102,7 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
   xml_text(w, "VersionIdMarker", q->id_marker);
   if (q->delimiter.len > 0) s3_list_text(w, q->url, "Delimiter", q->delimiter);
   xml_u64(w, "MaxKeys", q->max_keys);
-  if (q->url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  if (q->url) xml_text(w, "EncodingType", s3_param(a->op, "encoding-type"));
   xml_bool(w, "IsTruncated", r->truncated);
   if (r->truncated && r->count > 0) {
     const struct object_version_item *last = &r->items[r->count - 1];
@@ -121,15 +124,15 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
   xml_close(w, "ListVersionsResult");
 }
 
-static void versions_answer(const struct versions_answer *a,
-                            const struct object_versions_result *r) {
+static void versions_answer(struct versions_answer *a, const struct object_versions_result *r) {
   struct s3_op *op = a->op;
   if (a->q.imports && s3_import_is_open(op)) http_header_add(op->req, S3_IMPORT_LIST, "true");
   if (a->q.imports && s3_import_keeps_history(op))
     http_header_add(op->req, S3_HISTORY_KEPT, "true");
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  a->metadata = s3_list_metadata_new(op, r->count);
   versions_write(&w, a, r);
-  s3_answer_xml(op, &w);
+  s3_list_metadata_answer(op, a->metadata, &w);
 }
 
 static _waits_ int entry_read(void *arg, size_t i) {

@@ -14,6 +14,21 @@ static const struct s3_behaviour minio = {
     .cors_is_open = true,
 
     .aborts_idle_uploads = true,
+    .abort_is_idempotent = true,
+    .lists_all_parts = true,
+    .completes_briefly = true,
+
+    .is_lenient = true,
+    .refuses_extensions = true,
+    .takes_any_location = true,
+    .length_is_optional = true,
+    .ignores_redirects = true,
+    .guesses_types = true,
+
+    .sends_etag_header = true,
+    .lists_metadata = true,
+    .start_is_marker = true,
+    .anonymous_overrides = true,
 };
 
 const struct s3_behaviour *s3_behaviour(enum dialect dialect) {

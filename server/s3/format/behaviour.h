@@ -21,6 +21,23 @@ struct s3_behaviour {
 
   /* Multipart uploads. */
   bool aborts_idle_uploads;
+  bool abort_is_idempotent;
+  bool lists_all_parts;   /* A page has up to 10,000 parts. */
+  bool completes_briefly; /* The answer has only a checksum that the client asked for. */
+
+  /* Requests. */
+  bool is_lenient;         /* see server/s3/lenient.h and lenient_xml.h */
+  bool refuses_extensions; /* of MinIO that kofn lacks, and that AWS would ignore */
+  bool takes_any_location;
+  bool length_is_optional; /* A PUT without Content-Length is empty. */
+  bool ignores_redirects;  /* x-amz-website-redirect-location */
+  bool guesses_types;      /* for an empty Content-Type, and for a form without one */
+
+  /* Answers. */
+  bool sends_etag_header; /* also for CopyObject and CompleteMultipartUpload */
+  bool lists_metadata;
+  bool start_is_marker;     /* start-after skips the common prefix that holds it. */
+  bool anonymous_overrides; /* response-* parameters that cannot turn an object into a page */
 };
 
 const struct s3_behaviour *s3_behaviour(enum dialect dialect);

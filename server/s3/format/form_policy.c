@@ -72,7 +72,11 @@ static enum s3_error policy_compare(struct policy_run *r, const char *op, const 
   return good ? S3E_NONE : policy_denied(r, op, name);
 }
 
-static bool policy_number(json_t *j, uint64_t *ret) {
+static bool policy_number(const struct policy_run *r, json_t *j, uint64_t *ret) {
+  if (r->args->lenient && json_is_real(j) && json_real_value(j) >= 0) {
+    *ret = (uint64_t)MIN(json_real_value(j), 1e18);
+    return true;
+  }
   if (json_is_integer(j)) {
     *ret = (uint64_t)json_integer_value(j);
     return json_integer_value(j) >= 0;
@@ -87,8 +91,8 @@ static enum s3_error policy_list(struct policy_run *r, json_t *list) {
     return policy_invalid(r, "a condition is a list of three or an object");
   if (strcasecmp(op, "content-length-range") == 0) {
     uint64_t least, most;
-    if (!policy_number(json_array_get(list, 1), &least) ||
-        !policy_number(json_array_get(list, 2), &most) || least > most)
+    if (!policy_number(r, json_array_get(list, 1), &least) ||
+        !policy_number(r, json_array_get(list, 2), &most) || least > most)
       return policy_invalid(r, "content-length-range takes the least and the most bytes");
     r->ret->min = MAX(r->ret->min, least);
     r->ret->max = MIN(r->ret->max, most);

@@ -18,6 +18,7 @@ struct form_policy_args {
   unsigned field_count;
   struct slice bucket, key; /* of the request */
   uint64_t now_wall_ms;
+  bool lenient; /* A length may be written like 1e6. */
 };
 
 struct form_policy {

@@ -186,7 +186,7 @@ static int policy_load(struct s3_settings *settings, struct slice text) {
 static void policy_status_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
   const struct s3_settings *c = op->settings;
   bool acl = s3_grants_public(c->text[S3_SECTION_ACL]) && !c->ignore_acls &&
-             !s3_behaviour(op->bucket.dialect)->has_no_owner;
+             !s3_behaviour(op->bucket.dialect)->ignores_acls;
   xml_prolog(w);
   xml_open(w, "PolicyStatus", XML_S3_NAMESPACE);
   xml_bool(w, "IsPublic", acl || (c->policy && policy_is_public(c->policy)));

@@ -6,7 +6,9 @@
 
 #include "codec/sum/checksum.h"
 #include "server/http/encoded_word.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/long_name.h"
+#include "server/s3/format/media_type.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
@@ -16,6 +18,7 @@
 
 /* Everything that is put together, not borrowed: joined, decoded and copied values. */
 #define ATTRS_ROOM_BYTES (64u << 10)
+#define REDIRECT "x-amz-website-redirect-location"
 
 /* Headers that are stored with an object and come back with it. */
 static const char *const stored_headers[] = {"content-type",        "content-encoding",
@@ -30,8 +33,8 @@ static const char *const storage_classes[] = {
 
 /* Headers whose meaning would be lost if they were ignored. */
 static const char *const refused_headers[] = {
-    "x-amz-server-side-encryption-context", "x-amz-website-redirect-location",
-    "x-amz-write-offset-bytes", "x-amz-object-lock-event-hold", "x-minio-fanout-list"};
+    "x-amz-server-side-encryption-context", REDIRECT, "x-amz-write-offset-bytes",
+    "x-amz-object-lock-event-hold", "x-minio-fanout-list"};
 
 static bool attr_add(struct s3_op *op, struct slice name, struct slice value) {
   if (op->write.attr_count == ATTR_COUNT_MAX) return false;
@@ -104,11 +107,19 @@ static bool holds_chunked(struct slice value) {
   return false;
 }
 
+/* `sent` is empty or missing. */
+static struct slice default_type(const struct s3_op *op, struct slice sent) {
+  if (s3_behaviour(op->bucket.dialect)->guesses_types && !op->import.on &&
+      (sent.data || op->authorize.fields))
+    return slice_str(s3_media_type_of(op->key));
+  return sent.data ? sent : SLICE_LIT("binary/octet-stream");
+}
+
 static enum s3_error collect_stored(struct s3_op *op, const struct http_header *headers,
                                     unsigned count) {
   for (size_t i = 0; i < ARRAY_LEN(stored_headers); i++) {
     struct slice value = find(headers, count, stored_headers[i]);
-    if (!value.data && i == 0) value = SLICE_LIT("binary/octet-stream");
+    if (value.len == 0 && i == 0) value = default_type(op, value);
     if (!value.data) continue;
     if (i == 1 && holds_chunked(value) && !encoding_strip(op, &value)) continue;
     if (!attr_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE;
@@ -145,6 +156,10 @@ static enum s3_error collect_meta(struct s3_op *op, const struct http_header *he
   unsigned first = op->write.attr_count;
   for (unsigned i = 0; i < count; i++) {
     const struct http_header *h = &headers[i];
+    if (slice_starts_with(h->name, SLICE_LIT("x-minio-meta-")) &&
+        s3_behaviour(op->bucket.dialect)->refuses_extensions)
+      return s3_refuse(op, S3E_NOT_IMPLEMENTED,
+                       "x-minio-meta-* is not offered by this server. Use x-amz-meta-*.");
     if (!slice_starts_with(h->name, SLICE_LIT("x-amz-meta-"))) continue;
     total += h->name.len - strlen("x-amz-meta-") + encoded_text_len(h->value);
     if (total > (op->import.on ? S3_IMPORT_META_BYTES_MAX : S3_META_BYTES_MAX))
@@ -251,7 +266,9 @@ enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_header *heade
                                unsigned parts) {
   enum s3_error refused = S3E_NONE;
   for (size_t i = 0; i < ARRAY_LEN(refused_headers); i++)
-    if (find(headers, count, refused_headers[i]).data)
+    if (find(headers, count, refused_headers[i]).data &&
+        !(s3_behaviour(op->bucket.dialect)->ignores_redirects &&
+          strcmp(refused_headers[i], REDIRECT) == 0))
       return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%s is not offered by this server.",
                        refused_headers[i]);
   refused = s3_sse_collect(op, headers, count);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
@@ -158,6 +159,8 @@ static void copy_answer(struct s3_op *op, const struct object_put_result *r) {
     return;
   }
   s3_version_header(op, r->keep, &r->op_id); /* too late where the answer has begun */
+  if (s3_behaviour(op->bucket.dialect)->sends_etag_header)
+    http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   xml_prolog(&w);
   xml_open(&w, "CopyObjectResult", XML_S3_NAMESPACE);

@@ -5,8 +5,10 @@
 
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/long_name.h"
+#include "server/s3/format/media_type.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/history/history.h"
 #include "server/s3/meta/encryption.h"
@@ -55,9 +57,25 @@ static bool get_is_overridden(const struct s3_op *op, struct slice header) {
 /* Only signed requests may override headers. Otherwise any link could show a public object as an
  * HTML page. */
 static bool get_overrides_refused(const struct s3_op *op) {
+  if (s3_behaviour(op->bucket.dialect)->anonymous_overrides) return false;
   for (size_t i = 0; i < ARRAY_LEN(overrides) && !op->identity; i++)
     if (s3_param(op, overrides[i].param).data) return true;
   return false;
+}
+
+/* Where anonymous requests may override headers, they must not make a browser run the object. */
+static bool get_overrides_are_safe(const struct s3_op *op, const struct row *row) {
+  if (op->identity) return true;
+  struct slice shown = s3_param(op, "response-content-disposition");
+  const struct slice type = s3_param(op, "response-content-type");
+  const uint8_t *end = shown.len ? memchr(shown.data, ';', shown.len) : NULL;
+  if (end) shown.len = (size_t)(end - shown.data);
+  if (s3_param(op, "response-content-encoding").data) return false;
+  /* With nosniff, an empty type is passive. A script runs even if it is an attachment. */
+  if (type.data) return type.len == 0 || s3_media_type_is_passive(type);
+  return !shown.data || http_slice_is(shown, "attachment") ||
+         !row_attr_find(row, "content-disposition").data ||
+         s3_media_type_is_passive(row_attr_find(row, "content-type"));
 }
 
 static void get_overrides(struct s3_op *op) {
@@ -65,6 +83,8 @@ static void get_overrides(struct s3_op *op) {
     struct slice value = s3_param(op, overrides[i].param);
     if (value.data) http_header_add_slice(op->req, slice_str(overrides[i].header), value);
   }
+  if (!op->identity && s3_param(op, "response-content-type").data)
+    http_header_add(op->req, "X-Content-Type-Options", "nosniff");
 }
 
 static void get_attr_header(struct s3_op *op, const struct row *row, const struct attr *attr) {
@@ -253,6 +273,11 @@ static void get_answer(struct s3_op *op, struct object_get *get, const struct ro
   struct slice asked = http_header_find(op->req, "range");
   uint64_t now = env_wall_ms(op->s3->objects->env);
   int condition = s3_conditions(op->req, row->etag, row->mtime_ms, now);
+  if (!get_overrides_are_safe(op, row)) {
+    op->refusal = "An anonymous request cannot override headers so that the object becomes a page.";
+    get_refuse(op, get, S3E_INVALID_REQUEST);
+    return;
+  }
   if (condition == 304) {
     get_not_modified(op, row);
     object_get_close(get);

@@ -1,6 +1,7 @@
 /* object.c: PutObject and DeleteObject. */
 #include <stdlib.h>
 
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
@@ -60,7 +61,9 @@ void s3_object_put(struct s3_op *op) {
   struct write_conditions conditions;
   enum s3_error refused = put_collect(op);
   if (!refused) refused = s3_write_conditions(op, &conditions);
-  if (!refused && !req->has_length && !req->chunked) refused = S3E_MISSING_LENGTH;
+  if (!refused && !req->has_length && !req->chunked &&
+      !s3_behaviour(op->bucket.dialect)->length_is_optional)
+    refused = S3E_MISSING_LENGTH;
   if (!refused && op->source->length != BODY_LENGTH_UNKNOWN &&
       op->source->length > OBJECT_BYTES_MAX)
     refused = S3E_ENTITY_TOO_LARGE;

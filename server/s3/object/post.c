@@ -12,6 +12,7 @@
 #include "codec/sum/checksum.h"
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/format/form.h"
 #include "server/s3/format/form_policy.h"
@@ -367,7 +368,8 @@ static void post_signed(struct s3_op *op) {
                                   .field_count = p->form.field_count,
                                   .bucket = slice_str(op->bucket_name),
                                   .key = op->key,
-                                  .now_wall_ms = env_wall_ms(post_env(p))};
+                                  .now_wall_ms = env_wall_ms(post_env(p)),
+                                  .lenient = s3_behaviour(op->bucket.dialect)->is_lenient};
   enum s3_error refused = form_policy_check(&args, &p->policy);
   if (refused)
     post_refuse(op, refused, p->policy.words);

@@ -1,16 +1,38 @@
 /* body.c: see body.h. */
 #include "server/s3/request/body.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
+#include "server/s3/format/behaviour.h"
+#include "server/s3/format/lenient_xml.h"
 #include "server/s3/format/schema.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 
 _Static_assert(S3_SCHEMA_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
 
+/* Replaces a document that only MinIO accepts, before a policy or a handler reads it. */
+static enum s3_error body_rewrite(struct s3_op *op, struct slice *body) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  struct s3_whole_body *whole = &op->whole_body;
+  const char *element = "";
+  const int err = s3_lenient_xml(op->route->name, *body, &w, &element);
+  if (err == -ENOTSUP)
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%s is not offered by this server.", element);
+  if (err < 0) return S3E_SLOW_DOWN;
+  if (w.len == 0) return S3E_NONE;
+  op->s3->body_bytes = op->s3->body_bytes - whole->buf_len + w.cap;
+  free(whole->buf);
+  whole->buf = TAKE(w.data);
+  whole->buf_len = w.cap;
+  *body = slice_of(whole->buf, w.len);
+  return S3E_NONE;
+}
+
 static void body_whole(struct s3_op *op, struct slice body) {
   enum s3_error refused = s3_payload_check(op, body);
+  if (!refused && s3_behaviour(op->bucket.dialect)->is_lenient) refused = body_rewrite(op, &body);
   if (refused == S3E_NONE) op->whole_body.verified = body;
   if (refused == S3E_NONE) {
     refused = s3_schema_check(body, op->refusal_text);

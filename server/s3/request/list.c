@@ -5,6 +5,8 @@
 
 #include "config/base/hex.h"
 #include "config/util/decimal.h"
+#include "server/http/token.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/request/owner.h"
 
 #define MARKER_ESCAPE "[kofn-bytes:"
@@ -18,8 +20,10 @@ int s3_list_max_keys(struct slice text, unsigned *ret_max) {
   return 0;
 }
 
-int s3_list_encoding(struct slice text, bool *ret_url) {
+int s3_list_encoding(const struct s3_op *op, bool *ret_url) {
+  const struct slice text = s3_param(op, "encoding-type");
   *ret_url = text.len > 0;
+  if (s3_behaviour(op->bucket.dialect)->is_lenient && http_slice_is(text, "url")) return 0;
   return text.len == 0 || slice_eq(text, SLICE_LIT("url")) ? 0 : ERR_INVALID;
 }
 

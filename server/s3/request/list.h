@@ -10,7 +10,7 @@
  * is no number from 0 to 2147483647. */
 _must_check_ int s3_list_max_keys(struct slice text, unsigned *ret_max);
 /* encoding-type: absent, empty or "url". */
-_must_check_ int s3_list_encoding(struct slice text, bool *ret_url);
+_must_check_ int s3_list_encoding(const struct s3_op *op, bool *ret_url);
 /* Returns where a list continues after a marker. A common prefix that holds the marker is not shown
  * again. (start-after of version 2 differs: it shows the rest as that prefix.) */
 struct slice s3_list_marker(struct slice marker, struct slice prefix, struct slice delimiter);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/format/behaviour.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/import.h"
@@ -30,12 +31,22 @@ struct complete_op {
   char words[200];
   char sum_text[CHECKSUM_TEXT_MAX + 8];
   const char *sum_element, *sum_type; /* NULL: no checksum */
+  bool sum_asked;
 };
 
 static void complete_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   struct complete_op *c = op->state;
   s3_parts_free(&c->list);
   s3_slow_error(op, e, words && words[0] ? words : NULL);
+}
+
+/* minio-java rejects an answer with an element that it does not know. */
+static void complete_sum_write(const struct s3_op *op, struct byte_writer *w) {
+  const struct complete_op *c = op->state;
+  const bool brief = s3_behaviour(op->bucket.dialect)->completes_briefly;
+  if (!c->sum_element || (brief && !c->sum_asked)) return;
+  xml_text(w, c->sum_element, slice_str(c->sum_text));
+  if (!brief) xml_text(w, "ChecksumType", slice_str(c->sum_type));
 }
 
 static void complete_answer(struct s3_op *op) {
@@ -45,6 +56,8 @@ static void complete_answer(struct s3_op *op) {
   s3_version_written(op, c->result.keep, &c->result.op_id); /* too late where it has begun */
   s3_op_note_size(op, c->result.size);
   s3_sse_answer(op);
+  if (s3_behaviour(op->bucket.dialect)->sends_etag_header)
+    http_header_addf(op->req, "ETag", "\"%s\"", c->result.etag);
   s3_location(op, &location);
   xml_prolog(&w);
   xml_open(&w, "CompleteMultipartUploadResult", XML_S3_NAMESPACE);
@@ -52,10 +65,7 @@ static void complete_answer(struct s3_op *op) {
   xml_text(&w, "Bucket", slice_str(op->bucket_name));
   xml_text(&w, "Key", op->key);
   xml_etag(&w, "ETag", slice_str(c->result.etag));
-  if (c->sum_element) {
-    xml_text(&w, c->sum_element, slice_str(c->sum_text));
-    xml_text(&w, "ChecksumType", slice_str(c->sum_type));
-  }
+  complete_sum_write(op, &w);
   xml_close(&w, "CompleteMultipartUploadResult");
   byte_writer_free(&location);
   s3_slow_xml(op, &w);
@@ -67,6 +77,7 @@ static void complete_keep_sum(struct complete_op *c, const struct s3_upload_sum 
                               struct slice text) {
   if (!text.data) return;
   c->sum_element = checksum_element(sum->kind);
+  c->sum_asked = sum->on || sum->kind != S3_CHECKSUM_DEFAULT || c->claim.value.data;
   c->sum_type = s3_upload_sum_type(sum);
   snprintf(c->sum_text, sizeof c->sum_text, "%.*s", (int)text.len, (const char *)text.data);
 }
@@ -207,8 +218,11 @@ static void complete_listed(struct s3_op *op, struct slice body) {
                                       .conditions = c->conditions,
                                       .beneath = op->import.beneath,
                                       .choose = complete_choose};
-  if (!s3_slow_begin(op) || s3_change_complete(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &args,
-                                               complete_done, op) < 0)
+  /* An answer that begins early cannot have the ETag in a header. */
+  const bool early = op->import.on || !s3_behaviour(op->bucket.dialect)->sends_etag_header;
+  if ((early && !s3_slow_begin(op)) ||
+      s3_change_complete(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &args, complete_done, op) <
+          0)
     complete_refuse(op, S3E_SLOW_DOWN, NULL);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/format/behaviour.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/upload/handlers.h"
@@ -29,7 +30,7 @@ static void parts_write(struct byte_writer *w, const struct s3_op *op,
   xml_u64(w, "PartNumberMarker", p->after);
   xml_u64(w, "NextPartNumberMarker", count ? parts[count - 1].number : 0);
   xml_u64(w, "MaxParts", p->max);
-  if (p->url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  if (p->url) xml_text(w, "EncodingType", s3_param(op, "encoding-type"));
   xml_bool(w, "IsTruncated", truncated);
   s3_upload_sum_xml(w, sum);
   for (unsigned i = 0; i < count; i++) {
@@ -69,18 +70,27 @@ static void parts_list(struct s3_op *op) {
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
+static int parts_max(const struct s3_op *op, unsigned *ret_max) {
+  const struct slice text = s3_param(op, "max-parts");
+  const int err = s3_list_max_keys(text, ret_max);
+  uint64_t asked;
+  if (err == 0 && s3_behaviour(op->bucket.dialect)->lists_all_parts)
+    *ret_max = xml_number(text, PART_NUMBER_MAX, &asked) == 0 ? (unsigned)asked : PART_NUMBER_MAX;
+  return err;
+}
+
 void s3_upload_parts(struct s3_op *op) {
   struct parts_op *p = op->state = calloc(1, sizeof *p);
   struct slice after = s3_param(op, "part-number-marker");
   uint64_t marker = 0;
   if (!p)
     s3_answer_error(op, S3E_SLOW_DOWN);
-  else if (s3_list_max_keys(s3_param(op, "max-parts"), &p->max) < 0)
+  else if (parts_max(op, &p->max) < 0)
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "max-parts is a number from 0 to 2147483647.");
   else if (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0)
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
                           "part-number-marker is a number from 0 to 2147483647.");
-  else if (s3_list_encoding(s3_param(op, "encoding-type"), &p->url) < 0)
+  else if (s3_list_encoding(op, &p->url) < 0)
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "encoding-type is url, or absent.");
   else {
     p->after = (unsigned)marker;
@@ -152,7 +162,7 @@ static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
   s3_list_text(w, l->url, "Prefix", l->prefix);
   if (l->delimiter.len > 0) s3_list_text(w, l->url, "Delimiter", l->delimiter);
   xml_u64(w, "MaxUploads", l->max);
-  if (l->url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  if (l->url) xml_text(w, "EncodingType", s3_param(l->op, "encoding-type"));
   xml_bool(w, "IsTruncated", l->truncated);
   for (unsigned i = 0; i < l->count; i++)
     if (!l->items[i].is_prefix && !l->items[i].over) uploads_item(w, l, &l->items[i]);
@@ -238,7 +248,7 @@ static enum s3_error uploads_query(struct uploads_op *l) {
   l->delimiter = s3_param(op, "delimiter");
   l->id_marker = s3_param(op, "upload-id-marker");
   op->refusal = "encoding-type is url, or absent.";
-  if (s3_list_encoding(s3_param(op, "encoding-type"), &l->url) < 0) return S3E_INVALID_ARGUMENT;
+  if (s3_list_encoding(op, &l->url) < 0) return S3E_INVALID_ARGUMENT;
   l->key_marker = s3_list_marker_read(l->url, s3_param(op, "key-marker"), l->marker_bytes);
   op->refusal = "max-uploads is a number from 0 to 2147483647.";
   if (s3_list_max_keys(s3_param(op, "max-uploads"), &l->max) < 0) return S3E_INVALID_ARGUMENT;

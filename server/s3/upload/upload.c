@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/format/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
@@ -171,6 +172,7 @@ void s3_upload_create(struct s3_op *op) {
 
 static void abort_done(void *arg, int err) {
   struct s3_op *op = arg;
+  if (err == ERR_NO_SUCH_KEY && s3_behaviour(op->bucket.dialect)->abort_is_idempotent) err = 0;
   if (err < 0)
     s3_answer_error(op, s3_upload_error(op, err));
   else
@@ -180,7 +182,7 @@ static void abort_done(void *arg, int err) {
 void s3_upload_abort(struct s3_op *op) {
   struct id128 id;
   if (s3_upload_id_parse(s3_param(op, "uploadId"), &id) < 0)
-    s3_answer_error(op, S3E_NO_SUCH_UPLOAD);
+    abort_done(op, ERR_NO_SUCH_KEY);
   else if (upload_abort_start(op->s3->objects, &op->bucket, op->key, &id, abort_done, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
