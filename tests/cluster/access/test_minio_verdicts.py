@@ -1,17 +1,23 @@
 """A real MinIO judges generated policies and requests, and kofn must agree after each of the three ways of moving in.
 
-KOFN_RIGHTS_SEED chooses other policies and requests."""
+KOFN_RIGHTS_SEED chooses other policies and requests. A second test compares ordinary behaviour. It takes a quarter of
+its steps, or all of them if KOFN_BEHAVIOUR_SEED is set."""
 import collections
 import contextlib
 import json
 import os
+import pathlib
 import random
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import real_minio
 from generated_rights import BUCKETS, FOLDERS, Endpoint, document, request
+from habit_episodes import episode
+from habit_requests import Store
+from habits import HABITS
 from madmin import Admin
 from program import kofn
 from real_minio import ROOT
@@ -143,3 +149,47 @@ def test_three_ways_in(work):
         print(f"seed {SEED}: MinIO allows {allowed} of {REQUESTS}; differences: {dict(counts)}")
         assert REQUESTS * .15 < allowed < REQUESTS * .85
         assert all(not counts[way, "allows more"] and counts[way, "allows less"] * 500 < allowed for way in stores)
+
+
+# The rows of the manual's table, each with a pattern for "habit | operation | field: MinIO ..., kofn ...".
+DOCUMENTED = {
+    "extensions": r"^an archive.*kofn 501",
+    "forced deletes": r"^x-minio-force-delete.*kofn (501|409)",
+    "lifecycle": r"^(all versions|markers after days).*kofn 501",
+    "unsigned headers": r"^unsigned x-amz-(tagging|storage-class|meta).*kofn 403",
+    "browsers": r"\| access-control-allow-(credentials|origin: .* \*$)",
+    "checks": r"^if-match='\*' \| (Put|Complete).*kofn 404|^if-unmodified-since.*kofn 501|^content-md5.*BadDigest|"
+              r"^(start-after without|versionId='1111).*kofn 400",
+    "reads": r"^(range|if-modified-since)=.*MinIO (304|416).*kofn 200",
+    "CreateBucket": r"CreateAgain \| status: MinIO 409.*kofn success",
+    "copies": r"\| Copy\w+ \| (ETag|etag|then etag): MinIO \S+-\d\"",
+    "odd keys": r"^a//b \| (GetTags|PutTags|ListAfter|ListUploads)|^(\./a/b|/\./a/b|a//b) .*MinIO 404.*kofn 400",
+    "details of answers": r"\| Max(Keys|Uploads):|/Internal/|Grantee/Type|Rule/Filter/And/Tag|Rule/Expiration/Date|"
+                          r"^no tags \| PutBucketTags|(?i:storage-?class): |application/octet-stream, kofn binary/|"
+                          r"CopyInPlace \| then content-type: MinIO ,"}
+
+
+def test_the_manual_has_the_same_differences():
+    page = (pathlib.Path(__file__).parents[3] / "docs/use/dialects.md").read_text()
+    table = page.split("### Remaining differences")[1].split("\n#")[0]
+    assert re.findall(r"^\| (\w.*?) \|", table, re.M) == list(DOCUMENTED)
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_behaviour(work):
+    seed = os.environ.get("KOFN_BEHAVIOUR_SEED")
+    r, compared, faults = random.Random(int(seed or 1)), 0, []
+    steps = [(habit, name) for habit in HABITS for name in habit.operations]
+    steps = r.sample(steps, len(steps) // (1 if seed else 4))
+    env = {"MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1]}
+    with real_minio.started(work), host(work, "image", env) as ours:
+        stores = Store(real_minio.PORT, ROOT), Store(ours.s3_port, ROOT)
+        for at in range(0, len(steps), 60):
+            for habit, name, key, found in episode(stores, f"episode-{at}", steps[at:at + 60], r):
+                compared += 1
+                lines = (f"{habit.name} | {name} | {field}: MinIO {a}, kofn {b}" for field, a, b in found)
+                faults += [f"{habit.kind}: {line} {key}" for line in lines
+                           if not any(re.search(pattern, line) for pattern in DOCUMENTED.values())]
+    print(f"seed {seed or 1}: compared {compared} of {len(steps)} steps", *faults, sep="\n")
+    assert not faults and compared > len(steps) * .7
