@@ -398,6 +398,15 @@ static int public_access_check(struct slice xml, struct byte_writer *w, char *wh
   return err;
 }
 
+static int slashes_write(const json_t *bucket, struct byte_writer *w, char *why) {
+  put_bytes(w, slice_str(catalog_text(bucket, "leading_slashes")));
+  return 0;
+}
+
+static int slashes_read(json_t *bucket, struct slice text, const struct xml_node *root) {
+  return set(bucket, "leading_slashes", string_of(text));
+}
+
 /* Unlike a request, a file may have the signs in its tags that earlier releases have stored. */
 static int tags_write(const json_t *bucket, struct byte_writer *w, char *why) {
   _cleanup_free_ struct s3_tags *tags = xcalloc(1, sizeof *tags);
@@ -432,6 +441,7 @@ static const struct setting settings[] = {
    public_access_check},
   {S3_SECTION_REPLICATION, {"replication"}, NULL, replication_write, replication_check,
    replication_read},
+  {S3_SECTION_SLASHES, {"leading_slashes"}, NULL, slashes_write, NULL, slashes_read},
   {S3_SECTION_TAGGING, {"tags"}, "Tagging", tags_write},
 };
 /* clang-format on */

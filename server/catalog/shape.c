@@ -102,6 +102,7 @@ static const struct catalog_shape bucket_fields[] = {
           {"bucket_key", CATALOG_BOOL, .element = "BucketKeyEnabled"},
           {"blocked_types", .element = "BlockedEncryptionTypes/EncryptionType",
            .choices = "NONE SSE-C "})},
+  {"leading_slashes", .choices = "drop keep "},
   {"ownership", .choices = "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter "},
   {"acl", .usual = "private",
    .choices = "private public-read public-read-write authenticated-read bucket-owner-read "

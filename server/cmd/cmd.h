@@ -30,7 +30,7 @@ struct cmd_args {
   const char *dry_run, *lock, *versioning; /* flags */
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
   const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
-  const char *context, *dialect, *expires, *group, *key_name;
+  const char *context, *dialect, *expires, *group, *key_name, *leading_slashes;
   const char *drop_key, *pid;
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
   const char *min_duration, *status;

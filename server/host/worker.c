@@ -50,6 +50,10 @@ static void worker_refresh(struct env_timer *t) {
   env_timer_start(w->objects.env, t, w->refresh_ms);
 }
 
+static bool worker_has_old_host(struct s3 *s3) {
+  return cluster_has_old_host(container_of(s3, struct worker, s3)->host->cluster, s3->objects->map);
+}
+
 static void worker_s3_handle(void *arg, struct http_request *req) {
   struct worker *w = container_of((struct s3 *)arg, struct worker, s3);
   if (!w->host->fronts.before_s3(w, req)) s3_handle(arg, req);
@@ -103,6 +107,7 @@ static int worker_open_servers(struct worker *w) {
                       .users = w->users,
                       .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
                       .cluster_id = *cluster_id(w->host->cluster),
+                      .has_old_host = worker_has_old_host,
                       .throttle = w->host->throttle,
                       .board = &w->host->board,
                       .buffer_bytes = w->host->loop_buffer_bytes};

@@ -10,6 +10,7 @@
 #include "server/s3/format/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/empty_headers.h"
+#include "server/s3/key/keys.h"
 #include "server/s3/lenient.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
@@ -87,7 +88,7 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
     return;
   }
   op->bucket = *info;
-  route_authorize(op);
+  s3_key_need(op, route_authorize);
 }
 
 /* DeleteBucket also finds a bucket that another gateway left half deleted, and finishes the job. */

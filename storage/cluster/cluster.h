@@ -53,6 +53,8 @@ void cluster_set_layout_in_use(struct cluster *c, uint32_t number);
 struct slice cluster_layout_in_use_request(void);
 
 struct hello_policy *cluster_policy(struct cluster *c);
+/* Returns whether a member ran 0.4.0 or earlier at its last HELLO. Any thread may call it. */
+bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map);
 /* Points at the cluster's level, which any thread may read atomically. */
 const unsigned *cluster_level(const struct cluster *c);
 /* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A

@@ -2,11 +2,14 @@
  *
  *   POST    {"name", "owner", "pool", "versioning", "lock", "dialect"} creates a bucket
  *   PUT     ?bucket=B&dialect=D changes its dialect
+ *           ?bucket=B&leading_slashes=drop|keep chooses what becomes of those in keys
  *   DELETE  ?bucket=B deletes it if it is empty */
 #include "config/config.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
+#include "server/s3/format/behaviour.h"
+#include "server/s3/key/slashes.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/params.h"
@@ -98,10 +101,33 @@ _waits_ struct admin_reply admin_bucket_make(struct worker *w, struct http_reque
   return make_for(w, req, owner, wanted);
 }
 
+static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_request *req) {
+  char name[S3_BUCKET_NAME_MAX + 1], text[8];
+  if (admin_param_text(req, "bucket", name, sizeof name) < 0 ||
+      admin_param_text(req, "dialect", text, sizeof text) != ERR_NOT_FOUND ||
+      admin_param_text(req, "leading_slashes", text, sizeof text) < 0 ||
+      (strcmp(text, "drop") != 0 && strcmp(text, "keep") != 0))
+    return admin_message(400,
+                         "the parameters are bucket and leading_slashes, which is drop or keep");
+  const bool drops = strcmp(text, "drop") == 0;
+  struct bucket_info b;
+  int err = await_bucket_lookup_anew(&w->objects, slice_str(name), &b);
+  if (err < 0) return admin_bucket_failure(err);
+  if (drops && !s3_behaviour(b.dialect)->drops_leading_slashes)
+    return admin_message(409, "only a bucket of the dialect minio can drop leading slashes");
+  err = s3_slashes_choose(&w->s3, &b, drops);
+  if (err == ERR_REFUSED)
+    return admin_message(409, "a bucket cannot drop leading slashes until every host is upgraded");
+  if (err < 0) return err == ERR_CONFLICT ? admin_error(409, err) : admin_bucket_failure(err);
+  return admin_json(200, json_pack("{s:s, s:s}", "name", name, "leading_slashes", text));
+}
+
 _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_request *req) {
   uint8_t name[S3_BUCKET_NAME_MAX + 1], text[8];
   size_t name_len = 0, text_len = 0;
   enum dialect dialect;
+  if (admin_param(req, "leading_slashes", text, sizeof text, &text_len) != ERR_NOT_FOUND)
+    return slashes_set(w, req);
   if (admin_param(req, "bucket", name, sizeof name, &name_len) < 0 ||
       admin_param(req, "dialect", text, sizeof text, &text_len) < 0 ||
       dialect_parse(slice_of(text, text_len), &dialect) < 0)

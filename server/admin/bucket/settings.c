@@ -2,7 +2,19 @@
 #include "server/catalog/settings.h"
 
 #include "server/admin/bucket/handlers.h"
+#include "server/s3/key/slashes.h"
 #include "server/s3/meta/settings_document.h"
+
+/* Returns null if the bucket cannot be listed now. */
+static _waits_ json_t *slashes_in_effect(struct worker *w, const struct bucket_info *bucket) {
+  static const char *const names[] = {[S3_SLASHES_DROPPED] = "dropped",
+                                      [S3_SLASHES_KEPT_BY_DIALECT] = "kept_by_dialect",
+                                      [S3_SLASHES_KEPT_BY_CHOICE] = "kept_by_choice",
+                                      [S3_SLASHES_KEPT_FOR_KEYS] = "kept_for_keys",
+                                      [S3_SLASHES_KEPT_FOR_HOSTS] = "kept_for_hosts"};
+  const int slashes = s3_slashes_read(&w->s3, bucket);
+  return slashes < 0 ? json_null() : json_string(names[slashes]);
+}
 
 _waits_ struct admin_reply admin_bucket_settings(struct worker *w, struct http_request *req) {
   char name[S3_BUCKET_NAME_MAX + 1];
@@ -15,5 +27,7 @@ _waits_ struct admin_reply admin_bucket_settings(struct worker *w, struct http_r
   if (err != 0) return admin_bucket_failure(err);
   json_auto_t *entry = json_pack("{s:s}", "owner", bucket.owner);
   err = entry ? catalog_settings_load_sections(entry, settings->text) : -ENOMEM;
+  if (err == 0 && admin_param_is_true(req, "slashes"))
+    json_object_set_new(entry, "slashes", slashes_in_effect(w, &bucket));
   return err < 0 ? admin_bucket_failure(err) : admin_json(200, TAKE(entry));
 }

@@ -6,6 +6,7 @@
 #include "server/catalog/settings.h"
 #include "server/identity/directory/directory.h"
 #include "server/identity/users_root.h"
+#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
 #include "storage/await/iter.h"
 #include "storage/object/bucket/delete.h"
@@ -167,11 +168,15 @@ static _waits_ int account_change(const struct catalog_apply *a, const json_t *c
 struct settings_wait {
   struct fiber_wait wait;
   const json_t *entry;
+  enum dialect previous;
 };
 
 static int settings_edit(void *wait, struct slice document, struct byte_writer *ret) {
   const struct settings_wait *s = container_of(wait, struct settings_wait, wait);
-  return catalog_settings_store(s->entry, document, ret);
+  _cleanup_(byte_writer_free) struct byte_writer step = {.max = ret->max};
+  const int err = catalog_settings_store(s->entry, document, &step);
+  if (err < 0 || step.failed) return err < 0 ? err : ERR_TOO_LARGE;
+  return s3_slashes_carry_over(slice_of(step.data, step.len), s->previous, ret);
 }
 
 /* Versioning comes first, because object lock needs it. */
@@ -187,7 +192,7 @@ static _waits_ int bucket_configure(struct object_layer *o, struct bucket_info *
     const int err = fiber_await(&wait, 0);
     if (err < 0) return err;
   }
-  struct settings_wait s = {FIBER_WAIT(NULL), entry};
+  struct settings_wait s = {FIBER_WAIT(NULL), entry, bucket->dialect};
   bucket_settings_change_dialect(o, bucket, catalog_dialect(entry), settings_edit,
                                  await_bucket_done, &s.wait);
   return fiber_await(&s.wait, 0);

@@ -146,13 +146,15 @@ static void add_quota(const struct cmd_args *a, json_t *b) {
 
 /* Adds the bucket's `settings`, or null and a `settings_error`. */
 static void add_settings(const struct cmd_args *a, json_t *b) {
-  char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?bucket=";
+  char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?slashes=true&bucket=";
   json_auto_t *doc = NULL;
   const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
                      cmd_ask(a->address, "GET", path, NULL, &doc) == 200 && doc;
   const char *why = route_is_unknown(doc) ? "the host runs an older release"
                     : doc                 ? text_of(doc, "error")
                                           : "the host does not answer";
+  json_object_set(b, "slashes", json_object_get(doc, "slashes"));
+  json_object_del(doc, "slashes");
   json_object_set(b, "settings", known ? doc : json_null());
   if (!known) json_object_set_new(b, "settings_error", json_string(why));
 }
@@ -211,6 +213,23 @@ static void print_settings(const json_t *b) {
   }
 }
 
+static void print_slashes(const json_t *b) {
+  static const struct {
+    const char *state, *words;
+    bool advises;
+  } rows[] = {{"dropped", "dropped, so /x means x"},
+              {"kept_by_choice", "kept, so /x and x are two keys", true},
+              {"kept_for_keys", "kept, unlike in MinIO, because such keys were stored here", true},
+              {"kept_for_hosts", "kept until every host is upgraded"}};
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    if (strcmp(text_of(b, "slashes"), rows[i].state) != 0) continue;
+    printf("keys:        leading slashes are %s\n", rows[i].words);
+    if (rows[i].advises)
+      printf("             `kofn bucket set %s --leading-slashes drop` changes that\n",
+             text_of(b, "name"));
+  }
+}
+
 static void print_info(const json_t *b) {
   const json_t *lock = json_object_get(b, "lock"), *bytes = json_object_get(b, "quota_bytes");
   const json_t *objects = json_object_get(b, "quota_objects");
@@ -237,6 +256,7 @@ static void print_info(const json_t *b) {
            json_is_integer(objects) ? ", " : "");
   if (json_is_integer(objects)) printf("%lld objects", (long long)json_integer_value(objects));
   printf("\ndialect:     %s\n", dialect_of(b));
+  print_slashes(b);
   anonymous_print(b);
 }
 
@@ -292,18 +312,39 @@ static void print_dialect_change(const json_t *b, enum dialect dialect) {
         "- Its policy applies only to anonymous callers. A Deny no longer affects authenticated\n"
         "  users, and an Allow gives them nothing.\n"
         "- ACLs and ownership have no effect, so its owner needs a policy too.\n"
+        "- The key /x means x, unless the bucket holds keys with a leading slash.\n"
         "- CORS is open by default, and incomplete uploads expire after a day.\n");
   else if (strcmp(text_of(b, "previous"), "minio") == 0)
     printf(
         "- Stored ACLs of the bucket and its objects take effect again, public ones too.\n"
         "- Its policy also applies to authenticated users, and its owner has full access.\n"
+        "- The keys /x and x name two objects.\n"
         "- CORS and the expiry of incomplete uploads need rules.\n");
   else
     printf(
         "- It had that dialect by default. An owner of dialect minio now has full access too.\n");
 }
 
+static int set_slashes(const struct cmd_args *a) {
+  const bool drops = strcmp(a->leading_slashes, "drop") == 0;
+  json_auto_t *doc = NULL;
+  if (!drops && strcmp(a->leading_slashes, "keep") != 0)
+    return cmd_misused("bucket", "--leading-slashes is drop or keep");
+  const int result =
+      bucket_request(a, "PUT", drops ? "?leading_slashes=drop&" : "?leading_slashes=keep&", &doc);
+  if (result != CMD_OK) return result;
+  if (a->json)
+    print_json(doc);
+  else if (drops)
+    printf("In bucket %s, the key /x now means x, except while an object is stored as /x.\n",
+           a->words[0]);
+  else
+    printf("In bucket %s, /x and x are now two keys.\n", a->words[0]);
+  return CMD_OK;
+}
+
 int cmd_bucket_set(const struct cmd_args *a) {
+  if (a->leading_slashes) return set_slashes(a);
   enum dialect dialect;
   char route[32];
   json_auto_t *doc = NULL;

@@ -18,6 +18,8 @@ const struct cmd cmd_rows_data[] = {
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "changes the dialect. With minio, a Deny of the bucket's policy no longer applies to "
           "authenticated users. With aws, stored ACLs take effect again.", NEEDS(AT(dialect))},
+         {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
+          NEEDS(AT(leading_slashes))},
          {"rm", cmd_bucket_remove, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "removes a bucket that is empty."},
          {"restore", cmd_bucket_restore,
@@ -41,6 +43,8 @@ const struct cmd cmd_rows_data[] = {
            {AT(lock), "--lock", NULL,
             "enables object lock, which also enables versioning permanently."},
            {AT(dialect), "--dialect", "DIALECT", "aws or minio: whose access rules apply"},
+           {AT(leading_slashes), "--leading-slashes", "MODE",
+            "drop or keep: whether the key /x means x in a bucket of the dialect minio"},
            {AT(scan), "--scan", NULL,
             "reads the ACL of every version, not only of the first ones. It exits 1 if a check is "
             "incomplete."},

@@ -73,8 +73,8 @@ int restore_secrets_replace(struct restore *r) {
 /* In a living cluster the bucket gets its rules at once, or `replicate add --all` would give it a
  * new target. An import ignores the default retention. */
 static void catalog_reduce(const struct restore *r, json_t *catalog) {
-  static const char *const needed[] = {"owner",      "pool",        "location", "dialect",
-                                       "versioning", "object_lock", "ownership"};
+  static const char *const needed[] = {"owner",      "pool",        "location",  "dialect",
+                                       "versioning", "object_lock", "ownership", "leading_slashes"};
   const char *name, *field;
   json_t *entry, *value;
   void *next;

@@ -3,6 +3,7 @@
 
 #include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/may.h"
+#include "server/s3/key/keys.h"
 
 struct explanation {
   struct s3_op op; /* without a request */
@@ -35,7 +36,12 @@ _waits_ int s3_explain(struct s3 *s3, const struct s3_question *q, s3_verdict_fn
                        .arg = e};
   const unsigned row = policy_action_row(slice_str(q->action));
   if (!row || !(policy_actions[row - 1].traits & POLICY_KEY_ONLY)) {
-    const int err = await_bucket_lookup(s3->objects, q->bucket, false, &m->bucket);
+    int err = await_bucket_lookup(s3->objects, q->bucket, false, &m->bucket);
+    if (err == 0 && s3_key_may_change(&m->bucket, q->key)) {
+      m->key.data = memcpy(e->op.key_bytes, q->key.data, q->key.len);
+      err = s3_key_normalise(s3, &m->bucket, &m->key);
+      if (err == ERR_INVALID) err = 0;
+    }
     if (err == 0) may_start(m, NULL);
     return fiber_await(&e->wait, err);
   }

@@ -169,7 +169,7 @@ static void question_init(struct question *q, const struct s3_may *m, const char
   q->minio = s3_minio_check_for(m->op, action);
   if (q->minio.on_bucket) key.len = 0;
   q->r.minio.on_bucket = key.len == 0;
-  /* MinIO drops the slashes at the beginning of a key. */
+  /* MinIO's policies also cover a key that is stored with leading slashes. */
   while (s3_behaviour(m->bucket.dialect)->drops_leading_slashes && key.len > 1 &&
          key.data[0] == '/')
     key = slice_of(key.data + 1, key.len - 1);

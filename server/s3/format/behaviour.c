@@ -5,6 +5,8 @@ static const struct s3_behaviour aws = {0};
 
 static const struct s3_behaviour minio = {
     .drops_leading_slashes = true,
+    .source_plus_is_literal = true,
+    .source_may_be_loose = true,
     .refuses_odd_segments = true,
 
     .has_no_owner = true,

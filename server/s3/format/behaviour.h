@@ -9,8 +9,10 @@
 
 struct s3_behaviour {
   /* Keys. */
-  bool drops_leading_slashes;
-  bool refuses_odd_segments; /* A new key has no empty segment, . or .., except from root. */
+  bool drops_leading_slashes;  /* unless the bucket keeps them: see key/slashes.h */
+  bool source_plus_is_literal; /* In a copy's source, + is a space only if just that key exists. */
+  bool source_may_be_loose;    /* A copy's source may have a bare % or an empty version id. */
+  bool refuses_odd_segments;   /* A new key has no empty segment, . or .., except from root. */
 
   /* Access. */
   bool has_no_owner; /* The creator has no rights as such, and no expected owner is checked. */

@@ -51,6 +51,12 @@ static bool value_fits(const char *op, const char *name, struct slice is, struct
   return slice_starts_with(is, wanted);
 }
 
+/* The key /a/./b has the prefix "/a/." only until it is cleaned. */
+static bool ends_in_dropped_dot(struct slice key, size_t prefix_len) {
+  return prefix_len >= 2 && prefix_len < key.len &&
+         memcmp(key.data + prefix_len - 2, "/./", 3) == 0;
+}
+
 /* A field that is sent several times must fit each time, and one that is not sent is empty. Bucket
  * and key are judged as the request will use them. */
 static enum s3_error policy_compare(struct policy_run *r, const char *op, const char *name,
@@ -67,6 +73,7 @@ static enum s3_error policy_compare(struct policy_run *r, const char *op, const 
   }
   if (!sent) good = wanted.len == 0;
   if (bucket || key) good = value_fits(op, name, bucket ? a->bucket : a->key, wanted);
+  if (key && a->key_may_be_cleaned && ends_in_dropped_dot(a->key, wanted.len)) good = false;
   r->bucket_covered |= bucket;
   r->key_covered |= key;
   return good ? S3E_NONE : policy_denied(r, op, name);

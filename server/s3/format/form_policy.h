@@ -18,7 +18,8 @@ struct form_policy_args {
   unsigned field_count;
   struct slice bucket, key; /* of the request */
   uint64_t now_wall_ms;
-  bool lenient; /* A length may be written like 1e6. */
+  bool lenient;            /* A length may be written like 1e6. */
+  bool key_may_be_cleaned; /* afterwards, as in key/clean.h */
 };
 
 struct form_policy {

@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
+#include "server/s3/format/behaviour.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/op.h"
 #include "storage/object/bucket/settings.h"
@@ -36,6 +37,13 @@ enum dialect s3_bucket_dialect_repaired(const struct s3_op *op) {
   return repairs ? s3_identity_dialect(i, op->s3->config) : DIALECT_UNSET;
 }
 
+int s3_slashes_carry_over(struct slice document, enum dialect previous, struct byte_writer *ret) {
+  if (!s3_behaviour(previous)->drops_leading_slashes)
+    return s3_settings_edit(document, S3_SECTION_SLASHES_FOUND, (struct slice){NULL, 0}, ret);
+  if (document.len > 0) put_bytes(ret, document);
+  return 0;
+}
+
 static int change_check(void *arg, struct slice document, struct byte_writer *ret) {
   const struct dialect_change *c = arg;
   struct s3_settings *settings = NULL;
@@ -48,7 +56,7 @@ static int change_check(void *arg, struct slice document, struct byte_writer *re
   if (p && (policy_flaw_find(p, flaw) || !policy_within(p, slice_str(c->bucket.name))))
     err = ERR_INVALID;
   s3_settings_unref(settings);
-  put_bytes(ret, document);
+  if (err == 0) err = s3_slashes_carry_over(document, c->bucket.dialect, ret);
   return err == ERR_CORRUPT ? ERR_INVALID : err;
 }
 

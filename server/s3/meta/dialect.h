@@ -13,6 +13,11 @@ enum dialect s3_bucket_dialect_for(const struct s3_op *op);
  * the user who created it repeats its init script. */
 enum dialect s3_bucket_dialect_repaired(const struct s3_op *op);
 
+/* Copies a settings document. The finding of key/slashes.h is left out if the bucket's previous
+ * dialect has let clients store keys with a leading slash. */
+_must_check_ int s3_slashes_carry_over(struct slice document, enum dialect previous,
+                                       struct byte_writer *ret);
+
 /* Changes the dialect, and keeps the settings as they were written.
  * If this returns 0, cb runs once, later. Its errors are those of bucket_settings_change_dialect,
  * and ERR_INVALID if the bucket's policy is not valid in the new dialect. */

@@ -396,6 +396,8 @@ const struct s3_setting s3_settings_table[] = {
                                 .load = s3_replication_load,
                                 .write = s3_replication_show,
                                 .absent = S3E_REPLICATION_NOT_FOUND},
+    [S3_SECTION_SLASHES] = {.section = "leadingSlashes"},
+    [S3_SECTION_SLASHES_FOUND] = {.section = "leadingSlashesFound"},
     [S3_SECTION_TAGGING] = {.sub_resource = "tagging",
                             .section = "tagging",
                             .get = {"GetBucketTagging", "s3:GetBucketTagging"},

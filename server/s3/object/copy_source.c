@@ -4,6 +4,7 @@
 #include "server/http/query.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/format/behaviour.h"
+#include "server/s3/key/keys.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
@@ -11,7 +12,9 @@
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
 
-enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
+#define SOURCE_BYTES_MAX (1 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
+
+static enum s3_error source_parse(struct slice header, bool loose, struct s3_copy_source *ret) {
   static const char mark[] = "?versionId=";
   struct slice s = header;
   ret->version = (struct slice){NULL, 0};
@@ -21,11 +24,13 @@ enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *r
     ret->version = slice_of(at + strlen(mark), s.len - before - strlen(mark));
     s.len = before;
   }
-  uint8_t plain[1 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX];
+  if (loose && ret->version.len == 0) ret->version.data = NULL;
+  uint8_t plain[SOURCE_BYTES_MAX];
   int len = http_query_decode(s, plain, sizeof plain); /* Unlike in a path, '+' is a space. */
   if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
-  if (len < 0) return S3E_INVALID_ARGUMENT;
-  struct slice p = slice_of(plain, (size_t)len);
+  if (len < 0 && !loose) return S3E_INVALID_ARGUMENT;
+  ret->encoded = len < 0 ? SLICE_LIT("") : s;
+  struct slice p = len < 0 ? s : slice_of(plain, (size_t)len);
   if (p.len && p.data[0] == '/') p = slice_of(p.data + 1, p.len - 1);
   const uint8_t *slash = p.len ? memchr(p.data, '/', p.len) : NULL;
   if (!slash) return S3E_INVALID_ARGUMENT;
@@ -39,6 +44,10 @@ enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *r
   memcpy(ret->key_bytes, key.data, key.len);
   ret->key = slice_of(ret->key_bytes, key.len);
   return S3E_NONE;
+}
+
+enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
+  return source_parse(header, false, ret);
 }
 
 const char *s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
@@ -65,7 +74,8 @@ const char *s3_copy_conditions(const struct http_request *req, struct slice etag
 
 enum s3_error s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source) {
   enum s3_error refused =
-      s3_copy_source_parse(http_header_find(op->req, "x-amz-copy-source"), source);
+      source_parse(http_header_find(op->req, "x-amz-copy-source"),
+                   s3_behaviour(op->bucket.dialect)->source_may_be_loose, source);
   if (refused == S3E_INVALID_ARGUMENT)
     op->refusal = "x-amz-copy-source names a bucket and a key, URL-encoded: BUCKET/KEY.";
   if (refused || !source->version.data) return refused;
@@ -77,16 +87,99 @@ enum s3_error s3_copy_source_read(struct s3_op *op, struct s3_copy_source *sourc
   return S3E_INVALID_ARGUMENT;
 }
 
+/* ---- the source's key ---- */
+
+static bool source_has_plus(const struct s3_copy_source *source) {
+  return s3_behaviour(source->info.dialect)->source_plus_is_literal &&
+         memchr(source->encoded.data, '+', source->encoded.len);
+}
+
+/* MinIO reads + as itself. Clients that write it for a space work too, unless both keys exist. */
+static _waits_ int source_read_plus(struct s3_copy_source *source, size_t sent_key_len) {
+  struct s3 *s3 = source->op->s3;
+  const struct slice encoded = source->encoded;
+  uint8_t plain[SOURCE_BYTES_MAX];
+  const int len = http_percent_decode(encoded, plain, sizeof plain);
+  if (len < 0) return len;
+  struct slice literal = slice_of(plain + (size_t)len - sent_key_len, sent_key_len);
+  const int err = s3_key_normalise(s3, &source->info, &literal);
+  if (err < 0) return err;
+  if (!memmem(encoded.data, encoded.len, "%20", 3) && !memchr(encoded.data, ' ', encoded.len)) {
+    const int has_literal = s3_key_is_stored(s3, &source->info, literal);
+    if (has_literal < 0) return has_literal;
+    const int has_spaced = has_literal ? 0 : s3_key_is_stored(s3, &source->info, source->key);
+    if (has_spaced != 0) return MIN(has_spaced, 0);
+  }
+  memcpy(source->key_bytes, literal.data, literal.len);
+  source->key.len = literal.len;
+  return 0;
+}
+
+static _waits_ int source_normalise(void *arg) {
+  struct s3_copy_source *source = arg;
+  const size_t sent_key_len = source->key.len;
+  const int err = s3_key_normalise(source->op->s3, &source->info, &source->key);
+  return err == 0 && source_has_plus(source) ? source_read_plus(source, sent_key_len) : err;
+}
+
+/* ---- the right to read it ---- */
+
+static void source_header_set(struct s3_op *op, struct slice value) {
+  for (unsigned i = 0; i < op->req->header_count; i++)
+    if (slice_eq(op->req->headers[i].name, SLICE_LIT("x-amz-copy-source")))
+      op->req->headers[i].value = value;
+}
+
 /* A caller that may write the target may still be forbidden to read the source. */
 static void source_authorized(void *arg, int err) {
   struct s3_copy_source *source = arg;
   struct s3_op *op = source->op;
+  if (source->sent.data) source_header_set(op, source->sent);
+  byte_writer_free(&source->respelled);
   if (err == 0 && !op->gone) {
     source->next(op);
     return;
   }
   enum s3_error e = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_op_error(op, err, true);
   s3_answer_error(op, op->gone ? S3E_INTERNAL : e);
+}
+
+static void source_authorize(void *arg, int err) {
+  struct s3_copy_source *source = arg;
+  if (err < 0)
+    source_authorized(source, err);
+  else
+    s3_may(source->op, &source->info, source->key, source->named ? &source->asked : NULL,
+           source->named ? "s3:GetObjectVersion" : "s3:GetObject", source_authorized, source);
+}
+
+/* A spelling that only the dialect understands must not get past a Deny on s3:x-amz-copy-source. */
+static void source_authorize_spelling(struct s3_copy_source *source) {
+  struct s3_op *op = source->op;
+  const struct slice sent = http_header_find(op->req, "x-amz-copy-source");
+  struct s3_copy_source strict;
+  if (!s3_copy_source_parse(sent, &strict) && slice_eq(strict.key, source->key) &&
+      strict.version.data == source->version.data) {
+    source_authorize(source, 0);
+    return;
+  }
+  struct byte_writer *w = &source->respelled;
+  w->max = HTTP_HEAD_BYTES_MAX;
+  if (slice_starts_with(sent, SLICE_LIT("/"))) put_u8(w, '/');
+  put_bytes(w, slice_str(source->bucket));
+  put_u8(w, '/');
+  put_url(w, source->key, true);
+  if (source->version.data) {
+    put_bytes(w, SLICE_LIT("?versionId="));
+    put_bytes(w, source->version);
+  }
+  if (w->failed) {
+    source_authorized(source, ERR_SLOW_DOWN);
+    return;
+  }
+  source->sent = sent;
+  source_header_set(op, slice_of(w->data, w->len));
+  s3_may_unless_denied(op, &op->bucket, op->key, NULL, "s3:PutObject", source_authorize, source);
 }
 
 /* From here on the source's bucket logs the request, also if it is denied. */
@@ -116,9 +209,15 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
   }
   /* There the "null" version is the object itself. */
   if (info->versioning == VERSIONING_OFF && source->asked.is_null) source->named = false;
-  const char *action = source->named ? "s3:GetObjectVersion" : "s3:GetObject";
-  s3_may(op, &source->info, source->key, source->named ? &source->asked : NULL, action,
-         source_authorized, source);
+  source_authorize_spelling(source);
+}
+
+static void source_normalised(void *arg, int err) {
+  struct s3_copy_source *source = arg;
+  if (err < 0)
+    s3_answer_refusal(source->op, s3_key_error(source->op, err));
+  else
+    s3_settings_get(source->op->s3, &source->info, source_configured, source);
 }
 
 static void source_bucket_found(void *arg, int err, const struct bucket_info *info) {
@@ -134,7 +233,10 @@ static void source_bucket_found(void *arg, int err, const struct bucket_info *in
     return;
   }
   source->info = *info;
-  s3_settings_get(source->op->s3, &source->info, source_configured, source);
+  if (s3_key_may_change(info, source->key) || source_has_plus(source))
+    s3_keys_run(source->op, source_normalise, source_normalised, source);
+  else
+    source_normalised(source, 0);
 }
 
 void s3_copy_source_need(struct s3_op *op, struct s3_copy_source *source,

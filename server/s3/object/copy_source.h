@@ -16,6 +16,10 @@ struct s3_copy_source {
   struct slice version;        /* borrowed; data == NULL: none */
   struct object_version asked; /* where `named` */
   bool named;
+  struct slice encoded; /* the header without its version; empty if it is not URL-encoded */
+  /* If `key` has been normalised, policies see the header again as if it had named that key. */
+  struct byte_writer respelled;
+  struct slice sent;
   struct bucket_info info; /* once it was looked up */
   void (*next)(struct s3_op *op);
   struct s3_op *op;

@@ -7,6 +7,8 @@
 
 #include "codec/sum/crc32c.h"
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/key/keys.h"
+#include "server/s3/key/slashes.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/versions.h"
@@ -248,6 +250,29 @@ static void delete_advance(struct delete_op *d) {
   if (d->running == 0) delete_answer(d);
 }
 
+static _waits_ int delete_normalise_one(void *arg, size_t i) {
+  struct delete_op *d = arg;
+  struct s3_delete_item *item = &d->list.items[i];
+  const int err = item->refused ? 0 : s3_key_drop_slashes(d->op, &item->key);
+  if (err < 0) item->refused = s3_key_error(d->op, err);
+  return d->op->gone ? ERR_CLIENT_GONE : 0;
+}
+
+/* All keys come before the first delete, which could change what a repeated key means. */
+static _waits_ int delete_normalise(void *arg) {
+  struct delete_op *d = arg;
+  const int slashes = s3_slashes_decide(d->op->s3, &d->op->bucket);
+  if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
+  return fiber_for_each(d->list.count, DELETE_AT_ONCE_MIN, delete_normalise_one, d);
+}
+
+static void delete_normalised(void *arg, int err) {
+  struct delete_op *d = arg;
+  for (unsigned i = 0; err < 0 && i < d->list.count; i++)
+    d->list.items[i].refused = s3_op_error(d->op, err, false);
+  delete_advance(d);
+}
+
 static void delete_read(struct s3_op *op, struct slice body) {
   struct delete_op *d = op->state;
   int err = s3_delete_read(body, &d->list);
@@ -261,7 +286,13 @@ static void delete_read(struct s3_op *op, struct slice body) {
     return;
   }
   d->width = delete_width(op);
-  delete_advance(d);
+  bool may_change = false;
+  for (unsigned i = 0; i < d->list.count; i++)
+    may_change |= s3_key_may_change(&op->bucket, d->list.items[i].key);
+  if (may_change)
+    s3_keys_run(op, delete_normalise, delete_normalised, d);
+  else
+    delete_advance(d);
 }
 
 void s3_objects_delete(struct s3_op *op) {

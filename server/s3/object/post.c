@@ -18,6 +18,7 @@
 #include "server/s3/format/form_policy.h"
 #include "server/s3/format/schema.h"
 #include "server/s3/format/tags.h"
+#include "server/s3/key/keys.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
@@ -369,12 +370,13 @@ static void post_signed(struct s3_op *op) {
                                   .bucket = slice_str(op->bucket_name),
                                   .key = op->key,
                                   .now_wall_ms = env_wall_ms(post_env(p)),
-                                  .lenient = s3_behaviour(op->bucket.dialect)->is_lenient};
+                                  .lenient = s3_behaviour(op->bucket.dialect)->is_lenient,
+                                  .key_may_be_cleaned = s3_key_may_change(&op->bucket, op->key)};
   enum s3_error refused = form_policy_check(&args, &p->policy);
   if (refused)
     post_refuse(op, refused, p->policy.words);
   else
-    post_authorize(op);
+    s3_key_need(op, post_authorize);
 }
 
 /* Sets the key, with ${filename} filled in. */
@@ -425,7 +427,7 @@ static void post_fields_complete(struct post_op *p) {
   if (claims) s3_auth_policy(op, s, post_signed);
   /* The form is anonymous. */
   else
-    post_authorize(op);
+    s3_key_need(op, post_authorize);
 }
 
 /* ---- the fields ---- */

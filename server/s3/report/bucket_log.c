@@ -5,6 +5,7 @@
 #include "config/config.h"
 #include "server/s3/format/log_line.h"
 #include "server/s3/format/logging.h"
+#include "server/s3/key/keys.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"
@@ -55,6 +56,11 @@ static _waits_ const char *batch_put(const struct batch *b, int *ret_err) {
   *ret_err = await_settings(s3, &op->bucket, &op->settings);
   if (*ret_err < 0) return err_words(*ret_err);
   if (op->settings->lock.days > 0) return "the target has a default retention";
+  if (s3_key_may_change(&op->bucket, op->key)) {
+    op->key.data = memcpy(op->key_bytes, op->key.data, op->key.len);
+    *ret_err = s3_key_normalise(s3, &op->bucket, &op->key);
+    if (*ret_err < 0 && *ret_err != ERR_INVALID) return err_words(*ret_err);
+  }
   op->write.attrs[op->write.attr_count++] =
       (struct attr){SLICE_LIT("content-type"), SLICE_LIT("text/plain")};
   if (s3_sse_collect(op, NULL, 0) != S3E_NONE) return "this host lacks the target's encryption key";

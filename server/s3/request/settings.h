@@ -29,6 +29,8 @@ enum s3_section {
   S3_SECTION_PUBLIC_ACCESS,
   S3_SECTION_REGISTERS, /* no sub-resource: see meta/register.h */
   S3_SECTION_REPLICATION,
+  S3_SECTION_SLASHES, /* These two have no sub-resource: see key/slashes.h. */
+  S3_SECTION_SLASHES_FOUND,
   S3_SECTION_TAGGING,
 };
 

@@ -136,12 +136,17 @@ static void uploads_markers(struct byte_writer *w, const struct uploads_op *l) {
   xml_text(w, "NextUploadIdMarker", slice_str(last->is_prefix ? "" : id));
 }
 
+/* A client that looks for the uploads of a key compares the answer with its own spelling. */
+static struct slice uploads_as_sent(const struct uploads_op *l, struct slice key) {
+  return l->op->sent_prefix.data && slice_eq(key, l->prefix) ? l->op->sent_prefix : key;
+}
+
 static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
                          const struct upload_shown *item) {
   char id[ID128_HEX_LEN + 1];
   id128_hex(&item->upload.id, id);
   xml_open(w, "Upload", NULL);
-  s3_list_text(w, l->url, "Key", item->key);
+  s3_list_text(w, l->url, "Key", uploads_as_sent(l, item->key));
   xml_text(w, "UploadId", slice_str(id));
   s3_upload_people(w, l->op, &item->upload);
   xml_text(w, "StorageClass", slice_str(item->upload.storage_class));
@@ -159,7 +164,7 @@ static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
   s3_list_marker_write(w, l->url, "KeyMarker", l->key_marker);
   xml_text(w, "UploadIdMarker", l->id_marker);
   if (l->truncated && l->count > 0) uploads_markers(w, l);
-  s3_list_text(w, l->url, "Prefix", l->prefix);
+  s3_list_text(w, l->url, "Prefix", uploads_as_sent(l, l->prefix));
   if (l->delimiter.len > 0) s3_list_text(w, l->url, "Delimiter", l->delimiter);
   xml_u64(w, "MaxUploads", l->max);
   if (l->url) xml_text(w, "EncodingType", s3_param(l->op, "encoding-type"));

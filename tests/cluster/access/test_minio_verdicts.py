@@ -22,6 +22,7 @@ from madmin import Admin
 from program import kofn
 from real_minio import ROOT
 from single import Single
+from spelling import WAYS, keys_in
 
 SEED = int(os.environ.get("KOFN_RIGHTS_SEED", "1"))
 USERS, GROUPS, REQUESTS = 24, 4, 4000
@@ -193,3 +194,30 @@ def test_behaviour(work):
                            if not any(re.search(pattern, line) for pattern in DOCUMENTED.values())]
     print(f"seed {seed or 1}: compared {compared} of {len(steps)} steps", *faults, sep="\n")
     assert not faults and compared > len(steps) * .7
+
+
+def spelled_step(store, way, clean, key):
+    """Returns what a client sees of a request for `key`, and of the bucket afterwards."""
+    store.as_root("PUT", "/box/" + clean, body=clean)
+    answer = WAYS[way](store, ROOT, "box", key)
+    after = store.send(ROOT, "GET", "/box/" + clean)
+    lists = [store.as_root("GET", "/box", query).body.count(b"<Key>") for query in ("prefix=/up/", "marker=/up/b")]
+    return answer.status, b"<Error>" in answer.body, after.status == 200 and after.body, keys_in(store, "box"), lists
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_spellings_of_keys(work):
+    r, steps = random.Random(SEED), []
+    for way in list(WAYS) * 5:
+        segments = [*r.sample(["up", "a b", "c+d", "é", "..x"], r.randrange(3)), r.choice(["f", "g+h", "g h", "5%"])]
+        steps.append((way, "/".join(segments), "".join(r.choice(["/", "/", "/", "//", "/./"]) + s for s in segments)))
+    env = {"MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1]}
+    with real_minio.started(work), host(work, "image", env) as ours:
+        minio, store = Endpoint(real_minio.PORT, ROOT), Endpoint(ours.s3_port, ROOT)
+        each(lambda s: s.as_root("PUT", "/box"), (minio, store))
+        for step in steps:
+            assert spelled_step(store, *step) == spelled_step(minio, *step), (SEED, step)
+        minio.as_root("PUT", "/box//up/a.png", body="before the swap")
+    with Single(work, [work / "data"], env).running() as ours:
+        assert Endpoint(ours.s3_port, ROOT).as_root("GET", "/box//up/a.png").body == b"before the swap"

@@ -1,0 +1,157 @@
+/* keys.c: see keys.h. */
+#include "server/s3/key/keys.h"
+
+#include "server/s3/format/behaviour.h"
+#include "server/s3/key/clean.h"
+#include "server/s3/key/slashes.h"
+#include "server/s3/request/answer.h"
+#include "storage/object/upload/upload.h"
+
+bool s3_key_may_change(const struct bucket_info *bucket, struct slice key) {
+  return s3_key_has_leading_slash(key) && key.len <= OBJECT_KEY_BYTES_MAX &&
+         s3_behaviour(bucket->dialect)->drops_leading_slashes;
+}
+
+/* ---- what is stored ---- */
+
+static void key_found(void *wait, struct object_get *get, int err, const struct row *row) {
+  if (err == 0) object_get_close(get);
+  fiber_done(wait, err == 0 || err == ERR_NO_SUCH_KEY ? row != NULL : err);
+}
+
+_waits_ int s3_key_is_stored(struct s3 *s3, const struct bucket_info *bucket, struct slice key) {
+  static const struct object_get_ops ops = {key_found};
+  struct object_get *get;
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  return fiber_await(&wait, object_get_start(s3->objects, bucket, key, false, &ops, &wait, &get));
+}
+
+static void upload_found(void *wait, int err, const struct row *row) {
+  fiber_done(wait, err == 0 || err == ERR_NO_SUCH_KEY ? err == 0 : err);
+}
+
+/* Returns 1 if the request names an open upload of this key, or else 0 or an error. */
+static _waits_ int has_upload(struct s3_op *op, struct slice key) {
+  struct id128 id;
+  if (!op->route->param || strcmp(op->route->param, "uploadId") != 0 ||
+      hex_decode(s3_param(op, "uploadId"), id.bytes, sizeof id.bytes) < 0)
+    return 0;
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  return fiber_await(
+      &wait, upload_find_start(op->s3->objects, &op->bucket, key, &id, upload_found, &wait));
+}
+
+/* ---- one key ---- */
+
+static int key_clean(struct slice *key, bool from_path) {
+  uint8_t clean[OBJECT_KEY_BYTES_MAX];
+  const int len = s3_key_clean(*key, from_path, clean);
+  if (len < 0) return len;
+  key->len = (size_t)len;
+  memcpy((uint8_t *)key->data, clean, key->len);
+  return 0;
+}
+
+_waits_ int s3_key_normalise(struct s3 *s3, const struct bucket_info *bucket, struct slice *key) {
+  if (!s3_key_may_change(bucket, *key)) return 0;
+  const int slashes = s3_slashes_decide(s3, bucket);
+  if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
+  const int stored = s3_key_is_stored(s3, bucket, *key);
+  return stored != 0 ? MIN(stored, 0) : key_clean(key, false);
+}
+
+/* The console, and kofn of any release when it copies, take their keys from lists. They must never
+ * get or delete x for a missing /x. The header needs no signature, because it can only make a
+ * request fail. */
+static bool means_exact_keys(const struct s3_op *op) {
+  return op->is_relayed ||
+         slice_starts_with(http_header_find(op->req, "user-agent"), SLICE_LIT("kofn/"));
+}
+
+_waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key) {
+  if (!s3_key_may_change(&op->bucket, *key)) return 0;
+  int stored = has_upload(op, *key);
+  if (stored == 0) stored = s3_key_is_stored(op->s3, &op->bucket, *key);
+  if (stored != 0) return MIN(stored, 0);
+  return means_exact_keys(op) ? ERR_INVALID : key_clean(key, op->route->on == S3_ON_OBJECT);
+}
+
+enum s3_error s3_key_error(struct s3_op *op, int err) {
+  if (err != ERR_INVALID) return s3_op_error(op, err, true);
+  op->refusal =
+      "This bucket drops the leading slashes of keys. Send the key without them, and without the "
+      "segments . and ..";
+  return S3E_INVALID_ARGUMENT;
+}
+
+/* ---- for a request ---- */
+
+struct keys_run {
+  struct s3_op *op;
+  int (*work)(void *arg);
+  void (*done)(void *arg, int err);
+  void *arg;
+  int err;
+  struct env_timer soon;
+};
+
+static void run_report(struct env_timer *timer) {
+  struct keys_run *r = container_of(timer, struct keys_run, soon);
+  r->done(r->arg, r->op->gone ? ERR_CLIENT_GONE : r->err);
+  free(r);
+}
+
+static _waits_ void run_fiber(void *arg) {
+  struct keys_run *r = arg;
+  r->err = r->work(r->arg);
+  env_timer_start(fiber_env(), &r->soon, 0);
+}
+
+void s3_keys_run(struct s3_op *op, int (*work)(void *arg), void (*done)(void *arg, int err),
+                 void *arg) {
+  struct keys_run *r = xcalloc(1, sizeof *r);
+  *r = (struct keys_run){op, work, done, arg, .soon.fire = run_report};
+  if (fiber_start(op->s3->objects->env, NULL, "keys", run_fiber, r) == 0) return;
+  free(r);
+  done(arg, ERR_SLOW_DOWN);
+}
+
+static _waits_ int need_key(void *arg) {
+  struct s3_op *op = arg;
+  const int slashes = s3_slashes_decide(op->s3, &op->bucket);
+  return slashes == S3_SLASHES_DROPPED ? s3_key_drop_slashes(op, &op->key) : MIN(slashes, 0);
+}
+
+static _waits_ int need_prefix(void *arg) {
+  struct s3_op *op = arg;
+  const struct slice sent = s3_param(op, "prefix");
+  const int len = s3_key_clean(sent, true, op->key_bytes);
+  if (len < 0) return 0;
+  const int slashes = s3_slashes_decide(op->s3, &op->bucket);
+  if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
+  const int stored = s3_prefix_has_uploads(op->s3, &op->bucket, sent);
+  if (stored != 0) return MIN(stored, 0);
+  op->sent_prefix = sent;
+  for (struct s3_param *p = op->params.items; p < op->params.items + op->params.count; p++)
+    if (slice_eq(p->name, SLICE_LIT("prefix"))) p->value = slice_of(op->key_bytes, (size_t)len);
+  return 0;
+}
+
+static void need_done(void *arg, int err) {
+  struct s3_op *op = arg;
+  if (err < 0)
+    s3_answer_refusal(op, s3_key_error(op, err));
+  else
+    op->after_key(op);
+}
+
+void s3_key_need(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  const bool lists = op->key.len == 0 && strcmp(op->route->name, "ListMultipartUploads") == 0;
+  const bool reads = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
+  op->after_key = next;
+  if (!s3_key_may_change(&op->bucket, lists ? s3_param(op, "prefix") : op->key) || op->import.on ||
+      (reads && means_exact_keys(op)))
+    next(op);
+  else
+    s3_keys_run(op, lists ? need_prefix : need_key, need_done, op);
+}
