@@ -8,7 +8,7 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/lifecycle/history.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/history/history.h"
 #include "server/s3/meta/lock_state.h"

@@ -7,7 +7,7 @@
 #include "config/config.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/key/keys.h"

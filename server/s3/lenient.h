@@ -4,7 +4,7 @@
  *
  * Routing, policies and handlers all see the rewritten request, and nothing else. An x-amz- header
  * that lacks a signature is discarded or refused. The exception is a checksum, which like
- * Content-MD5 can only make an upload fail. format/lenient_xml.h does the same for bodies. */
+ * Content-MD5 can only make an upload fail. dialect/lenient_xml.h does the same for bodies. */
 #ifndef KOFN_SERVER_S3_LENIENT_H
 #define KOFN_SERVER_S3_LENIENT_H
 

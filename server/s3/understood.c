@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "server/http/token.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/request/answer.h"
 
 #define NAME_SHOWN(name) (int)MIN((name).len, (size_t)64), (const char *)(name).data

@@ -1,6 +1,7 @@
 /* fuzz_s3_xml.c: a client's XML: whatever comes, the tree is bounded and consistent, and lies in
  * its own memory. */
 #include "config/base/err.h"
+#include "server/s3/dialect/lenient_xml.h"
 #include "server/xml/read.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -24,6 +25,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   uint8_t *own = fuzz_copy(slice_of(data, size));
   struct xml_doc doc = {NULL};
   int err = xml_read(slice_of(own, size), ELEMENTS_MAX, &doc);
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 1u << 24};
+  const char *element;
+  if (s3_lenient_xml("PutBucketLifecycleConfiguration", slice_of(own, size), &w, &element) == 0)
+    FUZZ_CHECK(w.len == 0 || w.data[w.len - 1] == '>');
   free(own);
   FUZZ_CHECK(err == 0 || err == ERR_INVALID);
   if (err < 0) {

@@ -9,7 +9,7 @@
 #include "server/admin/bucket/deny.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/identity/policy/policy_flaw.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"

@@ -8,7 +8,7 @@
 #include "server/admin/bucket/handlers.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"

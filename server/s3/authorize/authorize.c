@@ -9,7 +9,7 @@
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/authorize/minio.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"

@@ -3,7 +3,7 @@
 
 #include "server/identity/policy/policy_actions.h"
 #include "server/s3/authorize/minio.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
 
 #define ARN_S3 "arn:aws:s3:::"

@@ -7,7 +7,7 @@
 #include "server/http/token.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_keys.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
 
 static bool is(const char *text, const char *other) {

@@ -8,7 +8,7 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/dialect.h"

@@ -10,7 +10,7 @@
 #include "config/config.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/list_metadata.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/request/answer.h"
 #include "storage/protocol/instance.h"
 

@@ -7,7 +7,7 @@
 #include "server/http/token.h"
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/long_name.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/register.h"

@@ -1,7 +1,7 @@
 /* keys.c: see keys.h. */
 #include "server/s3/key/keys.h"
 
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/key/clean.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/request/answer.h"

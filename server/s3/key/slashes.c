@@ -1,7 +1,7 @@
 /* slashes.c: see slashes.h. */
 #include "server/s3/key/slashes.h"
 
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/await.h"
 #include "storage/object/upload/upload.h"

@@ -2,7 +2,7 @@
 #include "server/s3/meta/acl.h"
 
 #include "config/config.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/request/answer.h"

@@ -7,7 +7,7 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/op.h"
 #include "storage/object/bucket/settings.h"

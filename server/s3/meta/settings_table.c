@@ -7,7 +7,7 @@
 
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/logging.h"

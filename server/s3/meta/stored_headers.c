@@ -6,9 +6,9 @@
 
 #include "codec/sum/checksum.h"
 #include "server/http/encoded_word.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
+#include "server/s3/dialect/media_type.h"
 #include "server/s3/format/long_name.h"
-#include "server/s3/format/media_type.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"

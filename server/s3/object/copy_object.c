@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "server/s3/authorize/authorize.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"

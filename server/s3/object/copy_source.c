@@ -3,7 +3,7 @@
 
 #include "server/http/query.h"
 #include "server/s3/authorize/authorize.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/key/keys.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"

@@ -5,10 +5,10 @@
 
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
+#include "server/s3/dialect/media_type.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/long_name.h"
-#include "server/s3/format/media_type.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/history/history.h"
 #include "server/s3/meta/encryption.h"

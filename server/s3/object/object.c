@@ -1,7 +1,7 @@
 /* object.c: PutObject and DeleteObject. */
 #include <stdlib.h>
 
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"

@@ -12,7 +12,7 @@
 #include "codec/sum/checksum.h"
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/format/form.h"
 #include "server/s3/format/form_policy.h"

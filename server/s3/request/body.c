@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "server/s3/format/behaviour.h"
-#include "server/s3/format/lenient_xml.h"
+#include "server/s3/dialect/behaviour.h"
+#include "server/s3/dialect/lenient_xml.h"
 #include "server/s3/format/schema.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"

@@ -6,7 +6,7 @@
 #include "config/base/hex.h"
 #include "config/util/decimal.h"
 #include "server/http/token.h"
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/request/owner.h"
 
 #define MARKER_ESCAPE "[kofn-bytes:"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/import.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/upload/handlers.h"

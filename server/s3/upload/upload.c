@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"

@@ -2,8 +2,8 @@
  *
  * Handlers read a member of the bucket's row, and do not compare dialects themselves. Every flag is
  * false for AWS. What a policy means in each dialect is in server/identity/policy. */
-#ifndef KOFN_SERVER_S3_FORMAT_BEHAVIOUR_H
-#define KOFN_SERVER_S3_FORMAT_BEHAVIOUR_H
+#ifndef KOFN_SERVER_S3_DIALECT_BEHAVIOUR_H
+#define KOFN_SERVER_S3_DIALECT_BEHAVIOUR_H
 
 #include "config/dialect.h"
 

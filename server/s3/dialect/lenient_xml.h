@@ -2,8 +2,8 @@
  *
  * The result goes through the usual schema and parser. An unknown element is never dropped, because
  * a rule without its misspelled filter would delete everything. */
-#ifndef KOFN_SERVER_S3_FORMAT_LENIENT_XML_H
-#define KOFN_SERVER_S3_FORMAT_LENIENT_XML_H
+#ifndef KOFN_SERVER_S3_DIALECT_LENIENT_XML_H
+#define KOFN_SERVER_S3_DIALECT_LENIENT_XML_H
 
 #include "config/base/bytes.h"
 

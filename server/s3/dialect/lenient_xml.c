@@ -1,5 +1,5 @@
 /* lenient_xml.c: see lenient_xml.h. Source: the answers of MinIO 2025-01-20. */
-#include "server/s3/format/lenient_xml.h"
+#include "server/s3/dialect/lenient_xml.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* media_type.c: see media_type.h. */
-#include "server/s3/format/media_type.h"
+#include "server/s3/dialect/media_type.h"
 
 #include "server/http/token.h"
 

@@ -1,5 +1,5 @@
 /* behaviour.c: see behaviour.h. */
-#include "server/s3/format/behaviour.h"
+#include "server/s3/dialect/behaviour.h"
 
 static const struct s3_behaviour aws = {0};
 

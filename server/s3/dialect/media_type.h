@@ -1,6 +1,6 @@
 /* media_type.h: the Content-Type that MinIO gives an object by the extension of its key. */
-#ifndef KOFN_SERVER_S3_FORMAT_MEDIA_TYPE_H
-#define KOFN_SERVER_S3_FORMAT_MEDIA_TYPE_H
+#ifndef KOFN_SERVER_S3_DIALECT_MEDIA_TYPE_H
+#define KOFN_SERVER_S3_DIALECT_MEDIA_TYPE_H
 
 #include "config/base/base.h"
 
