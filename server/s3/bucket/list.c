@@ -147,7 +147,8 @@ static void list_head_v1(struct byte_writer *w, const struct list_answer *a,
   if (!r->truncated || r->count == 0) return;
   /* Without a NextMarker, clients continue from the last key. */
   struct slice last = r->items[r->count - 1].key;
-  if (a->q.delimiter.len > 0 || s3_list_marker_needs_escape(a->q.url, last))
+  if (a->q.delimiter.len > 0 || s3_behaviour(a->op->bucket.dialect)->always_next_marker ||
+      s3_list_marker_needs_escape(a->q.url, last))
     s3_list_marker_write(w, a->q.url, "NextMarker", last);
 }
 

@@ -163,8 +163,11 @@ DOCUMENTED = {
               r"^(start-after without|versionId='1111).*kofn 400",
     "reads": r"^(range|if-modified-since)=.*MinIO (304|416).*kofn 200",
     "CreateBucket": r"CreateAgain \| status: MinIO 409.*kofn success",
-    "copies": r"\| Copy\w+ \| (ETag|etag|then etag): MinIO \S+-\d\"",
-    "odd keys": r"^a//b \| (GetTags|PutTags|ListAfter|ListUploads)|^(\./a/b|/\./a/b|a//b) .*MinIO 404.*kofn 400",
+    "ETags": r"^an ETag in two pairs.*(?i:etag|has): |\| Copy\w+ \| (ETag|etag|then etag): MinIO \S+-\d\"",
+    "odd keys": r"^a//b \| (GetTags|PutTags|ListAfter|ListUploads)|^not escaped.*MinIO 404.*kofn success|"
+                r"^(\S*a/+b|with two first slashes|not escaped) .*MinIO 404.*kofn 400",
+    "URLs": r"^UTF-8 left unescaped.*kofn 400 InvalidURI",
+    "deleted keys": r"\| DeleteMarker/Key: MinIO \[\], kofn .*/'\]$",
     "details of answers": r"\| Max(Keys|Uploads):|/Internal/|Grantee/Type|Rule/Filter/And/Tag|Rule/Expiration/Date|"
                           r"^no tags \| PutBucketTags|(?i:storage-?class): |application/octet-stream, kofn binary/|"
                           r"CopyInPlace \| then content-type: MinIO ,"}

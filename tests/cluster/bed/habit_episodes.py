@@ -22,13 +22,16 @@ def differences(minio, kofn):
 def contents(store, bucket):
     page = store.ask("GET", query={"list-type": 2}, bucket=bucket)
     assert page.ok, page
-    return dict(zip(page.all("Contents/Key"), zip(page.all("Contents/ETag"), page.all("Contents/Size"))))
+    rows = zip(*(page.all("Contents/" + name) for name in ("Key", "ETag", "Size")), strict=True)
+    return {key: (etag, size) for key, etag, size in rows}
 
 
 def erase(store, bucket, keys):
+    """Also erases deleted keys, because MinIO may list a folder that has only those."""
     page = store.ask("GET", query={"versions": ""}, bucket=bucket)
+    keys = keys | set(page.all("DeleteMarker/Key"))
     for row in ("Version", "DeleteMarker"):
-        for key, version in zip(page.all(row + "/Key"), page.all(row + "/VersionId")):
+        for key, version in zip(page.all(row + "/Key"), page.all(row + "/VersionId"), strict=True):
             if key in keys:
                 store.ask("DELETE", key, {"versionId": version}, bucket=bucket)
 
@@ -65,5 +68,8 @@ def episode(stores, bucket, steps, rng):
                 for store in stores:
                     erase(store, bucket, unequal | {first.old, first.new})
                 objects = contents(stores[0], bucket)
+            elif versioned and name.startswith("Delete"):
+                for store in stores:
+                    erase(store, bucket, set())
         if compared:
             yield what, name, first.shown, found

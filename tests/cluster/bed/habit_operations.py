@@ -77,7 +77,7 @@ class Step:
         if answer.ok:
             got.update(("then " + k, v) for k, v in seen(self.plain("GET", key), True).items() if k != "message")
             tags = self.plain("GET", key, {"tagging": ""})
-            got["then tags"] = sorted(zip(tags.all("TagSet/Tag/Key"), tags.all("TagSet/Tag/Value")))
+            got["then tags"] = sorted(zip(tags.all("TagSet/Tag/Key"), tags.all("TagSet/Tag/Value"), strict=True))
         return got
 
     def source(self, key):

@@ -111,6 +111,13 @@ def test_a_rewritten_document_keeps_its_keys(ask):
     assert [ask("HEAD", key).status for key in ("k", " k\r")] == [200, 404]
 
 
+def test_markers(ask):
+    assert all(ask("PUT", key).ok for key in ("m/1/a", "m/1/b", "m/2/a"))
+    assert ask("GET", "", {"prefix": "m/", "max-keys": 1}).one("NextMarker") == "m/1/a"
+    page = ask("GET", "", {"prefix": "m/", "list-type": 2, "delimiter": "/", "start-after": "m/1/a"})
+    assert page.all("CommonPrefixes/Prefix") == ["m/2/"]
+
+
 def test_content_types(s3, ask):
     assert s3.form("minio", {"key": "t.PDF"}, b"x").ok
     assert ask("PUT", "t1", {"Content-Type": "image/png"}, auth="url", late={"content-type": "text/html"}).ok
