@@ -1,17 +1,19 @@
 """Keys with a leading slash, and the sources of copies, in the dialect minio. cluster.minio_verdicts asks MinIO too."""
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import forms
+import sites
 from directory import admin, new_key
 from generated_rights import ARN, Endpoint
 from policies import allow, deny, policy
 from program import kofn
 from spelling import WAYS, keys_in
 from visitor import Visitor
-from wire import expect, running
+from wire import eventually, expect, running
 
 IMPORT = {"x-kofn-import-time": "2024-05-01T12:00:00.000Z"}
 
@@ -127,3 +129,24 @@ def test_a_bucket_with_such_keys_waits_for_the_operator(c, s3, work):
     kofn(c, "catalog", "apply", work / "catalog")
     assert slashes(c, "old") == "kept_by_choice"
     expect(s3.send(s3.root, "GET", "/old//a"), 404)
+
+
+def test_the_first_requests_agree(c, s3):
+    kofn(c, "bucket", "create", "rush", "--dialect", "minio")
+    names = [f"{n:02}" for n in range(32)]
+    with ThreadPoolExecutor(len(names)) as pool:
+        list(pool.map(lambda name: s3.as_root("PUT", "/rush//" + name), names))
+    assert keys_in(s3, "rush") == names
+
+
+def test_replication_keeps_exact_keys(work):
+    with sites.linked(work, ["box"]) as (near, far, _):
+        kofn(far, "bucket", "set", "box", "--dialect", "minio")
+        expect(far.request("GET", "/box//a"), 404)
+        for key in ("a", "/a"):
+            expect(near.request("PUT", "/box/" + key, key), 200)
+        kofn(near, "replicate", "add", "box", "far")
+        eventually("both arrive", lambda: [far.request("GET", "/box/" + k).body for k in ("a", "/a")] == [b"a", b"/a"])
+        expect(near.request("DELETE", "/box//a"), 204)
+        eventually("the delete arrives", lambda: far.request("GET", "/box//a").status == 404)
+        assert far.get("box", "a").body == b"a"
