@@ -61,20 +61,24 @@ static bool list_add_words(json_t *list, const char *words) {
   return true;
 }
 
-/* A single text is split at its commas, as MinIO does. Nothing else is split, or a group
- * "former admins" would bring the rights of "admins". */
-static bool list_add_claim(json_t *list, const json_t *claims, const char *path) {
-  const json_t *claim = path ? claim_find(claims, path) : NULL;
-  for (const char *text = json_string_value(claim); text && *text;) {
+static bool list_add_split(json_t *list, const char *text) {
+  while (text && *text) {
     const size_t len = strcspn(text, ",");
     if (!list_add(list, trim(slice_of(text, len)))) return false;
     text += len + (text[len] == ',');
   }
+  return true;
+}
+
+/* As in MinIO, commas separate the names in a single text, and in the items of a list of policies.
+ * Nothing else is split, or a group "former,admins" would bring the rights of "admins". */
+static bool list_add_claim(json_t *list, const json_t *claims, const char *path, bool split_items) {
+  const json_t *claim = path ? claim_find(claims, path) : NULL;
   for (size_t i = 0; i < json_array_size(claim); i++) {
     const char *text = json_string_value(json_array_get(claim, i));
-    if (text && !list_add(list, slice_str(text))) return false;
+    if (!(split_items ? list_add_split(list, text) : list_add(list, slice_str(text)))) return false;
   }
-  return true;
+  return list_add_split(list, json_string_value(claim));
 }
 
 static bool name_take(const json_t *claims, const char *path, char out[CLAIMS_NAME_BYTES_MAX + 1]) {
@@ -94,8 +98,8 @@ const char *claims_map(const struct config_provider *provider, json_t *claims,
   c.groups = json_object();
   c.claims = json_incref(claims);
   bool whole = c.policies && c.groups &&
-               list_add_claim(c.policies, claims, provider->policy_claim) &&
-               list_add_claim(c.groups, claims, provider->groups_claim);
+               list_add_claim(c.policies, claims, provider->policy_claim, true) &&
+               list_add_claim(c.groups, claims, provider->groups_claim, false);
   for (unsigned i = 0; whole && i < provider->rule_count; i++) {
     const struct config_claim_rule *rule = &provider->rules[i];
     if (rule_holds(rule, claims))

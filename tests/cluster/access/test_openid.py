@@ -92,6 +92,9 @@ def test_claims(c):
     for method, path, status in (("GET", "/box/k", 200), ("PUT", "/box/ann/k", 200), ("PUT", "/box/bob/k", 403),
                                  ("PUT", "/new", 403)):
         expect(t.ask(method, path), status)
+    t2 = Temporary(c, exchange(c, c.sso.token(policy=["none", "nothing, readonly,"], preferred_username="ann",
+                                              realm_access={"roles": ["former,staff"]})))
+    assert [t2.ask("GET", "/box/k").status, t2.ask("PUT", "/box/ann/k").status] == [200, 403]
     limited = Temporary(c, exchange(c, token, Policy=policy("s3:PutObject")))
     assert [limited.ask("GET", "/box/k").status, limited.ask("PUT", "/box/ann/k").status] == [403, 200]
     admin(c, "PUT", "groups?name=staff", json.dumps({"enabled": False}))
