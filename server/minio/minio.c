@@ -12,6 +12,10 @@ static const struct {
 } parts[] = {
     {MINIO_HEALTH_PREFIX, minio_health_takes},
     {MADMIN_PREFIX, madmin_takes},
+    {MADMIN_KMS_PREFIX, madmin_takes_unoffered},
+    {"/minio/v2/metrics/", madmin_takes_unoffered},
+    {"/minio/metrics/v3", madmin_takes_unoffered},
+    {"/minio/prometheus/metrics", madmin_takes_unoffered},
 };
 
 /* Under BUCKET.domain the whole path is a key. */

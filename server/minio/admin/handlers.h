@@ -7,9 +7,9 @@
 #define MADMIN_NEVER "1970-01-01T00:00:00Z" /* the expiration of a key without an end */
 
 /* info.c */
-madmin_handler madmin_info;
+madmin_handler madmin_info, madmin_data_usage;
 /* service.c */
-madmin_handler madmin_service;
+madmin_handler madmin_service, madmin_trace;
 /* quota.c */
 madmin_handler madmin_quota_get, madmin_quota_set;
 /* users.c */

@@ -1,7 +1,8 @@
-/* info.c: `mc admin info`: hosts, drives and what the buckets hold.
+/* info.c: `mc admin info` and `mc stat`: hosts, drives and what the buckets hold.
  *
  * mc knows pools of equal erasure sets, and kofn has neither. It therefore shows all drives as one
  * pool, in sets as wide as the default pool's stripe. */
+#include "config/util/format.h"
 #include "server/admin/health/health.h"
 #include "server/admin/health/usage.h"
 #include "server/minio/admin/handlers.h"
@@ -100,4 +101,28 @@ _waits_ bool madmin_info(struct madmin_call *call) {
   json_object_set_new(doc, "objects", figure_json("count", sum.objects, known));
   json_object_set_new(doc, "usage", figure_json("size", sum.bytes, known));
   return madmin_answer(call, doc);
+}
+
+_waits_ bool madmin_data_usage(struct madmin_call *call) {
+  _cleanup_(use_report_freep) struct use_report *use = NULL;
+  const int err = use_report_read(&call->worker->objects, NULL, &use);
+  if (err < 0) return madmin_fail(call, err);
+  json_auto_t *buckets = json_object();
+  struct usage sum = {0};
+  for (unsigned i = 0; i < use->catalogue->buckets; i++) {
+    const struct usage *used = &use->of[i].used;
+    const char *name = use->catalogue->entries[i].name;
+    if (!use->of[i].known)
+      return madmin_refuse(call, MADMIN_UNAVAILABLE, "the bucket %s cannot be counted now", name);
+    usage_add(&sum, used);
+    json_object_set_new(
+        buckets, name,
+        json_pack("{s:I, s:I, s:I}", "size", (json_int_t)used->bytes, "objectsCount",
+                  (json_int_t)used->objects, "versionsCount", (json_int_t)used->objects));
+  }
+  const struct words now = time_iso(env_wall_ms(call->worker->objects.env));
+  return madmin_answer(
+      call, json_pack("{s:s, s:I, s:I, s:i, s:O}", "lastUpdate", now.text, "objectsCount",
+                      (json_int_t)sum.objects, "objectsTotalSize", (json_int_t)sum.bytes,
+                      "bucketsCount", (int)use->catalogue->buckets, "bucketsUsageInfo", buckets));
 }

@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "config/base/log_limit.h"
 #include "config/config.h"
 #include "server/identity/operator.h"
 #include "server/identity/users_cache.h"
@@ -13,6 +14,13 @@
 #define NAME_AT (VERSION_AT + 2)
 /* Every user can make calls, so those of one host get only a part of its fibers. */
 #define CALLS_MAX (FIBERS_MAX / 8)
+#define METRICS_WARNING_MS 3600000
+#define METRICS_ADVICE                                                      \
+  "kofn does not offer MinIO's metrics; scrape /metrics on the admin port " \
+  "(server.admin_listen), or run `kofn status`"
+#define KMS_ADVICE                                                              \
+  "kofn has no KMS; its keys are encryption.keys or MINIO_KMS_SECRET_KEY, and " \
+  "`kofn bucket info` shows a bucket's encryption"
 
 /* Who passes besides those whom a policy allows one of the route's actions. */
 enum reach {
@@ -141,6 +149,8 @@ static void route_run(struct s3_op *op) {
 #define ATTACH {"admin:AttachUserOrGroupPolicy", "admin:UpdatePolicyAssociation"}
 static const struct madmin_route routes[] = {
     {ROUTE(GET, "ServerInfo"), "info", madmin_info, {"admin:ServerInfo"}, OR_READER},
+    {ROUTE(GET, "DataUsageInfo"), "datausageinfo", madmin_data_usage, {"admin:DataUsageInfo"}},
+    {ROUTE(GET, "Trace"), "trace", madmin_trace, {"admin:ServerTrace"}},
     {ROUTE(POST, "Service"), "service", madmin_service, {"admin:ServiceRestart"}},
     {ROUTE(GET, "GetBucketQuota"), "get-bucket-quota", madmin_quota_get,
      {"admin:GetBucketQuota"}, OR_READER},
@@ -191,7 +201,25 @@ static const struct madmin_route routes[] = {
 static const struct madmin_route other = {ROUTE(OTHER, "Other")};
 /* clang-format on */
 
+/* This checks no credentials, because Prometheus sends a token that only MinIO knows. */
+static void unoffered_refuse(struct http_request *req) {
+  if (slice_starts_with(req->path, SLICE_LIT(MADMIN_KMS_PREFIX))) {
+    http_header_add(req, "Content-Type", "application/json");
+    http_respond(req, 501,
+                 SLICE_LIT("{\"Code\":\"NotImplemented\",\"Message\":\"" KMS_ADVICE "\"}"));
+    return;
+  }
+  /* Prometheus shows only the status. */
+  log_limited(LOG_WARN, METRICS_WARNING_MS, "minio metrics", "server", METRICS_ADVICE);
+  http_header_add(req, "Content-Type", "text/plain");
+  http_respond(req, 501, SLICE_LIT(METRICS_ADVICE "\n"));
+}
+
 static void route_start(struct worker *w, struct http_request *req) {
+  if (!slice_starts_with(req->path, SLICE_LIT(MADMIN_PREFIX))) {
+    unoffered_refuse(req);
+    return;
+  }
   const struct madmin_route *route = &other;
   for (size_t i = 0; req->path.data[VERSION_AT] == '3' && i < ARRAY_LEN(routes); i++)
     if (req->method == routes[i].s3.method && slice_eq(name_of(req), slice_str(routes[i].path)))
@@ -221,11 +249,7 @@ static void takes_has_bucket(void *arg, int err, const struct bucket_info *info)
     s3_handle(&w->s3, req);
 }
 
-bool madmin_takes(struct worker *w, struct http_request *req) {
-  const uint8_t *path = req->path.data;
-  if (req->path.len < NAME_AT || path[VERSION_AT] < '0' || path[VERSION_AT] > '9' ||
-      path[VERSION_AT + 1] != '/')
-    return false;
+static bool takes_unless_object(struct worker *w, struct http_request *req) {
   if (is_from_admin_client(req)) {
     route_start(w, req);
     return true;
@@ -233,4 +257,16 @@ bool madmin_takes(struct worker *w, struct http_request *req) {
   req->user = w;
   bucket_lookup(&w->objects, SLICE_LIT("minio"), false, takes_has_bucket, req);
   return true;
+}
+
+bool madmin_takes(struct worker *w, struct http_request *req) {
+  const uint8_t *path = req->path.data;
+  if (req->path.len < NAME_AT || path[VERSION_AT] < '0' || path[VERSION_AT] > '9' ||
+      path[VERSION_AT + 1] != '/')
+    return false;
+  return takes_unless_object(w, req);
+}
+
+bool madmin_takes_unoffered(struct worker *w, struct http_request *req) {
+  return takes_unless_object(w, req);
 }

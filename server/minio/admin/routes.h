@@ -10,9 +10,12 @@
 #include "server/host/host.h"
 
 #define MADMIN_PREFIX "/minio/admin/v"
+#define MADMIN_KMS_PREFIX "/minio/kms/v1/"
 
 /* Takes a request whose path begins with MADMIN_PREFIX, a digit and a slash. If there is a bucket
  * named minio, it hands those back to S3 that do not plainly come from an admin client. */
 bool madmin_takes(struct worker *w, struct http_request *req);
+/* Takes a request for MinIO's KMS or metrics in the same way, and answers what to use instead. */
+bool madmin_takes_unoffered(struct worker *w, struct http_request *req);
 
 #endif

@@ -159,8 +159,11 @@ def test_the_rest_is_refused_by_name_and_the_bucket_minio_works(c, root):
     assert root.ask("GET", "trace") == "NotImplemented" and b"does not offer trace" in root.answer.body
     expect(root.send("GET", "/minio/admin/v3/trace"), 501)
     expect(root.send("GET", "/minio/admin/v4/info"), 426)
+    for path in "v2/metrics/cluster", "metrics/v3":
+        scrape = c.request("GET", "/minio/" + path, headers={"Authorization": "Bearer token"}, auth=False)
+        assert b"/metrics on the admin port" in expect(scrape, 501).body
     expect(root.send("PUT", "/minio"), 200)
-    for key in "admin/v3/info", "admin/vx", "other":
+    for key in "admin/v3/info", "admin/vx", "other", "v2/metrics/cluster", "kms/v1/status":
         expect(root.send("PUT", "/minio/" + key, b"an object"), 200)
         assert expect(root.send("GET", "/minio/" + key), 200).body == b"an object"
     assert root.ask("GET", "info")["mode"] == "online"
@@ -171,6 +174,7 @@ def test_restart_succeeds_and_stop_does_not(c, root):
     assert root.ask("POST", "service", action="stop") == "NotImplemented"
     assert add_user(root, "rita") is None
     assert Admin(c, "rita", SECRET).ask("POST", "service", action="restart") == "AccessDenied"
+    assert Admin(c, "rita", SECRET).ask("GET", "datausageinfo") == "AccessDenied"
 
 
 def test_what_is_missing_has_minios_words(root):
