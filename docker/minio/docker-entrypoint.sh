@@ -6,6 +6,7 @@ case ${1:-} in
   '') set -- ;;
   /opt/bitnami/scripts/minio/run.sh) shift ;;
   server | gateway | -*) exec minio "$@" ;;
+  admin | alias | anonymous | config | cors | mb | policy | ready | version) exec mc "$@" ;;
   *) exec "$@" ;;
 esac
 
@@ -23,4 +24,5 @@ fi
 if [ -z "${MINIO_ROOT_PASSWORD:-}${MINIO_ROOT_PASSWORD_FILE:-}${MINIO_SECRET_KEY:-}${MINIO_SECRET_KEY_FILE:-}" ]; then
   export MINIO_ROOT_PASSWORD=miniosecret
 fi
+export KOFN_STARTED_AS=bitnami
 exec minio "$@"

@@ -118,6 +118,9 @@ static void host_say_ports(const struct host *h) {
   if (h->workers[0].console_server)
     log_info("server", "console on %s://%s%s", h->tls ? "https" : "http",
              h->fronts.console->address[0] == ':' ? "localhost" : "", h->fronts.console->address);
+  if (s->server.dialect == DIALECT_MINIO) /* Testcontainers waits for this line of MinIO's. */
+    log_info("server", "API: %s://%s%s", h->tls && !s->server.s3_tls_listen ? "https" : "http",
+             s->server.s3_listen[0] == ':' ? "localhost" : "", s->server.s3_listen);
   log_info("server", "serving S3 on %s, admin on %s, %u workers", s->server.s3_listen,
            s->server.admin_listen, h->worker_count);
 }

@@ -77,14 +77,32 @@ static int bucket_add(struct translation *t, const char *name, const char *anony
 }
 
 /* The value is like "photos:download,logs". */
+static bool bucket_is_valid(const char *name, const char *anonymous) {
+  static const char *const permissions[] = {"none", "download", "upload", "public"};
+  for (size_t i = 0; i < ARRAY_LEN(permissions); i++)
+    if (strcmp(anonymous, permissions[i]) == 0) return s3_bucket_name_valid(slice_str(name));
+  return false;
+}
+
+/* MinIO itself ignores Bitnami's variable, so a mistake in it must not stop `minio server`. */
 static int take_buckets(struct translation *t, const char *field, struct minio_value *v) {
+  const bool lenient = slice_eq(slice_str(getenv("KOFN_STARTED_AS")), SLICE_LIT("minio"));
+  struct start_names skipped = {""};
   int err = 0;
   for (char *left = v->text, *name; err == 0 && (name = strsep(&left, ",; \n"));) {
     char *colon = strchr(name, ':');
     if (colon) *colon = 0;
     const bool closed = !colon || !colon[1] || strcmp(colon + 1, "private") == 0;
-    if (name[0]) err = bucket_add(t, name, closed ? "none" : colon + 1, v->name);
+    const char *anonymous = closed ? "none" : colon + 1;
+    if (!name[0]) continue;
+    if (lenient && !bucket_is_valid(name, anonymous))
+      start_names_add(&skipped, name);
+    else
+      err = bucket_add(t, name, anonymous, v->name);
   }
+  if (skipped.text[0])
+    start_note(t->notes, "%s: skipping buckets with an invalid name or permission: %s", v->name,
+               skipped.text);
   return err;
 }
 

@@ -44,7 +44,7 @@ def slow(folder, paths):
 SUITES = (
     slow("access", "server/access/ server/identity/ server/s3/ server/admin/ server/minio/admin/ server/console/ "
          "server/throttle/ server/http/ server/fetch/ server/cmd/access/ server/catalog/ storage/object/doc/ "
-         "config/"),
+         "config/ server/cmd/mc/"),
     slow("commands", "server/cmd/ server/admin/ server/catalog/ server/import/ server/copy/ server/minio/ "
          "server/identity/ server/bench/ server/start/ storage/cluster/ storage/maintain/ codec/minio/ codec/zip/ "
          f"config/ tests/bench/ {PAGES} README.md docs/run/status.md docs/deploy/import docs/use/catalog.md "

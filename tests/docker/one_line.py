@@ -114,8 +114,13 @@ def check_events(project):
     assert "s3:ObjectAccessed:*" in log_of(project.id("minio"))
 
 
+def check_own_mc(project):
+    job = "mc ready local; mc alias set app http://localhost:9000 app app-secret; mc mb app/more; mc ls -r app"
+    assert "site/passwd" in docker("exec", project.id("minio"), "sh", "-ec", job)
+
+
 CHECKS = {"web-app": check_web_app, "directories": check_directories, "bitnami": check_bitnami,
-          "four-drives": check_four_drives, "events": check_events}
+          "four-drives": check_four_drives, "events": check_events, "own-mc": check_own_mc}
 
 
 def check_compose_files(work, mc):

@@ -124,10 +124,11 @@ USES = {
     "server/cmd/catalog": ["server/cmd"],
     "server/cmd/replicate": ["server/cmd"],
     "server/cmd/import": ["server/cmd/catalog", "server/import", "server/minio/drives"],
+    "server/cmd/mc": ["server/cmd"],
     "server/cmd/server": ["server/cmd/import"],
     "server/cmd/site": ["server/cmd/bucket", "server/cmd/import"],
     "server/cmd/line": ["server/cmd/replicate", "server/cmd/site",
-                        "server/cmd/server",
+                        "server/cmd/server", "server/cmd/mc",
                         "server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "server/cmd/line/table.h"
+#include "server/cmd/mc/mc.h"
 
 /* libuv aborts if it gets the number of a closed standard stream. I/O on a stand-in fails too. */
 static void reserve_standard_streams(void) {
@@ -18,6 +19,8 @@ int main(int argc, char **argv) {
     return CMD_REFUSED;
   }
   const char *name = argv[1];
+  /* docker/minio/mc calls this. It has MinIO's syntax, so it is not in the table. */
+  if (strcmp(name, "mc") == 0) return mc_main(argc - 2, argv + 2);
   if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0) name = "help";
   if (strcmp(name, "--version") == 0) name = "version";
   const struct cmd *c = cmd_find(name);

@@ -21,7 +21,7 @@ struct http_remote {
   struct remote_writable base;
   struct http_client client;
   struct url url;
-  bool virtual_host;
+  bool virtual_host, insecure;
   struct signer signer;
   char *texts[3]; /* the access key, its secret and the token */
   X509_STORE *trust;
@@ -216,7 +216,8 @@ static bool attempt_open(struct attempt *a) {
   if (call->headers.len) put_bytes(&lines, slice_of(call->headers.data, call->headers.len));
   if (!attempt_sign(a, slice_of(url.data + target_at, url.len - target_at - 1), &lines))
     return false;
-  put_bytes(&lines, SLICE_LIT("user-agent:kofn/" KOFN_VERSION "\n"));
+  if (!remote_headers_find(slice_of(lines.data, lines.len), "user-agent").data)
+    put_bytes(&lines, SLICE_LIT("user-agent:kofn/" KOFN_VERSION "\n"));
   if (call->accepts_gzip) put_bytes(&lines, SLICE_LIT("accept-encoding:gzip\n"));
   if (body_length(call) >= EXPECT_BYTES_MIN) put_bytes(&lines, SLICE_LIT("Expect: 100-continue\n"));
   transfer_open(&a->transfer, (const char *)url.data, r->trust);
@@ -237,6 +238,10 @@ static bool attempt_start(struct attempt *a) {
   }
   if (call->take) TRANSFER_SET(t, BUFFERSIZE, STREAM_BUFFER_BYTES);
   if (call->give) TRANSFER_SET(t, UPLOAD_BUFFERSIZE, STREAM_BUFFER_BYTES);
+  if (a->remote->insecure) {
+    TRANSFER_SET(t, SSL_VERIFYPEER, 0L);
+    TRANSFER_SET(t, SSL_VERIFYHOST, 0L);
+  }
   TRANSFER_SET(t, TCP_KEEPALIVE, 1L);
   TRANSFER_SET(t, CONNECTTIMEOUT_MS, (long)CONNECT_MS_MAX);
   TRANSFER_SET(t, PREREQFUNCTION, on_request);
@@ -344,6 +349,7 @@ int remote_open_writable(struct env *env, const struct remote_config *config,
   r->base.remote.env = env;
   r->base.remote.patience_ms =
       config->patience_ms ? config->patience_ms : REMOTE_PATIENCE_MS_DEFAULT;
+  r->insecure = config->insecure;
   r->virtual_host = config->virtual_host;
   r->stall_ms = config->stall_ms ? config->stall_ms : REMOTE_STALL_MS_DEFAULT;
   r->bytes_per_second = MIN(config->bytes_per_second, (uint64_t)1 << 50);

@@ -24,6 +24,7 @@ struct remote_config {
   const char *access_key, *secret_key;
   const char *session_token; /* may be NULL */
   const char *ca_file;       /* NULL: the system's certificates */
+  bool insecure;             /* The store's certificate is not verified. */
   bool virtual_host;         /* The bucket stands in the host's name, not in the path. */
   uint64_t bytes_per_second; /* of all bodies together, in both directions; 0: no limit */
   uint64_t patience_ms;      /* how long a request that fails is repeated; 0: the default */

@@ -1,18 +1,23 @@
-"""test_mc_admin_minio.py: sends the same admin requests to kofn and to a real MinIO, and runs an init job with mc."""
+"""test_mc_admin_minio.py: sends the same admin requests to kofn and to a real MinIO, and runs init jobs with mc."""
 import concurrent.futures
 import contextlib
 import datetime
 import http.client
+import itertools
 import json
+import os
+import random
+import re
+import subprocess
 import types
 
 import pytest
 
 import real_minio
-from cluster import Answer
+from cluster import BINARY, Answer
 from madmin import Admin
 from policies import allow, policy
-from wire import running
+from wire import eventually, running
 
 pytestmark = [real_minio.needed, pytest.mark.unshare("--net")]
 
@@ -152,3 +157,101 @@ def test_the_jobs_of_helm_charts(work):
                      "version suspend k/box", "anonymous set none k/box", "quota set k/box --size 1GiB",
                      "tag set k/box owner=app", "rm -r --force k/box"):
             minio.mc(*line.split())
+        for key in "abc":
+            assert Admin(c).send("PUT", f"/box/{key}", b"12345").status == 200
+        eventually("the usage", lambda: re.search(r"size: 15 B\s+Objects count: 3", minio.mc("stat", "k/box")))
+        for line, advice in ("admin trace k", "`kofn trace`"), ("admin kms key status k", "`kofn bucket info`"):
+            done = subprocess.run(["mc", *line.split()], env=minio.env, capture_output=True, text=True, timeout=60)
+            assert done.returncode == 1 and advice in done.stdout + done.stderr, done
+
+
+FILES = ("a.txt", "plain", "site/index.html", "site/.hidden", "site/img/ü +&.png")
+PREFIXES = ("", "/p", "/p/", "/q/r")
+
+
+def generated_line(pick):
+    bucket = "m/" + pick(["one", "one", "one", "two"])
+    target = bucket + pick(PREFIXES)
+    return pick([
+        f"mb {pick(['', '-p', '--ignore-existing --with-versioning', '-l', '--nope'])} {bucket}",
+        f"mb {pick(['m/No_name m/two', 'm', bucket + '/folder'])}",
+        f"ls {pick(['', '-r'])} {pick([target, target, 'm'])}",
+        f"cp -q {pick(['a.txt', 'a.txt plain', 'site', 'absent'])} {bucket}{pick(['', '/p/', '/file'])}",
+        f"cp --recursive {pick(['site', 'site/', './site/img/.', 'plain'])} {target}",
+        *[f"anonymous set {pick(['none', 'private', 'download', 'download', 'upload', 'public', 'x'])} {target}"] * 2,
+        f"version {pick(['enable', 'suspend'])} {bucket}",
+        pick([f"admin user add m {pick(['app', 'bob'])} {pick(['long-enough', 'short'])}",
+              f"admin policy create m read {pick(['read.json', 'read.json', 'plain'])}",
+              f"admin policy attach m {pick(['read', 'readonly writeonly'])} {pick(['--user=app', '-u bob', ''])}"])])
+
+
+def get(store, target):
+    return real_minio.request(store.hosts[0].s3_port, (store.access_key, store.secret_key), "GET", target)
+
+
+def effects(store):
+    root, found = Admin(store), {}
+    for bucket in "one", "two":
+        for query in "", "?versioning", "?object-lock":
+            status, body = get(store, f"/{bucket}{query}")
+            found[bucket, query] = status, status == 200 and re.findall(rb"<(?:Key|Size|Status)>(.*?)<", body)
+        for key in "large", "a.txt", "p/index.html", "p/plain":
+            head = root.send("HEAD", f"/{bucket}/{key}")
+            found[bucket, key] = head.status == 200 and [
+                head.headers[name] for name in ("etag", "content-type", "cache-control", "x-amz-meta-by")]
+    for name in "app", "bob":
+        info = root.ask("GET", "user-info", accessKey=name)
+        found[name] = info if isinstance(info, str) else sorted(info.get("policyName", "").split(","))
+    return found
+
+
+def public_grants(store):
+    """Returns the (action, resource, prefix) of all bucket policies."""
+    grants = set()
+    for bucket in "one", "two":
+        status, body = get(store, f"/{bucket}?policy")
+        for s in json.loads(body)["Statement"] if status == 200 else []:
+            prefixes = s["Condition"]["StringEquals"]["s3:prefix"] if "Condition" in s else [""]
+            grants |= set(itertools.product(s["Action"], s["Resource"], prefixes))
+    return grants
+
+
+def bucket_grants(permissions):
+    """With several prefixes, MinIO's mc keeps or loses these depending on how it has merged statements."""
+    for target, permission in permissions.items():
+        reads, writes = permission in ("download", "public"), permission in ("upload", "public")
+        for action, due in (("GetBucketLocation", reads or writes), ("ListBucketMultipartUploads", writes),
+                            ("ListBucket", reads and target.count("/") == 1)):
+            if due:
+                yield f"s3:{action}", f"arn:aws:s3:::{target.split('/')[1]}", ""
+
+
+def test_the_images_mc_does_what_minios_does(work):
+    """MinIO's mc runs each line against MinIO, and the image's against kofn."""
+    seed = int(os.environ.get("KOFN_TEST_SEED", "1"))
+    pick, files, permissions = random.Random(seed).choice, work / "files", {}
+    (files / "site/img").mkdir(parents=True)
+    for i, name in enumerate(FILES):
+        (files / name).write_text("x" * 700 * i)
+    (files / "site/link").symlink_to("../plain")
+    (files / "large").write_bytes(bytes(16 << 20) + b"end")
+    (files / "read.json").write_text(policy(READ))
+    lines = ["mb m/one", "cp --attr by=me;Cache-Control=max-age=9 large m/one", "admin user add m app long-enough",
+             "admin policy create m read read.json", *["admin policy attach m read --user app"] * 2,
+             *(generated_line(pick) for _ in range(25)), "ls -r m/one"]
+
+    def run(program, env, line):
+        done = subprocess.run([*program, *line.split()], env=env, cwd=files, capture_output=True, text=True, timeout=99)
+        listed = sorted(re.findall(r"^\[.*?\](.*)", done.stdout, re.M))
+        return done.returncode, listed
+
+    with real_minio.started(work) as minio, running("1 host") as c:
+        ours = {**os.environ, "MC_HOST_m": c.hosts[0].s3.replace("//", f"//{c.access_key}:{c.secret_key}@")}
+        for i, line in enumerate(lines):
+            story = f"seed {seed}: {lines[:i + 1]}"
+            result = run([BINARY, "mc"], ours, line)
+            assert result == run(["mc"], minio.env, line) and effects(c) == effects(MinioAsCluster()), story
+            if line.startswith("anonymous") and result[0] == 0:
+                permissions[line.split()[3]] = line.split()[2]
+            of_prefixes = {g for g in public_grants(MinioAsCluster()) if "/" in g[1] or g[2]}
+            assert public_grants(c) == of_prefixes | set(bucket_grants(permissions)), story

@@ -18,6 +18,7 @@ from program import kofn
 from scratch import scratch
 from sign import Signed
 from single import Single
+from tls_bed import Pair
 from webhooks import Receiver, rule
 from wire import Wire, eventually, expect
 
@@ -133,14 +134,66 @@ def test_health_checks_on_the_console_port(host):
             assert connection.getresponse().status == status
 
 
+def job(host, work, lines, **env):
+    """Runs (shell line, exit status, text in the output) with the image's mc."""
+    for line, status, said in lines:
+        done = subprocess.run(["sh", "-c", line], env={**host.env, "HOME": work, **env}, cwd=work, input="",
+                              capture_output=True, text=True, timeout=120)
+        assert done.returncode == status and said in done.stdout + done.stderr and "hush" not in done.stderr, done
+
+
 def test_health_checks_with_mc(host, work):
-    store = f"http://127.0.0.1:{host.s3_port} minio secret"
-    for line, status in (("mc ready local", 0), (f"mc alias set local {store} && mc ready -q local/", 0),
-                         (f"mc config host add mine {store} --api S3v4 && mc ready mine --cluster-read", 0),
-                         ("mc alias set local secret", 2), ("mc ready other", 2), ("mc mb local/secret", 2)):
-        done = subprocess.run(["sh", "-c", line], env={**host.env, "MC_CONFIG_DIR": work}, capture_output=True,
-                              text=True, timeout=60)
-        assert done.returncode == status and "secret" not in done.stderr, done
+    url, down = (f"http://127.0.0.1:{port}" for port in (host.s3_port, *free_ports(1)))
+    job(host, work, [
+        ("mc ready local", 0, "ready"), (f"mc alias set local {url} && mc ready -q local/", 0, "ready"),
+        (f"mc config host add mine {url} minio hush --api S3v4 && mc ready mine --cluster-read", 0, "ready"),
+        (f"mc alias set local {down} minio hush --api=S3v4 && mc ready local", 0, "ready"),
+        (f"mc alias set other {down} minio hush", 1, "connect"), (f"mc alias set other {url} minio hush", 1, "403"),
+        (f"mc alias set other http://127.0.0.1:{host.console_port} minio hush", 1, ""),
+        ("mc alias set other hush", 1, "URL"), ("mc ready other", 1, "no such alias")])
+
+
+def test_an_init_job_without_a_home(work):
+    (work / "cors").write_text("<CORSConfiguration><CORSRule><AllowedOrigin>https://a.test</AllowedOrigin>"
+                               "<AllowedMethod>PUT</AllowedMethod></CORSRule></CORSConfiguration>")
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::box/hidden"}
+    everything = {**deny, "Effect": "Allow", "Action": "s3:*", "Resource": ["arn:aws:s3:::box", "arn:aws:s3:::box/*"]}
+    (work / "policy").write_text(json.dumps({"Version": "2012-10-17", "Statement": [deny, everything]}))
+    with Container(work, "docker-entrypoint.sh", "server", work / "d", **ROOT, MINIO_REGION="eu-west-3",
+                   MINIO_DEFAULT_BUCKETS="my_bucket,minio,odd:open").running() as host:
+        url = f"http://127.0.0.1:{host.s3_port}"
+        eventually("the line that Testcontainers waits for", lambda: f"API: {url}" in host.log_text())
+        assert "invalid name or permission: my_bucket, odd" in host.log_text()
+        job(host, work, [
+            (f"printf 'minio\\nminio123\\n' | mc alias set s {url}", 0, "Added"),
+            ("docker-entrypoint.sh mb --ignore-existing s/box", 0, ""), ("mc mb -p -l s/box", 0, "no Object Lock"),
+            ("mc cors set s/box - <cors", 0, ""), ("mc cors set s/box policy", 1, "MalformedXML"),
+            ("mc anonymous set-json policy s/box && mc policy set download s/box", 0, "`download`"),
+            ("mc admin user add s app -hush:hush", 1, "`--`"), ("mc admin user add -- s app -hush/@hush", 0, ""),
+            ("mc cp cors app/box", 1, "AccessDenied"), ("mc admin policy attach s writeonly -u app", 0, ""),
+            ("mc cp cors app/box && mc cp cors app/box/hidden", 0, ""), ("mc cp cors absent s/box", 1, "absent"),
+            ("mc mb s/new --json", 1, "--json"), ("mc mb -r s/new", 1, "recursive"), ("mc mb typo/new", 1, "alias"),
+            ("mc mb s/new --region", 1, "value"), ("mc rm -r --force s/box", 1, "rclone"), ("mc", 1, "mc mb"),
+            ("mc cp s/box/cors .", 1, "rclone"), ("mc cp s/box/cors s/minio", 1, "rclone"),
+            ("mc admin user svcacct add s app --secret-key hush", 1, "kofn key"),
+            (f"mc -C cors/below alias set s {url}", 1, "MC_CONFIG_DIR"), ("mkdir e; mc cp -r e s/box", 1, "no files"),
+        ], HOME=work / "cors", TMPDIR=work, MC_HOST_app=url.replace("//", "//app:-hush/@hush@"))
+        assert host.buckets() == ["box", "minio"] and b"<Key>" not in host.signed("GET", "/minio").body
+        assert b"a.test" in host.signed("GET", "/box", query=[("cors", None)]).body
+        assert [host.bare(*r.split()).status for r in ("GET /box/cors", "GET /box/hidden", "PUT /box/x")] == [
+            200, 403, 403]
+    assert (work / f".mc-{os.geteuid()}/config.json").stat().st_mode & 0o077 == 0
+
+
+def test_mc_verifies_certificates(work):
+    pair = Pair(work / "certs", "127.0.0.1")
+    pair.cert.rename(work / "certs/public.crt")
+    pair.key.rename(work / "certs/private.key")
+    with Container(work, "minio", "server", work / "d", "-S", work / "certs", **ROOT).running() as host:
+        alias = f"mc alias set s https://127.0.0.1:{host.s3_port} minio minio123"
+        job(host, work, [(alias, 1, "certificate"), (f"{alias} --insecure && mc --insecure ready s", 0, ""),
+                         ("mc mb s/box", 1, "certificate"), ("MC_INSECURE=true mc mb s/box", 0, ""),
+                         ("mkdir -p .mc/certs/CAs && cp certs/public.crt .mc/certs/CAs && mc ls s", 0, "box/")])
 
 
 def test_pages_need_no_cors_rule(host):
