@@ -57,7 +57,14 @@ static bool target_parse(const char *text, struct target *t) {
 /* In a container, commands have the environment that the host has. */
 const char *cmd_address_default(void) {
   const char *set = getenv("container") ? getenv("KOFN_SERVER_ADMIN_LISTEN") : NULL;
-  return set && strncmp(set, "127.0.0.1:", strlen("127.0.0.1:")) == 0 ? set : CMD_ADMIN_LOCAL;
+  static const char *const on_loopback[] = {"127.0.0.1:", "0.0.0.0:", ":"};
+  static char address[sizeof "127.0.0.1:65535"];
+  for (size_t i = 0; set && i < ARRAY_LEN(on_loopback); i++) {
+    if (strncmp(set, on_loopback[i], strlen(on_loopback[i])) != 0) continue;
+    snprintf(address, sizeof address, "127.0.0.1:%.5s", set + strlen(on_loopback[i]));
+    return address;
+  }
+  return CMD_ADMIN_LOCAL;
 }
 
 int cmd_address_choose(struct cmd_args *a, const char *typed) {

@@ -15,9 +15,11 @@
 /* Every user can make calls, so those of one host get only a part of its fibers. */
 #define CALLS_MAX (FIBERS_MAX / 8)
 #define METRICS_WARNING_MS 3600000
-#define METRICS_ADVICE                                                      \
-  "kofn does not offer MinIO's metrics; scrape /metrics on the admin port " \
-  "(server.admin_listen), or run `kofn status`"
+#define METRICS_ADVICE                                                       \
+  "kofn does not offer MinIO's metrics; scrape /metrics on the admin port. " \
+  "Open that port with server.admin_listen, in the image "                   \
+  "kofn:minio with KOFN_SERVER_ADMIN_LISTEN=0.0.0.0:9902, and protect it "   \
+  "as docs/run/monitoring.md says"
 #define KMS_ADVICE                                                              \
   "kofn has no KMS; its keys are encryption.keys or MINIO_KMS_SECRET_KEY, and " \
   "`kofn bucket info` shows a bucket's encryption"
