@@ -1,7 +1,8 @@
-/* admin.c: `mc admin user add`, `policy create` and `policy attach`, through MinIO's admin API. */
+/* admin.c: `mc admin user add` and `mc admin policy`, through MinIO's admin API. */
 #include "config/base/random.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/mc/run.h"
+#include "server/identity/policy/policy.h"
 #include "server/minio/admin/call.h"
 
 static _waits_ bool api_send(struct mc *m, enum remote_method method, struct remote_call *call,
@@ -50,6 +51,20 @@ _waits_ bool mc_policy_create(struct mc *m) {
   return mc_open(m, m->words[0]) && mc_read_document(m->words[2], &policy) &&
          api_send(m, REMOTE_PUT, &call, slice_str(policy)) &&
          mc_say("Created policy `%s` successfully.", m->words[1]);
+}
+
+/* Unlike `attach`, this replaces the policies that the user or group had. */
+_waits_ bool mc_policy_set(struct mc *m) {
+  const char *holder = m->words[2];
+  const bool group = policy_like(SLICE_LIT("group=?*"), slice_str(holder));
+  if (!m->words[1][0] || (!group && !policy_like(SLICE_LIT("user=?*"), slice_str(holder))))
+    return mc_fail("give a policy, and user=NAME or group=NAME");
+  REQUEST call = {.key = SLICE_LIT("admin/v3/set-user-or-group-policy")};
+  remote_call_param(&call, "isGroup", slice_str(group ? "true" : "false"));
+  remote_call_param(&call, "policyName", slice_str(m->words[1]));
+  remote_call_param(&call, "userOrGroup", slice_str(strchr(holder, '=') + 1));
+  return mc_open(m, m->words[0]) && api_send(m, REMOTE_PUT, &call, SLICE_LIT("")) &&
+         mc_say("Policy `%s` is set on %s", m->words[1], holder);
 }
 
 _waits_ bool mc_policy_attach(struct mc *m) {

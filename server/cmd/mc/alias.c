@@ -198,12 +198,34 @@ void mc_close(struct mc *m) {
 
 /* ---- the commands ---- */
 
+/* The admin port answers for this container's host, whatever port and certificate S3 has. */
+static bool own_host_is_ready(const struct mc *m) {
+  const char *argv[] = {"kofn", "ready", m->flags[MC_CLUSTER_READ] ? "read" : "write", NULL};
+  pid_t pid = 0;
+  int status = 0;
+  const int error = posix_spawnp(&pid, argv[0], NULL, NULL, (char **)argv, environ);
+  if (error) return mc_fail("cannot run `kofn ready`: %s", strerror(error));
+  return waitpid(pid, &status, 0) == pid && status == 0;
+}
+
+static bool is_own_alias(const struct mc *m, const char *name) {
+  const char *url = text_of(m->alias, "url");
+  return strcmp(name, "local") == 0 &&
+         (strstr(url, "://localhost:") || strstr(url, "://127.0.0.1:"));
+}
+
 /* Scripts repeat `alias set` until the store is up. A valid key may lack every permission. */
-static _waits_ bool alias_probe(struct mc *m) {
+static _waits_ bool alias_probe(struct mc *m, const char *name) {
   REQUEST call = {.bucket = SLICE_LIT("probe-of-mc-alias-set")};
   remote_call_param(&call, "location", SLICE_LIT(""));
-  return mc_try(m, REMOTE_GET, &call) || code_is(&call, "NoSuchBucket") ||
-         code_is(&call, "AccessDenied") || mc_fail_call(m, &call);
+  if (mc_try(m, REMOTE_GET, &call) || code_is(&call, "NoSuchBucket") ||
+      code_is(&call, "AccessDenied"))
+    return true;
+  /* Health checks that were written for 0.4.0 may have any port, scheme or certificate. */
+  if (call.status == 403 || call.status >= 500 || !is_own_alias(m, name) || !own_host_is_ready(m))
+    return mc_fail_call(m, &call);
+  fprintf(stderr, "mc: `local` may work only for `mc ready`: %s\n", call.words);
+  return true;
 }
 
 static bool is_one_of(const char *word, const char *const *list) {
@@ -223,41 +245,42 @@ _waits_ bool mc_alias_set(struct mc *m) {
     return mc_fail("--path is auto, on or off");
   _cleanup_free_ char *key = m->word_count > 2 ? mc_format("%s", m->words[2]) : mc_read_line();
   _cleanup_free_ char *secret = m->word_count > 3 ? mc_format("%s", m->words[3]) : mc_read_line();
-  m->alias =
-      json_pack("{s:s, s:s, s:s, s:s, s:s}", "url", m->words[1], "accessKey", secret[0] ? key : "",
-                "secretKey", secret, "api", api ? api : "s3v4", "path", path);
+  if (!key[0] != !secret[0]) return mc_fail("give both the access key and its secret, or neither");
+  m->alias = json_pack("{s:s, s:s, s:s, s:s, s:s}", "url", m->words[1], "accessKey", key,
+                       "secretKey", secret, "api", api ? api : "s3v4", "path", path);
   if (!m->alias) return mc_fail("the URL and the key pair must be UTF-8");
-  return store_open(m, PROBE_PATIENCE_MS) && (api || alias_probe(m)) && alias_save(m, name) &&
+  return store_open(m, PROBE_PATIENCE_MS) && (api || alias_probe(m, name)) && alias_save(m, name) &&
          mc_say("Added `%s` successfully.", name);
 }
 
-/* The admin port answers for this container's host, whatever port and certificate S3 has. */
-static bool own_host_is_ready(const struct mc *m) {
-  const char *argv[] = {"kofn", "ready", m->flags[MC_CLUSTER_READ] ? "read" : "write", NULL};
-  pid_t pid = 0;
-  int status = 0;
-  const int error = posix_spawnp(&pid, argv[0], NULL, NULL, (char **)argv, environ);
-  if (error) return mc_fail("cannot run `kofn ready`: %s", strerror(error));
-  return waitpid(pid, &status, 0) == pid && status == 0;
+/* Returns the status of the answer, or 0. */
+static _waits_ int health_ask(struct mc *m, const char *check) {
+  REQUEST call = {.bucket = SLICE_LIT("minio"),
+                  .key = slice_str(check),
+                  .caller = &(struct remote_caller){NULL},
+                  .timeout_ms = READY_TIMEOUT_MS};
+  if (!mc_try(m, REMOTE_GET, &call)) fprintf(stderr, "mc: /minio/%s: %s\n", check, call.words);
+  return call.err < 0 ? 0 : call.status;
 }
 
 static _waits_ bool store_is_ready(struct mc *m, const char *name) {
-  if (json_object_get(m->alias, "default")) return own_host_is_ready(m);
-  const char *url = text_of(m->alias, "url");
-  REQUEST call = {
-      .bucket = SLICE_LIT("minio"),
-      .key = slice_str(m->flags[MC_CLUSTER_READ] ? "health/cluster/read" : "health/cluster"),
-      .caller = &(struct remote_caller){NULL},
-      .timeout_ms = READY_TIMEOUT_MS};
-  if (mc_send(m, REMOTE_GET, &call)) return true;
-  return call.status < 500 && strcmp(name, "local") == 0 &&
-         (strstr(url, "://localhost:") || strstr(url, "://127.0.0.1:")) && own_host_is_ready(m);
+  if (!m->store || json_object_get(m->alias, "default")) return own_host_is_ready(m);
+  const int status =
+      health_ask(m, m->flags[MC_CLUSTER_READ] ? "health/cluster/read" : "health/cluster");
+  if (status == 200) return true;
+  if (status < 500 && is_own_alias(m, name) && own_host_is_ready(m)) return true;
+  if ((status != 403 && status != 404) || health_ask(m, "health/ready") != 200) return false;
+  fputs("mc: the server has started, but hides its quorum (server.metrics_auth)\n", stderr);
+  return true;
 }
 
 _waits_ bool mc_ready(struct mc *m) {
   const char *rest = m->words[0];
   _cleanup_free_ char *name = path_take(&rest);
-  if (!target_parse(m, m->words[0]) || !store_open(m, 1)) return false;
+  if (!target_parse(m, m->words[0]) || !store_open(m, 1)) {
+    if (strcmp(name, "local") != 0) return false;
+    fputs("mc: asking this container's server instead\n", stderr);
+  }
   while (!store_is_ready(m, name)) fiber_sleep(READY_PAUSE_MS);
   return mc_say("The cluster '%s' is ready", name);
 }

@@ -2,6 +2,8 @@
  *
  * A permission for a prefix consists of the rows of `grants`. Setting one first revokes what the
  * prefix had. Other prefixes, named principals, Deny statements and other conditions are kept. */
+#include <fnmatch.h>
+
 #include "server/cmd/answer.h"
 #include "server/cmd/mc/run.h"
 #include "server/identity/policy/policy.h"
@@ -56,15 +58,25 @@ static void names_remove(json_t *names, const char *name) {
     if (strcmp(names_at(names, i), name) == 0) json_array_remove(names, i);
 }
 
+static bool actions_match(const json_t *patterns, const char *action) {
+  for (size_t i = 0; i < json_array_size(patterns); i++)
+    if (fnmatch(names_at(patterns, i), action, FNM_CASEFOLD) == 0) return true;
+  return false;
+}
+
+static bool is_for_everyone(json_t *s) {
+  return strcmp(text_of(s, "Principal"), "*") == 0 ||
+         names_have(member_list(json_object_get(s, "Principal"), "AWS"), "*");
+}
+
 /* Returns whether the statement allows everyone, with no condition but a list of prefixes. */
 static bool statement_is_public(const struct edit *e, size_t i, struct lists *ret) {
   json_t *s = json_array_get(e->statements, i), *condition = json_object_get(s, "Condition");
   json_t *equals = json_object_get(condition, "StringEquals");
   *ret = (struct lists){member_list(s, "Action"), member_list(s, "Resource"),
                         member_list(equals, "s3:prefix")};
-  const bool everyone = strcmp(text_of(s, "Principal"), "*") == 0 ||
-                        names_have(member_list(json_object_get(s, "Principal"), "AWS"), "*");
-  return everyone && strcmp(text_of(s, "Effect"), "Allow") == 0 && ret->actions && ret->resources &&
+  return is_for_everyone(s) && strcmp(text_of(s, "Effect"), "Allow") == 0 && ret->actions &&
+         ret->resources &&
          json_object_size(condition) + json_object_size(equals) == (ret->prefixes ? 2 : 0);
 }
 
@@ -72,7 +84,7 @@ static bool is_granted(const struct edit *e, const struct grant *g) {
   const struct slice arn = slice_str(g->scope == ON_OBJECTS ? e->objects_arn : e->bucket_arn);
   struct lists s;
   for (size_t i = 0; i < json_array_size(e->statements); i++) {
-    if (!statement_is_public(e, i, &s) || !names_have(s.actions, g->action)) continue;
+    if (!statement_is_public(e, i, &s) || !actions_match(s.actions, g->action)) continue;
     if (s.prefixes && (g->scope != ON_LISTING || !names_have(s.prefixes, e->prefix))) continue;
     for (size_t r = 0; r < json_array_size(s.resources); r++)
       if (policy_like(slice_str(names_at(s.resources, r)), arn)) return true;
@@ -87,29 +99,37 @@ static const char *permission_name(const struct edit *e) {
   return permission || !json_array_size(e->statements) ? permissions[permission] : "custom";
 }
 
-/* Returns the permissions that other prefixes still have. */
-static unsigned revoke_on_objects(const struct edit *e) {
+/* Returns the permissions that the rest of the bucket still has. Adds the target's to `revoked`. */
+static unsigned revoke_on_objects(const struct edit *e, unsigned *revoked) {
   unsigned others = 0;
   struct lists s;
   for (size_t i = 0; i < json_array_size(e->statements); i++) {
     if (!statement_is_public(e, i, &s) || s.prefixes) continue;
-    if (names_have(s.resources, e->objects_arn)) names_remove(s.resources, e->bucket_arn);
-    names_remove(s.resources, e->objects_arn);
+    const unsigned its = (actions_match(s.actions, "s3:GetObject") ? READ : 0) |
+                         (actions_match(s.actions, "s3:PutObject") ? WRITE : 0);
+    if (names_have(s.resources, e->objects_arn)) {
+      *revoked |= its;
+      names_remove(s.resources, e->objects_arn);
+      if (!e->prefix[0] || json_array_size(s.resources) == 1)
+        names_remove(s.resources, e->bucket_arn);
+    }
     if (!json_array_size(s.resources)) continue;
-    if (names_have(s.actions, "s3:GetObject")) others |= READ;
-    if (names_have(s.actions, "s3:PutObject")) others |= WRITE;
+    others |= its;
+    if (e->prefix[0] && actions_match(s.actions, "s3:ListBucket")) others |= READ;
   }
   return others;
 }
 
 static void permission_revoke(const struct edit *e) {
-  const unsigned others = revoke_on_objects(e);
+  unsigned revoked = e->prefix[0] ? 0 : READ | WRITE;
+  const unsigned others = revoke_on_objects(e, &revoked);
   struct lists s;
   for (size_t i = json_array_size(e->statements); i-- > 0;) {
     if (!statement_is_public(e, i, &s)) continue;
     names_remove(s.prefixes, e->prefix);
     for (const struct grant *g = grants; !s.prefixes && g->scope != ON_OBJECTS; g++)
-      if (!(g->needed_for & others) || (g->scope == ON_LISTING && !e->prefix[0]))
+      if (g->scope == ON_LISTING ? !e->prefix[0]
+                                 : (g->needed_for & revoked) && !(g->needed_for & others))
         names_remove(s.actions, g->action);
     if (!json_array_size(s.actions) || !json_array_size(s.resources) ||
         (s.prefixes && !json_array_size(s.prefixes)))
@@ -135,6 +155,71 @@ static void permission_grant(const struct edit *e, unsigned permission) {
           alloc_checked(json_pack("{s:{s:[s]}}", "StringEquals", "s3:prefix", e->prefix)));
     json_array_append_new(e->statements, s);
   }
+}
+
+/* How much of the target a statement applies to. */
+enum reach { NOWHERE, PART, WHOLE };
+
+/* `suffix` is appended to each pattern. */
+static enum reach patterns_reach(const json_t *patterns, const char *suffix, const char *target) {
+  enum reach reach = NOWHERE;
+  for (size_t i = 0; i < json_array_size(patterns); i++) {
+    _cleanup_free_ char *pattern = mc_format("%s%s", names_at(patterns, i), suffix);
+    const size_t fixed = strcspn(pattern, "*?$"), len = strcspn(target, "*");
+    if (policy_like(slice_str(pattern), slice_str(target))) return WHOLE;
+    if (strncmp(pattern, target, pattern[fixed] && fixed < len ? fixed : len) == 0) reach = PART;
+  }
+  return reach;
+}
+
+/* This assumes that a caller can meet every condition except one on the prefix. */
+static enum reach statement_reach(const struct edit *e, json_t *s, const struct grant *g) {
+  const json_t *not_actions = member_list(s, "NotAction"), *not_on = member_list(s, "NotResource");
+  const char *arn = g->scope == ON_OBJECTS ? e->objects_arn : e->bucket_arn;
+  if (!is_for_everyone(s) || (not_actions ? actions_match(not_actions, g->action)
+                                          : !actions_match(member_list(s, "Action"), g->action)))
+    return NOWHERE;
+  const enum reach named = patterns_reach(not_on ? not_on : member_list(s, "Resource"), "", arn);
+  if (g->scope == ON_OBJECTS) return not_on ? WHOLE - named : named;
+  if (not_on ? named == WHOLE : named != WHOLE) return NOWHERE;
+  const json_t *condition = json_object_get(s, "Condition");
+  const json_t *prefixes = member_list(json_object_get(condition, "StringEquals"), "s3:prefix");
+  if (!prefixes) prefixes = member_list(json_object_get(condition, "StringLike"), "s3:prefix");
+  return prefixes ? patterns_reach(prefixes, "*", e->prefix) : WHOLE;
+}
+
+static enum reach policy_reach(const struct edit *e, const struct grant *g) {
+  enum reach most = NOWHERE;
+  for (size_t i = 0; i < json_array_size(e->statements); i++) {
+    json_t *s = json_array_get(e->statements, i);
+    const enum reach reach = statement_reach(e, s, g);
+    const bool allows = strcmp(text_of(s, "Effect"), "Allow") == 0;
+    if (!allows && reach == WHOLE && !json_object_get(s, "Condition")) return NOWHERE;
+    if (allows && reach > most) most = reach;
+  }
+  return most;
+}
+
+/* Warns of access beyond `permission`. Only `private` fails, because jobs commonly add an `upload`
+ * prefix to a `download` bucket. */
+static bool excess_report(const struct edit *e, unsigned permission, const char *target) {
+  static const struct grant exposing[] = {
+      {"s3:GetObject", ON_OBJECTS, READ},  {"s3:GetObjectVersion", ON_OBJECTS, READ},
+      {"s3:ListBucket", ON_LISTING, READ}, {"s3:ListBucketVersions", ON_LISTING, READ},
+      {"s3:PutObject", ON_OBJECTS, WRITE}, {"s3:DeleteObject", ON_OBJECTS, WRITE}};
+  bool stays_public = false;
+  for (const struct grant *g = exposing; g < exposing + ARRAY_LEN(exposing); g++) {
+    const enum reach reach = g->needed_for & permission ? NOWHERE : policy_reach(e, g);
+    if (reach == NOWHERE) continue;
+    fprintf(stderr, "mc: the bucket's policy still allows anonymous %s on %s`%s`\n", g->action,
+            reach == PART ? "a part of " : "", target);
+    stays_public |= reach == WHOLE;
+  }
+  return permission || !stays_public ||
+         mc_fail(
+             "`%s` stays public; set the enclosing prefix to none, or replace the policy with `mc "
+             "anonymous set-json`",
+             target);
 }
 
 static _waits_ bool edit_begin(struct mc *m, const char *target, struct edit *e) {
@@ -167,7 +252,15 @@ _waits_ bool mc_anonymous_set(struct mc *m) {
   permission_grant(&e, permission);
   _cleanup_free_ char *text = alloc_checked(json_dumps(e.policy, JSON_COMPACT));
   return mc_put_setting(m, "policy", json_array_size(e.statements) ? text : NULL) &&
+         excess_report(&e, permission, m->target) &&
          mc_say("Access permission for `%s` is set to `%s`", m->target, permission_name(&e));
+}
+
+/* In `mc policy PERMISSION TARGET`, the permission is the last word of the command's name. */
+_waits_ bool mc_anonymous_set_named(struct mc *m) {
+  m->words--;
+  m->word_count++;
+  return mc_anonymous_set(m);
 }
 
 _waits_ bool mc_anonymous_set_json(struct mc *m) {

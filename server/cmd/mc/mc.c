@@ -54,19 +54,23 @@ static const struct command {
     {"policy set", "PERMISSION ALIAS/BUCKET[/PREFIX]", mc_anonymous_set, 2, 2},
     {"policy set-json", "FILE ALIAS/BUCKET", mc_anonymous_set_json, 2, 2},
     {"policy get", "ALIAS/BUCKET[/PREFIX]", mc_anonymous_get, 1, 1},
+    {"policy none", "ALIAS/BUCKET[/PREFIX]", mc_anonymous_set_named, 1, 1},
+    {"policy download", "ALIAS/BUCKET[/PREFIX]", mc_anonymous_set_named, 1, 1},
+    {"policy upload", "ALIAS/BUCKET[/PREFIX]", mc_anonymous_set_named, 1, 1},
+    {"policy public", "ALIAS/BUCKET[/PREFIX]", mc_anonymous_set_named, 1, 1},
     {"cors set", "ALIAS/BUCKET FILE", mc_cors_set, 2, 2},
     {"version enable", "ALIAS/BUCKET", mc_version_enable, 1, 1},
     {"version suspend", "ALIAS/BUCKET", mc_version_suspend, 1, 1},
     {"admin user add", "ALIAS USER SECRET", mc_user_add, 1, 3},
     {"admin policy create", "ALIAS POLICY FILE", mc_policy_create, 3, 3},
+    {"admin policy add", "ALIAS POLICY FILE", mc_policy_create, 3, 3},
+    {"admin policy set", "ALIAS POLICY[,...] user=NAME|group=NAME", mc_policy_set, 3, 3},
     {"admin policy attach", "ALIAS POLICY...", mc_policy_attach, 2, INT_MAX,
      FLAG(USER) | FLAG(GROUP)},
 };
 
 /* The first row that matches applies. */
 static const char *const alternatives[][2] = {
-    {"admin policy add", "`mc admin policy create`"},
-    {"admin policy set", "`mc admin policy attach`"},
     {"admin policy", "`kofn policy` in the server's container"},
     {"admin user svcacct", "`kofn key` in the server's container"},
     {"admin accesskey", "`kofn key` in the server's container"},

@@ -55,9 +55,9 @@ void mc_close(struct mc *m);
 
 /* bucket.c, anonymous.c, list.c, upload.c and admin.c */
 mc_command mc_mb, mc_version_enable, mc_version_suspend, mc_cors_set;
-mc_command mc_anonymous_set, mc_anonymous_set_json, mc_anonymous_get;
+mc_command mc_anonymous_set, mc_anonymous_set_named, mc_anonymous_set_json, mc_anonymous_get;
 mc_command mc_ls, mc_cp;
-mc_command mc_user_add, mc_policy_create, mc_policy_attach;
+mc_command mc_user_add, mc_policy_create, mc_policy_attach, mc_policy_set;
 /* Appends a slash to the target's key if there are objects below it. */
 _waits_ bool mc_resolve_folder(struct mc *m);
 

@@ -117,27 +117,38 @@ static _waits_ bool file_copy(struct mc *m, const char *path, const char *name) 
                         m->bucket, key);
 }
 
-/* `dir/` copies the contents, and `dir` the directory with its name. Inside it, links to files are
- * followed, and links to directories are not. */
+static bool is_below(const char *root, const char *path) {
+  _cleanup_free_ char *real = realpath(path, NULL);
+  const size_t len = strlen(root);
+  return real && strncmp(real, root, len) == 0 && (len == 1 || real[len] == '/');
+}
+
+/* `dir/` copies the contents, and `dir` the directory with its name. A link to a directory must
+ * stay inside it. A Kubernetes volume's link `..data` only repeats the other entries. */
 static _waits_ bool tree_copy(struct mc *m, const char *source) {
   _cleanup_free_ char *root = realpath(source, NULL);
-  const int options = FTS_PHYSICAL | FTS_NOCHDIR;
+  const int options = FTS_LOGICAL | FTS_NOCHDIR;
   FTS *tree = root ? fts_open((char *[]){root, NULL}, options, NULL) : NULL;
   if (!tree) return fail_to_read(source, errno);
   const char *top = basename(source);
   if (strcmp(top, ".") == 0 || strcmp(top, "..") == 0) top = basename(root);
   bool ok = true, found = false;
   while (ok) {
-    struct stat st;
     errno = 0;
-    const FTSENT *e = fts_read(tree);
+    FTSENT *e = fts_read(tree);
     if (!e) {
       ok = errno == 0 || fail_to_read(source, errno);
       break;
     }
     if (e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS) {
       ok = fail_to_read(e->fts_path, e->fts_errno);
-    } else if (stat(e->fts_path, &st) == 0 && S_ISREG(st.st_mode)) {
+    } else if (e->fts_info == FTS_DC ||
+               (e->fts_info == FTS_D && e->fts_level && !is_below(root, e->fts_path))) {
+      ok = mc_fail("the link `%s` forms a loop or leaves `%s`", e->fts_path, source);
+    } else if (e->fts_info == FTS_D && strcmp(e->fts_name, "..data") == 0 &&
+               readlink(e->fts_path, &(char){0}, 1) > 0) {
+      fts_set(tree, e, FTS_SKIP);
+    } else if (e->fts_info == FTS_F) {
       _cleanup_free_ char *name = mc_format("%s%s", top, e->fts_path + strlen(root));
       found = true;
       ok = file_copy(m, e->fts_path, name + (name[0] == '/'));

@@ -165,6 +165,19 @@ def test_the_jobs_of_helm_charts(work):
             assert done.returncode == 1 and advice in done.stdout + done.stderr, done
 
 
+def test_mc_ready_from_another_machine_with_metrics_auth():
+    subprocess.run("ip link set lo up && ip address replace 192.0.2.1/32 dev lo", shell=True, check=True)
+    route = "ip route replace table local local 127.0.0.1 dev lo src".split()
+    with running("1 host", server="metrics_auth: true") as c:
+        subprocess.run([*route, "192.0.2.1"], check=True)
+        try:
+            done = subprocess.run([BINARY, "mc", "ready", "m"], env={**os.environ, "MC_HOST_m": c.hosts[0].s3},
+                                  capture_output=True, text=True, timeout=60)
+        finally:
+            subprocess.run([*route, "127.0.0.1"], check=True)
+        assert done.returncode == 0 and "hides its quorum" in done.stderr, done
+
+
 FILES = ("a.txt", "plain", "site/index.html", "site/.hidden", "site/img/ü +&.png")
 PREFIXES = ("", "/p", "/p/", "/q/r")
 
@@ -243,6 +256,11 @@ def test_the_images_mc_does_what_minios_does(work):
     def run(program, env, line):
         done = subprocess.run([*program, *line.split()], env=env, cwd=files, capture_output=True, text=True, timeout=99)
         listed = sorted(re.findall(r"^\[.*?\](.*)", done.stdout, re.M))
+        if "stays public" in done.stderr:  # MinIO's mc reports a success.
+            target = line.split()[3]
+            assert any(target.startswith(t) and t != target and p not in ("none", "private")
+                       for t, p in permissions.items()), done
+            return 0, listed
         return done.returncode, listed
 
     with real_minio.started(work) as minio, running("1 host") as c:

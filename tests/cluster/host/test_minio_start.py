@@ -150,7 +150,46 @@ def test_health_checks_with_mc(host, work):
         (f"mc alias set local {down} minio hush --api=S3v4 && mc ready local", 0, "ready"),
         (f"mc alias set other {down} minio hush", 1, "connect"), (f"mc alias set other {url} minio hush", 1, "403"),
         (f"mc alias set other http://127.0.0.1:{host.console_port} minio hush", 1, ""),
-        ("mc alias set other hush", 1, "URL"), ("mc ready other", 1, "no such alias")])
+        ("mc alias set other hush", 1, "URL"), ("mc ready other", 1, "no such alias"),
+        (f"mc alias set other {url} minio", 1, "secret"), (f"mc alias set local {url} minio hush", 1, "403"),
+        (f"mc alias set local {url.replace('http', 'https')} minio hush && mc ready local", 0, "only for"),
+        (f"KOFN_SERVER_ADMIN_LISTEN=0.0.0.0:{host.admin_port} kofn ready read", 0, ""),
+        ("MC_HOST_local=nonsense mc ready local", 0, "is ready"),
+        ("echo >.mc/config.json; mc ready local", 0, "is ready")])
+
+
+@pytest.fixture
+def box(work):
+    with Container(work, "minio", "server", work / "d", **ROOT, MINIO_DEFAULT_BUCKETS="box").running() as host:
+        host.env["MC_HOST_s"] = f"http://minio:minio123@127.0.0.1:{host.s3_port}"
+        yield host
+
+
+def test_mc_anonymous_reports_and_keeps_other_rights(box, work):
+    job(box, work, [("mc policy download s/box/a", 0, "`download`"), ("mc policy none s/box/a/b", 1, "stays public"),
+                    ("mc policy upload s/box/a/b", 0, "still allows"), ("mc policy none s/box", 0, "a part of")])
+    for grants, words, status in (({"s3:*": [""]}, "none s/box", 1), ({"s3:List*": [""]}, "none s/box", 1),
+                                  ({"s3:ListBucket": [""], "s3:Get*": ["/*"]}, "upload s/box/a", 0),
+                                  ({"s3:*": ["", "/a*", "/b*"]}, "download s/box/a", 0)):
+        (work / "policy").write_text(json.dumps({"Version": "2012-10-17", "Statement": [
+            {"Effect": "Allow", "Principal": "*", "Action": action, "Resource": [f"arn:aws:s3:::box{r}" for r in on]}
+            for action, on in grants.items()]}))
+        job(box, work, [("mc anonymous set-json policy s/box", 0, ""), (f"mc anonymous set {words}", status, "")])
+        expect(box.bare("GET", "/box"), 200)
+
+
+def test_mc_with_old_commands_and_a_config_map(box, work):
+    (work / "policy").write_text(json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::*"}]}))
+    job(box, work, [
+        ("mkdir -p v/..1/sub && touch v/..1/sub/f && ln -s ..1 v/..data && ln -s ..data/sub v/sub", 0, ""),
+        ("mc cp -r v/ s/box", 0, "s/box/sub/f"), ("ln -s . v/x; mc cp -r v/ s/box", 1, "loop"),
+        ("ln -sfn ../bin v/x; mc cp -r v/ s/box", 1, "leaves"),
+        ("mc admin user add s app minio123 && mc admin policy add s all policy", 0, ""),
+        ("mc admin policy set s all app", 1, "user="), ("mc admin policy set s all group=app", 1, "group"),
+        ("mc admin policy set s all user=app && mc cp policy app/box", 0, ""),
+        ("mc admin policy set s readonly user=app && mc cp policy app/box", 1, "AccessDenied"),
+    ], MC_HOST_app=box.env["MC_HOST_s"].replace("minio:", "app:"))
 
 
 def test_an_init_job_without_a_home(work):
@@ -191,6 +230,8 @@ def test_mc_verifies_certificates(work):
     pair.key.rename(work / "certs/private.key")
     with Container(work, "minio", "server", work / "d", "-S", work / "certs", **ROOT).running() as host:
         alias = f"mc alias set s https://127.0.0.1:{host.s3_port} minio minio123"
+        job(host, work, [(alias.replace(" s ", " local ") + " && mc ready local", 0, "is ready"),
+                         ("mc mb local/box", 1, "certificate")])
         job(host, work, [(alias, 1, "certificate"), (f"{alias} --insecure && mc --insecure ready s", 0, ""),
                          ("mc mb s/box", 1, "certificate"), ("MC_INSECURE=true mc mb s/box", 0, ""),
                          ("mkdir -p .mc/certs/CAs && cp certs/public.crt .mc/certs/CAs && mc ls s", 0, "box/")])
