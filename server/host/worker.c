@@ -50,8 +50,9 @@ static void worker_refresh(struct env_timer *t) {
   env_timer_start(w->objects.env, t, w->refresh_ms);
 }
 
-static bool worker_has_old_host(struct s3 *s3) {
-  return cluster_has_old_host(container_of(s3, struct worker, s3)->host->cluster, s3->objects->map);
+static bool worker_has_old_host(struct s3 *s3, bool or_unknown) {
+  return cluster_has_old_host(container_of(s3, struct worker, s3)->host->cluster, s3->objects->map,
+                              or_unknown);
 }
 
 static void worker_s3_handle(void *arg, struct http_request *req) {

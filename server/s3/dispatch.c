@@ -62,7 +62,7 @@ static void route_run(struct s3_op *op) {
   if (refused)
     s3_answer_refusal(op, refused);
   else
-    op->route->run(op);
+    s3_key_admit(op, op->route->run);
 }
 
 static void route_authorize(struct s3_op *op) {

@@ -53,8 +53,9 @@ void cluster_set_layout_in_use(struct cluster *c, uint32_t number);
 struct slice cluster_layout_in_use_request(void);
 
 struct hello_policy *cluster_policy(struct cluster *c);
-/* Returns whether a member ran 0.4.0 or earlier at its last HELLO. Any thread may call it. */
-bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map);
+/* Returns whether a member ran 0.4.0 or earlier at its last HELLO. With `or_unknown`, one counts
+ * too that has not shown its release since this host started. Any thread may call it. */
+bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map, bool or_unknown);
 /* Points at the cluster's level, which any thread may read atomically. */
 const unsigned *cluster_level(const struct cluster *c);
 /* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A

@@ -175,7 +175,7 @@ struct cluster {
   enum boot_state boot;
   unsigned level;
   uint8_t level_of[MAP_HOSTS_MAX];     /* the newest that each host knew at its last HELLO, or 0 */
-  bool is_old[MAP_HOSTS_MAX];          /* see cluster_has_old_host; atomic */
+  uint8_t release_of[MAP_HOSTS_MAX];   /* see cluster_has_old_host; atomic */
   uint32_t round_ms_of[MAP_HOSTS_MAX]; /* from each host's last HELLO, or 0 */
   _Atomic uint32_t round_ms;           /* the longest of them, for the drives */
   _Atomic uint64_t bandwidth;          /* the last order that any own drive has heard */

@@ -16,16 +16,15 @@ def slashes(host, bucket):
 
 
 def copies_keep_exact_keys(c):
-    """Both releases import /a and a into a bucket that drops leading slashes."""
+    """Both releases import /a and a into a bucket that then keeps leading slashes."""
     for binary in (release.BINARY, release.TODAY):
         with running("1 host") as target, scratch() as home:
             kofn(target, "bucket", "create", "object", "--dialect", "minio")
-            expect(target.request("GET", "/object//a"), 404)
             env = {"KOFN_IMPORT_ACCESS_KEY": c.access_key, "KOFN_IMPORT_SECRET_KEY": c.secret_key, "HOME": home}
             for more in ((), ("--verify",)):
                 kofn(target, "import", "--from", c.hosts[0].s3, "--bucket", "object", *more, env=env, binary=binary)
             assert [target.request("GET", "/object/" + key).body for key in ("/a", "a")] == [b"slash", b"plain"]
-            assert slashes(target, "object") == "dropped"
+            assert slashes(target, "object") == "kept_for_keys"
 
 
 def main():

@@ -116,10 +116,15 @@ static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_requ
   if (drops && !s3_behaviour(b.dialect)->drops_leading_slashes)
     return admin_message(409, "only a bucket of the dialect minio can drop leading slashes");
   err = s3_slashes_choose(&w->s3, &b, drops);
-  if (err == ERR_REFUSED)
-    return admin_message(409, "a bucket cannot drop leading slashes until every host is upgraded");
+  if (err == ERR_REFUSED) return admin_message(409, S3_SLASHES_NEED_HOSTS);
   if (err < 0) return err == ERR_CONFLICT ? admin_error(409, err) : admin_bucket_failure(err);
-  return admin_json(200, json_pack("{s:s, s:s}", "name", name, "leading_slashes", text));
+  const char *warning =
+      drops && s3_slashes_are_held(&w->s3, &b) != 0
+          ? "keys with a leading slash may remain. Once /x is deleted, a repeated DELETE of /x "
+            "deletes x. Rename them, or go back with --leading-slashes keep"
+          : NULL;
+  return admin_json(200, json_pack("{s:s, s:s, s:s*}", "name", name, "leading_slashes", text,
+                                   "warning", warning));
 }
 
 _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_request *req) {

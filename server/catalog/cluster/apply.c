@@ -6,6 +6,7 @@
 #include "server/catalog/settings.h"
 #include "server/identity/directory/directory.h"
 #include "server/identity/users_root.h"
+#include "server/s3/key/slashes.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
 #include "storage/await/iter.h"
@@ -176,6 +177,10 @@ static int settings_edit(void *wait, struct slice document, struct byte_writer *
   _cleanup_(byte_writer_free) struct byte_writer step = {.max = ret->max};
   const int err = catalog_settings_store(s->entry, document, &step);
   if (err < 0 || step.failed) return err < 0 ? err : ERR_TOO_LARGE;
+  const char *choice = catalog_text(s->entry, "leading_slashes");
+  if (choice[0])
+    return s3_slashes_follow_choice(slice_of(step.data, step.len), strcmp(choice, "drop") == 0,
+                                    ret);
   return s3_slashes_carry_over(slice_of(step.data, step.len), s->previous, ret);
 }
 
@@ -397,12 +402,31 @@ static bool changes_only_quota(const json_t *change) {
          json_array_size(json_object_get(change, "fields")) <= catalog_change_has(change, "quota");
 }
 
+/* A catalog cannot show the warning of `kofn bucket set`, so it refuses instead. */
+static _waits_ int slashes_check(const struct catalog_apply *a, const json_t *change) {
+  if (!catalog_change_has(change, "leading_slashes") ||
+      strcmp(catalog_text(change_target(a, change), "leading_slashes"), "drop") != 0)
+    return 0;
+  if (!s3_slashes_hosts_are_new(a->s3))
+    return change_report(a, change, ERR_UNAVAILABLE, S3_SLASHES_NEED_HOSTS);
+  if (catalog_change_is(change, "create")) return 0;
+  struct bucket_info bucket;
+  const int err =
+      await_bucket_lookup_anew(a->s3->objects, slice_str(catalog_text(change, "name")), &bucket);
+  const int holds = err < 0 ? err : s3_slashes_are_held(a->s3, &bucket);
+  if (holds <= 0) return holds < 0 ? change_report(a, change, holds, NULL) : 0;
+  return change_report(a, change, ERR_INVALID,
+                       "it holds keys with a leading slash. Rename them, or first run "
+                       "`kofn bucket set BUCKET --leading-slashes drop`");
+}
+
 static _waits_ int change_apply(const void *arg, size_t index) {
   const struct catalog_apply *a = arg;
   const json_t *change = json_array_get(a->plan->changes, index);
   if (changes_only_quota(change)) return 0;
   if (catalog_change_section(change) != CATALOG_BUCKETS) return account_change(a, change);
-  return change_report(a, change, bucket_change(a, change), NULL);
+  const int err = slashes_check(a, change);
+  return err < 0 ? err : change_report(a, change, bucket_change(a, change), NULL);
 }
 
 static bool is_same_stage(const json_t *a, const json_t *b) {

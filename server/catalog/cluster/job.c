@@ -31,7 +31,7 @@ struct job {
   json_t *made, *made_names; /* the changes of all attempts, and the set of their subjects */
   json_t *report;            /* from the job's end until it is fetched */
   struct fiber_cond ended, fetched;
-  bool has_waiter;
+  bool has_waiter, for_backup;
 };
 
 /* One pass from reading the cluster to the last change. */
@@ -193,7 +193,8 @@ static _waits_ int attempt_plan(struct attempt *a) {
 static _waits_ int attempt_run(struct attempt *a) {
   struct job *job = a->job;
   const struct catalog_request *request = &job->request;
-  int err = catalog_read(job->s3, request->prune ? job->parsed.catalog : NULL, &a->stored);
+  int err = catalog_read(job->s3, request->prune ? job->parsed.catalog : NULL, job->for_backup,
+                         &a->stored);
   if (err < 0) return err;
   if (request->verb == CATALOG_EXPORT) return await_work(export_write, a, CATALOG_BYTES_MAX);
   err = attempt_plan(a);
@@ -245,7 +246,8 @@ static _waits_ json_t *attempts_run(struct job *job) {
 }
 
 _waits_ json_t *catalog_export(struct s3 *s3, bool secrets) {
-  json_t *report = attempts_run(&(struct job){s3, {CATALOG_EXPORT, .secrets = secrets}});
+  json_t *report =
+      attempts_run(&(struct job){s3, {CATALOG_EXPORT, .secrets = secrets}, .for_backup = true});
   malloc_trim(0); /* A large catalog has been millions of small allocations. */
   return alloc_checked(report);
 }

@@ -53,7 +53,7 @@ _must_check_ int catalog_job_start(struct catalog_jobs *jobs, const struct catal
  * is no such job, or if another caller waits for it. */
 _waits_ json_t *catalog_job_wait(struct catalog_jobs *jobs, const char *id, uint64_t wait_ms);
 
-/* Runs an export in the caller's fiber, and returns its report. */
+/* Runs the export for a site's backup in the caller's fiber, and returns its report. */
 _waits_ json_t *catalog_export(struct s3 *s3, bool secrets);
 
 #endif

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
+#include "server/s3/meta/settings_document.h"
 #include "storage/await/iter.h"
 #include "storage/object/quota/limits.h"
 
@@ -14,6 +15,7 @@
 struct reader {
   struct object_layer *o;
   const json_t *kept;
+  bool for_backup;
   struct catalog_stored *into;
   const struct id128 *set; /* of the keys in the page */
   union {
@@ -40,6 +42,15 @@ static _waits_ int settings_read(struct object_layer *o, struct bucket_info *buc
   return 0;
 }
 
+static int slashes_note(json_t *entry, enum dialect dialect, struct slice document) {
+  _cleanup_(s3_settings_unrefp) struct s3_settings *s = NULL;
+  if (!document.len || s3_settings_parse(document, dialect, &s) < 0 ||
+      s->text[S3_SECTION_SLASHES].data ||
+      !slice_eq(s->text[S3_SECTION_SLASHES_FOUND], SLICE_LIT("keep")))
+    return 0;
+  return name_note(entry, "leading_slashes", json_string("keep"));
+}
+
 static _waits_ int bucket_read(void *arg, size_t i) {
   struct reader *r = arg;
   struct bucket_info *b = &r->page[i].bucket;
@@ -48,6 +59,9 @@ static _waits_ int bucket_read(void *arg, size_t i) {
   if (err < 0) return err == ERR_NO_SUCH_BUCKET || err == ERR_BUCKET_DELETING ? 0 : err;
   const struct map_pool *pools = r->o->map->pools;
   err = catalog_stored_add_bucket(r->into, b, pools[b->pool].name, settings.text);
+  if (err == 0 && r->for_backup)
+    err = slashes_note(catalog_entry(r->into->catalog, CATALOG_BUCKETS, b->name), b->dialect,
+                       settings.text);
   if (err == 0 && b->move.phase != MOVE_NONE)
     err = name_note(r->into->moving, b->name, json_string(pools[b->move.pool].name));
   if (err < 0 || !r->kept || catalog_entry(r->kept, CATALOG_BUCKETS, b->name)) return err;
@@ -93,10 +107,12 @@ static _waits_ int documents_read(struct reader *r, const struct id128 *set, con
   return err;
 }
 
-_waits_ int catalog_read(struct s3 *s3, const json_t *kept, struct catalog_stored *into) {
+_waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
+                         struct catalog_stored *into) {
   _cleanup_free_ struct reader *r = xcalloc(1, sizeof *r);
   r->o = s3->objects;
   r->kept = kept;
+  r->for_backup = for_backup;
   r->into = into;
   int err = catalog_stored_open(into);
   for (unsigned i = 0; err == 0 && i < s3->config->user_count; i++) {

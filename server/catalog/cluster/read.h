@@ -12,7 +12,9 @@
 #include "storage/fiber/fiber.h"
 
 /* Opens and fills `into`, which the caller finishes and closes. If `kept` is not NULL, this also
- * finds out which of the buckets that are not in that catalog hold objects. */
-_waits_ int catalog_read(struct s3 *s3, const json_t *kept, struct catalog_stored *into);
+ * finds out which of the buckets that are not in that catalog hold objects. `for_backup` shows a
+ * bucket that keeps leading slashes for its keys as if the operator had chosen that. */
+_waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
+                         struct catalog_stored *into);
 
 #endif

@@ -340,6 +340,7 @@ static int set_slashes(const struct cmd_args *a) {
            a->words[0]);
   else
     printf("In bucket %s, /x and x are now two keys.\n", a->words[0]);
+  if (!a->json && text_of(doc, "warning")[0]) printf("Warning: %s.\n", text_of(doc, "warning"));
   return CMD_OK;
 }
 

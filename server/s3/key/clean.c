@@ -9,7 +9,7 @@ int s3_key_clean(struct slice key, bool from_path, uint8_t *out) {
     const uint8_t *start = key.data + at, *slash = memchr(start, '/', key.len - at);
     const struct slice segment = slice_of(start, slash ? (size_t)(slash - start) : key.len - at);
     const bool is_dot = slice_eq(segment, SLICE_LIT("."));
-    if (slice_eq(segment, SLICE_LIT("..")) || (is_dot && from_path)) return ERR_INVALID;
+    if (slice_eq(segment, SLICE_LIT("..")) || (is_dot && (from_path || !slash))) return ERR_INVALID;
     at += segment.len + 1;
     if (segment.len == 0 || is_dot) continue;
     if (len > 0) out[len++] = '/';

@@ -10,8 +10,8 @@ static inline bool s3_key_has_leading_slash(struct slice key) {
 
 /* Writes the key without its empty segments and ".", but with a trailing slash, to `out`, which has
  * room for key.len bytes. Returns the length, or ERR_INVALID if nothing is left, or for "." in a
- * key that comes from a URL's path. ".." is always invalid: it could leave the prefix that a form's
- * policy has signed. */
+ * key that comes from a URL's path. ".." and a final "." are always invalid: they could leave the
+ * prefix that a form's policy has signed. */
 _must_check_ int s3_key_clean(struct slice key, bool from_path, uint8_t *out);
 
 #endif

@@ -7,6 +7,8 @@
 #include "server/s3/request/answer.h"
 #include "storage/object/upload/upload.h"
 
+#define KEY_RUNS_MAX 64 /* in one loop; anyone can cause one, and fibers are limited */
+
 bool s3_key_may_change(const struct bucket_info *bucket, struct slice key) {
   return s3_key_has_leading_slash(key) && key.len <= OBJECT_KEY_BYTES_MAX &&
          s3_behaviour(bucket->dialect)->drops_leading_slashes;
@@ -54,7 +56,7 @@ static int key_clean(struct slice *key, bool from_path) {
 
 _waits_ int s3_key_normalise(struct s3 *s3, const struct bucket_info *bucket, struct slice *key) {
   if (!s3_key_may_change(bucket, *key)) return 0;
-  const int slashes = s3_slashes_decide(s3, bucket);
+  const int slashes = s3_slashes_decide(s3, bucket, true);
   if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
   const int stored = s3_key_is_stored(s3, bucket, *key);
   return stored != 0 ? MIN(stored, 0) : key_clean(key, false);
@@ -93,32 +95,49 @@ struct keys_run {
   void *arg;
   int err;
   struct env_timer soon;
+  struct list link; /* in s3->keys_waiting */
 };
-
-static void run_report(struct env_timer *timer) {
-  struct keys_run *r = container_of(timer, struct keys_run, soon);
-  r->done(r->arg, r->op->gone ? ERR_CLIENT_GONE : r->err);
-  free(r);
-}
 
 static _waits_ void run_fiber(void *arg) {
   struct keys_run *r = arg;
-  r->err = r->work(r->arg);
+  if (!r->op->gone) r->err = r->work(r->arg);
   env_timer_start(fiber_env(), &r->soon, 0);
+}
+
+static void run_next(struct s3 *s3) {
+  if (s3->keys_running == KEY_RUNS_MAX || list_empty(&s3->keys_waiting)) return;
+  struct list *first = list_pop_front(&s3->keys_waiting);
+  struct keys_run *r = container_of(first, struct keys_run, link);
+  s3->keys_running++;
+  if (fiber_start(s3->objects->env, NULL, "keys", run_fiber, r) == 0) return;
+  r->err = ERR_SLOW_DOWN;
+  env_timer_start(s3->objects->env, &r->soon, 0);
+}
+
+static void run_report(struct env_timer *timer) {
+  struct keys_run *r = container_of(timer, struct keys_run, soon);
+  r->op->s3->keys_running--;
+  run_next(r->op->s3);
+  r->done(r->arg, r->op->gone ? ERR_CLIENT_GONE : r->err);
+  free(r);
 }
 
 void s3_keys_run(struct s3_op *op, int (*work)(void *arg), void (*done)(void *arg, int err),
                  void *arg) {
   struct keys_run *r = xcalloc(1, sizeof *r);
   *r = (struct keys_run){op, work, done, arg, .soon.fire = run_report};
-  if (fiber_start(op->s3->objects->env, NULL, "keys", run_fiber, r) == 0) return;
-  free(r);
-  done(arg, ERR_SLOW_DOWN);
+  if (!op->s3->keys_waiting.next) list_init(&op->s3->keys_waiting);
+  list_push_back(&op->s3->keys_waiting, &r->link);
+  run_next(op->s3);
+}
+
+static bool only_reads(const struct s3_op *op) {
+  return op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
 }
 
 static _waits_ int need_key(void *arg) {
   struct s3_op *op = arg;
-  const int slashes = s3_slashes_decide(op->s3, &op->bucket);
+  const int slashes = s3_slashes_decide(op->s3, &op->bucket, !only_reads(op));
   return slashes == S3_SLASHES_DROPPED ? s3_key_drop_slashes(op, &op->key) : MIN(slashes, 0);
 }
 
@@ -127,7 +146,7 @@ static _waits_ int need_prefix(void *arg) {
   const struct slice sent = s3_param(op, "prefix");
   const int len = s3_key_clean(sent, true, op->key_bytes);
   if (len < 0) return 0;
-  const int slashes = s3_slashes_decide(op->s3, &op->bucket);
+  const int slashes = s3_slashes_decide(op->s3, &op->bucket, false);
   if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
   const int stored = s3_prefix_has_uploads(op->s3, &op->bucket, sent);
   if (stored != 0) return MIN(stored, 0);
@@ -147,11 +166,36 @@ static void need_done(void *arg, int err) {
 
 void s3_key_need(struct s3_op *op, void (*next)(struct s3_op *op)) {
   const bool lists = op->key.len == 0 && strcmp(op->route->name, "ListMultipartUploads") == 0;
-  const bool reads = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
   op->after_key = next;
   if (!s3_key_may_change(&op->bucket, lists ? s3_param(op, "prefix") : op->key) || op->import.on ||
-      (reads && means_exact_keys(op)))
+      (only_reads(op) && means_exact_keys(op)))
     next(op);
   else
     s3_keys_run(op, lists ? need_prefix : need_key, need_done, op);
+}
+
+static _waits_ int admit_import(void *arg) {
+  struct s3_op *op = arg;
+  return s3_slashes_admit_import(op->s3, &op->bucket);
+}
+
+static void admit_done(void *arg, int err) {
+  struct s3_op *op = arg;
+  if (err != ERR_REFUSED)
+    need_done(op, err);
+  else
+    s3_answer_refusal(
+        op,
+        s3_refuse(
+            op, S3E_INVALID_REQUEST,
+            "This bucket takes /x for x. Run `kofn bucket set %s --leading-slashes keep` first.",
+            op->bucket_name));
+}
+
+void s3_key_admit(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  op->after_key = next;
+  if (op->import.on && s3_key_may_change(&op->bucket, op->key))
+    s3_keys_run(op, admit_import, admit_done, op);
+  else
+    next(op);
 }

@@ -26,11 +26,13 @@ _waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key);
 enum s3_error s3_key_error(struct s3_op *op, int err);
 
 /* Runs `work` in a fiber, and then `done` with its result, outside of the fiber. The result is
- * ERR_CLIENT_GONE if the client has left. If no fiber can start, `done` runs inside this call. */
+ * ERR_CLIENT_GONE if the client has left. Only a few run at once, and the others wait. */
 void s3_keys_run(struct s3_op *op, int (*work)(void *arg), void (*done)(void *arg, int err),
                  void *arg);
 /* Normalises op->key, or the prefix of ListMultipartUploads, which is a key to MinIO. It calls
  * `next`, at once if nothing can change, or answers the request with an error. */
 void s3_key_need(struct s3_op *op, void (*next)(struct s3_op *op));
+/* The same after authorization, for an import's exact key, which the bucket may refuse. */
+void s3_key_admit(struct s3_op *op, void (*next)(struct s3_op *op));
 
 #endif

@@ -26,7 +26,7 @@ static void versions_counted(void *wait, const struct object_versions_result *r)
 }
 
 /* Uploads come first, so that one which completes meanwhile is not missed. */
-static _waits_ int holds_such_keys(struct s3 *s3, const struct bucket_info *bucket) {
+_waits_ int s3_slashes_are_held(struct s3 *s3, const struct bucket_info *bucket) {
   const struct object_versions_args args = {
       .bucket = bucket, .prefix = SLICE_LIT("/"), .limit = 1, .shows_undecided = true};
   const int uploads = s3_prefix_has_uploads(s3, bucket, args.prefix);
@@ -37,8 +37,8 @@ static _waits_ int holds_such_keys(struct s3 *s3, const struct bucket_info *buck
                      object_versions_start(s3->objects, &args, versions_counted, &wait, &list));
 }
 
-static bool has_old_host(struct s3 *s3) {
-  return s3->has_old_host && s3->has_old_host(s3);
+bool s3_slashes_hosts_are_new(struct s3 *s3) {
+  return !s3->has_old_host || !s3->has_old_host(s3, true);
 }
 
 /* Returns an enum s3_slashes, or ERR_NOT_FOUND. */
@@ -58,10 +58,10 @@ static _waits_ int stored_read(struct s3 *s3, const struct bucket_info *bucket) 
 }
 
 static _waits_ int find(struct s3 *s3, const struct bucket_info *bucket) {
-  if (has_old_host(s3)) return S3_SLASHES_KEPT_FOR_HOSTS;
-  const int holds = holds_such_keys(s3, bucket);
-  if (holds < 0) return holds;
-  return holds ? S3_SLASHES_KEPT_FOR_KEYS : S3_SLASHES_DROPPED;
+  const int holds = s3_slashes_are_held(s3, bucket);
+  if (holds != 0) return holds < 0 ? holds : S3_SLASHES_KEPT_FOR_KEYS;
+  const bool has_old_host = s3->has_old_host && s3->has_old_host(s3, false);
+  return has_old_host ? S3_SLASHES_KEPT_FOR_HOSTS : S3_SLASHES_DROPPED;
 }
 
 _waits_ int s3_slashes_read(struct s3 *s3, const struct bucket_info *bucket) {
@@ -88,27 +88,64 @@ static int finding_edit(void *arg, struct slice document, struct byte_writer *re
   return 0;
 }
 
-_waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket) {
+/* A request that has waited for its turn need not repeat what those before it have stored. */
+static _waits_ int stored_read_latest(struct s3 *s3, struct bucket_info *bucket) {
   const int stored = stored_read(s3, bucket);
-  if (stored != ERR_NOT_FOUND) return stored;
-  struct finding f = {*bucket, find(s3, bucket)};
-  /* A cluster that cannot write must still serve reads. The next request tries again. */
-  if (f.slashes >= 0 && f.slashes != S3_SLASHES_KEPT_FOR_HOSTS)
-    (void)await_bucket_settings_change(s3->objects, &f.bucket, finding_edit, &f);
-  return f.slashes;
+  struct bucket_info latest;
+  if (stored != ERR_NOT_FOUND ||
+      await_bucket_lookup(s3->objects, slice_str(bucket->name), false, &latest) != 0 ||
+      memcmp(&latest.uuid, &bucket->uuid, sizeof latest.uuid) != 0)
+    return stored;
+  *bucket = latest;
+  return stored_read(s3, bucket);
 }
 
-/* The finding follows, so that applying a catalog without the choice does not reverse it. */
+/* The client's own write has not begun, so every failure is one to retry. */
+static _waits_ int finding_store(struct s3 *s3, struct finding *f) {
+  const int err = await_bucket_settings_change(s3->objects, &f->bucket, finding_edit, f);
+  return err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME ? ERR_UNAVAILABLE : err;
+}
+
+_waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, bool writes) {
+  struct finding f = {*bucket};
+  const int stored = stored_read_latest(s3, &f.bucket);
+  if (stored != ERR_NOT_FOUND) return stored;
+  const bool hosts_are_new = s3_slashes_hosts_are_new(s3);
+  f.slashes = find(s3, bucket);
+  if (f.slashes != S3_SLASHES_KEPT_FOR_KEYS && (f.slashes != S3_SLASHES_DROPPED || !hosts_are_new))
+    return f.slashes;
+  const int err = finding_store(s3, &f);
+  /* A cluster that cannot write must still serve reads. The next request tries again. */
+  return err < 0 && writes ? err : f.slashes;
+}
+
+_waits_ int s3_slashes_admit_import(struct s3 *s3, const struct bucket_info *bucket) {
+  struct finding f = {*bucket, S3_SLASHES_KEPT_FOR_KEYS};
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  int err = stored_read_latest(s3, &f.bucket);
+  if (err == ERR_NOT_FOUND) err = finding_store(s3, &f);
+  if (err >= 0) err = await_settings(s3, &f.bucket, &settings);
+  if (err != 0) return err;
+  const bool chosen = settings->text[S3_SECTION_SLASHES].data;
+  return !chosen && stored_in(settings) == S3_SLASHES_DROPPED ? ERR_REFUSED : 0;
+}
+
+/* A bucket that drops by choice may hold such keys, so without the choice it is checked again. */
+int s3_slashes_follow_choice(struct slice document, bool drops, struct byte_writer *ret) {
+  const struct slice none = {NULL, 0};
+  return s3_settings_edit(document, S3_SECTION_SLASHES_FOUND, drops ? none : KEEP, ret);
+}
+
 static int choice_edit(void *drops, struct slice document, struct byte_writer *ret) {
   const struct slice text = *(const bool *)drops ? DROP : KEEP;
   _cleanup_(byte_writer_free) struct byte_writer step = {.max = ret->max};
   const int err = s3_settings_edit(document, S3_SECTION_SLASHES, text, &step);
   if (err < 0 || step.failed) return err < 0 ? err : ERR_TOO_LARGE;
-  return s3_settings_edit(slice_of(step.data, step.len), S3_SECTION_SLASHES_FOUND, text, ret);
+  return s3_slashes_follow_choice(slice_of(step.data, step.len), *(const bool *)drops, ret);
 }
 
 _waits_ int s3_slashes_choose(struct s3 *s3, const struct bucket_info *bucket, bool drops) {
   struct bucket_info changed = *bucket;
-  if (drops && has_old_host(s3)) return ERR_REFUSED;
+  if (drops && !s3_slashes_hosts_are_new(s3)) return ERR_REFUSED;
   return await_bucket_settings_change(s3->objects, &changed, choice_edit, &drops);
 }

@@ -20,11 +20,25 @@ enum s3_slashes {
 
 /* Returns an enum s3_slashes or an error, and stores nothing. */
 _waits_ int s3_slashes_read(struct s3 *s3, const struct bucket_info *bucket);
-/* The same for a request that acts on the result. Storing the finding takes a second, once. */
-_waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket);
-/* Stores the operator's choice. To drop is ERR_REFUSED while a host runs 0.4.0. */
-_waits_ int s3_slashes_choose(struct s3 *s3, const struct bucket_info *bucket, bool drops);
+/* The same for a request that acts on the result. Storing the finding takes a second, once. If that
+ * fails, so does a request that `writes`. While a host's release is unknown, a bucket without such
+ * keys drops slashes but stays undecided. */
+_waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, bool writes);
+/* Makes an undecided bucket keep slashes, before an import writes such a key. Returns ERR_REFUSED
+ * if the bucket drops them without the operator's choice. */
+_waits_ int s3_slashes_admit_import(struct s3 *s3, const struct bucket_info *bucket);
 
+#define S3_SLASHES_NEED_HOSTS \
+  "a bucket cannot drop leading slashes until every host is upgraded and has connected"
+bool s3_slashes_hosts_are_new(struct s3 *s3);
+/* Stores the operator's choice. To drop is ERR_REFUSED unless all hosts are new. */
+_waits_ int s3_slashes_choose(struct s3 *s3, const struct bucket_info *bucket, bool drops);
+/* Copies a settings document, with the finding that is to apply if this choice is removed. */
+_must_check_ int s3_slashes_follow_choice(struct slice document, bool drops,
+                                          struct byte_writer *ret);
+
+/* Returns 1 if a version or an upload has a key with a leading slash, or else 0 or an error. */
+_waits_ int s3_slashes_are_held(struct s3 *s3, const struct bucket_info *bucket);
 /* Returns 1 if an open upload's key has the prefix, or else 0 or an error. */
 _waits_ int s3_prefix_has_uploads(struct s3 *s3, const struct bucket_info *bucket,
                                   struct slice prefix);

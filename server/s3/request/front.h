@@ -25,7 +25,7 @@ struct s3 {
   struct s3_board *board;    /* the host's; NULL: answers have no replication status */
   bool founded_before_tls;   /* storage/cluster/founding.h */
   struct id128 cluster_id;
-  bool (*has_old_host)(struct s3 *s3); /* cluster_has_old_host; may be NULL */
+  bool (*has_old_host)(struct s3 *s3, bool or_unknown); /* cluster_has_old_host; may be NULL */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
   uint64_t running;      /* requests being answered */
@@ -36,6 +36,9 @@ struct s3 {
   /* s3_report_start sets these. */
   struct s3_report *report;
   void (*ended)(struct s3_outcome *outcome);
+  /* These belong to key/keys.c. */
+  struct list keys_waiting;
+  unsigned keys_running;
   /* These belong to object/copy.c. */
   struct list copies_waiting;
   unsigned copies_running, copies_queued;

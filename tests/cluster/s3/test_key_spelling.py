@@ -8,6 +8,7 @@ import pytest
 import forms
 import sites
 from directory import admin, new_key
+from drill import Drill, copied
 from generated_rights import ARN, Endpoint
 from policies import allow, deny, policy
 from program import kofn
@@ -32,6 +33,11 @@ def s3(c):
 
 def slashes(c, bucket):
     return json.loads(kofn(c, "bucket", "info", bucket, "--json"))["slashes"]
+
+
+def apply(c, bucket, field="", **options):
+    text = f"buckets:\n  {bucket}:\n    dialect: minio\n    {field}\n"
+    return kofn(c, "catalog", "apply", "-", text=text, **options)
 
 
 def user(c, name, *statements):
@@ -76,14 +82,21 @@ def test_a_form_stays_within_its_policy(c):
     own = [("x-amz-algorithm", "AWS4-HMAC-SHA256"), ("x-amz-date", now),
            ("x-amz-credential", f"{c.access_key}/{now[:8]}/us-east-1/s3/aws4_request")]
     for prefix, key, status in (("/u/", "/u/${filename}", 204), ("u/", "/u/a", 403), ("/u/", "/u/../a", 400),
-                                ("/u/.", "/u/./a", 403), ("/u/.", "/u/.a", 204), ("/u/./", "/u/./a", 204)):
+                                ("/u/.", "/u/./a", 403), ("/u/.", "/u/.a", 204), ("/u/./", "/u/./a", 204),
+                                ("/u/", "/u/.", 400)):
         terms = forms.policy_of([{"bucket": "box"}, ["starts-with", "$key", prefix], *({k: v} for k, v in own)])
         expect(forms.post(c, forms.multipart(forms.sign_v4(c, terms, [("key", key), *own])), "box"), status)
     expect(c.get("box", "u/foo.txt"), 200)
 
 
+def test_a_final_dot_deletes_nothing(s3):
+    s3.as_root("PUT", "/box/dir")
+    assert b"InvalidArgument" in WAYS["delete many"](s3, s3.root, "box", "/dir/.").body
+    assert keys_in(s3, "box", "dir") == ["dir"]
+
+
 def test_the_source_of_a_copy(c, s3):
-    def copied(source):
+    def copy_of(source):
         target = f"/{source.split('/')[0]}/copy"
         status = s3.send(s3.root, "PUT", target, "", {"x-amz-copy-source": source}).status
         return s3.as_root("GET", target).body.decode() if status == 200 else status
@@ -95,7 +108,7 @@ def test_the_source_of_a_copy(c, s3):
     for source, *results in (("a+b", "a+b", "a b"), ("c+d", "c+d", 404), ("e+f", "e f", "e f"), ("/c+d", "c+d", 404),
                              ("/e+f", "e f", 404), ("g+h%20i", 404, "g h i"), ("50%", "50%", 400),
                              ("a%20b?versionId=", "a b", 400)):
-        assert [copied("box/" + source), copied("aws/" + source)] == results, source
+        assert [copy_of("box/" + source), copy_of("aws/" + source)] == results, source
 
 
 def test_the_console_and_copies_mean_exact_keys(c, s3):
@@ -103,6 +116,9 @@ def test_the_console_and_copies_mean_exact_keys(c, s3):
     console = Visitor(c, *s3.root)
     assert [console.send(method, "s3/box//exact!").status for method in ("GET", "PUT", "DELETE")] == [404, 400, 400]
     expect(c.request("GET", "/box//exact", headers={"user-agent": "kofn/0.4.0"}), 404)
+    assert b"kofn bucket set box --leading-slashes keep" in s3.send(s3.root, "PUT", "/box//exact", "", IMPORT).body
+    assert not keys_in(s3, "box", "/")
+    assert "Warning" not in kofn(c, "bucket", "set", "box", "--leading-slashes", "drop")
     s3.as_root("PUT", "/box//exact", "", IMPORT, "imported")
     assert console.send("GET", "s3/box//exact!").body == s3.as_root("GET", "/box//exact").body == b"imported"
     s3.as_root("POST", "/box", "delete", body=f"<Delete>{'<Object><Key>/exact</Key></Object>' * 40}</Delete>")
@@ -122,7 +138,8 @@ def test_a_bucket_with_such_keys_waits_for_the_operator(c, s3, work):
     assert keys_in(s3, "old") == ["a"] and slashes(c, "old") == "kept_for_keys"
     s3.as_root("PUT", "/old//b", body="kept")
 
-    kofn(c, "bucket", "set", "old", "--leading-slashes", "drop")
+    assert "holds keys" in apply(c, "old", "leading_slashes: drop", ends=1)
+    assert "repeated DELETE" in kofn(c, "bucket", "set", "old", "--leading-slashes", "drop")
     assert [s3.as_root("GET", "/old//" + key).body for key in "ab"] == [b"clean", b"kept"]
     catalog = kofn(c, "catalog", "export")
     (work / "catalog").write_text(catalog.replace("leading_slashes: drop", "leading_slashes: keep"))
@@ -139,6 +156,81 @@ def test_the_first_requests_agree(c, s3):
     assert keys_in(s3, "rush") == names
 
 
+def test_a_catalog_revises_the_finding(c, s3):
+    apply(c, "listed")
+    s3.as_root("PUT", "/listed//a")
+    apply(c, "listed", "leading_slashes: keep")
+    apply(c, "listed")
+    assert slashes(c, "listed") == "kept_for_keys"
+
+
+def test_an_import_decides_only_if_it_is_authorized(c, s3):
+    apply(c, "filled")
+    expect(s3.send(user(c, "reader", allow("s3:GetObject")), "PUT", "/filled//a", "", IMPORT), 403)
+    assert slashes(c, "filled") == "dropped"
+    s3.as_root("PUT", "/filled/a")
+    s3.as_root("PUT", "/filled//a", "", IMPORT)
+    for _ in range(2):
+        s3.as_root("DELETE", "/filled//a")
+    assert keys_in(s3, "filled") == ["a"]
+
+
+def test_many_requests_wait_for_their_turn(c):
+    apply(c, "crowd")
+    links = [c.connection(c.hosts[0]) for _ in range(400)]
+    for link in links:
+        link.request("GET", "/crowd//a")
+    fibers = c.hosts[0].admin_json("/admin/v1/support")["fibers"]
+    assert fibers.count("worker 0: keys:") <= 64
+    assert {link.getresponse().status for link in links} == {403}
+
+
+def test_a_host_that_was_not_seen_may_be_old():
+    with running() as c:
+        n1, _, n3 = c.hosts
+        apply(c, "new", "leading_slashes: drop")
+        apply(c, "box")
+        n3.kill()
+        n1.kill()
+        c.wait_ready([n1.start()])
+        assert "every host" in apply(n1, "box", "leading_slashes: drop", ends=1)
+        assert "every host" in kofn(n1, "bucket", "set", "box", "--leading-slashes", "drop", ends=2)
+        expect(c.request("PUT", "/box//a", "clean", host=n1), 200)
+        expect(c.request("PUT", "/box//a", "exact", IMPORT, host=n1), 200)  # The bucket was still undecided.
+        assert c.list_keys("box", host=n1) == ["/a", "a"]
+
+
+def test_only_reads_act_on_a_finding_that_is_not_stored():
+    with running(hosts=2, pool="1+1") as c:
+        n1, n2 = c.hosts
+        apply(c, "box")
+        c.put_whole("box", "a", "clean")
+        n2.kill()
+        assert c.request("GET", "/box//a", host=n1).body == b"clean"
+        for key, status in (("a", 403), ("/a", 503)):  # The second ends before authorization.
+            link = c.connection(n1)
+            link.request("DELETE", "/box/" + key)
+            assert link.getresponse().status == status
+
+
+def test_a_restored_site_keeps_slashes(work):
+    with Drill(work) as d:
+        d.prepare()
+        c = d.cluster()
+        apply(c, "box")
+        for key in ("a", "/a"):
+            expect(c.request("PUT", "/box/" + key, key, IMPORT), 200)
+        kofn(c, "replicate", "add", "--all", "backup")
+        copied(c)
+        c.stop()
+        new = d.cluster()
+        d.restore(new)
+        assert slashes(new, "box") == "kept_by_choice" and new.request("GET", "/box//a").body == b"/a"
+        for _ in range(2):
+            expect(new.request("DELETE", "/box//a"), 204)
+        assert new.get("box", "a").body == b"a"
+
+
 def test_replication_keeps_exact_keys(work):
     with sites.linked(work, ["box"]) as (near, far, _):
         kofn(far, "bucket", "set", "box", "--dialect", "minio")
@@ -146,6 +238,9 @@ def test_replication_keeps_exact_keys(work):
         for key in ("a", "/a"):
             expect(near.request("PUT", "/box/" + key, key), 200)
         kofn(near, "replicate", "add", "box", "far")
+        assert "--leading-slashes keep" in kofn(near, "replicate", "wait", "box", ends=1)
+        kofn(far, "bucket", "set", "box", "--leading-slashes", "keep")
+        kofn(near, "replicate", "resync", "box")
         eventually("both arrive", lambda: [far.request("GET", "/box/" + k).body for k in ("a", "/a")] == [b"a", b"/a"])
         expect(near.request("DELETE", "/box//a"), 204)
         eventually("the delete arrives", lambda: far.request("GET", "/box//a").status == 404)
