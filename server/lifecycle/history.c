@@ -108,7 +108,8 @@ static _waits_ void version_visit(struct key_pass *k, const struct listed *v, bo
   VERSION stored = {0};
   if ((!v->may_expire && !v->null) || !version_read(k, &v->id, &stored)) return;
   const struct s3_history_entry *e = &stored.entry;
-  const bool is_spare = e->lost || v->stand_in || SITE_MUTANT(history_expires_all);
+  const bool is_spare =
+      e->lost || v->stand_in || stored.lock.deleted || SITE_MUTANT(history_expires_all);
   if (!current && (is_spare || is_replaced(k, v)) &&
       version_expire(k, v, &stored, is_spare ? e->since_ms : MAX(e->since_ms, k->replaced_ms))) {
     if (!is_spare) k->replaced_ms = e->since_ms;
@@ -157,9 +158,9 @@ static bool key_has_work(const struct key_job *job) {
 }
 
 /* Returns a Bloom filter of the versions that have a register. After an error it has them all. */
-static _waits_ uint8_t *registers_list(const struct scan *s) {
+static _waits_ uint8_t *registers_list(const struct scan *s, struct slice prefix) {
   const struct id128 set = version_registers_of(&s->bucket.uuid);
-  _cleanup_(iter_free) struct iter it = {s->s3->objects, .set = &set};
+  _cleanup_(iter_free) struct iter it = {s->s3->objects, .set = &set, .prefix = prefix};
   uint8_t *filter = xcalloc(FILTER_BITS / 8, 1);
   for (const struct object_list_item *item; (item = iter_next_object(&it));) {
     const uint32_t bit = crc32c(0, item->key.data, item->key.len) % FILTER_BITS;
@@ -169,26 +170,25 @@ static _waits_ uint8_t *registers_list(const struct scan *s) {
   return filter;
 }
 
-/* Only its register can say that a version is lost. */
-static _waits_ bool may_be_lost(struct scan *s, struct slice key, const struct listed *v) {
-  uint8_t name[KEY_BYTES_MAX];
-  const uint32_t bit = crc32c(0, name, upload_key(key, &v->id.op_id, name)) % FILTER_BITS;
-  if (!s->registers) s->registers = registers_list(s);
-  return (s->registers[bit / 8] & 1u << bit % 8) || SITE_MUTANT(history_expires_all);
-}
-
-/* A version is not lost before it is written. A date in the future proves nothing. */
-static _waits_ bool may_expire(struct scan *s, struct slice key, const struct listed *v,
-                               unsigned newer) {
+/* Only its register can say that a version is lost, or that its deletion has begun, which must be
+ * finished whatever the rules say now. Others are not due before their own date, unless that is in
+ * the future. */
+static _waits_ bool may_expire(struct scan *s, struct slice prefix, struct slice key,
+                               const struct listed *v, unsigned newer) {
   const struct key_pass k = {s, key, .count = newer + 1};
+  uint8_t name[KEY_BYTES_MAX];
   if (newer == 0 && !v->marker && !v->stand_in) return false;
-  if (!is_due(&k, v, v->mtime_ms > wall_clock_sure_ms() ? 0 : v->mtime_ms)) return false;
-  return v->null || v->stand_in || may_be_lost(s, key, v);
+  if (!s->registers) s->registers = registers_list(s, prefix);
+  const uint32_t bit = crc32c(0, name, upload_key(key, &v->id.op_id, name)) % FILTER_BITS;
+  if ((s->registers[bit / 8] & 1u << bit % 8) || SITE_MUTANT(history_expires_all)) return true;
+  return (v->null || v->stand_in) &&
+         is_due(&k, v, v->mtime_ms > wall_clock_sure_ms() ? 0 : v->mtime_ms);
 }
 
 _waits_ void history_expire(struct scan *s, struct slice prefix) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   _cleanup_free_ struct key_job *job = xcalloc(1, sizeof *job);
+  free(TAKE(s->registers)); /* They are those of another prefix. */
   while (wall_clock_sure_ms()) {
     const struct object_version_item *item = iter_next_version(&it);
     if (!item || !slice_eq(item->key, job->pass.key)) {
@@ -202,7 +202,7 @@ _waits_ void history_expire(struct scan *s, struct slice prefix) {
     }
     if (job->count == ARRAY_LEN(job->items)) key_expire(s, job);
     struct listed v = listed_of(item);
-    v.may_expire = may_expire(s, item->key, &v, job->pass.count + job->count);
+    v.may_expire = may_expire(s, prefix, item->key, &v, job->pass.count + job->count);
     job->items[job->count++] = v;
   }
 }

@@ -7,6 +7,8 @@
 
 #include "server/lifecycle/history.h"
 #include "server/s3/dispatch.h"
+#include "server/s3/history/history.h"
+#include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/await.h"
 #include "tests/unit/storage/object/bucket/bucket_bed.h"
@@ -176,8 +178,40 @@ FIBER_TEST(lifecycle, a_backup_reads_no_version_that_its_source_still_has) {
   const unsigned reads = fake_calls(cluster, PEER_READ);
   history_expire(&s, SLICE_LIT("key"));
   fiber_join(&s.jobs);
-  cr_assert(s.registers, "the marker is old enough");
+  cr_assert(s.registers, "the marker was listed");
   cr_assert_eq(fake_calls(cluster, PEER_READ), reads);
+  free(s.registers);
+  s3_settings_unref(s.settings);
+}
+
+FIBER_TEST(lifecycle, a_backup_finishes_an_expiry_after_the_days_were_raised) {
+  _cleanup_(s3_history_version_free) struct s3_history_version v = {0};
+  _cleanup_(byte_writer_free) struct byte_writer lost = {.max = DOC_BYTES_MAX}, attrs = lost;
+  uint8_t loss[S3_LOSS_BYTES];
+  char text[S3_LOCK_TEXT_BYTES];
+  rules_set(
+      RULES("<Rule><Status>Enabled</Status><Filter/><NoncurrentVersionExpiration>"
+            "<NoncurrentDays>36500</NoncurrentDays></NoncurrentVersionExpiration></Rule>"));
+  struct scan s = {&s3, cluster->config.server.lifecycle_day_ms, cluster->bucket};
+  s.bucket.versioning = VERSIONING_ENABLED;
+  struct object_put_args marker = {
+      .bucket = &s.bucket, .key = SLICE_LIT("first"), .kind = ROW_TOMB};
+  cr_assert_eq(await_put(s3.objects, &marker, NULL), 0);
+  marker.key = SLICE_LIT("key");
+  cr_assert_eq(await_put(s3.objects, &marker, NULL), 0);
+  cr_assert_eq(s3_history_read(s3.objects, &s.bucket, marker.key, NULL, S3_HISTORY_NOW, &v), 0);
+  s3_register_set(v.said.text, SLICE_LIT(S3_LOSS_ATTR),
+                  s3_loss_encode(true, v.head.row.mtime_ms, loss), &lost);
+  s3_register_set(slice_of(lost.data, lost.len), SLICE_LIT(S3_LOCK_ATTR),
+                  s3_lock_encode(&(struct s3_lock){.deleted = true}, text), &attrs);
+  cr_assert_eq(s3_history_write(s3.objects, &s.bucket, marker.key, &v, &attrs), 0);
+  cr_assert_eq(await_settings(&s3, &s.bucket, &s.settings), 0);
+  history_expire(&s, SLICE_LIT("first"));
+  fiber_sleep(1000);
+  const unsigned writes = fake_calls(cluster, PEER_ACCEPT);
+  history_expire(&s, marker.key);
+  fiber_join(&s.jobs);
+  cr_assert_gt(fake_calls(cluster, PEER_ACCEPT), writes, "the kill, which fake drives only store");
   free(s.registers);
   s3_settings_unref(s.settings);
 }
