@@ -255,8 +255,11 @@ static _waits_ void job_run(void *arg) {
   p->err = err;
   p->aborted |= err == ERR_PEER_DOWN;
   p->refused |= err == ERR_REFUSED || err == ERR_INVALID || err == ERR_CORRUPT;
-  snprintf(p->error, sizeof p->error, "cannot set up %s: %.250s", j.to.name,
+  char error[sizeof p->error];
+  snprintf(error, sizeof error, "cannot set up %s: %.250s", j.to.name,
            j.why[0] ? j.why : err_words(err));
+  /* Each retry names the same bucket, in whichever order the jobs end. */
+  if (!p->error[0] || strcmp(error, p->error) < 0) memcpy(p->error, error, sizeof error);
 }
 
 /* ---- all buckets ---- */
@@ -271,7 +274,7 @@ static _waits_ void jobs_run(struct pass *p, struct job *jobs, size_t count) {
 static _waits_ void pass_run(void *arg) {
   struct pass p = *(struct pass *)arg;
   const struct watched_buckets *all = &p.watch->buckets;
-  const json_t *plan = json_object_get(all->plans, p.remote);
+  json_auto_t *plan = json_incref(json_object_get(all->plans, p.remote));
   const bool had_error = catalog_text(plan, "error")[0];
   const uint64_t began_ms = env_date_ms(fiber_env());
   _cleanup_free_ struct job *jobs = xcalloc(all->pending_count + 1, sizeof *jobs);
@@ -284,6 +287,8 @@ static _waits_ void pass_run(void *arg) {
   if (fiber_cancelled() || (p.err == 0 && !had_error)) return;
   if (!had_error) log_warn("replicate", "%s", p.error);
   if (p.err < 0) p.enroller->due_ms = env_now_ms(fiber_env()) + RETRY_MS;
+  const bool was_refused = json_integer_value(json_object_get(plan, "refused_ms"));
+  if (!p.refused && !was_refused && error_repeats(catalog_text(plan, "error"), p.error)) return;
   json_auto_t *result =
       alloc_checked(json_pack("{s:o, s:I}", "error", report_text(slice_str(p.error)), "refused_ms",
                               (json_int_t)(p.refused ? began_ms : 0)));
