@@ -105,21 +105,23 @@ static _waits_ void standby_probe(void *arg) {
   s->probe.due_ms = env_now_ms(fiber_env()) + PROBE_EVERY_MS;
 }
 
-/* Asks for the buckets in turn, because one of them may be silent for a reason of its own. */
+/* Asks for the targets in turn, because one of them may be silent for a reason of its own. */
 static void standby_follow(struct shipper *s, const struct watched_buckets *all) {
   struct env *env = s->site.o->env;
   if (s->probe.fiber.count || env_now_ms(env) < s->probe.due_ms) return;
+  size_t count = 0;
   for (size_t i = 0; i < all->count; i++) {
-    const struct s3_replication *rules =
-        all->items[s->probe.turn++ % all->count].settings->replication;
-    for (unsigned index = 0; index < rules->target_count; index++) {
-      if (!is_ours(s, &rules->targets[index])) continue;
-      s->probe.to = rules->targets[index];
-      (void)!fiber_start(env, &s->probe.fiber, "replicate probe", standby_probe, s);
-      return;
-    }
+    const struct s3_replication *rules = all->items[i].settings->replication;
+    for (unsigned index = 0; index < rules->target_count; index++)
+      if (is_ours(s, &rules->targets[index]) && count++ <= s->probe.turn)
+        s->probe.to = rules->targets[index];
   }
-  s->cut_off = false;
+  if (count == 0) {
+    s->cut_off = false;
+    return;
+  }
+  s->probe.turn = (s->probe.turn + 1) % count;
+  (void)!fiber_start(env, &s->probe.fiber, "replicate probe", standby_probe, s);
 }
 
 void shipper_follow(struct shipper *s, const struct watch *w) {
