@@ -311,10 +311,12 @@ static _waits_ int round_run(struct watch *w, bool with_rules) {
                     &generation);
   if (err < 0) return err;
   struct watched_records records = {.generation = generation};
-  if (is_current(w->records.generation, generation))
+  if (is_current(w->records.generation, generation)) {
     records_share(&records, &w->records);
-  else
+  } else {
+    w->buckets.generation = 0; /* A record may be pruned only by rules that were read after it. */
     err = records_read(w, &records);
+  }
   /* A cluster that has never replicated need not read its buckets. */
   with_rules &= records.count || !watch_is_unused(w);
   if (err == 0 && with_rules && !is_current(w->buckets.generation, generation))
