@@ -4,7 +4,7 @@
  * sector and is written in place. Without it a host goes by the marks of its peers.
  *
  * While no drive of the cluster writes, the saved date covers all writes, and the watch rests so
- * that the disk can sleep. The first commit of a local drive saves the marks before its ack. */
+ * that the disk can sleep. The first commit of a local drive waits briefly for a save. */
 #include "server/host/clock_watch.h"
 
 #include <errno.h>
@@ -144,7 +144,7 @@ static int file_save(const struct clock_watch *w, const struct clocks *c) {
   return err;
 }
 
-/* It may run on a drive's thread. The next tick then saves again, and reports errors. */
+/* It may run on another thread. The next tick then saves again, and reports errors. */
 static void rest_end(void *watch) {
   struct clocks c;
   wall_clock_get(&c);

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -16,6 +17,7 @@
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/util/state_file.h"
+#include "storage/cluster/impl.h"
 
 #define RECORD_BYTES 20
 
@@ -174,7 +176,7 @@ void serials_set_failed(struct serials *s, unsigned drive, bool failed) {
 
 static struct {
   pthread_mutex_t lock; /* guards fn and arg, and is held during the call */
-  _Atomic bool pending;
+  _Atomic bool pending, started;
   void (*fn)(void *arg);
   void *arg;
 } hook = {PTHREAD_MUTEX_INITIALIZER};
@@ -183,21 +185,28 @@ void activity_on_commit(void (*fn)(void *arg), void *arg) {
   pthread_mutex_lock(&hook.lock);
   hook.fn = fn;
   hook.arg = arg;
+  hook.started = false;
   hook.pending = fn != NULL;
   pthread_mutex_unlock(&hook.lock);
 }
 
+static void *hook_main(void *arg) {
+  pthread_mutex_lock(&hook.lock);
+  if (hook.started && hook.fn) {
+    hook.fn(hook.arg);
+    hook.pending = false;
+  }
+  pthread_mutex_unlock(&hook.lock);
+  return arg;
+}
+
 /* It polls, because the deadline of a timed lock would depend on the wall clock. */
 void activity_committed(void) {
-  for (unsigned polls = 0; hook.pending; polls++) {
-    if (pthread_mutex_trylock(&hook.lock) == 0) {
-      if (hook.pending) hook.fn(hook.arg);
-      hook.pending = false;
-      pthread_mutex_unlock(&hook.lock);
-    } else if (polls < HOOK_POLLS_MAX) {
-      nanosleep(&(struct timespec){.tv_nsec = HOOK_POLL_NS}, NULL);
-    } else {
-      hook.pending = false; /* One disk that hangs must not stop all drives. */
-    }
-  }
+  pthread_t thread;
+  if (!hook.pending) return;
+  if (!atomic_exchange(&hook.started, true) && cluster_thread_start(&thread, hook_main, NULL) == 0)
+    pthread_detach(thread);
+  for (unsigned polls = 0; hook.pending && polls < HOOK_POLLS_MAX; polls++)
+    nanosleep(&(struct timespec){.tv_nsec = HOOK_POLL_NS}, NULL);
+  hook.pending = false; /* A state disk that hangs must not stop the drives. */
 }

@@ -47,8 +47,8 @@ struct cluster;
 /* Returns a number that changes when a drive commits; for other hosts, with their next PONG. */
 uint64_t activity_count(struct cluster *c);
 
-/* The next drive of this process that commits calls `fn` on its thread, before it acknowledges
- * anything. Other drives wait up to a second for that. NULL cancels the call, or awaits it. */
+/* The next commit of a drive of this process runs `fn` on a new thread. Each drive waits about a
+ * second at most for that before it acknowledges anything. NULL cancels the call, or awaits it. */
 void activity_on_commit(void (*fn)(void *arg), void *arg);
 /* Each drive calls this after a commit. */
 void activity_committed(void);

@@ -2,6 +2,7 @@
 #include "server/host/clock_watch.h"
 
 #include <criterion/criterion.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -66,4 +67,17 @@ Test(clock_watch, a_leap_and_its_end_are_saved) {
   cr_assert_eq(saves_in(100, false), 3);
   own_ms -= CLOCKS_HOUR_MS;
   cr_assert_eq(saves_in(HOUR_S, false), 1);
+}
+
+static void hang(void *until) {
+  sem_wait(until);
+}
+
+Test(clock_watch, a_save_that_hangs_stops_no_drive) {
+  sem_t returned;
+  sem_init(&returned, 0, 0);
+  activity_on_commit(hang, &returned);
+  activity_committed();
+  sem_post(&returned);
+  activity_on_commit(NULL, NULL);
 }
