@@ -179,21 +179,35 @@ bool drive_detail_next(struct byte_reader *r, uint16_t *ret_drive,
   return true;
 }
 
+static void room_save(struct cluster *c, struct state *s) {
+  if (s->room_unsaved) state_touch(c->dir);
+  s->room_unsaved = false;
+}
+
+/* What other programs do to an idle cluster's free space must not wake the state's disk. Such a
+ * change is saved after the next write, when a drive cannot be measured, or when the host stops. */
 void cluster_room_remember(struct cluster *c, const struct map_drive *drive, uint64_t bytes) {
-  const uint64_t percent = bytes / 100;
-  struct state_drive *d = state_drive(state_lock(c->dir), drive_first_name(drive), false);
-  if (d && (!d->room_known || d->room_bytes > bytes || d->room_bytes < bytes - 2 * percent)) {
+  const uint64_t percent = bytes / 100, activity = activity_count(c);
+  struct state *s = state_lock(c->dir);
+  struct state_drive *d = state_drive(s, drive_first_name(drive), false);
+  if (d) {
+    if (!d->room_known || d->room_bytes > bytes || d->room_bytes < bytes - 2 * percent) {
+      d->room_bytes = bytes - percent;
+      s->room_unsaved = true;
+    }
+    if (!d->room_known || d->room_activity != activity) room_save(c, s);
     d->room_known = true;
-    d->room_bytes = bytes - percent;
-    state_touch(c->dir);
+    d->room_activity = activity;
   }
   state_unlock(c->dir);
 }
 
 bool cluster_room_recall(struct cluster *c, const struct map_drive *drive, uint64_t *ret_bytes) {
-  const struct state_drive *d = state_drive(state_lock(c->dir), drive_first_name(drive), false);
+  struct state *s = state_lock(c->dir);
+  const struct state_drive *d = state_drive(s, drive_first_name(drive), false);
   const bool known = d && d->room_known;
   if (known) *ret_bytes = d->room_bytes;
+  room_save(c, s);
   state_unlock(c->dir);
   return known;
 }

@@ -496,7 +496,7 @@ void state_dir_close(struct state_dir *dir) {
     pthread_cond_signal(&dir->wake);
     pthread_mutex_unlock(&dir->lock);
     pthread_join(dir->thread, NULL);
-    if (dir->dirty) {
+    if (dir->dirty || dir->state.room_unsaved) {
       int err = state_save(dir); /* logs its error */
       (void)err;
     }

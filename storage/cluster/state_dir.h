@@ -25,10 +25,12 @@ struct state_drive {
   uint64_t failed_ms[2];              /* when it failed last, and before that */
   uint64_t failures;                  /* within a day up to the last */
   bool room_known;
-  uint64_t room_bytes; /* see cluster_room_remember */
+  uint64_t room_bytes;    /* see cluster_room_remember */
+  uint64_t room_activity; /* the activity_count at the last measurement; not stored */
 };
 
 struct state {
+  bool room_unsaved; /* A room_bytes has changed without a state_touch. */
   /* The cluster that this host's drives belong to; zero: nothing is remembered. */
   struct id128 cluster_id;
   /* A first start that has begun and is not finished; zero: none. */
