@@ -473,6 +473,35 @@ static void check_only_a_slow_disk_waits(bool slow) {
   bed_remove(b.path);
 }
 
+static void check_idle_trash(void) {
+  printf("lanes: an idle drive collects the trash of different moments at once\n");
+  struct bed b;
+  struct bed_object objects[2], tomb;
+  struct drive_lanes *lanes;
+  bed_start(&b);
+  b.opt.now_ms = NULL;
+  b.opt.trash_delay_ms = 4000;
+  bed_reopen(&b);
+  for (unsigned i = 0; i < ARRAY_LEN(objects); i++) {
+    bed_object(&objects[i], i ? "b" : "a", ROW_PUT, 1, BIG_BYTES, 1 + i, 1 + i);
+    BED_CHECK(bed_accept_staged(&b, &objects[i]).err == 0);
+    bed_commit(&b, objects[i].key, 1, 0);
+    bed_object(&tomb, objects[i].key, ROW_TOMB, 2, 0, 10 + i, 0);
+    BED_CHECK(bed_accept(&b, &tomb).err == 0);
+    bed_commit(&b, tomb.key, 2, 0);
+    bed_object_free(&tomb);
+    bed_object_free(&objects[i]);
+    idle_clock_sleep(300);
+  }
+  BED_CHECK(bed_files(&b) == 2);
+  BED_CHECK(lanes_start(b.drive, 1, NULL, NULL, &lanes) == 0);
+  for (unsigned polls = 0; bed_files(&b) == 2 && polls < 200; polls++) idle_clock_sleep(50);
+  idle_clock_sleep(50);
+  BED_CHECK(bed_files(&b) == 0);
+  lanes_stop(lanes);
+  bed_remove(b.path);
+}
+
 int main(void) {
   idle_clock_start();
   setvbuf(stdout, NULL, _IOLBF, 0);
@@ -487,6 +516,7 @@ int main(void) {
   check_stop();
   check_refused_seal();
   check_cold();
+  check_idle_trash();
   printf("lanes: %u READs were done without a lane\n", reads_here);
   BED_CHECK(reads_here > 0);
   printf("lanes: all checks passed\n");

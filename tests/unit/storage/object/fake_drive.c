@@ -18,6 +18,18 @@ static void *copy_of(const void *data, size_t len) {
   return p;
 }
 
+/* Every feed is empty, but the consumer "waiting" has a gap that is never due. */
+static void feed_list(const struct peer_request *req, struct peer_reply *reply) {
+  const bool waits = slice_eq(req->key, SLICE_LIT("waiting"));
+  struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
+  uint8_t head[FEED_PAGE_HEAD_BYTES];
+  feed_page_encode(&(struct feed_page){.has_gaps = waits, .gap_count = waits}, head);
+  put_bytes(&w, slice_of(head, sizeof head));
+  if (waits) feed_gap_put(&w, &(struct feed_gap){.bucket_name = SLICE_LIT("box")});
+  reply->body = w.data;
+  reply->body_len = w.len;
+}
+
 static int key_order(struct list *link, const struct id128 *bucket, struct slice key) {
   const struct fake_key *k = container_of(link, struct fake_key, link);
   int c = memcmp(k->bucket.bytes, bucket->bytes, sizeof bucket->bytes);
@@ -497,9 +509,8 @@ void fake_drive_serve(struct fake_drive *d, struct peer_request *req, struct pee
     case PEER_UNDECIDED:
       fake_drive_undecided_page(d, req, reply);
       return;
-    case PEER_FEED_LIST: /* The feed is always empty. */
-      reply->body = calloc(1, FEED_PAGE_HEAD_BYTES);
-      reply->body_len = FEED_PAGE_HEAD_BYTES;
+    case PEER_FEED_LIST:
+      feed_list(req, reply);
       return;
     default:
       FAKE_CHECK(!"a verb of enum peer_verb");
