@@ -9,6 +9,7 @@
 #include "server/identity/policy/policy_keys.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/signed_query.h"
 #include "server/s3/routes.h"
 
 /* In these lists, a name that ends in a hyphen is a prefix. */
@@ -81,14 +82,6 @@ static struct slice signed_names(const struct http_request *req,
   return http_trim(slice_of(at, used));
 }
 
-static bool is_signed(struct slice names, struct slice name) {
-  for (size_t at = 0, end; at < names.len; at = end + 1) {
-    for (end = at; end < names.len && names.data[end] != ';';) end++;
-    if (slice_eq(slice_of(names.data + at, end - at), name)) return true;
-  }
-  return false;
-}
-
 static bool query_repeats(const struct http_request *req, const struct http_header *h) {
   uint8_t buf[S3_PARAM_BYTES_MAX];
   for (struct slice left = req->query, name, value; http_query_next(&left, &name, &value);) {
@@ -107,10 +100,11 @@ static enum treatment treatment_of(const struct http_request *req, struct slice 
                                    const struct http_header *h) {
   if (slice_eq(h->name, SLICE_LIT("authorization")))
     return starts_like(h->value, "aws") || starts_like(h->value, "basic ") ||
-                   is_signed(names, h->name)
+                   s3_header_is_signed(names, h->name)
                ? KEEP
                : DISCARD;
-  if (!names.data || !starts_like(h->name, "x-amz-") || is_signed(names, h->name)) return KEEP;
+  if (!names.data || !starts_like(h->name, "x-amz-") || s3_header_is_signed(names, h->name))
+    return KEEP;
   if (is_among(h->name, without_effect)) return DISCARD;
   for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (http_slice_is(h->name, checksum_header(kind))) return SET_ASIDE;
@@ -123,7 +117,7 @@ static enum treatment treatment_of(const struct http_request *req, struct slice 
 
 static bool was_removed(const struct http_request *req, struct slice names, struct slice name) {
   if (req->has_body && slice_eq(name, SLICE_LIT("content-length"))) return false;
-  return !has_header(req, name) && is_signed(names, name);
+  return !has_header(req, name) && s3_header_is_signed(names, name);
 }
 
 void s3_lenient_begin(struct s3_op *op) {
@@ -156,14 +150,13 @@ static bool header_says_nothing(const struct http_header *h) {
 static bool param_says_nothing(const struct s3_op *op, struct s3_param p) {
   const bool reads = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
   if (slice_eq(p.name, SLICE_LIT("list-type")))
-    return p.value.len == 0 || http_slice_is(p.value, "1");
+    return reads && (p.value.len == 0 || http_slice_is(p.value, "1"));
   if (slice_eq(p.name, SLICE_LIT("partNumber")))
     return reads && (p.value.len == 0 || http_slice_is(p.value, "0"));
   if (p.value.len > 0) return false;
-  if (slice_eq(p.name, SLICE_LIT("versionId"))) return true;
-  /* An application's own "user=". A bare name, or one on a bucket, may be another operation. */
-  return !reads && p.value.data && op->key.len > 0 && !s3_route_param_like(p.name) &&
-         !is_among(p.name, NAMES("append", "lambdaarn"));
+  if (slice_eq(p.name, SLICE_LIT("versionId"))) return reads || op->key.len > 0;
+  /* Any other empty parameter may be a sub-resource, which Go writes as "name=". */
+  return is_upload(op->req) && op->key.len > 0 && is_among(p.name, headers_in_query);
 }
 
 static bool param_is_huge(struct s3_param p) {
@@ -176,19 +169,13 @@ static bool param_is_header(const struct s3_op *op, struct s3_param p) {
   return is_upload(op->req) && p.value.len > 0 && is_among(p.name, headers_in_query);
 }
 
-/* The signed parameter replaces a header that is not signed. */
 static int param_to_header(struct s3_op *op, struct s3_param p) {
-  struct http_request *req = op->req;
   for (size_t i = 0; i < p.name.len; i++)
     if (!http_is_token(p.name.data[i])) return ERR_INVALID;
   for (size_t i = 0; i < p.value.len; i++)
     if (!http_is_value(p.value.data[i])) return ERR_INVALID;
-  const bool replaces = op->auth.scheme == S3_SCHEME_V4 && !sigv4_must_sign(p.name) &&
-                        !is_signed(op->auth.v4.signed_headers, p.name);
-  for (unsigned i = req->header_count; replaces && i-- > 0;)
-    if (slice_eq(req->headers[i].name, p.name)) header_remove(req, i);
-  if (has_header(req, p.name)) return 0;
-  return header_add(req, (struct http_header){p.name, http_trim(p.value)}) ? 0 : ERR_TOO_LARGE;
+  const struct http_header header = {p.name, http_trim(p.value)};
+  return s3_header_from_query(op, header) ? 0 : ERR_TOO_LARGE;
 }
 
 /* Returns the number of bytes that it has used at `at`, or an error. */
@@ -204,8 +191,7 @@ static int param_add(struct s3_op *op, struct s3_param raw, uint8_t *at) {
     return 0; /* a page's "width=100%" */
   if (value_len < 0) return value_len;
   p.value = slice_of(at + len, (size_t)value_len);
-  if (param_says_nothing(op, (struct s3_param){p.name, raw.value.data ? p.value : raw.value}))
-    return 0;
+  if (param_says_nothing(op, p)) return 0;
   if (param_is_huge(p)) p.value = SLICE_LIT("2147483647");
   /* Version 2 signs only the parameters that S3 knows, in S3's spelling. */
   if (op->auth.scheme != S3_SCHEME_V2 &&
@@ -255,9 +241,21 @@ enum s3_error s3_lenient_check(struct s3_op *op) {
                  : S3E_NONE;
 }
 
+/* Judges the decoded parameter, because all its spellings have the same signature. */
+static bool param_matters(const struct s3_op *op, struct s3_param raw) {
+  uint8_t buf[S3_PARAM_BYTES_MAX];
+  const int len = http_query_decode(raw.name, buf, sizeof buf);
+  if (len < 0) return false; /* Every dialect refuses it. */
+  const int value_len = http_query_decode(raw.value, buf + len, sizeof buf - (size_t)len);
+  if (value_len < 0) return value_len == ERR_INVALID;
+  const struct s3_param p = {slice_of(buf, (size_t)len), slice_of(buf + len, (size_t)value_len)};
+  return param_says_nothing(op, p) || param_is_huge(p) || param_is_header(op, p) ||
+         starts_like(p.name, "response-");
+}
+
 bool s3_lenient_matters(const struct s3_op *op) {
   const struct http_request *req = op->req;
-  uint8_t buf[S3_PARAM_BYTES_MAX];
+  uint8_t buf[SIGV4_TEXT_BYTES_MAX];
   const struct slice names = signed_names(req, buf);
   for (const struct http_header *h = req->headers; h < req->headers + req->header_count; h++)
     if (header_says_nothing(h) || treatment_of(req, names, h) != KEEP) return true;
@@ -265,9 +263,6 @@ bool s3_lenient_matters(const struct s3_op *op) {
     if (was_removed(req, names, removable[i].name)) return true;
   struct s3_param p;
   for (struct slice left = req->query; http_query_next(&left, &p.name, &p.value);)
-    if (param_says_nothing(op, p) || param_is_huge(p) || param_is_header(op, p) ||
-        starts_like(p.name, "response-") ||
-        http_query_decode(p.value, buf, sizeof buf) == ERR_INVALID)
-      return true;
+    if (param_matters(op, p)) return true;
   return path_means_bucket(op);
 }

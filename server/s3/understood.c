@@ -9,6 +9,7 @@
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/request/answer.h"
 
+#define EXTRACT "x-amz-meta-snowball-auto-extract"
 #define NAME_SHOWN(name) (int)MIN((name).len, (size_t)64), (const char *)(name).data
 
 /* These select an operation of another store or service, although they have a value. */
@@ -52,9 +53,9 @@ static const struct {
 };
 
 /* AWS ignores these headers of a write and parameters of a list, and MinIO acts on them. */
-static const char *const extension_headers[] = {
-    "x-amz-meta-snowball-auto-extract", "x-minio-source-etag", "x-minio-source-mtime",
-    "x-minio-source-replication-request", "x-minio-source-replication-check"};
+static const char *const extension_headers[] = {"x-minio-source-etag", "x-minio-source-mtime",
+                                                "x-minio-source-replication-request",
+                                                "x-minio-source-replication-check"};
 static const char *const extension_params[] = {"minio-inventory", "ping"};
 
 static bool is_among(struct slice name, const char *const *names, size_t count) {
@@ -142,13 +143,17 @@ static enum s3_error headers_check(struct s3_op *op, const struct s3_route *rout
   return S3E_INVALID_REQUEST;
 }
 
+static bool header_is_on(const struct s3_op *op, const char *name) {
+  const struct slice value = http_header_find(op->req, name);
+  return value.len > 0 && !http_slice_is(value, "false");
+}
+
 enum s3_error s3_understood_in_bucket(struct s3_op *op) {
   if (!s3_behaviour(op->bucket.dialect)->refuses_extensions || op->import.on) return S3E_NONE;
   const char *name = NULL;
-  for (size_t i = 0; op->route->write && i < ARRAY_LEN(extension_headers); i++) {
-    const struct slice value = http_header_find(op->req, extension_headers[i]);
-    if (value.len > 0 && !http_slice_is(value, "false")) name = extension_headers[i];
-  }
+  if (strcmp(op->route->name, "PutObject") == 0 && header_is_on(op, EXTRACT)) name = EXTRACT;
+  for (size_t i = 0; op->route->write && i < ARRAY_LEN(extension_headers); i++)
+    if (header_is_on(op, extension_headers[i])) name = extension_headers[i];
   for (size_t i = 0; op->route->on == S3_ON_BUCKET && i < ARRAY_LEN(extension_params); i++)
     if (s3_param(op, extension_params[i]).data) name = extension_params[i];
   if (!name) return S3E_NONE;

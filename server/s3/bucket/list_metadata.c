@@ -15,7 +15,10 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 
-#define READS_MAX 16 /* at a time, for one list */
+#define READS_MAX 16              /* at a time, for one list */
+#define PAGE_BYTES_MAX (4u << 20) /* of metadata and tags */
+/* Lists share a loop's budget for XML bodies, and leave half of it to them. */
+#define LOOP_BYTES_MAX (S3_BODIES_BYTES_MAX / 2)
 
 struct mark {
   size_t offset, key_len;
@@ -30,6 +33,7 @@ struct s3_list_metadata {
   struct s3_op read; /* a copy of the op, which policies see as a read of one object */
   struct s3_tags tags;
   struct byte_writer page;
+  size_t held, filled; /* bytes of the loop's budget, and bytes in all marks */
   unsigned count;
   struct mark marks[];
 };
@@ -89,6 +93,13 @@ static int tags_write(struct byte_writer *w, struct s3_tags *tags, struct slice 
   return 0;
 }
 
+static bool memory_hold(struct s3_list_metadata *m, size_t bytes) {
+  if (m->op->s3->body_bytes + bytes > LOOP_BYTES_MAX) return false;
+  m->op->s3->body_bytes += bytes;
+  m->held += bytes;
+  return true;
+}
+
 static _waits_ int mark_fill(void *arg, size_t i) {
   struct s3_list_metadata *m = arg;
   struct mark *mark = &m->marks[i];
@@ -110,7 +121,27 @@ static _waits_ int mark_fill(void *arg, size_t i) {
   }
   if (may_read(&m->read, &tags_route, mark, row))
     err = tags_write(&mark->xml, &m->tags, row_attr_find(row, S3_TAGS_ATTR));
-  return mark->xml.failed ? ERR_SLOW_DOWN : err;
+  if (mark->xml.failed) return ERR_SLOW_DOWN;
+  m->filled += mark->xml.len;
+  if (m->filled <= PAGE_BYTES_MAX && memory_hold(m, mark->xml.cap)) return err;
+  byte_writer_free(&mark->xml);
+  return ERR_TOO_LARGE;
+}
+
+/* Runs the request again for a page of fewer than `count` objects. */
+static void list_fewer(struct s3_op *op, unsigned count) {
+  struct s3_params *params = &op->params;
+  const char *fewer = count > 100 ? "100" : count > 10 ? "10" : "1";
+  unsigned i = 0;
+  while (i < params->count && !slice_eq(params->items[i].name, SLICE_LIT("max-keys"))) i++;
+  if (count <= 1 || i == S3_PARAMS_MAX || op->gone) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  params->items[i] = (struct s3_param){SLICE_LIT("max-keys"), slice_str(fewer)};
+  params->count = MAX(params->count, i + 1);
+  free(TAKE(op->state));
+  op->route->run(op);
 }
 
 static void metadata_finish(struct s3_list_metadata *m, int err) {
@@ -127,8 +158,12 @@ static void metadata_finish(struct s3_list_metadata *m, int err) {
   if (err == 0) put_bytes(&w, slice_of(m->page.data + at, m->page.len - at));
   byte_writer_free(&m->page);
   explicit_bzero(&m->read.auth, sizeof m->read.auth);
+  op->s3->body_bytes -= m->held;
+  const unsigned count = m->count;
   free(m);
-  if (err < 0)
+  if (err == ERR_TOO_LARGE)
+    list_fewer(op, count);
+  else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else
     s3_answer_xml(op, &w);
@@ -143,6 +178,10 @@ struct s3_list_metadata *s3_list_metadata_new(struct s3_op *op, unsigned count_m
   if (count_max == 0 || !s3_behaviour(op->bucket.dialect)->lists_metadata ||
       !http_slice_is(s3_param(op, "metadata"), "true"))
     return NULL;
+  /* Version 2 does not sign the parameter, so the holder of a URL could add it. */
+  if (op->auth.scheme == S3_SCHEME_V2 && op->auth.v2.presigned) return NULL;
+  /* An import would take this store for MinIO, and expect locks and checksums in the list. */
+  if (slice_starts_with(http_header_find(op->req, "user-agent"), SLICE_LIT("kofn/"))) return NULL;
   struct s3_list_metadata *m = xcalloc(1, sizeof *m + count_max * sizeof *m->marks);
   m->op = op;
   m->read = *op;
@@ -166,7 +205,9 @@ void s3_list_metadata_answer(struct s3_op *op, struct s3_list_metadata *m,
     return;
   }
   m->page = *page;
-  if (page->failed ||
+  size_t bytes = sizeof *m + page->cap;
+  for (unsigned i = 0; i < m->count; i++) bytes += sizeof *m->marks + m->marks[i].key_len;
+  if (page->failed || !memory_hold(m, bytes) ||
       fiber_start(op->s3->objects->env, NULL, "list metadata", metadata_read, m) < 0)
     metadata_finish(m, ERR_SLOW_DOWN);
 }

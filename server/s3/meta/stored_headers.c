@@ -110,8 +110,12 @@ static bool holds_chunked(struct slice value) {
 /* `sent` is empty or missing. */
 static struct slice default_type(const struct s3_op *op, struct slice sent) {
   if (s3_behaviour(op->bucket.dialect)->guesses_types && !op->import.on &&
-      (sent.data || op->authorize.fields))
-    return slice_str(s3_media_type_of(op->key));
+      (sent.data || op->authorize.fields)) {
+    const struct slice type = slice_str(s3_media_type_of(op->key));
+    /* A form whose policy allows no type must not store a page. */
+    const bool safe = !op->authorize.fields || s3_media_type_is_passive(type);
+    return safe ? type : SLICE_LIT("application/octet-stream");
+  }
   return sent.data ? sent : SLICE_LIT("binary/octet-stream");
 }
 

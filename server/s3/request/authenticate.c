@@ -17,6 +17,7 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
+#include "server/s3/request/signed_query.h"
 
 static enum s3_error auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
@@ -323,7 +324,6 @@ static bool hoist_skips(struct slice name, bool v2) {
 
 /* One pair of a presigned query, decoded to `at`, as a header of the request. */
 static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, uint8_t **at) {
-  struct http_request *req = op->req;
   size_t room = name.len + value.len;
   int len = http_percent_decode(name, *at, room);
   if (len < 0) return false;
@@ -337,13 +337,8 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
     if (!http_is_token(decoded.data[i])) return false;
   for (size_t i = 0; i < text.len; i++)
     if (!http_is_value(text.data[i])) return false;
-  char terminated[64];
-  snprintf(terminated, sizeof terminated, "%.*s", len, (const char *)decoded.data);
-  if ((size_t)len < sizeof terminated && http_header_find(req, terminated).data) return true;
-  if (req->header_count == HTTP_HEADERS_MAX) return false;
-  req->headers[req->header_count++] = (struct http_header){decoded, http_trim(text)};
   *at += room;
-  return true;
+  return s3_header_from_query(op, (struct http_header){decoded, http_trim(text)});
 }
 
 /* SDKs put x-amz-* headers and conditions of a presigned request into its query, where they are

@@ -74,12 +74,16 @@ static void slow_timer(struct env_timer *t) {
 }
 
 bool s3_slow_begin(struct s3_op *op) {
+  return s3_slow_begin_after(op, S3_SLOW_AFTER_MS);
+}
+
+bool s3_slow_begin_after(struct s3_op *op, unsigned delay_ms) {
   struct s3_slow *s = calloc(1, sizeof *s);
   if (!s) return false;
   s->op = op;
   s->timer.fire = slow_timer;
   op->slow = s;
-  env_timer_start(op->s3->objects->env, &s->timer, S3_SLOW_AFTER_MS);
+  env_timer_start(op->s3->objects->env, &s->timer, delay_ms);
   return true;
 }
 

@@ -158,9 +158,11 @@ DOCUMENTED = {
     "forced deletes": r"^x-minio-force-delete.*kofn (501|409)",
     "lifecycle": r"^(all versions|markers after days).*kofn 501",
     "unsigned headers": r"^unsigned x-amz-(tagging|storage-class|meta).*kofn 403",
-    "browsers": r"\| access-control-allow-(credentials|origin: .* \*$)",
+    "browsers": r"\| access-control-allow-(credentials|origin: .* \*$)|"
+                r"\| PostForm \| then content-type: MinIO \S+(html|xml|css|javascript), kofn application/octet",
     "checks": r"^if-match='\*' \| (Put|Complete).*kofn 404|^if-unmodified-since.*kofn 501|^content-md5.*BadDigest|"
               r"^(start-after without|versionId='1111).*kofn 400",
+    "empty parameters": r"^user='' .*kofn 501",
     "reads": r"^(range|if-modified-since)=.*MinIO (304|416).*kofn 200",
     "CreateBucket": r"CreateAgain \| status: MinIO 409.*kofn success",
     "ETags": r"^an ETag in two pairs.*(?i:etag|has): |\| Copy\w+ \| (ETag|etag|then etag): MinIO \S+-\d\"",
@@ -224,3 +226,20 @@ def test_spellings_of_keys(work):
         minio.as_root("PUT", "/box//up/a.png", body="before the swap")
     with Single(work, [work / "data"], env).running() as ours:
         assert Endpoint(ours.s3_port, ROOT).as_root("GET", "/box//up/a.png").body == b"before the swap"
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_ordinary_copies_use_no_refused_extension(work):
+    (work / "files").mkdir()
+    (work / "files/f").write_text("data")
+    env = {"MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1]}
+    with real_minio.started(work) as minio, host(work, "image", env) as ours:
+        minio.env["MC_HOST_k"] = f"http://{':'.join(ROOT)}@127.0.0.1:{ours.s3_port}"
+        minio.mc("mb", "m/source", "k/source", "k/box")
+        for name in "mk":
+            minio.mc("cp", "-a", work / "files/f", name + "/source")
+        for i, source in enumerate((f"{work}/files/", "m/source/", "k/source/")):
+            for j, command in enumerate(("cp -r", "cp -r -a", "mirror", "mirror -a")):
+                minio.mc(*command.split(), source, f"k/box/{i}{j}/")
+                assert Endpoint(ours.s3_port, ROOT).as_root("GET", f"/box/{i}{j}/f").body == b"data"

@@ -8,10 +8,12 @@ from habit_requests import Store, b64, xml
 from madmin import Admin
 from policies import allow, deny, policy
 from program import kofn
+from sign import Signed
 from wire import running
 
 ARN = "arn:aws:s3:::"
 ACL, SSE = {"x-amz-acl": "public-read"}, "x-amz-server-side-encryption"
+EXTRACT = {"x-amz-meta-snowball-auto-extract": "true"}
 EXPIRE = xml("Expiration", xml("Days", 30))
 
 
@@ -75,7 +77,14 @@ STATUSES = [
     (200, 400, "GET", "a", public("Response-Content-Type", "text/html")),
     (400, 200, "GET", "a", {"query": {"versionId": ""}}),
     (412, 200, "GET", "a", {"headers": {"if-match": ""}}),
-    (501, 200, "PUT", "b", {"query": {"user": ""}}),
+    *((501, 501, method, "a", {"query": {"newthing": ""}}) for method in ("PUT", "DELETE")),
+    (501, 200, "PUT", "b", {"query": {"Cache-Control": ""}}),
+    (501, 501, "DELETE", "", {"query": {"versionId": ""}}),
+    (501, 501, "DELETE", "", {"query": {"list-type": ""}}),
+    *((412, 412, "PUT", "a", {"auth": "url", "query": {name: signed}, "late": {name: value}})
+      for name, signed in (("If-None-Match", "*"), ("If-Match", '"other"')) for value in ("", "*", '"other"')),
+    (200, 200, "POST", "b", {"query": {"uploads": ""}, "headers": EXTRACT}),
+    (200, 200, "PUT", "b", {"headers": EXTRACT | {"x-amz-copy-source": "minio/a"}}),
     (400, 400, "DELETE", "a", {"query": {"Tagging": "", "user": ""}}),
     (411, 200, "PUT", "b/", {"lost": ["content-length"]}),
     (400, 200, "GET", "", {"query": {"max-keys": 2 ** 53, "list-type": 1, "encoding-type": "URL"}}),
@@ -126,6 +135,18 @@ def test_content_types(s3, ask):
     assert ask("HEAD", "t2").headers["content-type"] != "text/html"
 
 
+def test_a_signed_type_holds_in_any_spelling(ask):
+    assert ask("PUT", "t3", {"Content-Type": "image/png"}, auth="url", late={"content-type": "text/html"},
+               wire=lambda target: target.replace("Content-Type", "%43ontent-Type")).ok
+    assert ask("HEAD", "t3").headers["content-type"] == "image/png"
+
+
+def test_a_form_without_a_type_stores_no_page(s3, ask):
+    for key in ("t.html", "t.svg", "t.xml", "t.js"):
+        assert s3.form("minio", {"key": key}, b"x").ok
+        assert ask("HEAD", key).headers["content-type"] == "application/octet-stream"
+
+
 def test_uploads_in_parts(ask):
     upload = {"uploadId": ask("POST", "film", {"uploads": ""}).one("UploadId")}
     with ThreadPoolExecutor(32) as pool:
@@ -148,6 +169,29 @@ def test_a_list_shows_the_metadata_that_the_caller_may_read(s3, ask):
             page = ask("GET", "", query, auth=auth)
             assert (page.all(row + "/UserMetadata/X-Amz-Meta-Owner"), page.all(row + "/UserTags")) == (owners, tags)
         assert b"UserMetadata" not in s3.ask("GET", "", query, bucket="aws").body
+        assert b"UserMetadata" not in ask("GET", "", query, late={"user-agent": "kofn/0.4.0"}).body
+
+
+def test_a_url_of_version_2_lists_no_metadata(s3, ask):
+    url = Signed(s3, "GET", "/minio/")
+    url.sign_v2(600)
+    page = ask("GET", auth=None, wire=lambda _: url.target + "&metadata=true")
+    assert page.all("Contents/Key") and b"UserMetadata" not in page.body
+
+
+def test_long_tags_shorten_the_page(ask):
+    keys = [f"long/{n:03}" for n in range(130)]
+    tags = xml("Tagging", xml("TagSet", *(
+        xml("Tag", xml("Key", n, "字" * 127), xml("Value", "字" * 256)) for n in range(10))))
+    with ThreadPoolExecutor(16) as pool:
+        assert all(pool.map(lambda key: ask("PUT", key).ok and ask("PUT", key, {"tagging": ""}, body=tags).ok, keys))
+    for row, query, marker, field in (("Contents", {"list-type": 2}, "continuation-token", "NextContinuationToken"),
+                                      ("Version", {"versions": "", "max-keys": 500}, "key-marker", "NextKeyMarker")):
+        query |= {"metadata": "true", "prefix": "long/"}
+        first = ask("GET", "", query)
+        rest = ask("GET", "", query | {marker: first.one(field)})
+        assert first.all(row + "/Key") + rest.all(row + "/Key") == keys
+        assert len(first.all(row + "/UserTags") + rest.all(row + "/UserTags")) == len(keys)
 
 
 # What minio-go, -java, -js, -py and -dotnet can send beyond the S3 that other tests cover: "METHOD KEY WORD...".
