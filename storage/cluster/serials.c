@@ -204,9 +204,15 @@ static void *hook_main(void *arg) {
 void activity_committed(void) {
   pthread_t thread;
   if (!hook.pending) return;
-  if (!atomic_exchange(&hook.started, true) && cluster_thread_start(&thread, hook_main, NULL) == 0)
-    pthread_detach(thread);
-  for (unsigned polls = 0; hook.pending && polls < HOOK_POLLS_MAX; polls++)
+  if (!atomic_exchange(&hook.started, true)) {
+    if (cluster_thread_start(&thread, hook_main, NULL) == 0)
+      pthread_detach(thread);
+    else
+      hook_main(NULL);
+  }
+  for (unsigned polls = 0; polls < HOOK_POLLS_MAX; polls++) {
+    if (!hook.pending) return;
     nanosleep(&(struct timespec){.tv_nsec = HOOK_POLL_NS}, NULL);
+  }
   hook.pending = false; /* A state disk that hangs must not stop the drives. */
 }

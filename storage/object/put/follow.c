@@ -5,7 +5,8 @@
  *
  * This happens before any drive has the row, so the copy may take any time. If one of the two
  * drives is silent, the PUT goes on without that slot, as any PUT does. If both answer, it does not
- * propose a row that would survive no failure for lack of that chunk. */
+ * propose a row that would survive no failure for lack of that chunk, unless it has named the
+ * version already. */
 #include <stdlib.h>
 
 #include "config/base/err.h"
