@@ -130,7 +130,7 @@ static void versions_answer(struct versions_answer *a, const struct object_versi
   if (a->q.imports && s3_import_keeps_history(op))
     http_header_add(op->req, S3_HISTORY_KEPT, "true");
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  a->metadata = s3_list_metadata_new(op, r->count);
+  a->metadata = a->q.imports ? NULL : s3_list_metadata_new(op, r->count);
   versions_write(&w, a, r);
   s3_list_metadata_answer(op, a->metadata, &w);
 }

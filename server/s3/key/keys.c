@@ -192,9 +192,13 @@ static void admit_done(void *arg, int err) {
             op->bucket_name));
 }
 
+static bool only_removes(const struct s3_op *op) {
+  return op->req->method == HTTP_M_DELETE && (op->route->param || s3_param(op, "versionId").data);
+}
+
 void s3_key_admit(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->after_key = next;
-  if (op->import.on && s3_key_may_change(&op->bucket, op->key))
+  if (op->import.on && !only_removes(op) && s3_key_may_change(&op->bucket, op->key))
     s3_keys_run(op, admit_import, admit_done, op);
   else
     next(op);

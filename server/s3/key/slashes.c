@@ -110,9 +110,9 @@ _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, b
   struct finding f = {*bucket};
   const int stored = stored_read_latest(s3, &f.bucket);
   if (stored != ERR_NOT_FOUND) return stored;
-  const bool hosts_are_new = s3_slashes_hosts_are_new(s3);
+  const bool settles = writes || s3_slashes_hosts_are_new(s3);
   f.slashes = find(s3, bucket);
-  if (f.slashes != S3_SLASHES_KEPT_FOR_KEYS && (f.slashes != S3_SLASHES_DROPPED || !hosts_are_new))
+  if (f.slashes != S3_SLASHES_KEPT_FOR_KEYS && (f.slashes != S3_SLASHES_DROPPED || !settles))
     return f.slashes;
   const int err = finding_store(s3, &f);
   /* A cluster that cannot write must still serve reads. The next request tries again. */

@@ -22,7 +22,7 @@ enum s3_slashes {
 _waits_ int s3_slashes_read(struct s3 *s3, const struct bucket_info *bucket);
 /* The same for a request that acts on the result. Storing the finding takes a second, once. If that
  * fails, so does a request that `writes`. While a host's release is unknown, a bucket without such
- * keys drops slashes but stays undecided. */
+ * keys drops slashes but stays undecided until the first write. */
 _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, bool writes);
 /* Makes an undecided bucket keep slashes, before an import writes such a key. Returns ERR_REFUSED
  * if the bucket drops them without the operator's choice. */

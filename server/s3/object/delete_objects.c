@@ -21,6 +21,7 @@
 
 #define DELETE_AT_ONCE 256u    /* one batch of a drive */
 #define DELETE_AT_ONCE_MIN 16u /* Each request may run so many, whatever the others do. */
+#define NORMALISE_AT_ONCE 4    /* Each takes a fiber before authorization. */
 /* With the COMMITs that follow them, so many calls leave room for others on a host's connection. */
 #define DELETE_HOST_CALLS_MAX 96u
 
@@ -250,20 +251,20 @@ static void delete_advance(struct delete_op *d) {
   if (d->running == 0) delete_answer(d);
 }
 
+static _waits_ int delete_normalise_one(void *arg, size_t i) {
+  struct delete_op *d = arg;
+  struct s3_delete_item *item = &d->list.items[i];
+  const int err = item->refused ? 0 : s3_key_drop_slashes(d->op, &item->key);
+  if (err < 0) item->refused = s3_key_error(d->op, err);
+  return d->op->gone ? ERR_CLIENT_GONE : 0;
+}
+
 /* All keys come before the first delete, which could change what a repeated key means. */
 static _waits_ int delete_normalise(void *arg) {
   struct delete_op *d = arg;
   const int slashes = s3_slashes_decide(d->op->s3, &d->op->bucket, true);
   if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
-  for (unsigned i = 0; i < d->list.count && !d->op->gone; i++) {
-    struct s3_delete_item *item = &d->list.items[i];
-    const int err = item->refused ? 0 : s3_key_drop_slashes(d->op, &item->key);
-    if (err == ERR_INVALID)
-      item->refused = s3_key_error(d->op, err);
-    else if (err < 0)
-      return err;
-  }
-  return 0;
+  return fiber_for_each(d->list.count, NORMALISE_AT_ONCE, delete_normalise_one, d);
 }
 
 static void delete_normalised(void *arg, int err) {
