@@ -225,6 +225,10 @@ static bool excess_report(const struct edit *e, unsigned permission, const char 
 static _waits_ bool edit_begin(struct mc *m, const char *target, struct edit *e) {
   REQUEST call = {0};
   if (!utf8_valid(slice_str(target))) return mc_fail("the target must be UTF-8");
+  /* MinIO's client takes these literally, so cleaning them would publish more than it does. */
+  if (strstr(target, "//") || strstr(target, "/./") ||
+      policy_like(SLICE_LIT("*/."), slice_str(target)))
+    return mc_fail("`%s` has an empty segment or `.`; give the prefix without it", target);
   if (!mc_open_bucket(m, target)) return false;
   remote_call_param(&call, "policy", SLICE_LIT(""));
   if (mc_try(m, REMOTE_GET, &call))

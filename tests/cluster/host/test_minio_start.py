@@ -167,7 +167,8 @@ def box(work):
 
 def test_mc_anonymous_reports_and_keeps_other_rights(box, work):
     job(box, work, [("mc policy download s/box/a", 0, "`download`"), ("mc policy none s/box/a/b", 1, "stays public"),
-                    ("mc policy upload s/box/a/b", 0, "still allows"), ("mc policy none s/box", 0, "a part of")])
+                    ("mc policy upload s/box/a/b", 0, "still allows"), ("mc policy none s/box", 0, "a part of"),
+                    ("mc policy download s/box//", 1, "empty segment"), ("mc policy download s/box/.", 1, "`.`")])
     for grants, words, status in (({"s3:*": [""]}, "none s/box", 1), ({"s3:List*": [""]}, "none s/box", 1),
                                   ({"s3:ListBucket": [""], "s3:Get*": ["/*"]}, "upload s/box/a", 0),
                                   ({"s3:*": ["", "/a*", "/b*"]}, "download s/box/a", 0)):
