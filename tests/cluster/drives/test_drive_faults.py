@@ -82,7 +82,7 @@ def on_disk(kind, *options, quota=None, **shape):
         pytest.skip("there is no loop device")
     with scratch() as directory, contextlib.ExitStack() as stack:
         c = Cluster(directory, hosts=1, server="workers: 1", **shape,
-                    settings="index_map_bytes: 16MiB\nreserve_bytes: 16MiB\ntrash_delay: 0s")
+                    settings="index_map_bytes: 16MiB\nreserve_bytes: 16MiB\ntrash_delay: 0s\nrotational: off")
         image, drive = c.dir / "image", c.hosts[0].drives[0]
         for command in (["truncate", "-s", "320M", image], [f"mkfs.{kind}", "-q", *options, image],
                         ["mount", "-o", "loop", image, drive]):
