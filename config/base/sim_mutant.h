@@ -38,6 +38,7 @@ enum sim_mutant {
   MUTANT_MARKS_COUNTED,          /* a read passes on only a few marks before it fails */
   MUTANT_RAISE_OVER_DEAD,        /* RESOLVE proposes above marks and leaves dead rows below */
   MUTANT_DISCARD_OLDER,          /* RESOLVE discards an undecided row below the chosen one */
+  MUTANT_OUTBID_CHUNK_DROPPED,   /* a drive keeps no chunk of a row that a promise refuses */
   MUTANT_RECOVER_THIN,           /* a PUT settles its row without the chunk that a drive refused */
   MUTANT_REFUSAL_IS_SILENCE,     /* RESOLVE settles a row without a holder that has refused */
   MUTANT_CONFIRM_HASTY,          /* a reader confirms without waiting for a slow holder */

@@ -14,6 +14,7 @@
 #include "storage/protocol/wire/wire.h"
 
 #define BATCH_BUSY_OPS 4
+#define OUTBID_STAGE_MS_MIN 60000
 #define DROPS_PER_BATCH 64 /* keys whose superseded rows one batch drops */
 #define GC_RETRY_MS 1000   /* after a transient error: no memory, a full index */
 
@@ -150,13 +151,23 @@ static bool is_below_new_floor(const struct peer_request *req, int err) {
          (req->epoch & EPOCH_ARRIVING) && !MUTANT(REFUSED_CHUNK_DROPPED);
 }
 
+/* The key's next write may overtake an ACCEPT that the other drives have already made chosen. A
+ * stage must also last for its gateway's next proposal, which a short delay would not ensure. */
+static bool is_outbid(struct drive *d, const struct peer_request *req, int err) {
+  if (req->verb != PEER_ACCEPT || (err != ERR_PROMISED && err != ERR_CONFLICT)) return false;
+  if (req->pool == MAP_POOL_SYSTEM || MUTANT(OUTBID_CHUNK_DROPPED) || MUTANT(RECOVER_THIN))
+    return false;
+  return req->unit_count || (d->trash_delay_ms >= OUTBID_STAGE_MS_MIN && !drive_below_reserve(d));
+}
+
 static void apply_run(void *arg) {
   struct apply_call *c = arg;
   const unsigned verb = c->req->verb;
   const bool writes = peer_verb_traits(verb) & VERB_WRITES;
   const bool admitted = c->reply->err == 0;
   if (admitted) c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
-  if (!admitted || is_below_new_floor(c->req, c->reply->err))
+  if (!admitted || is_below_new_floor(c->req, c->reply->err) ||
+      is_outbid(c->d, c->req, c->reply->err))
     c->reply->err = trash_keep_refused(c->d, c->req, c->reply);
 }
 

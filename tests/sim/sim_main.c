@@ -86,6 +86,8 @@ static const struct {
       "RESOLVE proposes above marks and leaves dead rows below"),
     M(DISCARD_OLDER, "discard_older", "slow_list_counts_older_row",
       "RESOLVE discards an undecided row below the chosen one"),
+    M(OUTBID_CHUNK_DROPPED, "outbid_chunk_dropped", "promise_overtakes_chunk",
+      "a drive keeps no chunk of a row that a promise refuses"),
     M(RECOVER_THIN, "recover_thin", "outbid_put_keeps_chunks",
       "a PUT settles its row without the chunk that a drive refused"),
     M(REFUSAL_IS_SILENCE, "refusal_is_silence", "holder_refuses_promise",

@@ -303,6 +303,24 @@ static void outbid_put_keeps_chunks(void) {
   expect_value(ask(OP_GET, D), put);
 }
 
+/* 4+2: a PUT is acknowledged without F, where the next promise arrives before its ACCEPT. Two
+ * other drives go before the heal. */
+static void promise_overtakes_chunk(void) {
+  fail(PEER_WORK, ALL);
+  gate(GATE_HOLD, PEER_ACCEPT, A, F);
+  struct sim_op *put = ask(OP_PUT, A);
+  expect(put->ended && put->err == 0, "a PUT fails on five drives");
+  ungate(1);
+  resolve_at(B);
+  release(A);
+  fail(ANY_VERB, A | C);
+  expect_value(ask(OP_GET, D), put);
+  ungate(2);
+  fail(ANY_VERB, A | C);
+  pass(5000);
+  expect_value(ask(OP_GET, D), put);
+}
+
 /* 2+4: E and F go in the middle of a PUT. No flag arrives, so a list needs the replies of all four
  * survivors, and D is slow in every round. */
 static void slow_survivors(void) {
@@ -336,6 +354,7 @@ const struct sim_script scripts_of_holders[] = {
     SCRIPT(slow_list_counts_older_row, "1+2", 60000),
     SCRIPT(older_row_holds_chunk, "4+2", 60000),
     SCRIPT(outbid_put_keeps_chunks, "4+2, W lowered to 4", 60000),
+    SCRIPT(promise_overtakes_chunk, "4+2", 60000),
     SCRIPT(slow_survivors, "2+4", 60000),
     {0},
 };

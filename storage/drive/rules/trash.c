@@ -15,7 +15,7 @@
  * A drive below its reserve shortens both periods, but still waits for running GETs.
  *
  * The trash also holds the chunks of writes on which the drive could not vote during a rebalance,
- * until heal brings their rows (docs/internals/moves.md).
+ * until heal brings their rows (docs/internals/moves.md). Those that a promise has refused stay for one period.
  *
  * Deadlines are times of steady.h. Those of an earlier start may be wrong, so none ends within
  * trash_delay of this start, and one that is too far ahead is set anew. */
@@ -300,7 +300,8 @@ int trash_keep_refused(struct drive *d, const struct peer_request *req, struct p
       chunk_present(d->batch.txn, &row.data_id, req->slot) != ERR_NOT_FOUND)
     return reply->err;
   if (accept_fresh_chunk(d, req, &row) < 0) return d->batch.err < 0 ? d->batch.err : reply->err;
-  ref.number = REFUSED_TAG << 48 | awaited << 8 | REFUSED_PERIODS;
+  if (reply->err != ERR_PROMISED && reply->err != ERR_CONFLICT)
+    ref.number = REFUSED_TAG << 48 | awaited << 8 | REFUSED_PERIODS;
   int err = trash_chunks(d, STORE_BLOB, &ref, &row.data_id);
   if (err == 0) err = trash_chunks(d, STORE_INLINE, &ref, &row.data_id);
   return err < 0 ? err : reply->err;

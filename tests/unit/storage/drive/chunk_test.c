@@ -389,11 +389,11 @@ Test(chunk, a_second_stage_of_a_chunk_that_stands_here_is_dropped) {
   cr_assert_eq(bed_fetch(&bed, &big), 0);
 }
 
-Test(chunk, a_refused_accept_keeps_the_stage_for_another_version) {
+Test(chunk, a_refused_accept_keeps_the_chunk_for_another_version) {
   struct peer_reply reply = bed_promise(&bed, "big", 15);
   free(reply.body);
   cr_assert_eq(bed_accept_staged(&bed, &big).err, ERR_PROMISED);
-  cr_assert_eq(stages_open(), 1);
+  cr_assert_eq(bed_fetch(&bed, &big), 0);
   struct bed_object again;
   bed_object(&again, "big", ROW_PUT, 15, BIG_BYTES + 5000, 1, 1);
   struct peer_request req = accept_bare(&again);
