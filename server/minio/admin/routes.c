@@ -152,6 +152,7 @@ static void route_run(struct s3_op *op) {
 static const struct madmin_route routes[] = {
     {ROUTE(GET, "ServerInfo"), "info", madmin_info, {"admin:ServerInfo"}, OR_READER},
     {ROUTE(GET, "DataUsageInfo"), "datausageinfo", madmin_data_usage, {"admin:DataUsageInfo"}},
+    {ROUTE(GET, "Quorum"), "kofn-quorum", madmin_quorum, {"admin:ServerInfo"}, OR_OWN},
     {ROUTE(GET, "Trace"), "trace", madmin_trace, {"admin:ServerTrace"}},
     {ROUTE(POST, "Service"), "service", madmin_service, {"admin:ServiceRestart"}},
     {ROUTE(GET, "GetBucketQuota"), "get-bucket-quota", madmin_quota_get,

@@ -4,6 +4,7 @@
  * effect once it is answered, so the request succeeds and no host restarts. */
 #include "config/base/log.h"
 #include "config/util/format.h"
+#include "server/admin/handlers.h"
 #include "server/minio/admin/handlers.h"
 
 bool madmin_service(struct madmin_call *call) {
@@ -31,4 +32,11 @@ _waits_ bool madmin_trace(struct madmin_call *call) {
   const struct words now = time_iso(env_wall_ms(call->worker->objects.env));
   return madmin_answer(call, json_pack("{s:i, s:s, s:s, s:s}", "type", 1, "nodename", "kofn",
                                        "funcname", advice, "time", now.text));
+}
+
+/* This is kofn's own route, for `mc ready` where server.metrics_auth hides the health checks. */
+_waits_ bool madmin_quorum(struct madmin_call *call) {
+  json_auto_t *obstacle = admin_quorum_obstacle(call->worker, !madmin_param(call, "read")[0]);
+  if (obstacle) return madmin_refuse(call, MADMIN_UNAVAILABLE, "a pool has no quorum");
+  return madmin_answer_empty(call, 200);
 }
