@@ -120,8 +120,8 @@ static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_requ
   if (err < 0) return err == ERR_CONFLICT ? admin_error(409, err) : admin_bucket_failure(err);
   const char *warning =
       drops && s3_slashes_are_held(&w->s3, &b) != 0
-          ? "keys with a leading slash may remain. Once /x is deleted, a repeated DELETE of /x "
-            "deletes x. Rename them, or go back with --leading-slashes keep"
+          ? "keys with a leading slash may remain, and a stored /x hides x from requests for /x. "
+            "Rename them, or go back with --leading-slashes keep"
           : NULL;
   return admin_json(200, json_pack("{s:s, s:s, s:s*}", "name", name, "leading_slashes", text,
                                    "warning", warning));

@@ -70,15 +70,35 @@ static bool means_exact_keys(const struct s3_op *op) {
          slice_starts_with(http_header_find(op->req, "user-agent"), SLICE_LIT("kofn/"));
 }
 
+static bool deletes_objects(const struct s3_op *op) {
+  return !strcmp(op->route->name, "DeleteObject") || !strcmp(op->route->name, "DeleteObjects");
+}
+
+/* Once a stored /x is gone, it means x. A client that repeats its DELETE would then lose x too. */
+static _waits_ int check_no_twin(struct s3_op *op, struct slice key) {
+  uint8_t clean[OBJECT_KEY_BYTES_MAX];
+  const int len = s3_key_clean(key, op->route->on == S3_ON_OBJECT, clean);
+  const int twin =
+      len < 0 ? 0 : s3_key_is_stored(op->s3, &op->bucket, slice_of(clean, (size_t)len));
+  return twin > 0 ? ERR_REFUSED : twin;
+}
+
 _waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key) {
   if (!s3_key_may_change(&op->bucket, *key)) return 0;
   int stored = has_upload(op, *key);
   if (stored == 0) stored = s3_key_is_stored(op->s3, &op->bucket, *key);
+  if (stored > 0 && deletes_objects(op) && !means_exact_keys(op)) return check_no_twin(op, *key);
   if (stored != 0) return MIN(stored, 0);
   return means_exact_keys(op) ? ERR_INVALID : key_clean(key, op->route->on == S3_ON_OBJECT);
 }
 
 enum s3_error s3_key_error(struct s3_op *op, int err) {
+  if (err == ERR_REFUSED)
+    return s3_refuse(
+        op, S3E_INVALID_BUCKET_STATE,
+        "The key exists with and without its leading slash. Delete one in the console, "
+        "or run `kofn bucket set %s --leading-slashes keep` first.",
+        op->bucket_name);
   if (err != ERR_INVALID) return s3_op_error(op, err, true);
   op->refusal =
       "This bucket drops the leading slashes of keys. Send the key without them, and without the "

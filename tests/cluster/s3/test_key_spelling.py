@@ -139,8 +139,15 @@ def test_a_bucket_with_such_keys_waits_for_the_operator(c, s3, work):
     s3.as_root("PUT", "/old//b", body="kept")
 
     assert "holds keys" in apply(c, "old", "leading_slashes: drop", ends=1)
-    assert "repeated DELETE" in kofn(c, "bucket", "set", "old", "--leading-slashes", "drop")
+    assert "may remain" in kofn(c, "bucket", "set", "old", "--leading-slashes", "drop")
     assert [s3.as_root("GET", "/old//" + key).body for key in "ab"] == [b"clean", b"kept"]
+    s3.as_root("PUT", "/old/b", body="twin")
+    for way in [name for name in WAYS if name.startswith("delete")] * 2:
+        assert b"InvalidBucketState" in WAYS[way](s3, s3.root, "old", "/b").body, way
+    assert keys_in(s3, "old") == ["/b", "a", "b"]
+    for key in ("b", "/b"):
+        s3.as_root("DELETE", "/old/" + key)
+    assert keys_in(s3, "old") == ["a"]
     catalog = kofn(c, "catalog", "export")
     (work / "catalog").write_text(catalog.replace("leading_slashes: drop", "leading_slashes: keep"))
     kofn(c, "catalog", "apply", work / "catalog")
