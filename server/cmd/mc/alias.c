@@ -272,7 +272,7 @@ static _waits_ int quorum_ask(struct mc *m) {
   if (m->flags[MC_CLUSTER_READ]) remote_call_param(&call, "read", SLICE_LIT("true"));
   if (mc_try(m, REMOTE_GET, &call)) return 1;
   fprintf(stderr, "mc: %s\n", call.status == 503 ? "a pool has no quorum" : call.words);
-  return call.status == 403 || call.status == 404 ? ERR_REFUSED : 0;
+  return call.status == 403 || call.status == 404 || call.status == 501 ? ERR_REFUSED : 0;
 }
 
 /* Returns 1 if it is ready, 0 if it is not yet, or ERR_REFUSED. */
@@ -295,6 +295,9 @@ _waits_ bool mc_ready(struct mc *m) {
   }
   int ready;
   while ((ready = store_is_ready(m, name)) == 0) fiber_sleep(READY_PAUSE_MS);
-  if (ready < 0) return mc_fail("under server.metrics_auth, the alias needs a user's key pair");
+  if (ready < 0)
+    return mc_fail(
+        "the server hides its quorum (server.metrics_auth). It tells it only to a user's "
+        "own key pair, and not in release 0.4.0");
   return mc_say("The cluster '%s' is ready", name);
 }
