@@ -14,7 +14,7 @@ struct s3_list_metadata *s3_list_metadata_new(struct s3_op *op, unsigned count_m
 /* Copies its arguments. `version` is NULL for the current one. */
 void s3_list_metadata_mark(struct s3_list_metadata *m, const struct byte_writer *page,
                            struct slice key, const struct object_version *version);
-/* Answers the request, possibly asynchronously, and frees `m` and the page. If the metadata is too large, it
+/* Answers the request, perhaps later, and frees `m` and the page. If the metadata is too large, it
  * later frees op->state and runs the handler again with a lower max-keys. */
 void s3_list_metadata_answer(struct s3_op *op, struct s3_list_metadata *m,
                              struct byte_writer *page);

@@ -70,8 +70,13 @@ static bool means_exact_keys(const struct s3_op *op) {
          slice_starts_with(http_header_find(op->req, "user-agent"), SLICE_LIT("kofn/"));
 }
 
-static bool deletes_objects(const struct s3_op *op) {
-  return !strcmp(op->route->name, "DeleteObject") || !strcmp(op->route->name, "DeleteObjects");
+/* A repeat of this request would be valid for another key too. It is not if it names a version, or
+ * if it leaves a delete marker, which keeps the key stored. */
+static bool removes_by_key(const struct s3_op *op, struct slice version) {
+  if (strcmp(op->route->name, "DeleteObject") != 0 && strcmp(op->route->name, "DeleteObjects") != 0)
+    return false;
+  return version.len ? slice_eq(version, SLICE_LIT("null"))
+                     : op->bucket.versioning == VERSIONING_OFF;
 }
 
 /* Once a stored /x is gone, it means x. A client that repeats its DELETE would then lose x too. */
@@ -83,22 +88,18 @@ static _waits_ int check_no_twin(struct s3_op *op, struct slice key) {
   return twin > 0 ? ERR_REFUSED : twin;
 }
 
-_waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key) {
+_waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key, struct slice version) {
   if (!s3_key_may_change(&op->bucket, *key)) return 0;
   int stored = has_upload(op, *key);
   if (stored == 0) stored = s3_key_is_stored(op->s3, &op->bucket, *key);
-  if (stored > 0 && deletes_objects(op) && !means_exact_keys(op)) return check_no_twin(op, *key);
+  if (stored > 0 && removes_by_key(op, version) && !means_exact_keys(op))
+    return check_no_twin(op, *key);
   if (stored != 0) return MIN(stored, 0);
   return means_exact_keys(op) ? ERR_INVALID : key_clean(key, op->route->on == S3_ON_OBJECT);
 }
 
 enum s3_error s3_key_error(struct s3_op *op, int err) {
-  if (err == ERR_REFUSED)
-    return s3_refuse(
-        op, S3E_INVALID_BUCKET_STATE,
-        "The key exists with and without its leading slash. Delete one in the console, "
-        "or run `kofn bucket set %s --leading-slashes keep` first.",
-        op->bucket_name);
+  if (err == ERR_REFUSED) return s3_refuse(op, S3E_INVALID_BUCKET_STATE, S3_KEY_HAS_TWIN);
   if (err != ERR_INVALID) return s3_op_error(op, err, true);
   op->refusal =
       "This bucket drops the leading slashes of keys. Send the key without them, and without the "
@@ -158,7 +159,8 @@ static bool only_reads(const struct s3_op *op) {
 static _waits_ int need_key(void *arg) {
   struct s3_op *op = arg;
   const int slashes = s3_slashes_decide(op->s3, &op->bucket, !only_reads(op));
-  return slashes == S3_SLASHES_DROPPED ? s3_key_drop_slashes(op, &op->key) : MIN(slashes, 0);
+  if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
+  return s3_key_drop_slashes(op, &op->key, s3_param(op, "versionId"));
 }
 
 static _waits_ int need_prefix(void *arg) {

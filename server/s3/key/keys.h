@@ -12,6 +12,10 @@
 #include "server/s3/request/op.h"
 #include "storage/fiber/fiber.h"
 
+#define S3_KEY_HAS_TWIN                                                                   \
+  "The key exists with and without its leading slash. Delete one in the console, or run " \
+  "`kofn bucket set NAME --leading-slashes keep` first."
+
 /* Returns false if the key stays as it is, whatever the bucket stores. */
 bool s3_key_may_change(const struct bucket_info *bucket, struct slice key);
 /* Returns 1 if the key has an object or a delete marker, or else 0 or an error. */
@@ -21,7 +25,7 @@ _waits_ int s3_key_is_stored(struct s3 *s3, const struct bucket_info *bucket, st
  * ERR_INVALID means that the spelling is refused. */
 _waits_ int s3_key_normalise(struct s3 *s3, const struct bucket_info *bucket, struct slice *key);
 /* The same for a key in op->bucket, once the caller knows that the bucket drops leading slashes. */
-_waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key);
+_waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key, struct slice version);
 /* Returns the S3 error for a failure of those two, and may set op->refusal. */
 enum s3_error s3_key_error(struct s3_op *op, int err);
 

@@ -64,7 +64,8 @@ static void delete_item_xml(const struct s3_delete_item *item, const struct dele
   if (failed) {
     enum s3_error e = item->refused;
     xml_text(w, "Code", slice_str(s3_error_code(e)));
-    xml_text(w, "Message", slice_str(s3_error_message(e)));
+    const char *message = e == S3E_INVALID_BUCKET_STATE ? S3_KEY_HAS_TWIN : s3_error_message(e);
+    xml_text(w, "Message", slice_str(message));
   }
   xml_close(w, failed ? "Error" : "Deleted");
 }
@@ -254,7 +255,7 @@ static void delete_advance(struct delete_op *d) {
 static _waits_ int delete_normalise_one(void *arg, size_t i) {
   struct delete_op *d = arg;
   struct s3_delete_item *item = &d->list.items[i];
-  const int err = item->refused ? 0 : s3_key_drop_slashes(d->op, &item->key);
+  const int err = item->refused ? 0 : s3_key_drop_slashes(d->op, &item->key, item->version);
   if (err < 0) item->refused = s3_key_error(d->op, err);
   return d->op->gone ? ERR_CLIENT_GONE : 0;
 }

@@ -63,7 +63,7 @@ _must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_ke
 /* Drops the rows that durable C flags supersede, for at most `budget` keys. Returns the number of
  * keys handled, or an error. */
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
-/* Keeps the chunk of an ACCEPT that the drive has refused because of a tranche or a promise. Returns that
+/* Keeps the chunk of an ACCEPT that was refused because of a tranche or a promise. Returns that
  * refusal, which is in `reply`, or an error of the index. */
 drive_writer trash_keep_refused;
 /* Deletes at most `budget` chunks whose time has come, and returns the next deadline. */

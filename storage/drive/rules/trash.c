@@ -15,7 +15,7 @@
  * A drive below its reserve shortens both periods, but still waits for running GETs.
  *
  * The trash also holds the chunks of writes on which the drive could not vote during a rebalance,
- * until heal brings their rows (docs/internals/moves.md). Those that a promise has refused stay for one period.
+ * until heal brings their rows (docs/internals/moves.md). So it does if a promise refuses the row.
  *
  * Deadlines are times of steady.h. Those of an earlier start may be wrong, so none ends within
  * trash_delay of this start, and one that is too far ahead is set anew. */
