@@ -6,14 +6,16 @@
 #define PACE_REST_TIMES 9
 #define PACE_WORK_MS_MAX 200u
 #define PACE_CREDIT_US 50000u /* A fixed bandwidth may catch up with this much lost time. */
+#define PERMIT_FILE_BYTES (1u << 20)
+#define PERMITS_PER_FILE_MAX 8u /* A longer chunk is streamed, so it needs no more memory. */
 
 struct permit_wait {
   struct list link;
   struct fiber_cond granted;
-  unsigned count, most;
+  unsigned count, most, step;
 };
 
-static const unsigned permits_idle[PERMITS] = {128, 8}, permits_busy[PERMITS] = {4, 1};
+static const unsigned permits_idle[PERMITS] = {128, 64}, permits_busy[PERMITS] = {4, 1};
 
 static uint64_t pace_pause_ms(const struct runner *r) {
   uint64_t now = env_now_ms(r->o->env), resume = r->pace.resume_us / 1000;
@@ -38,8 +40,9 @@ static void pace_grant(struct env_timer *t) {
     while (pace_has_permit(r, kind) && pace_pause_ms(r) == 0) {
       struct list *first = list_pop_front(&r->pace.waiting[kind]);
       struct permit_wait *w = container_of(first, struct permit_wait, link);
-      r->pace.held[kind]++;
-      if (++w->count < w->most) list_push_back(&r->pace.waiting[kind], &w->link);
+      r->pace.held[kind] += w->step;
+      w->count += w->step;
+      if (w->count < w->most) list_push_back(&r->pace.waiting[kind], &w->link);
       fiber_cond_broadcast(&w->granted);
     }
   }
@@ -53,8 +56,12 @@ void pace_open(struct runner *r) {
   for (enum permit kind = 0; kind < PERMITS; kind++) list_init(&r->pace.waiting[kind]);
 }
 
+unsigned pace_file_permits(uint64_t chunk_bytes) {
+  return (unsigned)MIN((MAX(chunk_bytes, 1u) - 1) / PERMIT_FILE_BYTES + 1, PERMITS_PER_FILE_MAX);
+}
+
 _waits_ unsigned pace_take(struct runner *r, enum permit kind, unsigned most) {
-  struct permit_wait w = {.most = most};
+  struct permit_wait w = {.most = most, .step = kind == PERMIT_FILE ? most : 1};
   list_push_back(&r->pace.waiting[kind], &w.link);
   pace_arm(r);
   fiber_cond_wait(&w.granted, FIBER_FOREVER);

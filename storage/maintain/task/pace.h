@@ -26,8 +26,10 @@ struct pace {
 };
 
 void pace_open(struct runner *r);
-/* Waits for a permit, and returns how many it got, up to `most`. Waiting fibers share the free
- * permits evenly. Only a cancelled fiber gets none. */
+/* Returns how many of PERMIT_FILE a chunk needs. This bounds the bytes that are in flight. */
+unsigned pace_file_permits(uint64_t chunk_bytes);
+/* Waits for permits, and returns how many it got, up to `most`. Waiting fibers share those for rows
+ * evenly, and get those for a file all at once. Only a cancelled fiber gets none. */
 _waits_ unsigned pace_take(struct runner *r, enum permit kind, unsigned most);
 void pace_give(struct runner *r, enum permit kind, unsigned count);
 /* Counts bytes that were read, and returns how long to pause before reading more. */
