@@ -20,6 +20,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Pool {{ $labels.pool }} has objects with no redundancy left. Do not stop another host."
+      - alert: KofnWorkStalled
+        expr: max by (job, task) (kofn_task_stalled_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.task }} task does not advance. `kofn status` says why."
       - alert: KofnDriveFilling
         expr: 1 - kofn_drive_free_bytes / kofn_drive_size_bytes > 0.8
         for: 15m

@@ -134,7 +134,7 @@ static void drives_weigh(const struct moves *m, const struct space *space, json_
 _waits_ struct admin_reply admin_cluster(struct worker *w, struct http_request *req) {
   const bool estimates = admin_param_is_true(req, "estimate");
   _cleanup_(health_freep) struct health *health =
-      admin_health_query(w, estimates ? POLL_PATIENT : POLL_QUICK);
+      estimates ? admin_health_explain(w, POLL_PATIENT) : admin_health_query(w, POLL_QUICK);
   struct moves m;
   admin_moves_count(&m, health->poll);
   json_t *doc = admin_moves_json(w, &m), *drives = json_array();

@@ -10,6 +10,7 @@
 #include "server/admin/health/headline.h"
 #include "server/admin/health/summary.h"
 #include "server/admin/health/usage.h"
+#include "server/admin/health/work.h"
 #include "server/admin/lost/handlers.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/host/clock_watch.h"
@@ -83,13 +84,13 @@ static void status_heal_size(const struct health *p, const struct space *space, 
 }
 
 static json_t *status_heal(const struct worker *w, const struct health *p) {
-  uint64_t bandwidth = w->maintenance ? runner_bandwidth(w->maintenance) : 0,
-           open = p->queued - MIN(p->aside, p->queued);
-  json_t *left = open && p->healed_per_hour ? count_json(DIV_UP(open * 3600, p->healed_per_hour))
-                                            : json_null();
-  return json_pack("{s:b, s:o, s:o, s:f, s:o, s:o}", "whole", p->whole, "queued",
+  const uint64_t bandwidth = w->maintenance ? runner_bandwidth(w->maintenance) : 0;
+  const uint64_t seconds = admin_heal_seconds(p);
+  json_t *left = count_or_null(seconds > 0, seconds);
+  return json_pack("{s:b, s:o, s:o, s:f, s:o, s:o?, s:o}", "whole", p->whole, "queued",
                    count_json(p->queued), "set_aside", count_json(p->aside), "per_second",
-                   (double)p->healed_per_hour / 3600, "seconds_left", left, "bandwidth",
+                   (double)p->healed_per_hour / 3600, "seconds_left", left, "blocked",
+                   admin_heal_obstacle(w, p), "bandwidth",
                    bandwidth == BANDWIDTH_AUTO ? json_string("auto") : count_json(bandwidth));
 }
 
@@ -274,6 +275,7 @@ static void status_work(struct worker *w, const struct health *health, const str
   json_object_set_new(doc, "heal", heal);
   json_object_set_new(doc, "moves", moves);
   json_object_set_new(doc, "bucket_moves", status_bucket_moves(m->map, health->use));
+  json_object_set_new(doc, "stalled", admin_stalls(w, health));
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
 

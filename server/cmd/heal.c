@@ -70,6 +70,7 @@ void add_heal(struct sentence *s, const json_t *status) {
     sentence_add(s, "; paused until `kofn heal bandwidth auto`");
   else if (!drive_down(status)) /* The rate says nothing about that drive's part. */
     add_time_left(s, number_of(heal, "seconds_left"));
+  if (text_of(heal, "blocked")[0]) sentence_add(s, "; %s", text_of(heal, "blocked"));
 }
 
 static void print_progress(const json_t *status, bool watching) {

@@ -7,12 +7,12 @@
 #include "server/identity/sts/token.h"
 #include "server/xml/write.h"
 
-struct share {
+struct share_request {
   uint8_t host[URL_AUTHORITY_BYTES_MAX + 1], seconds[8], version[VERSION_ID_BYTES_MAX + 1];
   size_t host_len, seconds_len, version_len;
 };
 
-static bool share_parse(const struct http_request *req, struct share *s) {
+static bool share_parse(const struct http_request *req, struct share_request *s) {
   int err = admin_param(req, "version", s->version, sizeof s->version, &s->version_len);
   return (err == 0 || err == ERR_NOT_FOUND) && req->path.len > 1 &&
          admin_param(req, "host", s->host, sizeof s->host, &s->host_len) == 0 &&
@@ -25,8 +25,8 @@ static void share_pair(struct byte_writer *query, const char *lead, struct slice
 }
 
 /* The query ends in a placeholder for the signature. */
-static void share_query(const struct console *c, const struct share *s, const char *access_key,
-                        const char *token, struct byte_writer *query) {
+static void share_query(const struct console *c, const struct share_request *s,
+                        const char *access_key, const char *token, struct byte_writer *query) {
   char now[SIGV4_TIMESTAMP_LEN + 1];
   sigv4_timestamp_format(env_wall_ms(c->worker->objects.env), now);
   share_pair(query, "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=", slice_str(access_key));
@@ -40,7 +40,7 @@ static void share_query(const struct console *c, const struct share *s, const ch
 }
 
 /* The code that will check the link also says what is to be signed, so the two cannot disagree. */
-static bool share_sign(const struct share *s, struct slice path, const char *secret,
+static bool share_sign(const struct share_request *s, struct slice path, const char *secret,
                        struct byte_writer *query) {
   const struct http_header host = {SLICE_LIT("host"), slice_of(s->host, s->host_len)};
   const struct sigv4_request r = {SLICE_LIT("GET"), path, slice_of(query->data, query->len), &host,
@@ -65,7 +65,7 @@ static bool share_sign(const struct share *s, struct slice path, const char *sec
 struct admin_reply console_share(struct console *c, struct http_request *req,
                                  struct s3_identity *key) {
   static const char usage[] = "A link needs an object, a host and a time of at most 7 days.";
-  struct share s = {0};
+  struct share_request s = {0};
   if (c->config->server.anonymous)
     return admin_message(
         400, "This server does not check access keys, so it cannot create a link that expires.");

@@ -9,11 +9,11 @@
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
-#include "server/lifecycle/lifecycle.h"
 #include "server/notify/message.h"
 #include "server/replicate/replicate.h"
 #include "server/s3/dispatch.h"
 #include "storage/cluster/founding.h"
+#include "storage/cluster/report.h"
 #include "storage/fiber/fiber.h"
 #include "storage/maintain/heal/heal.h"
 #include "storage/object/bucket_cache.h"
@@ -23,8 +23,9 @@
 #define WORKER_MEET_MS 500      /* Clients wait no longer than this for a host that is silent. */
 #define WORKER_BUCKETS_MS 10000 /* and no longer than this for the buckets of a single host */
 #define WORKER_REFRESH_MS 500
-#define EPOCH_GRACE_MS 3500  /* a little longer than any loop waits for its next PONG */
-#define TRANCHE_GRACE_MS 500 /* for a layout to reach every loop */
+#define STALLED_AFTER_MS 900000 /* The heal tries again every ten minutes. */
+#define EPOCH_GRACE_MS 3500     /* a little longer than any loop waits for its next PONG */
+#define TRANCHE_GRACE_MS 500    /* for a layout to reach every loop */
 #define TRANCHE_ROWS 10000
 
 static struct http_limits worker_limits(const struct config *s, const struct host *h) {
@@ -44,9 +45,16 @@ static void worker_switches(struct object_layer *o) {
 #endif
 
 /* No request goes to a drive that is down, so the loop must look whether it is back. */
+static void worker_report_work(struct worker *w) {
+  w->work = progress_report(w->maintenance);
+  w->work.stalls[KIND_LIFECYCLE] = lifecycle_stall(&w->lifecycle);
+  cluster_set_work(w->host->cluster, &w->work);
+}
+
 static void worker_refresh(struct env_timer *t) {
   struct worker *w = container_of(t, struct worker, refresh);
   if (!w->objects.env->fibers.stopping) worker_follow(w);
+  if (!w->objects.env->fibers.stopping && w->maintenance) worker_report_work(w);
   env_timer_start(w->objects.env, t, w->refresh_ms);
 }
 
@@ -155,7 +163,7 @@ static int worker_open_servers(struct worker *w) {
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   if (err == 0) err = services_start(w);
-  return err < 0 || w->host->fronts.private_ready ? err : lifecycle_start(&w->s3);
+  return err < 0 || w->host->fronts.private_ready ? err : lifecycle_start(&w->lifecycle, &w->s3);
 }
 
 static int worker_open(struct worker *w) {
@@ -176,8 +184,10 @@ static int worker_open(struct worker *w) {
   w->refresh_ms = WORKER_REFRESH_MS;
   w->refresh.fire = worker_refresh;
   env_timer_start(o->env, &w->refresh, WORKER_REFRESH_MS);
+  w->stalled_after_ms = STALLED_AFTER_MS;
 #ifdef KOFN_TEST_SWITCHES
   worker_switches(o);
+  if (getenv("KOFN_TEST_QUICK_STALLS")) w->stalled_after_ms = 3000;
 #endif
   err = worker_adopt(w);
   if (err == 0) err = quota_open(o);

@@ -4,6 +4,7 @@
 #define KOFN_SERVER_HOST_WORKER_H
 
 #include "server/catalog/cluster/job.h"
+#include "server/lifecycle/lifecycle.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/report/report.h"
 #include "storage/cluster/cluster.h"
@@ -45,6 +46,9 @@ struct worker {
   struct http_server *s3_server, *admin_server, *console_server;
   struct chunk_server *chunk_server;
   struct runner *maintenance;
+  struct lifecycle lifecycle;
+  struct work_report work;     /* of both, as of the last refresh */
+  uint64_t stalled_after_ms;   /* Work that stands still for so long is a problem of the status. */
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
   struct fiber_group catalogue_reader;
   struct admin_queue admin_queues[ADMIN_QUEUES];

@@ -91,8 +91,8 @@ static _waits_ bool version_expire(struct key_pass *k, const struct listed *v,
     if (s3_history_write(s->s3->objects, &s->bucket, k->key, stored, &attrs) < 0) return false;
   }
   struct fiber_wait wait = FIBER_WAIT(NULL);
-  fiber_await(&wait,
-              s3_version_kill(expiry_of(s, k->key), &v->id, NULL, false, await_kill_done, &wait));
+  scan_note_deletion(s, fiber_await(&wait, s3_version_kill(expiry_of(s, k->key), &v->id, NULL,
+                                                           false, await_kill_done, &wait)));
   return true;
 }
 
@@ -192,7 +192,7 @@ _waits_ void history_expire(struct scan *s, struct slice prefix) {
   while (wall_clock_sure_ms()) {
     const struct object_version_item *item = iter_next_version(&it);
     if (!item || !slice_eq(item->key, job->pass.key)) {
-      job->whole = it.err == 0;
+      job->whole = scan_note_read(s, it.err) == 0;
       if (key_has_work(job)) scan_spawn(s, key_expire, job, sizeof *job);
       if (!item) return;
       memcpy(job->key, item->key.data, item->key.len);

@@ -1,8 +1,10 @@
 /* lifecycle.c: see lifecycle.h.
  *
  * A pass lists the prefixes of the rules, and starts a job for each key that has something due.
- * Errors need no handling, because the next round finds the same object again. */
+ * Errors are only reported, because the next round finds the same object again. */
 #include "server/lifecycle/lifecycle.h"
+
+#include <stdio.h>
 
 #include "config/base/invariant.h"
 #include "config/config.h"
@@ -16,10 +18,12 @@
 #include "server/s3/meta/versions.h"
 #include "storage/await/iter.h"
 #include "storage/loop/wall_clock.h"
+#include "storage/object/origin.h"
 
 #define FIRST_DELAY_MS 3000 /* The connections to the peers come up first. */
 #define PERIOD_MS_MIN 1000
 #define PERIOD_MS_MAX 3600000
+#define FAILED_ROUNDS_MIN 2 /* One may have met a restart. */
 
 /* Returns 0 while the clocks are in doubt, so that nothing is due. */
 static uint64_t sure_now_ms(void) {
@@ -86,7 +90,8 @@ static _waits_ void object_expire(struct scan *s, void *arg) {
   if (SITE_MUTANT(expiry_unconditional)) args.conditions = (struct write_conditions){0};
   struct fiber_wait wait = FIBER_WAIT(NULL);
   struct object_put *put;
-  fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args, await_put_done, &wait, &put));
+  scan_note_deletion(s, fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args,
+                                                         await_put_done, &wait, &put)));
 }
 
 static _waits_ void objects_expire(struct scan *s, struct slice prefix) {
@@ -95,6 +100,7 @@ static _waits_ void objects_expire(struct scan *s, struct slice prefix) {
     const struct s3_lifecycle_object object = object_of(item);
     if (object_is_due(s, &object)) scan_spawn(s, object_expire, item, sizeof *item);
   }
+  scan_note_read(s, it.err);
 }
 
 /* ---- noncurrent versions, and delete markers with nothing beneath ---- */
@@ -130,13 +136,14 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
   struct s3_tags tags;
   INVARIANT(v.newer > 0 || v.marker);
   if (!version_is_due(s, &v) || !scan_refresh(s)) return;
-  await_head(s->s3->objects, &s->bucket, v.object.key, NULL, &current);
+  scan_note_read(s, await_head(s->s3->objects, &s->bucket, v.object.key, NULL, &current));
   if (!current.found || id128_eq(&current.row.op_id, &v.id.op_id) != (v.newer == 0)) return;
   if (!v.marker && rules_need_tags(s) && !tags_read(s, &v.id, &v.object, &tags)) return;
   if (!version_is_due(s, &v)) return;
   struct fiber_wait wait = FIBER_WAIT(NULL);
-  fiber_await(&wait, s3_version_kill(expiry_of(s, v.object.key), &v.id, NULL,
-                                     SITE_MUTANT(governance_bypassed), await_kill_done, &wait));
+  scan_note_deletion(s, fiber_await(&wait, s3_version_kill(expiry_of(s, v.object.key), &v.id, NULL,
+                                                           SITE_MUTANT(governance_bypassed),
+                                                           await_kill_done, &wait)));
 }
 
 static _waits_ void due_expire(struct scan *s, void *arg) {
@@ -169,6 +176,7 @@ static _waits_ void versions_expire(struct scan *s, struct slice prefix) {
       scan_spawn(s, due_expire, due, sizeof *due);
       due->count = 0;
     }
+    scan_note_read(s, it.err);
     if (!item) return;
     memcpy(due->key, item->key.data, item->key.len);
     v = (struct listed_version){.object = {.key = slice_of(due->key, item->key.len),
@@ -214,9 +222,10 @@ static _waits_ void uploads_abort(struct scan *s, struct slice prefix) {
   for (const struct upload_item *item; clocks_await() && (item = iter_next_upload(&it));) {
     if (!scan_refresh(s) || !upload_is_due(s, item) || SITE_MUTANT(uploads_skipped)) continue;
     struct fiber_wait wait = FIBER_WAIT(NULL);
-    fiber_await(&wait,
-                upload_abort_start(it.o, &s->bucket, item->key, &item->upload, fiber_done, &wait));
+    scan_note_deletion(s, fiber_await(&wait, upload_abort_start(it.o, &s->bucket, item->key,
+                                                                &item->upload, fiber_done, &wait)));
   }
+  scan_note_read(s, it.err);
 }
 
 /* ---- buckets ---- */
@@ -238,9 +247,13 @@ static _waits_ void prefixes_visit(struct scan *s, enum s3_lifecycle_of kind,
   fiber_join(&s->jobs);
 }
 
-static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket) {
-  struct scan s = {s3, s3->config->server.lifecycle_day_ms, *bucket};
-  if (!bucket_is_ours(s3->objects, bucket) || await_settings(s3, bucket, &s.settings) < 0) return;
+static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
+                                struct scan_outcome *outcome) {
+  struct scan s = {s3, s3->config->server.lifecycle_day_ms, *bucket, .outcome = outcome};
+  if (!bucket_is_ours(s3->objects, bucket) ||
+      scan_note_read(&s, await_settings(s3, bucket, &s.settings)) < 0)
+    return;
+  outcome->has_rules = s.settings->lifecycle;
   if (s3_keeps_history(s3->objects, bucket, s.settings)) {
     prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, history_expire);
   } else {
@@ -256,17 +269,49 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket)
   s3_settings_unref(s.settings);
 }
 
-static _waits_ void lifecycle_run(void *arg) {
-  struct s3 *s3 = arg;
-  const uint64_t day_ms = s3->config->server.lifecycle_day_ms;
-  const uint64_t period_ms = MIN(MAX(day_ms / 10, PERIOD_MS_MIN), PERIOD_MS_MAX);
-  for (uint64_t ms = MIN(FIRST_DELAY_MS, day_ms); fiber_sleep(ms) == 0; ms = period_ms) {
-    _cleanup_(iter_free) struct iter it = {s3->objects};
-    for (const struct bucket_info *bucket; clocks_await() && (bucket = iter_next_bucket(&it));)
-      bucket_scan(s3, bucket);
+static _waits_ void lifecycle_round(struct lifecycle *l) {
+  _cleanup_(iter_free) struct iter it = {l->s3->objects};
+  bool failed = false, has_rules = false;
+  for (const struct bucket_info *bucket; clocks_await() && (bucket = iter_next_bucket(&it));) {
+    struct scan_outcome outcome = {0};
+    bucket_scan(l->s3, bucket, &outcome);
+    has_rules |= outcome.has_rules;
+    if (outcome.err == 0 || outcome.deleted) continue;
+    failed = true;
+    snprintf(l->cause, sizeof l->cause, "bucket %s: %s", bucket->name, err_words(outcome.err));
   }
+  l->has_rules = has_rules || (it.err < 0 && l->has_rules);
+  if (it.err < 0 && l->has_rules) {
+    failed = true;
+    snprintf(l->cause, sizeof l->cause, "cannot list the buckets: %s", err_words(it.err));
+  }
+  l->failed_rounds = failed ? l->failed_rounds + 1 : 0;
+  if (l->failed_rounds == 1) l->failing_since_ms = env_now_ms(fiber_env());
 }
 
-int lifecycle_start(struct s3 *s3) {
-  return fiber_start(s3->objects->env, NULL, "lifecycle", lifecycle_run, s3);
+static _waits_ void lifecycle_run(void *arg) {
+  struct lifecycle *l = arg;
+  const uint64_t day_ms = l->s3->config->server.lifecycle_day_ms;
+  const uint64_t period_ms = MIN(MAX(day_ms / 10, PERIOD_MS_MIN), PERIOD_MS_MAX);
+  origin_set_background(true);
+  for (uint64_t ms = MIN(FIRST_DELAY_MS, day_ms); fiber_sleep(ms) == 0; ms = period_ms)
+    lifecycle_round(l);
+}
+
+int lifecycle_start(struct lifecycle *l, struct s3 *s3) {
+  *l = (struct lifecycle){s3};
+  return fiber_start(s3->objects->env, NULL, "lifecycle", lifecycle_run, l);
+}
+
+struct work_stall lifecycle_stall(struct lifecycle *l) {
+  struct work_stall stall = {0};
+  if (!l->s3) return stall;
+  const uint64_t now = env_now_ms(l->s3->objects->env);
+  if (!l->has_rules || sure_now_ms() || !l->doubt_since_ms) l->doubt_since_ms = now;
+  if (now > l->doubt_since_ms)
+    return (struct work_stall){now - l->doubt_since_ms, "the clocks are in doubt"};
+  if (l->failed_rounds < FAILED_ROUNDS_MIN) return stall;
+  stall.ms = now - l->failing_since_ms;
+  memcpy(stall.cause, l->cause, sizeof stall.cause);
+  return stall;
 }

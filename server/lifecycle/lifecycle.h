@@ -7,9 +7,22 @@
 #ifndef KOFN_SERVER_LIFECYCLE_LIFECYCLE_H
 #define KOFN_SERVER_LIFECYCLE_LIFECYCLE_H
 
-#include "server/s3/request/front.h"
+#include "storage/protocol/work_report.h"
+
+struct s3;
+
+struct lifecycle {
+  struct s3 *s3;
+  /* The rest is private. A round fails if a pass over some bucket has errors and deletes nothing. */
+  bool has_rules; /* in the last round */
+  unsigned failed_rounds;
+  uint64_t failing_since_ms, doubt_since_ms;
+  char cause[WORK_WORDS_BYTES_MAX];
+};
 
 /* The task is a fiber, which runs until fibers_stop. */
-_must_check_ int lifecycle_start(struct s3 *s3);
+_must_check_ int lifecycle_start(struct lifecycle *l, struct s3 *s3);
+/* Says for how long the rules have not been applied. The caller asks every few seconds. */
+struct work_stall lifecycle_stall(struct lifecycle *l);
 
 #endif

@@ -33,7 +33,8 @@ _waits_ bool scan_refresh(struct scan *s) {
 
 static _waits_ void job_run(void *arg) {
   const struct job job = *(struct job *)arg;
-  struct scan own = {job.scan->s3, job.scan->day_ms, job.scan->bucket, job.scan->settings};
+  struct scan own = {job.scan->s3, job.scan->day_ms, job.scan->bucket, job.scan->settings,
+                     job.scan->outcome};
   _cleanup_free_ void *own_arg = xmemdup(job.arg.data, job.arg.len);
   own.settings->refs++;
   if (!fiber_cancelled()) job.run(&own, own_arg);
@@ -46,6 +47,20 @@ _waits_ void scan_spawn(struct scan *s, void (*run)(struct scan *s, void *arg), 
   if (s->jobs.count >= width) fiber_join(&s->jobs); /* Jobs that start together stay in step. */
   if (s->jobs.count == 0 && !scan_refresh(s)) return;
   fiber_spawn(&s->jobs, width, job_run, &(struct job){s, run, slice_of(arg, arg_bytes)});
+}
+
+/* An object that is locked, gone or changed is no failure. */
+int scan_note_read(const struct scan *s, int err) {
+  static const int failures[] = {ERR_UNAVAILABLE, ERR_UNKNOWN_OUTCOME, ERR_TIMEOUT, ERR_NO_SPACE,
+                                 ERR_SLOW_DOWN,   ERR_CORRUPT,         ERR_CLOCK};
+  for (size_t i = 0; i < ARRAY_LEN(failures); i++)
+    if (err == failures[i]) s->outcome->err = err;
+  return err;
+}
+
+int scan_note_deletion(const struct scan *s, int err) {
+  s->outcome->deleted |= err == 0;
+  return scan_note_read(s, err);
 }
 
 struct s3_change expiry_of(const struct scan *s, struct slice key) {

@@ -8,11 +8,17 @@
 /* A job gets at most so many versions of its key. The pass itself deals with the earlier ones. */
 #define SCAN_JOB_VERSIONS_MAX 64
 
+struct scan_outcome {
+  bool has_rules, deleted;
+  int err; /* the last failure of the drives */
+};
+
 struct scan {
   struct s3 *s3;
   uint64_t day_ms;
   struct bucket_info bucket;
   struct s3_settings *settings;
+  struct scan_outcome *outcome; /* shared with the jobs */
   struct fiber_group jobs;
   uint64_t jobs_started;
   uint8_t *registers; /* a filter that history.c allocates when it first needs it */
@@ -23,6 +29,9 @@ _waits_ bool scan_refresh(struct scan *s);
 /* Runs a job for one key in the group `jobs`, with its own copies of the scan and of `arg`. */
 _waits_ void scan_spawn(struct scan *s, void (*run)(struct scan *s, void *arg), const void *arg,
                         size_t arg_bytes);
+/* These note the result of a read and of a deletion, and return it. */
+int scan_note_read(const struct scan *s, int err);
+int scan_note_deletion(const struct scan *s, int err);
 struct s3_change expiry_of(const struct scan *s, struct slice key);
 
 #endif

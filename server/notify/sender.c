@@ -14,6 +14,7 @@
 #include "server/fetch/fetch.h"
 #include "server/notify/drain.h"
 #include "server/notify/message.h"
+#include "storage/object/origin.h"
 
 #define SENDER_TICK_MS 200
 #define SENDER_PAUSE_MS_MIN 250
@@ -163,6 +164,7 @@ static void sender_free(struct sender *s) {
 }
 
 static _waits_ void sender_main(void *arg) {
+  origin_set_background(true);
   struct sender *s = arg;
   while (fiber_cond_wait(&s->wake, SENDER_TICK_MS) != ERR_CANCELLED && !s->closed) {
     sender_weigh_lease(s);

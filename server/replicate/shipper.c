@@ -6,6 +6,7 @@
 #include "server/replicate/target.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
+#include "storage/object/origin.h"
 #include "storage/protocol/instance.h"
 
 #define TICK_MS 250
@@ -187,6 +188,7 @@ static _waits_ void shipper_pace(const struct shipper *s, uint64_t changed_ms) {
 }
 
 static _waits_ void shipper_run(void *arg) {
+  origin_set_background(true);
   struct shipper *s = arg;
   for (uint64_t tick_ms = 0; !fiber_cancelled();) {
     const uint64_t now_ms = env_now_ms(fiber_env());

@@ -4,6 +4,7 @@
 #include "config/util/site_mutant.h"
 #include "server/replicate/damage.h"
 #include "server/s3/meta/replication.h"
+#include "storage/object/origin.h"
 #include "storage/protocol/instance.h"
 
 #define JOBS_MAX 4
@@ -82,6 +83,7 @@ static _waits_ void verify_compare(void *arg) {
 
 /* Keeps the job for as long as it is polled. */
 static _waits_ void verify_keep(void *arg) {
+  origin_set_background(true);
   struct verify v = *(struct verify *)arg;
   v.of.settings->refs++;
   v.findings = json_array();

@@ -11,6 +11,7 @@
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/feed/feed.h"
+#include "storage/object/origin.h"
 #include "storage/protocol/instance.h"
 
 #define ROUND_MS 2000
@@ -333,6 +334,7 @@ static _waits_ int round_run(struct watch *w, bool with_rules) {
 }
 
 static _waits_ void watch_run(void *arg) {
+  origin_set_background(true);
   struct watch *w = arg;
   uint64_t pause_ms = ROUND_MS / 4, rules_due_ms = 0;
   while (fiber_cond_wait(&w->wake, w->refresh_wanted ? 0 : pause_ms) != ERR_CANCELLED) {

@@ -313,6 +313,7 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   c->level = MAX(c->level, MIN(s->level, (unsigned)LEVEL_NEWEST));
   c->id = s->cluster_id;
+  bandwidth_restore(c, s);
   if (s->compare_pending) runs_request_compare(&c->runs);
   for (unsigned d = 0; d < c->map->drive_count; d++) incarnation_raise(c, s, d, 0);
   state_unlock(c->dir);

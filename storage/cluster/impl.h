@@ -19,6 +19,7 @@
 #include "storage/cluster/state_dir.h"
 #include "storage/net/runs/runs.h"
 #include "storage/protocol/level.h"
+#include "storage/protocol/work_report.h"
 
 /* The host that coordinates a first start and formats its own drives last. */
 #define COORDINATOR_HOST 0
@@ -158,6 +159,7 @@ struct cluster {
   bool share_disk;
   uint64_t started_ms;         /* monotonic */
   char *config_summary;        /* under the state's lock; may be NULL */
+  struct work_report work;     /* under the state's lock */
   bool silent[MAP_DRIVES_MAX]; /* at the start, by the file's order of this host's drives */
   int (*observe_answer)(void *arg, struct byte_reader *request, struct byte_writer *reply);
   void *observe_arg;
@@ -244,6 +246,13 @@ void clones_check_boot(struct cluster *c, const struct state_drive *known,
                        const struct hello_drive *d);
 /* Has the drives begin the compares that are due. Only the keeper calls it. */
 void clones_tick(struct cluster *c);
+
+/* ---- bandwidth.c ---- */
+
+/* `bandwidth` is the member of a cluster. */
+void bandwidth_save(_Atomic uint64_t *bandwidth);
+/* The caller holds the state's lock. */
+void bandwidth_restore(struct cluster *c, struct state *s);
 
 /* survey.c */
 _must_check_ int survey_answer(struct cluster *c, struct byte_reader *r, struct byte_writer *reply);

@@ -136,6 +136,7 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
     put_u8(reply, (uint8_t)medium_of(o));
   }
   put_u8(reply, state_lock(c->dir)->unsaved);
+  work_report_put(reply, &c->work);
   state_unlock(c->dir);
   return 0;
 }
@@ -210,6 +211,12 @@ bool cluster_room_recall(struct cluster *c, const struct map_drive *drive, uint6
   room_save(c, s);
   state_unlock(c->dir);
   return known;
+}
+
+void cluster_set_work(struct cluster *c, const struct work_report *work) {
+  state_lock(c->dir);
+  c->work = *work;
+  state_unlock(c->dir);
 }
 
 void cluster_set_config_summary(struct cluster *c, char *text) {

@@ -11,12 +11,14 @@
  *   14 bytes of 0xff, at which release 0.4.0 stops reading: it sees a string longer than the rest
  *   a u16 count, and for so many drives a u16 number and a u8 `enum drive_medium`
  *   a u8: 1 if the host cannot save its state
+ *   a struct work_report
  *
  * A host of a release before 0.3.0 refuses the request. */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H
 #define KOFN_STORAGE_CLUSTER_REPORT_H
 
 #include "storage/cluster/cluster.h"
+#include "storage/protocol/work_report.h"
 
 /* Why a drive is not in service. These values travel. */
 enum drive_fault {
@@ -78,6 +80,7 @@ void cluster_room_remember(struct cluster *c, const struct map_drive *drive, uin
 /* Returns false if this host has never learned it. */
 bool cluster_room_recall(struct cluster *c, const struct map_drive *drive, uint64_t *ret_bytes);
 
+void cluster_set_work(struct cluster *c, const struct work_report *work);
 /* Sets the text that this host reports about its configuration, and takes ownership of it. */
 void cluster_set_config_summary(struct cluster *c, char *text);
 /* Finds that text in an answer. It is empty if the host has none. */

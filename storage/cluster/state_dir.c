@@ -192,6 +192,10 @@ static char *state_to_json(const struct state *s) {
   put_id_unless_zero(root, "init_id", &s->init_id);
   json_object_set_new(root, "initialising", json_boolean(s->initialising));
   if (s->compare_pending) json_object_set_new(root, "compare_pending", json_true());
+  if (s->bandwidth.configured) /* -1 is auto. */
+    json_object_set_new(root, "repair_bandwidth",
+                        json_pack("{s:I, s:I}", "ordered", (json_int_t)s->bandwidth.ordered,
+                                  "configured", (json_int_t)s->bandwidth.configured));
   json_object_set_new(root, "address", json_text(s->address));
   if (s->level) json_object_set_new(root, "level", json_integer(s->level));
   if (s->canonical) {
@@ -263,6 +267,10 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   if (!json_is_boolean(initialising)) return "initialising";
   s->initialising = json_is_true(initialising);
   s->compare_pending = json_is_true(json_object_get(root, "compare_pending"));
+  json_int_t ordered, configured;
+  if (json_unpack(json_object_get(root, "repair_bandwidth"), "{s:I, s:I}", "ordered", &ordered,
+                  "configured", &configured) == 0)
+    s->bandwidth = (struct state_bandwidth){(uint64_t)ordered, (uint64_t)configured};
   s->level = (unsigned)json_integer_value(json_object_get(root, "level"));
   const char *address = json_string_value(json_object_get(root, "address"));
   snprintf(s->address, sizeof s->address, "%s", address ? address : "");

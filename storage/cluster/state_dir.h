@@ -43,6 +43,10 @@ struct state {
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];
   char *canonical;                          /* membership text; NULL: none */
   char address[MOVE_ADDRESS_BYTES_MAX + 1]; /* of this host at its last start, or "" */
+  struct state_bandwidth {
+    uint64_t ordered;    /* by `kofn heal bandwidth` */
+    uint64_t configured; /* repair.bandwidth at that time; 0: no order is kept */
+  } bandwidth;
   unsigned drive_count;
   struct state_drive drives[MAP_DRIVES_MAX];
   /* These are indexed like the drives and hosts of the membership. */

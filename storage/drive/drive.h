@@ -72,6 +72,8 @@ struct drive_options {
   const unsigned *level;            /* the cluster's, which is read atomically, or NULL */
   /* Where the host keeps an ordered bandwidth, so that it outlasts this open drive, or NULL. */
   _Atomic uint64_t *bandwidth;
+  /* The writer calls this, if it is set, before it acknowledges a new value. */
+  void (*bandwidth_changed)(_Atomic uint64_t *bandwidth);
   /* While this is true, STATE says that the drive owes a compare. It may be NULL. */
   const _Atomic bool *compare_pending;
   /* The last transaction that the host remembers. A drive that lacks it opens without its vote. */

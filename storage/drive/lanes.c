@@ -24,6 +24,7 @@
 #include "config/base/log.h"
 #include "config/util/clock.h"
 #include "storage/drive/chunk/pending_entry.h"
+#include "storage/drive/internal.h"
 #include "storage/drive/lanes_state.h"
 #include "storage/protocol/wire/wire.h"
 
@@ -37,6 +38,14 @@
 static void submit_write(struct drive_lanes *l, struct drive_job *job) {
   list_push_back(&l->writes, &job->link);
   if (++l->write_count == MAX(l->writes_awaited, 1u)) pthread_cond_signal(&l->writer_wake);
+}
+
+void lanes_count_clients(struct drive_lanes *l, int change) {
+  if (!l->clients && !change) return;
+  const uint64_t now_us = monotonic_us();
+  l->drive->stats.client_us += l->clients * (now_us - l->clients_counted_us);
+  l->clients_counted_us = now_us;
+  l->clients += (unsigned)change;
 }
 
 /* ---- readers ---- */
@@ -141,6 +150,7 @@ static void *reader_main(void *arg) {
     struct drive_job *job = job_of(item);
     const unsigned lane = (unsigned)(r - l->readers);
     const bool writes = job->req->verb == PEER_STAGE;
+    const bool of_client = request_is_of_client(job->req);
     const bool looks_up = job->req->verb == PEER_READ;
     const bool briefly = l->rotates && job->req->verb == PEER_FETCH && reads_are_crowded(l);
     job->queued = false;
@@ -153,6 +163,7 @@ static void *reader_main(void *arg) {
     const bool sought = now_us - began_us >= LANES_SEEK_US && reader_has_read(&blocks_seen);
     if (sought && looks_up) l->cold_until_ms = now_us / 1000 + LANES_COLD_MS;
     pthread_mutex_lock(&l->mutex);
+    lanes_count_clients(l, -of_client);
     if (sought && !list_empty(&l->shared) && !l->stopping &&
         l->reader_threads < l->reader_threads_max)
       (void)reader_add(l);
@@ -199,6 +210,7 @@ static void submit(struct drive_lanes *l, struct drive_job *job) {
   job->has_chunk =
       job->lane <= LANE_SHARED && (job->req->verb == PEER_ACCEPT || job->req->verb == PEER_REPAIR);
   l->chunks_coming += job->has_chunk;
+  if (job->lane <= LANE_SHARED && request_is_of_client(job->req)) lanes_count_clients(l, 1);
   switch (job->lane) {
     case LANE_WRITES:
       submit_write(l, job);
@@ -256,6 +268,7 @@ bool lanes_withdraw(struct drive_lanes *l, struct drive_job *job) {
   if (taken) {
     job->queued = false;
     list_remove(&job->link);
+    if (job->lane <= LANE_SHARED && request_is_of_client(job->req)) lanes_count_clients(l, -1);
     if (job->lane == LANE_WRITES)
       l->write_count--;
     else

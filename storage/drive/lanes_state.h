@@ -38,6 +38,8 @@ struct drive_lanes {
   unsigned write_count;
   unsigned writes_awaited; /* so many wake the writer */
   unsigned chunks_coming;  /* jobs with has_chunk that have not reached the writer */
+  unsigned clients;        /* their jobs at the readers, and 1 for a batch that has any */
+  uint64_t clients_counted_us;
   struct list lazy;
   bool gc_is_wanted;    /* by another thread than the writer */
   uint64_t lazy_due_ms; /* of the oldest; LANES_NEVER: none waits */
@@ -69,6 +71,8 @@ static inline size_t request_bytes(const struct peer_request *req) {
   return bytes;
 }
 
+/* Adds the time of `clients` to the drive's count, and changes it. The caller holds the mutex. */
+void lanes_count_clients(struct drive_lanes *l, int change);
 void lanes_check_failed(struct drive_lanes *l);
 void lanes_end_job(struct drive_job *job, int err);
 void *lanes_writer_main(void *arg);

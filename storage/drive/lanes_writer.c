@@ -140,6 +140,13 @@ static unsigned chunks_among(struct list *jobs) {
   return count;
 }
 
+static bool has_client(struct list *jobs) {
+  list_foreach(it, jobs) {
+    if (request_is_of_client(job_of(it)->req)) return true;
+  }
+  return false;
+}
+
 /* Returns until when a further chunk is likely to come, or a time in the past. */
 static uint64_t group_open_until_ms(const struct drive_lanes *l, uint64_t now_ms) {
   if (l->chunks_coming > 0) return now_ms + GROUP_GAP_MS;
@@ -197,6 +204,8 @@ void *lanes_writer_main(void *arg) {
       writer_wait(l, MIN(MIN(l->lazy_due_ms, l->gc_ms), l->inspect_ms));
       continue;
     }
+    const bool for_client = has_client(&jobs);
+    lanes_count_clients(l, for_client);
     pthread_mutex_unlock(&l->mutex);
     const bool writes = !list_empty(&jobs);
     const unsigned chunks = chunks_among(&jobs);
@@ -212,6 +221,7 @@ void *lanes_writer_main(void *arg) {
     if (now >= l->inspect_ms) writer_inspect(l);
     stall_end(&l->stall, l->reader_threads_max, writes, monotonic_ms());
     pthread_mutex_lock(&l->mutex);
+    lanes_count_clients(l, -for_client);
     if (chunks > 0) {
       l->chunks_expected = chunks + chunks_among(&l->writes);
       l->chunks_answered_ms = monotonic_ms();

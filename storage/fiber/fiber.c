@@ -6,6 +6,7 @@
 
 #include "config/base/invariant.h"
 #include "storage/fiber/stack.h"
+#include "storage/object/origin.h"
 
 struct fiber {
   struct env *env;
@@ -14,7 +15,7 @@ struct fiber {
   struct env_timer timer;
   const char *name, *waits_in;
   uint64_t suspended_ms;
-  bool cancelled, shielded;
+  bool cancelled, shielded, background;
   struct stack *stack;
 };
 
@@ -60,7 +61,9 @@ static void fiber_resume(struct env_timer *timer) {
   struct fiber *f = container_of(timer, struct fiber, timer), *caller = *running_slot();
   f->waits_in = NULL;
   *running_slot() = f;
+  const bool outer = origin_set_background(f->background);
   const bool ended = stack_enter(f->stack);
+  f->background = origin_set_background(outer);
   *running_slot() = caller;
   if (ended) fiber_free(f);
 }
@@ -72,6 +75,7 @@ static int fiber_launch(struct env *env, struct fiber_group *group, const char *
   struct fiber *f = xcalloc(1, sizeof *f);
   *f = (struct fiber){
       env, group, .timer.fire = fiber_resume, .name = name, .cancelled = cancelled, .stack = stack};
+  f->background = origin_is_background();
   list_push_back(lazy(&env->fibers.all), &f->env_link);
   env->fibers.count++;
   if (group) {

@@ -135,7 +135,8 @@ struct key_place {
   /* A round sends each drive the epoch that it had when the round began
    * (docs/internals/repair.md). */
   uint64_t epochs[MAP_SLOTS_MAX];
-  bool background; /* the requests are not for a client */
+  bool background; /* Repair makes the requests, and they take no extra buffers. */
+  bool no_client;  /* Any background work makes them (origin.h). */
 };
 struct key_place object_layer_place(struct object_layer *o, unsigned pool,
                                     const struct id128 *bucket, struct slice key);

@@ -26,7 +26,7 @@ static bool get_bool(struct byte_reader *r) {
 
 void peer_look_put(struct byte_writer *w, const struct peer_look *look) {
   put_u64(w, look->ticket);
-  put_u64(w, look->client_ops);
+  put_u64(w, look->client_ms);
   put_u8(w, look->unreadable);
   put_u8(w, look->chosen);
   put_u8(w, look->has_chunk);
@@ -44,7 +44,7 @@ void peer_look_put(struct byte_writer *w, const struct peer_look *look) {
 int peer_look_get(struct slice body, struct peer_look *ret_look) {
   struct byte_reader r = byte_reader_of(body);
   struct peer_look look = {.ticket = get_u64(&r)};
-  look.client_ops = get_u64(&r);
+  look.client_ms = get_u64(&r);
   look.unreadable = get_bool(&r);
   look.chosen = get_bool(&r);
   look.has_chunk = get_bool(&r);
@@ -174,7 +174,7 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u64(w, s->heal_added);
   put_u64(w, s->healed_per_hour);
   put_u64(w, s->bandwidth);
-  put_u64(w, s->client_ops);
+  put_u64(w, s->client_ms);
   put_u32(w, s->arrived);
   put_u32(w, s->evicted);
   put_u32(w, s->instance_changes);
@@ -198,7 +198,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.heal_added = get_u64(&r);
   s.healed_per_hour = get_u64(&r);
   s.bandwidth = get_u64(&r);
-  s.client_ops = get_u64(&r);
+  s.client_ms = get_u64(&r);
   s.arrived = get_u32(&r);
   s.evicted = get_u32(&r);
   s.instance_changes = get_u32(&r);

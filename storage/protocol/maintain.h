@@ -24,9 +24,11 @@ const char *heal_reason_words(unsigned reason);
 
 struct peer_look {
   uint64_t ticket;
-  uint64_t client_ops; /* counts the requests that the drive has served for clients */
-  bool unreadable;     /* the row fails its CRC */
-  bool floored;        /* it is unreadable, and the drive's floor covers its version */
+  /* The sum of the times that clients' requests have spent at the drive. Up to 0.4.0 it is their
+   * number, which serves as a millisecond each. */
+  uint64_t client_ms;
+  bool unreadable; /* the row fails its CRC */
+  bool floored;    /* it is unreadable, and the drive's floor covers its version */
   bool chosen;
   bool has_chunk;
   bool queued;   /* the drive's own queue names its slot */
@@ -132,7 +134,7 @@ struct peer_state {
   uint64_t heal_added;              /* counts the slots that were entered into its queue */
   uint64_t healed_per_hour;         /* its recent rate, in entries */
   uint64_t bandwidth;
-  uint64_t client_ops;       /* as in struct peer_look */
+  uint64_t client_ms;        /* as in struct peer_look */
   uint32_t arrived, evicted; /* as in struct drive_tranches */
   uint32_t instance_changes; /* changes when it hears that a bucket moves */
   struct scrub_state scrub;

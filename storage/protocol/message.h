@@ -295,7 +295,7 @@ enum maintain_op {
   MAINTAIN_JOIN,        /* makes a drive that has synced vote again */
   MAINTAIN_SCRUB_START, /* begins a scrub */
   MAINTAIN_SCRUB_NOTE,  /* records the scrub's progress */
-  MAINTAIN_BANDWIDTH,   /* overrides repair.bandwidth until the drive's next start */
+  MAINTAIN_BANDWIDTH,   /* overrides repair.bandwidth on the drive's host */
   MAINTAIN_ARRIVE,      /* is MAINTAIN_JOIN for the new slots of the tranche in `epoch` */
   MAINTAIN_EVICTED,     /* records that nothing is left of the slots lost up to that tranche */
   MAINTAIN_WRITE_OFF,   /* sets VOTE_STATE_WRITTEN_OFF until the drive votes or starts again */

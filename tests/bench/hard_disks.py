@@ -20,6 +20,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
+import heal_clients
 import model_disk
 import repair
 import stores
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
 TITLE = "On hard disks"
 READS = ["get-cached", "get-small", "get-middle", "get-large", "get-alone"]
 WRITES = ["upload", "parts", "put-one", "put-small", "delete", "delete-many"]
-LOADS = [*READS, *WRITES, "scrub", "heal", "start", "aged"]
+LOADS = [*READS, *WRITES, "scrub", "heal", "heal-clients", "start", "aged"]
 DISKS, K = 6, 4
 KIB = 1 << 10
 SMALL, LARGE, LARGE_KEYS = 4 * KIB, 100 * MIB, 8
@@ -381,6 +382,8 @@ class Rack:
             self.starts()
         if is_kofn and wants("heal"):
             self.heal()
+        if is_kofn and wants("heal-clients"):
+            heal_clients.measure(self)
 
 
 def each(used: list[model_disk.Counts], requests: int) -> dict[str, float]:

@@ -34,7 +34,7 @@ B = "watched"
 class Prometheus:
     def __init__(self, directory, hosts):
         self.port, self.fired = free_ports(1)[0], set()
-        rules = RULES.replace("lag_seconds) > 900", "lag_seconds) > 5")
+        rules = RULES.replace("_seconds) > 900", "_seconds) > 5")
         (directory / "alerts.yml").write_text(re.sub(r"for: \d+m", "for: 1s", re.sub(r"\[\d+m]", "[15s]", rules)))
         config = (SHIPPED / "prometheus.yml").read_text().replace("15s", "1s")
         targets = json.dumps([f"{h.address}:{h.admin_port}" for h in hosts])
@@ -114,6 +114,14 @@ def faults(c, p):
         for host in c.hosts[1:]:
             host.kill(signal.SIGCONT)
     c.wait_ready()
+    with p.raises("KofnWorkStalled"):  # Alone, a scrub cannot learn the pools of the buckets.
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGSTOP)
+        assert c.hosts[0].request_admin("POST", "/admin/v1/scrub?drive=n1/d1")[0] == 200
+    for host in c.hosts[1:]:
+        host.kill(signal.SIGCONT)
+    c.wait_ready()
+    c.wait_same_sight()
     with p.raises("KofnLogLinesLost"):
         c.make_bucket("gone", host=0)
         expect(c.request("PUT", f"/{B}?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>gone"
@@ -151,6 +159,7 @@ def faults(c, p):
 def run(_arguments, directory):
     subprocess.run(["promtool", "check", "config", SHIPPED / "prometheus.yml"], check=True)
     c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms",
+                pools=[("default", "2+1", ""), ("other", "2+1", "")],
                 settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB")
     for host in c.hosts:
         host.prefix = [*MOUNT, str(host.drives[0])]

@@ -17,7 +17,7 @@ struct cost {
 static struct cost cost_so_far(const struct sim *site) {
   struct cost sum = {0};
   for (unsigned i = 0; i < site->drive_count; i++) {
-    sum.reads += site->drives[i].drive->stats.client_ops;
+    sum.reads += site->drives[i].drive->stats.requests;
     sum.commits += drive_serial_of(site->drives[i].drive).number;
   }
   return sum;

@@ -98,6 +98,9 @@ json_t *headline_warnings(const json_t *doc) {
   json_array_foreach(json_object_get(doc, "webhooks"), i, item) {
     warn(list, "", catalog_text(item, "warning"));
   }
+  json_array_foreach(json_object_get(doc, "stalled"), i, item) {
+    warn(list, "", catalog_text(item, "warning"));
+  }
   /* While a drive is down, the action says what comes first. */
   if (!status_has_drive_down(doc))
     json_array_extend(list, json_object_get(json_object_get(doc, "moves"), "warnings"));

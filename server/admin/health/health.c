@@ -47,6 +47,7 @@ static void report_parse(struct reports *r, const struct cluster_map *map, unsig
       r->drives[drive].medium = medium;
   }
   of->state_unsaved = get_u8(&reader) != 0;
+  of->work = work_report_get(&reader);
 }
 
 /* ---- the query ---- */

@@ -29,6 +29,7 @@ struct reports {
     uint64_t exhausted_fd_limit; /* 0 unless the host is short of file descriptors */
     struct slice config_summary; /* server/host/reload.h; empty if it is unknown */
     uint64_t uptime_ms;          /* 0 if it is unknown */
+    struct work_report work;
 
     /* The rest is private to health.c. */
     struct fiber_wait wait;

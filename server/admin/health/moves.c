@@ -5,6 +5,7 @@
 #include "server/admin/health/moves.h"
 
 #include "server/admin/health/usage.h"
+#include "server/admin/health/work.h"
 #include "storage/await/layout.h"
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
@@ -182,14 +183,17 @@ double admin_moves_undone(const struct moves *m, const struct space *space) {
 void admin_moves_estimate(const struct moves *m, const struct health *health,
                           const struct space *space, json_t *out) {
   const double undone = admin_moves_undone(m, space);
-  double bytes = 0, chunks = 0;
+  double bytes = 0, chunks = 0, object_bytes = 0;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++) {
     const double slots = m->waiting_in[pool] + m->running_in[pool] * undone;
     bytes += slots * weight_per_slot(m->c->o, pool, &space->pools[pool].used);
+    object_bytes += slots * (double)space->pools[pool].used.bytes / partition_count;
     chunks += slots * slot_chunks(space, pool);
   }
-  const bool timed = space->all.counted && health->healed_per_hour && chunks >= 1;
-  const uint64_t seconds = timed ? (uint64_t)(chunks * 3600) / health->healed_per_hour + 1 : 0;
+  const struct heal_amount left = {(uint64_t)chunks, .bytes = (uint64_t)object_bytes};
+  const uint64_t seconds = admin_rebuild_seconds(health, left);
+  const bool timed = space->all.counted && left.entries && seconds &&
+                     !json_array_size(json_object_get(out, "waits"));
   json_object_set_new(out, "bytes_left", count_or_null(space->all.counted, (uint64_t)bytes));
   json_object_set_new(out, "seconds_left", count_or_null(timed, seconds));
 }

@@ -4,6 +4,7 @@
  * `drive destroyed` is named only after an absence of cluster.replace_after. */
 #include "server/admin/health/advice.h"
 #include "server/admin/health/summary.h"
+#include "server/admin/health/work.h"
 #include "storage/net/runs/runs.h"
 #include "storage/protocol/slots.h"
 
@@ -297,7 +298,9 @@ static int drive_that_lacks(const struct scene *s) {
 static json_t *find_lack(const struct scene *s) {
   const int drive = drive_that_lacks(s);
   if (drive < 0) return NULL;
-  return problem_json(s, s->health->aside ? PROBLEM_HEAL_BLOCKED : PROBLEM_HEALING, (unsigned)drive,
+  json_auto_t *obstacle = admin_heal_obstacle(s->worker, s->health);
+  return problem_json(s, s->health->aside || obstacle ? PROBLEM_HEAL_BLOCKED : PROBLEM_HEALING,
+                      (unsigned)drive,
                       admin_words("drive %s lacks some of its data", s->map->drives[drive].name));
 }
 

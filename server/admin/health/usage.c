@@ -3,6 +3,7 @@
 
 #include "server/admin/health/health.h"
 #include "storage/await/iter.h"
+#include "storage/object/origin.h"
 
 /* A catalogue costs a read for each bucket, and heal takes reads for clients that it must yield
  * to. */
@@ -139,6 +140,7 @@ _waits_ int use_report_read(struct object_layer *o, const char *owner,
 }
 
 static _waits_ void catalogue_refresh(void *arg) {
+  origin_set_background(true);
   struct worker *w = arg;
   struct catalogue *c;
   catalogue_read(&w->objects, NULL, &c);

@@ -95,6 +95,11 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
   metric_head(out, "kofn_heal_whole", "gauge",
               "1 when every drive has all its metadata and chunks");
   metric_sample(out, "kofn_heal_whole", NULL, NULL, p->whole);
+  metric_head(out, "kofn_task_stalled_seconds", "gauge",
+              "How long background work that is due on this host has not advanced");
+  for (enum work_kind kind = 0; kind < WORK_KINDS; kind++)
+    metric_sample(out, "kofn_task_stalled_seconds", "task", work_kind_name(kind),
+                  w->work.stalls[kind].ms / 1000);
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
     metric_head(out, rows[r][0], "gauge", rows[r][1]);
     for (unsigned d = 0; d < map->drive_count; d++) {

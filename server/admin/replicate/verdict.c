@@ -34,6 +34,9 @@ static const struct remedy restore_unfinished = {
     "kofn site restore --help"};
 static const struct remedy webhook_backlog = {
     "webhook_backlog", "make the receiver accept events; its url is shown by", "kofn config print"};
+static const struct remedy work_stalled = {
+    "work_stalled", "check the hosts' logs, and see what the work waits for with",
+    "kofn status --verbose"};
 static const struct remedy state_unknown = {
     "state_unknown", "if this persists, check the hosts' logs, and look for slow drives with",
     "kofn status --verbose"};
@@ -188,4 +191,6 @@ _waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
     json_t *warning = json_object_get(webhook, "warning");
     if (warning) degrade(summary, &webhook_backlog, warning);
   }
+  const json_t *stall = json_array_get(json_object_get(status, "stalled"), 0);
+  if (stall) degrade(summary, &work_stalled, json_object_get(stall, "warning"));
 }

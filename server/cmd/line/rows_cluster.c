@@ -131,7 +131,7 @@ const struct cmd cmd_rows_cluster[] = {
          {"watch", cmd_heal_watch, .options = {AT(timeout)},
           "shows the progress, and exits 0 when every drive has all its metadata and chunks."},
          {"bandwidth", cmd_heal_bandwidth, {{"SIZE|auto|0", WORD_DASHED}}, .help =
-          "limits heal and scrub on each host to SIZE per second, until that host restarts. `auto` "
+          "limits heal and scrub on each host to SIZE per second, also after a restart. `auto` "
           "uses the bandwidth that clients leave unused, and 0 pauses both."}),
    OPTIONS({AT(timeout), "--timeout", "TIME", "exits 1 after this time, such as 90s or 2h."}, JSON),
    "Drives rebuild missing data automatically. These commands show and throttle that work.",

@@ -118,7 +118,16 @@ bool drive_index_refuses(struct drive *d, unsigned pool) {
          !space.index_takes_records;
 }
 
+bool request_is_of_client(const struct peer_request *req) {
+  return (peer_verb_traits(req->verb) & VERB_CLIENT) && req->origin == ORIGIN_CLIENT;
+}
+
+/* The lanes count the time that clients wait for the disk. Cached requests hardly wait, but compete
+ * with repair for the processors, so each millisecond in which one comes counts too. */
 void drive_note_load(struct drive *d, const struct peer_request *req) {
-  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->origin == ORIGIN_CLIENT)
-    atomic_fetch_add_explicit(&d->stats.client_ops, 1, memory_order_relaxed);
+  if (peer_verb_traits(req->verb) & VERB_CLIENT) d->stats.requests++;
+  if (!request_is_of_client(req)) return;
+  const uint64_t now = d->now_ms();
+  if (d->stats.client_seen_ms != now && atomic_exchange(&d->stats.client_seen_ms, now) < now)
+    d->stats.client_us += 1000;
 }

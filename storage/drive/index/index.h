@@ -40,6 +40,7 @@ bool drive_index_refuses(struct drive *d, unsigned pool);
 uint64_t drive_reserve(const struct drive *d, const struct store_space *space);
 /* Counts a client's request, so that maintenance can give way. */
 void drive_note_load(struct drive *d, const struct peer_request *req);
+bool request_is_of_client(const struct peer_request *req);
 
 /* ---- batch.c ---- */
 

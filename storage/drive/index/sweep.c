@@ -28,8 +28,7 @@ struct sweep {
   bool lost;   /* it adopts what has no record */
   bool unsure; /* it could not read some segment */
   int err;
-  uint64_t client_ops, client_ms; /* the drive's count, and when it was last seen to change */
-  uint64_t worked_ms;             /* when the present turn of work began */
+  uint64_t worked_ms; /* when the present turn of work began */
 };
 
 /* Gives a chunk the record, unless the copy that has it can be opened. Returns 1 if it did. */
@@ -145,11 +144,9 @@ static void sweep_snapshot_run(void *arg) {
 /* While a hard disk has clients, the sweep takes about a tenth of its time. */
 static void sweep_give_way(struct sweep *s) {
   struct drive *d = s->d;
-  const uint64_t now = d->now_ms(), ops = d->stats.client_ops;
-  if (ops != s->client_ops) s->client_ms = now;
-  s->client_ops = ops;
+  const uint64_t client_ms = d->stats.client_seen_ms, now = d->now_ms();
   const uint64_t rest_ms = MIN((now - s->worked_ms) * SWEEP_REST_TIMES, SWEEP_REST_MS_MAX);
-  const bool rests = ops && now - s->client_ms < SWEEP_CLIENT_MS && rest_ms;
+  const bool rests = client_ms && now - client_ms < SWEEP_CLIENT_MS && rest_ms;
   if (rests) (void)nanosleep(&(struct timespec){.tv_nsec = (long)rest_ms * 1000000}, NULL);
   s->worked_ms = rests ? d->now_ms() : now;
 }

@@ -109,7 +109,7 @@ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request
                struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct peer_look look = {.ticket = ticket_of(d, req->partition),
-                           .client_ops = atomic_load(&d->stats.client_ops)};
+                           .client_ms = atomic_load(&d->stats.client_us) / 1000};
   struct row_peek want = row_wanted(&req->ver, &req->look.target);
   struct row_view view;
   struct inline_chunk chunk;

@@ -134,6 +134,7 @@ int drive_maintain(struct drive *d, const struct peer_request *req, struct peer_
       return scrub_advance(d, req);
     case MAINTAIN_BANDWIDTH:
       atomic_store(d->bandwidth, req->maintain.bytes_per_second);
+      if (d->bandwidth_changed) d->bandwidth_changed(d->bandwidth);
       return 0;
     default:
       return ERR_INVALID;

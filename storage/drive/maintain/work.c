@@ -316,7 +316,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .heal_added = d->identity.boot_nonce + atomic_load(&d->stats.heal_added),
       .healed_per_hour = heal_rate_per_hour(d),
       .bandwidth = atomic_load(d->bandwidth),
-      .client_ops = atomic_load(&d->stats.client_ops),
+      .client_ms = atomic_load(&d->stats.client_us) / 1000,
       .arrived = inc.tranches.arrived,
       .evicted = inc.tranches.evicted,
       .instance_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->instance_changes),

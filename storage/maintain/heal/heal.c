@@ -125,8 +125,23 @@ static _waits_ struct task_result heal_run(struct task *task, const struct peer_
   return h.walk.result;
 }
 
+/* A drive that has no vote yet copies its rows first. */
+static uint64_t heal_position(const struct task *task, const struct peer_state *state) {
+  const struct state_poll *c = task->runner->poll;
+  if (state->vote_state != VOTE_STATE_VOTING)
+    return c->o->used[task->local->peer->drive] ? 1 + state->rows : 0;
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
+    for (struct heal_tally t; state_poll_votes(c, d) && heal_tally_next(&r, &t);)
+      if (tally_slot(task->local, d, &t) != WORK_NO_SLOT) return 1 + task->local->healed;
+  }
+  return 0;
+}
+
 const struct task_type task_heal = {.name = "heal",
                                     .backs_off = true,
                                     .size = sizeof(struct heal_task),
                                     .is_due = heal_is_due,
-                                    .run = heal_run};
+                                    .run = heal_run,
+                                    .position = heal_position,
+                                    .work = KIND_HEAL};

@@ -29,6 +29,10 @@ static inline struct heal_task *heal_task_of(const struct local_drive *local) {
 /* Makes the drive's next scrub list the buckets again. */
 void scrub_forget_pools(const struct local_drive *local);
 
+/* Returns the ticket for work at some `slots` of a row that lacks the slots `missing`. */
+struct share_ticket heal_ticket(const struct object_layer *o, const struct key_place *place,
+                                enum permit kind, uint32_t missing, uint32_t slots);
+
 enum heal_role {
   ROLE_ROW,   /* another drive's queue names this one; a chunk file is left to ROLE_CHUNK */
   ROLE_CHUNK, /* its own queue does */

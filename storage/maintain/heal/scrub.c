@@ -6,6 +6,7 @@
  *
  * A regular scrub begins every four fifths of repair.scrub_every and spreads its pages over one
  * fifth, so no chunk waits longer than the whole. The drive stores the cursor after each page. */
+#include "codec/sum/crc32c.h"
 #include "config/base/log_limit.h"
 #include "storage/maintain/heal/heal.h"
 
@@ -87,7 +88,7 @@ static _waits_ struct task_result scrub_run(struct task *task, const struct peer
   if (kept->number != s.number || kept->pools.count != r->o->map->pool_count) {
     kept->number = 0;
     if (bucket_pools_load(&kept->pools, r->o) < 0)
-      return (struct task_result){.rest_ms = SCRUB_RETRY_MS};
+      return (struct task_result){.error = "cannot list the buckets", .rest_ms = SCRUB_RETRY_MS};
     kept->number = s.number;
   }
   do {
@@ -108,8 +109,18 @@ static void scrub_close(struct task *task) {
   bucket_pools_free(&scrub_task_of(task)->pools);
 }
 
+/* A scrub that neither runs nor rests after a failure is not due. */
+static uint64_t scrub_position(const struct task *task, const struct peer_state *state) {
+  const bool due = task->running || env_now_ms(task->runner->o->env) < task->rests_until_ms;
+  const struct scrub_state *s = &state->scrub;
+  const uint32_t cursor = s->cursor.len ? crc32c(0, s->cursor.data, s->cursor.len) : 0;
+  return due ? 1 + s->number + s->rows + cursor : 0;
+}
+
 const struct task_type task_scrub = {.name = "scrub",
                                      .size = sizeof(struct scrub_task),
                                      .close = scrub_close,
                                      .is_due = scrub_is_due,
-                                     .run = scrub_run};
+                                     .run = scrub_run,
+                                     .position = scrub_position,
+                                     .work = KIND_SCRUB};

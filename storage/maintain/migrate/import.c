@@ -26,6 +26,7 @@ struct import {
   struct row row;
   uint32_t healthy; /* in the old instance */
   bool copied;
+  struct share_ticket ticket;
 
   /* These serve the copy of the blob. */
   struct list link;
@@ -56,7 +57,8 @@ static struct id128 *copied_entry(const struct mirror *m, const struct id128 *di
 
 static uint64_t import_pause_ms(struct pipe *p, uint64_t bytes) {
   struct import *i = container_of(p, struct import, pipe);
-  return i->mirror->paced ? pace_spend(i->mirror->walk.runner, bytes) : 0;
+  struct runner *r = i->mirror->walk.runner;
+  return i->mirror->paced ? pace_spend(r, bytes) + share_pause_ms(r, &i->ticket) : 0;
 }
 
 static void import_read(void *arg, int err, bool sent_any, uint32_t bad) {
@@ -144,7 +146,7 @@ static _waits_ bool import_is_needed(struct import *i, const struct key_place *p
     struct peer_look look;
     struct row_peek peek;
     if (call->reply.err < 0 || peer_look_get(reply_body(call), &look) < 0) continue;
-    pace_heard(i->mirror->walk.runner, place->peers[s]->drive, look.client_ops);
+    share_heard(i->mirror->walk.runner, place->peers[s]->drive, look.client_ms);
     if (look.ended) return false;
     bool has = look.has_chunk && row_peek(look.bytes, &peek) == 0 && peek.kind == i->row.kind;
     if (place == &i->to ? has && look.chosen && !look.queued : has || look.unreadable)
@@ -206,6 +208,7 @@ static _waits_ int import_entry(void *job) {
              (int)MIN(i->entry.key.len, IMPORT_KEY_SHOWN), (const char *)i->entry.key.data,
              import_failure_words(i, err));
   if (err == 0 && !reminder) *copied_entry(m, &i->digest) = i->digest;
+  share_leave(m->walk.runner, &i->ticket);
   return err < 0 ? ERR_UNAVAILABLE : i->copied;
 }
 
@@ -221,5 +224,8 @@ _waits_ void import_spawn(struct mirror *m, const struct peer_work *e) {
   i.from = object_layer_place(o, m->from.pool, &e->bucket, e->key);
   i.from.background = true;
   i.to = object_layer_place(o, m->to.pool, &space, e->key);
+  share_add_drives(&i.ticket, &i.from, UINT32_MAX);
+  share_add_drives(&i.ticket, &i.to, UINT32_MAX);
+  if (m->paced) walk_admit(&m->walk, &i.ticket);
   walk_spawn(&m->walk, import_entry, xmemdup(&i, sizeof i));
 }

@@ -11,7 +11,6 @@
 
 #define MIRROR_PAGE 256
 #define MIRROR_WIDTH 64
-#define MIRROR_WIDTH_BUSY 8
 #define MIRROR_LAP_MS 1000 /* After so short a lap, writes need not wait long for the last one. */
 #define MIRROR_UNDECIDED_MS 1000
 #define MIRROR_COPIED_PAGES 16 /* of each drive, which the mirror remembers */
@@ -132,7 +131,7 @@ static _waits_ bool mirror_page(struct mirror *m, struct lap *lap, enum peer_ver
   const struct runner *r = w->runner;
   /* The journal grows as fast as clients write, so a budget would keep it from ever ending. */
   m->paced = verb == PEER_WORK;
-  w->width = m->paced && r->pace.clients ? MIRROR_WIDTH_BUSY : MIRROR_WIDTH;
+  w->width = MIRROR_WIDTH;
   w->source = r->o->peers[lap->drive];
   const struct work_request page = {.list = WORK_INSTANCE,
                                     .slots = slice_of(m->filter, partition_count),

@@ -360,10 +360,33 @@ static _waits_ struct task_result rebalance_run(struct task *task,
   return task_result_of(err);
 }
 
+/* A rebalance waits for the heal of a drive that has chunks to get, which is watched by itself. */
+static uint64_t rebalance_position(const struct task *task, const struct peer_state *unused) {
+  const struct state_poll *c = task->runner->poll;
+  uint64_t position = 1 + (uint64_t)c->placement->number;
+  if (!layout_slots_left(c->placement)) return 0;
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    const struct peer_state *s = &c->drives[d].state;
+    if (!c->drives[d].heard) continue;
+    position += (uint64_t)s->arrived + s->evicted;
+    if (s->vote_state != VOTE_STATE_VOTING || s->evicted < c->placement->drives[d].left)
+      position += s->rows;
+    struct byte_reader r = byte_reader_of(s->tallies);
+    for (struct heal_tally t; heal_tally_next(&r, &t);) {
+      if (t.aside || t.pool >= c->placement->pool_count) continue;
+      const int slot = placement_slot_of(c->placement, t.pool, t.partition, d);
+      if (slot >= 0 && t.missing >> slot & 1) return task->standstill.position + 1;
+    }
+  }
+  return position;
+}
+
 const struct task_type task_rebalance = {.name = "rebalance",
                                          .scope = TASK_OF_HOST,
                                          .size = sizeof(struct rebalance),
                                          .size_per_partition = sizeof(struct rebalance_partition),
                                          .is_due = rebalance_is_due,
                                          .run = rebalance_run,
+                                         .position = rebalance_position,
+                                         .work = KIND_REBALANCE,
                                          .close = rebalance_drop_step};

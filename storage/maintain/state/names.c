@@ -65,7 +65,9 @@ static _waits_ int names_read_drive(struct bucket_names *n, struct object_layer 
                                     struct peer *peer) {
   for (char name[CONFIG_NAME_BYTES_MAX + 1] = "";;) {
     _cleanup_(peer_call_release) struct peer_call call = {
-        {.verb = PEER_LIST, .list = {.from = slice_str(name), .after = true, .limit = 1}}};
+        {.verb = PEER_LIST,
+         .origin = ORIGIN_BACKGROUND,
+         .list = {.from = slice_str(name), .after = true, .limit = 1}}};
     struct peer_list list;
     struct peer_list_entry e = {0};
     int got = names_ask(o, peer, &call);

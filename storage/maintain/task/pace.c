@@ -1,10 +1,6 @@
 /* pace.c: see pace.h. */
 #include "storage/maintain/task/task.h"
 
-#define PACE_WINDOW_MS 50
-#define PACE_CLIENT_OPS_PER_S 100 /* at all drives together: a few dozen S3 requests */
-#define PACE_REST_TIMES 9
-#define PACE_WORK_MS_MAX 200u
 #define PACE_CREDIT_US 50000u /* A fixed bandwidth may catch up with this much lost time. */
 #define PERMIT_FILE_BYTES (1u << 20)
 #define PERMITS_PER_FILE_MAX 8u /* A longer chunk is streamed, so it needs no more memory. */
@@ -15,7 +11,7 @@ struct permit_wait {
   unsigned count, most, step;
 };
 
-static const unsigned permits_idle[PERMITS] = {128, 64}, permits_busy[PERMITS] = {4, 1};
+static const unsigned permits_max[PERMITS] = {128, 64};
 
 static uint64_t pace_pause_ms(const struct runner *r) {
   uint64_t now = env_now_ms(r->o->env), resume = r->pace.resume_us / 1000;
@@ -24,9 +20,10 @@ static uint64_t pace_pause_ms(const struct runner *r) {
 
 static bool pace_has_permit(const struct runner *r, enum permit kind) {
   const struct pace *p = &r->pace;
-  bool narrow = p->bandwidth == BANDWIDTH_AUTO && p->clients;
-  if (list_empty(&p->waiting[kind])) return false;
-  return p->bandwidth && p->held[kind] < (narrow ? permits_busy : permits_idle)[kind];
+  uint64_t most = permits_max[kind];
+  /* Bytes count only once they are read, so a low bandwidth must not start many chunks. */
+  if (kind == PERMIT_FILE) most = MIN(most, MAX(p->rate / PERMIT_FILE_BYTES, PERMITS_PER_FILE_MAX));
+  return p->bandwidth && !list_empty(&p->waiting[kind]) && p->held[kind] < most;
 }
 
 static void pace_arm(struct runner *r) {
@@ -80,30 +77,14 @@ uint64_t pace_spend(struct runner *r, uint64_t bytes) {
   if (p->rate != BANDWIDTH_AUTO) {
     p->resume_us = MAX(p->resume_us, now_us - MIN(now_us, PACE_CREDIT_US));
     p->resume_us += bytes * 1000000 / p->rate;
-  } else if (now_us > p->resume_us) {
-    uint64_t worked_us = MIN(now_us - p->resume_us, PACE_WORK_MS_MAX * 1000);
-    p->resume_us = now_us + (p->clients ? worked_us * PACE_REST_TIMES : 0);
   }
+  p->spent_bytes += bytes;
   return pace_pause_ms(r);
-}
-
-void pace_heard(struct runner *r, unsigned drive, uint64_t client_ops) {
-  struct pace *p = &r->pace;
-  uint64_t now = env_now_ms(r->o->env), before = p->client_ops[drive];
-  /* The count is stored plus one, so that zero means "never heard". Replies overtake each other,
-   * and a drive that starts again counts from zero. */
-  if (before && client_ops >= before) p->window_ops += client_ops + 1 - before;
-  if (client_ops >= before || client_ops < before / 2) p->client_ops[drive] = client_ops + 1;
-  if (now - p->window_ms < PACE_WINDOW_MS) return;
-  p->clients = p->window_ops * 1000 >= (now - p->window_ms) * PACE_CLIENT_OPS_PER_S;
-  p->window_ops = 0;
-  p->window_ms = now;
 }
 
 void pace_set(struct runner *r, uint64_t bandwidth) {
   struct pace *p = &r->pace;
-  bool idle = p->bandwidth == BANDWIDTH_AUTO && r->runs.count == 0;
-  if ((bandwidth && bandwidth != p->bandwidth) || idle) p->resume_us = env_now_ms(r->o->env) * 1000;
+  if (bandwidth && bandwidth != p->bandwidth) p->resume_us = env_now_ms(r->o->env) * 1000;
   if (bandwidth) p->rate = bandwidth;
   p->bandwidth = bandwidth;
   pace_arm(r);

@@ -1,8 +1,7 @@
 /* pace.h: the bandwidth that the tasks of one host share.
  *
- * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, the work
- * runs at full width while the drives serve few clients. Otherwise it runs narrow, and rests
- * several times as long as it has worked. */
+ * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, only the
+ * permits limit the work here, and share.h makes it give way to clients. */
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_PACE_H
 #define KOFN_STORAGE_MAINTAIN_TASK_PACE_H
 
@@ -21,8 +20,7 @@ struct pace {
   struct list waiting[PERMITS];
   struct env_timer timer;
   uint64_t resume_us; /* no work starts before this */
-  bool clients;       /* clients keep the drives busy */
-  uint64_t client_ops[MAP_DRIVES_MAX], window_ops, window_ms;
+  uint64_t spent_bytes;
 };
 
 void pace_open(struct runner *r);
@@ -34,8 +32,6 @@ _waits_ unsigned pace_take(struct runner *r, enum permit kind, unsigned most);
 void pace_give(struct runner *r, enum permit kind, unsigned count);
 /* Counts bytes that were read, and returns how long to pause before reading more. */
 uint64_t pace_spend(struct runner *r, uint64_t bytes);
-/* Notes how many requests of clients a drive has served so far. */
-void pace_heard(struct runner *r, unsigned drive, uint64_t client_ops);
 void pace_set(struct runner *r, uint64_t bandwidth);
 
 #endif

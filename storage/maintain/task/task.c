@@ -2,6 +2,7 @@
 #include "storage/maintain/task/task.h"
 
 #include "config/base/log.h"
+#include "storage/object/origin.h"
 
 /* The pause doubles from the first to the last, so that a host that has just started
  * looks again soon. */
@@ -118,7 +119,7 @@ static _waits_ void runner_poll(struct runner *r) {
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     if (!c->drives[d].heard) continue;
     const struct peer_state *state = &c->drives[d].state;
-    pace_heard(r, d, state->client_ops);
+    share_heard(r, d, state->client_ms);
     if (r->o->peers[d]->local && state->bandwidth != BANDWIDTH_UNSET) bandwidth = state->bandwidth;
   }
   pace_set(r, bandwidth);
@@ -136,6 +137,7 @@ static void runner_start_tasks(struct runner *r) {
     if (r->poll->drives[local->peer->drive].heard) tasks_start_due(&local->tasks);
   }
   tasks_start_due(&r->tasks);
+  progress_observe(r);
 }
 
 /* Waits until the next poll is due. Returns false when the loop stops. */
@@ -150,6 +152,7 @@ static _waits_ bool runner_pause(struct runner *r) {
 }
 
 static _waits_ void runner_main(void *arg) {
+  origin_set_background(true);
   _cleanup_free_ struct runner *r = arg;
   tasks_make(&r->tasks, r, NULL);
   while (runner_pause(r)) {
@@ -161,6 +164,7 @@ static _waits_ void runner_main(void *arg) {
   }
   fiber_join(&r->runs);
   env_timer_stop(r->o->env, &r->pace.timer);
+  env_timer_stop(r->o->env, &r->share.timer);
   for (unsigned i = 0; i < r->local_count; i++) {
     tasks_free(&r->local[i]->tasks);
     free(r->local[i]);
@@ -180,6 +184,7 @@ int runner_start(struct object_layer *o, const struct runner_options *options,
   *r = (struct runner){o, *options, .types = types, .woken = true, .tick_ms = TICK_MS_FIRST};
   list_init(&r->row_heals);
   pace_open(r);
+  share_open(r);
   const int err = fiber_start(o->env, NULL, "maintenance", runner_main, r);
   if (err == 0) *ret_runner = TAKE(r);
   return err;

@@ -8,13 +8,15 @@
 
 #include "storage/await/iter.h"
 #include "storage/maintain/state/poll.h"
-#include "storage/maintain/task/pace.h"
+#include "storage/maintain/task/progress.h"
+#include "storage/maintain/task/share.h"
 
 struct local_drive {
   struct runner *runner;
   struct peer *peer;
   const char *name;
   struct list tasks;
+  uint64_t healed; /* counts the rows and chunks that its heal has stored */
 };
 
 /* Returns the drive's slot in a partition, or WORK_NO_SLOT if it has none or that is leaving. */
@@ -42,6 +44,7 @@ struct task {
   bool running;
   uint64_t began_ms, rests_until_ms, runs_ended;
   struct task_result last; /* of the last run that has ended */
+  struct standstill standstill;
 };
 
 struct task_type {
@@ -60,6 +63,10 @@ struct task_type {
   bool (*is_due)(struct task *t, const struct peer_state *state);
   _waits_ struct task_result (*run)(struct task *t, const struct peer_state *state);
   void (*open)(struct task *t), (*close)(struct task *t); /* These may be NULL. */
+  /* If this is set, a task that does not advance is reported as such work. It returns 0 while there
+   * is nothing to do, and otherwise a number that changes with each advance. */
+  uint64_t (*position)(const struct task *t, const struct peer_state *state);
+  enum work_kind work;
 };
 
 /* Returns the drive's task of this type. */
@@ -86,6 +93,8 @@ struct runner {
   struct runner_options options;
   struct state_poll *poll; /* the latest */
   struct pace pace;
+  struct share share;
+  struct progress progress;
   struct fiber_group runs; /* The runner outlives these. */
   struct list row_heals;   /* those under way, of all tasks */
   unsigned local_count;

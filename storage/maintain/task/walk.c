@@ -52,6 +52,14 @@ _waits_ bool walk_next(struct walk *w, struct peer_work *ret_entry) {
   return w->in_page;
 }
 
+_waits_ void walk_admit(struct walk *w, struct share_ticket *ticket) {
+  if (share_try(w->runner, ticket)) return;
+  const unsigned spare = w->permits - MIN(w->permits, 1u);
+  w->permits -= spare;
+  pace_give(w->runner, PERMIT_ROW, spare);
+  share_enter(w->runner, ticket);
+}
+
 static void entry_end(struct walk *w, int result) {
   w->running--;
   w->result.changed += result > 0;

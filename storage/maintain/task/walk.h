@@ -42,6 +42,8 @@ struct walk walk_of(struct local_drive *local, unsigned list, unsigned width);
 /* Waits until another entry may start, and returns it. Its slices are valid until the page ends.
  * At the end of a page it waits for all work, and returns false. The next call reads a new page. */
 _waits_ bool walk_next(struct walk *w, struct peer_work *ret_entry);
+/* Waits until the drives admit the current entry. Other walks get this one's permits meanwhile. */
+_waits_ void walk_admit(struct walk *w, struct share_ticket *ticket);
 /* Runs `work` for the current entry in a new fiber, and then frees `job`. It returns an error, 1 if
  * it has changed something, or 0. */
 _waits_ void walk_spawn(struct walk *w, int (*work)(void *job), void *job);

@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "storage/object/bucket/row.h"
+#include "storage/object/origin.h"
 #include "storage/object/quorum/key_read.h"
 
 #define BUCKET_LIST_READS_MAX 16
@@ -34,6 +35,7 @@ struct bucket_list {
   struct listed *page;
   unsigned page_count, next, reading;
   bool any_state, listing, truncated;
+  bool background; /* the origin of its caller */
   int err;
   struct object_list *list;
   struct env_timer soon;
@@ -88,17 +90,21 @@ static void blist_next_page(struct bucket_list *l) {
                                   .prefix = slice_of(l->prefix, l->prefix_len),
                                   .from = slice_of(l->from, l->from_len),
                                   .limit = l->limit - l->found_count};
+  const bool outer = origin_set_background(l->background);
   l->err = object_list_start(l->o, &args, blist_listed, l, &l->list);
+  origin_set_background(outer);
   l->listing = l->err == 0;
 }
 
 static void blist_read_rows(struct bucket_list *l) {
+  const bool outer = origin_set_background(l->background);
   while (l->err == 0 && l->next < l->page_count && l->reading < BUCKET_LIST_READS_MAX) {
     struct listed *item = &l->page[l->next++];
     l->err = key_read_start(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(item->info.name),
                             blist_read, item, &item->read);
     l->reading += l->err == 0;
   }
+  origin_set_background(outer);
 }
 
 static void blist_take_page(struct bucket_list *l) {
@@ -136,6 +142,7 @@ static void blist_start(struct object_layer *o, struct slice from, struct slice 
   l->arg = arg;
   l->limit = limit;
   l->any_state = any_state;
+  l->background = origin_is_background();
   l->soon.fire = blist_soon;
   o->running++;
   if (limit == 0 || limit > BUCKET_LIST_LIMIT_MAX || from.len > sizeof l->from ||

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/origin.h"
 
 #define LIST_PAGE_SLACK 16 /* more than a drive's fair share of a page */
 
@@ -202,6 +203,7 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
                                  .delimiter = list_copy(m->delimiter, args->delimiter),
                                  .versions = args->versions};
   unsigned share = (args->limit + 1) * pool->n / o->holders[m->pool].count + LIST_PAGE_SLACK;
+  m->query.no_client = origin_is_background() && object_layer_level(m->o) >= LEVEL_REPAIR;
   m->query.page_entries = MIN(share, PEER_LIST_ENTRIES_MAX);
   m->streams = calloc(o->holders[m->pool].count, sizeof *m->streams);
   m->replies = malloc(sizeof *m->replies); /* untouched pages cost nothing */

@@ -112,7 +112,7 @@ void list_stream_ask(struct list_stream *s) {
   s->call.done = stream_page;
   struct peer_request *req = &s->call.req;
   *req = (struct peer_request){.verb = PEER_LIST,
-
+                               .origin = s->query->no_client ? ORIGIN_BACKGROUND : ORIGIN_CLIENT,
                                .pool = (uint8_t)s->query->pool,
                                .epoch = s->epoch,
                                .timeout_ms = s->o->peer_timeout_ms,

@@ -25,6 +25,7 @@ struct list_query {
   struct slice prefix, delimiter;
   uint32_t page_entries;
   bool versions;
+  bool no_client; /* as in struct key_place */
 };
 
 struct list_stream {

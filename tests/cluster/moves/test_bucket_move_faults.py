@@ -25,7 +25,7 @@ def test_crashes():
         begin_slowly(c, "wide")
         c.stop(signal.SIGKILL)
         assert rescued(c, "--leftovers") == store.bodies
-        start(c, *c.hosts, env={"KOFN_REPAIR_BANDWIDTH": "256KiB"})  # A start forgets the command's limit.
+        start(c, *c.hosts)
         c.wait_ready()
         assert state(c)["phase"] == "copying"
         store.fill("k", 10, (7,))

@@ -63,12 +63,12 @@ function poolCard(pool) {
 
 // `most` is the longest that the queue has been since this page last saw it empty.
 function healCard(status, most) {
-  const { queued, set_aside: aside, seconds_left: left, bandwidth } = status.heal;
+  const { queued, set_aside: aside, seconds_left: left, bandwidth, blocked } = status.heal;
   const down = drivesOf(status).some(drive => drive.state === 'down');
   const pace = bandwidth === 0 ? say.paused : left ? say.left(duration(left)) : down && say.waiting;
   if (!queued) return card(say.heal, h('p.muted', down ? say.waiting : status.heal.whole ? say.healed : say.comparing));
   return card(say.heal, h('p', say.queued(queued)), progress(say.heal, most - queued, most), h('small', pace),
-    aside > 0 && h('small', say.aside(aside)));
+    aside > 0 && h('small', say.aside(aside)), blocked && h('small', blocked));
 }
 
 function scrubCard(status) {

@@ -17,6 +17,7 @@ export const clusterWords = {
       copy_failing: 'Replication is failing.',
       restore_unfinished: 'A restore has not finished.',
       copy_lagging: 'Replication is behind.',
+      work_stalled: 'Background work is not advancing.',
       webhook_backlog: 'Events are not being delivered.',
     },
     unknown: 'The state of the cluster is not known.',

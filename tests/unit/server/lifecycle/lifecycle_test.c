@@ -62,7 +62,8 @@ static _waits_ bool exists(const char *key) {
 
 static _waits_ void round_begin(const char *xml) {
   rules_set(xml);
-  cr_assert_eq(lifecycle_start(&s3), 0);
+  static struct lifecycle task;
+  cr_assert_eq(lifecycle_start(&task, &s3), 0);
 }
 
 /* Returns when a slow round has listed all objects, and deleted the first. */
@@ -168,7 +169,8 @@ FIBER_TEST(lifecycle, a_backup_reads_no_version_that_its_source_still_has) {
   rules_set(
       RULES("<Rule><Status>Enabled</Status><Filter/><NoncurrentVersionExpiration>"
             "<NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule>"));
-  struct scan s = {&s3, cluster->config.server.lifecycle_day_ms, cluster->bucket};
+  struct scan s = {&s3, cluster->config.server.lifecycle_day_ms, cluster->bucket,
+                   .outcome = &(struct scan_outcome){0}};
   s.bucket.versioning = VERSIONING_ENABLED;
   const struct object_put_args marker = {
       .bucket = &s.bucket, .key = SLICE_LIT("key"), .kind = ROW_TOMB};
@@ -192,7 +194,8 @@ FIBER_TEST(lifecycle, a_backup_finishes_an_expiry_after_the_days_were_raised) {
   rules_set(
       RULES("<Rule><Status>Enabled</Status><Filter/><NoncurrentVersionExpiration>"
             "<NoncurrentDays>36500</NoncurrentDays></NoncurrentVersionExpiration></Rule>"));
-  struct scan s = {&s3, cluster->config.server.lifecycle_day_ms, cluster->bucket};
+  struct scan s = {&s3, cluster->config.server.lifecycle_day_ms, cluster->bucket,
+                   .outcome = &(struct scan_outcome){0}};
   s.bucket.versioning = VERSIONING_ENABLED;
   struct object_put_args marker = {
       .bucket = &s.bucket, .key = SLICE_LIT("first"), .kind = ROW_TOMB};

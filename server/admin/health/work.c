@@ -1,0 +1,139 @@
+/* work.c: see work.h. */
+#include "server/admin/health/work.h"
+
+#include "storage/protocol/slots.h"
+
+#define ESTIMATE_STALL_MS_MAX 10000
+
+/* ---- work that stands still ---- */
+
+/* Returns the host on which such work has stood still for longest. */
+static unsigned slowest_host(const struct health *health, enum work_kind kind) {
+  const struct host_report *hosts = health->reports->hosts;
+  unsigned slowest = 0;
+  for (unsigned h = 1; h < health->poll->map->host_count; h++)
+    if (hosts[h].work.stalls[kind].ms > hosts[slowest].work.stalls[kind].ms) slowest = h;
+  return slowest;
+}
+
+static const struct work_stall *stall_of_kind(const struct health *health, enum work_kind kind) {
+  return &health->reports->hosts[slowest_host(health, kind)].work.stalls[kind];
+}
+
+json_t *admin_stall_words(const struct worker *w, const struct health *health,
+                          enum work_kind kind) {
+  const struct work_stall *s = stall_of_kind(health, kind);
+  if (s->ms < w->stalled_after_ms) return NULL;
+  return admin_words("the %s task has not advanced for %llu min%s%s%s", work_kind_name(kind),
+                     (unsigned long long)s->ms / 60000, s->cause[0] ? " (" : "", s->cause,
+                     s->cause[0] ? ")" : "");
+}
+
+json_t *admin_stalls(const struct worker *w, const struct health *health) {
+  json_t *list = json_array();
+  for (enum work_kind kind = 0; kind < WORK_KINDS; kind++) {
+    json_t *words = admin_stall_words(w, health, kind);
+    if (!words) continue;
+    json_array_append_new(
+        list, json_pack("{s:s, s:s, s:I, s:o}", "task", work_kind_name(kind), "host",
+                        health->poll->map->hosts[slowest_host(health, kind)].id, "seconds",
+                        (json_int_t)(stall_of_kind(health, kind)->ms / 1000), "warning", words));
+  }
+  return list;
+}
+
+json_t *admin_heal_obstacle(const struct worker *w, const struct health *health) {
+  const struct state_poll *c = health->poll;
+  for (unsigned d = 0; health->aside && d < c->map->drive_count; d++) {
+    const unsigned reason = health->reports->hosts[c->map->drives[d].host].work.aside_reason;
+    struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
+    for (struct heal_tally t; reason && state_poll_votes(c, d) && heal_tally_next(&r, &t);)
+      if (t.aside) return admin_words("%s: %s", c->map->drives[d].name, heal_reason_words(reason));
+  }
+  return admin_stall_words(w, health, KIND_HEAL);
+}
+
+/* ---- the time that is left ---- */
+
+struct backlog {
+  uint64_t entries, with_data, sized, sized_bytes;
+};
+
+static void backlog_add(struct backlog *to, struct backlog more) {
+  to->entries += more.entries;
+  to->with_data += more.with_data;
+  to->sized += more.sized;
+  to->sized_bytes += more.sized_bytes;
+}
+
+/* Reads one drive's tallies up to the end of a partition. Every holder counts an entry, so `most`
+ * keeps the longest backlog of each slot. */
+static void holder_read(struct byte_reader *r, unsigned pool, unsigned partition,
+                        struct backlog most[MAP_SLOTS_MAX]) {
+  struct backlog own[MAP_SLOTS_MAX] = {0};
+  struct byte_reader next = *r;
+  for (struct heal_tally t; heal_tally_next(&next, &t) && t.partition <= partition; *r = next) {
+    if (t.partition != partition || t.pool != pool) continue;
+    slots_foreach(s, t.missing & slots_all(MAP_SLOTS_MAX)) {
+      backlog_add(&own[s], (struct backlog){t.count, t.has_data ? t.count : 0, t.sized, t.bytes});
+      if (own[s].entries > most[s].entries) most[s] = own[s];
+    }
+  }
+}
+
+/* Adds a pool's backlog to the hosts that must heal it. Returns false if a drive cannot. */
+static bool pool_read(const struct state_poll *c, unsigned pool, struct backlog *of_host) {
+  struct byte_reader tallies[MAP_DRIVES_MAX] = {0};
+  for (unsigned d = 0; d < c->map->drive_count; d++)
+    if (state_poll_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
+  for (unsigned partition = 0; partition < partition_count; partition++) {
+    const uint16_t *drives = placement_slots(c->placement, pool, partition);
+    struct backlog most[MAP_SLOTS_MAX] = {0};
+    for (unsigned s = 0; s < c->placement->n[pool]; s++)
+      holder_read(&tallies[drives[s]], pool, partition, most);
+    for (unsigned s = 0; s < c->placement->n[pool]; s++) {
+      if (most[s].entries && !state_poll_votes(c, drives[s])) return false;
+      backlog_add(&of_host[c->map->drives[drives[s]].host], most[s]);
+    }
+  }
+  return true;
+}
+
+/* Hosts up to 0.4.0 report only their drives' rates of entries. */
+static uint64_t seconds_by_entries(const struct health *health, uint64_t entries) {
+  return health->healed_per_hour ? DIV_UP(entries * 3600, health->healed_per_hour) : 0;
+}
+
+uint64_t admin_heal_seconds(const struct health *health) {
+  const struct state_poll *c = health->poll;
+  struct backlog of_host[MAP_HOSTS_MAX] = {0};
+  uint64_t longest = 0, estimated = 0, all = 0;
+  if (2 * health->aside >= health->queued) return 0;
+  for (unsigned pool = 0; pool < c->map->pool_count; pool++)
+    if (!pool_is_removed(c->map, pool) && !pool_read(c, pool, of_host)) return 0;
+  for (unsigned h = 0; h < c->map->host_count; h++) {
+    const struct work_report *work = &health->reports->hosts[h].work;
+    const struct backlog *b = &of_host[h];
+    if (!b->entries) continue;
+    if (!work->heard) return seconds_by_entries(health, health->queued - health->aside);
+    const double bytes = (double)b->sized_bytes * (double)b->with_data / (double)MAX(b->sized, 1u);
+    const uint64_t seconds =
+        work_report_seconds(work, (struct heal_amount){b->entries, .bytes = (uint64_t)bytes});
+    all += b->entries;
+    if (!seconds || work->stalls[KIND_HEAL].ms > ESTIMATE_STALL_MS_MAX) continue;
+    estimated += b->entries;
+    longest = MAX(longest, seconds);
+  }
+  return estimated >= all - all / 10 ? longest : 0; /* Under load, any host has a few entries. */
+}
+
+uint64_t admin_rebuild_seconds(const struct health *health, struct heal_amount amount) {
+  double per_second = 0;
+  for (unsigned h = 0; h < health->poll->map->host_count; h++) {
+    const struct host_report *of = &health->reports->hosts[h];
+    if (of->answers && !of->work.heard) return seconds_by_entries(health, amount.entries);
+    const uint64_t seconds = work_report_seconds(&of->work, amount);
+    if (seconds) per_second += 1 / (double)seconds;
+  }
+  return per_second > 0 ? (uint64_t)MAX(1 / per_second, 1.0) : 0;
+}

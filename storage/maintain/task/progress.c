@@ -1,0 +1,95 @@
+/* progress.c: see progress.h. */
+#include <stdio.h>
+
+#include "storage/maintain/task/task.h"
+
+#define FRUITLESS_RUNS 3
+#define POLL_GAP_MS_MAX 30000u /* After a longer one, the host itself has stood still. */
+#define SAMPLE_MS_MIN 2000u
+#define RATE_KEPT_MS 30000 /* A heal that has stood still for longer is measured anew. */
+
+/* Returns whether the tasks have work that needs the heal's rate. */
+static bool tasks_observe(const struct list *tasks, uint64_t passed_ms, bool active) {
+  bool heals = false;
+  list_foreach(it, tasks) {
+    struct task *t = container_of(it, struct task, link);
+    if (!t->type->position) continue;
+    const struct runner *r = t->runner;
+    const struct polled_drive *d = t->local ? &r->poll->drives[t->local->peer->drive] : NULL;
+    struct standstill *s = &t->standstill;
+    if (d && !d->heard && t->local->peer->up) { /* It is only late. */
+      heals = true;
+      continue;
+    }
+    const bool watched = r->pace.bandwidth && (!d || d->heard);
+    const uint64_t position = watched ? t->type->position(t, d ? &d->state : NULL) : 0;
+    if (!position || position != s->position)
+      *s = (struct standstill){position, t->runs_ended};
+    else if (!t->running || !active || t->runs_ended - s->runs_ended >= FRUITLESS_RUNS)
+      s->ms += passed_ms;
+    else
+      s->ms = 0;
+    heals = heals || (position && t->type->work != KIND_SCRUB && s->ms < RATE_KEPT_MS);
+  }
+  return heals;
+}
+
+void progress_observe(struct runner *r) {
+  struct progress *p = &r->progress;
+  const uint64_t now = env_now_ms(r->o->env),
+                 passed_ms = MIN(now - p->observed_ms, POLL_GAP_MS_MAX);
+  const bool active =
+      r->pace.spent_bytes != p->spent_bytes || r->pace.resume_us / 1000 > p->observed_ms;
+  bool heals = tasks_observe(&r->tasks, passed_ms, active);
+  for (unsigned i = 0; i < r->local_count; i++)
+    heals |= tasks_observe(&r->local[i]->tasks, passed_ms, active);
+  if (!heals || p->bandwidth != r->pace.bandwidth) p->measuring = false;
+  p->observed_ms = now;
+  p->spent_bytes = r->pace.spent_bytes;
+  p->bandwidth = r->pace.bandwidth;
+}
+
+void progress_note(struct runner *r, struct heal_amount healed) {
+  struct progress *p = &r->progress;
+  const struct progress_sample now = {env_now_ms(r->o->env), r->pace.spent_bytes, p->healed};
+  if (!p->measuring) {
+    p->measuring = true;
+    p->began_ms = now.ms;
+    p->older = p->newer = now;
+  } else if (now.ms - p->newer.ms >= MAX(p->newer.ms - p->began_ms, SAMPLE_MS_MIN)) {
+    p->older = p->newer;
+    p->newer = now;
+  }
+  p->healed.entries += healed.entries;
+  p->healed.rows += healed.rows;
+  p->healed.bytes += healed.bytes;
+}
+
+static void tasks_report(const struct list *tasks, struct work_report *report) {
+  list_foreach(it, tasks) {
+    const struct task *t = container_of(it, struct task, link);
+    struct work_stall *stall = &report->stalls[t->type->work];
+    if (t->standstill.ms <= stall->ms) continue;
+    const char *error = t->last.error ? t->last.error : "";
+    stall->ms = t->standstill.ms;
+    snprintf(stall->cause, sizeof stall->cause, "%s%s%s%s", t->local ? "drive " : "",
+             t->local ? t->local->name : "", t->local && error[0] ? ": " : "", error);
+  }
+}
+
+struct work_report progress_report(const struct runner *r) {
+  const struct progress *p = &r->progress;
+  struct work_report report = {true, .bandwidth = r->pace.bandwidth,
+                               .aside_reason = p->aside_reason};
+  tasks_report(&r->tasks, &report);
+  for (unsigned i = 0; i < r->local_count; i++) tasks_report(&r->local[i]->tasks, &report);
+  if (!p->measuring) return report;
+  const struct heal_amount *before = &p->older.healed;
+  report.healed =
+      (struct heal_amount){p->healed.entries - before->entries, p->healed.rows - before->rows,
+                           p->healed.bytes - before->bytes};
+  report.healed_ms = env_now_ms(r->o->env) - p->older.ms;
+  const double allowed = (double)r->pace.rate * (double)report.healed_ms / 1000;
+  report.throttled = (double)(r->pace.spent_bytes - p->older.spent_bytes) > allowed * 3 / 4;
+  return report;
+}

@@ -1,0 +1,36 @@
+/* progress.h: watches whether the tasks of a host advance, and how fast its heal is.
+ *
+ * A task stands still while it has work and its position stays the same. That time does not count
+ * while repair is paused. Nor does it while the task runs and the host reads or waits for its
+ * pace, unless several runs have already ended at this position. */
+#ifndef KOFN_STORAGE_MAINTAIN_TASK_PROGRESS_H
+#define KOFN_STORAGE_MAINTAIN_TASK_PROGRESS_H
+
+#include "storage/protocol/work_report.h"
+
+struct runner;
+
+struct standstill {
+  uint64_t position, runs_ended; /* of the task, when it last advanced */
+  uint64_t ms;
+};
+
+struct progress {
+  uint8_t aside_reason;                         /* The heal sets this. */
+  uint64_t observed_ms, spent_bytes, bandwidth; /* at the last poll */
+  /* The rate is measured from `older` on, which covers at least the later half of the heal. */
+  bool measuring;
+  uint64_t began_ms;
+  struct heal_amount healed;
+  struct progress_sample {
+    uint64_t ms, spent_bytes;
+    struct heal_amount healed;
+  } older, newer;
+};
+
+/* The runner calls this after each poll. */
+void progress_observe(struct runner *r);
+void progress_note(struct runner *r, struct heal_amount healed);
+struct work_report progress_report(const struct runner *r);
+
+#endif

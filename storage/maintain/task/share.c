@@ -1,0 +1,146 @@
+/* share.c: see share.h. */
+#include "storage/maintain/task/task.h"
+#include "storage/protocol/slots.h"
+
+#define WINDOW_MS 500
+#define BUSY_LOAD 0.5
+/* Chunks for each request of a client. A job spends only a part of its time at any one drive. */
+#define JOBS_URGENT 0.6
+#define JOBS_OTHER 0.15
+#define ROWS_PER_CHUNK 4
+#define REST_MS_MAX 2000.0
+#define CROWD_JOBS 8
+#define PROBE_MS_MAX 3000
+#define CALM_TIMES 4
+
+static struct share_class *class_at(struct runner *r, const struct share_ticket *t, unsigned i) {
+  return &r->share.drives[t->drives[i]].classes[t->kind][t->urgent];
+}
+
+/* Returns how many such jobs the ticket's drive `i` allows on average, or 0 for any number. */
+static double jobs_allowed(const struct runner *r, const struct share_ticket *t, unsigned i) {
+  if (r->pace.rate != BANDWIDTH_AUTO) return 0;
+  return r->share.drives[t->drives[i]].load * (t->urgent ? JOBS_URGENT : JOBS_OTHER) *
+         (t->kind == PERMIT_ROW ? ROWS_PER_CHUNK : 1) / MAX(t->hosts, 1u);
+}
+
+/* Returns the rest after which the job's last step has kept to the share of its drive `i`. */
+static uint64_t rest_ms(struct runner *r, const struct share_ticket *t, unsigned i) {
+  const uint64_t now = env_now_ms(r->o->env);
+  const double allowed = jobs_allowed(r, t, i), jobs = class_at(r, t, i)->jobs;
+  if (allowed <= 0 || jobs <= allowed || now <= t->resumed_ms) return 0;
+  return (uint64_t)MIN((double)(now - t->resumed_ms) * (jobs / allowed - 1), REST_MS_MAX);
+}
+
+/* A job that is refused keeps later ones from its busy drives, so that it cannot starve. Lowers
+ * `retry_ms` to the end of a rest that the job waits for. */
+static bool ticket_admit(struct runner *r, struct share_ticket *t, uint64_t *retry_ms) {
+  const uint64_t now = env_now_ms(r->o->env);
+  t->admitted = true;
+  t->resumed_ms = now;
+  for (unsigned i = 0; i < t->drive_count; i++) {
+    const struct share_class *c = class_at(r, t, i);
+    const double allowed = jobs_allowed(r, t, i);
+    if (allowed <= 0) continue;
+    if (now < c->resume_ms) *retry_ms = MIN(*retry_ms, c->resume_ms - now);
+    if (now < c->resume_ms || c->refused_pass == r->share.pass || c->jobs >= MAX(allowed - 0.5, 1))
+      t->admitted = false;
+  }
+  for (unsigned i = 0; i < t->drive_count; i++) {
+    class_at(r, t, i)->jobs += t->admitted;
+    if (!t->admitted) class_at(r, t, i)->refused_pass = r->share.pass;
+  }
+  return t->admitted;
+}
+
+static void share_grant(struct env_timer *timer) {
+  struct runner *r = container_of(timer, struct runner, share.timer);
+  uint64_t retry_ms = WINDOW_MS;
+  r->share.pass++;
+  list_foreach(it, &r->share.waiting) {
+    struct share_ticket *t = container_of(it, struct share_ticket, link);
+    if (!t->admitted && ticket_admit(r, t, &retry_ms)) fiber_cond_broadcast(&t->wakeup);
+  }
+  if (!list_empty(&r->share.waiting)) env_timer_start(r->o->env, timer, retry_ms);
+}
+
+static void share_arm(struct runner *r) {
+  if (!list_empty(&r->share.waiting)) env_timer_start(r->o->env, &r->share.timer, 0);
+}
+
+void share_open(struct runner *r) {
+  list_init(&r->share.waiting);
+  r->share.timer.fire = share_grant;
+  r->share.pass = 1;
+}
+
+/* A few clients that queue behind a wide repair look like many. If their load vanishes as soon as
+ * repair gives way, it is not believed again for several times as long as that took. */
+static void drive_judge(struct shared_drive *d, double load, uint64_t now) {
+  if (load < BUSY_LOAD || now < d->calm_until_ms) {
+    if (d->load > 0 && d->crowded && now - d->busy_since_ms <= PROBE_MS_MAX)
+      d->calm_until_ms = now + (now - d->busy_since_ms) * CALM_TIMES;
+    d->load = 0;
+    return;
+  }
+  if (d->load <= 0) {
+    d->busy_since_ms = now;
+    d->crowded = d->classes[PERMIT_ROW][0].jobs + d->classes[PERMIT_ROW][1].jobs >= CROWD_JOBS;
+  }
+  d->load = load;
+}
+
+void share_heard(struct runner *r, unsigned drive, uint64_t client_ms) {
+  struct shared_drive *d = &r->share.drives[drive];
+  const uint64_t now = env_now_ms(r->o->env);
+  if (d->heard && now - d->heard_ms < WINDOW_MS) return;
+  /* A drive that starts again counts from zero. */
+  if (d->heard && client_ms >= d->client_ms)
+    drive_judge(d, (double)(client_ms - d->client_ms) / (double)(now - d->heard_ms), now);
+  d->heard = true;
+  d->heard_ms = now;
+  d->client_ms = client_ms;
+  share_arm(r);
+}
+
+void share_add_drives(struct share_ticket *t, const struct key_place *place, uint32_t slots) {
+  slots_foreach(slot, slots & key_place_awake(place)) {
+    unsigned i = 0;
+    while (i < t->drive_count && t->drives[i] != place->peers[slot]->drive) i++;
+    if (i == t->drive_count) t->drives[t->drive_count++] = place->peers[slot]->drive;
+  }
+}
+
+bool share_try(struct runner *r, struct share_ticket *t) {
+  return ticket_admit(r, t, &(uint64_t){0});
+}
+
+_waits_ void share_enter(struct runner *r, struct share_ticket *t) {
+  if (share_try(r, t)) return;
+  t->wakeup = (struct fiber_cond){0};
+  list_push_back(&r->share.waiting, &t->link);
+  share_arm(r);
+  fiber_cond_wait(&t->wakeup, FIBER_FOREVER);
+  list_remove(&t->link);
+}
+
+uint64_t share_pause_ms(struct runner *r, struct share_ticket *t) {
+  uint64_t pause_ms = 0;
+  for (unsigned i = 0; t->admitted && i < t->drive_count; i++)
+    pause_ms = MAX(pause_ms, rest_ms(r, t, i));
+  t->resumed_ms = env_now_ms(r->o->env) + pause_ms;
+  return pause_ms;
+}
+
+void share_leave(struct runner *r, struct share_ticket *t) {
+  if (!t->admitted) return;
+  const uint64_t now = env_now_ms(r->o->env);
+  for (unsigned i = 0; i < t->drive_count; i++) {
+    struct share_class *c = class_at(r, t, i);
+    /* The job may have skipped its last pause. */
+    if (c->jobs == 1) c->resume_ms = MAX(now + rest_ms(r, t, i), t->resumed_ms);
+    c->jobs--;
+  }
+  t->admitted = false;
+  share_arm(r);
+}

@@ -1,0 +1,37 @@
+/* work_report.h: what a host tells the others about the progress of its background work. */
+#ifndef KOFN_STORAGE_PROTOCOL_WORK_REPORT_H
+#define KOFN_STORAGE_PROTOCOL_WORK_REPORT_H
+
+#include "config/base/bytes.h"
+
+#define WORK_WORDS_BYTES_MAX 320
+
+/* These values travel. */
+enum work_kind { KIND_HEAL, KIND_SCRUB, KIND_REBALANCE, KIND_LIFECYCLE, WORK_KINDS };
+
+struct heal_amount {
+  uint64_t entries; /* that leave the queue */
+  uint64_t rows;    /* that are stored ahead of their chunks */
+  uint64_t bytes;   /* of objects */
+};
+
+struct work_report {
+  bool heard; /* Hosts up to 0.4.0 send none. */
+  struct work_stall {
+    uint64_t ms; /* since the work was due and last advanced */
+    char cause[WORK_WORDS_BYTES_MAX];
+  } stalls[WORK_KINDS];
+  uint64_t bandwidth;
+  bool throttled;            /* The bandwidth sets the pace, and not the drives. */
+  uint8_t aside_reason;      /* the latest enum heal_reason */
+  struct heal_amount healed; /* in the last `healed_ms` */
+  uint64_t healed_ms;
+};
+
+const char *work_kind_name(enum work_kind kind);
+void work_report_put(struct byte_writer *w, const struct work_report *report);
+struct work_report work_report_get(struct byte_reader *r);
+/* Returns how long the host needs to heal so much, or 0 if that is not known. */
+uint64_t work_report_seconds(const struct work_report *report, struct heal_amount left);
+
+#endif
