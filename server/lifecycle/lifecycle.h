@@ -7,7 +7,7 @@
 #ifndef KOFN_SERVER_LIFECYCLE_LIFECYCLE_H
 #define KOFN_SERVER_LIFECYCLE_LIFECYCLE_H
 
-#include "storage/protocol/work_report.h"
+#include "storage/protocol/wire/work_report.h"
 
 struct s3;
 

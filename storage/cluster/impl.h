@@ -19,7 +19,7 @@
 #include "storage/cluster/state_dir.h"
 #include "storage/net/runs/runs.h"
 #include "storage/protocol/level.h"
-#include "storage/protocol/work_report.h"
+#include "storage/protocol/wire/work_report.h"
 
 /* The host that coordinates a first start and formats its own drives last. */
 #define COORDINATOR_HOST 0
@@ -247,7 +247,7 @@ void clones_check_boot(struct cluster *c, const struct state_drive *known,
 /* Has the drives begin the compares that are due. Only the keeper calls it. */
 void clones_tick(struct cluster *c);
 
-/* ---- bandwidth.c ---- */
+/* ---- report.c: the operator's bandwidth ---- */
 
 /* `bandwidth` is the member of a cluster. */
 void bandwidth_save(_Atomic uint64_t *bandwidth);

@@ -5,6 +5,7 @@
 
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
+#include "config/config.h"
 #include "config/util/clock.h"
 #include "storage/cluster/impl.h"
 
@@ -241,4 +242,30 @@ void observe_request_begin(struct byte_writer *request) {
 void cluster_set_observe_answer(struct cluster *c, observe_answer_fn *answer, void *arg) {
   c->observe_answer = answer;
   c->observe_arg = arg;
+}
+
+/* ---- the limit of `kofn heal bandwidth`, which outlasts a restart ----
+ *
+ * The later of the command and a change of repair.bandwidth wins. A configured 0 always wins at a
+ * start, so that there is a sure way to start a host without repair. */
+
+/* The status reports a state that cannot be saved, and the limit applies meanwhile. */
+void bandwidth_save(_Atomic uint64_t *bandwidth) {
+  struct cluster *c = container_of(bandwidth, struct cluster, bandwidth);
+  struct state *s = state_lock(c->dir);
+  const uint64_t ordered = *bandwidth, configured = c->config->repair.bandwidth_bytes;
+  const bool changed = s->bandwidth.ordered != ordered || s->bandwidth.configured != configured;
+  s->bandwidth = (struct state_bandwidth){ordered, configured};
+  state_unlock(c->dir);
+  if (changed) (void)!state_save(c->dir);
+}
+
+void bandwidth_restore(struct cluster *c, struct state *s) {
+  if (!s->bandwidth.configured) return;
+  if (s->bandwidth.configured == c->config->repair.bandwidth_bytes) {
+    c->bandwidth = s->bandwidth.ordered;
+    return;
+  }
+  s->bandwidth = (struct state_bandwidth){0};
+  state_touch(c->dir);
 }

@@ -18,7 +18,7 @@
 #define KOFN_STORAGE_CLUSTER_REPORT_H
 
 #include "storage/cluster/cluster.h"
-#include "storage/protocol/work_report.h"
+#include "storage/protocol/wire/work_report.h"
 
 /* Why a drive is not in service. These values travel. */
 enum drive_fault {

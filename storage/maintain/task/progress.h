@@ -6,7 +6,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_PROGRESS_H
 #define KOFN_STORAGE_MAINTAIN_TASK_PROGRESS_H
 
-#include "storage/protocol/work_report.h"
+#include "storage/protocol/wire/work_report.h"
 
 struct runner;
 

@@ -1,6 +1,6 @@
 /* work_report.h: what a host tells the others about the progress of its background work. */
-#ifndef KOFN_STORAGE_PROTOCOL_WORK_REPORT_H
-#define KOFN_STORAGE_PROTOCOL_WORK_REPORT_H
+#ifndef KOFN_STORAGE_PROTOCOL_WIRE_WORK_REPORT_H
+#define KOFN_STORAGE_PROTOCOL_WIRE_WORK_REPORT_H
 
 #include "config/base/bytes.h"
 

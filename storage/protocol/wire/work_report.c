@@ -1,5 +1,5 @@
 /* work_report.c: see work_report.h. */
-#include "storage/protocol/work_report.h"
+#include "storage/protocol/wire/work_report.h"
 
 #include "storage/protocol/maintain.h"
 
