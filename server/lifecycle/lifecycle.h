@@ -13,7 +13,7 @@ struct s3;
 
 struct lifecycle {
   struct s3 *s3;
-  /* The rest is private. A round fails if a pass over some bucket has errors and deletes nothing. */
+  /* The rest is private. A round fails if a pass over a bucket has errors and deletes nothing. */
   bool has_rules; /* in the last round */
   unsigned failed_rounds;
   uint64_t failing_since_ms, doubt_since_ms;
