@@ -151,6 +151,7 @@ enum sim_mutant {
   MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
   MUTANT_SCRUB_SKIPS_UNFLAGGED,   /* the scrub skips the chunk of an undecided row */
   MUTANT_SCRUB_SKIPS_ENDED,       /* the scrub skips the chunk of a superseded row */
+  MUTANT_SCRUB_SKIPS_SUCCESSOR,   /* the scrub skips a chunk whose sorted row was replaced */
   MUTANT_DAMAGE_NOT_INHERITED,    /* a new proposal forgets that its chunk is damaged */
   MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
   MUTANT_ROT_OUTLIVES_PUT,        /* W unreadable rows stay below a newer write */

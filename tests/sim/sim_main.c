@@ -247,6 +247,8 @@ static const struct {
       "the scrub skips the chunk of an undecided row"),
     M(SCRUB_SKIPS_ENDED, "scrub_skips_ended", "proposal_during_scrub",
       "the scrub skips the chunk of a superseded row"),
+    M(SCRUB_SKIPS_SUCCESSOR, "scrub_skips_successor", "proposal_after_sort",
+      "the scrub skips a chunk whose sorted row was replaced"),
     M(DAMAGE_NOT_INHERITED, "damage_not_inherited", "proposal_before_heal",
       "a new proposal forgets that its chunk is damaged"),
     M(ROT_COPIED_EARLY, "rot_copied_early", "rot_beside_silent_former",

@@ -46,15 +46,26 @@ static void proposal_before_heal(void) {
   expect_mended();
 }
 
-/* The scrub's page names the old row, and the new one stands behind its cursor. */
-static void proposal_during_scrub(void) {
+/* Replaces the row while the scrub's request of this verb and number is held. */
+static void propose_before(unsigned verb, unsigned number) {
   ask(OP_PUT, A);
   layer(C)->peer_timeout_ms = 60000;
-  gate(GATE_HOLD, PEER_LOOK, C, C);
+  gate(GATE_HOLD, verb, C, C);
+  play.gates[0].lets_pass = number - 1;
   rot_and_scrub(C);
   propose_again();
   layer(C)->peer_timeout_ms = layer(A)->peer_timeout_ms;
   expect_mended();
+}
+
+/* The scrub's page of chunks names the old row. */
+static void proposal_during_scrub(void) {
+  propose_before(PEER_LOOK, 2);
+}
+
+/* The first two pages have listed and sorted the old row. */
+static void proposal_after_sort(void) {
+  propose_before(PEER_WORK, 3);
 }
 
 static uint64_t scrubs_begun(unsigned name) {
@@ -78,9 +89,7 @@ static void scrub_dated_ahead(void) {
 }
 
 const struct sim_script scripts_of_scrub[] = {
-    SCRIPT(scrub_before_flag, "1+2", 60000),
-    SCRIPT(proposal_before_heal, "1+2", 60000),
-    SCRIPT(proposal_during_scrub, "1+2", 60000),
-    SCRIPT(scrub_dated_ahead, "1+2", 60000),
-    {0},
+    SCRIPT(scrub_before_flag, "1+2", 60000),     SCRIPT(proposal_before_heal, "1+2", 60000),
+    SCRIPT(proposal_during_scrub, "1+2", 60000), SCRIPT(proposal_after_sort, "1+2", 60000),
+    SCRIPT(scrub_dated_ahead, "1+2", 60000),     {0},
 };

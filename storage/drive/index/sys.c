@@ -158,8 +158,15 @@ static int scrub_put(struct drive *d, const struct scrub_state *s) {
 /* A scrub that begins again takes over the duties of the one that it replaces. */
 int scrub_start(struct drive *d, unsigned flags) {
   struct scrub_state old = scrub_get(d->batch.txn);
+  const uint64_t now_ms = d->wall_ms();
+  /* A drive that returns empty has no chunk to read. Its rebuild verifies the new ones. */
+  if (flags & SCRUB_OWED && flags & SCRUB_CHUNKS && !store_count(d->batch.txn, STORE_BLOB) &&
+      !store_count(d->batch.txn, STORE_INLINE)) {
+    flags &= ~SCRUB_CHUNKS;
+    old.finished_ms = now_ms;
+  }
   return scrub_put(d, &(struct scrub_state){.number = old.number + 1,
-                                            .started_ms = d->wall_ms(),
+                                            .started_ms = now_ms,
                                             .finished_ms = old.finished_ms,
                                             .flags = (uint8_t)(old.flags | flags)});
 }

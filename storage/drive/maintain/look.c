@@ -172,15 +172,19 @@ static int verify_units(struct store_file *file, const struct chunk_info *info, 
   return err;
 }
 
-/* A hard disk drops its cached copy before the open, so that it reads the chunk in one pass. */
+/* Drops the cached copy before the open, so that the disk reads the chunk in one pass. An entry is
+ * requested exactly, or the kernel would also read its neighbours. */
 static bool verify_ahead_of_open(struct drive *d, const struct chunk_name *name,
                                  const struct row *row) {
   struct store_file *file = NULL;
   uint64_t size;
-  if (!d->store->rotates || d->store->ops->file_open(d->store, name, &file, &size) < 0)
-    return false;
+  if (!d->store->rotates && !name->in_segment) return false;
+  if (d->store->ops->file_open(d->store, name, &file, &size) < 0) return false;
   d->store->ops->file_evict(file, name->offset, name->span);
-  chunk_read_ahead(file, name, row->profile.unit_bytes, 0, CHUNK_UNITS_MAX);
+  if (name->in_segment)
+    d->store->ops->file_read_ahead(file, name->offset, name->span);
+  else
+    chunk_read_ahead(file, name, row->profile.unit_bytes, 0, CHUNK_UNITS_MAX);
   store_file_close(file);
   return true;
 }

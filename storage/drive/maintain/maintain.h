@@ -8,13 +8,14 @@
 
 #include "storage/drive/rules/rules.h"
 
-drive_reader drive_look, drive_verify;      /* look.c */
-drive_reader drive_work, drive_state;       /* work.c */
-drive_reader drive_keys_page;               /* queues.c */
-drive_writer drive_repair, drive_healed;    /* heal.c */
-drive_writer drive_survey, drive_purge;     /* purge.c */
-drive_writer drive_install, drive_maintain; /* rejoin.c */
-drive_writer drive_watch;                   /* watch.c */
+drive_reader drive_look, drive_verify;       /* look.c */
+drive_reader drive_work;                     /* disk_order.c */
+drive_reader work_in_key_order, drive_state; /* work.c */
+drive_reader drive_keys_page;                /* queues.c */
+drive_writer drive_repair, drive_healed;     /* heal.c */
+drive_writer drive_survey, drive_purge;      /* purge.c */
+drive_writer drive_install, drive_maintain;  /* rejoin.c */
+drive_writer drive_watch;                    /* watch.c */
 
 /* What the rows of a key say about one of its versions. */
 struct row_view {
@@ -39,6 +40,10 @@ _must_check_ int gc_step(struct drive *d, bool keeps_chunks, struct maintain_rep
 _must_check_ int evict_key(struct drive *d, const struct peer_request *req);
 /* Returns whether the request's filter lets the partition through. */
 bool work_wants(const struct work_request *work, unsigned partition);
+/* Completes an entry that has its bucket and key. `row` is set only if the row is readable. */
+void work_describe_row(struct store_txn *txn, const struct index_key *row_key, struct peer_work *e);
+/* Frees what WORK keeps between its pages. */
+void sorted_lists_free(struct drive *d);
 /* Reads up to a page of a journal, and appends it as entries of WORK_INSTANCE. */
 _must_check_ int work_put_journal(struct drive *d, const struct peer_request *req,
                                   struct byte_reader *journal, struct byte_writer *body);

@@ -45,24 +45,30 @@ static bool page_covers(const struct work_page *p, const struct id128 *space) {
   return p->work->list != WORK_INSTANCE || id128_eq(&instance, &p->req->bucket);
 }
 
-static void page_add_row(struct work_page *p, struct peer_work *e,
-                         const struct index_key *row_key) {
+void work_describe_row(struct store_txn *txn, const struct index_key *row_key,
+                       struct peer_work *e) {
   struct row_peek peek;
   struct key_row at = {0};
-  uint64_t queued = heal_entry(p->txn, row_key);
+  uint64_t queued = heal_entry(txn, row_key);
   e->ver = keys_get_version(row_key->bytes + row_key->len - KEYS_VERSION_BYTES);
   e->missing = (uint32_t)queued;
   e->aside = queued >> HEAL_REASON_SHIFT;
-  if (key_row_get(p->txn, row_key, &at) == 0 &&
+  if (key_row_get(txn, row_key, &at) == 0 &&
       row_peek_sound(at.value, &e->bucket, e->key, &peek) == 0) {
     e->chosen = at.chosen;
-    e->doubted = !at.chosen && row_is_doubted(p->txn, &e->bucket, e->key, &e->ver);
+    e->doubted = !at.chosen && row_is_doubted(txn, &e->bucket, e->key, &e->ver);
     e->op_id = peek.op_id;
     e->type = (peek.keep ? RECORD_KEEP : 0) | (peek.kind == ROW_KILLED ? RECORD_MARK : 0);
-    if (p->work->list == WORK_ALL || p->work->list == WORK_INSTANCE) e->row = at.value;
+    e->row = at.value;
   } else {
     e->doubted = at.value.len == ROW_FIXED_BYTES;
   }
+}
+
+static void page_add_row(struct work_page *p, struct peer_work *e,
+                         const struct index_key *row_key) {
+  work_describe_row(p->txn, row_key, e);
+  if (p->work->list != WORK_ALL && p->work->list != WORK_INSTANCE) e->row = (struct slice){0};
   page_add(p, e);
 }
 
@@ -220,8 +226,8 @@ static int page_all(struct work_page *p, unsigned table, struct slice from) {
   return err;
 }
 
-int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-               struct peer_reply *reply) {
+int work_in_key_order(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                      struct peer_reply *reply) {
   const struct work_request *work = &req->work;
   if (work->list == WORK_USAGE) return drive_usage(d, txn, req, reply);
   struct work_page p = {.d = d, .txn = txn, .req = req, .work = work};

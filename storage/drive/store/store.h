@@ -122,9 +122,9 @@ struct store_ops {
   void (*file_allow_direct)(struct store_file *f);
   int (*file_read)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   void (*file_flush)(struct store_file *f, uint64_t offset, uint64_t len); /* a hint: write early */
-  /* These two are called only if the store `rotates`. The first starts to read bytes into the page
-   * cache, and ends the kernel's own guesses for this open file. The second waits until the disk
-   * has taken the bytes of a file_flush, which does not make them durable. */
+  /* The first starts to read bytes into the page cache, and ends the kernel's own guesses for this
+   * open file. The second is called only if the store `rotates`. It waits until the disk has taken
+   * the bytes of a file_flush, which does not make them durable. */
   void (*file_read_ahead)(struct store_file *f, uint64_t offset, uint64_t len);
   int (*file_drain)(struct store_file *f, uint64_t offset, uint64_t len);
   /* Makes the next read of these bytes go to the disk. A length of 0 means all. */

@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -273,8 +274,22 @@ int store_files_drain(struct store_file *f, uint64_t offset, uint64_t len) {
   return errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : -errno;
 }
 
-/* The kernel keeps a large folio that lies only in part within the range. */
+static bool may_be_cached(int fd, uint64_t offset) {
+  const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+  unsigned char resident = 1;
+  void *page = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, (off_t)(offset - offset % page_bytes));
+  if (page == MAP_FAILED) return true;
+  (void)mincore(page, 1, &resident);
+  munmap(page, 1);
+  return resident & 1;
+}
+
+/* The kernel keeps a large folio that lies only in part within the range. Only then do the
+ * neighbours go too, because a scrub may be reading them. */
 void store_files_evict(struct store_file *f, uint64_t offset, uint64_t len) {
+  (void)posix_fadvise(fd_of(f), (off_t)offset, (off_t)len, POSIX_FADV_DONTNEED);
+  if (!len || !(may_be_cached(fd_of(f), offset) || may_be_cached(fd_of(f), offset + len - 1)))
+    return;
   uint64_t before = offset % FOLIO_BYTES_MAX;
   uint64_t whole = DIV_UP(before + len, FOLIO_BYTES_MAX) * FOLIO_BYTES_MAX;
   (void)posix_fadvise(fd_of(f), (off_t)(offset - before), (off_t)whole, POSIX_FADV_DONTNEED);

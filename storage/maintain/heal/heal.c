@@ -1,7 +1,7 @@
 /* heal.c: one pass of a drive over the queues that name it (docs/internals/repair.md).
  *
  *   rows:   the other drives' queues -> the row, with its chunk if that is small
- *   chunks: its own queue            -> the chunk file
+ *   chunks: its own queue            -> the chunk file, in the order of the sources' disks
  *
  * Each half takes the entries that miss the most slots first. The tallies of the poll say which
  * queues are worth reading. A pass leaves out what was set aside, unless a drive has come back or
@@ -12,10 +12,13 @@
 
 #define RETRY_MS_FIRST 2000u
 #define RETRY_MS_MAX 600000u
+#define YIELD_MS_MIN 2000u
+#define YIELD_SORT_TIMES 4
 
 struct heal {
   struct walk walk;
   bool retries, chunks;
+  bool yields;             /* The pass ends early, for entries with less redundancy. */
   unsigned worst, missing; /* the most slots that an entry misses, and those of this step */
   uint8_t *slots;          /* by partition */
 };
@@ -60,17 +63,41 @@ static bool heal_aim(struct heal *h, unsigned drive, unsigned pool) {
   return true;
 }
 
+/* Returns whether the drive's own queue has entries that miss more slots than this step's. */
+static bool heal_has_worse(const struct heal *h) {
+  const struct local_drive *local = h->walk.local;
+  const unsigned drive = local->peer->drive;
+  struct heal_tally t;
+  if (!state_poll_votes(local->runner->poll, drive)) return false;
+  struct byte_reader r = byte_reader_of(local->runner->poll->drives[drive].state.tallies);
+  while (heal_tally_next(&r, &t))
+    if (!t.aside && slots_count(t.missing) > h->missing &&
+        tally_slot(local, drive, &t) != WORK_NO_SLOT)
+      return true;
+  return false;
+}
+
 static _waits_ void heal_queue(struct heal *h, unsigned drive, unsigned pool) {
   struct walk *w = &h->walk;
   w->source = w->runner->o->peers[drive];
   w->req.pool = (uint8_t)pool;
   w->req.work.missing_min = h->missing;
   w->req.work.slots = slice_of(h->slots, partition_count);
+  w->cursor[0] = WORK_CURSOR_DISK_ORDER;
+  w->cursor_len = h->chunks;
+  const uint64_t began_ms = env_now_ms(fiber_env()), changed_before = w->result.changed;
+  uint64_t sorted_ms = began_ms;
   do {
+    if (w->result.changed == changed_before) sorted_ms = env_now_ms(fiber_env());
     for (struct peer_work e; walk_next(w, &e);)
       if (heal_is_turn(h, e.missing) && (!h->chunks || !e.aside || h->retries))
         row_heal_spawn(w, &e, h->chunks ? ROLE_CHUNK : ROLE_ROW, 0);
-  } while (w->cursor_len);
+    /* The next pass sorts again, so this one first works several times as long as that took. */
+    const uint64_t worked_ms = env_now_ms(fiber_env()) - sorted_ms;
+    h->yields = h->chunks && w->cursor_len && w->result.changed > changed_before &&
+                worked_ms > YIELD_MS_MIN + YIELD_SORT_TIMES * (sorted_ms - began_ms) &&
+                heal_has_worse(h);
+  } while (w->cursor_len && !h->yields);
 }
 
 static _waits_ void heal_queues(struct heal *h) {
@@ -78,7 +105,7 @@ static _waits_ void heal_queues(struct heal *h) {
   for (h->missing = h->worst; h->missing > 0; h->missing--)
     for (unsigned pool = 0; pool < o->map->pool_count; pool++)
       for (unsigned drive = 0; drive < o->map->drive_count; drive++)
-        if (heal_aim(h, drive, pool)) heal_queue(h, drive, pool);
+        if (!h->yields && heal_aim(h, drive, pool)) heal_queue(h, drive, pool);
 }
 
 static bool heal_is_due(struct task *task, const struct peer_state *state) {

@@ -5,6 +5,7 @@
 
 #include "storage/maintain/state/pools.h"
 #include "storage/maintain/task/walk.h"
+#include "storage/protocol/wire/disk_order.h"
 
 extern const struct task_type task_sync, task_heal, task_scrub, task_buckets;
 

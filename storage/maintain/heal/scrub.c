@@ -2,7 +2,8 @@
  *
  * Disks lose sectors that no client reads, and such a loss would show only when another drive has
  * gone too. A scrub finds it while the others can still make up for it. It also asks the other
- * holders about each row, so that nothing depends on the queues having been complete.
+ * holders about each row, so that nothing depends on the queues having been complete. The
+ * rows come in key order, and then the chunks outside the index in the order of the disk.
  *
  * A regular scrub begins every four fifths of repair.scrub_every and spreads its pages over one
  * fifth, so no chunk waits longer than the whole. The drive stores the cursor after each page. */
@@ -53,7 +54,8 @@ static _waits_ bool scrub_page(struct walk *w, const struct bucket_pools *pools,
                                struct scrub_state *s) {
   struct maintain_request progress = {.op = MAINTAIN_SCRUB_NOTE, .note.scrub_number = s->number};
   const uint64_t changed_before = w->result.changed;
-  for (struct peer_work e; walk_next(w, &e); progress.note.rows++) {
+  for (struct peer_work e; walk_next(w, &e);) {
+    progress.note.rows += !(e.type & RECORD_ROW_ONLY);
     if (pools->count != w->runner->o->map->pool_count)
       w->result.failed++;
     else if (!(e.type & (RECORD_BUCKET | RECORD_UPLOAD)) && bucket_pools_fill(pools, &e))
@@ -81,9 +83,13 @@ static _waits_ struct task_result scrub_run(struct task *task, const struct peer
     return task_result_of(0);
   }
   struct walk w = walk_of(task->local, WORK_ALL, WALK_PACED);
-  w.req.work.limit = SCRUB_PAGE_ROWS;
+  /* Each page costs a sync, but a long one would show no progress under a low limit. */
+  if (r->pace.bandwidth != BANDWIDTH_AUTO) w.req.work.limit = SCRUB_PAGE_ROWS;
   w.cursor_len = s.cursor.len;
-  if (w.cursor_len) memcpy(w.cursor, s.cursor.data, w.cursor_len);
+  if (w.cursor_len)
+    memcpy(w.cursor, s.cursor.data, w.cursor_len);
+  else if (s.flags & SCRUB_CHUNKS)
+    w.cursor[w.cursor_len++] = WORK_CURSOR_DISK_ORDER;
 
   if (kept->number != s.number || kept->pools.count != r->o->map->pool_count) {
     kept->number = 0;
@@ -94,9 +100,10 @@ static _waits_ struct task_result scrub_run(struct task *task, const struct peer
   do {
     if (!scrub_page(&w, &kept->pools, &s)) return w.result;
   } while (w.cursor_len && !scrub_is_ahead(r, &s, drive_rows));
+  const bool had_no_chunks = s.finished_ms == s.started_ms;
   if (!w.cursor_len)
     log_info("scrub", "%s: the %s has finished: %llu records, of which %llu needed repair",
-             task->local->name, s.flags & SCRUB_CHUNKS ? "scrub" : "compare",
+             task->local->name, s.flags & SCRUB_CHUNKS || had_no_chunks ? "scrub" : "compare",
              (unsigned long long)s.rows, (unsigned long long)s.findings);
   return w.result;
 }

@@ -29,7 +29,8 @@ void round_send(struct round *rd, unsigned i, struct peer *peer, const struct pe
   peer_call_release(call);
   *call = (struct peer_call){*req, .done = round_answered};
   call->req.timeout_ms = rd->o->peer_timeout_ms;
-  if (fiber_cancelled() || peer->suspect || (!peer->up && !peer->local)) {
+  const bool silent = peer->suspect && !(peer->local && peer->up);
+  if (fiber_cancelled() || silent || (!peer->up && !peer->local)) {
     call->reply.err = fiber_cancelled() ? ERR_SHUTDOWN : ERR_PEER_DOWN;
     return;
   }

@@ -1,8 +1,9 @@
 /* round.h: sends the requests of maintenance to drives, and waits for all their replies.
  *
- * A drive that is down or silent is not asked, and counts as having replied ERR_PEER_DOWN. In a
- * cancelled fiber every request fails at once. Unlike await_peers, a round copies no call and
- * resumes its fiber once, because a scrub has three rounds for each row. */
+ * A drive that is down or silent is not asked, and counts as having replied ERR_PEER_DOWN. A local
+ * drive is asked unless it hangs, because the work itself may be what makes it slow. In a cancelled
+ * fiber every request fails at once. Unlike await_peers, a round copies no call and resumes its
+ * fiber once, because a scrub has three rounds for each row. */
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_ROUND_H
 #define KOFN_STORAGE_MAINTAIN_TASK_ROUND_H
 

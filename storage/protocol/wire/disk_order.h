@@ -1,0 +1,14 @@
+/* disk_order.h: how a host asks its own drive for WORK_HEAL or WORK_ALL in the order of the chunks
+ * on the disks (docs/internals/repair.md). Other hosts never see these pages. */
+#ifndef KOFN_STORAGE_PROTOCOL_WIRE_DISK_ORDER_H
+#define KOFN_STORAGE_PROTOCOL_WIRE_DISK_ORDER_H
+
+/* The first cursor is this byte, and all later ones have this bit in their first byte. Releases up
+ * to 0.4.0 start their scrub again when they find such a cursor. */
+#define WORK_CURSOR_DISK_ORDER 0x80u
+
+/* WORK_ALL lists a row twice if its chunk is outside the index, with these RECORD_ bits. */
+#define RECORD_ROW_ONLY 0x40u   /* in key order */
+#define RECORD_CHUNK_ONLY 0x80u /* later, in the disk's order */
+
+#endif
