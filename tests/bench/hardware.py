@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 import compare
 import hard_disks
 import model_net
+import rebuild
 import second_site
 import slow_network
 import stores
@@ -30,7 +31,7 @@ from page import Figures, Section, Table, hardware_words, number
 if TYPE_CHECKING:
     from bench import Bench
 
-PARTS = {"hard-disks": hard_disks, "network": slow_network, "replicate": second_site}
+PARTS = {"hard-disks": hard_disks, "rebuild": rebuild, "network": slow_network, "replicate": second_site}
 LOADS = list(dict.fromkeys(load for part in PARTS.values() for load in part.LOADS))
 
 

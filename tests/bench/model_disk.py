@@ -266,9 +266,9 @@ class Disk:
     def mount(self, modelled: bool) -> None:
         """Starts with empty caches. Without the model it neither waits nor flushes, which is good for filling."""
         self.unmount()
-        if modelled:  # Ctrl-C must not end the model before its file system is unmounted.
+        if modelled:  # In a session of its own, the model outlasts Ctrl-C and gets the same share of CPU as a host.
             self.model = subprocess.Popen([sys.executable, "-B", __file__, self.image, self.node], bufsize=0,
-                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, process_group=0)
+                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
             if not (self.model.stdout and self.model.stdout.readline()):
                 raise RuntimeError("the model of a disk does not start")
         self.number = next(n for n in LOOP_NUMBERS if loop_control(LOOP_CTL_ADD, n))
