@@ -20,6 +20,7 @@
 #define LANES_LINGER_BYTES_MAX (1u << 20)
 #define GROUP_CHUNKS_MAX 8u
 #define GROUP_GAP_MS 100 /* A sender that is silent for so long is not waited for. */
+#define GROUP_STRAGGLER_MS 15
 #define GROUP_WAIT_MS_MAX 250u
 #define GROUP_WAIT_BATCHES_MAX 16
 
@@ -147,13 +148,22 @@ static bool has_client(struct list *jobs) {
   return false;
 }
 
+/* Returns until when the senders of the last batch may begin their next chunks. Once a client has
+ * sent a whole chunk, those that have not even begun have probably sent their last part. */
+static uint64_t group_expected_until_ms(const struct drive_lanes *l) {
+  const uint64_t until_ms = l->chunks_answered_ms + GROUP_GAP_MS;
+  const uint64_t units_ms = l->drive->stages.awaited_ms;
+  const bool one_is_back = l->write_count > 0 && units_ms > l->chunks_answered_ms &&
+                           request_is_of_client(job_of(l->writes.prev)->req);
+  return one_is_back ? MIN(until_ms, units_ms + GROUP_STRAGGLER_MS) : until_ms;
+}
+
 /* Returns until when a further chunk is likely to come, or a time in the past. */
 static uint64_t group_open_until_ms(const struct drive_lanes *l, uint64_t now_ms) {
   if (l->chunks_coming > 0) return now_ms + GROUP_GAP_MS;
   if (!l->rotates) return 0;
-  uint64_t active_ms = drive_awaited_ms(l->drive);
-  if (l->write_count < l->chunks_expected) active_ms = MAX(active_ms, l->chunks_answered_ms);
-  return active_ms + GROUP_GAP_MS;
+  const uint64_t expected_ms = l->write_count < l->chunks_expected ? group_expected_until_ms(l) : 0;
+  return MAX(drive_awaited_ms(l->drive) + GROUP_GAP_MS, expected_ms);
 }
 
 /* Returns how long a chunk may wait for others. An SSD that was busy at startup can be mistaken for

@@ -473,6 +473,31 @@ static void check_only_a_slow_disk_waits(bool slow) {
   bed_remove(b.path);
 }
 
+static void check_last_part_is_not_held(void) {
+  struct bed b;
+  struct bed_object objects[GROUP], last;
+  struct waiting accepts[GROUP], last_accept;
+  struct drive_lanes *lanes;
+  stage_on_hard_disk(&b, objects, GROUP);
+  ops = *b.drive->store->ops;
+  ops.file_sync = sync_with_seeks;
+  b.drive->store->ops = &ops;
+  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  for (unsigned i = 0; i < GROUP; i++) accept_while_others_arrive(lanes, &objects[i], &accepts[i]);
+  for (unsigned i = 0; i < GROUP; i++) BED_CHECK(waiting_wait(&accepts[i]) == 0);
+  const uint64_t answered_ms = b.drive->now_ms();
+  idle_clock_sleep(5);
+  bed_object(&last, "last", ROW_PUT, 1, BIG_BYTES, 9, 9);
+  BED_CHECK(bed_stage(&b, &last) == 0);
+  accept_while_others_arrive(lanes, &last, &last_accept);
+  BED_CHECK(waiting_wait(&last_accept) == 0 && b.drive->now_ms() - answered_ms < 100);
+  printf("lanes: the last part does not wait for senders that have finished\n");
+  lanes_stop(lanes);
+  for (unsigned i = 0; i < GROUP; i++) bed_object_free(&objects[i]);
+  bed_object_free(&last);
+  bed_remove(b.path);
+}
+
 static void check_idle_trash(void) {
   printf("lanes: an idle drive collects the trash of different moments at once\n");
   struct bed b;
@@ -511,6 +536,7 @@ int main(void) {
   check_chunks_share_a_batch(GROUP);
   check_chunks_share_a_batch(GROUP - 1);
   check_only_a_slow_disk_waits(true);
+  check_last_part_is_not_held();
   check_only_a_slow_disk_waits(false);
   check_failure();
   check_stop();
