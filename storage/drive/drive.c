@@ -338,6 +338,7 @@ static uint64_t gc_delay(struct drive *d) {
 
 void drive_collect_appended(struct drive *d) {
   appender_collect(d);
+  if (d->store->rotates) stage_memory_trim(&d->stages.memory, d->now_ms());
 }
 
 uint64_t drive_gc(struct drive *d, unsigned budget) {

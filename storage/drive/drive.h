@@ -63,7 +63,8 @@ struct drive_options {
   bool direct_writes; /* see file_allow_direct in store.h */
   bool keeps_files;   /* A hard disk moves no staged chunk into a segment. */
   enum config_switch rotational;
-  uint64_t warm_bytes; /* so much of an index on a hard disk may be read ahead (index/warmer.h) */
+  uint64_t warm_bytes;  /* so much of an index on a hard disk may be read ahead (index/warmer.h) */
+  uint64_t stage_bytes; /* the limit of chunk/stage_memory.h */
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
   uint64_t purge_after_ms;

@@ -1,24 +1,32 @@
 /* stage.c: serves STAGE and DROP, and seals staged chunk files (see chunk/stage_table.h).
  *
- * A hard disk would seek between the windows of bodies that arrive side by side. There the page
- * cache gathers each file's bytes, so that the file system places and writes them in long runs.
- * A file of its own would still cost a short chunk more time than its bytes do. The seal therefore
- * copies such a chunk from the cache into a segment, and unlinks the file before it is written. */
+ * A file of its own would cost a short chunk more of a hard disk's time than its bytes do. Such a
+ * chunk therefore stays in memory, and the seal copies it into a segment. If memory is short, it
+ * waits in a file, which the seal unlinks before it is written.
+ *
+ * A hard disk would seek between the windows of long bodies that arrive side by side. The page
+ * cache gathers each file's bytes, so that the file system places and writes them in long runs. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "storage/drive/internal.h"
+#include "storage/protocol/upload_key.h"
 
 #define STAGE_CRCS_FIRST 64
 /* Write-back starts after this much, so that the sync at the end finds little left to do. */
 #define STAGE_FLUSH_BYTES (1u << 20)
 #define STAGE_RUN_BYTES (8u << 20) /* the same on a hard disk */
+/* A chunk that is not of a part leaves the memory early, because it often turns out to be long. */
+#define STAGE_PLAIN_MEMORY_BYTES (1u << 20)
+
+_Static_assert(APPENDER_CHUNK_BYTES_MAX <= STAGE_CHUNK_BLOCKS_MAX * STAGE_BLOCK_BYTES,
+               "every chunk for a segment can stay in memory");
 
 /* ---- STAGE ---- */
 
-/* Creates a stage and its file. The caller holds the new stage. */
+/* The caller holds the new stage. */
 static int stage_new(struct drive *d, const struct peer_request *req, struct stage **ret_stage) {
   struct stage *stage = calloc(1, sizeof *stage);
   if (!stage) return -ENOMEM;
@@ -43,12 +51,6 @@ static int stage_new(struct drive *d, const struct peer_request *req, struct sta
     free(stage);
     return err;
   }
-  err = d->store->ops->file_create(d->store, &stage->name, &stage->file);
-  if (err < 0) {
-    stage_end(&d->stages, d->store, stage, false);
-    return drive_store_err(d, "creating a chunk file", err);
-  }
-  if (d->direct_writes && !d->store->rotates) d->store->ops->file_allow_direct(stage->file);
   *ret_stage = stage;
   return 0;
 }
@@ -101,8 +103,53 @@ static int stage_write_back(struct drive *d, struct stage *stage) {
   return 0;
 }
 
-static bool stage_suits_segment(const struct drive *d, const struct stage *stage) {
-  return d->store->rotates && !d->keeps_files && appender_accepts(d, stage->info.len);
+static bool suits_segment(const struct drive *d, uint64_t chunk_len) {
+  return d->store->rotates && !d->keeps_files && appender_accepts(d, chunk_len);
+}
+
+static void stage_remove_file(struct drive *d, struct stage *stage) {
+  /* On failure, the next open sweeps it. */
+  (void)d->store->ops->file_unlink(d->store, &stage->name);
+  store_file_close(TAKE(stage->file));
+}
+
+/* Appends the request's units to the stage's file. The first call creates the file, and moves
+ * the units that were in memory into it. */
+static int stage_write(struct drive *d, struct stage *stage, const struct peer_request *req) {
+  const struct store_ops *ops = d->store->ops;
+  _Alignas(STORE_DIRECT_ALIGN) uint8_t header[CHUNK_HEADER_BYTES];
+  struct iovec iov[1 + STAGE_CHUNK_BLOCKS_MAX + PEER_UNITS_MAX];
+  unsigned count = 0;
+  const uint64_t from = stage->file ? CHUNK_HEADER_BYTES + stage->info.len : 0;
+  if (!stage->file) {
+    int err = ops->file_create(d->store, &stage->name, &stage->file);
+    if (err < 0) return drive_store_err(d, "creating a chunk file", err);
+    if (d->direct_writes && !d->store->rotates) ops->file_allow_direct(stage->file);
+    chunk_header_encode(&stage->info, header);
+    iov[count++] = (struct iovec){header, sizeof header};
+    for (unsigned i = 0; i < stage->blocks.count; i++) iov[count++] = stage->blocks.iov[i];
+  }
+  for (unsigned i = 0; i < req->unit_count; i++)
+    iov[count++] = (struct iovec){req->units[i].data, req->units[i].len};
+  int err = ops->file_write(stage->file, iov, count, from);
+  if (err == 0) {
+    stage_blocks_free(&stage->blocks, &d->stages.memory);
+  } else if (from == 0) {
+    stage_remove_file(d, stage); /* It lacks the units that are still in memory. */
+  }
+  return drive_store_err(d, "writing a chunk file", err);
+}
+
+static bool stage_keep_in_memory(struct drive *d, struct stage *stage,
+                                 const struct peer_request *req, uint64_t len) {
+  const uint64_t chunk_len = stage->info.len + len;
+  if (stage->file || !suits_segment(d, chunk_len)) return false;
+  if (space_of(&req->bucket) != SPACE_PARTS && chunk_len > STAGE_PLAIN_MEMORY_BYTES) return false;
+  if (!stage_blocks_reserve(&stage->blocks, &d->stages.memory, chunk_len, d->now_ms()))
+    return false;
+  for (unsigned i = 0; i < req->unit_count; i++)
+    stage_blocks_append(&stage->blocks, req->units[i].data, req->units[i].len);
+  return true;
 }
 
 static int stage_append(struct drive *d, struct stage *stage, const struct peer_request *req) {
@@ -110,28 +157,15 @@ static int stage_append(struct drive *d, struct stage *stage, const struct peer_
   uint64_t len = 0;
   int err = stage_check_units(stage, req, &len);
   if (err == 0) err = stage_grow(stage, req->unit_count);
+  if (err == 0 && !stage_keep_in_memory(d, stage, req, len)) err = stage_write(d, stage, req);
   if (err < 0) return err;
-
-  _Alignas(STORE_DIRECT_ALIGN) uint8_t header[CHUNK_HEADER_BYTES];
-  struct iovec iov[PEER_UNITS_MAX + 1];
-  unsigned count = 0;
-  uint64_t offset = chunk_unit_offset(info->unit_count, info->profile.unit_bytes);
-  if (info->unit_count == 0) {
-    chunk_header_encode(info, header);
-    iov[count++] = (struct iovec){header, sizeof header};
-    offset = 0;
-  }
-  for (unsigned i = 0; i < req->unit_count; i++)
-    iov[count++] = (struct iovec){req->units[i].data, req->units[i].len};
-  err = d->store->ops->file_write(stage->file, iov, count, offset);
-  if (err < 0) return drive_store_err(d, "writing a chunk file", err);
 
   for (unsigned i = 0; i < req->unit_count; i++) info->crcs[info->unit_count++] = req->units[i].crc;
   info->len += len;
   atomic_fetch_add_explicit(&d->stats.bytes_written, len, memory_order_relaxed);
-  stage_set_awaited(&d->stages, stage, stage_suits_segment(d, stage));
+  stage_set_awaited(&d->stages, stage, suits_segment(d, stage->info.len));
   if (stage->awaited) d->stages.awaited_ms = d->now_ms();
-  return stage_write_back(d, stage);
+  return stage->file ? stage_write_back(d, stage) : 0;
 }
 
 static bool stage_request_ok(const struct peer_request *req) {
@@ -210,12 +244,10 @@ static int stage_complete(struct stage *stage, const struct row *row) {
 
 static bool stage_move_to_segment(struct drive *d, struct stage *stage,
                                   const struct peer_request *req) {
-  if (stage_suits_segment(d, stage))
-    stage->entry = appender_write(d, &stage->info, req, stage->file);
+  if (suits_segment(d, stage->info.len)) stage->entry = appender_write(d, &stage->info, req, stage);
   if (!stage->entry) return false;
-  /* On failure, the next open sweeps it. */
-  (void)d->store->ops->file_unlink(d->store, &stage->name);
-  store_file_close(TAKE(stage->file));
+  if (stage->file) stage_remove_file(d, stage);
+  stage_blocks_free(&stage->blocks, &d->stages.memory);
   stage->state = STAGE_SEALED;
   return true;
 }
@@ -226,6 +258,8 @@ static int stage_seal(struct drive *d, struct stage *stage, const struct peer_re
   stage_set_awaited(&d->stages, stage, false);
   if (err < 0 || stage_move_to_segment(d, stage, req)) return err;
   if (drive_failed(d)) return ERR_DRIVE_FAILED;
+  if (!stage->file) err = stage_write(d, stage, req);
+  if (err < 0) return err;
   struct byte_writer w = {.max = CHUNK_TRAILER_BYTES_MAX};
   chunk_trailer_put(&w, &stage->info, &req->bucket, req->key);
   if (w.failed) {

@@ -60,7 +60,7 @@ KINDS = ("ext4", "xfs")
 HOSTS = 6
 STATE_ELSEWHERE = (2, 3)  # one on ext4, one on XFS
 HARD_DISKS = (0, 1, 3)  # These hosts write their chunk files through the page cache. Each file system has both kinds.
-APPENDING = (0, 1)  # These move them into segments, and so never sync one.
+APPENDING = (0, 1)  # These collect their chunks in memory for segments, and so make no chunk file.
 MANY_READERS = (4, 5)  # Their readers append the large entries.
 # The load then makes files and entries of segments, and some of each go past the page cache.
 SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
@@ -68,6 +68,7 @@ SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
 BREAKS = {"chunk sync": 60, "segment sync": 60, "log sync": 30, "index sync": 60, "meta page": 60}
 LOAD_CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
                 "meta page", "unlink", "reply", "append", "segment sync", "hole", "log write", "log sync")
+FILE_CLASSES = ("create", "chunk write", "chunk sync", "directory sync", "unlink")
 CHECKPOINT_CLASSES = ("index write", "index sync", "meta page")
 SEGMENT_STEPS = ("segment create", "hole", "append", "segment sync", "directory sync", "log write", "log sync",
                  "reply", "segment unlink")  # the first hole tests the file system
@@ -188,7 +189,7 @@ class PowerCuts:
     def victims(self, cut):
         """The host at whose call it happens, first."""
         # No chunk of the load is as long as the runs of a hard disk.
-        spared = {"write-back": HARD_DISKS, "chunk sync": APPENDING, "directory sync": APPENDING}.get(cut.how, ())
+        spared = {"write-back": HARD_DISKS, **dict.fromkeys(FILE_CLASSES, APPENDING)}.get(cut.how, ())
         of_kind = [h for h in self.c.hosts if self.disks[h.id].kind == cut.kind]
         first = self.rng.choice([h for h in of_kind if h.index not in spared])
         rest = [h for h in self.c.hosts if h is not first]

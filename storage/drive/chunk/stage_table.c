@@ -5,10 +5,11 @@
 
 #include "config/base/invariant.h"
 
-void stage_table_init(struct stage_table *t) {
+void stage_table_init(struct stage_table *t, uint64_t memory_bytes) {
   pthread_mutex_init(&t->mutex, NULL);
   for (unsigned i = 0; i < STAGE_BUCKETS; i++) list_init(&t->buckets[i]);
   t->count = 0;
+  stage_memory_init(&t->memory, memory_bytes);
 }
 
 /* Ids are random: any two bytes will do. */
@@ -24,7 +25,8 @@ struct stage *stage_find(struct stage_table *t, const struct id128 *data_id, uns
   return NULL;
 }
 
-static void stage_free(struct stage *stage) {
+static void stage_free(struct stage_table *t, struct stage *stage) {
+  stage_blocks_free(&stage->blocks, &t->memory);
   store_file_close(stage->file);
   pending_entry_release(stage->entry);
   free(stage->info.crcs);
@@ -37,10 +39,11 @@ void stage_table_close(struct stage_table *t, struct store *s) {
       struct stage *stage = container_of(it, struct stage, link);
       INVARIANT(!stage->busy);
       /* On failure, the next open sweeps it. */
-      if (!stage->entry) (void)s->ops->file_unlink(s, &stage->name);
-      stage_free(stage);
+      if (stage->file) (void)s->ops->file_unlink(s, &stage->name);
+      stage_free(t, stage);
     }
   }
+  stage_memory_close(&t->memory);
   pthread_mutex_destroy(&t->mutex);
 }
 
@@ -59,8 +62,8 @@ void stage_end(struct stage_table *t, struct store *s, struct stage *stage, bool
   t->count--;
   pthread_mutex_unlock(&t->mutex);
   stage_set_awaited(t, stage, false);
-  if (unlink && !stage->entry) (void)s->ops->file_unlink(s, &stage->name);
-  stage_free(stage);
+  if (unlink && stage->file) (void)s->ops->file_unlink(s, &stage->name);
+  stage_free(t, stage);
 }
 
 void stage_release(struct stage_table *t, struct store *s, struct stage *stage) {

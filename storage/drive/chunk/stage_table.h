@@ -14,8 +14,9 @@
 #include "config/base/list.h"
 #include "storage/drive/chunk/chunk_file.h"
 #include "storage/drive/chunk/pending_entry.h"
+#include "storage/drive/chunk/stage_memory.h"
 
-#define STAGES_MAX 1024 /* per drive; each holds a file descriptor */
+#define STAGES_MAX 1024 /* per drive; each may hold a file descriptor */
 #define STAGE_BUCKETS 1024
 
 enum stage_state { STAGE_OPEN, STAGE_SEALED };
@@ -27,8 +28,9 @@ struct stage {
   struct chunk_info info; /* crcs has room for crc_cap */
   uint64_t crc_cap;
   uint64_t flushed;
+  struct stage_blocks blocks; /* hold the units while there is neither a file nor an entry */
   struct store_file *file;
-  struct pending_entry *entry; /* has replaced the file, or NULL */
+  struct pending_entry *entry; /* has replaced the blocks or the file, or NULL */
   bool awaited;                /* counts in the table's `awaited` */
   enum stage_state state;
   bool busy, dropped;
@@ -40,9 +42,10 @@ struct stage_table {
   unsigned count;
   atomic_uint awaited;         /* open stages that will move into a segment if they end soon */
   _Atomic uint64_t awaited_ms; /* when the last of them got units */
+  struct stage_memory memory;
 };
 
-void stage_table_init(struct stage_table *t);
+void stage_table_init(struct stage_table *t, uint64_t memory_bytes);
 /* Closes and unlinks the remaining stages. None may be busy. */
 void stage_table_close(struct stage_table *t, struct store *s);
 

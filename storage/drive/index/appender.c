@@ -158,7 +158,12 @@ static struct append_buffer *buffer_lock(struct drive *d, size_t size) {
 
 /* A staged file is never synced, so only the CRCs can show that the disk has lost a page of it. */
 static bool units_copy(uint8_t *to, const struct chunk_info *info, const struct peer_request *req,
-                       struct store_file *staged) {
+                       const struct stage *stage) {
+  struct store_file *staged = stage ? stage->file : NULL;
+  if (stage && !staged) {
+    stage_blocks_copy(&stage->blocks, to);
+    return true;
+  }
   for (uint64_t i = 0; i < info->unit_count; i++) {
     const uint32_t len = staged ? chunk_unit_len(info, i) : req->units[i].len;
     const uint64_t from = chunk_unit_offset(i, info->profile.unit_bytes);
@@ -177,14 +182,14 @@ bool appender_accepts(const struct drive *d, uint64_t len) {
 }
 
 struct pending_entry *appender_write(struct drive *d, const struct chunk_info *info,
-                                     const struct peer_request *req, struct store_file *staged) {
+                                     const struct peer_request *req, const struct stage *stage) {
   struct chunk_name name = {.data_id = info->data_id, .index = info->index, .in_segment = true};
   struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
   struct pending_entry *entry = NULL;
   if (!appender_accepts(d, info->len)) return NULL;
   segment_entry_put(&head, &name, info, &req->bucket, req->key);
   struct append_buffer *b = head.failed ? NULL : buffer_lock(d, name.span);
-  if (b && b->data && units_copy(b->data + head.len, info, req, staged)) {
+  if (b && b->data && units_copy(b->data + head.len, info, req, stage)) {
     memcpy(b->data, head.data, head.len);
     memset(b->data + head.len + info->len, 0, (size_t)(name.span - head.len - info->len));
     pthread_mutex_lock(&d->appender.write_mutex);

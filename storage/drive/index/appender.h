@@ -22,6 +22,7 @@
 
 struct drive;
 struct peer_request;
+struct stage;
 
 struct append_buffer {
   pthread_mutex_t mutex;
@@ -50,11 +51,11 @@ void appender_close(struct appender *a);
 
 /* Returns whether the drive's level and file system let it append a chunk of this length. */
 bool appender_accepts(const struct drive *d, uint64_t len);
-/* Appends the chunk that `info` describes. Its units come from the file `staged`, or else from the
+/* Appends the chunk that `info` describes. Its units come from the stage, or else from the
  * request, which the caller has checked. Any thread may call this. It returns NULL on
  * any error, and the caller then stores the chunk in its other way, which reports the error. */
 struct pending_entry *appender_write(struct drive *d, const struct chunk_info *info,
-                                     const struct peer_request *req, struct store_file *staged);
+                                     const struct peer_request *req, const struct stage *stage);
 
 /* Only the writer lane calls the rest. */
 

@@ -206,6 +206,48 @@ Test(appender, a_removed_segment_takes_no_entry_and_acknowledges_none) {
   cr_assert_lt(apply(0), 0);
 }
 
+Test(appender, chunks_wait_in_memory_up_to_its_limit_and_then_in_files) {
+  struct stage_memory *memory = &bed.drive->stages.memory;
+  memory->block_count = 2;
+  for (unsigned i = 0; i < 3; i++) cr_assert_eq(bed_stage(&bed, &objects[i]), 0);
+  cr_assert_eq(bed_files(&bed), 1);
+  bed_now_ms += STAGE_MEMORY_IDLE_MS;
+  drop(0);
+  cr_assert(bed_stage(&bed, &objects[3]) == 0 && bed_files(&bed) == 1);
+  for (unsigned i = 1; i < OBJECTS; i++) cr_assert(seal(i) == 0 && apply(i) == 0);
+  bed_now_ms += STAGE_MEMORY_IDLE_MS;
+  drive_collect_appended(bed.drive);
+  cr_assert_null(memory->map);
+  bed_reopen(&bed);
+  for (unsigned i = 1; i < OBJECTS; i++) cr_assert_eq(bed_fetch(&bed, &objects[i]), 0);
+}
+
+Test(appender, a_chunk_that_outgrows_the_memory_keeps_its_bytes) {
+  bed.drive->stages.memory.block_count = 2;
+  for (unsigned i = 0; i < 2; i++) {
+    bed_object_free(&objects[i]);
+    bed_object(&objects[i], i ? "b" : "a", ROW_PUT, 1, (3 + 2 * i) * 1000001, 1 + i, 1 + i);
+    stage_and_seal(i);
+    cr_assert(apply(i) == 0 && bed_fetch(&bed, &objects[i]) == 0);
+    cr_assert(!bed.drive->stages.memory.taken && bed_files(&bed) == 1);
+  }
+}
+
+static int edit_without_descriptor(struct store *s, const struct chunk_name *name,
+                                   struct store_file **ret_file, uint64_t *ret_size) {
+  return -EMFILE;
+}
+
+Test(appender, a_chunk_in_memory_becomes_a_synced_file_if_no_segment_takes_it) {
+  bed.drive->stages.memory.block_count = 1;
+  cr_assert_eq(bed_stage(&bed, &objects[0]), 0);
+  ops.file_edit = edit_without_descriptor;
+  write_err = -ENOMEM;
+  cr_assert_eq(seal(0), -ENOMEM);
+  cr_assert(seal(0) == 0 && syncs == 1 && apply(0) == 0);
+  cr_assert_eq(bed_fetch(&bed, &objects[0]), 0);
+}
+
 Test(appender, an_idle_drive_keeps_no_buffer) {
   stage_and_seal(0);
   bed_now_ms += 1000;
