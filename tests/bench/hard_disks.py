@@ -97,13 +97,14 @@ class Rack:
         self.pinned: dict[pathlib.Path, list[mmap.mmap]] = {}
 
     @contextlib.contextmanager
-    def serving(self, name: str, hosts: int = 1, settings: str = "") -> Iterator[Server]:
+    def serving(self, name: str, hosts: int = 1, settings: str = "", drives_each: int = 1) -> Iterator[Server]:
         for disk in self.disks:
             disk.mount(modelled=False)
         if self.turn.product != MINIO and knows_field(self.turn.program, "rotational"):
             settings += "\nrotational: 'on'"  # The filling has no model, and must lay its files out as on a hard disk.
         drives = [disk.path / f"{name}{i + 1}" for i, disk in enumerate(self.disks)]
-        self.server = self.turn.server(name, [drives] if hosts == 1 else [[d] for d in drives[:hosts]], None, settings)
+        by_host = [drives[n * drives_each:(n + 1) * drives_each] for n in range(hosts)]
+        self.server = self.turn.server(name, [drives] if hosts == 1 else by_host, None, settings)
         try:
             self.server.start()
             self.turn.send(self.server, "PUT", CACHED_BYTES, 1, CACHED, 1)

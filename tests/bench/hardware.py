@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 
 import compare
 import hard_disks
+import large_objects
 import model_net
 import rebuild
 import second_site
@@ -31,7 +32,8 @@ from page import Figures, Section, Table, hardware_words, number
 if TYPE_CHECKING:
     from bench import Bench
 
-PARTS = {"hard-disks": hard_disks, "rebuild": rebuild, "network": slow_network, "replicate": second_site}
+PARTS = {"hard-disks": hard_disks, "large-objects": large_objects,
+         "rebuild": rebuild, "network": slow_network, "replicate": second_site}
 LOADS = list(dict.fromkeys(load for part in PARTS.values() for load in part.LOADS))
 
 

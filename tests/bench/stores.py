@@ -110,7 +110,8 @@ class Store:
         """Makes the drives, and names them as MinIO and RustFS want it."""
         if self.layout == "one":
             return [str(d) for d in self.drives(6)]
-        return [f"http://{host}{d}" for host, d in zip(self.hosts(), self.drives(3), strict=True)]
+        hosts, drives = self.hosts(), self.drives(3)
+        return [f"http://{hosts[i * len(hosts) // len(drives)]}{d}" for i, d in enumerate(drives)]
 
     def launch(self) -> None:
         raise NotImplementedError
