@@ -501,7 +501,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--objects", type=int, help="of the part `keys`; 5,000,000 unless given, with --quick 100,000; "
                         "of `hard-disks` 50,000 and 3,000")
     parser.add_argument("--loads", nargs="+", default=hardware.LOADS, choices=hardware.LOADS,
-                        help="only these loads of the parts `hard-disks`, `rebuild` and `network`")
+                        help="only these loads of the parts `hard-disks`, `large-objects`, `rebuild` and `network`")
     parser.add_argument("--disk-mib", type=count,
                         help="on each disk of the part `rebuild`; 2,000 unless given, with --quick 200")
     parser.add_argument("--clients", nargs="+", choices=[*client_loads.LOADS, client_loads.MANY_PARTS],
@@ -519,7 +519,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
                         help="another build of kofn, for the parts `paired`, `write-counts`, `slowed-puts`, "
-                        "`clients`, `hard-disks`, `rebuild`, `network` and `swap-disks`")
+                        "`clients`, `hard-disks`, `large-objects`, `rebuild`, `network` and `swap-disks`")
     parser.add_argument("--json", type=output_file, metavar="FILE")
     parser.add_argument("--html", type=output_file, metavar="FILE")
     parser.add_argument("--markdown", type=output_file, metavar="FILE")
@@ -570,7 +570,7 @@ def main() -> int:
         if result.get("clients", {}).get("rows"):
             sections["clients"] = clients.section(result)
         if not sections:
-            sys.exit("--manual: this run has no figures of the parts `clients`, `stores`, `hard-disks`, `rebuild`, "
+            sys.exit("--manual: this run has no figures of the parts `clients`, `stores`, `hard-disks`, `large-objects`, `rebuild`, "
                      "`network` or `replicate`")
         for block, section in sections.items():
             page.write_manual(block, section)
