@@ -570,7 +570,8 @@ def main() -> int:
         if result.get("clients", {}).get("rows"):
             sections["clients"] = clients.section(result)
         if not sections:
-            sys.exit("--manual: this run has no figures of the parts `clients`, `stores`, `hard-disks`, `large-objects`, `rebuild`, "
+            sys.exit("--manual: this run has no figures of the parts `clients`, `stores`, `hard-disks`, "
+                     "`large-objects`, `rebuild`, "
                      "`network` or `replicate`")
         for block, section in sections.items():
             page.write_manual(block, section)
