@@ -121,27 +121,22 @@ static void print_holdings(const json_t *doc, const json_t *summary) {
 
 /* ---- what is under way ---- */
 
+/* A scrub reads its large chunks last, so the rows do not tell how long it has to go. */
 static void print_scrubs(const json_t *doc) {
   const json_t *host, *drive;
-  const long long now_ms = (long long)time(NULL) * 1000;
-  double done = 0, all = 0, longest_s = 0;
+  double done = 0, all = 0;
   long long count = 0;
   foreach_drive(doc, host, drive) {
     const json_t *scrub = json_object_get(drive, "scrub");
-    const double read = (double)number_of(scrub, "rows_read"),
-                 rows = (double)number_of(scrub, "rows"),
-                 ran_s = (double)(now_ms - number_of(scrub, "started_ms")) / 1000;
     if (!flag_of(scrub, "runs")) continue;
     count++;
-    done += read;
-    all += rows;
-    if (read > 0) longest_s = MAX(longest_s, ran_s * (rows - read) / read);
+    done += (double)number_of(scrub, "rows_read");
+    all += (double)number_of(scrub, "rows");
   }
   if (!count) return;
   struct sentence s = {"scrubbing "};
   sentence_add_count(&s, count, "drive");
   sentence_add(&s, ", %.0f %% done", all > 0 ? 100 * done / all : 0);
-  add_time_left(&s, (long long)longest_s);
   print_labelled("work", &s);
 }
 

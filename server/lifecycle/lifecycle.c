@@ -269,9 +269,20 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
   s3_settings_unref(s.settings);
 }
 
+static _waits_ bool rules_may_exist(struct s3 *s3) {
+  _cleanup_(iter_free) struct iter it = {s3->objects};
+  for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));) {
+    _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+    if (!bucket_is_ours(s3->objects, bucket)) continue;
+    if (await_settings(s3, bucket, &settings) < 0 || settings->lifecycle) return true;
+  }
+  return it.err < 0;
+}
+
 static _waits_ void lifecycle_round(struct lifecycle *l) {
   _cleanup_(iter_free) struct iter it = {l->s3->objects};
   bool failed = false, has_rules = false;
+  if (!sure_now_ms()) l->has_rules = rules_may_exist(l->s3);
   for (const struct bucket_info *bucket; clocks_await() && (bucket = iter_next_bucket(&it));) {
     struct scan_outcome outcome = {0};
     bucket_scan(l->s3, bucket, &outcome);
@@ -299,7 +310,7 @@ static _waits_ void lifecycle_run(void *arg) {
 }
 
 int lifecycle_start(struct lifecycle *l, struct s3 *s3) {
-  *l = (struct lifecycle){s3};
+  *l = (struct lifecycle){s3, .has_rules = true}; /* until a round shows otherwise */
   return fiber_start(s3->objects->env, NULL, "lifecycle", lifecycle_run, l);
 }
 

@@ -89,7 +89,8 @@ static void read_run(void *arg) {
   if (err == 0 && (verb >= PEER_VERB_END || !handlers[verb].read)) err = ERR_INVALID;
   if (err == 0) err = handlers[verb].read(c->d, txn, c->req, c->reply);
   store_abort(txn);
-  c->reply->err = is_refusal(err) ? err : drive_store_err(c->d, "reading the index", err);
+  const bool busy = verb == PEER_WORK && err == ERR_TIMEOUT; /* Its sorted list is in use. */
+  c->reply->err = busy || is_refusal(err) ? err : drive_store_err(c->d, "reading the index", err);
 }
 
 void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *reply) {

@@ -68,12 +68,13 @@ static void proposal_after_sort(void) {
   propose_before(PEER_WORK, 3);
 }
 
-static uint64_t scrubs_begun(unsigned name) {
+/* The cursor is not valid. */
+static struct scrub_state scrub_of(unsigned name) {
   struct store_txn *txn;
   SIM_CHECK(store_begin(drive(name)->drive->store, false, &txn) == 0);
-  const uint64_t number = scrub_get(txn).number;
+  const struct scrub_state state = scrub_get(txn);
   store_abort(txn);
-  return number;
+  return state;
 }
 
 static void scrub_dated_ahead(void) {
@@ -82,14 +83,71 @@ static void scrub_dated_ahead(void) {
   host(C)->skew_ms += 20 * day_ms;
   rot_and_scrub(C);
   host(C)->gateway->maintenance->options.scrub_every_ms = 30 * (uint64_t)day_ms;
-  const uint64_t before = scrubs_begun(C);
+  const uint64_t before = scrub_of(C).number;
   host(C)->skew_ms -= 20 * day_ms;
   pass(20000);
-  expect(scrubs_begun(C) == before + 1, "the scrub waits for a date of the wrong clock");
+  expect(scrub_of(C).number == before + 1, "the scrub waits for a date of the wrong clock");
+}
+
+/* A throttled scrub finds its own drive suspect after each pause, as it does on a slow disk. */
+static void scrub_of_suspect_drive(void) {
+  ask(OP_PUT, A);
+  put_other_key();
+  host(C)->gateway->maintenance->options.bandwidth = 1000;
+  gate(GATE_OPEN, PEER_VERIFY, C, C);
+  gate(GATE_HOLD, PEER_WORK, C, C);
+  layer(C)->peer_timeout_ms = 60000;
+  drive(C)->rotten = true;
+  repair_scrub_rotten(play.s, true);
+  drive(C)->rotten = false;
+  ungate(1);
+  play.hold_ms = 1;
+  for (unsigned i = 0; i < 10000 && scrub_of(C).flags & SCRUB_RUNS; i++) {
+    layer(C)->peers[host(C)->index]->suspect = true;
+    pass(10);
+  }
+  expect(!(scrub_of(C).flags & SCRUB_RUNS), "the scrub of a suspect drive does not end");
+  expect(play.gates[0].seen == scrub_of(C).rows, "the scrub does not read each chunk once");
+  layer(C)->peers[host(C)->index]->suspect = false;
+  layer(C)->peer_timeout_ms = layer(A)->peer_timeout_ms;
+  host(C)->gateway->maintenance->options.bandwidth = BANDWIDTH_AUTO;
+}
+
+/* The scrub after a rejoin meets a chunk that is yet to be rebuilt. */
+static void rebuild_spares_sources(void) {
+  fail(PEER_FETCH, ALL);
+  fail(PEER_STAGE, C);
+  fail(PEER_ACCEPT, C);
+  ask(OP_PUT, A);
+  ungate(2);
+  gate(GATE_OPEN, PEER_COMMIT, C, A | B);
+  rejoin(C);
+  pass(10000);
+  expect(scrub_of(C).rows && !disk_file_count(drive(C)->disk), "the scrub has not met the row");
+  expect(!play.gates[1].seen, "a rebuild queues its chunks at the sources");
+  expect_mended();
+}
+
+/* The drive fails to list the same page in each run. */
+static void scrub_without_list(void) {
+  ask(OP_PUT, A);
+  gate(GATE_FAIL, PEER_WORK, C, C);
+  rot_and_scrub(C);
+  pass(20000);
+  const struct runner *r = host(C)->gateway->maintenance;
+  expect(progress_report(r).stalls[KIND_SCRUB].ms > 10000, "a failing scrub looks healthy");
+  expect_mended();
+  expect(!progress_report(r).stalls[KIND_SCRUB].ms, "the stall outlasts the failure");
 }
 
 const struct sim_script scripts_of_scrub[] = {
-    SCRIPT(scrub_before_flag, "1+2", 60000),     SCRIPT(proposal_before_heal, "1+2", 60000),
-    SCRIPT(proposal_during_scrub, "1+2", 60000), SCRIPT(proposal_after_sort, "1+2", 60000),
-    SCRIPT(scrub_dated_ahead, "1+2", 60000),     {0},
+    SCRIPT(scrub_before_flag, "1+2", 60000),
+    SCRIPT(proposal_before_heal, "1+2", 60000),
+    SCRIPT(proposal_during_scrub, "1+2", 60000),
+    SCRIPT(proposal_after_sort, "1+2", 60000),
+    SCRIPT(scrub_dated_ahead, "1+2", 60000),
+    SCRIPT(scrub_of_suspect_drive, "1+2", 60000),
+    SCRIPT(rebuild_spares_sources, "1+2", 60000),
+    SCRIPT(scrub_without_list, "1+2", 60000),
+    {0},
 };

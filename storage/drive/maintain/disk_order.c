@@ -7,7 +7,7 @@
  * a scan. One sort covers a *window* of the list, which is all of it unless the sorter runs out of
  * space. A sort ends with the process, but each cursor says enough to repeat it:
  *
- *   CURSOR_SORTED | page id | lowest position that is left | where the window begins in the list */
+ *   WORK_CURSOR_SORTED | page id | lowest position that is left | where the window begins */
 #include "storage/protocol/wire/disk_order.h"
 
 #include <stdlib.h>
@@ -17,8 +17,7 @@
 #include "storage/drive/maintain/maintain.h"
 #include "storage/drive/maintain/merge_sort.h"
 
-#define CURSOR_SORTED 0xffu
-#define CURSOR_HEAD_BYTES (1 + 8 + 16)
+#define CURSOR_HEAD_BYTES (WORK_CURSOR_RESUME_AT + 16)
 #define RUNS_PER_SEGMENT 64 /* A run has 4 MiB, and less where tests have short segments. */
 #define INLINE_BYTES_USUAL (16u << 10)
 #define STEP_ROWS 32u
@@ -44,6 +43,7 @@ struct sorted_list {
   struct merge_sort sorter;
   struct list_cursor window, scan;
   bool scanned;       /* the sorter has the whole window */
+  bool spill_damaged; /* A spilled run was unreadable, so later sorts stay in memory. */
   struct id128 floor; /* All lower positions have been served. */
   uint64_t next_id, last_id;
   struct byte_writer last_page; /* A host that repeats a page must not cause another sort. */
@@ -133,7 +133,7 @@ static int rows_page(struct order_page *p) {
     err = list_step(p, &at, rows_take);
   } while (err == 0 && at.len && page_has_room(p, p->req->work.limit));
   at.bytes[0] |= WORK_CURSOR_DISK_ORDER;
-  if (!at.len && store_count(p->txn, STORE_BLOB)) at.bytes[at.len++] = CURSOR_SORTED;
+  if (!at.len && store_count(p->txn, STORE_BLOB)) at.bytes[at.len++] = WORK_CURSOR_SORTED;
   peer_keys_put_end(p->entries, slice_of(at.bytes, at.len));
   return err;
 }
@@ -173,7 +173,8 @@ static int scan_some(struct order_page *p) {
     if (err < 0) return err;
     l->scanned = l->scan.len == 0;
     if (!l->scanned && l->sorter.added.len >= p->d->segment.bytes_max / RUNS_PER_SEGMENT)
-      l->scanned = !scan_may_spill(p->d, &l->sorter) || !merge_sort_spill(&l->sorter);
+      l->scanned =
+          l->spill_damaged || !scan_may_spill(p->d, &l->sorter) || !merge_sort_spill(&l->sorter);
   } while (!l->scanned && page_has_room(p, DRIVE_PAGE_SCAN_MAX));
   return 0;
 }
@@ -249,6 +250,7 @@ static int serve_some(struct order_page *p) {
     p->count++;
     if (err < 0 || !page_has_room(p, p->req->work.limit)) return err;
   }
+  l->spill_damaged |= got == ERR_CORRUPT;
   if (got < 0) return got;
   merge_sort_clear(&l->sorter);
   l->window = l->scan;
@@ -258,8 +260,10 @@ static int serve_some(struct order_page *p) {
 
 /* ---- the state between pages ---- */
 
+static struct sorted_list list_in_use; /* Its address stands for a list that a request has taken. */
+
 static void sorted_list_free(struct sorted_list *l) {
-  if (!l) return;
+  if (!l || l == &list_in_use) return;
   merge_sort_clear(&l->sorter);
   byte_writer_free(&l->last_page);
   free(l);
@@ -280,11 +284,11 @@ static struct sorted_list *sorted_list_new(struct drive *d, struct byte_reader *
 /* A window's key may be cut to fit. That is a lower key, so a restart only repeats some rows. */
 static void sorted_page_end(struct order_page *p, bool is_last) {
   struct sorted_list *l = p->list;
-  uint8_t cursor[WORK_CURSOR_BYTES_MAX] = {CURSOR_SORTED};
+  uint8_t cursor[WORK_CURSOR_BYTES_MAX] = {WORK_CURSOR_SORTED};
   const size_t window_len = MIN(l->window.len, sizeof cursor - CURSOR_HEAD_BYTES);
   l->next_id = p->d->store->ops->random(p->d->store);
   store_be64(cursor + 1, l->next_id);
-  memcpy(cursor + 1 + 8, &l->floor, sizeof l->floor);
+  memcpy(cursor + WORK_CURSOR_RESUME_AT, &l->floor, sizeof l->floor);
   memcpy(cursor + CURSOR_HEAD_BYTES, l->window.bytes, window_len);
 
   byte_writer_free(&l->last_page);
@@ -304,11 +308,17 @@ static int sorted_page(struct order_page *p) {
   struct byte_reader cursor = byte_reader_of(p->req->work.cursor);
   (void)get_u8(&cursor);
   const uint64_t id = get_u64(&cursor);
-  struct sorted_list *l = atomic_exchange(kept, NULL);
+  struct sorted_list *l = atomic_exchange(kept, &list_in_use);
+  if (l == &list_in_use) return ERR_TIMEOUT; /* The request that has timed out is still running. */
   if (!l || !id || (id != l->next_id && id != l->last_id)) {
+    const bool spill_damaged = l && l->spill_damaged;
     sorted_list_free(l);
     l = sorted_list_new(p->d, &cursor);
-    if (!l) return -ENOMEM;
+    if (!l) {
+      atomic_store(kept, NULL);
+      return -ENOMEM;
+    }
+    l->spill_damaged = spill_damaged;
   }
   p->list = l;
   int result = 0;
@@ -319,8 +329,12 @@ static int sorted_page(struct order_page *p) {
   }
   put_bytes(p->entries, slice_of(l->last_page.data, l->last_page.len));
   if (l->last_page.failed) result = -ENOMEM;
-  const bool keeps = result == 0 || (result > 0 && p->req->work.list == WORK_ALL);
-  sorted_list_free(keeps ? atomic_exchange(kept, l) : l);
+  if (result < 0) {
+    merge_sort_clear(&l->sorter);
+    l->next_id = l->last_id = 0;
+  }
+  if (result > 0 && p->req->work.list == WORK_HEAL) sorted_list_free(TAKE(l));
+  atomic_store(kept, l);
   return MIN(result, 0);
 }
 
@@ -333,7 +347,7 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
 
   struct order_page p = {d, txn, req, d->now_ms() + PAGE_MS_MAX};
   for (unsigned i = 0; i < CLASSES; i++) p.entries[i].max = PEER_BODY_BYTES_MAX;
-  const bool sorted = work->list == WORK_HEAL || work->cursor.data[0] == CURSOR_SORTED;
+  const bool sorted = work->list == WORK_HEAL || work->cursor.data[0] == WORK_CURSOR_SORTED;
   const int err = sorted ? sorted_page(&p) : rows_page(&p);
   for (unsigned i = 1; i < CLASSES; i++) byte_writer_free(&p.entries[i]);
   return reply_take(reply, p.entries, err);

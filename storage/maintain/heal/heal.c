@@ -13,7 +13,9 @@
 #define RETRY_MS_FIRST 2000u
 #define RETRY_MS_MAX 600000u
 #define YIELD_MS_MIN 2000u
-#define YIELD_SORT_TIMES 4
+#define YIELD_SEARCH_TIMES 4
+#define PAGE_RETRIES 30
+#define PAGE_RETRY_MS 1000
 
 struct heal {
   struct walk walk;
@@ -21,6 +23,7 @@ struct heal {
   bool yields;             /* The pass ends early, for entries with less redundancy. */
   unsigned worst, missing; /* the most slots that an entry misses, and those of this step */
   uint8_t *slots;          /* by partition */
+  uint64_t searched_ms;    /* the time of the pages that have changed nothing */
 };
 
 /* Returns the local drive's slot if a holder's tally names it, or WORK_NO_SLOT. A dropped slot has
@@ -77,6 +80,21 @@ static bool heal_has_worse(const struct heal *h) {
   return false;
 }
 
+/* A new pass would sort the whole queue again, so a page that times out is repeated. */
+static _waits_ void heal_page(struct heal *h) {
+  struct walk *w = &h->walk;
+  const size_t cursor_len = w->cursor_len;
+  for (unsigned retries = 0;; retries++) {
+    for (struct peer_work e; walk_next(w, &e);)
+      if (heal_is_turn(h, e.missing) && (!h->chunks || !e.aside || h->retries))
+        row_heal_spawn(w, &e, h->chunks ? ROLE_CHUNK : ROLE_ROW, 0);
+    activity_of(w->local)->worked |= w->err == 0;
+    if (!h->chunks || w->err != ERR_TIMEOUT || retries == PAGE_RETRIES) return;
+    if (fiber_sleep(PAGE_RETRY_MS) < 0) return;
+    w->cursor_len = cursor_len;
+  }
+}
+
 static _waits_ void heal_queue(struct heal *h, unsigned drive, unsigned pool) {
   struct walk *w = &h->walk;
   w->source = w->runner->o->peers[drive];
@@ -85,18 +103,18 @@ static _waits_ void heal_queue(struct heal *h, unsigned drive, unsigned pool) {
   w->req.work.slots = slice_of(h->slots, partition_count);
   w->cursor[0] = WORK_CURSOR_DISK_ORDER;
   w->cursor_len = h->chunks;
-  const uint64_t began_ms = env_now_ms(fiber_env()), changed_before = w->result.changed;
-  uint64_t sorted_ms = began_ms;
+  uint64_t worked_ms = 0;
   do {
-    if (w->result.changed == changed_before) sorted_ms = env_now_ms(fiber_env());
-    for (struct peer_work e; walk_next(w, &e);)
-      if (heal_is_turn(h, e.missing) && (!h->chunks || !e.aside || h->retries))
-        row_heal_spawn(w, &e, h->chunks ? ROLE_CHUNK : ROLE_ROW, 0);
-    /* The next pass sorts again, so this one first works several times as long as that took. */
-    const uint64_t worked_ms = env_now_ms(fiber_env()) - sorted_ms;
-    h->yields = h->chunks && w->cursor_len && w->result.changed > changed_before &&
-                worked_ms > YIELD_MS_MIN + YIELD_SORT_TIMES * (sorted_ms - began_ms) &&
-                heal_has_worse(h);
+    const uint64_t began_ms = env_now_ms(fiber_env()), changed_before = w->result.changed;
+    heal_page(h);
+    const uint64_t page_ms = env_now_ms(fiber_env()) - began_ms;
+    if (w->result.changed > changed_before)
+      worked_ms += page_ms;
+    else
+      h->searched_ms += page_ms;
+    /* The next pass searches again, so this one first works several times as long as that took. */
+    h->yields = h->chunks && w->cursor_len &&
+                worked_ms > YIELD_MS_MIN + YIELD_SEARCH_TIMES * h->searched_ms && heal_has_worse(h);
   } while (w->cursor_len && !h->yields);
 }
 
@@ -155,8 +173,9 @@ static _waits_ struct task_result heal_run(struct task *task, const struct peer_
 /* A drive that has no vote yet copies its rows first. */
 static uint64_t heal_position(const struct task *task, const struct peer_state *state) {
   const struct state_poll *c = task->runner->poll;
+  const uint64_t pages = activity_of(task->local)->copied_pages;
   if (state->vote_state != VOTE_STATE_VOTING)
-    return c->o->used[task->local->peer->drive] ? 1 + state->rows : 0;
+    return c->o->used[task->local->peer->drive] ? 1 + state->rows + pages : 0;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     for (struct heal_tally t; state_poll_votes(c, d) && heal_tally_next(&r, &t);)

@@ -4,6 +4,7 @@
 #define KOFN_STORAGE_MAINTAIN_HEAL_HEAL_H
 
 #include "storage/maintain/state/pools.h"
+#include "storage/maintain/task/activity.h"
 #include "storage/maintain/task/walk.h"
 #include "storage/protocol/wire/disk_order.h"
 

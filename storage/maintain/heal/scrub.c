@@ -18,7 +18,8 @@
 struct scrub_task {
   struct task task;
   struct bucket_pools pools;
-  uint64_t number; /* of the scrub that they were loaded for */
+  uint64_t number;    /* of the scrub that they were loaded for */
+  uint64_t failed_at; /* the resume point at which the drive last failed to list a page */
 };
 
 static struct scrub_task *scrub_task_of(struct task *task) {
@@ -47,6 +48,13 @@ static bool scrub_is_due(struct task *task, const struct peer_state *state) {
   if (!r->pace.bandwidth) return false;
   return state->scrub.flags & SCRUB_RUNS ? !scrub_is_ahead(r, &state->scrub, state->rows)
                                          : scrub_period_is_over(r, &state->scrub);
+}
+
+/* Returns a hash of the place to which the scrub goes back if the drive loses its sort. */
+static uint64_t scrub_resume_point(uint64_t number, struct slice cursor) {
+  const bool sorted = cursor.len > WORK_CURSOR_RESUME_AT && cursor.data[0] == WORK_CURSOR_SORTED;
+  const size_t at = sorted ? WORK_CURSOR_RESUME_AT : 0;
+  return 1 + number + (cursor.len ? crc32c(0, cursor.data + at, cursor.len - at) : 0);
 }
 
 /* Scrubs one page, and returns whether the drive has stored that progress. */
@@ -98,7 +106,12 @@ static _waits_ struct task_result scrub_run(struct task *task, const struct peer
     kept->number = s.number;
   }
   do {
-    if (!scrub_page(&w, &kept->pools, &s)) return w.result;
+    const uint64_t point = scrub_resume_point(s.number, slice_of(w.cursor, w.cursor_len));
+    if (!scrub_page(&w, &kept->pools, &s)) {
+      if (w.err < 0 && w.err != ERR_TIMEOUT) kept->failed_at = point;
+      return w.result;
+    }
+    activity_of(task->local)->worked = true;
   } while (w.cursor_len && !scrub_is_ahead(r, &s, drive_rows));
   const bool had_no_chunks = s.finished_ms == s.started_ms;
   if (!w.cursor_len)
@@ -116,10 +129,13 @@ static void scrub_close(struct task *task) {
   bucket_pools_free(&scrub_task_of(task)->pools);
 }
 
-/* A scrub that neither runs nor rests after a failure is not due. */
+/* A scrub that neither runs nor rests after a failure is not due. A failed list makes the drive
+ * sort again, and the pages that it then repeats are no advance. */
 static uint64_t scrub_position(const struct task *task, const struct peer_state *state) {
   const bool due = task->running || env_now_ms(task->runner->o->env) < task->rests_until_ms;
   const struct scrub_state *s = &state->scrub;
+  const uint64_t point = scrub_resume_point(s->number, s->cursor);
+  if (due && point == scrub_task_of(task_of(task->local, &task_scrub))->failed_at) return point;
   const uint32_t cursor = s->cursor.len ? crc32c(0, s->cursor.data, s->cursor.len) : 0;
   return due ? 1 + s->number + s->rows + cursor : 0;
 }

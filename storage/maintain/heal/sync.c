@@ -50,6 +50,7 @@ struct sync {
   bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this tranche */
   bool written_off[MAP_DRIVES_MAX];
   struct version highest;
+  uint64_t pages;
   uint8_t partitions[];
 };
 
@@ -304,6 +305,9 @@ static _waits_ const char *sync_copy_page(struct sync *s) {
         sync_record(s, &e);
     }
     if (w->result.failed) return sync_store_failed(s);
+    struct drive_activity *activity = activity_of(w->local);
+    s->pages += w->err == 0;
+    activity->copied_pages = MAX(activity->copied_pages, s->pages);
     /* An earlier release has no feed. */
     if (w->err == 0 || (w->err == ERR_INVALID && w->req.work.list == WORK_FEED)) return NULL;
     const bool transient = *is_source && (w->err == ERR_TIMEOUT || w->err == ERR_PEER_DOWN);
@@ -449,6 +453,7 @@ static _waits_ struct task_result sync_run(struct task *task, const struct peer_
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
                 task->local->name,
                 s->rejoins ? "what it has lost" : "the metadata of its new partitions", why);
+  if (!why) activity_of(task->local)->copied_pages = 0;
   round_free(&s->installs);
   bucket_pools_free(&s->pools);
   placement_free(p);

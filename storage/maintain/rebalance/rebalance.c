@@ -10,6 +10,7 @@
 #include "config/base/log.h"
 #include "config/base/sim_mutant.h"
 #include "storage/await/layout.h"
+#include "storage/maintain/task/activity.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 #include "storage/protocol/slots.h"
@@ -360,14 +361,23 @@ static _waits_ struct task_result rebalance_run(struct task *task,
   return task_result_of(err);
 }
 
-/* A rebalance waits for the heal of a drive that has chunks to get, which is watched by itself. */
+/* A rebalance waits for the heal of a drive that has chunks to get, which is watched by itself.
+ * Only its own host can see whether a drive advances in copying rows. */
 static uint64_t rebalance_position(const struct task *task, const struct peer_state *unused) {
   const struct state_poll *c = task->runner->poll;
   uint64_t position = 1 + (uint64_t)c->placement->number;
+  bool copies_here = false, copies = false;
   if (!layout_slots_left(c->placement)) return 0;
+  for (unsigned i = 0; i < task->runner->local_count; i++)
+    position += activity_of(task->runner->local[i])->copied_pages;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct peer_state *s = &c->drives[d].state;
     if (!c->drives[d].heard) continue;
+    if ((s->vote_state != VOTE_STATE_VOTING && c->o->used[d]) ||
+        (c->placement->drives[d].arriving && s->arrived < c->placement->tranche)) {
+      copies = true;
+      copies_here |= c->o->peers[d]->local;
+    }
     position += (uint64_t)s->arrived + s->evicted;
     if (s->vote_state != VOTE_STATE_VOTING || s->evicted < c->placement->drives[d].left)
       position += s->rows;
@@ -378,7 +388,7 @@ static uint64_t rebalance_position(const struct task *task, const struct peer_st
       if (slot >= 0 && t.missing >> slot & 1) return task->standstill.position + 1;
     }
   }
-  return position;
+  return copies && !copies_here ? task->standstill.position + 1 : position;
 }
 
 const struct task_type task_rebalance = {.name = "rebalance",

@@ -1,7 +1,7 @@
 /* progress.c: see progress.h. */
 #include <stdio.h>
 
-#include "storage/maintain/task/task.h"
+#include "storage/maintain/task/activity.h"
 
 #define FRUITLESS_RUNS 3
 #define POLL_GAP_MS_MAX 30000u /* After a longer one, the host itself has stood still. */
@@ -38,11 +38,17 @@ void progress_observe(struct runner *r) {
   struct progress *p = &r->progress;
   const uint64_t now = env_now_ms(r->o->env),
                  passed_ms = MIN(now - p->observed_ms, POLL_GAP_MS_MAX);
-  const bool active =
-      r->pace.spent_bytes != p->spent_bytes || r->pace.resume_us / 1000 > p->observed_ms;
+  const bool pauses = r->pace.resume_us / 1000 > p->observed_ms;
+  const bool active = r->pace.spent_bytes != p->spent_bytes || pauses;
+  const bool all_pause = pauses && r->pace.spent_bytes == p->spent_bytes;
   bool heals = tasks_observe(&r->tasks, passed_ms, active);
-  for (unsigned i = 0; i < r->local_count; i++)
-    heals |= tasks_observe(&r->local[i]->tasks, passed_ms, active);
+  for (unsigned i = 0; i < r->local_count; i++) {
+    struct drive_activity *a = activity_of(r->local[i]);
+    /* Work on other drives is an excuse only for one that waits for its turn. */
+    heals |=
+        tasks_observe(&a->local.tasks, passed_ms, a->worked || (a->waiting && active) || all_pause);
+    a->worked = false;
+  }
   if (!heals || p->bandwidth != r->pace.bandwidth) p->measuring = false;
   p->observed_ms = now;
   p->spent_bytes = r->pace.spent_bytes;

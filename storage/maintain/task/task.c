@@ -2,6 +2,7 @@
 #include "storage/maintain/task/task.h"
 
 #include "config/base/log.h"
+#include "storage/maintain/task/activity.h"
 #include "storage/object/origin.h"
 
 /* The pause doubles from the first to the last, so that a host that has just started
@@ -104,7 +105,8 @@ static void tasks_start_due(const struct list *tasks) {
 static void runner_find_drives(struct runner *r) {
   for (; r->drives_seen < r->o->map->drive_count; r->drives_seen++) {
     if (!r->o->peers[r->drives_seen]->local) continue;
-    struct local_drive *local = r->local[r->local_count++] = xcalloc(1, sizeof *local);
+    struct drive_activity *activity = xcalloc(1, sizeof *activity);
+    struct local_drive *local = r->local[r->local_count++] = &activity->local;
     *local = (struct local_drive){r, r->o->peers[r->drives_seen]};
     tasks_make(&local->tasks, r, local);
   }
@@ -167,7 +169,7 @@ static _waits_ void runner_main(void *arg) {
   env_timer_stop(r->o->env, &r->share.timer);
   for (unsigned i = 0; i < r->local_count; i++) {
     tasks_free(&r->local[i]->tasks);
-    free(r->local[i]);
+    free(activity_of(r->local[i]));
   }
   tasks_free(&r->tasks);
   state_poll_close(r->poll);

@@ -1,6 +1,8 @@
 /* walk.c: see walk.h. */
 #include "storage/maintain/task/walk.h"
 
+#include "storage/maintain/task/activity.h"
+
 struct walk walk_of(struct local_drive *local, unsigned list, unsigned width) {
   struct peer_request req = {.verb = PEER_WORK,
                              .work = {.list = list, .limit = PEER_LIST_ENTRIES_MAX}};
@@ -37,7 +39,9 @@ static _waits_ int walk_wait_for_room(struct walk *w) {
     while (w->running >= w->width && !fiber_cancelled())
       fiber_cond_wait(&w->entry_ended, FIBER_FOREVER);
   } else if (!w->permits) {
+    if (w->local) activity_of(w->local)->waiting++;
     w->permits = pace_take(w->runner, PERMIT_ROW, w->req.work.limit);
+    if (w->local) activity_of(w->local)->waiting--;
   }
   return fiber_cancelled() ? ERR_SHUTDOWN : 0;
 }
@@ -57,7 +61,9 @@ _waits_ void walk_admit(struct walk *w, struct share_ticket *ticket) {
   const unsigned spare = w->permits - MIN(w->permits, 1u);
   w->permits -= spare;
   pace_give(w->runner, PERMIT_ROW, spare);
+  if (w->local) activity_of(w->local)->waiting++;
   share_enter(w->runner, ticket);
+  if (w->local) activity_of(w->local)->waiting--;
 }
 
 static void entry_end(struct walk *w, int result) {

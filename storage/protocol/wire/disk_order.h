@@ -6,6 +6,10 @@
 /* The first cursor is this byte, and all later ones have this bit in their first byte. Releases up
  * to 0.4.0 start their scrub again when they find such a cursor. */
 #define WORK_CURSOR_DISK_ORDER 0x80u
+/* A sorted list's cursor begins with this byte and a random page id. The rest says where a new sort
+ * would resume. */
+#define WORK_CURSOR_SORTED 0xffu
+#define WORK_CURSOR_RESUME_AT (1 + 8)
 
 /* WORK_ALL lists a row twice if its chunk is outside the index, with these RECORD_ bits. */
 #define RECORD_ROW_ONLY 0x40u   /* in key order */

@@ -3,8 +3,9 @@
 import signal
 
 from cluster import SWITCHES
-from heal_bed import B, away, metric, says, start, status, stored
+from heal_bed import FILE, FILES_ONLY, B, away, chunks_of, flip, metric, says, start, status, stored
 from program import kofn
+from rebalancing import grow, wait_for
 from wire import eventually, expect
 
 RULE = ("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration>"
@@ -41,6 +42,30 @@ def test_scrub_stalls(monkeypatch):
             assert metric(host, "kofn_task_stalled_seconds", "scrub") >= 3
             kofn(c, "heal", "bandwidth", "0", ends=None)
             stalled()
+
+
+def test_heal_stalls(monkeypatch):
+    """A heal whose source is damaged is reported, until the object is deleted."""
+    monkeypatch.setenv("KOFN_TEST_QUICK_STALLS", "1")
+    with stored(binary=SWITCHES, settings=FILES_ONLY) as (c, store):
+        path = store.put("k", FILE)
+        c.wait_whole()
+        for _, chunk in chunks_of(c, "k")[:2]:
+            flip(chunk)
+        kofn(c, "scrub", "start", ends=None)
+        eventually("a stall", lambda: [s["task"] for s in status(c.hosts[0])["stalled"]] == ["heal"])
+        store.delete(path)
+        eventually("the stall ends", lambda: not status(c.hosts[0])["stalled"])
+
+
+def test_rebalance_stalls(monkeypatch):
+    """A rebalance is reported while its new host is down."""
+    monkeypatch.setenv("KOFN_TEST_QUICK_STALLS", "1")
+    with stored(binary=SWITCHES) as (c, _):
+        grow(c)
+        wait_for(c, lambda m: m["slots_moving"])
+        c.hosts[3].kill()
+        eventually("a stall", lambda: "rebalance" in [s["task"] for s in status(c.hosts[0])["stalled"]])
 
 
 def test_lifecycle_stalls(monkeypatch):

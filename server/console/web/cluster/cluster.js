@@ -80,10 +80,8 @@ function scrubCard(status) {
     return card(say.scrub, finished ? [h('p', say.scrubbed(date(finished))), findings] : h('p.muted', say.noScrub));
   }
   const [read, rows] = ['rows_read', 'rows'].map(name => sum(running.map(scrub => scrub[name])));
-  const left = Math.max(...running.filter(scrub => scrub.rows_read)
-    .map(scrub => (Date.now() - scrub.started_ms) / 1000 * (scrub.rows / scrub.rows_read - 1)));
   return card(say.scrub, h('p', say.scrubbing(read, rows)), progress(say.scrub, read, rows),
-    h('small', status.heal.bandwidth === 0 ? say.paused : left > 0 && say.left(duration(left))), findings);
+    status.heal.bandwidth === 0 && h('small', say.paused), findings);
 }
 
 async function scrubNow() {

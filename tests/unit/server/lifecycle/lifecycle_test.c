@@ -11,6 +11,7 @@
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/await.h"
+#include "storage/loop/wall_clock.h"
 #include "tests/unit/storage/object/bucket/bucket_bed.h"
 #include "tests/unit/storage/object/fiber_test_case.h"
 
@@ -22,6 +23,7 @@
 #define RULES(rules) "<LifecycleConfiguration>" rules "</LifecycleConfiguration>"
 
 static struct s3 s3;
+static struct lifecycle task;
 
 static void store(const char *key, const char *text) {
   fake_object_store(cluster, slice_str(key), (const uint8_t *)text, strlen(text), ALL_SLOTS,
@@ -62,7 +64,6 @@ static _waits_ bool exists(const char *key) {
 
 static _waits_ void round_begin(const char *xml) {
   rules_set(xml);
-  static struct lifecycle task;
   cr_assert_eq(lifecycle_start(&task, &s3), 0);
 }
 
@@ -85,6 +86,27 @@ FIBER_TEST(lifecycle, only_what_a_rule_selects_and_is_due_expires) {
   round_end();
   cr_assert(!exists("a"));
   cr_assert(exists("b") && exists("c"));
+}
+
+static _waits_ uint64_t stall_in_doubt(void) {
+  wall_clock_restore(&(struct clocks){.self.proven_ms = wall_clock_ms() - 9ull * CLOCKS_DAY_MS});
+  wall_clock_tick(1);
+  cr_assert_eq(wall_clock_sure_ms(), 0);
+  cr_assert_eq(lifecycle_start(&task, &s3), 0);
+  lifecycle_stall(&task);
+  fiber_sleep(ROUND_MS);
+  const uint64_t ms = lifecycle_stall(&task).ms;
+  round_end();
+  return ms;
+}
+
+FIBER_TEST(lifecycle, a_start_with_doubtful_clocks_is_a_stall) {
+  rules_set(RULES(RULE("", 1)));
+  cr_assert_geq(stall_in_doubt(), ROUND_MS);
+}
+
+FIBER_TEST(lifecycle, doubtful_clocks_are_no_stall_without_rules) {
+  cr_assert_eq(stall_in_doubt(), 0);
 }
 
 static char listed[64]; /* the prefixes that the first drive was asked for */

@@ -11,6 +11,7 @@
 #include "config/base/hex.h"
 #include "storage/net/frame.h"
 #include "storage/protocol/maintain.h"
+#include "storage/protocol/wire/work_report.h"
 
 #define DRIVE 0x0102
 #define LINE_BYTES_MAX 512
@@ -126,6 +127,7 @@ Test(golden, requests_of_a_key) {
   REQUEST(
       "list", PEER_LIST, AT_BUCKET,
       .list = {.from = KEY, .prefix = SLICE_LIT("p"), .delimiter = SLICE_LIT("/"), .limit = 77});
+  REQUEST("list-background", PEER_LIST, AT_BUCKET, .origin = ORIGIN_BACKGROUND);
   REQUEST("list-after", PEER_LIST, AT_BUCKET, .list.after = true);
   REQUEST("list-versions", PEER_LIST, AT_BUCKET, .list = {.versions = true, .below = VER});
   REQUEST("bucket", PEER_BUCKET, AT_BUCKET, .ver = VER, .set_bucket.state = BUCKET_FROZEN);
@@ -226,5 +228,19 @@ Test(golden, a_reply_with_units_and_a_body) {
   struct byte_writer w = {.max = LINE_BYTES_MAX};
   frame_put_reply(&w, &(struct frame_reply){UNITS, .body = SLICE_LIT("body")});
   assert_golden("units-and-body", &w);
+  byte_writer_free(&w);
+}
+
+Test(golden, a_work_report) {
+  const struct work_report report = {
+      true, {{1, "a"}, {2, ""}, {3, ""}, {4, "b"}}, 5, true, 6, {7, 8, 9}, 10};
+  struct byte_writer w = {.max = LINE_BYTES_MAX};
+  work_report_put(&w, &report);
+  assert_golden("work-report", &w);
+  for (size_t len = 0; len <= w.len; len++) { /* Hosts up to 0.4.0 send none. */
+    struct byte_reader r = byte_reader_of(slice_of(w.data, len));
+    const struct work_report got = work_report_get(&r);
+    cr_assert(got.heard == (len == w.len) && got.healed_ms == (got.heard ? 10 : 0));
+  }
   byte_writer_free(&w);
 }

@@ -116,9 +116,20 @@ static int read_zeros(struct store_file *f, struct iovec *iov, unsigned count, u
 }
 
 Test(disk_order, a_damaged_scratch_file_loses_no_row) {
-  const struct store_ops *real = bed.drive->store->ops;
   patched()->file_read = read_zeros;
   while (read_page(WORK_ALL, true) == 0) cr_assert(cursor_len);
-  bed.drive->store->ops = real;
   read_rest(WORK_ALL);
+}
+
+static unsigned overtaken;
+
+static int write_slowly(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
+  if (!overtaken++) cr_assert_eq(read_page(WORK_HEAL, false), ERR_TIMEOUT);
+  return ERR_NO_SPACE;
+}
+
+Test(disk_order, a_repeat_during_a_late_request_starts_no_second_sort) {
+  patched()->file_write = write_slowly;
+  read_rest(WORK_HEAL);
+  cr_assert(overtaken && served == OBJECTS);
 }

@@ -1,7 +1,7 @@
 /* progress_test.c: which tasks stand still, and how long a heal has to go. */
 #include <criterion/criterion.h>
 
-#include "storage/maintain/task/task.h"
+#include "storage/maintain/task/activity.h"
 #include "tests/unit/storage/object/fake_env.h"
 
 #define POLL_MS 2000
@@ -62,6 +62,23 @@ Test(progress, slow_throttled_paused_and_finished_work_does_not) {
   pace_set(&runner, BANDWIDTH_AUTO);
   position = 0;
   cr_assert_eq(hour(0, 1, 0), 0);
+}
+
+Test(progress, work_on_other_drives_excuses_only_one_that_waits_for_its_turn) {
+  static struct peer peer;
+  static struct drive_activity activity = {{&runner, &peer, "d"}};
+  runner.poll = xcalloc(1, sizeof *runner.poll + sizeof *runner.poll->drives);
+  runner.poll->drives[0].heard = true;
+  runner.local[runner.local_count++] = task.local = &activity.local;
+  list_remove(&task.link);
+  list_init(&task.local->tasks);
+  list_push_back(&task.local->tasks, &task.link);
+  cr_assert_eq(hour(1, 0, 0), HOUR_MS);
+  activity_spend(task.local, 1);
+  cr_assert_eq(hour(1, 0, 0), HOUR_MS - POLL_MS);
+  activity.waiting = 1;
+  cr_assert_eq(hour(1, 0, 0), 0);
+  cr_assert_eq(hour(0, 0, 0), HOUR_MS);
 }
 
 /* Heals small objects and then large ones, in batches. An entry takes the time of `entry_bytes`. */

@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 
+#include "storage/maintain/task/activity.h"
 #include "tests/unit/storage/object/fake_env.h"
 
 #define PAGE_ENTRIES 200
@@ -62,10 +63,10 @@ static _waits_ void walk_all(void *arg) {
 
 static void start(struct lister *l, unsigned width) {
   static const struct peer_ops ops = {lister_send};
-  static struct local_drive locals[2];
+  static struct drive_activity locals[2];
   l->peer = (struct peer){&ops, .local = true};
-  locals[l - listers] = (struct local_drive){&runner, &l->peer};
-  l->walk = walk_of(&locals[l - listers], WORK_ALL, width);
+  locals[l - listers].local = (struct local_drive){&runner, &l->peer};
+  l->walk = walk_of(&locals[l - listers].local, WORK_ALL, width);
   cr_assert_eq(fiber_start(&bed.env, &runner.runs, "walk", walk_all, l), 0);
 }
 
