@@ -101,7 +101,8 @@ static void scrub_of_suspect_drive(void) {
   repair_scrub_rotten(play.s, true);
   drive(C)->rotten = false;
   ungate(1);
-  play.hold_ms = 1;
+  gate(GATE_HOLD, PEER_LOOK, C, A | B); /* A reply of its own would clear the suspicion. */
+  play.hold_ms = 50;
   for (unsigned i = 0; i < 10000 && scrub_of(C).flags & SCRUB_RUNS; i++) {
     layer(C)->peers[host(C)->index]->suspect = true;
     pass(10);
