@@ -8,6 +8,9 @@
 #include "storage/drive/internal.h"
 
 #define FETCH_TRIES_MAX 2
+#define REGION_BYTES (UINT64_C(4) << 20)
+#define REGION_RECENT_MS 5000
+#define SHORT_SEEK_BYTES (512u << 10) /* A hard disk reads this much in the time of one. */
 
 static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
   if (req->unit_count == 0 || req->unit_count > PEER_UNITS_MAX) return ERR_INVALID;
@@ -22,12 +25,38 @@ static void fetch_ahead(struct store_file *file, const struct chunk_name *name,
                    req->unit_count + req->chunk.units_after);
 }
 
+/* Returns whether recent reads near a segment's entry have cost more than a whole region does. */
+static bool region_is_in_demand(struct drive *d, const struct chunk_name *name) {
+  const uint64_t now_ms = drive_steady_ms(d);
+  uint64_t cost = 0;
+  pthread_mutex_lock(&d->cache.mutex);
+  list_foreach(it, &d->cache.lru) {
+    const struct cached_chunk *c = container_of(it, struct cached_chunk, lru_link);
+    const uint32_t distance = MAX(c->name.offset, name->offset) - MIN(c->name.offset, name->offset);
+    if (c->name.gen == name->gen && distance < 3 * REGION_BYTES &&
+        now_ms < c->used_ms + REGION_RECENT_MS)
+      cost += c->name.span + SHORT_SEEK_BYTES;
+  }
+  pthread_mutex_unlock(&d->cache.mutex);
+  return cost > REGION_BYTES;
+}
+
+/* A rebuild asks only roughly in the order of a segment, and each step back costs a turn of the
+ * disk. Where it wants many entries, the disk therefore reads whole regions. */
+static void fetch_regions(struct store_file *file, const struct chunk_name *name, uint64_t size) {
+  const uint64_t from = name->offset - name->offset % REGION_BYTES;
+  const uint64_t to = MIN(DIV_UP(name->offset + name->span, REGION_BYTES) * REGION_BYTES, size);
+  if (from < to) file->store->ops->file_read_ahead(file, from, to - from);
+}
+
 /* Asks for the units before the trailer is read, so that the disk takes both in one pass. */
 static void fetch_ahead_of_open(struct drive *d, const struct chunk_name *name,
                                 const struct peer_request *req) {
   struct store_file *file = NULL;
   uint64_t size;
   if (!d->store->rotates || d->store->ops->file_open(d->store, name, &file, &size) < 0) return;
+  if (name->in_segment && !request_is_of_client(req) && region_is_in_demand(d, name))
+    fetch_regions(file, name, size);
   fetch_ahead(file, name, req);
   store_file_close(file);
 }

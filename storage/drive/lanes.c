@@ -58,8 +58,8 @@ static bool reads_are_crowded(const struct drive_lanes *l) {
   return false;
 }
 
-/* Reading ahead for each of a crowd would make the last ones miss their deadline. The request is
- * copied because its sender may look at it meanwhile. */
+/* Reading ahead for each of a crowd would make the last ones miss their deadline. Repair limits
+ * its own bytes. The request is copied because its sender may look at it meanwhile. */
 static void reader_fetch_briefly(struct drive_lanes *l, struct drive_job *job) {
   struct peer_request brief = *job->req;
   brief.chunk.units_after = 0;
@@ -152,7 +152,8 @@ static void *reader_main(void *arg) {
     const bool writes = job->req->verb == PEER_STAGE;
     const bool of_client = request_is_of_client(job->req);
     const bool looks_up = job->req->verb == PEER_READ;
-    const bool briefly = l->rotates && job->req->verb == PEER_FETCH && reads_are_crowded(l);
+    const bool briefly =
+        l->rotates && of_client && job->req->verb == PEER_FETCH && reads_are_crowded(l);
     job->queued = false;
     pthread_mutex_unlock(&l->mutex);
     const uint64_t began_us = monotonic_us();

@@ -23,6 +23,9 @@
 #define GROUP_STRAGGLER_MS 15
 #define GROUP_WAIT_MS_MAX 250u
 #define GROUP_WAIT_BATCHES_MAX 16
+#define REPAIRS_GAP_MS_MAX 10u
+#define REPAIRS_FIRST_GAP_MS 30 /* A batch for one chunk alone would take longer. */
+#define REPAIRS_WAIT_MS_MAX 600 /* A drive is suspect after a second. */
 
 static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
   return delay_ms > LANES_NEVER - now_ms ? LANES_NEVER : now_ms + delay_ms;
@@ -193,15 +196,43 @@ static void writer_await_chunks(struct drive_lanes *l) {
   l->writes_awaited = 0;
 }
 
+static bool only_repairs_wait(struct drive_lanes *l) {
+  if (l->clients || l->write_count == 0 || l->write_count >= DRIVE_BATCH_OPS_MAX) return false;
+  list_foreach(it, &l->writes) {
+    const uint8_t verb = job_of(it)->req->verb;
+    if (verb != PEER_REPAIR && verb != PEER_HEALED) return false;
+  }
+  return !has_client(&l->writes);
+}
+
+/* A healer sends its writes in bursts, and a hard disk without clients gives each burst one batch.
+ * A burst ends when all its chunks are sealed, and nothing has come for the time of a batch. */
+static void writer_await_repairs(struct drive_lanes *l, uint64_t batch_ms) {
+  const uint64_t end_ms = monotonic_ms() + REPAIRS_WAIT_MS_MAX;
+  while (!l->stopping && only_repairs_wait(l) && monotonic_ms() < end_ms) {
+    uint64_t gap_ms = l->chunks_coming ? REPAIRS_GAP_MS_MAX : MIN(batch_ms, REPAIRS_GAP_MS_MAX);
+    if (l->write_count == 1 && job_of(l->writes.next)->req->to_segment && batch_ms > 0)
+      gap_ms = REPAIRS_FIRST_GAP_MS;
+    l->writes_awaited = l->write_count + 1;
+    writer_wait(l, monotonic_ms() + gap_ms);
+    if (l->write_count < l->writes_awaited && !l->chunks_coming) break;
+  }
+  l->writes_awaited = 0;
+}
+
 void *lanes_writer_main(void *arg) {
   struct drive_lanes *l = arg;
+  uint64_t batch_us = 0;
   struct list jobs;
   list_init(&jobs);
   pthread_mutex_lock(&l->mutex);
   for (;;) {
     if (l->gc_is_wanted && drive_gc_is_wanted(l->drive)) l->gc_ms = 0;
     l->gc_is_wanted = false;
-    if (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)) writer_await_chunks(l);
+    if (!(l->rotates && only_repairs_wait(l)) &&
+        (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)))
+      writer_await_chunks(l);
+    if (l->rotates) writer_await_repairs(l, batch_us / 1000);
     uint64_t began_us = monotonic_us(), now = began_us / 1000;
     unsigned small = writer_small_writes(l);
     bool busy = !list_empty(&l->writes);
@@ -222,7 +253,8 @@ void *lanes_writer_main(void *arg) {
     stall_begin(&l->stall, l->reader_threads_max, now);
     if (writes) {
       writer_run(l, &jobs);
-      if (chunks > 0) l->chunk_batch_us = monotonic_us() - began_us;
+      batch_us = monotonic_us() - began_us;
+      if (chunks > 0) l->chunk_batch_us = batch_us;
       /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
       l->gc_ms = MIN(l->gc_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
     }

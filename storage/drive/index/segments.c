@@ -233,7 +233,8 @@ static bool has_room_to_gather(struct drive *d) {
 /* Only aligned memory can go past the page cache. The copy costs less than fresh pages do. */
 static int pieces_write(struct drive *d, struct iovec *iov, unsigned count, uint32_t span) {
   struct segment_writer *s = &d->segment;
-  bool large = span >= STORE_DIRECT_BYTES_MIN;
+  /* A short write between two direct ones would come late, and cost a hard disk a turn. */
+  bool large = span >= STORE_DIRECT_BYTES_MIN && !(d->store->rotates && s->gathered);
   bool copies = d->direct_writes && span <= ENTRY_BYTES_MAX && (large || has_room_to_gather(d));
   if (copies && !s->aligned) s->aligned = aligned_alloc(STORE_DIRECT_ALIGN, ENTRY_BYTES_MAX);
   copies = copies && s->aligned;

@@ -99,7 +99,7 @@ static void note_answer(struct drive_job *job) {
   answered++;
 }
 
-Test(hard_disk, a_crowd_is_served_without_reading_ahead) {
+static void serve_crowd(uint8_t origin) {
   static struct {
     struct drive_job job;
     struct peer_request req;
@@ -115,6 +115,7 @@ Test(hard_disk, a_crowd_is_served_without_reading_ahead) {
     struct peer_request *req = &crowd[i].req;
     *req = bed_request(PEER_FETCH, "");
     req->chunk = (struct chunk_request){big.data_id, big.row.profile, i, 8 * UNITS_PER_MIB};
+    req->origin = origin;
     req->unit_count = 1;
     req->units[0] = (struct peer_unit){.data = crowd[i].room, .len = BED_UNIT_BYTES};
     crowd[i].job = (struct drive_job){.req = req, .reply = &crowd[i].reply, .done = note_answer};
@@ -124,11 +125,20 @@ Test(hard_disk, a_crowd_is_served_without_reading_ahead) {
   lanes_submit_all(lanes, &jobs);
   lanes_stop(lanes);
   cr_assert_eq(answered, CROWD);
-  cr_assert(long_aheads > 0 && long_aheads < CROWD / 2, "only the last ones read ahead");
   for (size_t i = 0; i < CROWD; i++) {
     cr_assert(crowd[i].reply.err == 0 && crowd[i].req.units[0].crc == big.crcs[i]);
     cr_assert_arr_eq(crowd[i].room, big.chunk + i * BED_UNIT_BYTES, BED_UNIT_BYTES);
   }
+}
+
+Test(hard_disk, a_crowd_is_served_without_reading_ahead) {
+  serve_crowd(ORIGIN_CLIENT);
+  cr_assert(long_aheads > 0 && long_aheads < CROWD / 2, "only the last ones read ahead");
+}
+
+Test(hard_disk, a_rebuild_reads_ahead_in_a_crowd) {
+  serve_crowd(ORIGIN_BACKGROUND);
+  cr_assert_geq(long_aheads, CROWD);
 }
 
 Test(hard_disk, another_disk_is_asked_for_none_of_this) {
