@@ -17,7 +17,8 @@
 #include "config/util/clock.h"
 #include "storage/drive/store/logged_state.h"
 
-#define IDLE_MS 1000
+#define IDLE_MS 1000u
+#define IDLE_ROTATING_MS 3000u /* A hard disk can take over a second between batches of chunks. */
 #define RETRY_MS 1000
 #define STEP_ENTRIES_MAX 512u
 #define STEP_BYTES_MAX (1u << 20)
@@ -81,8 +82,8 @@ int checkpoint_all(struct logged *l) {
 void checkpoint_note_end(struct logged *l, bool wrote) {
   l->writing = false;
   if (!wrote) return;
-  if (l->wrote_ms == 0) pthread_cond_signal(&l->due);
-  l->wrote_ms = monotonic_ms();
+  if (l->idle_at_ms == 0) pthread_cond_signal(&l->due);
+  l->idle_at_ms = monotonic_ms() + (l->options.front->rotates ? IDLE_ROTATING_MS : IDLE_MS);
 }
 
 /* ---- one checkpoint ---- */
@@ -191,14 +192,14 @@ static void thread_wait(struct logged *l, uint64_t until_ms) {
 
 static void thread_idle(struct logged *l) {
   const uint64_t now = monotonic_ms();
-  if (l->writing || now < l->wrote_ms + IDLE_MS) {
-    thread_wait(l, MAX(l->wrote_ms + IDLE_MS, now + IDLE_MS / 10));
+  if (l->writing || now < l->idle_at_ms) {
+    thread_wait(l, MAX(l->idle_at_ms, now + IDLE_MS / 10));
   } else if (l->active) {
     active_freeze(l);
   } else {
     (void)madvise(l->record, RECORD_BYTES_MAX, MADV_DONTNEED);
     (void)madvise((void *)(uintptr_t)l->wal.map, WAL_BYTES_MAX, MADV_DONTNEED);
-    l->wrote_ms = 0;
+    l->idle_at_ms = 0;
     pthread_mutex_unlock(&l->mutex);
     malloc_trim(0); /* the pages of long values, which LMDB has freed */
     pthread_mutex_lock(&l->mutex);
@@ -212,7 +213,7 @@ static void *thread_main(void *arg) {
     if (l->frozen) {
       checkpoint_frozen(l);
       if (l->refusal < 0 && !l->stopping) thread_wait(l, monotonic_ms() + RETRY_MS);
-    } else if (l->wrote_ms) {
+    } else if (l->idle_at_ms) {
       thread_idle(l);
     } else {
       pthread_cond_wait(&l->due, &l->mutex);
@@ -234,7 +235,7 @@ int checkpoint_start(struct logged *l) {
   sigset_t set, old;
   if (l->has_thread) return 0;
   pthread_once(&once, trim_first);
-  l->wrote_ms = monotonic_ms();
+  l->idle_at_ms = monotonic_ms() + IDLE_MS;
   sigfillset(&set);
   for (size_t i = 0; i < ARRAY_LEN(own); i++) sigdelset(&set, own[i]);
   pthread_sigmask(SIG_BLOCK, &set, &old);

@@ -52,7 +52,7 @@ struct logged {
   int refusal;                        /* why its last attempt has written nothing, or 0 */
   atomic_int failure;                 /* the disk has failed: no transaction begins any more */
   bool writing, stopping;
-  uint64_t wrote_ms;
+  uint64_t idle_at_ms;
 
   /* The writer's. */
   bool on;            /* the tree has a mark */
