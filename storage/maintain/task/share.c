@@ -4,10 +4,15 @@
 
 #define WINDOW_MS 500
 #define BUSY_LOAD 0.5
+#define STILL_BUSY_LOAD 0.35
 /* Chunks for each request of a client. A job spends only a part of its time at any one drive. */
 #define JOBS_URGENT 0.6
 #define JOBS_OTHER 0.15
 #define ROWS_PER_CHUNK 4
+/* Each host may always run so many. Most of a row's time is spent waiting for commits. */
+#define CHUNK_JOBS_MIN 0.25
+#define ROW_JOBS_MIN 3.0
+#define SCAN_BYTES_PER_S 100e6 /* what a scan's time is worth under a fixed bandwidth */
 #define REST_MS_MAX 2000.0
 #define CROWD_JOBS 8
 #define PROBE_MS_MAX 3000
@@ -17,11 +22,19 @@ static struct share_class *class_at(struct runner *r, const struct share_ticket 
   return &r->share.drives[t->drives[i]].classes[t->kind][t->urgent];
 }
 
+bool share_is_busy(const struct runner *r, unsigned drive) {
+  return r->pace.rate == BANDWIDTH_AUTO && r->share.drives[drive].load > 0;
+}
+
 /* Returns how many such jobs the ticket's drive `i` allows on average, or 0 for any number. */
 static double jobs_allowed(const struct runner *r, const struct share_ticket *t, unsigned i) {
-  if (r->pace.rate != BANDWIDTH_AUTO) return 0;
-  return r->share.drives[t->drives[i]].load * (t->urgent ? JOBS_URGENT : JOBS_OTHER) *
-         (t->kind == PERMIT_ROW ? ROWS_PER_CHUNK : 1) / MAX(t->hosts, 1u);
+  if (!share_is_busy(r, t->drives[i])) return 0;
+  /* A batch of writes counts as one request, however many clients share it. */
+  const double load = r->share.drives[t->drives[i]].load;
+  const double chunks =
+      (t->urgent ? MAX(load * JOBS_URGENT, 1) : load * JOBS_OTHER) / MAX(t->hosts, 1u);
+  return t->kind == PERMIT_ROW ? MAX(chunks * ROWS_PER_CHUNK, ROW_JOBS_MIN)
+                               : MAX(chunks, CHUNK_JOBS_MIN);
 }
 
 /* Returns the rest after which the job's last step has kept to the share of its drive `i`. */
@@ -30,6 +43,13 @@ static uint64_t rest_ms(struct runner *r, const struct share_ticket *t, unsigned
   const double allowed = jobs_allowed(r, t, i), jobs = class_at(r, t, i)->jobs;
   if (allowed <= 0 || jobs <= allowed || now <= t->resumed_ms) return 0;
   return (uint64_t)MIN((double)(now - t->resumed_ms) * (jobs / allowed - 1), REST_MS_MAX);
+}
+
+static bool drive_is_crowded(const struct shared_drive *d) {
+  unsigned jobs = 0;
+  for (enum permit kind = 0; kind < PERMITS; kind++)
+    jobs += d->classes[kind][0].jobs + d->classes[kind][1].jobs;
+  return jobs >= CROWD_JOBS;
 }
 
 /* A job that is refused keeps later ones from its busy drives, so that it cannot starve. Lowers
@@ -47,7 +67,9 @@ static bool ticket_admit(struct runner *r, struct share_ticket *t, uint64_t *ret
       t->admitted = false;
   }
   for (unsigned i = 0; i < t->drive_count; i++) {
+    struct shared_drive *d = &r->share.drives[t->drives[i]];
     class_at(r, t, i)->jobs += t->admitted;
+    if (d->load <= 0 && drive_is_crowded(d)) d->crowded = true;
     if (!t->admitted) class_at(r, t, i)->refused_pass = r->share.pass;
   }
   return t->admitted;
@@ -77,17 +99,16 @@ void share_open(struct runner *r) {
 /* A few clients that queue behind a wide repair look like many. If their load vanishes as soon as
  * repair gives way, it is not believed again for several times as long as that took. */
 static void drive_judge(struct shared_drive *d, double load, uint64_t now) {
-  if (load < BUSY_LOAD || now < d->calm_until_ms) {
+  if (load < (d->load > 0 ? STILL_BUSY_LOAD : BUSY_LOAD) || now < d->calm_until_ms) {
     if (d->load > 0 && d->crowded && now - d->busy_since_ms <= PROBE_MS_MAX)
       d->calm_until_ms = now + (now - d->busy_since_ms) * CALM_TIMES;
     d->load = 0;
+    d->crowded = drive_is_crowded(d);
     return;
   }
-  if (d->load <= 0) {
-    d->busy_since_ms = now;
-    d->crowded = d->classes[PERMIT_ROW][0].jobs + d->classes[PERMIT_ROW][1].jobs >= CROWD_JOBS;
-  }
-  d->load = load;
+  if (d->load <= 0) d->busy_since_ms = now;
+  /* A job obeys the strictest of its drives, so noise would lower its share. */
+  d->load = d->load > 0 ? (d->load + load) / 2 : load;
 }
 
 void share_heard(struct runner *r, unsigned drive, uint64_t client_ms) {
@@ -130,6 +151,14 @@ uint64_t share_pause_ms(struct runner *r, struct share_ticket *t) {
     pause_ms = MAX(pause_ms, rest_ms(r, t, i));
   t->resumed_ms = env_now_ms(r->o->env) + pause_ms;
   return pause_ms;
+}
+
+uint64_t share_scan_rest_ms(const struct runner *r, unsigned drive, uint64_t took_ms) {
+  const struct share_ticket t = {PERMIT_FILE, .drive_count = 1, .drives = {(uint16_t)drive}};
+  const double allowed = share_is_busy(r, drive)
+                             ? jobs_allowed(r, &t, 0)
+                             : MAX((double)r->pace.rate / SCAN_BYTES_PER_S, CHUNK_JOBS_MIN);
+  return allowed < 1 ? (uint64_t)MIN((double)took_ms * (1 / allowed - 1), REST_MS_MAX) : 0;
 }
 
 void share_leave(struct runner *r, struct share_ticket *t) {

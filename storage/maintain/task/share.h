@@ -44,6 +44,7 @@ struct share {
 void share_open(struct runner *r);
 /* Notes the count of a drive's reply (struct peer_look). */
 void share_heard(struct runner *r, unsigned drive, uint64_t client_ms);
+bool share_is_busy(const struct runner *r, unsigned drive);
 void share_add_drives(struct share_ticket *t, const struct key_place *place, uint32_t slots);
 /* Admits the job if that needs no wait. */
 bool share_try(struct runner *r, struct share_ticket *t);
@@ -51,6 +52,8 @@ bool share_try(struct runner *r, struct share_ticket *t);
 _waits_ void share_enter(struct runner *r, struct share_ticket *t);
 /* Returns how long a long job must pause after one of its steps. */
 uint64_t share_pause_ms(struct runner *r, struct share_ticket *t);
+/* Returns how long to rest after a page that only scanned a drive's index. */
+uint64_t share_scan_rest_ms(const struct runner *r, unsigned drive, uint64_t took_ms);
 /* Does nothing unless the job was admitted. */
 void share_leave(struct runner *r, struct share_ticket *t);
 

@@ -47,12 +47,18 @@ static _waits_ int walk_wait_for_room(struct walk *w) {
 }
 
 _waits_ bool walk_next(struct walk *w, struct peer_work *ret_entry) {
+  const uint64_t began_ms = env_now_ms(fiber_env());
   if (!w->in_page) page_read(w);
+  const uint64_t read_ms = w->in_page ? 0 : env_now_ms(fiber_env()) - began_ms;
   int got = w->read.call.reply.err;
   if (got == 0) got = walk_wait_for_room(w);
   if (got == 0) got = peer_work_next(&w->page, ret_entry);
   w->in_page = got > 0;
   if (!w->in_page) page_finish(w, got);
+  if (!w->in_page && read_ms && w->cursor_len && w->width == WALK_PACED) {
+    const uint64_t rest_ms = share_scan_rest_ms(w->runner, w->source->drive, read_ms);
+    if (rest_ms) fiber_sleep(rest_ms);
+  }
   return w->in_page;
 }
 

@@ -41,6 +41,7 @@ static _waits_ void repairer(void *arg) {
     file.kind = PERMIT_FILE;
     share_enter(&runner, &row);
     share_enter(&runner, &file);
+    share_leave(&runner, &row);
     for (unsigned i = 0; i < steps && !fiber_cancelled(); i++) {
       if (i) fiber_sleep(share_pause_ms(&runner, &file));
       disk_serve(d);
@@ -48,7 +49,6 @@ static _waits_ void repairer(void *arg) {
       share_heard(&runner, row.drives[0], d->client_ms);
     }
     share_leave(&runner, &file);
-    share_leave(&runner, &row);
   }
 }
 
@@ -104,6 +104,21 @@ Test(share, other_repair_gives_way_even_within_a_long_chunk) {
     const double part = run();
     cr_assert(part > 0.05 && part < 0.2, "%u steps get %f", steps, part);
   }
+}
+
+Test(share, other_repair_keeps_a_tenth_beside_one_client) {
+  start(1, client, NULL);
+  cr_assert_gt(run(), 0.1);
+}
+
+Test(share, a_scan_rests_only_at_a_busy_drive_or_under_a_low_bandwidth) {
+  runner.share.drives[0].load = 1;
+  cr_assert_eq(share_scan_rest_ms(&runner, 0, 100), 300);
+  cr_assert_eq(share_scan_rest_ms(&runner, 1, 100), 0);
+  pace_set(&runner, 1u << 30);
+  cr_assert_eq(share_scan_rest_ms(&runner, 0, 100), 0);
+  pace_set(&runner, 1u << 20);
+  cr_assert_eq(share_scan_rest_ms(&runner, 1, 100), 300);
 }
 
 Test(share, a_fixed_bandwidth_ignores_the_clients) {
