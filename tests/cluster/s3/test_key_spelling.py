@@ -122,6 +122,8 @@ def test_the_console_and_copies_mean_exact_keys(c, s3):
     s3.as_root("PUT", "/box//exact", "", IMPORT, "imported")
     assert console.send("GET", "s3/box//exact!").body == s3.as_root("GET", "/box//exact").body == b"imported"
     s3.as_root("POST", "/box", "delete", body=f"<Delete>{'<Object><Key>/exact</Key></Object>' * 40}</Delete>")
+    assert keys_in(s3, "box", "/") == ["/exact"]
+    expect(console.send("DELETE", "s3/box//exact!"), 204)
     assert s3.as_root("GET", "/box//exact").body == b"clean"
 
 
