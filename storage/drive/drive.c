@@ -156,8 +156,8 @@ static bool is_below_new_floor(const struct peer_request *req, int err) {
  * stage must also last for its gateway's next proposal, which a short delay would not ensure. */
 static bool is_outbid(struct drive *d, const struct peer_request *req, int err) {
   if (req->verb != PEER_ACCEPT || (err != ERR_PROMISED && err != ERR_CONFLICT)) return false;
-  if (req->pool == MAP_POOL_SYSTEM || MUTANT(OUTBID_CHUNK_DROPPED) || MUTANT(RECOVER_THIN))
-    return false;
+  if (req->pool == MAP_POOL_SYSTEM || MUTANT(OUTBID_CHUNK_DROPPED)) return false;
+  if (MUTANT(RECOVER_THIN)) return false; /* That rule matters only for older drives. */
   return req->unit_count || (d->trash_delay_ms >= OUTBID_STAGE_MS_MIN && !drive_below_reserve(d));
 }
 

@@ -38,6 +38,7 @@ static struct sort_run *run_new(struct merge_sort *s) {
   s->runs = runs;
   _cleanup_free_ const uint8_t **heads = calloc(s->added_count, sizeof *heads);
   _cleanup_free_ uint8_t *sorted = malloc(s->added.len);
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see the cleanup. */
   if (!heads || !sorted || s->added.failed) return NULL;
 
   const uint8_t *from = s->added.data;
@@ -69,15 +70,16 @@ bool merge_sort_spill(struct merge_sort *s) {
   if (!run || s->run_count >= SORT_RUNS_MAX) return false;
   if (run->len <= SORT_BUFFER_BYTES) return true;
 
-  _cleanup_free_ uint8_t *front = malloc(SORT_BUFFER_BYTES);
   const size_t rest_len = run->len - SORT_BUFFER_BYTES;
   struct iovec rest = {run->buffer + SORT_BUFFER_BYTES, rest_len};
-  if (!front || (!s->file && file_open(s) < 0)) return false;
+  if (!s->file && file_open(s) < 0) return false;
   if (ops->file_write(s->file, &rest, 1, s->file_bytes) < 0) return false;
   ops->file_flush(s->file, s->file_bytes, rest_len);
+  uint8_t *front = malloc(SORT_BUFFER_BYTES);
+  if (!front) return false;
   memcpy(front, run->buffer, SORT_BUFFER_BYTES);
   free(run->buffer);
-  *run = (struct sort_run){.buffer = TAKE(front),
+  *run = (struct sort_run){.buffer = front,
                            .len = SORT_BUFFER_BYTES,
                            .file_at = s->file_bytes,
                            .file_end = s->file_bytes + rest_len};
