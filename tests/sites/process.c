@@ -13,6 +13,7 @@
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
 #include "server/minio/minio.h"
+#include "storage/cluster/report.h"
 #include "storage/loop/env_uv_fiber.h"
 #include "tests/sites/client.h"
 #include "tests/sites/wire.h"
@@ -205,6 +206,8 @@ REPLACE(const struct id128 *, cluster_id, const struct cluster *c) {
 REPLACE(const unsigned *, cluster_level, const struct cluster *c) {
   return &process_of_cluster(c)->gw->host->level;
 }
+
+REPLACE(void, cluster_set_work, struct cluster *c, const struct work_report *work) {}
 
 REPLACE(const uint64_t *, cluster_first_sizes, const struct cluster *c) {
   return NULL;
