@@ -44,13 +44,13 @@ static void worker_switches(struct object_layer *o) {
 }
 #endif
 
-/* No request goes to a drive that is down, so the loop must look whether it is back. */
 static void worker_report_work(struct worker *w) {
   w->work = progress_report(w->maintenance);
   w->work.stalls[KIND_LIFECYCLE] = lifecycle_stall(&w->lifecycle);
   cluster_set_work(w->host->cluster, &w->work);
 }
 
+/* No request goes to a drive that is down, so the loop must look whether it is back. */
 static void worker_refresh(struct env_timer *t) {
   struct worker *w = container_of(t, struct worker, refresh);
   if (!w->objects.env->fibers.stopping) worker_follow(w);
