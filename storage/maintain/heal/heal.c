@@ -84,6 +84,7 @@ static bool heal_has_worse(const struct heal *h) {
 static _waits_ void heal_page(struct heal *h) {
   struct walk *w = &h->walk;
   const size_t cursor_len = w->cursor_len;
+  const char *error = w->result.error;
   for (unsigned retries = 0;; retries++) {
     for (struct peer_work e; walk_next(w, &e);)
       if (heal_is_turn(h, e.missing) && (!h->chunks || !e.aside || h->retries))
@@ -92,6 +93,7 @@ static _waits_ void heal_page(struct heal *h) {
     if (!h->chunks || w->err != ERR_TIMEOUT || retries == PAGE_RETRIES) return;
     if (fiber_sleep(PAGE_RETRY_MS) < 0) return;
     w->cursor_len = cursor_len;
+    w->result.error = error;
   }
 }
 

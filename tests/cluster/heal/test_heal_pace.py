@@ -61,10 +61,12 @@ def test_heal_stalls(monkeypatch):
 def test_rebalance_stalls(monkeypatch):
     """A rebalance is reported while its new host is down."""
     monkeypatch.setenv("KOFN_TEST_QUICK_STALLS", "1")
-    with stored(binary=SWITCHES) as (c, _):
+    with stored(binary=SWITCHES, repair="bandwidth: 64KiB") as (c, store):
+        store.fill("k", 40, (FILE,))
         grow(c)
-        wait_for(c, lambda m: m["slots_moving"])
+        assert wait_for(c, lambda m: m["slots_moving"])["slots_moving"]
         c.hosts[3].kill()
+        kofn(c, "heal", "bandwidth", "auto", ends=None)
         eventually("a stall", lambda: "rebalance" in [s["task"] for s in status(c.hosts[0])["stalled"]])
 
 
