@@ -160,7 +160,14 @@ static _waits_ int need_key(void *arg) {
   struct s3_op *op = arg;
   const int slashes = s3_slashes_decide(op->s3, &op->bucket, !only_reads(op));
   if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
-  return s3_key_drop_slashes(op, &op->key, s3_param(op, "versionId"));
+  const int err = s3_key_drop_slashes(op, &op->key, s3_param(op, "versionId"));
+  return err == ERR_REFUSED ? 0 : err; /* admit_delete refuses it, after authorization. */
+}
+
+static _waits_ int admit_delete(void *arg) {
+  struct s3_op *op = arg;
+  const int slashes = s3_slashes_decide(op->s3, &op->bucket, true);
+  return slashes == S3_SLASHES_DROPPED ? check_no_twin(op, op->key) : MIN(slashes, 0);
 }
 
 static _waits_ int need_prefix(void *arg) {
@@ -222,6 +229,9 @@ void s3_key_admit(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->after_key = next;
   if (op->import.on && !only_removes(op) && s3_key_may_change(&op->bucket, op->key))
     s3_keys_run(op, admit_import, admit_done, op);
+  else if (!op->import.on && s3_key_may_change(&op->bucket, op->key) && !means_exact_keys(op) &&
+           removes_by_key(op, s3_param(op, "versionId")))
+    s3_keys_run(op, admit_delete, need_done, op);
   else
     next(op);
 }

@@ -173,8 +173,8 @@ static void delete_allowed(void *arg, int err) {
   struct s3_op *op = slot->d->op;
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   struct object_version version;
-  if (err < 0) {
-    item->refused = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_op_error(op, err, false);
+  if (err < 0) item->refused = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_op_error(op, err, false);
+  if (item->refused) {
     delete_over(slot);
   } else if (item->version.data && s3_version_parse(item->version, &version) == 0) {
     s3_lock_may_bypass(op, item->key, &version, delete_go, slot);
@@ -186,7 +186,8 @@ static void delete_allowed(void *arg, int err) {
 static void delete_start(struct delete_op *d, struct delete_slot *slot) {
   struct s3_delete_item *item = &d->list.items[d->next];
   slot->item = d->next++;
-  if (item->refused) {
+  /* Only a caller who may delete the key learns that it has a twin. */
+  if (item->refused && item->refused != S3E_INVALID_BUCKET_STATE) {
     delete_log(d->op, item);
     return;
   }

@@ -144,8 +144,10 @@ def test_a_bucket_with_such_keys_waits_for_the_operator(c, s3, work):
     assert "may remain" in kofn(c, "bucket", "set", "old", "--leading-slashes", "drop")
     assert [s3.as_root("GET", "/old//" + key).body for key in "ab"] == [b"clean", b"kept"]
     s3.as_root("PUT", "/old/b", body="twin")
+    stranger = user(c, "stranger", allow(), deny("s3:*", Resource=[ARN + "old/*"]))
     for way in [name for name in WAYS if name.startswith("delete")] * 2:
         assert b"InvalidBucketState" in WAYS[way](s3, s3.root, "old", "/b").body, way
+        assert b"AccessDenied" in WAYS[way](s3, stranger, "old", "/b").body, way
     assert keys_in(s3, "old") == ["/b", "a", "b"]
     for key in ("b", "/b"):
         s3.as_root("DELETE", "/old/" + key)
