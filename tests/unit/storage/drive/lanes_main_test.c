@@ -536,7 +536,9 @@ int main(void) {
   check_chunks_share_a_batch(GROUP);
   check_chunks_share_a_batch(GROUP - 1);
   check_only_a_slow_disk_waits(true);
+  idle_clock_limit_step(1);
   check_last_part_is_not_held();
+  idle_clock_limit_step(0);
   check_only_a_slow_disk_waits(false);
   check_failure();
   check_stop();

@@ -25,6 +25,7 @@
 #define STEP_NS_MAX 40000000 /* A stall of any length adds no more than this. */
 
 static int64_t virtual_ns = 1000LL * SECOND_NS;
+static int64_t step_ns_max = STEP_NS_MAX;
 static __typeof__(pthread_cond_clockwait) *real_clockwait;
 
 static int64_t advance(int64_t ns) {
@@ -68,7 +69,8 @@ static void *ticker_main(void *threads) {
     usleep(TICK_US);
     if (!others_sleep(threads)) continue;
     const int64_t passed_ns = real_ns() - last_ns;
-    advance(passed_ns < STEP_NS_MAX ? passed_ns : STEP_NS_MAX);
+    const int64_t most_ns = __atomic_load_n(&step_ns_max, __ATOMIC_RELAXED);
+    advance(passed_ns < most_ns ? passed_ns : most_ns);
     last_ns += passed_ns;
   }
   return NULL;
@@ -105,6 +107,10 @@ void idle_clock_start(void) {
   DIR *threads = opendir("/proc/self/task");
   if (!found || !threads || pthread_create(&ticker, NULL, ticker_main, threads) != 0) abort();
   pthread_detach(ticker);
+}
+
+void idle_clock_limit_step(unsigned ms) {
+  __atomic_store_n(&step_ns_max, ms ? ms * 1000000LL : STEP_NS_MAX, __ATOMIC_RELAXED);
 }
 
 void idle_clock_sleep(unsigned ms) {

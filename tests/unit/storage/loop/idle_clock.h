@@ -12,6 +12,8 @@
 
 /* Call this once, at the start of main. */
 void idle_clock_start(void);
+/* Makes the clock finer, and slower. 0 restores the usual steps of up to 40 ms. */
+void idle_clock_limit_step(unsigned ms);
 /* Sleeps until the clock has advanced by at least `ms`. */
 void idle_clock_sleep(unsigned ms);
 
