@@ -12,6 +12,7 @@ import re
 import shlex
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import threading
@@ -210,6 +211,18 @@ def check_upgrade(work):
     say("an update that would stop one pod too many is refused")
 
 
+def check_stop_hook(work):
+    """The pod lacks a quorum only for the first probe."""
+    pod = render(PLAIN, "--set", "stop.settleSeconds=0,stop.drainSeconds=0")["StatefulSet", "store-kofn"]
+    *shell, hook = pod["spec"]["template"]["spec"]["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
+    kofn = """kofn() { case $2 in
+      uninstall) false ;; read) ! mkdir probed ;; stop) touch asked ;; watch) test -e asked ;;
+    esac; }\n"""
+    subprocess.run([*shell, kofn + hook], cwd=work, check=True, timeout=60)
+    assert (work / "asked").exists(), "the hook has not asked whether the pod may stop"
+    say("one failed probe does not end the wait of a pod that is deleted")
+
+
 def first_start(cluster):
     for ordinal in (2, 0):
         pod = cluster.create(ordinal)
@@ -397,7 +410,8 @@ def main():
         say(f"SKIPPED: {why}")
         return 77
     with tempfile.TemporaryDirectory(prefix="kofn-helm-", dir="/var/tmp") as work:
-        for check in (check_lint, check_schemas, check_budget, check_selectors, check_upgrade, check_pods):
+        for check in (check_lint, check_schemas, check_budget, check_selectors, check_upgrade, check_stop_hook,
+                      check_pods):
             try:
                 check(pathlib.Path(work))
             except Skip as why:

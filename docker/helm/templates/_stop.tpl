@@ -4,7 +4,8 @@
 2. For settleSeconds. The pod that restarted last has a new address, which a DNS cache may still hide from a third pod.
    That pod has a quorum only with this one.
 3. Until the cluster has healed, because a restarted pod is ready while it still rebuilds from this pod's chunks.
-   A pod that has had no read quorum for settleSeconds skips this step.
+   A pod that has had no read quorum for settleSeconds skips this step. It waits at least 8 s for one, because it may
+   still be connecting to the old address of a pod that has just restarted.
 4. For drainSeconds, without further checks. Pods that are all deleted together thus do not wait for each other.
 
 `helm uninstall` deletes both Services, which ends steps 1 to 3. DNS shows that without any access to the API.
@@ -13,7 +14,7 @@ An older image exits 2 for a form of `kofn ready` that it lacks. */}}
 {{- $name := include "kofn.name" . }}
 {{- $domain := print .Release.Namespace ".svc." (trimSuffix "." .Values.clusterDomain) "." -}}
 away={{ include "kofn.awaySeconds" . }} settle={{ include "kofn.settleSeconds" . }} heal={{ .Values.stop.healSeconds }}
-began=$(date +%s)
+began=$(date +%s) alone=$((settle > 8 ? settle : 8))
 needed_at=$began ready_at=$((began - 1))
 until kofn ready uninstall {{ $name }}.{{ $domain }} &&
       kofn ready uninstall {{ $name }}-peers.{{ $domain }}; do
@@ -21,7 +22,7 @@ until kofn ready uninstall {{ $name }}.{{ $domain }} &&
   kofn ready read && ready_at=$now
   if [ $ready_at = $now ] && [ $now -lt $((began + away)) ] && { kofn ready stop; [ $? = 1 ]; }; then
     needed_at=$now
-  elif [ $now -gt $((ready_at + settle)) ] || [ $now -ge $((needed_at + settle + heal)) ]; then
+  elif [ $now -gt $((ready_at + alone)) ] || [ $now -ge $((needed_at + settle + heal)) ]; then
     break
   elif [ $now -ge $((needed_at + settle)) ] && kofn heal watch --timeout 2s; then
     break
