@@ -55,6 +55,12 @@ static enum s3_error route_path(struct s3_op *op) {
   return route_key(op, raw);
 }
 
+/* A copy or a restore leaves out the versions and locks that its target seems unable to hold. */
+static bool needs_current(const struct s3_route *route) {
+  return route->write || strcmp(route->name, "GetBucketVersioning") == 0 ||
+         strcmp(route->name, "GetObjectLockConfiguration") == 0;
+}
+
 static void route_run(struct s3_op *op) {
   op->log.authorized = true;
   enum s3_error refused = s3_lenient_check(op);
@@ -136,8 +142,8 @@ static void route_request(struct s3_op *op, bool lenient) {
   else if (op->route->run == s3_bucket_delete)
     route_read_register(op);
   else if (op->route->lookup)
-    bucket_lookup(op->s3->objects, slice_str(op->bucket_name), op->route->write, route_bucket_found,
-                  op);
+    bucket_lookup(op->s3->objects, slice_str(op->bucket_name), needs_current(op->route),
+                  route_bucket_found, op);
   else
     route_authorize(op);
 }
