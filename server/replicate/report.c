@@ -65,7 +65,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->failures = watched->failures;
   t->error = remote ? p->error : NO_SUCH_REMOTE;
   t->stuck = begun && t->to->enabled && !failed->transient_ms &&
-             MIN(failed->denied, p->failed.count) > DENIED_KEYS_MAX;
+             MIN(failed->denied, watched_failure_count(watched)) > DENIED_KEYS_MAX;
   if (t->stuck && !t->error[0]) t->error = failed->denial;
   t->state = !t->to->enabled            ? "disabled"
              : t->error[0]              ? "failing"
@@ -85,7 +85,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   const bool has_unread = feed->waiting >= FEED_WINDOW && !SITE_MUTANT(wait_sees_one_window);
   t->sure_horizon_ms = has_unread ? now_ms + S3_DATES_APART_MS : t->horizon_ms;
   t->lag_seconds = report_age(r, oldest_ms);
-  t->refused = p->failed.count;
+  t->refused = watched_failure_count(watched);
 }
 
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret) {

@@ -108,6 +108,12 @@ const struct watched_record *watch_record(const struct watch *w, struct s3_targe
   return found ? found : &none;
 }
 
+/* A row changes before its record, and is read after it. So a complete page is the newer count. */
+uint64_t watched_failure_count(const struct watched_record *r) {
+  const struct watched_failures *f = r->failures;
+  return f->legacy || f->first.more ? r->record.failed.count : f->first.count;
+}
+
 /* A record that is gone or damaged stays zero. `old` is its earlier state, or NULL. */
 static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
                                const struct watched_record *old) {
@@ -122,6 +128,7 @@ static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
     record_from_doc(&doc, &r->record, &legacy);
   if (err == 0 && !legacy.present && old &&
       id128_eq(&old->record.failed.rows, &r->record.failed.rows) &&
+      old->record.failed.count == r->record.failed.count &&
       old->record.failed.generation == r->record.failed.generation) {
     r->failures = old->failures;
     r->failures->refs++;

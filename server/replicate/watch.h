@@ -97,6 +97,7 @@ _waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
 _waits_ uint64_t watch_read_generation(struct object_layer *o, const char *remote);
 /* Returns an empty record if there is none. */
 const struct watched_record *watch_record(const struct watch *w, struct s3_target_key key);
+uint64_t watched_failure_count(const struct watched_record *r);
 /* Returns whether the last round has failed, or this one takes too long. */
 bool watch_is_stale(const struct watch *w);
 /* Returns the time since the last successful round, or 0 unless the watch is stale. */

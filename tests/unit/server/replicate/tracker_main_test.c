@@ -1,5 +1,7 @@
 /* tracker_main_test.c: no crash, race or second host loses a failed key or hides a spared one. */
+#include "config/config.h"
 #include "server/replicate/tracker.h"
+#include "server/replicate/watch.h"
 #include "tests/unit/storage/object/fake_peer.h"
 
 #define A SLICE_LIT("a")
@@ -42,6 +44,37 @@ static _waits_ void rows_outlive_their_host(void *c) {
   FAKE_CHECK(second.record.failed.count == 1);
   copied(&second, B);
   FAKE_CHECK(second.record.failed.count == 0 && tracker_sync(&second));
+}
+
+static void ignore_rules(struct watch *w) {}
+
+/* Returns the number of failed keys that a newly started host reports. */
+static _waits_ uint64_t watched_count(const struct tracker *tr) {
+  static struct config config;
+  struct s3_board board = {.lock = PTHREAD_MUTEX_INITIALIZER};
+  _cleanup_free_ struct s3 *s3 = xcalloc(1, sizeof *s3);
+  struct watch w = {s3, ignore_rules};
+  s3->objects = tr->o;
+  s3->config = &config;
+  s3->board = &board;
+  FAKE_CHECK(watch_start(&w) == 0 && watch_refresh(&w) == 0);
+  const uint64_t count =
+      watched_failure_count(watch_record(&w, s3_target_key_of(tr->bucket, tr->target)));
+  watch_stop(&w);
+  watch_free(&w);
+  return count;
+}
+
+static _waits_ void a_copied_key_does_not_count_in_an_older_record(void *c) {
+  struct tracker tr;
+  take_over(c, &tr);
+  tracker_add_failure(&tr, A, denied);
+  tracker_add_failure(&tr, B, denied);
+  FAKE_CHECK(tracker_sync(&tr) && watched_count(&tr) == 2);
+  copied(&tr, A);
+  FAKE_CHECK(watched_count(&tr) == 1);
+  copied(&tr, B);
+  FAKE_CHECK(watched_count(&tr) == 0);
 }
 
 static _waits_ void an_earlier_success_clears_no_later_failure(void *c) {
@@ -118,9 +151,12 @@ static _waits_ void only_garbage_is_collected(void *c) {
 }
 
 int main(void) {
-  fiber_fn *const tests[] = {rows_outlive_their_host, an_earlier_success_clears_no_later_failure,
-                             a_missed_version_counts_until_a_scan, only_spared_keys_are_spared,
-                             only_garbage_is_collected};
+  fiber_fn *const tests[] = {rows_outlive_their_host,
+                             an_earlier_success_clears_no_later_failure,
+                             a_missed_version_counts_until_a_scan,
+                             only_spared_keys_are_spared,
+                             only_garbage_is_collected,
+                             a_copied_key_does_not_count_in_an_older_record};
   for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
     struct fake_bed bed;
     fake_bed_open(&bed, i + 1);
