@@ -98,6 +98,10 @@ _waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key, struct slic
   return means_exact_keys(op) ? ERR_INVALID : key_clean(key, op->route->on == S3_ON_OBJECT);
 }
 
+bool s3_key_is_refusal(int err) {
+  return err == ERR_INVALID || err == ERR_REFUSED;
+}
+
 enum s3_error s3_key_error(struct s3_op *op, int err) {
   if (err == ERR_REFUSED) return s3_refuse(op, S3E_INVALID_BUCKET_STATE, S3_KEY_HAS_TWIN);
   if (err != ERR_INVALID) return s3_op_error(op, err, true);
@@ -161,13 +165,9 @@ static _waits_ int need_key(void *arg) {
   const int slashes = s3_slashes_decide(op->s3, &op->bucket, !only_reads(op));
   if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
   const int err = s3_key_drop_slashes(op, &op->key, s3_param(op, "versionId"));
-  return err == ERR_REFUSED ? 0 : err; /* admit_delete refuses it, after authorization. */
-}
-
-static _waits_ int admit_delete(void *arg) {
-  struct s3_op *op = arg;
-  const int slashes = s3_slashes_decide(op->s3, &op->bucket, true);
-  return slashes == S3_SLASHES_DROPPED ? check_no_twin(op, op->key) : MIN(slashes, 0);
+  if (!s3_key_is_refusal(err)) return err;
+  op->key_refusal = err;
+  return 0;
 }
 
 static _waits_ int need_prefix(void *arg) {
@@ -229,9 +229,6 @@ void s3_key_admit(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->after_key = next;
   if (op->import.on && !only_removes(op) && s3_key_may_change(&op->bucket, op->key))
     s3_keys_run(op, admit_import, admit_done, op);
-  else if (!op->import.on && s3_key_may_change(&op->bucket, op->key) && !means_exact_keys(op) &&
-           removes_by_key(op, s3_param(op, "versionId")))
-    s3_keys_run(op, admit_delete, need_done, op);
   else
-    next(op);
+    need_done(op, op->key_refusal);
 }

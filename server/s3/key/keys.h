@@ -26,6 +26,8 @@ _waits_ int s3_key_is_stored(struct s3 *s3, const struct bucket_info *bucket, st
 _waits_ int s3_key_normalise(struct s3 *s3, const struct bucket_info *bucket, struct slice *key);
 /* The same for a key in op->bucket, once the caller knows that the bucket drops leading slashes. */
 _waits_ int s3_key_drop_slashes(struct s3_op *op, struct slice *key, struct slice version);
+/* Such a failure of those two tells what is stored, so only an authorized caller may get it. */
+bool s3_key_is_refusal(int err);
 /* Returns the S3 error for a failure of those two, and may set op->refusal. */
 enum s3_error s3_key_error(struct s3_op *op, int err);
 
@@ -36,7 +38,8 @@ void s3_keys_run(struct s3_op *op, int (*work)(void *arg), void (*done)(void *ar
 /* Normalises op->key, or the prefix of ListMultipartUploads, which is a key to MinIO. It calls
  * `next`, at once if nothing can change, or answers the request with an error. */
 void s3_key_need(struct s3_op *op, void (*next)(struct s3_op *op));
-/* The same after authorization, for an import's exact key, which the bucket may refuse. */
+/* Follows authorization. It answers with op->key_refusal, or with the bucket's refusal of an
+ * import's exact key, or calls `next`. */
 void s3_key_admit(struct s3_op *op, void (*next)(struct s3_op *op));
 
 #endif

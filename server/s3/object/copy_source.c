@@ -137,7 +137,10 @@ static void source_authorized(void *arg, int err) {
   if (source->sent.data) source_header_set(op, source->sent);
   byte_writer_free(&source->respelled);
   if (err == 0 && !op->gone) {
-    source->next(op);
+    if (source->key_refusal)
+      s3_answer_refusal(op, s3_key_error(op, source->key_refusal));
+    else
+      source->next(op);
     return;
   }
   enum s3_error e = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_op_error(op, err, true);
@@ -214,7 +217,8 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
 
 static void source_normalised(void *arg, int err) {
   struct s3_copy_source *source = arg;
-  if (err < 0)
+  source->key_refusal = s3_key_is_refusal(err) ? err : 0;
+  if (err < 0 && !source->key_refusal)
     s3_answer_refusal(source->op, s3_key_error(source->op, err));
   else
     s3_settings_get(source->op->s3, &source->info, source_configured, source);

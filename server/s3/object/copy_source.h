@@ -16,6 +16,7 @@ struct s3_copy_source {
   struct slice version;        /* borrowed; data == NULL: none */
   struct object_version asked; /* where `named` */
   bool named;
+  int key_refusal;      /* as in struct s3_op */
   struct slice encoded; /* the header without its version; empty if it is not URL-encoded */
   /* If `key` has been normalised, policies see the header again as if it had named that key. */
   struct byte_writer respelled;

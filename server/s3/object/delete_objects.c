@@ -186,8 +186,9 @@ static void delete_allowed(void *arg, int err) {
 static void delete_start(struct delete_op *d, struct delete_slot *slot) {
   struct s3_delete_item *item = &d->list.items[d->next];
   slot->item = d->next++;
-  /* Only a caller who may delete the key learns that it has a twin. */
-  if (item->refused && item->refused != S3E_INVALID_BUCKET_STATE) {
+  /* Only a caller who may delete the key learns that it has a twin, or is not stored. */
+  if (item->refused && item->refused != S3E_INVALID_BUCKET_STATE &&
+      item->refused != S3E_INVALID_ARGUMENT) {
     delete_log(d->op, item);
     return;
   }

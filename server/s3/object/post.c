@@ -328,7 +328,7 @@ static enum s3_error post_collect(struct post_op *p) {
 
 static void post_put(struct s3_op *op) {
   struct post_op *p = op->state;
-  enum s3_error refused = post_collect(p);
+  enum s3_error refused = op->key_refusal ? s3_key_error(op, op->key_refusal) : post_collect(p);
   if (refused) {
     post_refuse(op, refused, op->refusal);
     return;

@@ -122,6 +122,7 @@ struct s3_op {
   /* The look-up of the bucket, and authorization. */
   struct bucket_info bucket;
   void (*after_key)(struct s3_op *op);
+  int key_refusal;              /* for s3_key_error, once the caller is authorized */
   struct slice sent_prefix;     /* of ListMultipartUploads, if key/keys.h has changed it */
   struct s3_settings *settings; /* never NULL once an op with a bucket is authorized */
   void (*after_settings)(struct s3_op *op);

@@ -77,6 +77,20 @@ def test_no_spelling_gets_past_a_deny(c, s3):
         expect(s3.send(app, "PUT", "/box/copy", "", {"x-amz-copy-source": source}), status)
 
 
+def test_a_refusal_does_not_tell_what_is_stored(c, s3):
+    kofn(c, "bucket", "create", "closed", "--dialect", "minio")
+    kofn(c, "bucket", "set", "closed", "--leading-slashes", "drop")
+    outsider = user(c, "outsider", allow(), deny("s3:*", Resource=[ARN + "closed//*"]))
+    s3.as_root("PUT", "/closed//stored/../a", "", IMPORT)
+    for way, send in WAYS.items():
+        assert b"InvalidArgument" in send(s3, s3.root, "closed", "/absent/../a").body, way
+        for key in ("/stored/../a", "/absent/../a"):
+            assert b"AccessDenied" in send(s3, outsider, "closed", key).body, (way, key)
+    for caller, status in ((outsider, 403), (s3.root, 400)):
+        expect(s3.send(caller, "PUT", "/closed//absent", "", {"user-agent": "kofn/0.4.0"}), status)
+    assert keys_in(s3, "closed") == ["/stored/../a", "source"]
+
+
 def test_a_form_stays_within_its_policy(c):
     now = re.sub(r"[-:]|\.000", "", forms.until(0))
     own = [("x-amz-algorithm", "AWS4-HMAC-SHA256"), ("x-amz-date", now),
