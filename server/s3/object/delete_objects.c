@@ -35,9 +35,9 @@ struct delete_slot {
   bool bypass; /* may pass over governance */
 };
 
-/* What became of a key in a bucket with versions. */
 struct delete_outcome {
-  bool marker; /* one was made, or deleted */
+  struct slice sent_key; /* if it may have been normalised; owned */
+  bool marker;           /* one was made, or deleted */
   char marker_id[S3_VERSION_ID_BYTES];
 };
 
@@ -55,7 +55,8 @@ static void delete_item_xml(const struct s3_delete_item *item, const struct dele
   bool failed = item->refused;
   if (!failed && quiet) return;
   xml_open(w, failed ? "Error" : "Deleted", NULL);
-  xml_text(w, "Key", item->key);
+  /* The normalised key would tell a caller without rights that the sent one is not stored. */
+  xml_text(w, "Key", failed && outcome->sent_key.data ? outcome->sent_key : item->key);
   if (item->version.data) xml_text(w, "VersionId", item->version);
   if (!failed && outcome->marker) {
     xml_bool(w, "DeleteMarker", true);
@@ -75,8 +76,10 @@ static void delete_answer(struct delete_op *d) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   xml_prolog(&w);
   xml_open(&w, "DeleteResult", XML_S3_NAMESPACE);
-  for (unsigned i = 0; i < d->list.count; i++)
+  for (unsigned i = 0; i < d->list.count; i++) {
     delete_item_xml(&d->list.items[i], &d->outcomes[i], d->list.quiet, &w);
+    free((void *)d->outcomes[i].sent_key.data);
+  }
   xml_close(&w, "DeleteResult");
   s3_delete_free(&d->list);
   s3_slow_xml(op, &w);
@@ -257,6 +260,7 @@ static void delete_advance(struct delete_op *d) {
 static _waits_ int delete_normalise_one(void *arg, size_t i) {
   struct delete_op *d = arg;
   struct s3_delete_item *item = &d->list.items[i];
+  d->outcomes[i].sent_key = slice_of(xmemdup(item->key.data, item->key.len), item->key.len);
   const int err = item->refused ? 0 : s3_key_drop_slashes(d->op, &item->key, item->version);
   if (err < 0) item->refused = s3_key_error(d->op, err);
   return d->op->gone ? ERR_CLIENT_GONE : 0;

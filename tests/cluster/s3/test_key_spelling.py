@@ -80,12 +80,13 @@ def test_no_spelling_gets_past_a_deny(c, s3):
 def test_a_refusal_does_not_tell_what_is_stored(c, s3):
     kofn(c, "bucket", "create", "closed", "--dialect", "minio")
     kofn(c, "bucket", "set", "closed", "--leading-slashes", "drop")
-    outsider = user(c, "outsider", allow(), deny("s3:*", Resource=[ARN + "closed//*"]))
+    outsider = user(c, "outsider", allow(), deny("s3:*", Resource=[ARN + "closed//*", ARN + "closed/absent"]))
     s3.as_root("PUT", "/closed//stored/../a", "", IMPORT)
     for way, send in WAYS.items():
         assert b"InvalidArgument" in send(s3, s3.root, "closed", "/absent/../a").body, way
         for key in ("/stored/../a", "/absent/../a"):
             assert b"AccessDenied" in send(s3, outsider, "closed", key).body, (way, key)
+        assert not re.search(b"(>|closed/)absent", send(s3, outsider, "closed", "/absent").body), way
     for caller, status in ((outsider, 403), (s3.root, 400)):
         expect(s3.send(caller, "PUT", "/closed//absent", "", {"user-agent": "kofn/0.4.0"}), status)
     assert keys_in(s3, "closed") == ["/stored/../a", "source"]
