@@ -23,7 +23,8 @@
 #define FIRST_DELAY_MS 3000 /* The connections to the peers come up first. */
 #define PERIOD_MS_MIN 1000
 #define PERIOD_MS_MAX 3600000
-#define FAILED_ROUNDS_MIN 2 /* One may have met a restart. */
+#define STALLED_PERIOD_MS 300000 /* so that the status soon shows a recovery */
+#define FAILED_ROUNDS_MIN 2      /* One may have met a restart. */
 
 /* Returns 0 while the clocks are in doubt, so that nothing is due. */
 static uint64_t sure_now_ms(void) {
@@ -48,7 +49,8 @@ static _waits_ bool tags_read(const struct scan *s, const struct object_version 
   *tags = (struct s3_tags){.max = S3_OBJECT_TAGS_MAX};
   object->tags = tags;
   object->any_tags = false;
-  return await_version_now(s->s3, &s->bucket, object->key, version, &head) == 0 &&
+  const int err = await_version_now(s->s3, &s->bucket, object->key, version, &head);
+  return scan_note_read(s, err) == 0 &&
          (version ? id128_eq(&head.row.op_id, &version->op_id)
                   : head.row.mtime_ms == object->mtime_ms && head.row.size == object->size) &&
          s3_tags_decode(tags, row_attr_find(&head.row, S3_TAGS_ATTR)) == 0;
@@ -62,8 +64,10 @@ static bool object_is_due(const struct scan *s, const struct s3_lifecycle_object
   return rules && s3_lifecycle_expires_ms(rules, object, s->day_ms, &rule) <= sure_now_ms();
 }
 
-static struct s3_lifecycle_object object_of(const struct object_list_item *item) {
-  return (struct s3_lifecycle_object){item->key, item->size, item->mtime_ms, .any_tags = true};
+static struct s3_lifecycle_object object_of(const struct scan *s,
+                                            const struct object_list_item *item) {
+  return (struct s3_lifecycle_object){item->key, item->size, item->mtime_ms,
+                                      .any_tags = !s->outcome->skips_tags};
 }
 
 /* Deletes the object only if it still has the ETag, size and time that were judged. */
@@ -74,7 +78,7 @@ static _waits_ void object_expire(struct scan *s, void *arg) {
   _cleanup_free_ void *etag = xmemdup(item->etag.data, item->etag.len);
   item->key.data = key;
   item->etag.data = etag;
-  struct s3_lifecycle_object object = object_of(item);
+  struct s3_lifecycle_object object = object_of(s, item);
   struct s3_tags tags;
   if (!object_is_due(s, &object) || !scan_refresh(s)) return;
   if (rules_need_tags(s) && !tags_read(s, NULL, &object, &tags)) return;
@@ -97,7 +101,7 @@ static _waits_ void object_expire(struct scan *s, void *arg) {
 static _waits_ void objects_expire(struct scan *s, struct slice prefix) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   for (const struct object_list_item *item; clocks_await() && (item = iter_next_object(&it));) {
-    const struct s3_lifecycle_object object = object_of(item);
+    const struct s3_lifecycle_object object = object_of(s, item);
     if (object_is_due(s, &object)) scan_spawn(s, object_expire, item, sizeof *item);
   }
   scan_note_read(s, it.err);
@@ -182,7 +186,7 @@ static _waits_ void versions_expire(struct scan *s, struct slice prefix) {
     v = (struct listed_version){.object = {.key = slice_of(due->key, item->key.len),
                                            .size = item->size,
                                            .mtime_ms = item->mtime_ms,
-                                           .any_tags = !item->marker},
+                                           .any_tags = !item->marker && !s->outcome->skips_tags},
                                 .id = s3_version_of_item(item),
                                 .marker = item->marker,
                                 .latest = item->latest,
@@ -247,12 +251,24 @@ static _waits_ void prefixes_visit(struct scan *s, enum s3_lifecycle_of kind,
   fiber_join(&s->jobs);
 }
 
+/* A rule with tags reads every object that is old enough. Objects come of age only at midnight, so
+ * it gets one good pass a day, and another when the bucket's settings change. */
+struct tag_passes {
+  uint64_t day;
+  struct byte_writer done; /* the ids of each bucket and its settings */
+};
+
 static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
-                                struct scan_outcome *outcome) {
+                                struct tag_passes *tags, struct scan_outcome *outcome) {
   struct scan s = {s3, s3->config->server.lifecycle_day_ms, *bucket, .outcome = outcome};
   if (!bucket_is_ours(s3->objects, bucket) ||
       scan_note_read(&s, await_settings(s3, bucket, &s.settings)) < 0)
     return;
+  const struct id128 ids[] = {bucket->uuid, bucket->settings};
+  const uint64_t today = sure_now_ms() / s.day_ms;
+  if (tags->day != today) tags->done.len = 0;
+  tags->day = today;
+  outcome->skips_tags = tags->done.len && memmem(tags->done.data, tags->done.len, ids, sizeof ids);
   outcome->has_rules = s.settings->lifecycle;
   if (s3_keeps_history(s3->objects, bucket, s.settings)) {
     prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, history_expire);
@@ -265,6 +281,8 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
     uploads_abort(&s, (struct slice){0});
   else
     prefixes_visit(&s, S3_LIFECYCLE_UPLOADS, uploads_abort);
+  if (rules_need_tags(&s) && !outcome->skips_tags && outcome->err == 0)
+    put_bytes(&tags->done, slice_of(ids, sizeof ids));
   free(s.registers);
   s3_settings_unref(s.settings);
 }
@@ -279,13 +297,13 @@ static _waits_ bool rules_may_exist(struct s3 *s3) {
   return it.err < 0;
 }
 
-static _waits_ void lifecycle_round(struct lifecycle *l) {
+static _waits_ void lifecycle_round(struct lifecycle *l, struct tag_passes *tags) {
   _cleanup_(iter_free) struct iter it = {l->s3->objects};
   bool failed = false, has_rules = false;
   if (!sure_now_ms()) l->has_rules = rules_may_exist(l->s3);
   for (const struct bucket_info *bucket; clocks_await() && (bucket = iter_next_bucket(&it));) {
     struct scan_outcome outcome = {0};
-    bucket_scan(l->s3, bucket, &outcome);
+    bucket_scan(l->s3, bucket, tags, &outcome);
     has_rules |= outcome.has_rules;
     if (outcome.err == 0 || outcome.deleted) continue;
     failed = true;
@@ -304,9 +322,13 @@ static _waits_ void lifecycle_run(void *arg) {
   struct lifecycle *l = arg;
   const uint64_t day_ms = l->s3->config->server.lifecycle_day_ms;
   const uint64_t period_ms = MIN(MAX(day_ms / 10, PERIOD_MS_MIN), PERIOD_MS_MAX);
+  struct tag_passes tags = {.done.max = SIZE_MAX / 2};
   origin_set_background(true);
-  for (uint64_t ms = MIN(FIRST_DELAY_MS, day_ms); fiber_sleep(ms) == 0; ms = period_ms)
-    lifecycle_round(l);
+  for (uint64_t ms = MIN(FIRST_DELAY_MS, day_ms); fiber_sleep(ms) == 0;) {
+    lifecycle_round(l, &tags);
+    ms = l->failed_rounds < FAILED_ROUNDS_MIN ? period_ms : MIN(period_ms, STALLED_PERIOD_MS);
+  }
+  byte_writer_free(&tags.done);
 }
 
 int lifecycle_start(struct lifecycle *l, struct s3 *s3) {

@@ -19,11 +19,13 @@ struct job {
 
 /* A pass can take hours, so each deletion is judged again by the current rules and versioning. */
 _waits_ bool scan_refresh(struct scan *s) {
+  const struct slice name = slice_str(s->bucket.name);
   struct bucket_info now;
   struct s3_settings *settings;
   if (SITE_MUTANT(rules_not_refreshed)) return true;
-  if (await_bucket_lookup(s->s3->objects, slice_str(s->bucket.name), true, &now) < 0 ||
-      !bucket_is_same(&now.uuid, &s->bucket.uuid) || await_settings(s->s3, &now, &settings) < 0)
+  if (scan_note_read(s, await_bucket_lookup(s->s3->objects, name, true, &now)) < 0 ||
+      !bucket_is_same(&now.uuid, &s->bucket.uuid) ||
+      scan_note_read(s, await_settings(s->s3, &now, &settings)) < 0)
     return false;
   s3_settings_unref(s->settings);
   s->settings = settings;

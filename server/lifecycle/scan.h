@@ -10,7 +10,8 @@
 
 struct scan_outcome {
   bool has_rules, deleted;
-  int err; /* the last failure of the drives */
+  bool skips_tags; /* The rules with tags have had their pass today. */
+  int err;         /* the last failure of the drives */
 };
 
 struct scan {

@@ -106,3 +106,23 @@ def test_abandoned_uploads():
         eventually("the abandoned uploads expire", have_expired)
         for upload in kept:
             expect(upload.ask("GET"), 200)
+
+
+def test_tags_are_read_once_a_day():
+    day_s, past = 10, "<Date>2020-01-01T00:00:00Z</Date>"
+    with running("1 host", server=f"lifecycle_day: {day_s}s") as c:
+        def two_passes():
+            for _ in range(2):
+                expect(c.put("box", "sign", b"x"), 200)
+                eventually("a pass", lambda: "sign" not in c.list_keys("box"))
+
+        c.make_bucket("box")
+        set_rules(c, "box", rule("a", "<Prefix>sign</Prefix>", past),
+                  rule("b", "<Tag><Key>go</Key><Value>yes</Value></Tag>", past))
+        time.sleep(-time.time() % day_s)
+        day = time.time() // day_s
+        two_passes()
+        expect(c.put("box", "late", b"x", headers={"x-amz-tagging": "go=yes"}), 200)
+        two_passes()
+        assert c.list_keys("box") == ["late"] or time.time() // day_s > day
+        eventually("the next day's pass", lambda: not c.list_keys("box"))
