@@ -137,7 +137,11 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
     put_u8(reply, (uint8_t)medium_of(o));
   }
   put_u8(reply, state_lock(c->dir)->unsaved);
-  work_report_put(reply, &c->work);
+  struct work_report work = c->work;
+  if (!work.heard) work.bandwidth = c->config->repair.bandwidth_bytes;
+  if (c->bandwidth != BANDWIDTH_UNSET)
+    work.bandwidth = c->bandwidth; /* The tasks learn it later. */
+  work_report_put(reply, &work);
   state_unlock(c->dir);
   return 0;
 }

@@ -42,14 +42,27 @@ json_t *admin_stalls(const struct worker *w, const struct health *health) {
   return list;
 }
 
+const char *admin_paused_host(const struct health *health) {
+  for (unsigned h = 0; h < health->poll->map->host_count; h++) {
+    const struct work_report *work = &health->reports->hosts[h].work;
+    if (work->heard && work->bandwidth == 0) return health->poll->map->hosts[h].id;
+  }
+  return NULL;
+}
+
 json_t *admin_heal_obstacle(const struct worker *w, const struct health *health) {
   const struct state_poll *c = health->poll;
   for (unsigned d = 0; health->aside && d < c->map->drive_count; d++) {
-    const unsigned reason = health->reports->hosts[c->map->drives[d].host].work.aside_reason;
+    const unsigned host = c->map->drives[d].host;
+    const unsigned reason = health->reports->hosts[host].work.aside_reason;
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     for (struct heal_tally t; reason && state_poll_votes(c, d) && heal_tally_next(&r, &t);)
-      if (t.aside) return admin_words("%s: %s", c->map->drives[d].name, heal_reason_words(reason));
+      if (t.aside)
+        return admin_words("host %s: %s", c->map->hosts[host].id, heal_reason_words(reason));
   }
+  const char *paused = admin_paused_host(health);
+  if (paused && health->queued && w->maintenance && runner_bandwidth(w->maintenance))
+    return admin_words("host %s is paused until `kofn heal bandwidth auto`", paused);
   return admin_stall_words(w, health, KIND_HEAL);
 }
 

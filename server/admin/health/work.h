@@ -9,6 +9,8 @@
 json_t *admin_stall_words(const struct worker *w, const struct health *health, enum work_kind kind);
 /* Returns the status's list `stalled`. */
 json_t *admin_stalls(const struct worker *w, const struct health *health);
+/* Returns a host whose repairs are paused, or NULL. It may have missed the command to resume. */
+const char *admin_paused_host(const struct health *health);
 /* Returns why some of the heal cannot go on, or NULL. */
 json_t *admin_heal_obstacle(const struct worker *w, const struct health *health);
 /* Returns the time until the last host has healed what it can, or 0 if that is not known. */

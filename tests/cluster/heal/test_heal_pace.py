@@ -27,6 +27,17 @@ def test_limit_outlasts_a_restart():
         restarts_with(5 << 20, KOFN_REPAIR_BANDWIDTH="5MiB")
 
 
+def test_a_host_that_missed_the_end_of_a_pause():
+    with stored() as (c, store):
+        kofn(c, "heal", "bandwidth", "0")
+        with away(c, c.hosts[2]):
+            kofn(c, "heal", "bandwidth", "auto", ends=None)
+            store.put("k", FILE)
+        says(c, "host n3 is paused until `kofn heal bandwidth auto`", "status", host=0)
+        kofn(c, "heal", "bandwidth", "auto")
+        c.wait_whole()
+
+
 def test_scrub_stalls(monkeypatch):
     """A scrub that cannot learn the pools of the buckets is reported, unless it is paused."""
     def stalled(*tasks):
