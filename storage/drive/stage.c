@@ -21,7 +21,8 @@
 /* A chunk that is not of a part leaves the memory early, because it often turns out to be long. */
 #define STAGE_PLAIN_MEMORY_BYTES (1u << 20)
 
-_Static_assert(APPENDER_CHUNK_BYTES_MAX <= STAGE_CHUNK_BLOCKS_MAX * STAGE_BLOCK_BYTES,
+_Static_assert(SEGMENT_BLOCK_BYTES + APPENDER_CHUNK_BYTES_MAX <=
+                   STAGE_CHUNK_BLOCKS_MAX * STAGE_BLOCK_BYTES,
                "every chunk for a segment can stay in memory");
 
 /* ---- STAGE ---- */

@@ -12,6 +12,9 @@
 
 #define BUFFER_IDLE_MS 500
 
+_Static_assert(STAGE_BLOCK_BYTES % SEGMENT_BLOCK_BYTES == 0,
+               "an entry's padding fits its last block");
+
 struct open_segment {
   struct list link;
   uint64_t id;
@@ -103,7 +106,8 @@ static bool entry_join(struct appender *a, struct pending_entry *entry,
 }
 
 /* Opens the segment by its name, because a file that was removed or cut must take no entries. */
-static int entry_write(struct drive *d, const struct pending_entry *entry, uint8_t *bytes) {
+static int entry_write(struct drive *d, const struct pending_entry *entry, struct iovec *iov,
+                       unsigned count) {
   const struct chunk_name *name = &entry->name;
   struct open_segment *segment = entry->segment;
   const struct store_ops *ops = d->store->ops;
@@ -113,15 +117,16 @@ static int entry_write(struct drive *d, const struct pending_entry *entry, uint8
   if (!segment->file && ops->file_edit(d->store, name, &segment->file, &size) < 0) return err;
   if (ops->file_edit(d->store, name, &file, &size) == 0 && size == name->offset) {
     if (d->direct_writes) ops->file_allow_direct(file);
-    err = ops->file_write(file, &(struct iovec){bytes, name->span}, 1, name->offset);
+    err = ops->file_write(file, iov, count, name->offset);
     if (err == 0 && !d->direct_writes) ops->file_flush(file, name->offset, name->span);
   }
   store_file_close(file);
   return drive_store_err(d, "writing a segment", err);
 }
 
-/* The caller holds write_mutex. `name` and the head in `bytes` lack only the entry's place. */
-static struct pending_entry *entry_append(struct drive *d, struct chunk_name name, uint8_t *bytes) {
+/* The caller holds write_mutex. `name` and the head in iov[0] lack only the entry's place. */
+static struct pending_entry *entry_append(struct drive *d, struct chunk_name name,
+                                          struct iovec *iov, unsigned count) {
   struct appender *a = &d->appender;
   struct pending_entry *entry = calloc(1, sizeof *entry);
   if (!entry || !(entry_join(a, entry, NULL) || entry_join(a, entry, segment_new(d)))) {
@@ -133,8 +138,8 @@ static struct pending_entry *entry_append(struct drive *d, struct chunk_name nam
   name.offset = segment->end;
   entry->name = name;
   segment->end += name.span;
-  segment_entry_place(bytes, &name);
-  int err = entry_write(d, entry, bytes);
+  segment_entry_place(iov[0].iov_base, &name);
+  int err = entry_write(d, entry, iov, count);
   if (err < 0 || segment->end >= d->segment.bytes_max || a->lacks_holes) segment_stop(a, segment);
   if (err == 0) return entry;
   pending_entry_release(entry);
@@ -176,6 +181,16 @@ static bool units_copy(uint8_t *to, const struct chunk_info *info, const struct 
   return true;
 }
 
+static struct pending_entry *blocks_append(struct drive *d, struct chunk_name name,
+                                           const uint8_t *head, const struct stage_blocks *blocks) {
+  struct iovec iov[STAGE_CHUNK_BLOCKS_MAX];
+  stage_blocks_frame(blocks, head, name.span, iov);
+  pthread_mutex_lock(&d->appender.write_mutex);
+  struct pending_entry *entry = entry_append(d, name, iov, blocks->count);
+  pthread_mutex_unlock(&d->appender.write_mutex);
+  return entry;
+}
+
 bool appender_accepts(const struct drive *d, uint64_t len) {
   return len <= APPENDER_CHUNK_BYTES_MAX && d->published.level >= LEVEL_REPAIR &&
          !d->appender.lacks_holes;
@@ -188,12 +203,16 @@ struct pending_entry *appender_write(struct drive *d, const struct chunk_info *i
   struct pending_entry *entry = NULL;
   if (!appender_accepts(d, info->len)) return NULL;
   segment_entry_put(&head, &name, info, &req->bucket, req->key);
-  struct append_buffer *b = head.failed ? NULL : buffer_lock(d, name.span);
+  const bool in_memory = !head.failed && stage && stage->blocks.count > 0;
+  const bool head_fits = in_memory && stage->blocks.head_bytes == head.len;
+  if (in_memory) stage_memory_note_head(&d->stages.memory, head.len);
+  if (head_fits) entry = blocks_append(d, name, head.data, &stage->blocks);
+  struct append_buffer *b = head.failed || head_fits ? NULL : buffer_lock(d, name.span);
   if (b && b->data && units_copy(b->data + head.len, info, req, stage)) {
     memcpy(b->data, head.data, head.len);
     memset(b->data + head.len + info->len, 0, (size_t)(name.span - head.len - info->len));
     pthread_mutex_lock(&d->appender.write_mutex);
-    entry = entry_append(d, name, b->data);
+    entry = entry_append(d, name, &(struct iovec){b->data, name.span}, 1);
     pthread_mutex_unlock(&d->appender.write_mutex);
   }
   if (b) pthread_mutex_unlock(&b->mutex);

@@ -248,6 +248,48 @@ Test(appender, a_chunk_in_memory_becomes_a_synced_file_if_no_segment_takes_it) {
   cr_assert_eq(bed_fetch(&bed, &objects[0]), 0);
 }
 
+static void object_resize(unsigned i, const char *key, size_t chunk_bytes) {
+  bed_object_free(&objects[i]);
+  bed_object(&objects[i], key, ROW_PUT, 1, 4 * chunk_bytes, 1 + i, 1 + i);
+}
+
+/* Only the head takes these chunks into a second block. */
+static void learn_usual_head(void) {
+  bed.drive->stages.memory.block_count = 2;
+  bed.drive->direct_writes = true;
+  for (unsigned i = 0; i < OBJECTS; i++)
+    object_resize(i, (char[]){(char)('a' + i), 0}, STAGE_BLOCK_BYTES - 64);
+  for (unsigned i = 0; i < 2; i++) {
+    stage_and_seal(i);
+    cr_assert_eq(apply(i), 0);
+  }
+}
+
+Test(appender, only_a_chunk_with_an_unusual_head_is_copied_again) {
+  learn_usual_head();
+  object_resize(2, "longer", STAGE_BLOCK_BYTES + 1000);
+  for (unsigned i = 2; i < OBJECTS; i++) {
+    free(TAKE(bed.drive->appender.buffers[0].data));
+    stage_and_seal(i);
+    cr_assert_eq(bed.drive->appender.buffers[0].data != NULL, i == 2);
+    cr_assert_eq(apply(i), 0);
+  }
+  const uint8_t *second_block = bed.drive->stages.memory.map + STAGE_BLOCK_BYTES;
+  for (size_t at = bed.drive->stages.memory.usual_head_bytes - 64; at < SEGMENT_BLOCK_BYTES; at++)
+    if (second_block[at]) cr_assert_fail("the padding has bytes of another chunk");
+  bed_reopen(&bed);
+  for (unsigned i = 0; i < OBJECTS; i++) cr_assert_eq(bed_fetch(&bed, &objects[i]), 0);
+}
+
+Test(appender, a_chunk_keeps_its_bytes_if_the_write_from_its_blocks_fails) {
+  learn_usual_head();
+  cr_assert_eq(bed_stage(&bed, &objects[2]), 0);
+  write_err = -ENOMEM;
+  cr_assert(seal(2) == 0 && apply(2) == 0 && bed_files(&bed) == 2);
+  bed_reopen(&bed);
+  for (unsigned i = 0; i < 3; i++) cr_assert_eq(bed_fetch(&bed, &objects[i]), 0);
+}
+
 Test(appender, an_idle_drive_keeps_no_buffer) {
   stage_and_seal(0);
   bed_now_ms += 1000;
