@@ -77,6 +77,11 @@ int http_percent_decode(struct slice in, uint8_t *out, size_t cap) {
 
 /* ---- dates ---- */
 
+static void two_digits(char *out, unsigned value) {
+  out[0] = (char)('0' + value / 10 % 10);
+  out[1] = (char)('0' + value % 10);
+}
+
 static const char *const day_names[] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
 static const char *const day_long_names[] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
                                              "Thursday", "Friday", "Saturday"};
@@ -122,9 +127,15 @@ void http_date_format(uint64_t wall_ms, char out[30]) {
   unsigned day = (unsigned)(doy - (153 * mp + 2) / 5 + 1);
   unsigned month = (unsigned)(mp < 10 ? mp + 3 : mp - 9);
   unsigned year = (unsigned)(yoe + era * 400 + (month <= 2));
-  snprintf(out, 30, "%s, %02u %s %04u %02u:%02u:%02u GMT", day_names[weekday % 7], day % 100,
-           month_names[(month - 1) % 12], year % 10000, rest / 3600 % 100, rest / 60 % 60,
-           rest % 60);
+  memcpy(out, "Www, DD Mmm YYYY hh:mm:ss GMT", 30); /* snprintf would cost a small GET 2 %. */
+  memcpy(out, day_names[weekday], 3);
+  two_digits(out + 5, day);
+  memcpy(out + 8, month_names[(month - 1) % 12], 3);
+  two_digits(out + 12, year / 100);
+  two_digits(out + 14, year);
+  two_digits(out + 17, rest / 3600);
+  two_digits(out + 20, rest / 60 % 60);
+  two_digits(out + 23, rest % 60);
 }
 
 /* A cursor over the text of a date: every step fails for good once one has failed. */
