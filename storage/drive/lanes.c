@@ -210,6 +210,7 @@ static void submit(struct drive_lanes *l, struct drive_job *job) {
   job->queued = true;
   job->has_chunk =
       job->lane <= LANE_SHARED && (job->req->verb == PEER_ACCEPT || job->req->verb == PEER_REPAIR);
+  if (l->rotates && !l->write_count && !l->chunks_coming) l->unanswered_ms = monotonic_ms();
   l->chunks_coming += job->has_chunk;
   if (job->lane <= LANE_SHARED && request_is_of_client(job->req)) lanes_count_clients(l, 1);
   switch (job->lane) {

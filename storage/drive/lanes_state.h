@@ -38,6 +38,7 @@ struct drive_lanes {
   unsigned write_count;
   unsigned writes_awaited; /* so many wake the writer */
   unsigned chunks_coming;  /* jobs with has_chunk that have not reached the writer */
+  uint64_t unanswered_ms;  /* since when writes have waited for a batch; hard disks only */
   unsigned clients;        /* their jobs at the readers, and 1 for a batch that has any */
   uint64_t clients_counted_us;
   struct list lazy;

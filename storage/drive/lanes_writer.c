@@ -24,8 +24,10 @@
 #define GROUP_WAIT_MS_MAX 250u
 #define GROUP_WAIT_BATCHES_MAX 16
 #define REPAIRS_GAP_MS_MAX 10u
-#define REPAIRS_FIRST_GAP_MS 30 /* A batch for one chunk alone would take longer. */
-#define REPAIRS_WAIT_MS_MAX 600 /* A drive is suspect after a second. */
+#define REPAIRS_SEGMENT_GAP_MS_MAX 40u /* The seeks of another batch would take longer. */
+#define REPAIRS_BYTES_PER_MS 100000    /* on a disk's inner tracks */
+#define REPAIRS_BATCH_MS_MIN 100u
+#define REPAIRS_ANSWER_MS_MAX 700 /* A drive is suspect after a second. */
 
 static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
   return delay_ms > LANES_NEVER - now_ms ? LANES_NEVER : now_ms + delay_ms;
@@ -205,14 +207,23 @@ static bool only_repairs_wait(struct drive_lanes *l) {
   return !has_client(&l->writes);
 }
 
+static size_t segment_bytes_among(struct list *jobs) {
+  size_t bytes = 0;
+  list_foreach(it, jobs) bytes += job_of(it)->req->to_segment ? request_bytes(job_of(it)->req) : 0;
+  return bytes;
+}
+
 /* A healer sends its writes in bursts, and a hard disk without clients gives each burst one batch.
- * A burst ends when all its chunks are sealed, and nothing has come for the time of a batch. */
-static void writer_await_repairs(struct drive_lanes *l, uint64_t batch_ms) {
-  const uint64_t end_ms = monotonic_ms() + REPAIRS_WAIT_MS_MAX;
-  while (!l->stopping && only_repairs_wait(l) && monotonic_ms() < end_ms) {
+ * A burst ends when all its chunks are sealed, and nothing has come for the time of a batch. The
+ * wait leaves enough time for the batch, judged by its bytes and by the longest recent one. */
+static void writer_await_repairs(struct drive_lanes *l, uint64_t batch_ms, uint64_t longest_ms) {
+  while (!l->stopping && only_repairs_wait(l)) {
+    const uint64_t bytes = segment_bytes_among(&l->writes);
+    const uint64_t write_ms = MAX(bytes / REPAIRS_BYTES_PER_MS, REPAIRS_BATCH_MS_MIN);
+    const uint64_t answer_ms = monotonic_ms() + MAX(longest_ms, write_ms);
+    if (answer_ms >= l->unanswered_ms + REPAIRS_ANSWER_MS_MAX) break;
     uint64_t gap_ms = l->chunks_coming ? REPAIRS_GAP_MS_MAX : MIN(batch_ms, REPAIRS_GAP_MS_MAX);
-    if (l->write_count == 1 && job_of(l->writes.next)->req->to_segment && batch_ms > 0)
-      gap_ms = REPAIRS_FIRST_GAP_MS;
+    if (bytes) gap_ms = MAX(gap_ms, MIN(longest_ms / 2, REPAIRS_SEGMENT_GAP_MS_MAX));
     l->writes_awaited = l->write_count + 1;
     writer_wait(l, monotonic_ms() + gap_ms);
     if (l->write_count < l->writes_awaited && !l->chunks_coming) break;
@@ -222,7 +233,7 @@ static void writer_await_repairs(struct drive_lanes *l, uint64_t batch_ms) {
 
 void *lanes_writer_main(void *arg) {
   struct drive_lanes *l = arg;
-  uint64_t batch_us = 0;
+  uint64_t batch_us = 0, longest_us = 0;
   struct list jobs;
   list_init(&jobs);
   pthread_mutex_lock(&l->mutex);
@@ -232,7 +243,7 @@ void *lanes_writer_main(void *arg) {
     if (!(l->rotates && only_repairs_wait(l)) &&
         (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)))
       writer_await_chunks(l);
-    if (l->rotates) writer_await_repairs(l, batch_us / 1000);
+    if (l->rotates) writer_await_repairs(l, batch_us / 1000, longest_us / 1000);
     uint64_t began_us = monotonic_us(), now = began_us / 1000;
     unsigned small = writer_small_writes(l);
     bool busy = !list_empty(&l->writes);
@@ -254,6 +265,7 @@ void *lanes_writer_main(void *arg) {
     if (writes) {
       writer_run(l, &jobs);
       batch_us = monotonic_us() - began_us;
+      longest_us = MAX(batch_us, longest_us - longest_us / 8);
       if (chunks > 0) l->chunk_batch_us = batch_us;
       /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
       l->gc_ms = MIN(l->gc_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
@@ -264,6 +276,7 @@ void *lanes_writer_main(void *arg) {
     stall_end(&l->stall, l->reader_threads_max, writes, monotonic_ms());
     pthread_mutex_lock(&l->mutex);
     lanes_count_clients(l, -for_client);
+    if (writes) l->unanswered_ms = (began_us + batch_us) / 1000;
     if (chunks > 0) {
       l->chunks_expected = chunks + chunks_among(&l->writes);
       l->chunks_answered_ms = monotonic_ms();

@@ -11,6 +11,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "storage/drive/lanes_state.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 #include "tests/unit/storage/loop/idle_clock.h"
 
@@ -498,6 +499,48 @@ static void check_last_part_is_not_held(void) {
   bed_remove(b.path);
 }
 
+static int commit_slowly(struct store_txn *txn) {
+  idle_clock_sleep(450);
+  return real->commit(txn);
+}
+
+/* A drive that has not answered for a second is suspect. */
+static void check_repairs_are_answered_in_time(void) {
+  struct bed b;
+  struct bed_object objects[3];
+  struct waiting w;
+  struct drive_lanes *lanes;
+  stage_on_hard_disk(&b, NULL, 0);
+  for (unsigned i = 0; i < ARRAY_LEN(objects); i++) {
+    bed_object(&objects[i], &"abc"[i], ROW_PUT, 1, 100, 1 + i, 1 + i);
+    BED_CHECK(bed_accept(&b, &objects[i]).err == 0);
+    bed_commit(&b, objects[i].key, 1, 1);
+  }
+  ops = *(real = b.drive->store->ops);
+  ops.commit = commit_slowly;
+  b.drive->store->ops = &ops;
+  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  waiting_init(&w);
+  idle_clock_sleep(1000);
+  pthread_mutex_lock(&lanes->mutex);
+  lanes->chunks_coming++; /* The burst never ends. */
+  pthread_mutex_unlock(&lanes->mutex);
+  for (unsigned i = 0; i < ARRAY_LEN(objects); i++) {
+    const uint64_t began_ms = b.drive->now_ms();
+    w.req = bed_request(PEER_HEALED, objects[i].key);
+    w.req.origin = ORIGIN_BACKGROUND;
+    w.req.ver = objects[i].row.ver;
+    w.req.healed.slots = 1;
+    BED_CHECK(run(lanes, &w) == 0);
+    printf("lanes: a slow disk answers a burst of repairs in %u ms\n",
+           (unsigned)(b.drive->now_ms() - began_ms));
+    BED_CHECK(b.drive->now_ms() - began_ms < 1000);
+    bed_object_free(&objects[i]);
+  }
+  lanes_stop(lanes);
+  bed_remove(b.path);
+}
+
 static void check_idle_trash(void) {
   printf("lanes: an idle drive collects the trash of different moments at once\n");
   struct bed b;
@@ -540,6 +583,7 @@ int main(void) {
   check_last_part_is_not_held();
   idle_clock_limit_step(0);
   check_only_a_slow_disk_waits(false);
+  check_repairs_are_answered_in_time();
   check_failure();
   check_stop();
   check_refused_seal();
