@@ -103,21 +103,47 @@ int mark_put(struct store_txn *tree, const struct wal_mark *mark) {
   return store_put(tree, STORE_SYS, SLICE_LIT(WAL_MARK_KEY), wal_mark_encode(mark, value));
 }
 
+/* New keys below `end` lie next to the last one that was written, and so share its pages. */
+struct key_gap {
+  uint8_t end[STORE_KEY_BYTES_MAX];
+  size_t len;
+  bool endless;
+};
+
+/* Returns whether the key lies in the gap. If not, the gap becomes the one that follows the key. */
+static bool gap_advance(struct key_gap *gap, struct store_txn *txn, unsigned table,
+                        struct slice key) {
+  struct store_cursor *cursor;
+  struct slice next, value;
+  if (gap->endless || slice_cmp(key, slice_of(gap->end, gap->len)) < 0) return true;
+  if (store_cursor_open(txn, table, &cursor) < 0) return false;
+  const int err = store_cursor_seek(cursor, key, &next, &value);
+  gap->endless = err == ERR_NOT_FOUND;
+  gap->len = err == 0 ? MIN(next.len, sizeof gap->end) : 0;
+  if (gap->len) memcpy(gap->end, next.data, gap->len);
+  store_cursor_close(cursor);
+  return false;
+}
+
+/* Each step costs a hard disk three long seeks, so a run of new keys counts only by its bytes. */
 static int step_fill(struct checkpoint *c, struct store_txn *txn) {
   const struct generation *g = c->generation;
   const uint64_t number = g->end.number - 1;
   size_t entries = 0, bytes = 0;
+  const bool joins_runs = c->logged->options.front->rotates && !c->step_shift;
   for (; c->table < STORE_TABLE_COUNT; c->table++) {
+    struct key_gap gap = {0};
     if (!c->node) c->node = memtable_seek(&g->memtable, c->table, SLICE_LIT(""), number);
     for (; c->node; c->node = memtable_next(c->node, number), c->nodes_done++) {
       if (entries >= STEP_ENTRIES_MAX >> c->step_shift || bytes >= STEP_BYTES_MAX >> c->step_shift)
         return 0;
       struct slice key = memtable_key(c->node), value = {0};
+      const bool in_run = joins_runs && gap_advance(&gap, txn, c->table, key);
       int err = memtable_value(c->node, number, &value) ? store_put(txn, c->table, key, value)
                                                         : store_del(txn, c->table, key);
       if (err < 0 && err != ERR_NOT_FOUND) return err;
-      entries += err == 0;
-      bytes += value.len;
+      entries += err == 0 && !in_run;
+      bytes += value.len + (in_run ? key.len : 0);
     }
   }
   return mark_put(txn, &g->end);

@@ -630,6 +630,33 @@ static void overwrites_leave_no_keys_to_step_over(void) {
   case_end();
 }
 
+/* Logs the same keys at each call, and returns how often their checkpoint syncs the tree. */
+static unsigned syncs_for_many_keys(struct store *store) {
+  struct store_txn *txn = NULL;
+  const unsigned before = disk.files[TREE].syncs, count = 2500;
+  CHECK(store_begin(store, true, &txn) == 0);
+  for (uint32_t n = 0; n < count; n++)
+    CHECK(store_put(txn, STORE_HEAL, slice_of(&n, 4), slice_of(noise, 8)) == 0);
+  txn->may_log = true;
+  CHECK(store_commit(txn) == 0);
+  idle_clock_sleep(4000);
+  CHECK(store_begin(store, false, &txn) == 0);
+  CHECK(txn->store != store && store_count(txn, STORE_HEAL) >= count);
+  store_abort(txn);
+  return disk.files[TREE].syncs - before;
+}
+
+static void a_hard_disk_writes_a_run_of_new_keys_in_one_step(void) {
+  log_fill(1);
+  struct store *store = store_open(&bed, false);
+  store->rotates = true;
+  disk_watch(false, 0);
+  const unsigned as_new = syncs_for_many_keys(store);
+  CHECK(as_new > 0 && syncs_for_many_keys(store) > 2 * as_new);
+  store->ops->close(store);
+  case_end();
+}
+
 int main(int argc, char **argv) {
   idle_clock_start();
   if (argc > 1) seed = strtoull(argv[1], NULL, 10);
@@ -641,6 +668,7 @@ int main(int argc, char **argv) {
   an_idle_index_empties_its_log();
   a_checkpoint_may_commit_during_the_close();
   overwrites_leave_no_keys_to_step_over();
+  a_hard_disk_writes_a_run_of_new_keys_in_one_step();
   readers_see_whole_states(&narrow, 1000);
   readers_see_whole_states(&wide, 120);
   a_cut_at_every_step(&narrow, 200, 60);
