@@ -14,12 +14,14 @@
 #include "storage/drive/store/advice.h"
 
 #define SEEK_WORTH_BYTES (1u << 20)
+#define REST_SEEKS_PASSES 4
 
 struct warmer {
   int fd;
   uint64_t limit_bytes;
-  uint64_t at, asked_ms;   /* They belong to the thread that has set `due_ms` to UINT64_MAX. */
-  _Atomic uint64_t due_ms; /* of the next step */
+  uint64_t at, asked_ms;      /* They belong to the thread that has set `due_ms` to UINT64_MAX. */
+  _Atomic uint64_t due_ms;    /* of the next step */
+  _Atomic int64_t rest_seeks; /* So many more cold look-ups end the rest. */
 };
 
 struct warmer *warmer_new(const char *drive_dir, uint64_t limit_bytes) {
@@ -62,7 +64,8 @@ static bool step_is_under_way(const struct warmer *w, uint64_t now_ms) {
 void warmer_step(struct warmer *w, uint64_t now_ms) {
   if (!w) return;
   uint64_t due_ms = w->due_ms;
-  if (now_ms < due_ms || !atomic_compare_exchange_strong(&w->due_ms, &due_ms, UINT64_MAX)) return;
+  if (now_ms < due_ms && (--w->rest_seeks != 0 || due_ms == UINT64_MAX)) return;
+  if (!atomic_compare_exchange_strong(&w->due_ms, &due_ms, UINT64_MAX)) return;
   if (step_is_under_way(w, now_ms)) {
     w->due_ms = now_ms + WARMER_STEP_MS / 4;
     return;
@@ -72,6 +75,8 @@ void warmer_step(struct warmer *w, uint64_t now_ms) {
   if (w->at < end) advise_read(w->fd, w->at, MIN(end - w->at, WARMER_STEP_BYTES));
   w->at += WARMER_STEP_BYTES;
   if (w->at >= end) w->at = 0;
+  const uint64_t pass_seeks = MAX(size, WARMER_STEP_BYTES) / SEEK_WORTH_BYTES;
+  w->rest_seeks = !w->at && size == end ? (int64_t)(REST_SEEKS_PASSES * pass_seeks) : 0;
   w->due_ms = now_ms + (w->at ? WARMER_STEP_MS : WARMER_REST_MS);
 }
 

@@ -4,7 +4,8 @@
  * Each look-up that has met a cold page therefore also asks for the next step of the file. The
  * steps take about half of a usual disk's time, and an idle drive reads nothing. A step waits for
  * the one before it, so look-ups never queue behind many on a slow or busy disk. After a whole pass
- * the warmer rests, so a host that is short of memory does not read in circles.
+ * the warmer rests, so a host that is short of memory does not read in circles. If the whole index
+ * is within the limit, the rest ends early once cold look-ups have cost the time of four passes.
  *
  * Any thread may call these functions, and all take NULL for an index that needs no warmer. */
 #ifndef KOFN_STORAGE_DRIVE_INDEX_WARMER_H

@@ -189,6 +189,21 @@ static int cold_index(void) {
   return fd;
 }
 
+Test(hard_disk, many_cold_pages_end_the_rest_of_the_warmer) {
+  start(CONFIG_OFF);
+  const int fd = cold_index();
+  cr_assert_eq(ftruncate(fd, 0), 0);
+  struct warmer *w = warmer_new(bed.path, UINT64_MAX);
+  warmer_step(w, 1000);
+  cr_assert_eq(ftruncate(fd, WARMER_STEP_BYTES), 0);
+  for (unsigned i = 0; i < 10; i++) warmer_step(w, 2000);
+  cr_assert(stays_cold(fd, 0));
+  for (unsigned i = 0; i < 10; i++) warmer_step(w, 2000);
+  cr_assert(gets_cached(fd, 0));
+  warmer_free(w);
+  close(fd);
+}
+
 Test(hard_disk, the_warmer_keeps_its_pace_and_its_limit) {
   start(CONFIG_OFF);
   const int fd = cold_index();
