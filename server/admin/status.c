@@ -20,10 +20,12 @@ static json_t *count_json(uint64_t count) {
   return json_integer((json_int_t)count);
 }
 
-static void status_drive_health(const struct health *p, unsigned drive, json_t *out) {
+static void status_drive_health(const struct health *p, const struct space *space, unsigned drive,
+                                json_t *out) {
   const struct peer_state *s = &p->poll->drives[drive].state;
   const struct scrub_state *scrub = &s->scrub;
   if (!p->poll->drives[drive].heard) return;
+  const uint64_t seconds = admin_scrub_seconds(p, space, drive);
   json_object_set_new(out, "full", json_boolean(s->full));
   json_object_set_new(out, "index_full", json_boolean(s->index_full));
   json_object_set_new(out, "free_bytes", count_json(s->free_bytes));
@@ -31,10 +33,11 @@ static void status_drive_health(const struct health *p, unsigned drive, json_t *
   json_object_set_new(out, "purge_entries", count_json(s->purge_entries));
   json_object_set_new(
       out, "scrub",
-      json_pack("{s:b, s:o, s:o, s:o, s:o, s:o}", "runs", (scrub->flags & SCRUB_RUNS) != 0,
+      json_pack("{s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "runs", (scrub->flags & SCRUB_RUNS) != 0,
                 "rows_read", count_json(scrub->rows), "rows", count_json(MAX(s->rows, scrub->rows)),
                 "findings", count_json(scrub->findings), "started_ms",
-                count_json(scrub->started_ms), "finished_ms", count_json(scrub->finished_ms)));
+                count_json(scrub->started_ms), "finished_ms", count_json(scrub->finished_ms),
+                "seconds_left", count_or_null(seconds > 0, seconds)));
 }
 
 static void status_pool_health(const struct worker *w, const struct health *p, unsigned pool,
@@ -122,14 +125,14 @@ static void status_drive_report(const struct worker *w, const struct health *hea
 }
 
 static json_t *status_drive(struct worker *w, const struct health *health, const struct moves *m,
-                            unsigned d) {
+                            const struct space *space, unsigned d) {
   const struct cluster_map *map = w->objects.map;
   const struct peer *peer = w->objects.peers[d];
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
   json_t *out = json_pack("{s:o, s:b, s:b, s:b}", "name", admin_text(map->drives[d].name), "up",
                           (int)health->up[d], "suspect", (int)admin_drive_suspect(w, d), "local",
                           (int)peer->local);
-  status_drive_health(health, d, out);
+  status_drive_health(health, space, d, out);
   status_drive_report(w, health, d, out);
   json_t *advice = admin_drive_advice(w, health, m, d);
   if (advice) json_object_set_new(out, "advice", advice);
@@ -153,14 +156,14 @@ static json_t *status_drive(struct worker *w, const struct health *health, const
 }
 
 static json_t *status_host(struct worker *w, const struct health *health, const struct moves *m,
-                           const struct clocks *clocks, unsigned h) {
+                           const struct space *space, const struct clocks *clocks, unsigned h) {
   const struct cluster_map *map = w->objects.map;
   const struct map_host *host = &map->hosts[h];
   bool self = h == map->self;
   json_t *drives = json_array();
   for (unsigned d = 0; d < map->drive_count; d++)
     if (map->drives[d].host == h && !map->drives[d].gone)
-      json_array_append_new(drives, status_drive(w, health, m, d));
+      json_array_append_new(drives, status_drive(w, health, m, space, d));
   json_t *out = json_pack(
       "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
       host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
@@ -292,7 +295,8 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   admin_moves_count(&m, health->poll);
   json_t *hosts = json_array(), *pools = json_array();
   for (unsigned h = 0; h < map->host_count; h++)
-    if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, health, &m, &clocks, h));
+    if (!map->hosts[h].gone)
+      json_array_append_new(hosts, status_host(w, health, &m, &space, &clocks, h));
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     json_t *pool = status_pool(w, i);

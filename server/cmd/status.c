@@ -121,22 +121,23 @@ static void print_holdings(const json_t *doc, const json_t *summary) {
 
 /* ---- what is under way ---- */
 
-/* A scrub reads its large chunks last, so the rows do not tell how long it has to go. */
 static void print_scrubs(const json_t *doc) {
   const json_t *host, *drive;
   double done = 0, all = 0;
-  long long count = 0;
+  long long count = 0, longest_s = 0;
   foreach_drive(doc, host, drive) {
     const json_t *scrub = json_object_get(drive, "scrub");
     if (!flag_of(scrub, "runs")) continue;
     count++;
     done += (double)number_of(scrub, "rows_read");
     all += (double)number_of(scrub, "rows");
+    longest_s = MAX(longest_s, number_of(scrub, "seconds_left"));
   }
   if (!count) return;
   struct sentence s = {"scrubbing "};
   sentence_add_count(&s, count, "drive");
-  sentence_add(&s, ", %.0f %% done", all > 0 ? 100 * done / all : 0);
+  sentence_add(&s, ", %.0f %% of the rows done", all > 0 ? 100 * done / all : 0);
+  add_time_left(&s, longest_s);
   print_labelled("work", &s);
 }
 

@@ -43,6 +43,12 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   }
 }
 
+static void count_queued(struct moves *m, const struct heal_tally *t) {
+  m->chunks += t->count;
+  usage_add(&m->queued[t->pool], &(struct usage){t->count, .blobs = t->has_data ? t->count : 0});
+  usage_add(&m->sized[t->pool], &(struct usage){.bytes = t->bytes, .blobs = t->sized});
+}
+
 void admin_moves_count(struct moves *m, const struct state_poll *c) {
   *m = (struct moves){c, c->map, c->placement};
   const struct key_place place = layout_place(c->o);
@@ -61,7 +67,7 @@ void admin_moves_count(struct moves *m, const struct state_poll *c) {
       const int slot = placement_slot_of(m->p, t.pool, t.partition, d);
       bool brings = move && slot >= 0 &&
                     (placement_filling(m->p, t.pool, t.partition) & t.missing) >> slot & 1;
-      if (brings) m->chunks += t.count;
+      if (brings) count_queued(m, &t);
       if (t.aside && (brings ? m->p->drives[move->former].status != PLACED_DESTROYED
                              : !m->running && m->abandons))
         m->drives[d].aside += t.count;
@@ -166,34 +172,62 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
                    warnings, "stranded", admin_stranded(m->c));
 }
 
-/* Returns how many chunks one slot of a pool has. */
-static double slot_chunks(const struct space *space, unsigned pool) {
+/* Returns what so many average slots of a pool hold. */
+static struct heal_amount slots_amount(const struct space *space, unsigned pool, unsigned slots) {
   const struct usage *used = &space->pools[pool].used;
-  return (double)MAX(used->objects, used->blobs) / partition_count;
+  return (struct heal_amount){MAX(used->objects, used->blobs) * slots / partition_count,
+                              .bytes = used->bytes / partition_count * slots};
+}
+
+/* Returns what the queues hold for the running tranche. Unknown sizes count as the average. */
+static struct usage queued_usage(const struct moves *m, const struct space *space, unsigned pool) {
+  const struct usage *used = &space->pools[pool].used, *sized = &m->sized[pool];
+  struct usage u = m->queued[pool];
+  const uint64_t unsized = u.blobs - MIN(u.blobs, sized->blobs);
+  u.bytes = sized->bytes + used->bytes / MAX(used->blobs, 1u) * unsized;
+  return u;
 }
 
 double admin_moves_undone(const struct moves *m, const struct space *space) {
-  double chunks = 0;
-  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++)
-    chunks += m->running_in[pool] * slot_chunks(space, pool);
+  double all = 0, left = 0;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++) {
+    const struct usage queued = queued_usage(m, space, pool);
+    all += m->running_in[pool] * weight_per_slot(m->c->o, pool, &space->pools[pool].used);
+    left += partition_count * weight_per_slot(m->c->o, pool, &queued);
+  }
   /* The queues say what is left only once the tranche has its rows. */
-  return m->arriving || chunks <= (double)m->chunks ? 1 : (double)m->chunks / chunks;
+  return m->arriving || all <= left ? 1 : left / all;
+}
+
+/* The running tranche ends with its slowest host. All receivers share the rest. */
+static uint64_t moves_seconds(const struct moves *m, const struct health *health,
+                              const struct space *space) {
+  const uint64_t running = m->chunks && !m->arriving ? admin_heal_seconds(health) : 0;
+  struct heal_amount rest = {0};
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++) {
+    const unsigned slots = m->waiting_in[pool] + (m->arriving ? m->running_in[pool] : 0);
+    const struct heal_amount later = slots_amount(space, pool, slots);
+    const struct usage queued =
+        running || m->arriving ? (struct usage){0} : queued_usage(m, space, pool);
+    rest.entries += later.entries + queued.objects;
+    rest.bytes += later.bytes + queued.bytes;
+  }
+  if (!rest.entries && !rest.bytes) return running;
+  const uint64_t seconds = admin_rebuild_seconds(health, rest);
+  return seconds ? running + seconds : 0;
 }
 
 void admin_moves_estimate(const struct moves *m, const struct health *health,
                           const struct space *space, json_t *out) {
   const double undone = admin_moves_undone(m, space);
-  double bytes = 0, chunks = 0, object_bytes = 0;
+  double bytes = 0;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++) {
     const double slots = m->waiting_in[pool] + m->running_in[pool] * undone;
     bytes += slots * weight_per_slot(m->c->o, pool, &space->pools[pool].used);
-    object_bytes += slots * (double)space->pools[pool].used.bytes / partition_count;
-    chunks += slots * slot_chunks(space, pool);
   }
-  const struct heal_amount left = {(uint64_t)chunks, .bytes = (uint64_t)object_bytes};
-  const uint64_t seconds = admin_rebuild_seconds(health, left);
-  const bool timed = space->all.counted && left.entries && seconds &&
-                     !json_array_size(json_object_get(out, "waits"));
+  const uint64_t seconds = moves_seconds(m, health, space);
+  const bool timed =
+      space->all.counted && seconds && !json_array_size(json_object_get(out, "waits"));
   json_object_set_new(out, "bytes_left", count_or_null(space->all.counted, (uint64_t)bytes));
   json_object_set_new(out, "seconds_left", count_or_null(timed, seconds));
 }

@@ -16,6 +16,7 @@ struct moves {
   bool frozen;       /* too few drives of the layout's own record serve for it to change */
   bool abandons;     /* a slot is to move without its drive, which may yet return */
   uint64_t chunks;   /* that the running tranche has yet to bring */
+  struct usage queued[MAP_POOLS_MAX], sized[MAP_POOLS_MAX]; /* those, and those of known size */
   struct moving_drive {
     unsigned slots, target; /* outside the system pool */
     unsigned kept;          /* its slots in all targets */
@@ -28,7 +29,7 @@ struct moves {
 
 void admin_moves_count(struct moves *m, const struct state_poll *c);
 json_t *admin_moves_json(const struct worker *w, const struct moves *m);
-/* Returns the part of the running tranche, from 0 to 1, that has yet to arrive. */
+/* Returns the part of the running tranche's bytes, from 0 to 1, that has yet to arrive. */
 double admin_moves_undone(const struct moves *m, const struct space *space);
 /* Adds the estimates bytes_left and seconds_left, which are null if they are not known. */
 void admin_moves_estimate(const struct moves *m, const struct health *health,

@@ -2,6 +2,7 @@
 #include "server/admin/health/work.h"
 
 #include "storage/protocol/slots.h"
+#include "storage/protocol/wire/disk_order.h"
 
 #define ESTIMATE_STALL_MS_MAX 10000
 
@@ -94,8 +95,10 @@ static void holder_read(struct byte_reader *r, unsigned pool, unsigned partition
   }
 }
 
-/* Adds a pool's backlog to the hosts that must heal it. Returns false if a drive cannot. */
-static bool pool_read(const struct state_poll *c, unsigned pool, struct backlog *of_host) {
+/* Adds a pool's backlog to the hosts that must heal it. Returns false if a drive cannot. One
+ * that is only late for the poll still heals. */
+static bool pool_read(const struct health *health, unsigned pool, struct backlog *of_host) {
+  const struct state_poll *c = health->poll;
   struct byte_reader tallies[MAP_DRIVES_MAX] = {0};
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (state_poll_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
@@ -105,7 +108,7 @@ static bool pool_read(const struct state_poll *c, unsigned pool, struct backlog 
     for (unsigned s = 0; s < c->placement->n[pool]; s++)
       holder_read(&tallies[drives[s]], pool, partition, most);
     for (unsigned s = 0; s < c->placement->n[pool]; s++) {
-      if (most[s].entries && !state_poll_votes(c, drives[s])) return false;
+      if (most[s].entries && !health->up[drives[s]]) return false;
       backlog_add(&of_host[c->map->drives[drives[s]].host], most[s]);
     }
   }
@@ -123,7 +126,7 @@ uint64_t admin_heal_seconds(const struct health *health) {
   uint64_t longest = 0, estimated = 0, all = 0;
   if (2 * health->aside >= health->queued) return 0;
   for (unsigned pool = 0; pool < c->map->pool_count; pool++)
-    if (!pool_is_removed(c->map, pool) && !pool_read(c, pool, of_host)) return 0;
+    if (!pool_is_removed(c->map, pool) && !pool_read(health, pool, of_host)) return 0;
   for (unsigned h = 0; h < c->map->host_count; h++) {
     const struct work_report *work = &health->reports->hosts[h].work;
     const struct backlog *b = &of_host[h];
@@ -145,8 +148,43 @@ uint64_t admin_rebuild_seconds(const struct health *health, struct heal_amount a
   for (unsigned h = 0; h < health->poll->map->host_count; h++) {
     const struct host_report *of = &health->reports->hosts[h];
     if (of->answers && !of->work.heard) return seconds_by_entries(health, amount.entries);
-    const uint64_t seconds = work_report_seconds(&of->work, amount);
+    struct heal_amount later = amount; /* It comes after what the host has begun. */
+    later.bytes += of->work.unfinished_bytes;
+    const uint64_t seconds = work_report_seconds(&of->work, later);
     if (seconds) per_second += 1 / (double)seconds;
   }
   return per_second > 0 ? (uint64_t)MAX(1 / per_second, 1.0) : 0;
+}
+
+/* Estimates the bytes of a drive's chunks from its share of each pool. */
+static uint64_t drive_chunk_bytes(const struct state_poll *c, const struct space *space,
+                                  unsigned drive) {
+  uint64_t bytes = 0;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < c->map->pool_count; pool++) {
+    unsigned slots = 0;
+    for (unsigned p = 0; !pool_is_removed(c->map, pool) && p < partition_count; p++)
+      slots += placement_slot_of(c->placement, pool, p, drive) >= 0;
+    if (!slots) continue;
+    if (!space->pools[pool].counted) return WORK_BYTES_UNKNOWN;
+    bytes +=
+        space->pools[pool].used.bytes / c->map->pools[pool].profile.k / partition_count * slots;
+  }
+  return bytes;
+}
+
+uint64_t admin_scrub_seconds(const struct health *health, const struct space *space,
+                             unsigned drive) {
+  const struct state_poll *c = health->poll;
+  const struct host_report *host = &health->reports->hosts[c->map->drives[drive].host];
+  const struct peer_state *state = &c->drives[drive].state;
+  const struct scrub_state *s = &state->scrub;
+  if (!c->drives[drive].heard || !(s->flags & SCRUB_RUNS) || !host->answers) return 0;
+  if (host->work.stalls[KIND_SCRUB].ms > ESTIMATE_STALL_MS_MAX) return 0;
+  const uint64_t rows_left = state->rows - MIN(state->rows, s->rows);
+  if (host->work.heard)
+    return work_report_scrub_seconds(&host->work, drive, rows_left,
+                                     drive_chunk_bytes(c, space, drive));
+  /* Hosts up to 0.4.0 read each chunk with its row. */
+  const uint64_t now_ms = env_wall_ms(c->o->env);
+  return s->rows ? (now_ms - MIN(now_ms, s->started_ms)) / 1000 * rows_left / s->rows : 0;
 }

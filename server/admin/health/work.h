@@ -3,7 +3,7 @@
 #ifndef KOFN_SERVER_ADMIN_HEALTH_WORK_H
 #define KOFN_SERVER_ADMIN_HEALTH_WORK_H
 
-#include "server/admin/health/health.h"
+#include "server/admin/health/space.h"
 
 /* Says since when and why such work stands still, or returns NULL if it does not. */
 json_t *admin_stall_words(const struct worker *w, const struct health *health, enum work_kind kind);
@@ -17,5 +17,8 @@ json_t *admin_heal_obstacle(const struct worker *w, const struct health *health)
 uint64_t admin_heal_seconds(const struct health *health);
 /* Returns the time in which all hosts together rebuild so much, or 0 if that is not known. */
 uint64_t admin_rebuild_seconds(const struct health *health, struct heal_amount amount);
+/* Returns the time until a drive's scrub ends, or 0 if none runs or that is not known. */
+uint64_t admin_scrub_seconds(const struct health *health, const struct space *space,
+                             unsigned drive);
 
 #endif

@@ -7,7 +7,7 @@
  * a scan. One sort covers a *window* of the list, which is all of it unless the sorter runs out of
  * space. A sort ends with the process, but each cursor says enough to repeat it:
  *
- *   WORK_CURSOR_SORTED | page id | lowest position that is left | where the window begins */
+ *   WORK_CURSOR_SORTED | page id | bytes left | lowest position left | where the window begins */
 #include "storage/protocol/wire/disk_order.h"
 
 #include <stdlib.h>
@@ -42,9 +42,10 @@ _Static_assert(sizeof(struct sort_record) <= SORT_RECORD_BYTES_MAX, "a record fi
 struct sorted_list {
   struct merge_sort sorter;
   struct list_cursor window, scan;
-  bool scanned;       /* the sorter has the whole window */
-  bool spill_damaged; /* A spilled run was unreadable, so later sorts stay in memory. */
-  struct id128 floor; /* All lower positions have been served. */
+  bool scanned;                 /* the sorter has the whole window */
+  bool spill_damaged;           /* A spilled run was unreadable, so later sorts stay in memory. */
+  struct id128 floor;           /* All lower positions have been served. */
+  uint64_t chunks, chunk_bytes; /* that a scrub has in the sorter */
   uint64_t next_id, last_id;
   struct byte_writer last_page; /* A host that repeats a page must not cause another sort. */
 };
@@ -111,6 +112,12 @@ static int chunk_locate(struct store_txn *txn, const struct peer_work *e, struct
   return found;
 }
 
+static uint64_t chunk_bytes_of(const struct peer_work *e) {
+  struct row row;
+  if (!e->row.len || row_decode(e->row, &e->bucket, e->key, &row) < 0) return 0;
+  return row_has_data(&row) ? row_blob_len(&row) / row.profile.k : 0;
+}
+
 /* ---- the rows in key order ---- */
 
 static int rows_take(struct order_page *p, struct peer_work *e) {
@@ -154,6 +161,8 @@ static int scan_take(struct order_page *p, struct peer_work *e) {
   if (found <= 0) return found;
   struct sort_record r = {position_of(e, &name), e->bucket, name.data_id, e->ver};
   if (memcmp(&r.position, &p->list->floor, sizeof r.position) < 0) return 0;
+  p->list->chunks++;
+  if (p->req->work.list == WORK_ALL) p->list->chunk_bytes += chunk_bytes_of(e);
   memcpy(r.key, e->key.data, e->key.len);
   merge_sort_add(&p->list->sorter, slice_of(&r, offsetof(struct sort_record, key) + e->key.len));
   return 0;
@@ -182,15 +191,12 @@ static int scan_some(struct order_page *p) {
 /* ---- sorted pages: the scan may be days old, so each row is read again ---- */
 
 static void serve_queued(struct order_page *p, struct peer_work *e, const struct index_key *k) {
-  struct row row;
   enum size_class class = CLASS_INLINE;
   work_describe_row(p->txn, k, e);
-  if (e->row.len && row_decode(e->row, &e->bucket, e->key, &row) == 0 && row_has_data(&row)) {
-    const uint64_t len = row_blob_len(&row) / row.profile.k;
-    if (len > INLINE_BYTES_USUAL) class = CLASS_CARRIED;
-    if (len > PEER_SEGMENT_BYTES_MAX) class = CLASS_APPENDED;
-    if (len > APPENDER_CHUNK_BYTES_MAX) class = CLASS_FILE;
-  }
+  const uint64_t len = chunk_bytes_of(e);
+  if (len > INLINE_BYTES_USUAL) class = CLASS_CARRIED;
+  if (len > PEER_SEGMENT_BYTES_MAX) class = CLASS_APPENDED;
+  if (len > APPENDER_CHUNK_BYTES_MAX) class = CLASS_FILE;
   e->pool = p->req->pool;
   e->row = (struct slice){0};
   if (e->missing) peer_work_put(&p->entries[class], e);
@@ -218,7 +224,9 @@ static int serve_successor(struct order_page *p, struct peer_work *e,
   return 1;
 }
 
-static int serve_record(struct order_page *p, const struct sort_record *r, size_t key_len) {
+/* Sets *bytes if it serves a chunk to the scrub. */
+static int serve_record(struct order_page *p, const struct sort_record *r, size_t key_len,
+                        uint64_t *bytes) {
   struct peer_work e = {r->bucket, slice_of(r->key, key_len), .pool = WORK_POOL_UNKNOWN};
   struct index_key prefix, row_key;
   const int err = keys_find(p->txn, &e.bucket, e.key, &prefix);
@@ -232,8 +240,10 @@ static int serve_record(struct order_page *p, const struct sort_record *r, size_
   const int found =
       row_names_chunk(&e, e.row, &r->data_id) ? 1 : serve_successor(p, &e, &prefix, &r->data_id);
   e.type |= RECORD_CHUNK_ONLY;
-  if (found > 0) peer_work_put(p->entries, &e);
-  return MIN(found, 0);
+  if (found <= 0) return found;
+  peer_work_put(p->entries, &e);
+  *bytes = chunk_bytes_of(&e);
+  return 0;
 }
 
 /* Returns 1 at the end of the list. */
@@ -244,7 +254,10 @@ static int serve_some(struct order_page *p) {
   int got;
   while ((got = merge_sort_next(&l->sorter, &bytes)) > 0) {
     memcpy(&r, bytes.data, bytes.len);
-    const int err = serve_record(p, &r, bytes.len - offsetof(struct sort_record, key));
+    uint64_t served = l->chunk_bytes / MAX(l->chunks, 1u); /* if the chunk has been deleted */
+    const int err = serve_record(p, &r, bytes.len - offsetof(struct sort_record, key), &served);
+    l->chunk_bytes -= MIN(served, l->chunk_bytes);
+    l->chunks--;
     /* A later window has lower positions too. */
     if (l->scan.len == 0) l->floor = r.position;
     p->count++;
@@ -253,6 +266,7 @@ static int serve_some(struct order_page *p) {
   l->spill_damaged |= got == ERR_CORRUPT;
   if (got < 0) return got;
   merge_sort_clear(&l->sorter);
+  l->chunks = l->chunk_bytes = 0;
   l->window = l->scan;
   l->scanned = false;
   return l->scan.len == 0;
@@ -275,6 +289,7 @@ static struct sorted_list *sorted_list_new(struct drive *d, struct byte_reader *
   if (!l) return NULL;
   l->sorter.store = d->store;
   if (cursor->failed) return l;
+  (void)get_u64(cursor);
   l->floor = get_id(cursor);
   cursor_set(&l->window, get_bytes(cursor, byte_reader_left(cursor)));
   l->scan = l->window;
@@ -288,6 +303,10 @@ static void sorted_page_end(struct order_page *p, bool is_last) {
   const size_t window_len = MIN(l->window.len, sizeof cursor - CURSOR_HEAD_BYTES);
   l->next_id = p->d->store->ops->random(p->d->store);
   store_be64(cursor + 1, l->next_id);
+  const uint64_t left_before =
+      l->scanned ? WORK_BYTES_UNKNOWN : work_cursor_bytes_left(p->req->work.cursor);
+  store_be64(cursor + WORK_CURSOR_LEFT_AT,
+             l->scanned && !l->scan.len ? l->chunk_bytes : left_before);
   memcpy(cursor + WORK_CURSOR_RESUME_AT, &l->floor, sizeof l->floor);
   memcpy(cursor + CURSOR_HEAD_BYTES, l->window.bytes, window_len);
 

@@ -62,7 +62,9 @@ static _waits_ bool scrub_page(struct walk *w, const struct bucket_pools *pools,
                                struct scrub_state *s) {
   struct maintain_request progress = {.op = MAINTAIN_SCRUB_NOTE, .note.scrub_number = s->number};
   const uint64_t changed_before = w->result.changed;
+  struct scrub_meter *meter = &activity_of(w->local)->scrub;
   for (struct peer_work e; walk_next(w, &e);) {
+    scrub_meter_note_row(meter, w->runner, e.type);
     progress.note.rows += !(e.type & RECORD_ROW_ONLY);
     if (pools->count != w->runner->o->map->pool_count)
       w->result.failed++;
@@ -105,14 +107,20 @@ static _waits_ struct task_result scrub_run(struct task *task, const struct peer
       return (struct task_result){.error = "cannot list the buckets", .rest_ms = SCRUB_RETRY_MS};
     kept->number = s.number;
   }
+  struct scrub_meter *meter = &activity_of(task->local)->scrub;
   do {
-    const uint64_t point = scrub_resume_point(s.number, slice_of(w.cursor, w.cursor_len));
-    if (!scrub_page(&w, &kept->pools, &s)) {
+    s.cursor = slice_of(w.cursor, w.cursor_len);
+    const uint64_t point = scrub_resume_point(s.number, s.cursor);
+    scrub_meter_begin_page(meter, r, &s);
+    const bool stored = scrub_page(&w, &kept->pools, &s);
+    scrub_meter_end_page(meter, r);
+    if (!stored) {
       if (w.err < 0 && w.err != ERR_TIMEOUT) kept->failed_at = point;
       return w.result;
     }
     activity_of(task->local)->worked = true;
   } while (w.cursor_len && !scrub_is_ahead(r, &s, drive_rows));
+  if (!w.cursor_len) *meter = (struct scrub_meter){0};
   const bool had_no_chunks = s.finished_ms == s.started_ms;
   if (!w.cursor_len)
     log_info("scrub", "%s: the %s has finished: %llu records, of which %llu needed repair",

@@ -2,6 +2,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_ACTIVITY_H
 #define KOFN_STORAGE_MAINTAIN_TASK_ACTIVITY_H
 
+#include "storage/maintain/task/scrub_meter.h"
 #include "storage/maintain/task/task.h"
 
 /* The runner allocates each local drive as one of these. */
@@ -10,6 +11,7 @@ struct drive_activity {
   bool worked;           /* since the last poll */
   unsigned waiting;      /* fibers that wait for a permit or a ticket */
   uint64_t copied_pages; /* by the longest run of the present sync */
+  struct scrub_meter scrub;
 };
 
 static inline struct drive_activity *activity_of(struct local_drive *local) {

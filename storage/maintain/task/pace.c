@@ -82,6 +82,10 @@ uint64_t pace_spend(struct runner *r, uint64_t bytes) {
   return pace_pause_ms(r);
 }
 
+bool pace_is_throttled(const struct runner *r, uint64_t spent_bytes, uint64_t ms) {
+  return (double)spent_bytes > (double)r->pace.rate * (double)ms / 1000 * 3 / 4;
+}
+
 void pace_set(struct runner *r, uint64_t bandwidth) {
   struct pace *p = &r->pace;
   if (bandwidth && bandwidth != p->bandwidth) p->resume_us = env_now_ms(r->o->env) * 1000;

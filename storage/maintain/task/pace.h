@@ -34,4 +34,7 @@ void pace_give(struct runner *r, enum permit kind, unsigned count);
 uint64_t pace_spend(struct runner *r, uint64_t bytes);
 void pace_set(struct runner *r, uint64_t bandwidth);
 
+/* Returns whether the bandwidth has set the pace while the host spent so many bytes. */
+bool pace_is_throttled(const struct runner *r, uint64_t spent_bytes, uint64_t ms);
+
 #endif

@@ -5,8 +5,8 @@
 
 #define FRUITLESS_RUNS 3
 #define POLL_GAP_MS_MAX 30000u /* After a longer one, the host itself has stood still. */
-#define SAMPLE_MS_MIN 2000u
-#define RATE_KEPT_MS 30000 /* A heal that has stood still for longer is measured anew. */
+#define SAMPLE_MS_MIN 10000u   /* A page of a heal has slow and fast chunks, and takes seconds. */
+#define RATE_KEPT_MS 30000     /* A heal that has stood still for longer is measured anew. */
 
 /* Returns whether the tasks have work that needs the heal's rate. */
 static bool tasks_observe(const struct list *tasks, uint64_t passed_ms, bool active) {
@@ -48,6 +48,7 @@ void progress_observe(struct runner *r) {
     heals |=
         tasks_observe(&a->local.tasks, passed_ms, a->worked || (a->waiting && active) || all_pause);
     a->worked = false;
+    if (p->bandwidth != r->pace.bandwidth) scrub_meter_forget_rate(&a->scrub, r);
   }
   if (!heals || p->bandwidth != r->pace.bandwidth) p->measuring = false;
   p->observed_ms = now;
@@ -71,6 +72,12 @@ void progress_note(struct runner *r, struct heal_amount healed) {
   p->healed.bytes += healed.bytes;
 }
 
+void progress_note_bytes(struct runner *r, uint64_t *unfinished_bytes, uint64_t bytes) {
+  progress_note(r, (struct heal_amount){.bytes = bytes});
+  r->progress.unfinished_bytes += bytes;
+  *unfinished_bytes += bytes;
+}
+
 static void tasks_report(const struct list *tasks, struct work_report *report) {
   list_foreach(it, tasks) {
     const struct task *t = container_of(it, struct task, link);
@@ -83,19 +90,29 @@ static void tasks_report(const struct list *tasks, struct work_report *report) {
   }
 }
 
+static void scrubs_report(const struct runner *r, struct work_report *report) {
+  for (unsigned i = 0; i < r->local_count && report->scrub_count < WORK_SCRUBS_MAX; i++) {
+    struct scrub_report scrub = scrub_meter_report(&activity_of(r->local[i])->scrub, r);
+    scrub.drive = r->local[i]->peer->drive;
+    if (scrub.bytes_per_second) report->scrubs[report->scrub_count++] = scrub;
+  }
+}
+
 struct work_report progress_report(const struct runner *r) {
   const struct progress *p = &r->progress;
   struct work_report report = {true, .bandwidth = r->pace.bandwidth,
                                .aside_reason = p->aside_reason};
   tasks_report(&r->tasks, &report);
   for (unsigned i = 0; i < r->local_count; i++) tasks_report(&r->local[i]->tasks, &report);
+  scrubs_report(r, &report);
   if (!p->measuring) return report;
+  report.unfinished_bytes = p->unfinished_bytes;
   const struct heal_amount *before = &p->older.healed;
   report.healed =
       (struct heal_amount){p->healed.entries - before->entries, p->healed.rows - before->rows,
                            p->healed.bytes - before->bytes};
   report.healed_ms = env_now_ms(r->o->env) - p->older.ms;
-  const double allowed = (double)r->pace.rate * (double)report.healed_ms / 1000;
-  report.throttled = (double)(r->pace.spent_bytes - p->older.spent_bytes) > allowed * 3 / 4;
+  report.throttled =
+      pace_is_throttled(r, r->pace.spent_bytes - p->older.spent_bytes, report.healed_ms);
   return report;
 }

@@ -1,6 +1,7 @@
-"""What the status says of the size and the duration of a heal."""
+"""What the status says of the size and the duration of a heal, a scrub or a rebalance."""
 
-from heal_bed import B, away, says, status, stored, whole
+from heal_bed import B, away, drives, kofn, says, status, stored, whole
+from plan_bed import apply, file_of, without
 from wire import eventually
 
 SIZE, BANDWIDTH = 240 << 10, 640 << 10
@@ -40,3 +41,30 @@ def test_estimate():
         # A slow machine only raises the estimate.
         assert heal["seconds_left"] >= 0.5 * heal["queued"] * SIZE / BANDWIDTH, heal
         print(heal)
+
+
+def test_scrub_estimate():
+    """The few large chunks, which come last, take nearly all the time. Any host can tell that."""
+    with stored(repair="bandwidth: 0") as (c, store):
+        store.fill("small", 40, [10])
+        store.fill("large", 40, [1 << 20])  # 20 MiB on each drive
+        kofn(c, "heal", "bandwidth", "100KiB")
+        kofn(c, "scrub", "start", "--drive", "n2/d1")
+        eventually("an estimate of minutes",
+                   lambda: (drives(c.hosts[0])["n2/d1"].get("scrub", {}).get("seconds_left") or 0) > 100)
+        says(c, r"scrubbing .* about .* left", "status")
+
+
+def test_rebalance_estimate():
+    """The small objects move first, and leave chunks of 512 KiB, which is five times the average."""
+    def only_large_left():
+        m = status(c.hosts[0])["moves"]
+        last_tranche = m["slots_left"] == m["slots_moving"] and not m["slots_without_vote"]
+        return last_tranche and m["seconds_left"] and m["bytes_left"] > m["chunks_left"] * 300_000 > 0
+
+    with stored(hosts=4, repair="bandwidth: 100KiB") as (c, store):
+        store.fill("small", 240, [10])
+        store.fill("large", 60, [1 << 20])
+        whole(c)
+        apply(c, without(file_of(c), "n4"), "--force")
+        eventually("an estimate for the large chunks", only_large_left)

@@ -80,8 +80,9 @@ function scrubCard(status) {
     return card(say.scrub, finished ? [h('p', say.scrubbed(date(finished))), findings] : h('p.muted', say.noScrub));
   }
   const [read, rows] = ['rows_read', 'rows'].map(name => sum(running.map(scrub => scrub[name])));
+  const left = Math.max(...running.map(scrub => scrub.seconds_left ?? 0));
   return card(say.scrub, h('p', say.scrubbing(read, rows)), progress(say.scrub, read, rows),
-    status.heal.bandwidth === 0 && h('small', say.paused), findings);
+    h('small', status.heal.bandwidth === 0 ? say.paused : left > 0 && say.left(duration(left))), findings);
 }
 
 async function scrubNow() {

@@ -232,8 +232,11 @@ Test(golden, a_reply_with_units_and_a_body) {
 }
 
 Test(golden, a_work_report) {
-  const struct work_report report = {
-      true, {{1, "a"}, {2, ""}, {3, ""}, {4, "b"}}, 5, true, 6, {7, 8, 9}, 10};
+  const struct work_report report = {true, {{1, "a"}, {2, ""}, {3, ""}, {4, "b"}},
+                                     5,    true,
+                                     6,    {7, 8, 9},
+                                     10,   11,
+                                     1,    {{12, 13, 14, 15, 16, 17}}};
   struct byte_writer w = {.max = LINE_BYTES_MAX};
   work_report_put(&w, &report);
   assert_golden("work-report", &w);
@@ -241,6 +244,7 @@ Test(golden, a_work_report) {
     struct byte_reader r = byte_reader_of(slice_of(w.data, len));
     const struct work_report got = work_report_get(&r);
     cr_assert(got.heard == (len == w.len) && got.healed_ms == (got.heard ? 10 : 0));
+    cr_assert_eq(got.scrubs[0].scheduled_ms, got.heard ? 17 : 0);
   }
   byte_writer_free(&w);
 }

@@ -92,6 +92,18 @@ Test(disk_order, a_scrub_resumes_in_order) {
   cr_assert_eq(steps_back, 0);
 }
 
+Test(disk_order, the_cursor_has_the_bytes_that_are_left) {
+  cr_assert_eq(work_cursor_bytes_left(slice_of(cursor, cursor_len)), WORK_BYTES_UNKNOWN);
+  while (!served) cr_assert_eq(read_page(WORK_ALL, true), 0);
+  const uint64_t each = work_cursor_bytes_left(slice_of(cursor, cursor_len)) / (OBJECTS - served);
+  cr_assert(each > 0 && 20000 % each == 0);
+  bed_reopen(&bed); /* The new sort repeats one chunk. */
+  while (read_page(WORK_ALL, true) == 0 && cursor_len) {
+    const uint64_t all = served + work_cursor_bytes_left(slice_of(cursor, cursor_len)) / each;
+    cr_assert(all == OBJECTS || all == OBJECTS + 1);
+  }
+}
+
 Test(disk_order, a_heal_has_each_entry_once) {
   read_rest(WORK_HEAL);
   cr_assert_eq(served, OBJECTS);
