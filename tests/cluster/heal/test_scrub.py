@@ -106,7 +106,7 @@ def test_beyond(c, store):
     assert kofn(c, "where", B, "beyond").count("damaged") == 3
     says(c, "beyond: .* set aside: ", "heal", "list")
     logs(chunks_of(c, "beyond")[0][0], "is set aside")
-    says(c, r"set aside; \S+: too few intact chunks", "heal", "status")
+    says(c, r"set aside; host \S+: too few intact chunks", "heal", "status")
     eventually("an unreadable object", lambda: metric(c.hosts[0], "kofn_pool_objects_unreadable") == 1)
     eventually("what is stuck", lambda: metric(c.hosts[0], "kofn_heal_set_aside"))
     says(c, "`kofn heal list` for damaged chunks", "status", "--verbose")
