@@ -17,6 +17,7 @@
 #define CROWD_JOBS 8
 #define PROBE_MS_MAX 3000
 #define CALM_TIMES 4
+#define FADE_MS 2500.0 /* A load of one vanishes in this time. */
 
 static struct share_class *class_at(struct runner *r, const struct share_ticket *t, unsigned i) {
   return &r->share.drives[t->drives[i]].classes[t->kind][t->urgent];
@@ -97,11 +98,14 @@ void share_open(struct runner *r) {
 }
 
 /* A few clients that queue behind a wide repair look like many. If their load vanishes as soon as
- * repair gives way, it is not believed again for several times as long as that took. */
+ * repair gives way, it is not believed again for several times as long as that took. Any other load
+ * fades, or clients that pause for a moment would return to a queue full of repair. */
 static void drive_judge(struct shared_drive *d, double load, uint64_t now) {
   if (load < (d->load > 0 ? STILL_BUSY_LOAD : BUSY_LOAD) || now < d->calm_until_ms) {
-    if (d->load > 0 && d->crowded && now - d->busy_since_ms <= PROBE_MS_MAX)
-      d->calm_until_ms = now + (now - d->busy_since_ms) * CALM_TIMES;
+    const bool probed = d->load > 0 && d->crowded && now - d->busy_since_ms <= PROBE_MS_MAX;
+    if (probed) d->calm_until_ms = now + (now - d->busy_since_ms) * CALM_TIMES;
+    d->load = MIN(d->load, 1) - (double)(now - d->heard_ms) / FADE_MS;
+    if (!probed && d->load >= STILL_BUSY_LOAD) return;
     d->load = 0;
     d->crowded = drive_is_crowded(d);
     return;

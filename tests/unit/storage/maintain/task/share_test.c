@@ -121,6 +121,14 @@ Test(share, a_scan_rests_only_at_a_busy_drive_or_under_a_low_bandwidth) {
   cr_assert_eq(share_scan_rest_ms(&runner, 1, 100), 300);
 }
 
+Test(share, a_drive_stays_busy_through_a_short_pause_of_its_clients) {
+  for (unsigned ms = 0; ms <= 7000; ms += 500) {
+    share_heard(&runner, 0, MIN(ms, 5000u));
+    cr_assert_eq(share_is_busy(&runner, 0), ms > 0 && ms < 7000, "at %u ms", ms);
+    fake_run_for(&bed, 500);
+  }
+}
+
 Test(share, a_fixed_bandwidth_ignores_the_clients) {
   pace_set(&runner, 1u << 30);
   start(8, client, NULL);
