@@ -24,6 +24,9 @@ void print_text(const char *text);
 void add_time_left(struct sentence *s, long long seconds);
 /* Returns the name of one of the status' drives that is not up, or NULL. */
 const char *drive_down(const json_t *status);
+bool repair_is_paused(const json_t *status);
+/* Appends the limit of `kofn heal bandwidth`, if there is one. */
+void add_limit(struct sentence *s, const json_t *status);
 /* These append how much is left to repair or to move, and for how long. */
 void add_heal(struct sentence *s, const json_t *status);
 void add_moves(struct sentence *s, const json_t *moves);

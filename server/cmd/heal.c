@@ -46,6 +46,17 @@ static void print_obstacle(const json_t *status, bool watching) {
   }
 }
 
+bool repair_is_paused(const json_t *status) {
+  const json_t *bandwidth = json_object_get(json_object_get(status, "heal"), "bandwidth");
+  return json_is_integer(bandwidth) && !json_integer_value(bandwidth);
+}
+
+void add_limit(struct sentence *s, const json_t *status) {
+  const long long bandwidth = number_of(json_object_get(status, "heal"), "bandwidth");
+  if (repair_is_paused(status)) sentence_add(s, "; paused until `kofn heal bandwidth auto`");
+  if (bandwidth) sentence_add(s, "; limited to %s/s", bytes_words(bandwidth).text);
+}
+
 void add_heal(struct sentence *s, const json_t *status) {
   const json_t *heal = json_object_get(status, "heal");
   const long long objects = number_of(heal, "objects"), bytes = number_of(heal, "bytes_left");
@@ -58,18 +69,18 @@ void add_heal(struct sentence *s, const json_t *status) {
     sentence_add_count(s, parts, "upload part");
   else if (objects)
     sentence_add_count(s, objects, "object");
-  else if (json_object_get(heal, "objects"))
+  else if (json_object_get(heal, "objects") && !number_of(heal, "set_aside"))
     sentence_add(s, number_of(heal, "queued") ? "some metadata" : "nothing known");
-  else /* A host of an earlier release counts only these. */
+  else /* Neither unreadable objects nor those of an earlier release are counted. */
     sentence_add_count(s, number_of(heal, "queued"), "chunk");
   if (bytes) sentence_add(s, " (about %s)", bytes_words(bytes).text);
   sentence_add(s, " to repair");
   if (number_of(heal, "set_aside"))
     sentence_add(s, ", %lld set aside", number_of(heal, "set_aside"));
-  if (json_is_integer(json_object_get(heal, "bandwidth")) && !number_of(heal, "bandwidth"))
-    sentence_add(s, "; paused until `kofn heal bandwidth auto`");
-  else if (!drive_down(status)) /* The rate says nothing about that drive's part. */
+  /* The rate says nothing about the part of a drive that is down. */
+  if (!repair_is_paused(status) && !drive_down(status))
     add_time_left(s, number_of(heal, "seconds_left"));
+  add_limit(s, status);
   if (text_of(heal, "blocked")[0]) sentence_add(s, "; %s", text_of(heal, "blocked"));
 }
 
@@ -225,7 +236,8 @@ int cmd_heal_bandwidth(const struct cmd_args *a) {
   char path[256] = "/admin/v1/repair-bandwidth?bytes=";
   size_t i;
   json_t *drive;
-  if (!cmd_path_append(path, sizeof path, size)) return cmd_misused("heal", "that is not a size");
+  if (strchr(size, ':') || !cmd_path_append(path, sizeof path, size))
+    return cmd_misused("heal", "that is not a size");
   json_auto_t *doc = cmd_ask_ok(a->address, "PUT", path);
   if (!doc) return CMD_FAILED;
   printf("the bandwidth of heal and scrub is now %s\n", size);

@@ -13,6 +13,8 @@ static json_t *scrubs_get(const char *address) {
   json_array_foreach(json_object_get(status, "hosts"), i, host) {
     json_array_foreach(json_object_get(host, "drives"), j, drive) {
       json_t *scrub = json_object_get(drive, "scrub");
+      if (flag_of(scrub, "runs") && repair_is_paused(status))
+        json_object_set_new(scrub, "paused", json_true());
       /* A drive that is up but late with its answer is false. */
       json_object_set(scrubs, text_of(drive, "name"),
                       !flag_of(drive, "up") ? json_null()
@@ -30,8 +32,9 @@ static void scrub_print(const char *name, const json_t *s) {
   if (!json_is_object(s))
     printf("does not answer\n");
   else if (flag_of(s, "runs"))
-    printf("is being scrubbed: %lld of %lld rows, %lld to repair\n", number_of(s, "rows_read"),
-           number_of(s, "rows"), number_of(s, "findings"));
+    printf("is being scrubbed: %lld of %lld rows, %lld to repair%s\n", number_of(s, "rows_read"),
+           number_of(s, "rows"), number_of(s, "findings"),
+           flag_of(s, "paused") ? "; paused until `kofn heal bandwidth auto`" : "");
   else if (finished)
     printf("was scrubbed until %s: %lld rows, %lld to repair\n",
            time_words(finished, "%Y-%m-%d %H:%M UTC").text, number_of(s, "rows_read"),

@@ -138,6 +138,7 @@ static void print_scrubs(const json_t *doc) {
   sentence_add_count(&s, count, "drive");
   sentence_add(&s, ", %.0f %% of the rows done", all > 0 ? 100 * done / all : 0);
   add_time_left(&s, longest_s);
+  add_limit(&s, doc);
   print_labelled("work", &s);
 }
 

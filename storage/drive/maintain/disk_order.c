@@ -20,6 +20,8 @@
 #define CURSOR_HEAD_BYTES (WORK_CURSOR_RESUME_AT + 16)
 #define RUNS_PER_SEGMENT 64 /* A run has 4 MiB, and less where tests have short segments. */
 #define INLINE_BYTES_USUAL (16u << 10)
+#define PAGE_BYTES_PER_ROW \
+  (256ull << 10) /* A restart repeats a page, and a heal queues behind it. */
 #define STEP_ROWS 32u
 #define PAGE_MS_MAX 400 /* Each row may cost a seek, and a drive is suspect after a second. */
 
@@ -251,6 +253,7 @@ static int serve_some(struct order_page *p) {
   struct sorted_list *l = p->list;
   struct sort_record r;
   struct slice bytes;
+  const uint64_t bytes_before = l->chunk_bytes;
   int got;
   while ((got = merge_sort_next(&l->sorter, &bytes)) > 0) {
     memcpy(&r, bytes.data, bytes.len);
@@ -262,6 +265,7 @@ static int serve_some(struct order_page *p) {
     if (l->scan.len == 0) l->floor = r.position;
     p->count++;
     if (err < 0 || !page_has_room(p, p->req->work.limit)) return err;
+    if (bytes_before - l->chunk_bytes >= p->req->work.limit * PAGE_BYTES_PER_ROW) return 0;
   }
   l->spill_damaged |= got == ERR_CORRUPT;
   if (got < 0) return got;

@@ -28,6 +28,8 @@ static inline struct heal_task *heal_task_of(const struct local_drive *local) {
   return container_of(task_of(local, &task_heal), struct heal_task, task);
 }
 
+/* Counts a damaged chunk at once, because a repeat of the page would find it queued or healed. */
+_waits_ void scrub_note_damage(struct local_drive *local);
 /* Makes the drive's next scrub list the buckets again. */
 void scrub_forget_pools(const struct local_drive *local);
 

@@ -20,6 +20,12 @@ struct scrub_task {
   struct bucket_pools pools;
   uint64_t number;    /* of the scrub that they were loaded for */
   uint64_t failed_at; /* the resume point at which the drive last failed to list a page */
+  struct scrub_page {
+    uint64_t number;
+    uint8_t cursor[WORK_CURSOR_BYTES_MAX]; /* where it begins */
+    size_t cursor_len;
+    uint32_t noted; /* findings that the drive has counted already */
+  } page;
 };
 
 static struct scrub_task *scrub_task_of(struct task *task) {
@@ -57,12 +63,24 @@ static uint64_t scrub_resume_point(uint64_t number, struct slice cursor) {
   return 1 + number + (cursor.len ? crc32c(0, cursor.data + at, cursor.len - at) : 0);
 }
 
+_waits_ void scrub_note_damage(struct local_drive *local) {
+  struct scrub_page *page = &scrub_task_of(task_of(local, &task_scrub))->page;
+  struct maintain_request req = {.op = MAINTAIN_SCRUB_NOTE, .note.scrub_number = page->number};
+  if (!page->cursor_len) return; /* An empty cursor would end the scrub. */
+  req.note.cursor = slice_of(page->cursor, page->cursor_len);
+  req.note.findings = 1;
+  if (local_maintain(local, 0, req).err == 0) page->noted++;
+}
+
 /* Scrubs one page, and returns whether the drive has stored that progress. */
 static _waits_ bool scrub_page(struct walk *w, const struct bucket_pools *pools,
                                struct scrub_state *s) {
   struct maintain_request progress = {.op = MAINTAIN_SCRUB_NOTE, .note.scrub_number = s->number};
   const uint64_t changed_before = w->result.changed;
   struct scrub_meter *meter = &activity_of(w->local)->scrub;
+  struct scrub_page *page = &scrub_task_of(task_of(w->local, &task_scrub))->page;
+  *page = (struct scrub_page){s->number, .cursor_len = w->cursor_len};
+  memcpy(page->cursor, w->cursor, w->cursor_len);
   for (struct peer_work e; walk_next(w, &e);) {
     scrub_meter_note_row(meter, w->runner, e.type);
     progress.note.rows += !(e.type & RECORD_ROW_ONLY);
@@ -76,9 +94,10 @@ static _waits_ bool scrub_page(struct walk *w, const struct bucket_pools *pools,
     return false;
   }
   progress.note.cursor = slice_of(w->cursor, w->cursor_len);
-  progress.note.findings = (uint32_t)(w->result.changed - changed_before);
+  const uint32_t findings = MAX((uint32_t)(w->result.changed - changed_before), page->noted);
+  progress.note.findings = findings - page->noted;
   s->rows += progress.note.rows;
-  s->findings += progress.note.findings;
+  s->findings += findings;
   return local_maintain(w->local, 0, progress).err == 0;
 }
 

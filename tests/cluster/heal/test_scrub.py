@@ -177,3 +177,22 @@ def test_resumed():
         assert scrub()["runs"] and read <= scrub()["rows_read"] < 800, scrub()
         kofn(c, "heal", "bandwidth", "auto")
         says(c, r"n1/d1 +was scrubbed until .*: 80\d rows", "scrub", "status")
+
+
+def test_a_restart_keeps_the_findings():
+    """The host is killed in the middle of the page that has the damaged chunk"""
+    with stored("1 host", settings=FILES_ONLY) as (c, store):
+        first = written(store, "first")[0]
+        store.fill("k", 40, (FILE,))
+        flip(first)
+        drive = str(first.parents[2].relative_to(c.dir))
+        kofn(c, "heal", "bandwidth", "0")
+        kofn(c, "scrub", "start", "--drive", drive)
+        says(c, "is being scrubbed.*; paused", "scrub", "status")
+        says(c, r"(?s)scrubbing 1 drive.*;\s+paused", "status")
+        kofn(c, "heal", "bandwidth", "256KiB")
+        logs(c.hosts[0], "will be rebuilt")
+        with away(c, c.hosts[0]):
+            pass
+        kofn(c, "heal", "bandwidth", "auto")
+        says(c, drive + " +was scrubbed until .* [1-9] to repair", "scrub", "status")

@@ -104,6 +104,21 @@ Test(disk_order, the_cursor_has_the_bytes_that_are_left) {
   }
 }
 
+Test(disk_order, long_chunks_end_a_page) {
+  for (unsigned i = 0; i < 2; i++) {
+    struct bed_object o;
+    const char *key = i ? "long 1" : "long 0";
+    bed_object(&o, key, ROW_PUT, i + 1, 20u << 20, OBJECTS + i + 1, OBJECTS + i + 1);
+    cr_assert_eq(bed_accept_staged(&bed, &o).err, 0);
+    bed_commit(&bed, key, i + 1, 0);
+    bed_object_free(&o);
+  }
+  while (served <= OBJECTS) cr_assert_eq(read_page(WORK_ALL, true), 0);
+  cr_assert_eq(served, OBJECTS + 1);
+  read_rest(WORK_ALL);
+  cr_assert_eq(served, OBJECTS + 2);
+}
+
 Test(disk_order, a_heal_has_each_entry_once) {
   read_rest(WORK_HEAL);
   cr_assert_eq(served, OBJECTS);
