@@ -251,8 +251,8 @@ static _waits_ void prefixes_visit(struct scan *s, enum s3_lifecycle_of kind,
   fiber_join(&s->jobs);
 }
 
-/* A rule with tags reads every object that is old enough. Objects come of age only at midnight, so
- * it gets one good pass a day, and another when the bucket's settings change. */
+/* A rule with tags reads every object that is old enough. With days of 24 hours, objects expire
+ * only at midnight, so it gets one good pass a day, and another when the settings change. */
 struct tag_passes {
   uint64_t day;
   struct byte_writer done; /* the ids of each bucket and its settings */
@@ -325,8 +325,10 @@ static _waits_ void lifecycle_run(void *arg) {
   struct tag_passes tags = {.done.max = SIZE_MAX / 2};
   origin_set_background(true);
   for (uint64_t ms = MIN(FIRST_DELAY_MS, day_ms); fiber_sleep(ms) == 0;) {
+    const uint64_t began_ms = env_now_ms(fiber_env());
     lifecycle_round(l, &tags);
-    ms = l->failed_rounds < FAILED_ROUNDS_MIN ? period_ms : MIN(period_ms, STALLED_PERIOD_MS);
+    const uint64_t rest_ms = MAX(STALLED_PERIOD_MS, 10 * (env_now_ms(fiber_env()) - began_ms));
+    ms = l->failed_rounds < FAILED_ROUNDS_MIN ? period_ms : MIN(period_ms, rest_ms);
   }
   byte_writer_free(&tags.done);
 }
