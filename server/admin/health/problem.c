@@ -18,7 +18,7 @@ struct scene {
 };
 
 static json_t *advice_for(const struct scene *s, enum problem problem, unsigned drive) {
-  const bool paused = admin_paused_host(s->health) ||
+  const bool paused = (admin_paused_host(s->health) && !s->health->aside) ||
                       (s->worker->maintenance && runner_bandwidth(s->worker->maintenance) == 0);
   const bool waits =
       problem == PROBLEM_DRAINING || problem == PROBLEM_HEALING || problem == PROBLEM_HEAL_BLOCKED;

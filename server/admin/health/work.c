@@ -62,9 +62,10 @@ json_t *admin_heal_obstacle(const struct worker *w, const struct health *health)
         return admin_words("host %s: %s", c->map->hosts[host].id, heal_reason_words(reason));
   }
   const char *paused = admin_paused_host(health);
-  if (paused && health->queued && w->maintenance && runner_bandwidth(w->maintenance))
+  json_t *stall = admin_stall_words(w, health, KIND_HEAL);
+  if (!stall && paused && health->queued && w->maintenance && runner_bandwidth(w->maintenance))
     return admin_words("host %s is paused until `kofn heal bandwidth auto`", paused);
-  return admin_stall_words(w, health, KIND_HEAL);
+  return stall;
 }
 
 /* ---- the time that is left ---- */
