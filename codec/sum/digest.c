@@ -8,12 +8,11 @@
 #include <errno.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <pthread.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
-
-#define HMAC_BLOCK_BYTES 64 /* of SHA-1 and SHA-256 */
 
 static pthread_once_t fetch_once = PTHREAD_ONCE_INIT;
 static EVP_MD *fetched[DIGEST_KINDS]; /* by enum digest_kind; kept until the process ends */
@@ -61,35 +60,10 @@ void sha256(const void *data, size_t len, uint8_t out[SHA256_LEN]) {
   if (EVP_Digest(len ? data : "", len, out, NULL, digest_md(DIGEST_SHA256), NULL) != 1) abort();
 }
 
-/* Hashes the key's block, with each byte XORed with `pad`, and then the data. */
-static struct slice hmac_pass(struct digest *d, const uint8_t key[HMAC_BLOCK_BYTES], uint8_t pad,
-                              struct slice data, uint8_t *out) {
-  uint8_t block[HMAC_BLOCK_BYTES];
-  unsigned len = 0;
-  for (size_t i = 0; i < sizeof block; i++) block[i] = key[i] ^ pad;
-  digest_update(d, block, sizeof block);
-  OPENSSL_cleanse(block, sizeof block);
-  digest_update(d, data.data, data.len);
-  if (EVP_DigestFinal_ex(d->evp, out, &len) != 1) abort();
-  return slice_of(out, len);
-}
-
-/* This follows RFC 2104. OpenSSL's HMAC() looks up two algorithms by name on every call, which
- * costs more than the hashes. `out` may overlap the key or the data. */
 static void hmac(enum digest_kind kind, struct slice key, struct slice data, uint8_t *out) {
-  uint8_t block[HMAC_BLOCK_BYTES] = {0};
-  struct digest d;
-  if (digest_begin(&d, kind) < 0) abort();
-  if (key.len > sizeof block) {
-    if (EVP_Digest(key.data, key.len, block, NULL, digest_md(kind), NULL) != 1) abort();
-  } else if (key.len > 0) {
-    memcpy(block, key.data, key.len);
-  }
-  const struct slice inner = hmac_pass(&d, block, 0x36, data, out);
-  if (EVP_DigestInit_ex2(d.evp, digest_md(kind), NULL) != 1) abort();
-  (void)hmac_pass(&d, block, 0x5c, inner, out);
-  OPENSSL_cleanse(block, sizeof block);
-  digest_abort(&d);
+  const void *key_bytes = key.len ? (const void *)key.data : "";
+  const uint8_t *bytes = data.len ? data.data : (const uint8_t *)"";
+  if (!HMAC(digest_md(kind), key_bytes, (int)key.len, bytes, data.len, out, NULL)) abort();
 }
 
 void hmac_sha1(struct slice key, struct slice data, uint8_t out[SHA1_LEN]) {

@@ -2,7 +2,6 @@
 #include "codec/sum/digest.h"
 
 #include <criterion/criterion.h>
-#include <openssl/hmac.h>
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
@@ -102,23 +101,4 @@ Test(digest, base64_of_rfc_4648) {
   for (unsigned i = 0; i < ARRAY_LEN(wrong); i++) {
     cr_assert_eq(base64_decode(slice_str(wrong[i]), out, sizeof out), ERR_INVALID, "%s", wrong[i]);
   }
-}
-
-Test(digest, hmac_agrees_with_openssl_for_all_lengths_and_in_place) {
-  uint8_t bytes[280], ours[sizeof bytes], theirs[SHA256_LEN];
-  bool same = true;
-  for (size_t i = 0; i < sizeof bytes; i++) bytes[i] = (uint8_t)(i * 167 + 13);
-  for (size_t key_len = 0; key_len < 140; key_len++) {
-    for (size_t len = 0; len < 140; len += 7) {
-      const struct slice data = slice_of(bytes + key_len, len);
-      memcpy(ours, bytes, key_len);
-      hmac_sha256(slice_of(ours, key_len), data, ours);
-      HMAC(EVP_sha256(), bytes, (int)key_len, data.data, len, theirs, NULL);
-      same &= memcmp(ours, theirs, SHA256_LEN) == 0;
-      hmac_sha1(slice_of(bytes, key_len), data, ours);
-      HMAC(EVP_sha1(), bytes, (int)key_len, data.data, len, theirs, NULL);
-      same &= memcmp(ours, theirs, SHA1_LEN) == 0;
-    }
-  }
-  cr_assert(same);
 }
