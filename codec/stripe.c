@@ -16,8 +16,7 @@ uint64_t stripe_len(const struct stripe_geometry *g, uint64_t s) {
 }
 
 uint32_t stripe_tail_unit_len(const struct profile *p, uint64_t r) {
-  /* A small GET comes here 60 times, and a division of 64 bits is slow on older x86 CPUs. */
-  uint64_t unit = r <= INT32_MAX ? DIV_UP((uint32_t)r, p->k) : DIV_UP(r, p->k);
+  uint64_t unit = DIV_UP(r, p->k);
   return (uint32_t)(DIV_UP(unit, STRIPE_ALIGN) * STRIPE_ALIGN);
 }
 
