@@ -15,7 +15,7 @@ import history
 
 # A commit of main that has passed CI. A change whose base is unknown cannot have begun before it. If it is old, such a
 # change only gets more suites than it needs.
-LANDED = "38255aa9"
+LANDED = "e697befc"
 
 
 class Suite(NamedTuple):
