@@ -233,7 +233,7 @@ static const struct {
       "a drive keeps no chunk of a slot in which it cannot vote"),
     M(PUT_STAYS_BEHIND, "put_stays_behind", "write_across_tranche",
       "a PUT leaves its chunk at a slot's former drive"),
-    M(ACK_LEFT_BEHIND, "ack_left_behind", "copy_fails_in_move",
+    M(ACK_LEFT_BEHIND, "ack_left_behind", "gateway_stalls_in_move",
       "a PUT counts on a chunk that only a former drive has"),
     M(EVICT_EARLY, "evict_early", "chunk_stays_behind",
       "a tranche ends before its new drives have the chunks"),

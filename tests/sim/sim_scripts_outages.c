@@ -203,6 +203,43 @@ static void write_below_new_floor(void) {
   expect_service_without(host(B));
 }
 
+/* Starts a plain, conditional or multipart write. */
+static struct sim_op *start_any_write(unsigned gateway) {
+  struct sim_op *op = prepare(OP_PUT, 0, play.s->seed % 2 ? "*" : "");
+  play.s->uploads = op->in_parts = play.s->seed / 2 % 2;
+  client_start(op, host(gateway));
+  return op;
+}
+
+/* 2+1: a gateway stands still from a random moment of a write until a tranche has ended, and may
+ * hear of that tranche later still. */
+static void gateway_stalls_in_move(void) {
+  struct sim *s = play.s;
+  s->maintenance.tranche_grace_ms = 500;
+  choose_chunk_kind();
+  begin();
+  struct sim_host *h = host(E);
+  SIM_CHECK(h != s->hosts); /* That is the mover. */
+  const uint64_t began_us = s->now_us;
+  const struct sim_op *op = start_any_write(E);
+  while (!op->ended && sim_next(s)) continue;
+  const uint64_t write_us = s->now_us - began_us;
+  h->deaf = true;
+  move_slot_to_d(0);
+  while (phase_of(s->bucket.pool, drive(D)->index) < BEGUN && sim_next(s)) continue;
+  gate(GATE_FAIL, PEER_INSTALL, D, sim_chance(s, 0.5) ? B | C | E : E);
+  op = start_any_write(E);
+  sim_run_until(s, s->now_us + sim_below(s, write_us));
+  h->paused_us = s->now_us + sim_between(s, 500, 6000) * SIM_MS;
+  sim_run_until(s, h->paused_us);
+  for (unsigned ms = sim_chance(s, 0.5) ? 300 : 0; ms && !op->ended; ms--) pass(1);
+  h->deaf = false;
+  moves_hear(h, s->placement);
+  while (!op->ended && sim_next(s)) continue;
+  ungate(1);
+  expect_service_without(host(B));
+}
+
 /* ---- two hosts of 4+2 ---- */
 
 static unsigned drives_that_stored(const struct row *row) {
@@ -289,6 +326,7 @@ const struct sim_script scripts_of_outages[] = {
     SCRIPT(copy_fails_in_move, "2+1 of 5", 60000),
     SCRIPT(promise_across_tranche, "2+1 of 5", 60000),
     SCRIPT(write_below_new_floor, "2+1 of 5", 60000),
+    SCRIPT(gateway_stalls_in_move, "2+1 of 5", 60000),
     SCRIPT(two_fail_under_load, "4+2", 60000),
     SCRIPT(degraded_write_in_doubt, "4+2", 60000),
     {0},

@@ -80,6 +80,13 @@ void put_answer(struct object_put *put, int err) {
   env_timer_stop(put->env, &put->timer);
   latch_free(TAKE(put->latch));
   if (err != ERR_UNKNOWN_OUTCOME) put_quota_end(put); /* else an ACCEPT may be on its way */
+  if (err == 0)
+    put_deliver(put);
+  else
+    put_report(put, err);
+}
+
+void put_report(struct object_put *put, int err) {
   struct object_put_result *r = &put->result;
   r->err = err;
   r->op_id = r->unmet == CONDITION_FOREIGN_THERE ? put->foreign.there : put->op_id;
@@ -429,7 +436,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
 }
 
 void object_put_cancel(struct object_put *put) {
-  if (put->cancelled || put->answered) return;
+  if (put->cancelled || (put->answered && !put->follow.delivery)) return;
   put->cancelled = true;
   env_timer_start(put->env, &put->kick, 0);
 }

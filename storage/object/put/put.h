@@ -9,6 +9,7 @@
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
  *   pause.c      the longer wait of a long PUT for a drive that pauses
  *   follow.c     the chunks of slots that have moved while the body came
+ *   deliver.c    the chunks of slots that have moved after the row was proposed
  *   condition.c  READ, the latch, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
  *   foreign.c    what is different for a version of another store
@@ -207,6 +208,7 @@ struct put_stage {
 struct put_follow {
   struct put_copy *copy; /* the one that runs, or NULL */
   uint32_t tried;
+  struct put_delivery *delivery; /* In PUT_DONE, the caller's callback waits for it. */
 };
 
 /* This PUT's share of the peers' lag_ops and lag_bytes. */
@@ -351,6 +353,8 @@ void put_ref(struct object_put *put);
 void put_unref_advance(struct object_put *put); /* one callback less, then put_advance */
 void put_fail(struct object_put *put, int err);
 void put_answer(struct object_put *put, int err);
+/* Gives the caller the result, at or after put_answer. */
+void put_report(struct object_put *put, int err);
 
 /* body.c */
 /* Returns how many bytes of the body a full stripe holds. */
@@ -425,6 +429,10 @@ bool put_follow_step(struct object_put *put);
 /* Returns whether the row may be proposed. If not, the PUT has failed or is in PUT_FOLLOW again. */
 bool put_follow_allows(struct object_put *put);
 void put_follow_stop(struct object_put *put);
+
+/* deliver.c */
+/* Calls put_report for a chosen row: at once, unless a move has left one of its chunks behind. */
+void put_deliver(struct object_put *put);
 
 /* stage.c */
 _must_check_ int put_stage_start(struct object_put *put, struct put_window *w);
