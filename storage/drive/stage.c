@@ -5,7 +5,8 @@
  * waits in a file, which the seal unlinks before it is written.
  *
  * A hard disk would seek between the windows of long bodies that arrive side by side. The page
- * cache gathers each file's bytes, so that the file system places and writes them in long runs. */
+ * cache gathers each file's bytes, so that the file system places and writes them in long runs.
+ * A body that has the disk to itself is written directly, which saves CPU time. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -18,6 +19,8 @@
 /* Write-back starts after this much, so that the sync at the end finds little left to do. */
 #define STAGE_FLUSH_BYTES (1u << 20)
 #define STAGE_RUN_BYTES (8u << 20) /* the same on a hard disk */
+#define DIRECT_BYTES_PER_MS_MIN 100000
+#define DIRECT_GRACE_MS 100
 /* A chunk that is not of a part leaves the memory early, because it often turns out to be long. */
 #define STAGE_PLAIN_MEMORY_BYTES (1u << 20)
 
@@ -108,6 +111,22 @@ static bool suits_segment(const struct drive *d, uint64_t chunk_len) {
   return d->store->rotates && !d->keeps_files && appender_accepts(d, chunk_len);
 }
 
+/* A hard disk is slow to take direct writes if it has other work, or no write cache. */
+static bool suits_direct(struct drive *d, const struct stage *stage) {
+  if (!d->direct_writes || !d->store->rotates) return d->direct_writes;
+  return stage_count(&d->stages) == 1 &&
+         stage->write_ms <= DIRECT_GRACE_MS + stage->info.len / DIRECT_BYTES_PER_MS_MIN;
+}
+
+/* A chunk that may yet move into a segment stays in the page cache, from where the seal reads it. */
+static void stage_choose_direct(struct drive *d, struct stage *stage) {
+  if (stage->buffered || suits_segment(d, stage->info.len)) return;
+  stage->buffered = !suits_direct(d, stage);
+  if (stage->buffered || !stage->direct)
+    d->store->ops->file_allow_direct(stage->file, !stage->buffered);
+  stage->direct = !stage->buffered;
+}
+
 static void stage_remove_file(struct drive *d, struct stage *stage) {
   /* On failure, the next open sweeps it. */
   (void)d->store->ops->file_unlink(d->store, &stage->name);
@@ -125,14 +144,16 @@ static int stage_write(struct drive *d, struct stage *stage, const struct peer_r
   if (!stage->file) {
     int err = ops->file_create(d->store, &stage->name, &stage->file);
     if (err < 0) return drive_store_err(d, "creating a chunk file", err);
-    if (d->direct_writes && !d->store->rotates) ops->file_allow_direct(stage->file);
     chunk_header_encode(&stage->info, header);
     iov[count++] = (struct iovec){header, sizeof header};
     for (unsigned i = 0; i < stage->blocks.count; i++) iov[count++] = stage->blocks.iov[i];
   }
   for (unsigned i = 0; i < req->unit_count; i++)
     iov[count++] = (struct iovec){req->units[i].data, req->units[i].len};
+  stage_choose_direct(d, stage);
+  const uint64_t began_ms = d->now_ms();
   int err = ops->file_write(stage->file, iov, count, from);
+  stage->write_ms += d->now_ms() - began_ms;
   if (err == 0) {
     stage_blocks_free(&stage->blocks, &d->stages.memory);
   } else if (from == 0) {

@@ -369,7 +369,8 @@ static int store_sim_file_read(struct store_file *file, struct iovec *iov, unsig
   return 0;
 }
 
-static void store_sim_file_allow_direct(struct store_file *file) {
+static void store_sim_file_allow_direct(struct store_file *file, bool allow) {
+  (void)allow;
   (void)file;
 }
 

@@ -28,6 +28,8 @@ struct stage {
   struct chunk_info info; /* crcs has room for crc_cap */
   uint64_t crc_cap;
   uint64_t flushed;
+  uint64_t write_ms;          /* spent in writes of the file */
+  bool direct, buffered;      /* How it is written. `buffered` is final. */
   struct stage_blocks blocks; /* hold the units while there is neither a file nor an entry */
   struct store_file *file;
   struct pending_entry *entry; /* has replaced the blocks or the file, or NULL */

@@ -116,7 +116,7 @@ static int entry_write(struct drive *d, const struct pending_entry *entry, struc
   int err = ERR_CORRUPT;
   if (!segment->file && ops->file_edit(d->store, name, &segment->file, &size) < 0) return err;
   if (ops->file_edit(d->store, name, &file, &size) == 0 && size == name->offset) {
-    if (d->direct_writes) ops->file_allow_direct(file);
+    ops->file_allow_direct(file, d->direct_writes);
     err = ops->file_write(file, iov, count, name->offset);
     if (err == 0 && !d->direct_writes) ops->file_flush(file, name->offset, name->span);
   }

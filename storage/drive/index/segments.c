@@ -155,7 +155,7 @@ void chunks_free(struct drive *d, struct byte_writer *names) {
 
 static int aligned_write(struct drive *d, uint32_t offset, uint32_t len) {
   struct segment_writer *s = &d->segment;
-  d->store->ops->file_allow_direct(s->file);
+  d->store->ops->file_allow_direct(s->file, true);
   return d->store->ops->file_write(s->file, &(struct iovec){s->aligned, len}, 1, offset);
 }
 

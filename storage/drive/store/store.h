@@ -119,7 +119,7 @@ struct store_ops {
   int (*file_write)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   /* Lets later writes go past the page cache if they are large and their memory, offset and length
    * are multiples of STORE_DIRECT_ALIGN. They still need file_sync. The file must not be read. */
-  void (*file_allow_direct)(struct store_file *f);
+  void (*file_allow_direct)(struct store_file *f, bool allow);
   int (*file_read)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   void (*file_flush)(struct store_file *f, uint64_t offset, uint64_t len); /* a hint: write early */
   /* The first starts to read bytes into the page cache, and ends the kernel's own guesses for this

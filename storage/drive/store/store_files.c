@@ -192,8 +192,8 @@ static unsigned iov_skip(struct iovec *iov, unsigned count, size_t done) {
   return i;
 }
 
-void store_files_allow_direct(struct store_file *f) {
-  container_of(f, struct posix_file, file)->direct_allowed = true;
+void store_files_allow_direct(struct store_file *f, bool allow) {
+  container_of(f, struct posix_file, file)->direct_allowed = allow;
 }
 
 static bool suits_direct(const struct iovec *iov, unsigned count, uint64_t offset) {

@@ -38,7 +38,7 @@ int store_files_open_file(struct store *s, const struct chunk_name *name,
 int store_files_edit(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
                      uint64_t *ret_size);
 int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
-void store_files_allow_direct(struct store_file *f);
+void store_files_allow_direct(struct store_file *f, bool allow);
 int store_files_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
 void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len);
 void store_files_read_ahead(struct store_file *f, uint64_t offset, uint64_t len);

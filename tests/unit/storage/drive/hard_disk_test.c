@@ -91,6 +91,51 @@ Test(hard_disk, a_hint_reads_ahead_and_returns_nothing) {
   cr_assert(ahead_from == 0 && ahead_to > 2 * MIB && ahead_to < 3 * MIB);
 }
 
+static struct store_ops real;
+static bool is_direct;
+static uint64_t direct_bytes, write_ms;
+
+static void note_direct(struct store_file *f, bool allow) {
+  is_direct = allow;
+  real.file_allow_direct(f, allow);
+}
+
+static int note_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
+  for (unsigned i = 0; is_direct && i < count; i++) direct_bytes += iov[i].iov_len;
+  bed_now_ms += write_ms;
+  return real.file_write(f, iov, count, offset);
+}
+
+/* Stores the big chunk, and returns how much of it was to bypass the page cache. */
+static uint64_t store_directly(void) {
+  real = ops;
+  ops.file_allow_direct = note_direct;
+  ops.file_write = note_write;
+  bed.drive->direct_writes = true;
+  cr_assert(bed_accept_staged(&bed, &big).err == 0 && bed_fetch(&bed, &big) == 0);
+  return direct_bytes;
+}
+
+Test(hard_disk, a_lone_body_is_written_directly) {
+  start(CONFIG_ON);
+  cr_assert_geq(store_directly(), 12 * MIB);
+}
+
+Test(hard_disk, slow_direct_writes_give_way_to_the_cache) {
+  start(CONFIG_ON);
+  write_ms = 9;
+  cr_assert_lt(store_directly(), MIB);
+}
+
+Test(hard_disk, bodies_side_by_side_go_through_the_cache) {
+  struct bed_object other;
+  start(CONFIG_ON);
+  bed_object(&other, "other", ROW_PUT, 10, 40000, 2, 2);
+  cr_assert_eq(bed_stage(&bed, &other), 0);
+  cr_assert_eq(store_directly(), 0);
+  bed_object_free(&other);
+}
+
 #define CROWD 200
 
 static atomic_uint answered;
