@@ -235,8 +235,14 @@ static void gateway_stalls_in_move(void) {
   for (unsigned ms = sim_chance(s, 0.5) ? 300 : 0; ms && !op->ended; ms--) pass(1);
   h->deaf = false;
   moves_hear(h, s->placement);
-  while (!op->ended && sim_next(s)) continue;
+  /* A completion whose gateway cannot deliver the chunk is repeated, perhaps at another. */
+  const bool stuck = op->completes && sim_chance(s, 0.5);
+  fail(PEER_REPAIR, D);
+  gate(GATE_FAIL, PEER_FETCH, stuck ? E : 0, ALL);
+  while (!op->ended && !op->unsure && sim_next(s)) continue;
   ungate(1);
+  while (!op->ended && sim_next(s)) continue;
+  ungate(2);
   expect_service_without(host(B));
 }
 

@@ -207,6 +207,7 @@ bool put_promise_step(struct object_put *put) {
   if (put->name.given && put_upload_look(put, base)) return true;
   if (put->foreign.on && put_foreign_looks(put)) return put->state != PUT_PROMISE;
   int err = put_condition(put, base);
+  if (err == ERR_DONE) put_deliver_found(put, &base->row);
   if (err == 0 && put->beneath.on) {
     put_beneath_begin(put);
   } else if (err == 0) {
@@ -334,6 +335,7 @@ bool put_recover_step(struct object_put *put) {
   }
   bool absent = c->verdict == VERDICT_ABSENT;
   if (!absent && c->row.kind == ROW_KILLED && id128_eq(&c->row.op_id, &put->op_id)) {
+    put->recover.deleted = true;
     put_answer(put, 0); /* It was chosen, because a client saw it and deleted it. */
   } else if (put_recover_resends(put)) {
     put_propose(put);

@@ -20,7 +20,9 @@
 struct put_delivery {
   struct object_put *put; /* Its `follow.delivery` is NULL once it has answered. */
   uint32_t todo;          /* The first of these slots is in progress. */
-  uint32_t failed;
+  uint32_t whole, failed;
+  struct slice bytes; /* the PUT's */
+  struct row row;
   unsigned reads, copies;
   bool busy;
   struct key_place place; /* by the present layout */
@@ -47,20 +49,32 @@ static struct key_place put_present_place(const struct object_put *put) {
   return place;
 }
 
-static void deliver_slot_end(struct put_delivery *d, bool failed) {
-  const uint32_t bit = 1u << deliver_slot(d);
-  if (failed) d->failed |= bit;
-  d->todo &= ~bit;
+static bool is_outage(int err) {
+  return err == ERR_PEER_DOWN || err == ERR_TIMEOUT || err == ERR_DRIVE_FAILED ||
+         err == ERR_NO_VOTE;
+}
+
+static void deliver_slot_end(struct put_delivery *d, int err) {
+  const unsigned slot = deliver_slot(d);
+  if (put_present_place(d->put).peers[slot] == d->place.peers[slot]) { /* It may move again. */
+    if (err == 0) d->whole |= 1u << slot;
+    if (err < 0 && !is_outage(err)) d->failed |= 1u << slot;
+    d->todo &= ~(1u << slot);
+  }
   d->copies = 0;
   deliver_next(d);
 }
 
+/* Unless it ends the slot, the next tick asks again. */
+static void deliver_refused(struct put_delivery *d, int err) {
+  if (is_outage(err) || ++d->reads >= DELIVER_READS_MAX) deliver_slot_end(d, err);
+}
+
 static struct peer_request *deliver_request(struct put_delivery *d, enum peer_verb verb,
                                             void (*done)(struct peer_call *call)) {
-  const struct accept *a = &d->put->accept.round;
   d->call = (struct peer_call){.done = done};
-  object_layer_request(a->o, &d->place, deliver_slot(d), a->key, verb, &d->call);
-  if (verb != PEER_READ) d->call.req.row = slice_of(a->bytes, a->bytes_len);
+  object_layer_request(d->put->o, &d->place, deliver_slot(d), d->put->args.key, verb, &d->call);
+  if (verb != PEER_READ) d->call.req.row = d->bytes;
   return &d->call.req;
 }
 
@@ -85,7 +99,7 @@ static void deliver_stored(struct peer_call *call) {
 
 static void deliver_copied(void *arg, int err, uint32_t ready) {
   struct put_delivery *d = arg;
-  const struct row *row = &d->put->accept.round.row;
+  const struct row *row = &d->row;
   d->busy = d->rebuilding = false;
   if (err < 0) {
     rebuild_close(TAKE(d->rebuild));
@@ -102,43 +116,45 @@ static void deliver_copied(void *arg, int err, uint32_t ready) {
 }
 
 static void deliver_copy(struct put_delivery *d) {
-  const struct accept *a = &d->put->accept.round;
   const unsigned slot = deliver_slot(d);
   const struct rebuild_args args = {.place = &d->place,
-                                    .key = a->key,
-                                    .row = &a->row,
-                                    .healthy = a->acked,
+                                    .key = d->put->args.key,
+                                    .row = &d->row,
+                                    .healthy = d->whole,
                                     .want = 1u << slot,
                                     .cb = deliver_copied,
                                     .arg = d};
   /* The rebuild reads from the place as it was at its start, and stages at the present one. */
   struct peer *to = d->place.peers[slot];
-  d->place.peers[slot] = a->place->peers[slot];
-  d->busy = d->rebuilding = rebuild_start(a->o, &args, &d->rebuild) == 0;
+  d->place.peers[slot] = d->put->place.peers[slot];
+  d->busy = d->rebuilding = rebuild_start(d->put->o, &args, &d->rebuild) == 0;
   d->place.peers[slot] = to;
 }
 
 static void deliver_verified(struct peer_call *call) {
   struct put_delivery *d = deliver_replied(call);
-  const bool lacks = call->reply.err == ERR_NOT_FOUND || call->reply.err == ERR_CORRUPT;
-  if (lacks && deliver_is_wanted(d) && d->copies++ < DELIVER_COPIES_MAX)
+  const int err = call->reply.err;
+  if (err == ERR_NOT_FOUND && deliver_is_wanted(d) && d->copies++ < DELIVER_COPIES_MAX)
     deliver_copy(d);
+  else if (err == 0 || err == ERR_NOT_FOUND || err == ERR_CORRUPT)
+    deliver_slot_end(d, err);
   else
-    deliver_slot_end(d, lacks);
+    deliver_refused(d, err);
 }
 
 static void deliver_read(struct peer_call *call) {
   struct put_delivery *d = deliver_replied(call);
   const unsigned slot = deliver_slot(d);
   const int err = call->reply.err;
-  if (err == ERR_STALE_EPOCH) { /* The newer layout is on its way, and the next tick asks again. */
-    if (++d->reads >= DELIVER_READS_MAX) deliver_slot_end(d, true);
-  } else if ((err == 0 || err == ERR_NO_VOTE) && deliver_is_wanted(d) &&
-             d->place.peers[slot] != d->put->place.peers[slot]) {
+  const bool has_had_it =
+      d->place.peers[slot] == d->put->place.peers[slot] && !d->put->follow.found;
+  if (err < 0 && !(err == ERR_NO_VOTE && (call->req.epoch & EPOCH_ARRIVING))) {
+    deliver_refused(d, err); /* After ERR_STALE_EPOCH, the newer layout is on its way. */
+  } else if (has_had_it || !deliver_is_wanted(d)) {
+    deliver_slot_end(d, 0);
+  } else {
     (void)deliver_request(d, PEER_VERIFY, deliver_verified);
     deliver_send(d);
-  } else {
-    deliver_slot_end(d, false);
   }
 }
 
@@ -146,12 +162,15 @@ static void deliver_read(struct peer_call *call) {
  * a row only if the heal queues have it. */
 static void deliver_answer(struct put_delivery *d) {
   struct object_put *put = d->put;
-  const struct accept *a = &put->accept.round;
   const struct key_place place = put_present_place(put);
-  if (accept_chosen(a) && !a->superseded)
-    commit_send(a->o, &place, a->key, &a->row.ver, slots_all(place.n) & ~a->acked, a->acked);
+  const uint32_t all = slots_all(place.n);
   put->follow.delivery = NULL;
-  const bool safe = !d->failed || object_layer_has_spare(a->o, &place, slots_count(a->acked));
+  if (put->follow.found) { /* A drive that cannot take its chunk must not fail every retry. */
+    put_report(put, ERR_DONE);
+    return;
+  }
+  commit_send(put->o, &place, put->args.key, &put->result.ver, all & ~put->accept.round.acked, all);
+  const bool safe = !d->failed || object_layer_has_spare(put->o, &place, slots_count(d->whole));
   put_report(put, safe ? 0 : ERR_UNKNOWN_OUTCOME);
 }
 
@@ -193,6 +212,7 @@ static uint32_t put_overtaken_slots(const struct object_put *put) {
   const uint32_t missing = put->live & ~a->acked;
   if (!missing || !a->slots || !row_has_data(&a->row) || put->place.pool == MAP_POOL_SYSTEM)
     return 0;
+  if (a->superseded || put->recover.deleted) return 0;
   const struct key_place now = put_present_place(put);
   uint32_t slots = 0;
   slots_foreach(i, missing) {
@@ -203,14 +223,38 @@ static uint32_t put_overtaken_slots(const struct object_put *put) {
   return slots;
 }
 
-void put_deliver(struct object_put *put) {
-  const uint32_t slots = MUTANT(ACK_LEFT_BEHIND) ? 0 : put_overtaken_slots(put);
-  struct put_delivery *d = slots ? malloc(sizeof *d) : NULL;
-  if (!d) {
-    put_report(put, slots ? ERR_UNKNOWN_OUTCOME : 0);
+void put_deliver_found(struct object_put *put, const struct row *row) {
+  struct put_follow *f = &put->follow;
+  free(TAKE(f->found));
+  if (row_has_data(row) && put->o->placement->tranche &&
+      row_encode(row, NULL, 0, &put->place.bucket, put->args.key, &f->found, &f->found_len) < 0)
+    f->found = NULL;
+}
+
+void put_deliver(struct object_put *put, int err) {
+  const struct accept *a = &put->accept.round;
+  struct put_delivery start = {.put = put, .tick.fire = deliver_tick};
+  if (err != ERR_DONE) free(TAKE(put->follow.found));
+  if (put->follow.found) {
+    const struct key_place now = put_present_place(put);
+    start.todo = key_place_awake(&now);
+    start.bytes = slice_of(put->follow.found, put->follow.found_len);
+  } else if (err == 0) {
+    start.todo = put_overtaken_slots(put);
+    start.whole = a->acked;
+    start.bytes = slice_of(a->bytes, a->bytes_len);
+  }
+  if (!start.todo || MUTANT(ACK_LEFT_BEHIND)) {
+    put_report(put, err);
     return;
   }
-  *d = (struct put_delivery){.put = put, .todo = slots, .tick.fire = deliver_tick};
+  struct put_delivery *d = malloc(sizeof *d);
+  if (!d || row_decode(start.bytes, &put->place.bucket, put->args.key, &start.row) < 0) {
+    free(d);
+    put_report(put, ERR_UNKNOWN_OUTCOME);
+    return;
+  }
+  *d = start;
   put->follow.delivery = d;
   put_ref(put);
   env_timer_start(put->env, &d->tick, DELIVER_TICK_MS);

@@ -25,6 +25,7 @@ static void put_free(struct object_put *put) {
   accept_close(&put->accept.round);
   put_stage_free(put);
   put_note_free(put);
+  free(put->follow.found);
   explicit_bzero(&put->code.key, sizeof put->code.key);
   if (put->body.seq >= PUT_WINDOWS) o->long_puts--;
   free((void *)(uintptr_t)put->args.key.data);
@@ -80,10 +81,7 @@ void put_answer(struct object_put *put, int err) {
   env_timer_stop(put->env, &put->timer);
   latch_free(TAKE(put->latch));
   if (err != ERR_UNKNOWN_OUTCOME) put_quota_end(put); /* else an ACCEPT may be on its way */
-  if (err == 0)
-    put_deliver(put);
-  else
-    put_report(put, err);
+  put_deliver(put, err);
 }
 
 void put_report(struct object_put *put, int err) {

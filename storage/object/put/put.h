@@ -209,6 +209,8 @@ struct put_follow {
   struct put_copy *copy; /* the one that runs, or NULL */
   uint32_t tried;
   struct put_delivery *delivery; /* In PUT_DONE, the caller's callback waits for it. */
+  uint8_t *found;                /* the row of put_deliver_found; owned */
+  size_t found_len;
 };
 
 /* This PUT's share of the peers' lag_ops and lag_bytes. */
@@ -290,6 +292,7 @@ struct put_recover {
   unsigned rounds;
   int err;        /* 0: get this PUT's row chosen; else the answer once the base is chosen again */
   bool settled;   /* a settle was started */
+  bool deleted;   /* A client has deleted this PUT's version. */
   unsigned waits; /* how often late replies to the ACCEPT have had OBJECT_SUSPECT_MS */
 };
 
@@ -431,8 +434,10 @@ bool put_follow_allows(struct object_put *put);
 void put_follow_stop(struct object_put *put);
 
 /* deliver.c */
-/* Calls put_report for a chosen row: at once, unless a move has left one of its chunks behind. */
-void put_deliver(struct object_put *put);
+/* Calls put_report: at once, unless a move may have left a chunk of a success behind. */
+void put_deliver(struct object_put *put, int err);
+/* Notes the row behind an ERR_DONE. The request that wrote it may not have delivered its chunks. */
+void put_deliver_found(struct object_put *put, const struct row *row);
 
 /* stage.c */
 _must_check_ int put_stage_start(struct object_put *put, struct put_window *w);

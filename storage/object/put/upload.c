@@ -108,6 +108,7 @@ static void put_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
   put->name.look = NULL;
   put->result.below = true;
+  if (err == 0) put_deliver_found(put, row);
   if (err == 0 && id128_eq(&row->op_id, &put->op_id))
     put_fail(put, ERR_DONE);
   else
