@@ -29,6 +29,12 @@ static int gc_promises(struct drive *d, unsigned *budget) {
   struct slice v;
   int err = floor_advance(d, &floor);
   if (MUTANT(PROMISES_WITHOUT_FLOOR)) floor = d->batch.counters.highest;
+  if (err == 0 && k->len == 0) {
+    /* An idle drive does not read the same promises again, so that its disk can sleep. */
+    const uint64_t serial = drive_serial_of(d).number;
+    if (serial == d->gc_serial && !d->batch.dirty) return 0;
+    d->gc_serial = serial;
+  }
   for (; err == 0 && *budget > 0; --*budget) {
     err = keys_seek(d->batch.txn, STORE_PROMISED, k, &v);
     if (err < 0) break;
@@ -41,6 +47,7 @@ static int gc_promises(struct drive *d, unsigned *budget) {
     k->bytes[k->len++] = 0;
   }
   if (err < 0) k->len = 0;
+  if (d->batch.dirty || (err < 0 && err != ERR_NOT_FOUND)) d->gc_serial = 0; /* It may abort. */
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 

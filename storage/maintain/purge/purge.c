@@ -5,7 +5,10 @@
  *   deleted bucket:   BUCKET(DELETED) to every drive -> PURGE of the reminder
  *
  * Every holder has the entry. The one in the first slot acts, and the others take over when the
- * entry is overdue and they have nothing else to do. Two purgers do no harm. */
+ * entry is overdue and they have nothing else to do. Two purgers do no harm.
+ *
+ * So that an idle disk can sleep, a queue in which nothing could be done is read again only when
+ * something has changed, or when all its entries are ripe. */
 #include "storage/maintain/purge/purge.h"
 
 #include "config/base/invariant.h"
@@ -14,6 +17,16 @@
 
 #define PURGE_WIDTH 128 /* shared by the drives of a host */
 #define PURGE_REST_MS_MAX 30000u
+#define PURGE_SETTLE_MS 6000 /* The reminder of a deleted bucket is ripe by then. */
+
+struct purge_task {
+  struct task task;
+  struct purge_inputs {
+    uint64_t entries, rows, heal_added, layout;
+    bool offline[MAP_DRIVES_MAX];
+  } inputs; /* what decides whether the queue has work, apart from the time */
+  uint64_t changed_ms, read_at_ms;
+};
 
 struct purge_job {
   const struct local_drive *local;
@@ -118,6 +131,20 @@ static _waits_ int purge_bucket(void *arg) {
   return 1;
 }
 
+static bool purge_awaits_drive(const struct purge_task *kept, const struct walk *w,
+                               const struct peer_work *e) {
+  const struct object_layer *o = w->runner->o;
+  struct key_place place;
+  if (e->type == RECORD_BUCKET) {
+    for (unsigned d = 0; d < o->map->drive_count; d++)
+      if (o->used[d] && kept->inputs.offline[d]) return true;
+  } else if (walk_key_place(w, e, &place) >= 0) {
+    for (unsigned i = 0; i < place.n; i++)
+      if (kept->inputs.offline[place.peers[i]->drive]) return true;
+  }
+  return false;
+}
+
 static bool purge_is_ours(const struct task *task, const struct walk *w, const struct peer_work *e,
                           struct key_place *ret_place) {
   int slot = walk_key_place(w, e, ret_place);
@@ -143,23 +170,46 @@ static bool purge_is_due(struct task *task, const struct peer_state *state) {
   return state->has_garbage || state->purge_entries;
 }
 
-static _waits_ struct task_result purge_run(struct task *task, const struct peer_state *state) {
-  struct walk w = walk_of(task->local, WORK_PURGE, DIV_UP(PURGE_WIDTH, task->runner->local_count));
-  collect_garbage(task->local);
+static void purge_note_inputs(struct purge_task *kept, const struct peer_state *state) {
+  const struct object_layer *o = kept->task.runner->o;
+  struct purge_inputs now = {state->purge_entries, state->rows, state->heal_added,
+                             o->placement->number};
+  for (unsigned d = 0; d < o->map->drive_count; d++) now.offline[d] = !o->peers[d]->up;
+  if (memcmp(&now, &kept->inputs, sizeof now) == 0) return;
+  kept->inputs = now;
+  kept->read_at_ms = kept->changed_ms = kept->task.began_ms;
+}
+
+static _waits_ void purge_queue(struct purge_task *kept, struct walk *w) {
+  uint64_t ripe = 0, blocked = 0;
   do {
-    for (struct purge_job job = {task->local}; walk_next(&w, &job.entry);) {
+    for (struct purge_job job = {w->local}; walk_next(w, &job.entry); ripe++) {
+      blocked += purge_awaits_drive(kept, w, &job.entry);
       if (job.entry.type == RECORD_BUCKET)
-        walk_spawn(&w, purge_bucket, xmemdup(&job, sizeof job));
-      else if (purge_is_ours(task, &w, &job.entry, &job.place))
-        walk_spawn(&w, purge_record, xmemdup(&job, sizeof job));
+        walk_spawn(w, purge_bucket, xmemdup(&job, sizeof job));
+      else if (purge_is_ours(&kept->task, w, &job.entry, &job.place))
+        walk_spawn(w, purge_record, xmemdup(&job, sizeof job));
     }
-  } while (w.cursor_len);
+  } while (w->cursor_len);
+  if (w->err < 0 || blocked < ripe || kept->task.began_ms < kept->changed_ms + PURGE_SETTLE_MS)
+    return;
+  kept->read_at_ms = blocked && blocked == kept->inputs.entries
+                         ? UINT64_MAX
+                         : kept->changed_ms + w->runner->o->purge_after_ms;
+}
+
+static _waits_ struct task_result purge_run(struct task *task, const struct peer_state *state) {
+  struct purge_task *kept = container_of(task, struct purge_task, task);
+  struct walk w = walk_of(task->local, WORK_PURGE, DIV_UP(PURGE_WIDTH, task->runner->local_count));
+  purge_note_inputs(kept, state);
+  collect_garbage(task->local);
+  if (task->began_ms >= kept->read_at_ms) purge_queue(kept, &w);
   w.result.rest_ms = MIN(task->runner->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX);
   return w.result;
 }
 
 const struct task_type task_purge = {.name = "purge",
                                      .backs_off = true,
-                                     .size = sizeof(struct task),
+                                     .size = sizeof(struct purge_task),
                                      .is_due = purge_is_due,
                                      .run = purge_run};

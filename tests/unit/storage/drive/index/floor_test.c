@@ -136,3 +136,29 @@ Test(floors, an_early_floor_does_not_make_a_row_old) {
   cr_assert_eq(bed_apply(&bed, &steer).err, 0);
   cr_assert(look_at(&blank.ver).floored && !asks_for_gc());
 }
+
+static const struct store_ops *real_ops;
+static unsigned promise_cursors;
+
+static int count_cursor(struct store_txn *txn, enum store_table table, struct store_cursor **ret) {
+  promise_cursors += table == STORE_PROMISED;
+  return real_ops->cursor_open(txn, table, ret);
+}
+
+Test(floors, an_idle_drive_reads_its_promises_again_only_when_the_floor_rises) {
+  static struct store_ops ops;
+  struct peer_request steer = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL};
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  cr_assert_eq(promise(5), 0);
+  steer.maintain.op = MAINTAIN_GC;
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  real_ops = bed.drive->store->ops;
+  ops = *real_ops;
+  ops.cursor_open = count_cursor;
+  bed.drive->store->ops = &ops;
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  cr_assert(promise_cursors == 0 && asks_for_gc());
+  monotonic_ms += PURGE_AFTER_MS;
+  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  cr_assert(promise_cursors > 0 && !asks_for_gc());
+}
