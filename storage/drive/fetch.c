@@ -9,7 +9,9 @@
 
 #define FETCH_TRIES_MAX 2
 #define REGION_BYTES (UINT64_C(4) << 20)
+#define REGION_PIECE_BYTES (1u << 20)
 #define REGION_RECENT_MS 5000
+#define WRITES_RECENT_MS 100
 #define SHORT_SEEK_BYTES (512u << 10) /* A hard disk reads this much in the time of one. */
 
 static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
@@ -43,10 +45,22 @@ static bool region_is_in_demand(struct drive *d, const struct chunk_name *name) 
 
 /* A rebuild asks only roughly in the order of a segment, and each step back costs a turn of the
  * disk. Where it wants many entries, the disk therefore reads whole regions. */
-static void fetch_regions(struct store_file *file, const struct chunk_name *name, uint64_t size) {
+static void fetch_regions(struct drive *d, struct store_file *file, const struct chunk_name *name,
+                          uint64_t size) {
   const uint64_t from = name->offset - name->offset % REGION_BYTES;
   const uint64_t to = MIN(DIV_UP(name->offset + name->span, REGION_BYTES) * REGION_BYTES, size);
-  if (from < to) file->store->ops->file_read_ahead(file, from, to - from);
+  const bool holds_writer =
+      d->client_wrote_ms && d->now_ms() < d->client_wrote_ms + WRITES_RECENT_MS;
+  if (from >= to) return;
+  d->regions_reading += holds_writer;
+  file->store->ops->file_read_ahead(file, from, to - from);
+  if (!holds_writer) return;
+  /* This waits for the pieces, in whatever order they come. Their readers report any error. */
+  for (uint64_t end = from; end < to;) {
+    end = MIN(end + REGION_PIECE_BYTES, to);
+    if (file->store->ops->file_read(file, &(struct iovec){&(uint8_t){0}, 1}, 1, end - 1) < 0) break;
+  }
+  d->regions_reading--;
 }
 
 /* Asks for the units before the trailer is read, so that the disk takes both in one pass. */
@@ -56,7 +70,7 @@ static void fetch_ahead_of_open(struct drive *d, const struct chunk_name *name,
   uint64_t size;
   if (!d->store->rotates || d->store->ops->file_open(d->store, name, &file, &size) < 0) return;
   if (name->in_segment && !request_is_of_client(req) && region_is_in_demand(d, name))
-    fetch_regions(file, name, size);
+    fetch_regions(d, file, name, size);
   fetch_ahead(file, name, req);
   store_file_close(file);
 }

@@ -23,6 +23,7 @@
 #define GROUP_STRAGGLER_MS 15
 #define GROUP_WAIT_MS_MAX 250u
 #define GROUP_WAIT_BATCHES_MAX 16
+#define REGION_WAIT_MS_MAX 50
 #define REPAIRS_GAP_MS_MAX 10u
 #define REPAIRS_SEGMENT_GAP_MS_MAX 40u /* The seeks of another batch would take longer. */
 #define REPAIRS_BYTES_PER_MS 100000    /* on a disk's inner tracks */
@@ -231,9 +232,23 @@ static void writer_await_repairs(struct drive_lanes *l, uint64_t batch_ms, uint6
   l->writes_awaited = 0;
 }
 
+/* A flush overtakes queued reads. Amid a rebuild's region, the head would go back and forth for each
+ * batch, and a PUT takes several. Clients lose less by waiting once for the whole region. The writer
+ * waits for at most half of its time; `next_ms` says when it may again. */
+static void writer_await_regions(struct drive_lanes *l, uint64_t *next_ms) {
+  if (!l->drive->regions_reading || !has_client(&l->writes)) return;
+  const uint64_t began_ms = monotonic_ms();
+  if (began_ms < *next_ms) return;
+  lanes_count_clients(l, 1);
+  while (l->drive->regions_reading && monotonic_ms() < began_ms + REGION_WAIT_MS_MAX)
+    writer_wait(l, monotonic_ms() + 1);
+  lanes_count_clients(l, -1);
+  *next_ms = 2 * monotonic_ms() - began_ms;
+}
+
 void *lanes_writer_main(void *arg) {
   struct drive_lanes *l = arg;
-  uint64_t batch_us = 0, longest_us = 0;
+  uint64_t batch_us = 0, longest_us = 0, region_wait_ms = 0;
   struct list jobs;
   list_init(&jobs);
   pthread_mutex_lock(&l->mutex);
@@ -244,6 +259,7 @@ void *lanes_writer_main(void *arg) {
         (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)))
       writer_await_chunks(l);
     if (l->rotates) writer_await_repairs(l, batch_us / 1000, longest_us / 1000);
+    writer_await_regions(l, &region_wait_ms);
     uint64_t began_us = monotonic_us(), now = began_us / 1000;
     unsigned small = writer_small_writes(l);
     bool busy = !list_empty(&l->writes);
@@ -258,6 +274,7 @@ void *lanes_writer_main(void *arg) {
     }
     const bool for_client = has_client(&jobs);
     lanes_count_clients(l, for_client);
+    if (for_client && l->drive->warmer) l->drive->client_wrote_ms = l->drive->now_ms();
     pthread_mutex_unlock(&l->mutex);
     const bool writes = !list_empty(&jobs);
     const unsigned chunks = chunks_among(&jobs);

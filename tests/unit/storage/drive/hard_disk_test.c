@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/util/clock.h"
 #include "storage/drive/index/warmer.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
@@ -142,6 +143,54 @@ static atomic_uint answered;
 
 static void note_answer(struct drive_job *job) {
   answered++;
+}
+
+static unsigned held_aheads;
+
+static void note_held(struct store_file *f, uint64_t offset, uint64_t len) {
+  held_aheads += bed.drive->regions_reading;
+}
+
+Test(hard_disk, a_region_holds_the_writer_only_while_clients_write) {
+  start(CONFIG_ON);
+  ops.file_read_ahead = note_held;
+  for (unsigned i = 0; i < 12; i++) {
+    uint8_t room[BED_UNIT_BYTES];
+    struct bed_object o;
+    struct peer_reply reply;
+    const char key[] = {(char)('a' + i), 0};
+    bed_object(&o, key, ROW_PUT, 1, 40000, 2 + i, 2 + i);
+    struct peer_request req = bed_accept_request(&o);
+    req.to_segment = true;
+    cr_assert_eq(bed_apply(&bed, &req).err, 0);
+    req = bed_request(PEER_FETCH, "");
+    req.origin = ORIGIN_BACKGROUND;
+    req.chunk = (struct chunk_request){o.data_id, o.row.profile};
+    req.units[req.unit_count++] = (struct peer_unit){.data = room, .len = sizeof room};
+    if (i == 11) bed.drive->client_wrote_ms = bed.drive->now_ms() + 60000;
+    drive_read(bed.drive, &req, &reply);
+    cr_assert(reply.err == 0 && held_aheads == (i == 11) && !bed.drive->regions_reading);
+    bed_object_free(&o);
+  }
+}
+
+Test(hard_disk, a_client_waits_for_a_region_but_not_for_ever) {
+  struct drive_lanes *lanes;
+  struct bed_object o;
+  struct peer_reply reply;
+  start(CONFIG_ON);
+  bed_object(&o, "k", ROW_PUT, 1, 100, 2, 2);
+  struct peer_request req = bed_accept_request(&o);
+  struct drive_job job = {.req = &req, .reply = &reply, .done = note_answer};
+  bed.drive->regions_reading = 1;
+  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, NULL, NULL, &lanes), 0);
+  const uint64_t began_ms = monotonic_ms();
+  lanes_submit(lanes, &job);
+  while (!answered) usleep(1000);
+  cr_assert(reply.err == 0 && monotonic_ms() >= began_ms + 50);
+  cr_assert(lanes_drive(lanes)->client_wrote_ms);
+  lanes_stop(lanes);
+  bed_object_free(&o);
 }
 
 static void serve_crowd(uint8_t origin) {
