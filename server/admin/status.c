@@ -273,6 +273,7 @@ static void status_work(struct worker *w, const struct health *health, const str
                         const struct moves *m, json_t *doc) {
   json_t *heal = status_heal(w, health), *moves = admin_moves_json(w, m);
   status_heal_size(health, space, heal);
+  json_object_set_new(heal, "paused_hosts", admin_paused_hosts(health));
   admin_moves_estimate(m, health, space, moves);
   json_object_set_new(doc, "summary", admin_summary(w, health, m, space));
   json_object_set_new(doc, "heal", heal);

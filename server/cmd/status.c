@@ -224,6 +224,16 @@ static void print_slow_drives(const json_t *doc) {
   print_labelled("note", &s);
 }
 
+static void print_paused_hosts(const json_t *hosts) {
+  const char *first = json_string_value(json_array_get(hosts, 0));
+  struct sentence s = {""};
+  if (!first) return;
+  sentence_add(&s, "heal and scrub are paused on host %s", first);
+  if (json_array_size(hosts) > 1) sentence_add(&s, " and %zu more", json_array_size(hosts) - 1);
+  sentence_add(&s, " until `kofn heal bandwidth auto`");
+  print_labelled("note", &s);
+}
+
 static void print_minio_files(const json_t *files) {
   struct sentence s = {""};
   if (!files) return;
@@ -240,6 +250,7 @@ static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = NULL;
   bool shares = false, mixed = false;
   print_slow_drives(doc);
+  print_paused_hosts(json_object_get(json_object_get(doc, "heal"), "paused_hosts"));
   print_minio_files(json_object_get(doc, "minio_files"));
   foreach_drive(doc, host, drive) {
     if (flag_of(drive, "to_be_replaced") && flag_of(drive, "up"))

@@ -43,12 +43,23 @@ json_t *admin_stalls(const struct worker *w, const struct health *health) {
   return list;
 }
 
+static bool host_is_paused(const struct health *health, unsigned host) {
+  const struct work_report *work = &health->reports->hosts[host].work;
+  return work->heard && work->bandwidth == 0;
+}
+
 const char *admin_paused_host(const struct health *health) {
-  for (unsigned h = 0; h < health->poll->map->host_count; h++) {
-    const struct work_report *work = &health->reports->hosts[h].work;
-    if (work->heard && work->bandwidth == 0) return health->poll->map->hosts[h].id;
-  }
+  for (unsigned h = 0; h < health->poll->map->host_count; h++)
+    if (host_is_paused(health, h)) return health->poll->map->hosts[h].id;
   return NULL;
+}
+
+json_t *admin_paused_hosts(const struct health *health) {
+  json_t *list = json_array();
+  for (unsigned h = 0; h < health->poll->map->host_count; h++)
+    if (host_is_paused(health, h))
+      json_array_append_new(list, json_string(health->poll->map->hosts[h].id));
+  return list;
 }
 
 json_t *admin_heal_obstacle(const struct worker *w, const struct health *health) {
@@ -125,13 +136,16 @@ uint64_t admin_heal_seconds(const struct health *health) {
   const struct state_poll *c = health->poll;
   struct backlog of_host[MAP_HOSTS_MAX] = {0};
   uint64_t longest = 0, estimated = 0, all = 0;
-  if (2 * health->aside >= health->queued) return 0;
+  /* A host reports no reason while it heals what it had set aside. */
+  const bool mostly_aside = 2 * health->aside >= health->queued;
+  if (!health->queued) return 0;
   for (unsigned pool = 0; pool < c->map->pool_count; pool++)
     if (!pool_is_removed(c->map, pool) && !pool_read(health, pool, of_host)) return 0;
   for (unsigned h = 0; h < c->map->host_count; h++) {
     const struct work_report *work = &health->reports->hosts[h].work;
     const struct backlog *b = &of_host[h];
     if (!b->entries) continue;
+    if (mostly_aside && (!work->heard || work->aside_reason)) return 0;
     if (!work->heard) return seconds_by_entries(health, health->queued - health->aside);
     const double bytes = (double)b->sized_bytes * (double)b->with_data / (double)MAX(b->sized, 1u);
     const uint64_t seconds =

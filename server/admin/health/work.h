@@ -11,6 +11,7 @@ json_t *admin_stall_words(const struct worker *w, const struct health *health, e
 json_t *admin_stalls(const struct worker *w, const struct health *health);
 /* Returns a host whose repairs are paused, or NULL. It may have missed the command to resume. */
 const char *admin_paused_host(const struct health *health);
+json_t *admin_paused_hosts(const struct health *health);
 /* Returns why some of the heal cannot go on, or NULL. */
 json_t *admin_heal_obstacle(const struct worker *w, const struct health *health);
 /* Returns the time until the last host has healed what it can, or 0 if that is not known. */

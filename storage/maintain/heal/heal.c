@@ -165,6 +165,7 @@ static _waits_ struct task_result heal_run(struct task *task, const struct peer_
   heal_queues(&h);
   h.chunks = true;
   heal_queues(&h);
+  activity_of(task->local)->heals_aside = false;
   if (h.retries) {
     kept->retry_pause_ms = backoff_ms(RETRY_MS_FIRST, RETRY_MS_MAX, kept->retries++);
     kept->retry_ms = env_now_ms(fiber_env()) + kept->retry_pause_ms;

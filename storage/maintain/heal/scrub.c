@@ -156,9 +156,18 @@ static void scrub_close(struct task *task) {
   bucket_pools_free(&scrub_task_of(task)->pools);
 }
 
+/* Returns whether a regular scrub should have ended by now. */
+static bool scrub_is_overdue(const struct runner *r, const struct scrub_state *s) {
+  const uint64_t every_ms = r->options.scrub_every_ms;
+  const uint64_t since_ms =
+      s->flags & SCRUB_RUNS && s->finished_ms ? s->finished_ms : s->started_ms;
+  return every_ms && env_wall_ms(r->o->env) >= since_ms + every_ms;
+}
+
 /* A scrub that neither runs nor rests after a failure is not due. A failed list makes the drive
  * sort again, and the pages that it then repeats are no advance. */
 static uint64_t scrub_position(const struct task *task, const struct peer_state *state) {
+  if (!task->runner->pace.bandwidth) return scrub_is_overdue(task->runner, &state->scrub);
   const bool due = task->running || env_now_ms(task->runner->o->env) < task->rests_until_ms;
   const struct scrub_state *s = &state->scrub;
   const uint64_t point = scrub_resume_point(s->number, s->cursor);

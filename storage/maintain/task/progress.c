@@ -21,9 +21,11 @@ static bool tasks_observe(const struct list *tasks, uint64_t passed_ms, bool act
       heals = true;
       continue;
     }
-    const bool watched = r->pace.bandwidth && (!d || d->heard);
+    /* Nothing else in the status would show that a pause has made a scrub overdue. */
+    const bool watched =
+        (r->pace.bandwidth || (d && t->type->work == KIND_SCRUB)) && (!d || d->heard);
     const uint64_t position = watched ? t->type->position(t, d ? &d->state : NULL) : 0;
-    if (!position || position != s->position)
+    if (!position || position != s->position || !r->pace.bandwidth != !r->progress.bandwidth)
       *s = (struct standstill){position, t->runs_ended};
     else if (!t->running || !active || t->runs_ended - s->runs_ended >= FRUITLESS_RUNS)
       s->ms += passed_ms;
@@ -84,6 +86,7 @@ static void tasks_report(const struct list *tasks, struct work_report *report) {
     struct work_stall *stall = &report->stalls[t->type->work];
     if (t->standstill.ms <= stall->ms) continue;
     const char *error = t->last.error ? t->last.error : "";
+    if (!t->runner->pace.bandwidth) error = "overdue, and paused until `kofn heal bandwidth auto`";
     stall->ms = t->standstill.ms;
     snprintf(stall->cause, sizeof stall->cause, "%s%s%s%s", t->local ? "drive " : "",
              t->local ? t->local->name : "", t->local && error[0] ? ": " : "", error);
@@ -103,7 +106,10 @@ struct work_report progress_report(const struct runner *r) {
   struct work_report report = {true, .bandwidth = r->pace.bandwidth,
                                .aside_reason = p->aside_reason};
   tasks_report(&r->tasks, &report);
-  for (unsigned i = 0; i < r->local_count; i++) tasks_report(&r->local[i]->tasks, &report);
+  for (unsigned i = 0; i < r->local_count; i++) {
+    tasks_report(&r->local[i]->tasks, &report);
+    if (activity_of(r->local[i])->heals_aside) report.aside_reason = HEAL_WAITS;
+  }
   scrubs_report(r, &report);
   if (!p->measuring) return report;
   report.unfinished_bytes = p->unfinished_bytes;

@@ -1,8 +1,8 @@
 /* progress.h: watches whether the tasks of a host advance, and how fast its heal is.
  *
  * A task stands still while it has work and its position stays the same. That time does not count
- * while repair is paused. Nor does it while the task runs and the host reads or waits for its
- * pace, unless several runs have already ended at this position. */
+ * while repair is paused, except for an overdue scrub. Nor does it while the task runs and the host
+ * reads or waits for its pace, unless several runs have already ended at this position. */
 #ifndef KOFN_STORAGE_MAINTAIN_TASK_PROGRESS_H
 #define KOFN_STORAGE_MAINTAIN_TASK_PROGRESS_H
 

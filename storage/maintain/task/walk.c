@@ -76,7 +76,10 @@ static void entry_end(struct walk *w, int result) {
   w->running--;
   w->result.changed += result > 0;
   w->result.failed += result < 0;
-  if (result < 0) w->result.error = err_words(result);
+  if (result < WALK_SET_ASIDE(HEAL_REASONS))
+    w->result.error = heal_reason_words((unsigned)(result - WALK_SET_ASIDE(0)));
+  else if (result < 0)
+    w->result.error = err_words(result);
   fiber_cond_broadcast(&w->entry_ended);
 }
 

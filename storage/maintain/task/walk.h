@@ -13,6 +13,8 @@
 #include "storage/protocol/slots.h"
 
 #define WALK_PACED 0 /* as a width: each entry needs a PERMIT_ROW */
+/* As the result of an entry: an error that an enum heal_reason explains. */
+#define WALK_SET_ASIDE(reason) (INT32_MIN + (int)(reason))
 
 struct walk {
   struct runner *runner;

@@ -1,6 +1,9 @@
 """What the status says of the size and the duration of a heal, a scrub or a rebalance."""
 
-from heal_bed import B, away, drives, kofn, says, status, stored, whole
+import signal
+import subprocess
+
+from heal_bed import B, away, command, drives, kofn, metric, says, status, stored, whole
 from plan_bed import apply, file_of, without
 from wire import eventually
 
@@ -41,6 +44,36 @@ def test_estimate():
         # A slow machine only raises the estimate.
         assert heal["seconds_left"] >= 0.5 * heal["queued"] * SIZE / BANDWIDTH, heal
         print(heal)
+
+
+def test_estimate_after_an_outage():
+    """A source that pauses sets nothing aside. One that is offline does, and its return brings the estimate back."""
+    def heal():
+        return status(c.hosts[2])["heal"]
+
+    with stored(repair="bandwidth: 400KiB") as (c, store):
+        with away(c, c.hosts[2]):
+            store.fill("k", 200, [100 << 10])
+        eventually("the first chunk, after all rows", lambda: metric(c.hosts[2], "kofn_heal_bytes_total"))
+        kofn(c, "heal", "bandwidth", "0")
+        with away(c, c.hosts[2]):  # Rows that have begun would wait for the source anyway.
+            pass
+        c.wait_same_sight()
+        seen = len(c.hosts[2].log_text())
+        c.hosts[1].kill(signal.SIGSTOP)
+        with subprocess.Popen(command(c, "heal", "bandwidth", "100KiB")):  # It waits for the stopped host.
+            eventually("the heal begins", lambda: any(t["name"] == "heal" and (t["running"] or t["runs"])
+                                                      for t in status(c.hosts[2])["tasks"]))
+            c.hosts[1].kill(signal.SIGCONT)
+        eventually("a further chunk", lambda: metric(c.hosts[2], "kofn_heal_bytes_total"))
+        log = c.hosts[2].log_text()[seen:]
+        assert "set aside" not in log or "is offline" in log
+        with away(c, c.hosts[1]):
+            kofn(c, "heal", "bandwidth", "auto", ends=None)
+            eventually("all is set aside", lambda: (h := heal())["set_aside"] > 0.9 * h["queued"])
+            kofn(c, "heal", "bandwidth", "100KiB", ends=None)
+            eventually("the limit", lambda: heal()["bandwidth"] != "auto")
+        eventually("an estimate", lambda: (h := heal())["set_aside"] and h["seconds_left"] and not h["blocked"])
 
 
 def test_scrub_estimate():

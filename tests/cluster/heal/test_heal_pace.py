@@ -38,6 +38,19 @@ def test_a_host_that_missed_the_end_of_a_pause():
         c.wait_whole()
 
 
+def test_a_forgotten_pause(monkeypatch):
+    """Any host shows it although nothing needs a heal, and an overdue scrub makes it a problem."""
+    monkeypatch.setenv("KOFN_TEST_QUICK_STALLS", "1")
+    with stored(binary=SWITCHES) as (c, _):
+        c.hosts[2].kill()
+        start(c, c.hosts[2], env={"KOFN_REPAIR_BANDWIDTH": "0", "KOFN_REPAIR_SCRUB_EVERY": "1s"})
+        says(c, "note: heal and scrub are paused on host n3 until", "status", host=0)
+        says(c, r"(?s)DEGRADED.*the scrub task .*n3/d1:\s+overdue,\s+and\s+paused", "status", host=0)
+        assert metric(c.hosts[2], "kofn_task_stalled_seconds", "scrub") >= 3
+        kofn(c, "heal", "bandwidth", "auto")
+        eventually("the pause ends", lambda: not (s := status(c.hosts[0]))["stalled"] + s["heal"]["paused_hosts"])
+
+
 def test_scrub_stalls(monkeypatch):
     """A scrub that cannot learn the pools of the buckets is reported, unless it is paused."""
     def stalled(*tasks):

@@ -138,6 +138,7 @@ def test_full_drives():
         says(c, "(?s)reads survive 0 more.*new objects have only 0 chunks to spare", "status", "--verbose")
         assert metric(n1, "kofn_pool_new_object_spare", "default") == 0 and n1.ready()
         says(c, "set aside: .*(full|room|space)", "heal", "list")
+        says(c, "the last heal on n3/d1 ended with: the drive or its index is full", "status", host=2)
         set_reserve(c, n2, "1000TiB")
         eventually("no host is ready for writes", lambda: not any(h.ready() for h in c.hosts))
         expect(c.put(B, "refused", bytes(FILE)), 507)
