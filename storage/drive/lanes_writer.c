@@ -232,9 +232,9 @@ static void writer_await_repairs(struct drive_lanes *l, uint64_t batch_ms, uint6
   l->writes_awaited = 0;
 }
 
-/* A flush overtakes queued reads. Amid a rebuild's region, the head would go back and forth for each
- * batch, and a PUT takes several. Clients lose less by waiting once for the whole region. The writer
- * waits for at most half of its time; `next_ms` says when it may again. */
+/* A flush overtakes queued reads. Amid a rebuild's region, the head would go back and forth for
+ * each batch, and a PUT takes several. Clients lose less by waiting once for the whole region. The
+ * writer waits for at most half of its time; `next_ms` says when it may again. */
 static void writer_await_regions(struct drive_lanes *l, uint64_t *next_ms) {
   if (!l->drive->regions_reading || !has_client(&l->writes)) return;
   const uint64_t began_ms = monotonic_ms();
