@@ -118,7 +118,7 @@ static bool suits_direct(struct drive *d, const struct stage *stage) {
          stage->write_ms <= DIRECT_GRACE_MS + stage->info.len / DIRECT_BYTES_PER_MS_MIN;
 }
 
-/* A chunk that may yet move into a segment stays in the page cache, from where the seal reads it. */
+/* A chunk that may yet move into a segment stays in the page cache, where the seal reads it. */
 static void stage_choose_direct(struct drive *d, struct stage *stage) {
   if (stage->buffered || suits_segment(d, stage->info.len)) return;
   stage->buffered = !suits_direct(d, stage);

@@ -188,6 +188,14 @@ static bool put_base_is_on_w(const struct object_put *put) {
   return put->place.w == key_place_quorum(&put->place) || slots_count(acked) >= put->place.w;
 }
 
+/* An undetermined base becomes chosen only at the promised version. */
+static void put_note_done(struct object_put *put) {
+  const struct promise *p = &put->promise.round;
+  struct row row = p->base.row;
+  if (p->base.verdict == VERDICT_UNDETERMINED) row.ver = p->ver;
+  put_deliver_found(put, &row);
+}
+
 bool put_promise_step(struct object_put *put) {
   if (!put->promise.done) return false;
   if (put->promise.err < 0) {
@@ -207,7 +215,7 @@ bool put_promise_step(struct object_put *put) {
   if (put->name.given && put_upload_look(put, base)) return true;
   if (put->foreign.on && put_foreign_looks(put)) return put->state != PUT_PROMISE;
   int err = put_condition(put, base);
-  if (err == ERR_DONE) put_deliver_found(put, &base->row);
+  if (err == ERR_DONE) put_note_done(put);
   if (err == 0 && put->beneath.on) {
     put_beneath_begin(put);
   } else if (err == 0) {

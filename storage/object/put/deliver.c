@@ -20,7 +20,7 @@
 struct put_delivery {
   struct object_put *put; /* Its `follow.delivery` is NULL once it has answered. */
   uint32_t todo;          /* The first of these slots is in progress. */
-  uint32_t whole, failed;
+  uint32_t whole, failed, lacked;
   struct slice bytes; /* the PUT's */
   struct row row;
   unsigned reads, copies;
@@ -35,7 +35,7 @@ struct put_delivery {
 static void deliver_next(struct put_delivery *d);
 
 static unsigned deliver_slot(const struct put_delivery *d) {
-  return slots_first(d->todo);
+  return (unsigned)__builtin_ctz(d->todo);
 }
 
 static bool deliver_is_wanted(const struct put_delivery *d) {
@@ -134,6 +134,7 @@ static void deliver_copy(struct put_delivery *d) {
 static void deliver_verified(struct peer_call *call) {
   struct put_delivery *d = deliver_replied(call);
   const int err = call->reply.err;
+  if (err == ERR_NOT_FOUND) d->lacked |= 1u << deliver_slot(d);
   if (err == ERR_NOT_FOUND && deliver_is_wanted(d) && d->copies++ < DELIVER_COPIES_MAX)
     deliver_copy(d);
   else if (err == 0 || err == ERR_NOT_FOUND || err == ERR_CORRUPT)
@@ -166,6 +167,7 @@ static void deliver_answer(struct put_delivery *d) {
   const uint32_t all = slots_all(place.n);
   put->follow.delivery = NULL;
   if (put->follow.found) { /* A drive that cannot take its chunk must not fail every retry. */
+    if (d->lacked) commit_send(put->o, &place, put->args.key, &d->row.ver, d->lacked, all);
     put_report(put, ERR_DONE);
     return;
   }
@@ -244,7 +246,7 @@ void put_deliver(struct object_put *put, int err) {
     start.whole = a->acked;
     start.bytes = slice_of(a->bytes, a->bytes_len);
   }
-  if (!start.todo || MUTANT(ACK_LEFT_BEHIND)) {
+  if (!start.todo || MUTANT(ACK_LEFT_BEHIND) || MUTANT(PUT_STAYS_BEHIND)) {
     put_report(put, err);
     return;
   }
