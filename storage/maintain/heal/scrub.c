@@ -161,7 +161,7 @@ static bool scrub_is_overdue(const struct runner *r, const struct scrub_state *s
   const uint64_t every_ms = r->options.scrub_every_ms;
   const uint64_t since_ms =
       s->flags & SCRUB_RUNS && s->finished_ms ? s->finished_ms : s->started_ms;
-  return every_ms && env_wall_ms(r->o->env) >= since_ms + every_ms;
+  return every_ms && since_ms && env_wall_ms(r->o->env) >= since_ms + every_ms;
 }
 
 /* A scrub that neither runs nor rests after a failure is not due. A failed list makes the drive

@@ -10,6 +10,7 @@ struct drive_activity {
   struct local_drive local;
   bool worked;           /* since the last poll */
   bool heals_aside;      /* The running pass succeeds with entries that were set aside. */
+  uint8_t aside_reason;  /* the latest enum heal_reason, until that happens */
   unsigned waiting;      /* fibers that wait for a permit or a ticket */
   uint64_t copied_pages; /* by the longest run of the present sync */
   struct scrub_meter scrub;

@@ -86,7 +86,8 @@ static void tasks_report(const struct list *tasks, struct work_report *report) {
     struct work_stall *stall = &report->stalls[t->type->work];
     if (t->standstill.ms <= stall->ms) continue;
     const char *error = t->last.error ? t->last.error : "";
-    if (!t->runner->pace.bandwidth) error = "overdue, and paused until `kofn heal bandwidth auto`";
+    if (!t->runner->pace.bandwidth && t->type->work == KIND_SCRUB)
+      error = "overdue, and paused until `kofn heal bandwidth auto`";
     stall->ms = t->standstill.ms;
     snprintf(stall->cause, sizeof stall->cause, "%s%s%s%s", t->local ? "drive " : "",
              t->local ? t->local->name : "", t->local && error[0] ? ": " : "", error);
@@ -110,6 +111,8 @@ struct work_report progress_report(const struct runner *r) {
     tasks_report(&r->local[i]->tasks, &report);
     if (activity_of(r->local[i])->heals_aside) report.aside_reason = HEAL_WAITS;
   }
+  for (unsigned i = 0; i < r->local_count && !report.aside_reason; i++)
+    report.aside_reason = activity_of(r->local[i])->aside_reason; /* Another drive may be stuck. */
   scrubs_report(r, &report);
   if (!p->measuring) return report;
   report.unfinished_bytes = p->unfinished_bytes;

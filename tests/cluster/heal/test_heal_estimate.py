@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+import time
 
 from heal_bed import B, away, command, drives, kofn, metric, says, status, stored, whole
 from plan_bed import apply, file_of, without
@@ -60,14 +61,16 @@ def test_estimate_after_an_outage():
             pass
         c.wait_same_sight()
         seen = len(c.hosts[2].log_text())
+        began = time.monotonic()
         c.hosts[1].kill(signal.SIGSTOP)
         with subprocess.Popen(command(c, "heal", "bandwidth", "100KiB")):  # It waits for the stopped host.
             eventually("the heal begins", lambda: any(t["name"] == "heal" and (t["running"] or t["runs"])
                                                       for t in status(c.hosts[2])["tasks"]))
             c.hosts[1].kill(signal.SIGCONT)
+            was_outage = time.monotonic() - began > 8  # A source gets 10 s.
         eventually("a further chunk", lambda: metric(c.hosts[2], "kofn_heal_bytes_total"))
         log = c.hosts[2].log_text()[seen:]
-        assert "set aside" not in log or "is offline" in log
+        assert "set aside" not in log or "is offline" in log or was_outage
         with away(c, c.hosts[1]):
             kofn(c, "heal", "bandwidth", "auto", ends=None)
             eventually("all is set aside", lambda: (h := heal())["set_aside"] > 0.9 * h["queued"])
