@@ -118,6 +118,13 @@ static bool is_listed(const struct write *w) {
   return false;
 }
 
+static bool is_current(const struct write *w) {
+  FOR_ENTRIES(e, &listing) {
+    if (e->latest && entry_is(e, w)) return true;
+  }
+  return false;
+}
+
 static bool key_is_readable(const char *key) {
   FOR_ENTRIES(e, &listing) {
     if (e->latest && !e->marker && strcmp(e->key, key) == 0) return true;
@@ -166,10 +173,13 @@ static bool is_last(const struct write *w) {
 
 static _waits_ void objects_check(void) {
   static bool expired[WRITES_MAX];
+  const bool faulty = world.faulty;
   listing_read(&bucket, "versions", &listing);
   FOR_WRITES(w, &bucket) {
     const bool listed = is_listed(w);
-    if (STATE(w) == UNSEEN && (listed || w->timing.acked_ms != NEVER)) STATE(w) = STORED;
+    /* Without a quorum, a list also shows the noncurrent versions that it cannot decide. */
+    const bool decided = faulty ? is_current(w) : listed;
+    if (STATE(w) == UNSEEN && (decided || w->timing.acked_ms != NEVER)) STATE(w) = STORED;
     if (STATE(w) == STORED && !listed) {
       if (bucket.versioned) erasure_justify(w);
       STATE(w) = GONE;
@@ -201,11 +211,9 @@ static bool must_go(const struct write *w) {
   const enum rule_kind kind = rule_of(w->key);
   if (kind == NONCURRENT)
     return STATE(w) == STORED && w->locked_until_ms != NEVER && successors_count(w) > kept_versions;
-  bool is_current = false;
-  FOR_ENTRIES(e, &listing) is_current |= e->latest && entry_is(e, w);
   const bool tagged = w->tagged ? w->retag.began_ms == NEVER : w->retag.acked_ms != NEVER;
-  return is_current && (kind == BY_AGE || (kind == BY_TAG && tagged) ||
-                        (kind == BY_SIZE && w->size > SIZE_LIMIT));
+  return is_current(w) && (kind == BY_AGE || (kind == BY_TAG && tagged) ||
+                           (kind == BY_SIZE && w->size > SIZE_LIMIT));
 }
 
 /* Checks the bucket, and returns a key that a rule has yet to deal with, or NULL. */
