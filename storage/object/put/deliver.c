@@ -246,7 +246,8 @@ void put_deliver(struct object_put *put, int err) {
     start.whole = a->acked;
     start.bytes = slice_of(a->bytes, a->bytes_len);
   }
-  if (!start.todo || MUTANT(ACK_LEFT_BEHIND) || MUTANT(PUT_STAYS_BEHIND)) {
+  if (MUTANT(PUT_STAYS_BEHIND)) start.todo = 0;
+  if (!start.todo || MUTANT(ACK_LEFT_BEHIND)) {
     put_report(put, err);
     return;
   }

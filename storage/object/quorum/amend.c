@@ -130,6 +130,14 @@ static bool amend_is_stale(const struct object_amend *a) {
          version_cmp(base, &a->proposed) != 0;
 }
 
+/* The amendment's note replaces that of its base. If only this made the base chosen, the feed would
+ * never report the PUT. A row that the caller has read is chosen. */
+static bool amend_would_hide_base(const struct object_amend *a) {
+  const struct classification *base = &a->promise.base;
+  return version_is_zero(&a->read) && !a->maybe && base->verdict == VERDICT_UNDETERMINED &&
+         base->row.note.len;
+}
+
 static void amend_promised(struct promise *p, int err) {
   struct object_amend *a = container_of(p, struct object_amend, promise);
   const struct classification *base = &p->base;
@@ -145,7 +153,7 @@ static void amend_promised(struct promise *p, int err) {
                    !id128_eq(&base->row.op_id, &a->op_id)))
     err = ERR_PRECONDITION;
   if (err == 0 && amend_is_stale(a)) err = ERR_OVERTAKEN;
-  if (err == 0) err = amend_propose(a);
+  if (err == 0) err = amend_would_hide_base(a) ? ERR_CONFLICT : amend_propose(a);
   if (err < 0) {
     amend_end(a, err);
     return;
