@@ -319,7 +319,9 @@ static int kill_rows(struct drive *d, const struct key_ref *ref, const struct ro
   if (err < 0) return err;
   for (unsigned i = 0; i < count; i++) {
     err = drive_drop_row(d, prefix, ref, &vers[i], DROP_KILLED);
-    if (err < 0) return err;
+    /* An unreadable re-proposal is left for the scrub, which a rejoining drive cannot wait for. */
+    const bool stays = err == ERR_CORRUPT && !d->batch.err && version_cmp(&vers[i], &mark->ver) > 0;
+    if (err < 0 && !stays) return err;
   }
   return 0;
 }
