@@ -11,12 +11,12 @@ async function newKey(person, within, fields = {}) {
   return pair;
 }
 
-// A host remembers keys and rights for a second.
+// Each event loop remembers keys and rights for a second, so two connections may disagree until then.
 async function becomes(pair, status) {
   const headers = { Authorization: `Basic ${btoa(pair.join(':'))}` };
   const read = async () => (await fetch(`${host.s3}/team/plan`, { headers })).status;
-  if (await read() !== status) await new Promise(resolve => setTimeout(resolve, 1500));
-  assert.equal(await read(), status);
+  await new Promise(resolve => setTimeout(resolve, 1500));
+  assert.deepEqual(await Promise.all([read(), read()]), [status, status]);
 }
 
 export async function rights(person, page) {
