@@ -15,7 +15,7 @@ import history
 
 # A commit of main that has passed CI. A change whose base is unknown cannot have begun before it. If it is old, such a
 # change only gets more suites than it needs.
-LANDED = "e697befc"
+LANDED = "b29d8fca"
 
 
 class Suite(NamedTuple):
