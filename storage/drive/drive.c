@@ -218,17 +218,22 @@ static void batch_drop_early(struct drive *d) {
   if (done < 0) batch_break(d, done);
 }
 
-static bool format_is_due(const struct drive *d) {
-  return !d->format_is_current && d->cluster_level &&
-         __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) >= LEVEL_DIALECTS;
+static unsigned format_wanted(const struct drive *d) {
+  unsigned level = d->cluster_level ? __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) : 0;
+  return level >= LEVEL_DIALECTS ? level : 0;
 }
 
-/* Older releases would ignore dialects. A single host has no peer to refuse them, so its drives
- * must. */
+static bool format_is_due(const struct drive *d) {
+  return d->format_committed < format_wanted(d);
+}
+
+/* Older releases would ignore dialects and misread encrypted records. A single host has no peer to
+ * refuse them, so its drives must. */
 static void batch_raise_format(struct drive *d) {
   if (!format_is_due(d)) return;
-  d->format_is_current = format_is_at_least(d->batch.txn, LEVEL_DIALECTS);
-  (void)batch_break(d, drive_format_raise(d, LEVEL_DIALECTS));
+  const unsigned format = format_wanted(d);
+  if (format_is_at_least(d->batch.txn, format)) d->format_committed = format;
+  (void)batch_break(d, drive_format_raise(d, format));
 }
 
 /* Syncs the segment and the directories first, then commits the transaction that relies on them. */

@@ -12,7 +12,8 @@ enum cluster_level {
   LEVEL_DIALECTS = 4, /* policies, users and buckets that follow MinIO's rules */
   /* Versions follow the version clock, and floors the monotonic clock. */
   LEVEL_VERSION_CLOCK = LEVEL_DIALECTS,
-  LEVEL_NEWEST = LEVEL_DIALECTS,
+  LEVEL_SECRETS = 5, /* encrypted secret keys and digests */
+  LEVEL_NEWEST = LEVEL_SECRETS,
 };
 
 #endif
