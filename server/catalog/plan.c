@@ -177,7 +177,8 @@ static void entry_plan(struct planner *p, const char *name, const json_t *wanted
   if (!c->from || !fields || json_array_size(fields) > 0) {
     change_add(p, c->from ? "change" : "create", TAKE(fields));
     put(p, catalog_entries(c->plan->target, c->section), name, json_incref(to));
-    p->random_secrets += c->section == CATALOG_KEYS && !json_object_get(to, "secret_key");
+    p->random_secrets +=
+        c->section == CATALOG_KEYS && !c->from && !json_object_get(to, "secret_key");
   }
   c->from = c->to = NULL;
 }

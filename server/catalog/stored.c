@@ -41,16 +41,17 @@ static int damage_note(struct catalog_stored *s, const char *section, const char
 }
 
 int catalog_stored_open(struct catalog_stored *s) {
-  json_t **objects[] = {&s->ids,    &s->configured, &s->quotas,   &s->orphans,   &s->damaged,
-                        &s->moving, &s->filled,     &s->link_ids, &s->bucket_ids};
+  json_t **objects[] = {&s->ids,    &s->configured, &s->quotas,   &s->orphans,    &s->damaged,
+                        &s->moving, &s->filled,     &s->link_ids, &s->bucket_ids, &s->undecrypted};
+  *s = (struct catalog_stored){0};
   bool whole = (s->catalog = catalog_new());
   for (size_t i = 0; i < ARRAY_LEN(objects); i++) whole = (*objects[i] = json_object()) && whole;
   return whole ? 0 : -ENOMEM;
 }
 
 void catalog_stored_close(struct catalog_stored *s) {
-  json_t *all[] = {s->catalog, s->ids,    s->configured, s->quotas,   s->orphans,
-                   s->damaged, s->moving, s->filled,     s->link_ids, s->bucket_ids};
+  json_t *all[] = {s->catalog, s->ids,    s->configured, s->quotas,     s->orphans,    s->damaged,
+                   s->moving,  s->filled, s->link_ids,   s->bucket_ids, s->undecrypted};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *s = (struct catalog_stored){0};
 }
@@ -121,8 +122,10 @@ static int key_add(struct catalog_stored *s, const char *name, struct slice text
   struct key_record r;
   int err = 0;
   if (key_record_parse(text, &r) < 0 || strcmp(r.access_key, name) != 0) return ERR_CORRUPT;
-  json_t *entry = json_pack("{s:s, s:s, s:s}", "user", r.user, "canonical_id", r.canonical_id,
-                            "secret_key", r.secret_key);
+  const bool readable = key_record_open(&r, s->config) == 0;
+  if (!readable && json_object_set_new(s->undecrypted, name, json_true()) < 0) return -ENOMEM;
+  json_t *entry = json_pack("{s:s, s:s, s:s*}", "user", r.user, "canonical_id", r.canonical_id,
+                            "secret_key", readable ? r.secret_key : NULL);
   json_t *policy = r.policy[0] == '{' ? catalog_document_of(slice_str(r.policy)) : NULL;
   if (policy)
     put(entry, "policy", policy, &err);
@@ -311,6 +314,20 @@ int catalog_stored_finish(struct catalog_stored *s) {
     put(buckets, name, catalog_bucket_translate(entry, names), &err);
   }
   return err;
+}
+
+int catalog_stored_need_secrets(struct catalog_stored *s) {
+  const char *name;
+  json_t *unused;
+  int count = 0;
+  json_object_foreach(s->undecrypted, name, unused) {
+    if (!catalog_entry(s->catalog, CATALOG_KEYS, name)) continue;
+    _cleanup_(catalog_unrefp) json_t *words =
+        catalog_words("%s (its secret needs a missing encryption key)", name);
+    if (!words || damage_note(s, "keys", json_string_value(words)) < 0) return -ENOMEM;
+    count++;
+  }
+  return count;
 }
 
 int catalog_stored_write(const struct catalog_stored *s, bool secrets, struct byte_writer *w) {

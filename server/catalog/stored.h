@@ -23,9 +23,10 @@ struct catalog_stored {
   json_t *damaged;    /* the set of paths, such as "users.alice", whose records cannot be read */
   json_t *moving;     /* the other pool of each bucket that moves; the caller fills it */
   json_t *filled;     /* the set of buckets that hold objects; the caller fills it */
+  const struct config *config; /* has the keys that decrypt secrets; the caller sets it */
 
   /* The rest is private to stored.c. */
-  json_t *link_ids, *bucket_ids;
+  json_t *link_ids, *bucket_ids, *undecrypted;
 };
 
 /* The error of all these is -ENOMEM. The caller closes `s` also after an error. */
@@ -47,6 +48,9 @@ _must_check_ int catalog_stored_finish(struct catalog_stored *s);
 /* Returns whether this very bucket has been added, and with these settings. */
 bool catalog_stored_has_seen(const struct catalog_stored *s, const struct bucket_info *info);
 
+/* A key whose secret cannot be decrypted has an entry without one. This adds such keys to
+ * `damaged`, after the finish, and returns their number. */
+_must_check_ int catalog_stored_need_secrets(struct catalog_stored *s);
 /* Appends the catalog's file, behind comments that say what it lacks. */
 _must_check_ int catalog_stored_write(const struct catalog_stored *s, bool secrets,
                                       struct byte_writer *w);

@@ -4,6 +4,7 @@
 #include "server/host/adopt.h"
 #include "server/host/first_buckets.h"
 #include "server/host/handover.h"
+#include "server/host/secrets.h"
 #include "server/host/services.h"
 #include "server/host/worker_run.h"
 #include "server/identity/sts/tokens.h"
@@ -106,7 +107,7 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
 }
 
 static int worker_open_servers(struct worker *w) {
-  const struct config *s = w->config = xmemdup(w->host->config, sizeof *s);
+  const struct config *s = w->config;
   struct http_limits limits = worker_limits(s, w->host);
   limits.throttle = w->host->throttle;
   w->objects.announce = notify_announce;
@@ -139,10 +140,11 @@ static int worker_open_servers(struct worker *w) {
   err = worker_open_console(w, limits);
   if (err < 0) return err;
   if (s->user_count == 0 && !s->server.anonymous) {
-    err = users_root_start(&w->objects);
+    err = users_root_start(w->users);
     if (err < 0) return err;
   }
   err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
+  if (err == 0) err = fiber_start(w->objects.env, NULL, "secrets", secrets_watch, w);
   if (err == 0 && w->host->fronts.space_watch)
     err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;
@@ -191,7 +193,8 @@ static int worker_open(struct worker *w) {
 #endif
   err = worker_adopt(w);
   if (err == 0) err = quota_open(o);
-  if (err == 0) err = users_new(o, s, &w->users);
+  if (err == 0) w->config = xmemdup(s, sizeof *s);
+  if (err == 0) err = users_new(o, w->config, &w->users);
   if (err == 0) err = worker_open_servers(w);
   return err;
 }

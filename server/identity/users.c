@@ -5,6 +5,7 @@
 
 #include "config/base/invariant.h"
 #include "config/base/log.h"
+#include "config/base/log_limit.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/identity/policy/policy_flaw.h"
@@ -337,13 +338,23 @@ static int read_enqueue(struct users_read *r) {
   return err;
 }
 
+/* Another host may have the encryption key, so the client is told to try again. */
+static int read_open(struct users_read *r) {
+  if (key_record_open(&r->key, r->u->config) == 0) return 0;
+  log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "encryption",
+              "cannot decrypt the secret of the access key %s, which needs the encryption key %s",
+              r->key.access_key, secret_key_name(r->key.sealed_secret));
+  return ERR_UNAVAILABLE;
+}
+
 static void read_key(void *arg, int err, struct slice text, const char *etag) {
   struct users_read *r = arg;
   _cleanup_(key_record_wipe) struct key_record key;
   if (err == 0) err = key_record_parse(text, &key);
   if (err == 0 && key.enabled && strcmp(key.access_key, r->key.access_key) == 0) {
     r->key = key;
-    err = read_enqueue(r);
+    err = read_open(r);
+    if (err == 0) err = read_enqueue(r);
     if (err == 0) return;
   }
   r->err = err == 0 || err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;

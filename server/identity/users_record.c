@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/protocol/level.h"
 
 const struct id128 users_set = {
     {'k', 'o', 'f', 'n', ' ', 'u', 's', 'e', 'r', 's', ',', ' ', 'k', 'e', 'y', 's'}};
@@ -125,14 +126,20 @@ int user_record_parse(struct slice text, struct user_record *ret) {
   return 0;
 }
 
+static bool take_secret(const json_t *doc, struct key_record *r) {
+  if (!json_object_get(doc, "sealed_secret"))
+    return take_text(doc, "secret_key", r->secret_key, sizeof r->secret_key) && r->secret_key[0];
+  return take_text(doc, "sealed_secret", r->sealed_secret, sizeof r->sealed_secret) &&
+         secret_is_sealed(r->sealed_secret);
+}
+
 int key_record_parse(struct slice text, struct key_record *ret) {
   struct key_record r = {.name = ""};
   struct key_policy policy;
   json_auto_t *doc = load(text);
   bool ok = json_is_object(doc) &&
             take_text(doc, "access_key", r.access_key, sizeof r.access_key) &&
-            take_text(doc, "secret_key", r.secret_key, sizeof r.secret_key) &&
-            take_text(doc, "user", r.user, sizeof r.user) &&
+            take_secret(doc, &r) && take_text(doc, "user", r.user, sizeof r.user) &&
             take_text(doc, "canonical_id", r.canonical_id, sizeof r.canonical_id) &&
             take_text(doc, "policy", r.policy, sizeof r.policy) &&
             take_common(doc, &r.enabled, &r.created_ms) && take_dialect(doc, &r.dialect);
@@ -143,8 +150,7 @@ int key_record_parse(struct slice text, struct key_record *ret) {
     ok = take_text(doc, "description", r.description, sizeof r.description);
   r.times_disabled = take_times_disabled(doc);
   ok = ok && access_key_valid(slice_str(r.access_key)) && user_name_valid(r.user) &&
-       canonical_id_valid(r.canonical_id) && r.secret_key[0] &&
-       key_policy_parse(r.policy, &policy) == 0;
+       canonical_id_valid(r.canonical_id) && key_policy_parse(r.policy, &policy) == 0;
   if (ok) *ret = r;
   explicit_bzero(&r, sizeof r);
   return ok ? 0 : ERR_CORRUPT;
@@ -212,10 +218,12 @@ void user_record_write(const struct user_record *r, struct byte_writer *w) {
 }
 
 void key_record_write(const struct key_record *r, struct byte_writer *w) {
+  const bool sealed = r->sealed_secret[0];
   json_t *doc =
-      json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I}", "access_key", r->access_key, "secret_key",
-                r->secret_key, "user", r->user, "canonical_id", r->canonical_id, "policy",
-                r->policy, "enabled", (int)r->enabled, "created", (json_int_t)r->created_ms);
+      json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I}", "access_key", r->access_key,
+                sealed ? "sealed_secret" : "secret_key", sealed ? r->sealed_secret : r->secret_key,
+                "user", r->user, "canonical_id", r->canonical_id, "policy", r->policy, "enabled",
+                (int)r->enabled, "created", (json_int_t)r->created_ms);
   if (r->name[0]) add(doc, "name", json_string(r->name), w);
   if (r->description[0]) add(doc, "description", json_string(r->description), w);
   if (r->expires_ms) add(doc, "expires", json_integer((json_int_t)r->expires_ms), w);
@@ -233,6 +241,17 @@ void policy_record_write(const struct policy_record *r, struct byte_writer *w) {
   write_doc(json_pack("{s:I, s:I, s:s}", "id", (json_int_t)r->id, "created",
                       (json_int_t)r->created_ms, "document", r->document),
             0, r->dialect, w);
+}
+
+int key_record_open(struct key_record *r, const struct config *s) {
+  if (!r->sealed_secret[0]) return 0;
+  return secret_open(s, r->access_key, r->sealed_secret, r->secret_key, sizeof r->secret_key);
+}
+
+int key_record_seal(struct key_record *r, const struct config *s, unsigned level) {
+  const struct config_cipher_key *key = level >= LEVEL_SECRETS ? secret_key_current(s) : NULL;
+  r->sealed_secret[0] = 0;
+  return key ? secret_seal(key, r->access_key, r->secret_key, r->sealed_secret) : 0;
 }
 
 void key_record_wipe(struct key_record *r) {

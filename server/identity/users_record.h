@@ -9,7 +9,7 @@
  * Older hosts ignore a user's and a key's "times_disabled" and a key's "name". They would also
  * ignore a user's "policies", "groups" and "create_buckets" and a key's "expires", so these are
  * written only from LEVEL_HOLDERS on. From LEVEL_DIALECTS on, a user, key or policy may have
- * "dialect": "minio".
+ * "dialect": "minio". From LEVEL_SECRETS on, "sealed_secret" (secret.h) may replace "secret_key".
  *
  * "policies" and "groups" map names to ids. A group or policy gets a random id when it is made, so
  * one that is made anew does not get the members of a deleted one.
@@ -23,6 +23,7 @@
 #include "config/base/config_types.h"
 #include "config/key_policy.h"
 #include "server/identity/policy/policy.h"
+#include "server/identity/secret.h"
 
 #define USERS_TEXT_BYTES_MAX 16384
 #define USER_KEY_PREFIX "user/"
@@ -72,6 +73,8 @@ struct key_record {
   char description[USERS_DESCRIPTION_BYTES_MAX + 1];
   uint64_t expires_ms;  /* 0: never */
   enum dialect dialect; /* of its inline policy */
+  /* If not empty, this is stored in place of secret_key, which is empty until key_record_open. */
+  char sealed_secret[SECRET_SEALED_BYTES(CONFIG_SECRET_BYTES_MAX)];
 };
 
 struct group_record {
@@ -96,6 +99,10 @@ void user_record_write(const struct user_record *r, struct byte_writer *w);
 void key_record_write(const struct key_record *r, struct byte_writer *w);
 void group_record_write(const struct group_record *r, struct byte_writer *w);
 void policy_record_write(const struct policy_record *r, struct byte_writer *w);
+/* Decrypts the secret of a parsed record, if it is encrypted. The errors are secret_open's. */
+_must_check_ int key_record_open(struct key_record *r, const struct config *s);
+/* Prepares a new secret_key for the write: encrypts it if there is a key and the level allows. */
+_must_check_ int key_record_seal(struct key_record *r, const struct config *s, unsigned level);
 /* These erase a secret key from memory. */
 void key_record_wipe(struct key_record *r);
 void record_text_free(struct byte_writer *w);

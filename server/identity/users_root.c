@@ -4,6 +4,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
 #include "server/identity/identity.h"
+#include "server/identity/users.h"
 #include "storage/await/iter.h"
 
 #define ROOT_RETRY_MS 1000
@@ -55,7 +56,7 @@ static _waits_ int root_claim(struct object_layer *o, const struct key_record *k
   return strcmp(user.canonical_id, key->canonical_id) == 0 ? 0 : ERR_CONFLICT;
 }
 
-static _waits_ int root_create(struct object_layer *o) {
+static _waits_ int root_create(struct object_layer *o, const struct config *s) {
   _cleanup_(record_text_free) struct byte_writer text = {.max = USERS_TEXT_BYTES_MAX};
   _cleanup_(key_record_wipe) struct key_record key = {.user = S3_ROOT_NAME,
                                                       .policy = "readwrite",
@@ -66,9 +67,11 @@ static _waits_ int root_create(struct object_layer *o) {
   env_random(o->env, id, sizeof id);
   hex_encode(id, sizeof id, key.canonical_id);
   key_record_random(o->env, &key);
+  int err = key_record_seal(&key, s, object_layer_level(o));
+  if (err < 0) return err;
   key_record_write(&key, &text);
   users_key(ACCESS_KEY_PREFIX, key.access_key, name);
-  int err = record_create(o, name, &text);
+  err = record_create(o, name, &text);
   if (err < 0) return err;
 
   err = root_claim(o, &key);
@@ -85,18 +88,19 @@ static _waits_ int root_create(struct object_layer *o) {
   return 0;
 }
 
-static _waits_ void root_main(void *o) {
+static _waits_ void root_main(void *u) {
+  struct object_layer *o = users_layer(u);
   for (uint64_t delay_ms = 0; fiber_sleep(delay_ms) == 0; delay_ms = ROOT_RETRY_MS) {
     _cleanup_(iter_free) struct iter users = {
         o, .set = &users_set, .prefix = SLICE_LIT(USER_KEY_PREFIX), .page_items = 1};
     if (iter_next_object(&users)) return;
-    const int err = users.err < 0 ? users.err : root_create(o);
+    const int err = users.err < 0 ? users.err : root_create(o, users_config(u));
     if (err == 0 || fiber_cancelled()) return;
     log_info("server", "no users yet, and the first one cannot be made: %s; trying again",
              err_words(err));
   }
 }
 
-int users_root_start(struct object_layer *o) {
-  return fiber_start(o->env, NULL, "first user", root_main, o);
+int users_root_start(struct users *u) {
+  return fiber_start(users_layer(u)->env, NULL, "first user", root_main, u);
 }

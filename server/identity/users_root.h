@@ -12,8 +12,10 @@
 #include "server/identity/users_record.h"
 #include "storage/object/object.h"
 
+struct users;
+
 /* Starts a fiber that retries until the cluster has a user, or the loop stops. */
-_must_check_ int users_root_start(struct object_layer *o);
+_must_check_ int users_root_start(struct users *u);
 
 /* A new random pair. */
 void key_record_random(struct env *env, struct key_record *r);

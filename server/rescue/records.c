@@ -87,7 +87,7 @@ static int bucket_take(struct walk *w, const struct rescue_version *v) {
   return err;
 }
 
-static int records_read(struct records *r) {
+static int records_read(struct records *r, const struct config *keys) {
   static const struct {
     const struct id128 *set;
     const char *prefix;
@@ -100,6 +100,7 @@ static int records_read(struct records *r) {
                {&bucket_system_uuid, "", bucket_take}};
   char root[CONFIG_CANONICAL_ID_LEN + 1];
   int err = catalog_stored_open(&r->stored);
+  r->stored.config = keys;
   for (size_t i = 0; err == 0 && i < ARRAY_LEN(kinds); i++) {
     struct walk w = {r, kinds[i].take};
     err = set_walk(&w, kinds[i].set, kinds[i].prefix);
@@ -124,11 +125,13 @@ static void records_print(const struct catalog_stored *s, bool secrets) {
     printf("The catalog is incomplete; its first lines name what cannot be read.\n");
 }
 
-int records_rescue(struct rescue_reader *reader, struct target *target, bool secrets) {
+int records_rescue(struct rescue_reader *reader, struct target *target, const struct config *keys,
+                   bool secrets) {
   struct records r = {reader};
   struct byte_writer text = {.max = SIZE_MAX / 2};
-  int err = records_read(&r);
-  if (err == 0) err = catalog_stored_write(&r.stored, secrets, &text);
+  int err = records_read(&r, keys);
+  if (err == 0 && secrets) err = catalog_stored_need_secrets(&r.stored);
+  if (err >= 0) err = catalog_stored_write(&r.stored, secrets, &text);
   if (err == 0) err = target_begin(target);
   if (err == 0) err = target_write(target, slice_of(text.data, text.len));
   if (err == 0) err = target_keep(target, RECORDS_FILE, 0);

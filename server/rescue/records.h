@@ -2,6 +2,7 @@
 #ifndef KOFN_SERVER_RESCUE_RECORDS_H
 #define KOFN_SERVER_RESCUE_RECORDS_H
 
+#include "config/base/config_types.h"
 #include "server/rescue/target.h"
 #include "storage/rescue/blob.h"
 
@@ -9,6 +10,7 @@
 
 /* Writes RECORDS_FILE and prints what it holds. Returns how many records it cannot read, or an
  * error of the target or the machine. */
-_must_check_ int records_rescue(struct rescue_reader *reader, struct target *target, bool secrets);
+_must_check_ int records_rescue(struct rescue_reader *reader, struct target *target,
+                                const struct config *keys, bool secrets);
 
 #endif

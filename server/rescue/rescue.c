@@ -136,8 +136,9 @@ static bool any_index_intact(const struct rescue *r) {
 }
 
 static int rescue_write(struct rescue *r) {
+  const struct config keys = {.encryption = {.keys = r->opt->keys, .key_count = r->opt->key_count}};
   int err = inventory_build(&r->inventory, &r->drives, r->target.scratch_fd);
-  if (err == 0) err = records_rescue(&r->reader, &r->target, r->opt->secrets);
+  if (err == 0) err = records_rescue(&r->reader, &r->target, &keys, r->opt->secrets);
   if (r->opt->catalog_only) r->records_lost = err > 0;
   if (err > 0) err = 0;
   if (r->opt->catalog_only) return err;

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/config.h"
 #include "config/trim.h"
 #include "config/url.h"
+#include "server/identity/secret.h"
 #include "server/start/minio_value.h"
 #include "server/start/move_record.h"
 
@@ -118,6 +120,49 @@ static void pool_choose(struct minio_stored *stored, unsigned drives) {
 
 /* ---- kofn's copy ---- */
 
+/* Returns the variables as they are stored. With a key, a secret becomes {"sealed": TEXT}. */
+static json_t *variables_seal(json_t *variables, const struct config_cipher_key *key) {
+  json_auto_t *stored = json_copy(variables);
+  const char *name;
+  json_t *value;
+  json_object_foreach(variables, name, value) {
+    const bool is_secret = strcmp(name, MINIO_STORED_ROOT_PASSWORD) == 0 ||
+                           fnmatch(WEBHOOK "AUTH_TOKEN*", name, 0) == 0;
+    if (!key || !is_secret || !json_is_string(value)) continue;
+    _cleanup_free_ char *text = xcalloc(SECRET_SEALED_BYTES(json_string_length(value)), 1);
+    if (secret_seal(key, name, json_string_value(value), text) < 0 ||
+        json_object_set_new(stored, name, json_pack("{s:s}", "sealed", text)) < 0)
+      return NULL;
+  }
+  return TAKE(stored);
+}
+
+/* This precedes the configuration, which reports a malformed key. A secret that cannot be decrypted
+ * stays as it is stored. */
+static void variables_open(json_t *variables, struct start_notes *notes) {
+  struct config_cipher_key key = {NULL};
+  struct config keys = {.encryption = {.keys = &key}};
+  struct minio_value given = {""};
+  struct config_error unused;
+  if (minio_value_read("MINIO_KMS_SECRET_KEY", &given, &unused) == 0 && given.text) {
+    const char *colon = strchr(given.text, ':');
+    keys.encryption.key_count = colon && value_parse_cipher_key(slice_str(colon + 1), key.key) == 0;
+  }
+  minio_value_free(&given);
+  const char *name;
+  json_t *value;
+  json_object_foreach(variables, name, value) {
+    const char *sealed = text_in(value, "sealed");
+    if (!sealed) continue;
+    _cleanup_free_ char *plain = xcalloc(strlen(sealed) + 1, 1);
+    if (secret_open(&keys, name, sealed, plain, strlen(sealed)) == 0)
+      json_object_set_new(variables, name, json_string(plain));
+    else if (!is_given(name))
+      start_note(notes, "MinIO's stored %s needs the earlier MINIO_KMS_SECRET_KEY", name);
+  }
+  explicit_bzero(&key, sizeof key);
+}
+
 static void copy_take_if_newer(const char *volume, struct minio_stored *newest) {
   json_auto_t *doc = json_load_file(path_in(volume, VOLUME_BESIDE_MINIO "/" COPY_FILE).text, 0, 0);
   struct minio_stored s = {0};
@@ -153,6 +198,7 @@ void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start
   const bool served = has_served(volumes);
   struct minio_stored s = {0};
   for (unsigned i = 0; i < volumes->count; i++) copy_take_if_newer(volumes->paths[i], &s);
+  if (s.variables) variables_open(s.variables, notes);
   json_auto_t *now = found ? settings_choose(found, notes) : NULL;
   if (!now && !served && !s.variables) now = json_object();
   if (now && !json_equal(now, s.variables)) {
@@ -180,8 +226,10 @@ void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start
 int minio_stored_save(const struct minio_stored *stored, const struct config *s) {
   if (!stored->variables) return 0;
   const struct config_host *self = config_self(s);
+  json_auto_t *variables = variables_seal(stored->variables, secret_key_current(s));
+  if (!variables) return -ENOMEM;
   json_auto_t *doc = json_pack(COPY_FORM, "serial", stored->serial, "applies", stored->applies, "k",
-                               stored->k, "m", stored->m, "variables", stored->variables);
+                               stored->k, "m", stored->m, "variables", variables);
   int result = -ENOENT;
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct path drive = path_in(self->drives[i].path, "");
@@ -251,5 +299,9 @@ int minio_stored_finish(const struct minio_stored *stored, struct config *s,
                "MinIO's stored parity is EC:%u, but kofn's pool is %u+%u and survives the loss of "
                "fewer drives. The first start chooses the pool",
                parity, s->pools[0].k, s->pools[0].m);
+  if (user && !password && s->user_count == 0)
+    return start_refuse(ret_error,
+                        "root's stored password cannot be decrypted; set the earlier "
+                        "MINIO_KMS_SECRET_KEY, or MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
   return user && password && s->user_count == 0 ? config_add_user(s, "root", user, password) : 0;
 }

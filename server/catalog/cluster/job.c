@@ -70,7 +70,12 @@ static int export_write(void *arg) {
   struct attempt *a = arg;
   struct byte_writer text = {.max = EXPORT_BYTES_MAX};
   int err = catalog_stored_finish(&a->stored);
-  if (err == 0) err = catalog_stored_write(&a->stored, a->job->request.secrets, &text);
+  if (err == 0 && a->job->request.secrets) err = catalog_stored_need_secrets(&a->stored);
+  if (err > 0 && a->job->for_backup) { /* It must not replace a copy that has the secrets. */
+    snprintf(a->failure, sizeof a->failure, "secret keys need an encryption key that is missing");
+    return ERR_UNAVAILABLE;
+  }
+  if (err >= 0) err = catalog_stored_write(&a->stored, a->job->request.secrets, &text);
   if (err == 0 && !(a->export = json_stringn((const char *)text.data, text.len))) err = -ENOMEM;
   text_free(slice_of(text.data, text.len));
   return err;

@@ -115,6 +115,7 @@ _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
   r->for_backup = for_backup;
   r->into = into;
   int err = catalog_stored_open(into);
+  into->config = s3->config;
   for (unsigned i = 0; err == 0 && i < s3->config->user_count; i++) {
     const struct principal *user = users_configured(s3->users, s3->config->users[i].name);
     err = catalog_stored_add_configured(into, user->name, user->canonical_id);

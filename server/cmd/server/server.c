@@ -25,6 +25,7 @@
 #include "server/console/console.h"
 #include "server/host/host.h"
 #include "server/host/reload.h"
+#include "server/host/root_file.h"
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
 #include "server/minio/drives/system.h"
@@ -35,10 +36,6 @@
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 #include "storage/protocol/survival.h"
-
-#define KEYS_FILE_BYTES_MAX 256
-#define ACCESS_KEY_LEN 20
-#define SECRET_KEY_LEN 40
 
 /* Set by SIGINT and SIGTERM until server_hold_signals. */
 static int server_stop;
@@ -99,55 +96,46 @@ static int key_random(const char *alphabet, unsigned letters, char *out, size_t 
   return 0;
 }
 
-/* Writes the pair so that it survives a crash right after it was shown. */
-static int keys_store(const char *dir, const char *path, const char *access_key,
-                      const char *secret_key) {
-  int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return -errno;
-  int err = dprintf(fd, "%s %s\n", access_key, secret_key) < 0 || fsync(fd) < 0 ? -errno : 0;
-  if (close(fd) < 0 && err == 0) err = -errno;
-  int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (dir_fd >= 0) {
-    if (fsync(dir_fd) < 0 && err == 0) err = -errno;
-    close(dir_fd);
-  }
-  if (err < 0) unlink(path);
-  return err;
-}
-
 /* The key pair of a single host that was given none: made at the first start, printed once, read
  * back later, also when other hosts have been added. */
 static int server_local_keys(struct config *s) {
   if (s->user_count > 0 || s->server.anonymous) return 0;
-  char path[CONFIG_PATH_BYTES_MAX + 16], line[KEYS_FILE_BYTES_MAX];
-  char access_key[ACCESS_KEY_LEN + 1], secret_key[SECRET_KEY_LEN + 1];
-  snprintf(path, sizeof path, "%s/keys", s->server.state_dir);
-  FILE *f = fopen(path, "re");
-  if (f) {
-    bool ok = fgets(line, sizeof line, f) && sscanf(line, "%20s %40s", access_key, secret_key) == 2;
-    fclose(f);
-    if (!ok) {
-      advice_log("%s holds no key pair; move it away to generate a new one%s", path,
-                 next_step_words(NEXT_SET_ASIDE, path).text);
-      return ERR_CONFIG;
-    }
-    log_info("server", "access key %s (its secret is in %s)", access_key, path);
-    return config_add_user(s, "root", access_key, secret_key);
+  char path[CONFIG_PATH_BYTES_MAX + 16];
+  struct root_pair pair;
+  snprintf(path, sizeof path, "%s/" ROOT_FILE, s->server.state_dir);
+  int err = root_file_read(s, &pair);
+  if (err == 0) {
+    log_info("server", "access key %s (its secret is %sin %s)", pair.access_key,
+             pair.key_name[0] ? "encrypted " : "", path);
+    return config_add_user(s, "root", pair.access_key, pair.secret_key);
   }
-  if (s->host_count > 1) return 0;
+  if (err == ERR_CORRUPT) {
+    advice_log("%s holds no key pair; move it away to generate a new one%s", path,
+               next_step_words(NEXT_SET_ASIDE, path).text);
+    return ERR_CONFIG;
+  }
+  const bool temporary = err == ERR_UNAVAILABLE;
+  if (!temporary && s->host_count > 1) return 0;
+  if (temporary)
+    log_error("server",
+              "%s needs the encryption key %s, so root gets another key pair until the next start; "
+              "bring that key back, or move the file away",
+              path, pair.key_name);
   static const char upper[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
   static const char any[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-  int err = key_random(upper, sizeof upper - 1, access_key, ACCESS_KEY_LEN);
-  if (err == 0) err = key_random(any, sizeof any - 1, secret_key, SECRET_KEY_LEN);
-  if (err == 0) err = keys_store(s->server.state_dir, path, access_key, secret_key);
+  if (temporary || err == -ENOENT)
+    err = key_random(upper, sizeof upper - 1, pair.access_key, sizeof pair.access_key - 1);
+  if (err == 0) err = key_random(any, sizeof any - 1, pair.secret_key, sizeof pair.secret_key - 1);
+  if (err == 0 && !temporary) err = root_file_write(s, &pair);
   if (err < 0) {
     advice_log("cannot write %s: %s", path, next_file_error(err, path).text);
     return err;
   }
-  printf("access key: %s\nsecret key: %s\n(shown only once; kept in %s)\n", access_key, secret_key,
-         path);
+  printf("access key: %s\nsecret key: %s\n", pair.access_key, pair.secret_key);
+  if (!temporary)
+    printf("(shown only once; kept %sin %s)\n", pair.key_name[0] ? "encrypted " : "", path);
   fflush(stdout);
-  return config_add_user(s, "root", access_key, secret_key);
+  return config_add_user(s, "root", pair.access_key, pair.secret_key);
 }
 
 static int server_port_failed(const char *name, const char *address, int err) {

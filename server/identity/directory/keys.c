@@ -80,7 +80,8 @@ static void list_add(struct txn *t, enum reach reach, const struct key_record *k
   if (k->description[0]) json_object_set_new(entry, "description", json_string(k->description));
   if (stored) json_object_set_new(entry, "created", json_integer((json_int_t)k->created_ms));
   INVARIANT(!t->r.secrets || txn_is_root(t));
-  if (t->r.secrets) json_object_set_new(entry, "secret_key", json_string(k->secret_key));
+  if (t->r.secrets && k->secret_key[0])
+    json_object_set_new(entry, "secret_key", json_string(k->secret_key));
   txn_append(t, list, txn_describe_policy(t, entry, k->policy, k->dialect));
 }
 
@@ -116,6 +117,11 @@ static _waits_ bool list_mark_disabled_users(struct txn *t, json_t *list, size_t
   return true;
 }
 
+/* Without its encryption key the secret stays empty, and the record can still be managed. */
+static void secret_try_open(const struct txn *t, struct key_record *k) {
+  if (key_record_open(k, users_config(t->users)) < 0) key_record_wipe(k);
+}
+
 static _waits_ bool list_fill(struct txn *t, enum reach reach, json_t *list) {
   list_configured(t, reach, list);
   const size_t configured = json_array_size(list);
@@ -124,8 +130,9 @@ static _waits_ bool list_fill(struct txn *t, enum reach reach, json_t *list) {
   const char *name;
   NAMES_FOREACH(name, names) {
     _cleanup_(key_record_wipe) struct key_record k;
-    if (key_record_parse(txn_doc(t, ACCESS_KEY_PREFIX, name), &k) == 0)
-      list_add(t, reach, &k, true, list);
+    if (key_record_parse(txn_doc(t, ACCESS_KEY_PREFIX, name), &k) < 0) continue;
+    if (t->r.secrets) secret_try_open(t, &k);
+    list_add(t, reach, &k, true, list);
   }
   return names && list_mark_disabled_users(t, list, configured);
 }
@@ -233,9 +240,13 @@ static bool take_fields(struct txn *t, struct key_record *k) {
          txn_refuse(t, DIRECTORY_INVALID, PAIR_RULE);
 }
 
-static _waits_ bool key_write(struct txn *t, const char *access_key, const struct key_record *k,
+static _waits_ bool key_write(struct txn *t, const char *access_key, struct key_record *k,
                               const char *operation, const char *done, json_t *answer) {
   INVARIANT(txn_is_root(t) || strcmp(k->user, S3_ROOT_NAME) != 0);
+  if (t->r.verb == DIRECTORY_CREATE || txn_has(t, "secret_key")) {
+    const int err = key_record_seal(k, users_config(t->users), object_layer_level(t->o));
+    if (err < 0) txn_fail(t, err);
+  }
   key_record_write(k, &t->text);
   txn_audit_policy(t, operation, access_key, k->user, k->policy, k->dialect);
   return txn_write(t, ACCESS_KEY_PREFIX, access_key, done, answer);
@@ -349,6 +360,7 @@ static bool may_widen(struct txn *t, const struct key_record *k) {
 _waits_ bool keys_change(struct txn *t) {
   _cleanup_(key_record_wipe) struct key_record old = {0};
   if (!key_existing(t, "admin:UpdateServiceAccount", &old)) return false;
+  secret_try_open(t, &old);
   _cleanup_(key_record_wipe) struct key_record k = old;
   if (!take_fields(t, &k)) return false;
   const bool policy = txn_has(t, "policy") || txn_has(t, "dialect");

@@ -154,7 +154,8 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
  * minio may change its own secret, although it may not change its other keys. */
 static _waits_ bool add_change_key(struct madmin_call *call, const char *name, const json_t *key) {
   const char *secret = madmin_text(call->body, "secretKey");
-  if (is_enabled(key) && strcmp(madmin_text(key, "secret_key"), secret) == 0) return true;
+  if (is_enabled(key) && secret[0] && strcmp(madmin_text(key, "secret_key"), secret) == 0)
+    return true;
   const bool included = strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
                         (!call->only_own || madmin_caller_is_minio(call));
   const struct directory_request r = {

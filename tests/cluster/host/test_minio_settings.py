@@ -92,6 +92,7 @@ def test_stored_settings_outlive_minios_files_and_two_drives(work):
         assert "No remote, webhook" in said and "warning" not in said
     copies = list(work.glob("data*/.kofn/settings.json"))
     assert [stat.S_IMODE(path.stat().st_mode) for path in copies] == [0o600] * 6
+    assert not any("a-token" in path.read_text() for path in copies)
     for number in 1, 2:
         shutil.rmtree(work / f"data{number}")
         (work / f"data{number}").mkdir()
@@ -180,6 +181,18 @@ def test_configuration_of_2019(work):
     del host.env["MINIO_ROOT_USER"], host.env["MINIO_ROOT_PASSWORD"]
     with host.serving():
         assert "eu-west-1" in location() and announcement(receiver, "b")
+
+
+def test_stored_root_password_is_kept_encrypted(work):
+    host = fs_host(work, {CONFIG: {"version": "33", "credential": {"accessKey": ROOT[0], "secretKey": ROOT[1]}}})
+    given = {name: host.env.pop(name) for name in ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD")}
+    with host.serving(**KMS):
+        host.run("minio", "remove")
+    assert ROOT[1] not in (work / "data/.kofn/settings.json").read_text()
+    assert "root's stored password cannot be decrypted" in host.refusal()
+    for env in given, KMS:
+        with host.serving(**env):
+            assert contents() == {"a": b"text"}
 
 
 # ---- ordinary volumes ----
