@@ -2,6 +2,18 @@
 groups:
   - name: kofn
     rules:
+      - alert: KofnUnavailable
+        expr: max by (job) (kofn_status) >= 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some reads or writes fail. `kofn status` says why."
+      - alert: KofnDegraded
+        expr: max by (job) (min_over_time(kofn_status[10m])) >= 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster is not healthy. `kofn status` says why."
       - alert: KofnHostDown
         expr: up == 0 and on (job, instance) last_over_time(kofn_build_info[7d])
         for: 5m
@@ -44,6 +56,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Drive {{ $labels.drive }} refuses new data."
+      - alert: KofnScrubFindings
+        expr: increase(kofn_scrub_findings[60m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub of drive {{ $labels.drive }} has found missing or damaged data."
+      - alert: KofnQuotaFilling
+        expr: >-
+          max by (job, bucket, user) (
+          kofn_bucket_used_bytes / kofn_bucket_quota_bytes > 0.9
+          or kofn_bucket_objects / kofn_bucket_quota_objects > 0.9
+          or kofn_user_used_bytes / kofn_user_quota_bytes > 0.9
+          or kofn_user_objects / kofn_user_quota_objects > 0.9)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with $labels.bucket }}Bucket {{ . }}{{ else }}User {{ $labels.user }}{{ end }}
+            has used {{ $value | humanizePercentage }} of its quota.
       # 501 only says that a client tried a feature that kofn lacks.
       - alert: KofnServerErrors
         expr: >-

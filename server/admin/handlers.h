@@ -24,8 +24,12 @@ admin_handler_fn admin_reload;                                                  
 admin_handler_fn admin_buckets;                                                    /* buckets.c */
 admin_handler_fn admin_quota;                                                      /* quota.c */
 
-/* These return NULL, or in words why the host must not stop now, or lacks a quorum. */
-json_t *admin_stop_obstacle(const struct worker *w);
+/* Returns the document of the status. Only POLL_PATIENT counts what the buckets hold. */
+_waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind);
+/* Returns whether the latest status was healthy. It waits only briefly for a new one. */
+_waits_ bool admin_status_is_healthy(struct worker *w);
+
+/* Returns NULL, or in words why the host lacks a quorum. */
 json_t *admin_quorum_obstacle(const struct worker *w, bool for_write);
 /* Returns true while the host is not ready because clients would miss what its start makes. */
 bool admin_is_starting(const struct worker *w);

@@ -88,7 +88,7 @@ static json_t *support_log(void) {
 
 static _waits_ json_t *support_metrics(struct worker *w) {
   _cleanup_(byte_writer_free) struct byte_writer page = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, &page);
+  admin_metrics_write(w, admin_status_is_healthy(w), &page);
   return page.failed ? NULL : json_stringn((const char *)page.data, page.len);
 }
 

@@ -3,6 +3,11 @@
 #include "config/base/fd_limit.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
+#include "server/catalog/model.h"
+
+#define STATUS_REUSE_MS 5000
+#define STATUS_WAIT_MS 250
+#define STATUS_OVERDUE_MS 10000
 
 struct admin_reply admin_live(struct worker *w, struct http_request *req) {
   return admin_message(200, "live");
@@ -13,7 +18,7 @@ static _waits_ struct admin_reply ready_for_room(struct worker *w) {
   const struct cluster_map *map = w->objects.map;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
-    unsigned writable = admin_pool_writable(w, health->poll, i);
+    unsigned writable = health->pools[i].writable;
     if (writable >= map->pools[i].w) continue;
     return admin_message(503,
                          "pool %s: drives or their indexes are full: %u of its worst partition "
@@ -28,32 +33,10 @@ static json_t *obstacle_of(json_t *words) {
   return words ? words : json_null();
 }
 
-/* Some pools need every host for a write, so only the absence of others forbids a stop. */
-json_t *admin_stop_obstacle(const struct worker *w) {
-  const struct cluster_map *map = w->objects.map;
-  const struct placement *p = w->objects.placement;
-  bool up[MAP_DRIVES_MAX];
-  for (unsigned d = 0; d < map->drive_count; d++) up[d] = admin_drive_up(w, d);
-  for (unsigned pool = 0; pool < map->pool_count; pool++) {
-    for (unsigned part = 0; !pool_is_removed(map, pool) && part < partition_count; part++) {
-      const uint16_t *slots = placement_slots(p, pool, part);
-      const char *away = NULL;
-      unsigned own = 0, left = 0;
-      for (unsigned i = 0; i < p->n[pool]; i++) {
-        if (map->drives[slots[i]].host == map->self)
-          own += up[slots[i]];
-        else if (up[slots[i]])
-          left++;
-        else
-          away = map->drives[slots[i]].name;
-      }
-      if (!own || !away || left >= map->pools[pool].w) continue;
-      return obstacle_of(admin_words(
-          "pool %s: drive %s is offline; without this host %u drives are left, %u are needed",
-          map->pools[pool].name, away, left, map->pools[pool].w));
-    }
-  }
-  return NULL;
+static _waits_ struct admin_reply ready_for_stop(struct worker *w) {
+  json_t *words;
+  if (!admin_may_stop(w, &words)) return admin_json(503, json_pack("{s:o?}", "error", words));
+  return admin_json(200, json_pack("{s:s, s:o*}", "status", "ready", "warning", words));
 }
 
 json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
@@ -81,19 +64,41 @@ _waits_ struct admin_reply admin_ready(struct worker *w, struct http_request *re
   const bool for_stop = strcmp(what, "stop") == 0, for_write = strcmp(what, "write") == 0;
   if (given && !for_stop && !for_write && strcmp(what, "read") != 0)
     return admin_message(400, "`for` is read, write or stop");
-  json_t *obstacle = for_stop ? admin_stop_obstacle(w) : admin_quorum_obstacle(w, for_write);
-  if (!obstacle && !for_stop && admin_is_starting(w))
+  if (for_stop) return ready_for_stop(w);
+  json_t *obstacle = admin_quorum_obstacle(w, for_write);
+  if (!obstacle && admin_is_starting(w))
     obstacle = obstacle_of(admin_words("the host is applying server.catalog_file"));
-  if (!obstacle && !for_stop && !fd_admits_clients())
+  if (!obstacle && !fd_admits_clients())
     obstacle = obstacle_of(admin_words("the host has no file descriptor for another client"));
-  if (obstacle && !for_stop) http_header_add(req, "Retry-After", "1");
+  if (obstacle) http_header_add(req, "Retry-After", "1");
   if (obstacle) return admin_json(503, json_pack("{s:o}", "error", obstacle));
   return for_write ? ready_for_room(w) : admin_message(200, "ready");
 }
 
+static _waits_ void status_check_run(void *worker) {
+  struct worker *w = worker;
+  w->status_check.began_ms = env_now_ms(fiber_env());
+  json_auto_t *status = admin_status_json(w, POLL_QUICK);
+  w->status_check.healthy =
+      strcmp(catalog_text(json_object_get(status, "summary"), "verdict"), "healthy") == 0;
+}
+
+/* The status can wait for hosts that hang, and a scrape must not. It therefore runs in a fiber of
+ * its own, and a slow one leaves its result to the next scrape. */
+_waits_ bool admin_status_is_healthy(struct worker *w) {
+  struct status_check *check = &w->status_check;
+  struct env *env = w->objects.env;
+  if (check->running.count > 0)
+    return check->healthy && env_now_ms(env) - check->began_ms < STATUS_OVERDUE_MS;
+  if (check->began_ms && env_now_ms(env) - check->began_ms < STATUS_REUSE_MS) return check->healthy;
+  if (fiber_start(env, &check->running, "status check", status_check_run, w) < 0) return false;
+  if (check->running.count > 0) fiber_cond_wait(&check->running.member_ended, STATUS_WAIT_MS);
+  return check->healthy;
+}
+
 _waits_ struct admin_reply admin_metrics(struct worker *w, struct http_request *req) {
   _cleanup_(byte_writer_free) struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, &out);
+  admin_metrics_write(w, admin_status_is_healthy(w), &out);
   if (out.failed) return admin_json(503, NULL);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
   http_respond(req, 200, slice_of(out.data, out.len));

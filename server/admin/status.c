@@ -40,11 +40,11 @@ static void status_drive_health(const struct health *p, const struct space *spac
                 "seconds_left", count_or_null(seconds > 0, seconds)));
 }
 
-static void status_pool_health(const struct worker *w, const struct health *p, unsigned pool,
-                               json_t *out) {
+static void status_pool_health(const struct worker *w, const struct health *p,
+                               const struct pool_space *space, unsigned pool, json_t *out) {
   const struct map_pool *mp = &w->objects.map->pools[pool];
   const struct pool_health *h = &p->pools[pool];
-  int writable = (int)admin_pool_writable(w, p->poll, pool);
+  int writable = (int)h->writable;
   /* Every request also reads its bucket and its user. */
   const int records = p->pools[MAP_POOL_SYSTEM].reads_survive;
   json_t *by_spare = json_array();
@@ -54,6 +54,12 @@ static void status_pool_health(const struct worker *w, const struct health *p, u
   json_object_set_new(out, "more_losses_writes", json_integer(MIN(writable - (int)mp->w, records)));
   json_object_set_new(out, "not_known", json_string(h->unknown ? h->unknown : ""));
   json_object_set_new(out, "degraded_by_spare", by_spare);
+  /* No queue lists what an offline drive already had, but keys spread evenly over partitions. */
+  const uint64_t offline =
+      (space->used.blobs * h->partitions_degraded + partition_count - 1) / partition_count;
+  if (pool != MAP_POOL_SYSTEM)
+    json_object_set_new(out, "with_chunk_offline",
+                        count_or_null(space->counted || !h->partitions_degraded, offline));
   int64_t whole = admin_pool_whole(p, pool);
   json_object_set_new(out, "whole", whole < 0 ? json_null() : json_integer(whole));
   json_object_set_new(out, "unreadable", count_json(h->unreadable));
@@ -283,8 +289,8 @@ static void status_work(struct worker *w, const struct health *health, const str
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
 
-_waits_ struct admin_reply admin_status(struct worker *w, struct http_request *req) {
-  _cleanup_(health_freep) struct health *health = admin_health_explain(w, POLL_PATIENT);
+_waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
+  _cleanup_(health_freep) struct health *health = admin_health_explain(w, kind);
   const struct cluster_map *map = w->objects.map;
   char id[ID128_HEX_LEN + 1];
   id128_hex(cluster_id(w->host->cluster), id);
@@ -301,7 +307,7 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     json_t *pool = status_pool(w, i);
-    status_pool_health(w, health, i, pool);
+    status_pool_health(w, health, &space.pools[i], i, pool);
     if (i != MAP_POOL_SYSTEM) space_describe(health, &space.pools[i], pool);
     json_object_set_new(pool, "advice", status_advice(&w->objects, &map->pools[i]));
     json_array_append_new(pools, pool);
@@ -327,7 +333,11 @@ _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *r
   json_object_set_new(json_object_get(doc, "summary"), "tolerance",
                       json_string(headline_tolerance(doc).text));
   json_object_set_new(doc, "warnings", headline_warnings(doc));
-  return admin_json(200, doc);
+  return doc;
+}
+
+_waits_ struct admin_reply admin_status(struct worker *w, struct http_request *req) {
+  return admin_json(200, admin_status_json(w, POLL_PATIENT));
 }
 
 struct admin_reply admin_minio_removed(struct worker *w, struct http_request *req) {

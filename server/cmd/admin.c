@@ -198,6 +198,7 @@ int cmd_ready(const struct cmd_args *a) {
   int status = cmd_ask(a->address, "GET", path, NULL, &doc);
   if (status < 0) return CMD_FAILED;
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
+  if (text_of(doc, "warning")[0]) fprintf(stderr, "warning: %s\n", text_of(doc, "warning"));
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 

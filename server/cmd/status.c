@@ -69,15 +69,13 @@ static struct words in_capitals(const char *text) {
 }
 
 static void print_verdict(const json_t *doc, const json_t *summary) {
-  struct sentence state = {""}, problem = {""};
+  struct sentence state = {""};
   const char *verdict = text_of(summary, "verdict");
   sentence_add(&state, "%s; ",
                is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text);
   sentence_add(&state, "%s", headline_tolerance(doc).text);
   print_labelled("state", &state);
-  sentence_add(&problem, "%s", text_of(summary, "problem"));
-  sentence_cut(&problem, COLUMNS_MAX - LABEL_COLUMNS); /* The table has the whole reason. */
-  print_labelled("problem", &problem);
+  print_plain("problem", text_of(summary, "problem"));
   print_advice(summary);
 }
 

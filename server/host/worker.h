@@ -51,6 +51,11 @@ struct worker {
   uint64_t stalled_after_ms;   /* Work that stands still for so long is a problem of the status. */
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
   struct fiber_group catalogue_reader;
+  struct status_check { /* the last verdict of the status, for the metrics */
+    struct fiber_group running;
+    uint64_t began_ms;
+    bool healthy;
+  } status_check;
   struct admin_queue admin_queues[ADMIN_QUEUES];
   size_t admin_body_bytes;  /* of the requests in those queues */
   struct env_timer refresh; /* of the local peers */

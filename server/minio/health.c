@@ -3,7 +3,11 @@
 
 #include "config/config.h"
 #include "server/admin/handlers.h"
+#include "server/admin/request/queue.h"
 #include "server/http/query.h"
+
+/* Each check needs no key, but polls all drives. A loop answers further ones with 503. */
+#define MAINTENANCE_CHECKS_MAX 4
 
 static bool has_credentials(const struct http_request *req) {
   struct slice left = req->query, name, value;
@@ -13,11 +17,11 @@ static bool has_credentials(const struct http_request *req) {
   return http_header_find(req, "authorization").data;
 }
 
-static int cluster_status(struct worker *w, const struct http_request *req, bool for_write) {
-  json_auto_t *obstacle = admin_quorum_obstacle(w, for_write);
-  const bool maintenance = admin_param_is_true(req, "maintenance");
-  if (!obstacle && maintenance) obstacle = admin_stop_obstacle(w);
-  return !obstacle ? 200 : maintenance ? 412 : 503;
+static _waits_ struct admin_reply maintenance_serve(struct admin_call *call) {
+  json_auto_t *words = NULL;
+  const int status = admin_may_stop(call->worker, &words) ? 200 : 412;
+  http_respond(call->req, status, (struct slice){NULL, 0});
+  return ADMIN_ANSWERED;
 }
 
 bool minio_health_takes(struct worker *w, struct http_request *req) {
@@ -30,8 +34,17 @@ bool minio_health_takes(struct worker *w, struct http_request *req) {
   if ((req->method != HTTP_M_GET && req->method != HTTP_M_HEAD) || has_credentials(req))
     return false;
   if (cluster && w->host->config->server.metrics_auth && !req->origin.local) return false;
-  int status = cluster ? cluster_status(w, req, writes) : 200;
+  const bool maintenance = cluster && admin_param_is_true(req, "maintenance");
+  json_auto_t *obstacle = cluster ? admin_quorum_obstacle(w, writes) : NULL;
+  int status = !obstacle ? 200 : maintenance ? 412 : 503;
   if (status == 200 && !slice_eq(check, SLICE_LIT("live")) && admin_is_starting(w)) status = 503;
-  http_respond(req, status, (struct slice){NULL, 0});
+  if (status == 200 && maintenance &&
+      w->admin_queues[QUEUE_HEALTH].running.count >= MAINTENANCE_CHECKS_MAX)
+    status = 503;
+  if (status == 200 && maintenance)
+    admin_enqueue(
+        &(struct admin_call){w, req, QUEUE_HEALTH, "maintenance check", maintenance_serve});
+  else
+    http_respond(req, status, (struct slice){NULL, 0});
   return true;
 }

@@ -22,6 +22,7 @@ import suite
 # isort: split
 import sites  # suite has put its folder on the path.
 from cluster import Cluster, free_ports
+from heal_bed import flip
 from wire import eventually, expect
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -105,7 +106,22 @@ def top_up(c):
         fill(c, (100 - i) << 10, 40)
 
 
+def rot(c):
+    """Damages the first host's chunk of an object that no client reads."""
+    def files():
+        return set(pathlib.Path(f"/proc/{c.hosts[0].pid}/root{c.hosts[0].drives[0]}/data").glob("*/*"))
+    before = files()
+    c.put_whole(B, "rotten", bytes(1 << 20))
+    flip(*files() - before)
+
+
 def faults(c, p):
+    with p.raises("KofnScrubFindings", "KofnQuotaFilling"):
+        rot(c)
+        assert c.hosts[0].request_admin("POST", "/admin/v1/scrub?drive=n1/d1")[0] == 200
+        assert c.hosts[0].request_admin("PUT", f"/admin/v1/quota?bucket={B}&bytes=2MiB")[0] == 200
+    assert c.hosts[0].request_admin("PUT", f"/admin/v1/quota?bucket={B}&bytes=1TB")[0] == 200
+    c.wait_whole()
     with p.raises("KofnSlowRequests"), concurrent.futures.ThreadPoolExecutor(1) as pool:
         for host in c.hosts[1:]:
             host.kill(signal.SIGSTOP)
@@ -128,7 +144,7 @@ def faults(c, p):
                          "</TargetBucket></LoggingEnabled></BucketLoggingStatus>", host=0), 200)
         expect(c.request("DELETE", "/gone", host=0), 204)
         c.get(B, "k", host=0)
-    with p.raises("KofnReplicationRefused"):  # The copy has no room.
+    with p.raises("KofnReplicationRefused", "KofnDegraded"):  # The copy has no room.
         for bucket in ("copied", "copy"):
             c.make_bucket(bucket, host=0)
         assert c.hosts[0].request_admin("PUT", "/admin/v1/quota?bucket=copy&bytes=1")[0] == 200
@@ -143,7 +159,7 @@ def faults(c, p):
             pathlib.Path(f"/proc/{host.pid}/root{host.drives[0]}/other").write_bytes(bytes(78 << 20))
     for host in c.hosts:
         pathlib.Path(f"/proc/{host.pid}/root{host.drives[0]}/other").unlink()
-    with p.raises("KofnIndexFilling", "KofnDriveFull", "KofnServerErrors"):
+    with p.raises("KofnIndexFilling", "KofnDriveFull", "KofnServerErrors", "KofnUnavailable"):
         fill(c, 120 << 10, 400)
         top_up(c)
         for _ in range(10):
@@ -160,7 +176,7 @@ def run(_arguments, directory):
     subprocess.run(["promtool", "check", "config", SHIPPED / "prometheus.yml"], check=True)
     c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms",
                 pools=[("default", "2+1", ""), ("other", "2+1", "")],
-                settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB")
+                settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB\nappend_max: 0")
     for host in c.hosts:
         host.prefix = [*MOUNT, str(host.drives[0])]
     itself = sites.remote("self", c, ca_file=c.ca_file)

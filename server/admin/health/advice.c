@@ -7,6 +7,7 @@
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/util/format.h"
+#include "server/admin/health/usage.h"
 
 #define STEPS_MAX 7
 #define STEP_BYTES_MAX 4000
@@ -114,7 +115,8 @@ static const struct {
           OR "if none is lost, re-upload the damaged objects listed by `{kofn} heal list`"}},
     [PROBLEM_DRIVE_FULL] =
         {"drive_full",
-         {"add drives or delete objects; to see what the buckets hold, run `{kofn} quota list`"}},
+         {"{other_files}add drives or delete objects; to see what the buckets hold, "
+          "run `{kofn} quota list`"}},
     [PROBLEM_FEW_DESCRIPTORS] = {"few_descriptors",
                                  {"unless clients can use fewer connections, raise the hard limit "
                                   "of open files of {host} and restart it{with_restart}"}},
@@ -266,6 +268,39 @@ static void set_at_stake(json_t *variables, uint64_t bytes) {
                           : admin_words("up to about %s", bytes_words((long long)bytes).text));
 }
 
+/* Estimates what the buckets take of a drive's file system. Returns false if that is not known. */
+static bool bucket_bytes_on(const struct health *health, unsigned drive, double *ret_bytes) {
+  const struct state_poll *c = health->poll;
+  const struct drive_report *r = &health->reports->drives[drive];
+  unsigned slots[MAP_POOLS_MAX] = {0};
+  double bytes = 0;
+  if (!health->use || !r->heard) return false;
+  for (unsigned pool = 0; pool < c->map->pool_count; pool++)
+    for (unsigned partition = 0; partition < partition_count; partition++)
+      slots[pool] += placement_slot_of(c->placement, pool, partition, drive) >= 0;
+  for (unsigned i = 0; i < health->use->catalogue->buckets; i++) {
+    const struct measured *b = &health->use->of[i];
+    if (!b->known || b->pool >= c->map->pool_count) return false;
+    bytes += slots[b->pool] * weight_per_slot(c->o, b->pool, &b->used);
+  }
+  *ret_bytes = bytes * r->sharers;
+  return true;
+}
+
+/* Deleting objects is poor advice if they take less than half of the space that is in use. */
+static json_t *other_files_words(const struct health *health, unsigned drive) {
+  const struct peer_state *s = state_of(health->poll, drive);
+  const uint64_t used = s && s->full ? s->total_bytes - MIN(s->free_bytes, s->total_bytes) : 0;
+  double ours = 0;
+  if (!used || !bucket_bytes_on(health, drive, &ours) || 2 * ours >= (double)used)
+    return json_string("");
+  return admin_words(
+      "look for other programs' files on the file system of %s, where objects take only about %s "
+      "of the %s in use. Otherwise ",
+      health->poll->map->drives[drive].name, bytes_words((long long)ours).text,
+      bytes_words((long long)used).text);
+}
+
 /* ---- the steps ---- */
 
 /* Returns NULL if a variable has no value. */
@@ -299,6 +334,8 @@ json_t *advice_json(const struct worker *w, const struct health *health, enum pr
   set_drive(variables, health, drive);
   set_clone(variables);
   set_at_stake(variables, advice_bytes_at_stake(health));
+  if (problem == PROBLEM_DRIVE_FULL)
+    json_object_set_new(variables, "other_files", other_files_words(health, drive));
   if (at_risk) set_rescue(variables, w, health);
   for (size_t i = 0; i < STEPS_MAX && remedies[problem].steps[i]; i++) {
     const bool alternative = remedies[problem].steps[i][0] == OR[0];

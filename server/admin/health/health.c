@@ -63,17 +63,35 @@ void health_freep(struct health **health) {
   free(p);
 }
 
+void admin_evidence(const struct worker *w, const struct state_poll *c, struct evidence *e) {
+  const unsigned verifying = SCRUB_OWED | SCRUB_CHUNKS;
+  *e = (struct evidence){c->map, c->placement};
+  /* W may have been lower when an object was written, but never below the quorum that decides. */
+  for (unsigned i = 0; i < c->map->pool_count; i++) e->quorums[i] = object_layer_quorum(c->o, i);
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    const struct polled_drive *polled = &c->drives[d];
+    struct drive_evidence *of = &e->drives[d];
+    of->up = admin_drive_up(w, d);
+    of->full = polled->heard && (polled->state.full || polled->state.index_full);
+    of->unverified = (polled->state.scrub.flags & verifying) == verifying;
+    of->votes = state_poll_votes(c, d);
+    of->unknown = of->votes ? polled_drive_unknown(polled) : NULL;
+    of->tallies = of->votes ? polled->state.tallies : SLICE_LIT("");
+  }
+}
+
 static void health_count(const struct worker *w, struct health *p) {
   const struct state_poll *c = p->poll;
+  admin_evidence(w, c, &p->evidence);
   p->whole = state_poll_whole(c);
   for (unsigned d = 0; d < c->map->drive_count; d++) {
-    p->up[d] = admin_drive_up(w, d);
+    p->up[d] = p->evidence.drives[d].up;
     p->whole = p->whole && (p->up[d] || !c->o->used[d]);
     if (state_poll_votes(c, d)) p->healed_per_hour += c->drives[d].state.healed_per_hour;
   }
   for (unsigned i = 0; i < c->map->pool_count; i++) {
     if (pool_is_removed(c->map, i)) continue;
-    state_poll_pool(c, i, p->up, &p->pools[i]);
+    protection_of_pool(&p->evidence, i, &p->pools[i]);
     p->queued += p->pools[i].queued;
     p->aside += p->pools[i].aside;
   }
@@ -108,17 +126,6 @@ _waits_ struct health *admin_health_explain(struct worker *w, enum state_poll_ki
   report_parse(p->reports, map, map->self, err);
   p->stranded = admin_stranded_count(p->poll);
   return p;
-}
-
-unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool) {
-  bool writable[MAP_DRIVES_MAX];
-  unsigned count = w->objects.map->pools[pool].n;
-  for (unsigned d = 0; d < w->objects.map->drive_count; d++) {
-    const struct polled_drive *of = &c->drives[d];
-    writable[d] = admin_drive_up(w, d) && !(of->heard && (of->state.full || of->state.index_full));
-  }
-  while (!placement_covered(w->objects.placement, pool, writable, count)) count--;
-  return count;
 }
 
 int64_t admin_pool_whole(const struct health *p, unsigned pool) {

@@ -3,6 +3,7 @@
 #ifndef KOFN_SERVER_ADMIN_HEALTH_HEALTH_H
 #define KOFN_SERVER_ADMIN_HEALTH_HEALTH_H
 
+#include "server/admin/health/protection.h"
 #include "server/admin/request/request.h"
 #include "storage/cluster/report.h"
 #include "storage/maintain/state/poll.h"
@@ -44,6 +45,7 @@ struct health {
   unsigned stranded;       /* admin_stranded_count, likewise */
   bool up[MAP_DRIVES_MAX];
   bool whole; /* Every drive in use is up and lacks nothing. */
+  struct evidence evidence;
   struct pool_health pools[MAP_POOLS_MAX];
   uint64_t queued, aside; /* sums over the pools */
   uint64_t healed_per_hour;
@@ -54,8 +56,7 @@ _waits_ struct health *admin_health_query(struct worker *w, enum state_poll_kind
 /* Does the same, and asks the hosts for the reports on their drives too. */
 _waits_ struct health *admin_health_explain(struct worker *w, enum state_poll_kind kind);
 void health_freep(struct health **health);
-/* Returns how many drives of the worst partition of a pool take new objects. */
-unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool);
+void admin_evidence(const struct worker *w, const struct state_poll *c, struct evidence *e);
 /* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */
 int64_t admin_pool_whole(const struct health *health, unsigned pool);
 
@@ -67,6 +68,12 @@ static inline const struct peer_state *state_of(const struct state_poll *c, unsi
 static inline json_t *count_or_null(bool known, uint64_t count) {
   return known ? json_integer((json_int_t)count) : json_null();
 }
+
+/* ---- stop.c ---- */
+
+/* Asks the drives whether this host may stop now. The words are the reason of a refusal, a warning
+ * that comes with an approval, or NULL. */
+_waits_ bool admin_may_stop(struct worker *w, json_t **ret_words);
 
 /* ---- stranded.c: partitions that have too few drives left to rebuild a new one ---- */
 

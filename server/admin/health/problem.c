@@ -263,16 +263,17 @@ static json_t *find_unreadable(const struct scene *s) {
 static json_t *find_full(const struct scene *s) {
   const char *name = NULL;
   bool of_index = false;
-  unsigned count = 0;
+  unsigned count = 0, first = 0;
   for (unsigned d = 0; d < s->map->drive_count; d++) {
     const struct peer_state *state = state_of(s->health->poll, d);
     if (!state || !s->moves->used[d] || !(state->full || state->index_full) || count++) continue;
     name = s->map->drives[d].name;
+    first = d;
     of_index = !state->full;
   }
   if (!count) return NULL;
   return problem_json(
-      s, PROBLEM_DRIVE_FULL, 0,
+      s, PROBLEM_DRIVE_FULL, first,
       count > 1 ? admin_words("drive %s and %u more are full", name, count - 1)
                 : admin_words("%sdrive %s is full", of_index ? "the index of " : "", name));
 }

@@ -62,7 +62,7 @@ static void metrics_pools(const struct worker *w, const struct health *p, struct
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     const struct pool_health *h = &p->pools[i];
-    unsigned writable = admin_pool_writable(w, p->poll, i), d = map->pools[i].d;
+    unsigned writable = h->writable, d = map->pools[i].d;
     const uint64_t of_pool[] = {(uint64_t)MAX(h->reads_survive, 0), !h->unknown, h->unreadable,
                                 writable - MIN(writable, d),        h->queued,   h->aside};
     memcpy(values[i], of_pool, sizeof values[i]);
@@ -81,6 +81,33 @@ static void metrics_pools(const struct worker *w, const struct health *p, struct
   }
 }
 
+/* The hosts share the status's figure by their drives that are up, so that the sum over the hosts
+ * stays right while one is offline. */
+static void metrics_free(const struct worker *w, const struct health *p, struct byte_writer *out) {
+  const struct cluster_map *map = w->objects.map;
+  const char *name = "kofn_capacity_usable_free_bytes";
+  struct space space;
+  space_count(w->host->cluster, p, &space);
+  metric_head(out, name, "gauge", "This host's share of the bytes that clients can still write");
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
+    const struct map_pool *pool = &map->pools[i];
+    unsigned up = 0, own = 0;
+    if (pool_is_removed(map, i)) continue;
+    for (const uint16_t *d = pool->drives; d < pool->drives + pool->drive_count; d++) {
+      up += p->up[*d];
+      own += p->up[*d] && map->drives[*d].host == map->self;
+    }
+    const bool writes = up > 0 && p->pools[i].writable >= pool->w;
+    metric_sample(out, name, "pool", pool->name, writes ? space.pools[i].free_bytes / up * own : 0);
+  }
+}
+
+void admin_verdict_metric(const struct health *p, bool healthy, struct byte_writer *out) {
+  metric_single(out, "kofn_status", "gauge",
+                "The verdict of the status: 0 healthy, 1 degraded, 2 read-only, 3 data unavailable",
+                protection_verdict(protection_of_cluster(&p->evidence, p->pools), !healthy));
+}
+
 void admin_health_metrics(const struct worker *w, const struct health *p, struct byte_writer *out) {
   static const char *const rows[][2] = {
       {"kofn_drive_full", "1 while a drive of this host, or its index, takes no new objects"},
@@ -92,6 +119,7 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
   const struct cluster_map *map = w->objects.map;
   metrics_pools(w, p, out);
   metrics_usage(w, p, out);
+  metrics_free(w, p, out);
   metric_head(out, "kofn_heal_whole", "gauge",
               "1 when every drive has all its metadata and chunks");
   metric_sample(out, "kofn_heal_whole", NULL, NULL, p->whole);

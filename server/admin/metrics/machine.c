@@ -88,18 +88,15 @@ static struct disk disks_sum(const struct disk *disks, const uint16_t *drives, u
   return sum;
 }
 
-static void capacity_pools(const struct cluster_map *map, const struct disk *disks, bool only_free,
+static void capacity_pools(const struct cluster_map *map, const struct disk *disks,
                            struct byte_writer *out) {
-  const char *name = only_free ? "kofn_capacity_usable_free_bytes" : "kofn_capacity_usable_bytes";
-  metric_head(out, name, "gauge",
-              only_free ? "The part of the usable bytes that is free"
-                        : "This host's part of the pool, less parity");
+  const char *name = "kofn_capacity_usable_bytes";
+  metric_head(out, name, "gauge", "This host's part of the pool, less parity");
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     const struct map_pool *p = &map->pools[i];
     struct disk sum = disks_sum(disks, p->drives, p->drive_count);
-    uint64_t raw = only_free ? sum.free_bytes : sum.total_bytes;
-    metric_sample(out, name, "pool", p->name, raw / p->n * p->profile.k);
+    metric_sample(out, name, "pool", p->name, sum.total_bytes / p->n * p->profile.k);
   }
 }
 
@@ -120,8 +117,7 @@ static void machine_capacity(const struct host *h, struct byte_writer *out) {
                 "Size of the file systems of this host's drives", sum.total_bytes);
   metric_single(out, "kofn_capacity_used_bytes", "gauge",
                 "The part of the raw bytes that is not free", sum.total_bytes - sum.free_bytes);
-  capacity_pools(map, disks, false, out);
-  capacity_pools(map, disks, true, out);
+  capacity_pools(map, disks, out);
 }
 
 /* ---- the clocks ---- */

@@ -181,11 +181,12 @@ static void metrics_codec(struct byte_writer *out) {
   metric_sample(out, "kofn_codec_plans_total", "cache", "miss", s.plan_misses);
 }
 
-_waits_ void admin_metrics_write(struct worker *w, struct byte_writer *out) {
+_waits_ void admin_metrics_write(struct worker *w, bool healthy, struct byte_writer *out) {
   _cleanup_(health_freep) struct health *health = admin_health_query(w, POLL_PATIENT);
   metrics_process(w, out);
   metrics_drives(w, out);
   metrics_pools(w, out);
+  admin_verdict_metric(health, healthy, out);
   admin_health_metrics(w, health, out);
   admin_moves_metrics(w, health->poll, out);
   metrics_limits(w, out);

@@ -5,11 +5,12 @@
 #include "server/admin/health/health.h"
 #include "server/admin/metrics/prometheus.h"
 
-/* Polls the drives, and writes the whole page. */
-_waits_ void admin_metrics_write(struct worker *w, struct byte_writer *out);
+/* Polls the drives, and writes the whole page. `healthy` is the verdict of a recent status. */
+_waits_ void admin_metrics_write(struct worker *w, bool healthy, struct byte_writer *out);
 
 /* These write its parts. */
 void admin_health_metrics(const struct worker *w, const struct health *p, struct byte_writer *out);
+void admin_verdict_metric(const struct health *p, bool healthy, struct byte_writer *out);
 void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
                          struct byte_writer *out);
 void admin_tls_metrics(struct worker *w, struct byte_writer *out);

@@ -115,8 +115,8 @@ const struct cmd cmd_rows_cluster[] = {
           "exits 0 if the host reaches enough drives to read every object."},
          {"write", cmd_ready, .help = "exits 0 if it reaches enough drives to write every object."},
          {"stop", cmd_ready, .help =
-          "exits 1 if drives of other hosts are offline and stopping this host would make writes "
-          "fail."},
+          "exits 1 if reads or writes need this host because other drives are offline, full, "
+          "healing or being rebalanced."},
          {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),

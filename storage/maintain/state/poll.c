@@ -4,11 +4,9 @@
 
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/layout.h"
-#include "storage/protocol/slots.h"
 
 #define POLL_MS 1000
 #define POLL_AGAIN_MS 60 /* A COMMIT takes effect within 100 ms. */
-#define POLL_GROUPS_MAX 64
 
 static void poll_free(struct state_poll *c) {
   for (unsigned d = 0; d < c->map->drive_count; d++) peer_call_release(&c->drives[d].call);
@@ -95,7 +93,7 @@ _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_po
 
 /* ---- what the answers say ---- */
 
-static const char *drive_unknown(const struct polled_drive *d) {
+const char *polled_drive_unknown(const struct polled_drive *d) {
   if (d->state.level < LEVEL_REPAIR) return "not every host is known to be upgraded";
   if (d->state.scrub.flags & SCRUB_OWED) return "a drive is being compared with its peers";
   return d->undecided ? "a write is undecided" : NULL;
@@ -112,105 +110,7 @@ static bool drive_has_queue(const struct state_poll *c, unsigned drive) {
 bool state_poll_whole(const struct state_poll *c) {
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (c->o->used[d] &&
-        (!state_poll_votes(c, d) || drive_unknown(&c->drives[d]) || drive_has_queue(c, d)))
+        (!state_poll_votes(c, d) || polled_drive_unknown(&c->drives[d]) || drive_has_queue(c, d)))
       return false;
   return c->placement == c->o->placement && layout_slots_left(c->placement) == 0;
-}
-
-/* The entries of one partition that miss the same slots. Every holder that has such a row counts
- * it, so the highest count is taken and not the sum. */
-struct group {
-  struct heal_tally most, of_drive;
-};
-
-struct partition_count {
-  const struct map_pool *pool;
-  uint32_t away; /* slots whose chunks do not count */
-  struct group groups[POLL_GROUPS_MAX];
-  unsigned count;
-  uint64_t group_bytes_max;
-  struct pool_health *health;
-};
-
-static void group_report(struct partition_count *p, const struct heal_tally *t) {
-  struct pool_health *h = p->health;
-  int spare = (int)slots_count(slots_all(p->pool->n) & ~t->missing & ~p->away) - (int)p->pool->d;
-  h->queued += (uint64_t)t->count * slots_count(t->missing);
-  if (!t->has_data) return;
-  h->reads_survive = MIN(h->reads_survive, spare);
-  *(spare < 0 ? &h->unreadable : &h->with_spare[spare]) += t->count;
-  if (spare < 0) return;
-  h->parts += t->parts;
-  h->sized += t->sized;
-  h->sized_bytes += t->bytes;
-  p->group_bytes_max = MAX(p->group_bytes_max, t->bytes);
-}
-
-static void group_add(struct partition_count *p, const struct heal_tally *t) {
-  struct group *g = p->groups, *end = g + p->count;
-  if (t->aside) p->health->aside += t->count;
-  while (g < end && (g->most.missing != t->missing || g->most.has_data != t->has_data)) g++;
-  if (g == end && p->count == POLL_GROUPS_MAX) {
-    group_report(p, t); /* It may count twice, which errs on the safe side. */
-    return;
-  }
-  if (g == end) p->groups[p->count++] = (struct group){.most = *t};
-  g->of_drive.count += t->count;
-  g->of_drive.parts += t->parts;
-  g->of_drive.sized += t->sized;
-  g->of_drive.bytes += t->bytes;
-  g->most.count = MAX(g->most.count, g->of_drive.count);
-  g->most.parts = MAX(g->most.parts, g->of_drive.parts);
-  if (g->of_drive.sized <= g->most.sized) return;
-  g->most.sized = g->of_drive.sized;
-  g->most.bytes = g->of_drive.bytes;
-}
-
-/* Reads one drive's tallies up to the end of a partition. */
-static void partition_read(struct partition_count *p, struct byte_reader *r, unsigned pool,
-                           unsigned partition) {
-  struct byte_reader next = *r;
-  struct heal_tally t;
-  for (unsigned i = 0; i < p->count; i++) p->groups[i].of_drive = (struct heal_tally){0};
-  for (; heal_tally_next(&next, &t) && t.partition <= partition; *r = next)
-    if (t.partition == partition && t.pool == pool) group_add(p, &t);
-}
-
-void state_poll_pool(const struct state_poll *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
-                     struct pool_health *h) {
-  const struct map_pool *mp = &c->map->pools[pool];
-  struct byte_reader tallies[MAP_DRIVES_MAX] = {0};
-  struct partition_count p = {.pool = mp, .health = h};
-  /* W may have been lower when an object was written, but never below the quorum that decides. */
-  const unsigned quorum = object_layer_quorum(c->o, pool);
-  int sure = (int)mp->n; /* what every object has to spare by that quorum alone */
-  *h = (struct pool_health){.reads_survive = (int)mp->n, .layout_spare = (int)mp->n};
-  for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (state_poll_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
-  for (unsigned partition = 0; partition < partition_count; partition++) {
-    const uint16_t *drives = placement_slots(c->placement, pool, partition);
-    unsigned unread = 0;
-    p.count = 0;
-    p.group_bytes_max = 0;
-    p.away = placement_arriving(c->placement, pool, partition);
-    for (unsigned s = 0; s < mp->n; s++) {
-      const struct polled_drive *d = &c->drives[drives[s]];
-      const unsigned checking = SCRUB_OWED | SCRUB_CHUNKS;
-      if (!h->unknown && state_poll_votes(c, drives[s])) h->unknown = drive_unknown(d);
-      if (!up[drives[s]])
-        p.away |= 1u << s;
-      else if (!state_poll_votes(c, drives[s]) && !h->unknown)
-        h->unknown = "a drive has not answered";
-      else
-        unread += (d->state.scrub.flags & checking) == checking;
-    }
-    int there = (int)(mp->n - slots_count(p.away));
-    h->layout_spare = MIN(h->layout_spare, there - (int)mp->d);
-    h->reads_survive = MIN(h->reads_survive, there - (int)MAX(mp->d, mp->r));
-    sure = MIN(sure, there - (int)(unread + mp->n - quorum + mp->d));
-    for (unsigned s = 0; s < mp->n; s++) partition_read(&p, &tallies[drives[s]], pool, partition);
-    for (unsigned i = 0; i < p.count; i++) group_report(&p, &p.groups[i].most);
-    h->distinct_bytes += p.group_bytes_max;
-  }
-  if (h->unknown) h->reads_survive = MIN(h->reads_survive, MAX(sure, 0));
 }

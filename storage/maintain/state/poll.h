@@ -1,4 +1,4 @@
-/* poll.h: asks every drive for its state, and says from the answers how safe the objects are.
+/* poll.h: asks every drive for its state.
  *
  * An acknowledged write stands in `undecided` on W drives until one transaction flags it and queues
  * the slots that it missed. The answers of R drives therefore account for every such write. */
@@ -71,26 +71,8 @@ static inline bool state_poll_written_off(const struct state_poll *c, unsigned d
          c->placement->drives[drive].status == PLACED_DESTROYED;
 }
 
-struct pool_health {
-  /* The least protected object can be read after the loss of so many more drives. With `unknown`
-   * this is a lower bound. */
-  int reads_survive;
-  int layout_spare;    /* what an object has to spare that lacks no chunk on the drives in sight */
-  const char *unknown; /* why the queues may not tell everything, or NULL */
-  /* These count the objects and parts that lack a chunk, by the chunks that they have to spare. */
-  uint64_t with_spare[MAP_SLOTS_MAX], unreadable;
-  /* Of those in `with_spare`: the parts, the ones of known size, and the sum of these sizes. */
-  uint64_t parts, sized, sized_bytes;
-  /* An object counts twice if its drives disagree on the slots that it misses. This part of
-   * `sized_bytes` has no such duplicates. */
-  uint64_t distinct_bytes;
-  uint64_t queued; /* rows and chunks that drives lack */
-  uint64_t aside;  /* those that their drive has tried in vain */
-};
-
-/* `up` says for each drive whether requests reach it. */
-void state_poll_pool(const struct state_poll *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
-                     struct pool_health *ret);
+/* Returns why the queue of a drive that has answered may not tell everything, or NULL. */
+const char *polled_drive_unknown(const struct polled_drive *d);
 /* Returns true if every drive votes and has all its rows and chunks, and no slot is to move. */
 bool state_poll_whole(const struct state_poll *c);
 

@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from cluster import Cluster
-from wire import running
+from wire import eventually, running
 
 
 def ready(cluster, *args):
@@ -33,6 +33,7 @@ def test_spare_hosts(work):
         becomes(cluster, n1, "stop", 1)
     with Cluster(work / "pair", hosts=2, pool="1+1") as cluster:
         becomes(cluster, cluster.start().hosts[0], "stop", 0)
+        eventually("the warning", lambda: "always needs this" in ready(cluster, "stop", cluster.hosts[0].admin[7:])[2])
     print("a host may stop if writes can spare it, or if no other is away")
 
 

@@ -1,11 +1,20 @@
-"""Hosts restart one after the other under load. A stopping host waits for the heal that needs its chunks."""
+"""Hosts restart one after the other under load. A stopping host waits for the heal that needs its chunks.
+
+A stop that `kofn ready stop` approves harms no client. KOFN_TEST_SEED chooses other states."""
+import random
 import signal
 
 import pytest
 
-from heal_bed import FILE, away, logs, start, status, stored
+import remains
+from growing import add_hosts, apply
+from heal_bed import FILE, away, logs, metric, says, start, status, stored, whole
+from program import kofn
 from rolling import Load, restart
 from wire import eventually, running
+
+FULL = {"KOFN_DRIVE_RESERVE_BYTES": "1000TiB"}
+FREE = "kofn_capacity_usable_free_bytes"
 
 
 def test_rolls():
@@ -51,3 +60,92 @@ def test_silent_peer(hosts, pool, silent):
         c.hosts[silent].kill(signal.SIGSTOP)
         assert stopping.kill(signal.SIGTERM) == 0
         assert "waiting for the heal of" in stopping.log_text()
+
+
+def maintenance(host):
+    return host.cluster.request("GET", "/minio/health/cluster?maintenance=true", host=host, auth=False).status
+
+
+def test_approved_under_load():
+    """each host gets its approval while clients write"""
+    with running(server="workers: 2") as c, Load(c, clients=2) as load:
+        for host in c.hosts:
+            eventually("the approval", lambda host=host: host.ready("stop") and maintenance(host) == 200)
+            restart(host, load)
+    assert not load.failures(retries=1), load.failures(retries=1)
+
+
+def see_each_other(c):
+    alive = [host for host in c.hosts if host.alive()]
+    for host in alive:
+        c.wait_sight(host, alive)
+
+
+def test_full_drives():
+    """the checks, the metrics and the advice agree with the status while one drive after the other is full"""
+    with stored() as (c, store):
+        n1, n2, n3 = c.hosts
+
+        def free_space_agrees(*hosts):
+            return sum(metric(h, FREE) for h in hosts) == pytest.approx(status(n1)["summary"]["free_bytes"], rel=0.05)
+        store.fill("k", 6)
+        eventually("healthy", lambda: metric(n1, "kofn_status") == 0 and free_space_agrees(n1, n2, n3))
+        n3.kill(signal.SIGTERM)
+        eventually("every object counts", lambda: status(n1)["pools"][-1]["with_chunk_offline"] == 6)
+        eventually("the free space", lambda: free_space_agrees(n1, n2))
+        start(c, n3, env=FULL)
+        eventually("the refusal", lambda: "n3/d1 is full" in kofn(n2, "ready", "stop", ends=1))
+        assert maintenance(n2) == 412
+        eventually("the full host may stop", lambda: maintenance(n3) == 200)
+        says(c, "action: look for other programs' files on the file system of n3/d1", "status")
+        n2.kill(signal.SIGTERM)
+        start(c, n2, env=FULL)
+        eventually("read-only", lambda: metric(n1, "kofn_status") == 2 and not any(metric(h, FREE) for h in c.hosts))
+
+
+def begin_rebalance(c):
+    """Returns while a step that moves objects is under way."""
+    c.env["KOFN_REPAIR_BANDWIDTH"] = "100KiB"
+    new, = add_hosts(c, 1)
+    apply(c)
+    eventually("a chunk on the new host", lambda: remains.chunk_files(new.drives[0]))
+    see_each_other(c)
+
+
+def enter_state(store, state, host):
+    """Repairs are paused, so the state lasts."""
+    host.kill(signal.SIGTERM)
+    if state == "full":
+        start(store.c, host, env=FULL)
+    see_each_other(store.c)
+    store.fill(f"{state}-{host.id}-", random.randint(4, 8), (100, FILE))
+    if state == "healing":
+        start(store.c, host)
+    see_each_other(store.c)
+
+
+@pytest.mark.parametrize("state", ["full", "healing", "rebalancing", "degraded"])
+def test_approved_stops(state):
+    """in a random state, hosts are killed for as long as one is approved, and clients can still read and write"""
+    k, m = random.choice([(2, 1), (3, 2)])
+    with stored(hosts=k + m, pools=[("default", f"{k}+{m}", f", write_quorum: {k}")]) as (c, store):
+        store.fill("k", 12, (100, FILE))
+        whole(c)
+        states = random.sample(["full", "healing", "degraded"], random.randrange(m))
+        print(f"{k}+{m}", state, *states)
+        if state == "rebalancing":
+            begin_rebalance(c)
+        else:
+            states.append(state)
+        kofn(c, "heal", "bandwidth", "0")
+        hosts = random.sample(c.hosts, len(c.hosts))
+        for name, host in zip(states, hosts, strict=False):
+            enter_state(store, name, host)
+        for host in reversed(hosts):  # The sound hosts come first, because their stop does the harm.
+            said = kofn(host, "ready", "stop", ends=None)
+            print(host.id, said.strip())
+            if said.returncode == 0:
+                host.kill()
+                store.check()
+                store.fill(f"without-{host.id}-", 4)
+        store.check()

@@ -8,6 +8,7 @@ import struct
 import pytest
 
 import remains
+from heal_bed import says
 from snapshots import BODY, Marks, aside, back, start_from_snapshot, whole_again
 from wire import eventually, expect, running
 
@@ -261,6 +262,7 @@ def test_lost_disks(c, n3):
     n3.start()
     marks.wait(n3, "the drives of host n3 are empty", "mounted", "`kofn host replace n3`")
     marks.wait(c.hosts[0], "n3", "the drives of host n3 are empty")
+    says(c, r"problem: host n3 is down: (.|\n {9})*mounted", "status")
     works_without(c, n3)
     assert n3.kill(signal.SIGTERM) == 0
     assert not list(n3.drives[0].iterdir()), "an empty drive was formatted in a cluster that has data"

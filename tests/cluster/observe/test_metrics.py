@@ -86,7 +86,9 @@ def test_machine():
         assert raw == fs.f_blocks * fs.f_frsize == total(host, "kofn_drive_size_bytes") / 3
         assert total(host, "kofn_capacity_usable_bytes", pool="default") == raw // 3 * 2
         now = {name: sum(values.values()) for name, values in page(host).items()}
-        assert now["kofn_capacity_usable_free_bytes"] == (raw - now["kofn_capacity_used_bytes"]) // 3 * 2
+        assert 0 < now["kofn_capacity_used_bytes"] < raw
+        eventually("the status's figure", lambda: total(host, "kofn_capacity_usable_free_bytes") == pytest.approx(
+            host.admin_json("/admin/v1/status")["summary"]["free_bytes"], rel=0.03))
         assert abs(now["process_open_fds"] - len(os.listdir(f"/proc/{host.pid}/fd"))) < 10
         assert 1e6 < now["process_resident_memory_bytes"] < now["process_virtual_memory_bytes"]
         assert 0 < now["process_cpu_seconds_total"] < 600 and abs(now["process_start_time_seconds"] - time.time()) < 600

@@ -189,6 +189,7 @@ def test_backlog_and_lag(work):
         clock.set(400_000)
         eventually("the backlog", lambda: summary(host)["code"] == "webhook_backlog")
         assert "degraded; webhook app" in kofn(c, "status", "--check", ends=1)
+        eventually("the metric", lambda: b"\nkofn_status 1\n" in host.request_admin("GET", "/metrics")[1])
         clock.set(1000_000)
         eventually("the lag", lambda: summary(host)["code"] == "copy_lagging")
 

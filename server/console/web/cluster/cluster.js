@@ -44,8 +44,13 @@ function notes(status) {
   ].filter(Boolean).map(text => h('small', text));
 }
 
+function degradedCount({ degraded_by_spare: bySpare, with_chunk_offline: offline }) {
+  const queued = sum(bySpare); // It is counted later than the queue of the heal.
+  if (offline === null) return say.unknown;
+  return offline > queued ? say.objectEstimate(offline) : queued && say.objectCount(queued);
+}
+
 function poolCard(pool) {
-  const degraded = sum(pool.degraded_by_spare); // It is counted later than the queue of the heal.
   const have = pool.k + pool.more_losses_reads;
   const chunks = Array.from({ length: pool.k + pool.m },
     (_, i) => h(i >= have ? 'i.lost' : i < pool.k ? 'i' : 'i.spare'));
@@ -54,7 +59,7 @@ function poolCard(pool) {
     facts([
       [say.reads, say.losses(pool.more_losses_reads)],
       [say.writes, say.losses(pool.more_losses_writes)],
-      [say.degraded, degraded && say.objectCount(degraded)],
+      [say.degraded, degradedCount(pool)],
       [say.lost, pool.unreadable && say.objectCount(pool.unreadable)],
     ]),
     pool.system && h('small', say.systemHint),

@@ -57,6 +57,7 @@ export const clusterWords = {
     losses: n => n < 0 ? `none; ${count(-n, 'more drive')} needed` : count(n, 'drive failure'),
     degraded: 'Degraded',
     objectCount: n => count(n, 'object'),
+    objectEstimate: n => `about ${count(n, 'object')}`,
     lost: 'Unreadable',
     heal: 'Healing',
     healed: 'No chunks need to be rebuilt.',
