@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
@@ -93,6 +94,14 @@ static struct next_text with_words(const char *words, enum next_step step, const
   return t;
 }
 
+/* A copy by root leaves such a file. One with another owner or group may be in use by a service,
+ * from which a chown would take it away. */
+static bool is_roots_private_file(const char *path) {
+  struct stat st;
+  return path && geteuid() != 0 && stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid == 0 &&
+         st.st_gid == 0 && (st.st_mode & (S_IRUSR | S_IROTH)) == S_IRUSR;
+}
+
 struct next_text next_file_error(int err, const char *path) {
   static const struct {
     int err;
@@ -101,6 +110,12 @@ struct next_text next_file_error(int err, const char *path) {
               {-ENOTDIR, NEXT_KIND_OF_FILE}, {-EISDIR, NEXT_CONTENTS},
               {-ENOSPC, NEXT_FREE_SPACE},    {ERR_NO_SPACE, NEXT_FREE_SPACE},
               {-EROFS, NEXT_MOUNT}};
+  if (err == -EACCES && is_roots_private_file(path)) {
+    struct next_text t = {""};
+    next_text_add(&t, "%s" NEXT_STEP_MARK "chown %u:%u %s` as root gives it to this user",
+                  err_words(err), (unsigned)geteuid(), (unsigned)getegid(), shell_word(path).text);
+    return t;
+  }
   if (err == -ESPIPE) return with_words("not a regular file", NEXT_KIND_OF_FILE, path);
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
     if (rows[i].err == err) return with_words(err_words(err), rows[i].step, path);

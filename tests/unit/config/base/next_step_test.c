@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 Test(next_step, every_step_has_its_row) {
@@ -19,6 +20,16 @@ Test(next_step, an_ordinary_user_needs_no_path_either) {
   const struct next_text t = next_step_words(NEXT_MAKE_DIRECTORY, NULL);
   if (dropped) cr_assert_eq(seteuid(0), 0);
   cr_assert(strstr(t.text, "creates it"), "%s", t.text);
+}
+
+Test(next_step, a_file_that_root_has_copied_needs_a_chown) {
+  char path[] = "/tmp/kofn-next-step-XXXXXX";
+  cr_assert_eq(close(mkstemp(path)), 0);
+  const bool dropped = geteuid() == 0 && seteuid(65534) == 0;
+  const struct next_text t = next_file_error(-EACCES, path);
+  if (dropped) cr_assert_eq(seteuid(0), 0);
+  unlink(path);
+  cr_assert(strstr(t.text, dropped ? "; `chown 65534:" : "; `namei -l "), "%s", t.text);
 }
 
 Test(next_step, a_path_is_one_word) {
