@@ -138,6 +138,41 @@ bool users_configured_key(const struct users *u, struct slice access_key) {
   return false;
 }
 
+static struct s3_identity **configured_key_find(const struct users *u, const char *access_key) {
+  for (unsigned i = 0; i < u->configured_count; i++)
+    if (strcmp(access_key, u->configured[i]->access_key) == 0) return &u->configured[i];
+  return NULL;
+}
+
+const char *users_configured_secret(const struct users *u, const char *access_key) {
+  struct s3_identity **at = configured_key_find(u, access_key);
+  return at ? (*at)->secret_key : NULL;
+}
+
+/* Requests in progress keep the old identity, and temporary keys notice that there is a new one. */
+static void secret_reload(struct users *u, const char *user, const char *access_key,
+                          const char *secret_key) {
+  struct s3_identity **at = configured_key_find(u, access_key), *old = at ? *at : NULL;
+  if (!old || strcmp(old->principal->name, user) != 0 || strcmp(old->secret_key, secret_key) == 0)
+    return;
+  struct s3_identity *i = alloc_checked(s3_identity_new(old->principal));
+  memcpy(i->access_key, old->access_key, sizeof i->access_key);
+  snprintf(i->secret_key, sizeof i->secret_key, "%s", secret_key);
+  i->policy = old->policy;
+  i->json = policy_ref(old->json);
+  *at = i;
+  s3_identity_unref(old);
+}
+
+void users_reload_secrets(struct users *u, const struct config *loaded) {
+  for (unsigned i = 0; i < loaded->user_count; i++) {
+    const struct config_user *from = &loaded->users[i];
+    secret_reload(u, from->name, from->access_key, from->secret_key);
+    for (unsigned k = 0; k < from->key_count; k++)
+      secret_reload(u, from->name, from->keys[k].access_key, from->keys[k].secret_key);
+  }
+}
+
 int users_new(struct object_layer *o, const struct config *s, struct users **ret_users) {
   struct users *u = calloc(1, sizeof *u);
   if (!u) return -ENOMEM;

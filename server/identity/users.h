@@ -72,6 +72,10 @@ _must_check_ int users_exists(struct users *u, struct slice name_or_id, doc_read
 
 /* Returns whether the configuration has this access key. */
 bool users_configured_key(const struct users *u, struct slice access_key);
+/* Returns the secret key that such an access key has now, or NULL. A reload frees it. */
+const char *users_configured_secret(const struct users *u, const char *access_key);
+/* Takes the secret keys of `loaded` for the access keys that the same user had at the start. */
+void users_reload_secrets(struct users *u, const struct config *loaded);
 /* Finds a user of the configuration by name or canonical id, or returns NULL. */
 const struct principal *users_configured(const struct users *u, const char *name_or_id);
 /* Finds a user of the configuration by e-mail address, or returns NULL. */

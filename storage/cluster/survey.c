@@ -185,7 +185,7 @@ _waits_ struct surveyed_drive *survey_drives(struct cluster *c, struct env_uv *e
                      wanted,
                      {.fill = survey_fill,
                       .check = survey_check,
-                      .secret = c->policy.secret,
+                      .secret = hello_secrets(&c->policy).secret,
                       .encrypt = c->policy.encrypt}};
   s.drives = xcalloc(wanted->drive_count, sizeof *s.drives);
   fiber_for_each(wanted->host_count, MAP_HOSTS_MAX, host_survey, &s);

@@ -579,6 +579,10 @@ static void conn_give_up(struct chunk_conn *c, const char *why) {
 
 void chunk_conn_tick(struct chunk_conn *c, uint64_t now) {
   if (c->gone || !c->open) return;
+  if (handshake_secret_expired(&c->stream->hs, now)) {
+    conn_give_up(c, HANDSHAKE_EXPIRED_WORDS);
+    return;
+  }
   stages_expire(c, now);
   uint64_t unsent = stream_unsent_bytes(c->stream);
   uint64_t handed = c->stream->tx_bytes - MIN(unsent, c->stream->tx_bytes);

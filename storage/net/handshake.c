@@ -35,6 +35,7 @@ int handshake_open(struct handshake *hs, struct hello_policy *policy, const stru
       .role = role,
       .expect_host = expect_host,
       .host = -1,
+      .secret = hello_secrets(policy).secret,
       .claim = {.outgoing = role == HELLO_CONNECTOR, .opened_ms = handshake_now_ms()},
       .ours = {.max = HELLO_BYTES_MAX}};
   memcpy(hs->our_challenge, challenge, sizeof hs->our_challenge);
@@ -97,14 +98,10 @@ static struct hello_transcript transcript_of(const struct handshake *hs) {
   };
 }
 
-static struct slice secret_of(const struct handshake *hs) {
-  return hs->by_second_secret ? hs->policy->second_secret : hs->policy->secret;
-}
-
 static int proof_of(const struct handshake *hs, enum hello_role role,
                     uint8_t ret_proof[SHA256_LEN]) {
   struct hello_transcript t = transcript_of(hs);
-  return hello_proof(secret_of(hs), role, &t, ret_proof);
+  return hello_proof(hs->secret, role, &t, ret_proof);
 }
 
 int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]) {
@@ -115,7 +112,16 @@ int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]) {
 int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]) {
   assert(hs->step == HANDSHAKE_DONE);
   struct hello_transcript t = transcript_of(hs);
-  return hello_key(secret_of(hs), &t, ret_key);
+  return hello_key(hs->secret, &t, ret_key);
+}
+
+bool handshake_secret_expired(struct handshake *hs, uint64_t now_ms) {
+  const struct hello_secrets accepted = hello_secrets(hs->policy);
+  if (slice_eq(hs->secret, accepted.secret) || slice_eq(hs->secret, accepted.second_secret))
+    hs->expires_ms = 0;
+  else if (!hs->expires_ms)
+    hs->expires_ms = now_ms + HANDSHAKE_SECRET_GRACE_MS;
+  return hs->expires_ms && now_ms >= hs->expires_ms;
 }
 
 /* This precedes the policy's check, which would take over a clone's address and serials. */
@@ -169,13 +175,17 @@ static int handshake_identity(struct handshake *hs) {
 int handshake_proof(struct handshake *hs, struct slice bytes) {
   if (hs->step != HANDSHAKE_WAITS_PROOF) return refuse(hs, ERR_PROTOCOL, "an early PROOF");
   if (bytes.len != SHA256_LEN) return refuse(hs, ERR_PROTOCOL, "a malformed PROOF");
-  if (hs->policy->secret.len == 0) return refuse(hs, ERR_REFUSED, "no cluster secret is set");
+  const struct hello_secrets accepted = hello_secrets(hs->policy);
+  if (hs->role == HELLO_LISTENER) hs->secret = accepted.secret;
+  if (hs->secret.len == 0) return refuse(hs, ERR_REFUSED, "no cluster secret is set");
   uint8_t proof[SHA256_LEN];
   enum hello_role role = hs->role == HELLO_CONNECTOR ? HELLO_LISTENER : HELLO_CONNECTOR;
   int err = proof_of(hs, role, proof);
-  hs->by_second_secret = err == 0 && hs->role == HELLO_LISTENER && hs->policy->second_secret.len &&
-                         !digest_equal(proof, bytes.data, SHA256_LEN);
-  if (hs->by_second_secret) err = proof_of(hs, role, proof);
+  if (err == 0 && hs->role == HELLO_LISTENER && accepted.second_secret.len &&
+      !digest_equal(proof, bytes.data, SHA256_LEN)) {
+    hs->secret = accepted.second_secret;
+    err = proof_of(hs, role, proof);
+  }
   if (err < 0) return refuse(hs, err, "no memory");
   if (!digest_equal(proof, bytes.data, SHA256_LEN)) return refuse(hs, REFUSED_SECRET, SECRET_WORDS);
   bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;

@@ -17,6 +17,9 @@
 #include "storage/net/runs/runs.h"
 
 #define HANDSHAKE_AGAIN 1
+/* A connection outlives its secret by this long, so that the uploads on it can finish. */
+#define HANDSHAKE_SECRET_GRACE_MS 60000
+#define HANDSHAKE_EXPIRED_WORDS "the connection's cluster secret is no longer accepted"
 
 enum handshake_step {
   HANDSHAKE_WAITS_HELLO,
@@ -38,7 +41,8 @@ struct handshake {
   size_t theirs_len;
   struct hello *remote;
   int host; /* map index of the remote host; -1 until the handshake is done, or if unknown */
-  bool by_second_secret;
+  struct slice secret;    /* of both proofs */
+  uint64_t expires_ms;    /* 0 while the policy accepts that secret */
   struct run_claim claim; /* The caller releases it when the connection ends. */
   uint16_t version;
   bool tls_wanted;                 /* by our HELLO */
@@ -66,6 +70,9 @@ _must_check_ int handshake_proof(struct handshake *hs, struct slice bytes);
 _must_check_ int handshake_retry(struct handshake *hs);
 /* The clock of the table of runs. No loop's uv_now is ahead of it. */
 uint64_t handshake_now_ms(void);
+/* Returns true if the connection must end because of a reload. Call it regularly: the grace period
+ * begins with the first call that finds the secret gone. */
+bool handshake_secret_expired(struct handshake *hs, uint64_t now_ms);
 /* Derives the key for TLS from a handshake that is done. */
 _must_check_ int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]);
 

@@ -19,6 +19,8 @@
 #define RESOLVE_WORDS_BYTES 160
 /* A longer gap between two ticks means that this process stalled, not the peer. */
 #define TICK_LATE_MS 1000
+/* After so long without a STAGE, a connection is taken to carry no upload. */
+#define STAGES_QUIET_MS 20000
 #define HURRY_MS 250          /* A younger attempt or PING is not repeated for a greeting. */
 #define FIRST_VERSION "0.1.0" /* of the hosts that name none */
 
@@ -398,6 +400,22 @@ static bool link_is_idle(const struct peer_host *h, uint64_t now) {
   return list_empty(&h->flights);
 }
 
+/* The end of a connection discards its staged chunks, so a new secret waits for a quiet moment. */
+static bool link_may_change_secret(const struct peer_host *h, uint64_t now) {
+  return list_empty(&h->flights) && (!h->staged_ms || now - h->staged_ms >= STAGES_QUIET_MS) &&
+         !host_is_gone(h) && !slice_eq(h->stream->hs.secret, hello_secrets(h->policy).secret);
+}
+
+/* The drives stay up, and calls wait for the new connection. */
+static void link_reconnect(struct peer_host *h) {
+  log_debug("peer", "reconnecting to host %s with the new cluster secret", host_id(h));
+  stream_reset(TAKE(h->stream));
+  h->ping_out = false;
+  h->need = NEED_FIRST;
+  h->first_attempts = 0;
+  link_connect(h);
+}
+
 void tick_fired(uv_timer_t *timer) {
   struct peer_host *h = timer->data;
   uint64_t now = uv_now(h->loop);
@@ -414,6 +432,10 @@ void tick_fired(uv_timer_t *timer) {
       link_drop(h, "it has been silent for too long");
     else if (host_is_gone(h) && link_is_idle(h, now))
       link_drop(h, "it has been removed");
+    else if (link_may_change_secret(h, now))
+      link_reconnect(h);
+    else if (handshake_secret_expired(&h->stream->hs, now))
+      link_drop(h, HANDSHAKE_EXPIRED_WORDS);
     else
       tick_ping(h, now);
   }

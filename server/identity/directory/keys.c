@@ -95,7 +95,8 @@ static void list_configured(struct txn *t, enum reach reach, json_t *list) {
       const struct config_key *key = n == 0 ? &first : &u->keys[n - 1];
       snprintf(k.user, sizeof k.user, "%s", u->name);
       snprintf(k.access_key, sizeof k.access_key, "%s", key->access_key);
-      snprintf(k.secret_key, sizeof k.secret_key, "%s", key->secret_key);
+      snprintf(k.secret_key, sizeof k.secret_key, "%s",
+               users_configured_secret(t->users, key->access_key));
       snprintf(k.policy, sizeof k.policy, "%s", key->policy ? key->policy : "readwrite");
       list_add(t, reach, &k, false, list);
     }

@@ -4,15 +4,28 @@
 #include "config/config.h"
 #include "server/identity/secrets_stored.h"
 
-static _waits_ int keyring_read(struct keyring *k) {
-  uint8_t bytes[SECRETS_SEED_LEN];
-  const int err = secrets_seed(k->o, k->config, bytes);
-  if (err < 0) return err;
-  const struct slice stored = slice_of(bytes, sizeof bytes);
+void keyring_derive(struct keyring *k) {
+  const struct slice stored = slice_of(k->stored, sizeof k->stored);
   const char *second = k->config->cluster.second_secret;
   hmac_sha256(stored, slice_of(k->config->cluster.secret, k->config->cluster.secret_len),
-              k->keys[k->count++]);
-  if (second) hmac_sha256(stored, slice_str(second), k->keys[k->count++]);
+              k->keys[0]);
+  if (second) hmac_sha256(stored, slice_str(second), k->keys[1]);
+  k->count = second ? 2 : 1;
+}
+
+bool keyring_has(const struct keyring *k, const uint8_t key[SHA256_LEN]) {
+  for (unsigned i = 0; i < k->count; i++)
+    if (digest_equal(k->keys[i], key, SHA256_LEN)) return true;
+  return false;
+}
+
+static _waits_ int keyring_read(struct keyring *k) {
+  uint8_t bytes[SECRETS_SEED_LEN];
+  _Static_assert(sizeof bytes == sizeof k->stored, "the keyring keeps the whole seed");
+  const int err = secrets_seed(k->o, k->config, bytes);
+  if (err < 0) return err;
+  memcpy(k->stored, bytes, sizeof bytes);
+  keyring_derive(k);
   explicit_bzero(bytes, sizeof bytes);
   return 0;
 }

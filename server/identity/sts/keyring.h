@@ -14,6 +14,7 @@
 struct keyring {
   struct object_layer *o;
   const struct config *config;
+  uint8_t stored[SHA256_LEN];
   uint8_t keys[2][SHA256_LEN]; /* New tokens get the first. */
   unsigned count;              /* 0: they have not been read yet */
   bool loading;
@@ -24,5 +25,8 @@ struct keyring {
 /* Reads the keys unless they are known. Concurrent callers share one attempt. The errors are
  * ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
 _waits_ int keyring_load(struct keyring *k);
+/* Computes the keys of a loaded keyring from the cluster's present secrets. */
+void keyring_derive(struct keyring *k);
+bool keyring_has(const struct keyring *k, const uint8_t key[SHA256_LEN]);
 
 #endif

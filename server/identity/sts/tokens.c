@@ -25,7 +25,8 @@ struct opened {
   struct byte_writer bytes;
   struct token token;
   struct token_pair pair;
-  const uint8_t *key;                     /* that sealed it */
+  bool is_open;
+  uint8_t key[SHA256_LEN];                /* that sealed it */
   const struct config_provider *provider; /* Each lookup finds it again, because of reloads. */
   struct policy *session;
   struct s3_identity *identity; /* the last that was made, or NULL */
@@ -56,6 +57,7 @@ static void opened_unref(struct opened *o) {
   s3_identity_unref(o->identity);
   s3_identity_unref(o->parent);
   explicit_bzero(&o->pair, sizeof o->pair);
+  explicit_bzero(o->key, sizeof o->key);
   free(o);
 }
 
@@ -83,10 +85,11 @@ static int opened_find_provider(struct opened *o) {
 
 static int opened_open(struct opened *o, const char access_key[TOKEN_ACCESS_KEY_LEN]) {
   const struct keyring *ring = &o->tokens->keyring;
-  for (unsigned i = 0; i < ring->count && !o->key; i++)
-    if (token_open(ring->keys[i], slice_of(o->text, o->text_len), &o->bytes, &o->token, &o->pair))
-      o->key = ring->keys[i];
-  if (!o->key || memcmp(access_key, o->pair.access_key, TOKEN_ACCESS_KEY_LEN) != 0)
+  for (unsigned i = 0; i < ring->count && !o->is_open; i++) {
+    memcpy(o->key, ring->keys[i], sizeof o->key);
+    o->is_open = token_open(o->key, slice_of(o->text, o->text_len), &o->bytes, &o->token, &o->pair);
+  }
+  if (!o->is_open || memcmp(access_key, o->pair.access_key, TOKEN_ACCESS_KEY_LEN) != 0)
     return ERR_INVALID;
   const char *policy = o->token.fields[TOKEN_POLICY], *why;
   int err =
@@ -115,7 +118,7 @@ static void opened_keep(struct opened *o) {
 
 /* Makes `i`, which may be NULL, the token's identity. */
 static int opened_adopt(struct opened *o, struct s3_identity *i) {
-  INVARIANT(o->key);
+  INVARIANT(o->is_open);
   INVARIANT(o->session || !o->token.fields[TOKEN_POLICY][0]);
   if (!i) return ERR_SLOW_DOWN;
   memcpy(i->access_key, o->pair.access_key, sizeof o->pair.access_key);
@@ -188,7 +191,9 @@ static _waits_ void principal_main(void *arg) {
 
 static void lookup_source(struct lookup *l) {
   struct opened *o = l->opened;
-  if (o->token.fields[TOKEN_PROVIDER][0] && opened_find_provider(o) < 0) {
+  if (!keyring_has(&o->tokens->keyring, o->key)) {
+    lookup_end(l, ERR_INVALID);
+  } else if (o->token.fields[TOKEN_PROVIDER][0] && opened_find_provider(o) < 0) {
     lookup_end(l, ERR_NOT_FOUND);
   } else if (env_wall_ms(env_of(o->tokens)) >= o->token.expires_ms) {
     lookup_end(l, TOKENS_EXPIRED);
@@ -396,6 +401,10 @@ struct tokens *tokens_new(struct object_layer *o, const struct config *config,
   *t = (struct tokens){users, {o, config}};
   list_init(&t->waits);
   return t;
+}
+
+void tokens_reload_secrets(struct tokens *t) {
+  if (t->keyring.count > 0) keyring_derive(&t->keyring);
 }
 
 void tokens_free(struct tokens *t) {

@@ -54,4 +54,7 @@ _waits_ int await_tokens_find(struct tokens *t, const char *access_key, const ch
 /* Returns the RoleSessionName of an identity that was just found, or "". Use it at once. */
 const char *tokens_session_name(const struct tokens *t, const struct s3_identity *temporary);
 
+/* Call this when the cluster's secrets in the configuration have changed. */
+void tokens_reload_secrets(struct tokens *t);
+
 #endif

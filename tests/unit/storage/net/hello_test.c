@@ -218,6 +218,27 @@ Test(handshake, two_hosts_of_one_cluster_agree) {
   free(e);
 }
 
+Test(handshake, a_reload_refuses_the_old_secret_and_ends_its_connections) {
+  struct ends *e = calloc(1, sizeof *e);
+  const struct hello_secrets both = {SLICE_LIT("new"), SLICE_LIT("old")}, last = {SLICE_LIT("new")};
+  const uint64_t grace = HANDSHAKE_SECRET_GRACE_MS;
+  char why[HELLO_WORDS_BYTES_MAX];
+  bool by_listener;
+  ends_open(e, "old", "old");
+  e->p2.policy.reloaded = &both;
+  cr_assert_eq(shake(e, why, &by_listener), 0);
+  cr_assert_not(handshake_secret_expired(&e->l, 0));
+  cr_assert_not(handshake_secret_expired(&e->l, grace));
+  e->p2.policy.reloaded = &last;
+  cr_assert_not(handshake_secret_expired(&e->l, grace));
+  cr_assert_not(handshake_secret_expired(&e->l, 2 * grace - 1));
+  cr_assert(handshake_secret_expired(&e->l, 2 * grace));
+  ends_close(e);
+  cr_assert_eq(shake(e, why, &by_listener), REFUSED_SECRET);
+  ends_close(e);
+  free(e);
+}
+
 Test(hello, a_refusal_has_its_code_whatever_the_words_and_also_from_a_released_host) {
   const struct {
     int sent;
