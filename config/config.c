@@ -164,6 +164,19 @@ const struct config_host *config_self(const struct config *s) {
   return s->host_count == 1 ? &s->hosts[0] : NULL;
 }
 
+bool config_admin_is_closed(const struct config *s) {
+  return s->server.admin_auth && strcmp(s->server.admin_auth, "off") != 0;
+}
+
+bool config_address_is_loopback(const char *address) {
+  char hostname[256];
+  uint16_t port;
+  struct ip ip;
+  if (config_parse_address(address, hostname, &port) < 0) return false;
+  return strcmp(hostname, "localhost") == 0 ||
+         (ip_parse(slice_str(hostname), &ip) == 0 && ip_is_loopback(&ip));
+}
+
 static void secret_free(char *secret) {
   if (secret) explicit_bzero(secret, strlen(secret));
   free(secret);

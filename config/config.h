@@ -169,7 +169,9 @@ struct config {
     unsigned tls_count;
     bool kernel_tls;
     bool pace_lan;
-    bool metrics_auth; /* other machines need a key for health and metrics */
+    bool metrics_auth;    /* other machines need a key for health and metrics */
+    char *admin_auth;     /* "off", "on" or "except_metrics" */
+    char admin_token[65]; /* not a field; see server/admin/request/local_token.h */
     char *state_dir;
     char *catalog_file; /* or NULL */
     char *region;
@@ -263,6 +265,10 @@ struct config *config_share(struct config *s);
 void config_view_update(struct config *view, const struct config *shared);
 
 const struct config_host *config_self(const struct config *s);
+/* Returns whether server.admin_auth is in effect. */
+bool config_admin_is_closed(const struct config *s);
+/* Returns whether "hostname:port" names a loopback address. It resolves no name but localhost. */
+bool config_address_is_loopback(const char *address);
 
 /* Parses a size such as "64KiB", "1GiB", "512" or "2MB". Any other text returns ERR_INVALID. */
 _must_check_ int config_parse_size(const char *text, uint64_t *ret_bytes);

@@ -183,6 +183,8 @@ const struct field schema_fields[] = {
      SECOND, 30 * DAY, "12h", 0, "time after which a console session expires"},
     {SECTION_SERVER, "console_share_url", FIELD_TEXT, IN_CONFIG(server.console_share_url), false, 1,
      PATH_MAX_, NULL, 0, "URL of S3 in share links; default: this host's S3 port"},
+    {SECTION_SERVER, "admin_auth", FIELD_NAME, IN_CONFIG(server.admin_auth), false, 1, NAME_MAX_,
+     NULL, 0, "require credentials on the admin port: on or except_metrics; default: off"},
     {SECTION_SERVER, "metrics_auth", FIELD_BOOL, IN_CONFIG(server.metrics_auth), false, 0, 1,
      "false", 0, "require TLS and an access key from other machines for health and metrics"},
     {SECTION_SERVER, "peer_listen", FIELD_LISTEN, IN_CONFIG(server.peer_listen), false, 1, 65535,

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
+#include "server/host/rotation.h"
 
 _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *req) {
   char drop_keys[CONFIG_CIPHER_KEYS_MAX * (CONFIG_NAME_BYTES_MAX + 1) + 1] = "";
@@ -45,6 +46,12 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
                           admin_words("host %s encrypts with the former default key until all "
                                       "hosts report that they have the key %s",
                                       host, key));
+  if (json_is_true(json_object_get(summary, "waiting_secret")))
+    json_array_append_new(
+        warnings,
+        admin_words(
+            "host %s keeps the old cluster secret until all hosts have reloaded with the new one",
+            host));
   if (json_array_size(unscanned))
     json_array_append_new(
         warnings, admin_words("host %s has yet to start the full scan for a new URL of %s", host,
@@ -56,19 +63,20 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
 static json_t *differences(const struct worker *w, const json_t *summary, json_t *ours) {
   const char *secret = json_string_value(json_object_get(summary, "secret"));
   if (secret && !json_object_get(ours, secret))
-    json_object_set_new(ours, secret, reload_expected_items(w->host, w->config, summary));
+    json_object_set_new(ours, secret, reload_expected_items(w->config, summary));
   json_t *expected = secret ? json_object_get(ours, secret) : NULL;
-  if (!expected) return NULL;
+  if (!expected) return secret ? json_pack("[s]", "cluster.secret") : NULL;
   json_auto_t *diff = fingerprints_diff(expected, json_object_get(summary, "items"));
   json_t *all = json_array(), *labels;
   const char *verb;
   json_object_foreach(diff, verb, labels) json_array_extend(all, labels);
+  rotation_differences(w, summary, all);
   return all;
 }
 
 json_t *admin_configuration(const struct worker *w, const struct health *health) {
   const struct cluster_map *map = health->poll->map;
-  json_t *warnings = json_array(), *differs = json_object(), *hosts;
+  json_t *warnings = json_array(), *differs = json_object(), *open_ports = json_array(), *hosts;
   json_auto_t *hosts_by_labels = json_object();
   json_auto_t *ours = json_object();
   const char *text;
@@ -77,6 +85,8 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     const struct slice told = health->reports->hosts[h].config_summary;
     json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, NULL);
     warn_of_state(warnings, map->hosts[h].id, summary);
+    if (json_is_true(json_object_get(summary, "admin_open")))
+      json_array_append_new(open_ports, json_string(map->hosts[h].id));
     if (h == map->self) continue;
     json_auto_t *labels = differences(w, summary, ours);
     json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
@@ -92,5 +102,6 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
                               "hosts the same, and run `kofn reload` on each",
                               labels_join(hosts).text, map->hosts[map->self].id, text));
   }
-  return json_pack("{s:o, s:o}", "differs", differs, "warnings", warnings);
+  return json_pack("{s:o, s:o, s:o}", "differs", differs, "warnings", warnings, "open_admin_ports",
+                   open_ports);
 }

@@ -1,7 +1,8 @@
 /* admin_client.c: how every command reaches an admin port: the address, TLS and the signature.
  *
  * A request over TLS is signed if the environment has a key. The secret itself is never sent, so a
- * mistyped hostname cannot give it away. */
+ * mistyped hostname cannot give it away. A closed port on this machine gets its token file, or else
+ * a signature. */
 #include <arpa/inet.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/trim.h"
+#include "server/admin/request/local_token.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/copy/remote/sign.h"
@@ -31,6 +33,11 @@ struct target {
   char hostname[256];
   char address[HTTP_ADDRESS_TEXT_BYTES]; /* hostname:port */
 };
+
+static const char *env_text(const char *name) {
+  const char *text = getenv(name);
+  return text && text[0] ? text : NULL;
+}
 
 /* ---- the address ---- */
 
@@ -54,6 +61,11 @@ static bool target_parse(const char *text, struct target *t) {
          (t->hostname[0] || !t->tls);
 }
 
+static bool target_is_local(const struct target *t) {
+  return !t->hostname[0] || strcmp(t->hostname, "0.0.0.0") == 0 ||
+         config_address_is_loopback(t->address);
+}
+
 /* In a container, commands have the environment that the host has. */
 const char *cmd_address_default(void) {
   const char *set = getenv("container") ? getenv("KOFN_SERVER_ADMIN_LISTEN") : NULL;
@@ -69,6 +81,7 @@ const char *cmd_address_default(void) {
 
 int cmd_address_choose(struct cmd_args *a, const char *typed) {
   struct target t;
+  if (!a->host && !typed) a->host = env_text("KOFN_ADMIN_HOST");
   options.host = a->host;
   options.ca_file = a->cacert;
   a->address = a->host ? a->host : typed ? typed : cmd_address_default();
@@ -83,11 +96,6 @@ int cmd_address_choose(struct cmd_args *a, const char *typed) {
 }
 
 /* ---- the signature ---- */
-
-static const char *env_text(const char *name) {
-  const char *text = getenv(name);
-  return text && text[0] ? text : NULL;
-}
 
 static int sign_with(struct slice access_key, struct slice secret,
                      const struct fetch_request *request, struct byte_writer *headers) {
@@ -147,6 +155,11 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
     advice_print(ADVICE_ADMIN, "kofn: no TLS with %s: %s (does that host have server.tls?)",
                  t->address,
                  tls_reason ? tls_reason + strlen(OPENSSL_PREFIX) : "the connection ended");
+  else if (err == -ECONNREFUSED && (options.host || !target_is_local(t)))
+    advice_print(ADVICE_ADMIN,
+                 "kofn: cannot reach the admin port at %s: %s; other machines reach it only if "
+                 "that host has a server.admin_listen such as 0.0.0.0:" CMD_ADMIN_PORT "%s",
+                 t->address, err_words(err), next_step_words(NEXT_SERVICE, NULL).text);
   else if (!answer->connected)
     advice_print(ADVICE_ADMIN, "kofn: cannot reach the admin port at %s: %s%s", t->address,
                  err_words(err),
@@ -155,6 +168,42 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
     advice_print(ADVICE_ADMIN, "kofn: %s does not respond like an admin port", t->address);
   else
     advice_print(ADVICE_ADMIN, "kofn: no answer from %s: %s", t->address, err_words(err));
+}
+
+/* Returns the HTTP status, or an error that it has printed. */
+static int request_send(const struct target *t, struct fetch_request request, bool signs,
+                        struct fetch_answer *ret_answer) {
+  _cleanup_(byte_writer_free) struct byte_writer headers = {NULL};
+  remote_headers_add(&headers, SLICE_LIT("host"), slice_str(t->address));
+  const int err = signs ? sign(&request, &headers) : 0;
+  if (err < 0) return err;
+  _cleanup_free_ char *lines = xmemdup(headers.data, headers.len);
+  request.headers = lines;
+  const int status = fetch_blocking(&request, NULL, ret_answer);
+  if (status < 0) failure_print(t, request.ca_file, status, ret_answer);
+  return status;
+}
+
+/* Repeats a request to this machine with the credentials for which the 401 in `answer` asks. */
+static int request_repeat(const struct target *t, struct fetch_request request,
+                          struct fetch_answer *answer) {
+  json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL);
+  const char *file = json_string_value(json_object_get(doc, "token_file"));
+  char bearer[sizeof "Bearer " + LOCAL_TOKEN_LEN] = "Bearer ";
+  const int err =
+      file ? local_token_read(file, t->address, bearer + strlen(bearer)) : ERR_NOT_FOUND;
+  int status = 401;
+  if (err == 0) request.authorization = bearer;
+  if (err == 0 || !t->tls) {
+    fetch_answer_free(answer);
+    *answer = (struct fetch_answer){0};
+    status = request_send(t, request, err < 0, answer);
+  }
+  explicit_bzero(bearer, sizeof bearer);
+  if (status == 401 && file)
+    fprintf(stderr, "kofn: cannot use the token file %s: %s; a restart of the host repairs it\n",
+            file, err < 0 ? err_words(err) : "it has changed");
+  return status;
 }
 
 void cmd_set_timeout(uint64_t timeout_ms) {
@@ -180,19 +229,10 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
       .body = slice_str(body),
       .timeout_ms = options.timeout_ms,
       .answer_bytes_max = ADMIN_REPLY_BYTES_MAX};
-  _cleanup_(byte_writer_free) struct byte_writer headers = {NULL};
-  remote_headers_add(&headers, SLICE_LIT("host"), slice_str(t.address));
-  const int err = t.tls ? sign(&request, &headers) : 0;
-  if (err < 0) return err;
-  _cleanup_free_ char *lines = xmemdup(headers.data, headers.len);
-  request.headers = lines;
-
   _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
-  const int status = fetch_blocking(&request, NULL, &answer);
-  if (status < 0) {
-    failure_print(&t, request.ca_file, status, &answer);
-    return status;
-  }
+  int status = request_send(&t, request, t.tls, &answer);
+  if (status == 401 && target_is_local(&t)) status = request_repeat(&t, request, &answer);
+  if (status < 0) return status;
   if (status == 401)
     fprintf(stderr,
             "kofn: set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY to an access key of root\n");

@@ -6,6 +6,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
 #include "config/schema.h"
+#include "server/identity/users.h"
 
 #define HASH_BYTES 16
 #define LABEL_BYTES (CONFIG_PATH_BYTES_MAX + 64)
@@ -13,7 +14,7 @@
 
 struct hash {
   uint8_t sum[SHA256_LEN];
-  bool shared;
+  bool shared, without_secrets;
 };
 
 static void hash_add(struct hash *h, struct slice bytes) {
@@ -44,6 +45,7 @@ static void hash_store(struct hash h, json_t *out, const char *kind, const char 
 static void hash_field(struct hash *h, const struct field *f, const void *base) {
   size_t len = 0;
   if (f->type == FIELD_LIST || f->type == FIELD_SECRET_FILE) return;
+  if (f->type == FIELD_SECRET && h->without_secrets) return;
   if (f->type == FIELD_PATH && h->shared) return;
   _cleanup_free_ char *text = field_text(f, base, &len);
   if (len == 0 || (f->def && strcmp(text, f->def) == 0)) return;
@@ -108,6 +110,32 @@ json_t *fingerprint_secret(struct slice secret) {
   return hash_end(hash_keyed(secret));
 }
 
+static void hash_pair(struct hash *h, const struct users *users, const char *access_key,
+                      const char *first_secret) {
+  hash_add(h, slice_str(access_key));
+  hash_add(h, slice_str(users ? users_configured_secret(users, access_key) : first_secret));
+}
+
+json_t *fingerprints_users(const struct config *s, const struct users *users, struct slice secret) {
+  json_t *out = json_object();
+  struct hash others = hash_keyed(secret);
+  for (unsigned i = 0; i < s->user_count; i++) {
+    const struct config_user *u = &s->users[i];
+    struct hash h = hash_keyed(secret);
+    hash_pair(&h, users, u->access_key, u->secret_key);
+    for (unsigned j = 0; j < u->key_count; j++)
+      hash_pair(&h, users, u->keys[j].access_key, u->keys[j].secret_key);
+    if (strcmp(u->name, S3_ROOT_NAME) == 0) {
+      hash_store(h, out, "root's credentials", "");
+      continue;
+    }
+    /* The order of the users does not matter. */
+    for (size_t j = 0; j < sizeof h.sum; j++) others.sum[j] ^= h.sum[j];
+    hash_store(others, out, "other users' credentials", "");
+  }
+  return out;
+}
+
 /* ---- what a reload does not apply ---- */
 
 static void text_store(const char *text, json_t *out, const char *kind, const char *name) {
@@ -120,15 +148,16 @@ json_t *fingerprints_fixed(const struct config *s) {
   json_t *out = json_object();
   for (const struct field *f = schema_fields; f < schema_fields + schema_field_count; f++) {
     char path[SCHEMA_PATH_BYTES_MAX];
-    struct hash h = {0};
+    struct hash h = {.without_secrets = f->section == SECTION_CLUSTER};
     if (schema_sections[f->section].is_list || f->section == SECTION_ENCRYPTION ||
         topology_has_field(f) || (!s->file && f->type != FIELD_SECRET))
       continue;
     place_path(&(struct place){.section = f->section, .index = -1, .field = f->name}, path);
+    if (field_is_cluster_secret(f) && s->cluster.secret_len) hash_add(&h, SLICE_LIT("set"));
     hash_field(&h, f, s);
     hash_store(h, out, path, "");
   }
-  struct hash users = {0}, tls = {0}, buckets = {0};
+  struct hash users = {.without_secrets = true}, tls = {0}, buckets = {0};
   for (unsigned i = 0; i < s->user_count; i++) {
     users = hash_item(users, SECTION_USERS, &s->users[i]);
     for (unsigned j = 0; j < s->users[i].key_count; j++)

@@ -8,6 +8,8 @@
 
 #include "config/base/config_types.h"
 
+struct users;
+
 /* The label of a list's item is one of these, followed by the item's name. */
 #define LABEL_REMOTE "remote "
 #define LABEL_WEBHOOK "webhook "
@@ -18,12 +20,15 @@
 json_t *fingerprints_reloadable(const struct config *s);
 /* Covers the same without paths, which may differ between hosts. `secret` is the cluster's. */
 json_t *fingerprints_shared(const struct config *s, struct slice secret);
-/* Covers the fields that need a restart. A host without a file has only secrets there. */
+/* Covers the fields that need a restart. A host without a file has only its users there. */
 json_t *fingerprints_fixed(const struct config *s);
 /* Returns a single hash of what `kofn cluster apply` changes. */
 json_t *fingerprint_topology(const struct config *s);
 /* Returns a single hash that tells which secret a host has used for fingerprints_shared. */
 json_t *fingerprint_secret(struct slice secret);
+/* Covers the key pairs of the configured users, with the secret keys that `users` has now. It is
+ * NULL before the workers start. `secret` is the cluster's. */
+json_t *fingerprints_users(const struct config *s, const struct users *users, struct slice secret);
 
 bool fingerprints_same_item(const json_t *a, const json_t *b, const char *kind, const char *name);
 /* Compares all labels that begin with `kind`, and their order. */

@@ -7,6 +7,7 @@
 #include "config/words.h"
 #include "server/host/adopt.h"
 #include "server/host/fingerprint.h"
+#include "server/host/rotation.h"
 #include "server/host/services.h"
 #include "server/replicate/rules.h"
 #include "server/s3/format/sse.h"
@@ -21,6 +22,7 @@ struct candidate {
   struct config *config; /* NULL: `error` says why */
   struct config_error error;
   json_t *reloadable, *fixed, *topology;
+  json_t *rotated;  /* the labels of the secrets that it has changed */
   uint64_t request; /* the number of the last reload_request before the reading */
   pid_t asker;
 };
@@ -33,7 +35,8 @@ struct reload {
   _Atomic uint64_t requests;
   struct candidate *_Atomic candidate;
 
-  /* Worker 0 sets the first two, raises the third, and waits until all workers have switched. */
+  /* Worker 0 sets the first three, raises the fourth, and waits until all have switched. */
+  struct rotation rotation;
   struct config *loaded;
   unsigned default_key;
   _Atomic unsigned generation, switched;
@@ -55,32 +58,42 @@ static void candidate_free(struct candidate *c) {
   config_unpin(&c->config);
   json_decref(c->reloadable);
   json_decref(c->fixed);
+  json_decref(c->rotated);
   json_decref(c->topology);
   free(c);
 }
 
 /* ---- what hosts tell each other ---- */
 
-static struct slice secret_of(const struct host *h) {
-  return slice_of(h->config->cluster.secret, h->config->cluster.secret_len);
+static struct slice secret_of(const struct config *s) {
+  return slice_of(s->cluster.secret, s->cluster.secret_len);
 }
 
 static const char *waiting_key(const struct reload *r) {
   return r->loaded && r->default_key ? r->loaded->encryption.keys[0].name : NULL;
 }
 
+static bool admin_port_is_open(const struct config *s) {
+  return !config_admin_is_closed(s) && !s->server.metrics_auth &&
+         !config_address_is_loopback(s->server.admin_listen);
+}
+
 static void summary_publish(const struct reload *r) {
-  const struct slice secret = secret_of(r->host);
+  const struct worker *w = &r->host->workers[0];
+  const struct config *s = w->config ? w->config : r->host->config;
+  const struct slice secret = secret_of(s);
   json_auto_t *summary =
       json_pack("{s:o, s:o, s:b, s:O*, s:s*, s:O}", "items",
                 fingerprints_shared(r->loaded ? r->loaded : r->host->config, secret), "secret",
                 fingerprint_secret(secret), "refused", r->refused, "restart", r->restart,
                 "waiting_key", waiting_key(r), "unscanned", r->unscanned);
+  json_object_update_new(summary, rotation_summary(&r->rotation, s, w->users));
+  json_object_set_new(summary, "admin_open", json_boolean(admin_port_is_open(s)));
   cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));
 }
 
-json_t *reload_expected_items(const struct host *h, const struct config *s, const json_t *summary) {
-  const struct slice secrets[] = {secret_of(h), slice_str(h->config->cluster.second_secret)};
+json_t *reload_expected_items(const struct config *s, const json_t *summary) {
+  const struct slice secrets[] = {secret_of(s), slice_str(s->cluster.second_secret)};
   for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
     json_auto_t *mark = fingerprint_secret(secrets[i]);
     if (json_equal(mark, json_object_get(summary, "secret")))
@@ -89,19 +102,24 @@ json_t *reload_expected_items(const struct host *h, const struct config *s, cons
   return NULL;
 }
 
+/* Returns NULL if the host does not answer, or has no summary. */
+static _waits_ json_t *summary_ask(struct worker *w, unsigned host, uint64_t timeout_ms) {
+  _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
+  if (cluster_control(w->host->cluster, w->peer_hosts[host], drive_reports_request(), timeout_ms,
+                      &report) < 0)
+    return NULL;
+  const struct slice text = report_config_summary(slice_of(report.data, report.len));
+  return json_loadb((const char *)text.data, text.len, 0, NULL);
+}
+
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
                                        uint64_t timeout_ms) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h]) ||
         w->objects.map->hosts[h].gone)
       continue;
-    _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
-    if (cluster_control(w->host->cluster, w->peer_hosts[h], drive_reports_request(), timeout_ms,
-                        &report) < 0)
-      return (int)h;
-    const struct slice text = report_config_summary(slice_of(report.data, report.len));
-    json_auto_t *summary = json_loadb((const char *)text.data, text.len, 0, NULL);
-    json_auto_t *expected = reload_expected_items(w->host, w->config, summary);
+    json_auto_t *summary = summary_ask(w, h, timeout_ms);
+    json_auto_t *expected = reload_expected_items(w->config, summary);
     if (!fingerprints_same_item(expected, json_object_get(summary, "items"), kind, name))
       return (int)h;
   }
@@ -191,6 +209,28 @@ static _waits_ int default_key_advance(struct reload *r, struct worker *w) {
   return err;
 }
 
+/* An offline host does not count: the rotation may be meant to lock it out. */
+static _waits_ int cluster_secret_advance(struct reload *r, struct worker *w) {
+  if (!rotation_is_pending(&r->rotation, w->config)) return 0;
+  json_auto_t *summaries = json_array();
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    const struct peer_host *peer = w->peer_hosts[h];
+    if (!peer || peer_host_away(peer) || w->objects.map->hosts[h].gone) continue;
+    if (json_array_append_new(summaries, summary_ask(w, h, ASK_MS)) < 0) return 0;
+  }
+  if (!rotation_step(&r->rotation, w, summaries)) return 0;
+  rotation_switch(&r->rotation, w);
+  if (!rotation_is_pending(&r->rotation, w->config))
+    log_info("reload", "this host now accepts only the cluster secrets of its configuration");
+  return other_workers_switch(r);
+}
+
+static _waits_ int candidate_rotate(struct reload *r, struct worker *w, struct candidate *c) {
+  c->rotated = rotation_begin(&r->rotation, w, c->config);
+  const int err = json_array_size(c->rotated) ? other_workers_switch(r) : 0;
+  return err < 0 ? err : cluster_secret_advance(r, w);
+}
+
 static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct candidate *c) {
   const bool new_remotes = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_REMOTE);
   const unsigned default_key = default_key_keep(w->config, c->config);
@@ -231,6 +271,7 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
   json_auto_t *fixed = fingerprints_diff(r->fixed, c->fixed);
   const bool new_topology = !json_equal(r->topology, c->topology);
   const char *verb;
+  json_array_extend(json_object_get(answer, "changed"), c->rotated);
   json_replace(&r->restart, json_object_get(fixed, "changed"));
   json_replace(&r->reloadable, c->reloadable);
   json_replace(&r->topology, c->topology);
@@ -247,14 +288,18 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
     log_info("reload", "new objects get the key %s once all hosts have it", waiting_key(r));
   json_object_update_new(answer, json_pack("{s:O, s:b, s:s?}", "restart", r->restart, "topology",
                                            new_topology, "waiting_key", waiting_key(r)));
+  json_object_set_new(answer, "waiting_secret",
+                      json_boolean(rotation_is_pending(&r->rotation, r->host->workers[0].config)));
   return answer;
 }
 
 static _waits_ void candidate_run(struct reload *r, struct worker *w, struct candidate *c) {
   const bool requested = r->drop_keys && !r->answer && c->request == r->requests;
   int err = c->config ? keys_check(w->config, c, requested ? r->drop_keys : NULL) : ERR_CONFIG;
+  if (err == 0) err = rotation_check(w, c->config, &c->error);
   if (err == 0 && !fingerprints_same_list(r->reloadable, c->reloadable, ""))
     err = candidate_apply(r, w, c);
+  if (err == 0) err = candidate_rotate(r, w, c);
   if (err == ERR_CANCELLED) return;
   r->refused = err < 0;
   json_auto_t *answer = r->refused
@@ -274,7 +319,7 @@ static _waits_ void candidate_run(struct reload *r, struct worker *w, struct can
 
 /* Finishes what a reload had to leave open, because it depends on other hosts. */
 static _waits_ void reload_retry(struct reload *r, struct worker *w) {
-  if (default_key_advance(r, w) < 0) return;
+  if (default_key_advance(r, w) < 0 || cluster_secret_advance(r, w) < 0) return;
   remotes_scan_moved(r, w);
   summary_publish(r);
 }
@@ -294,13 +339,15 @@ void reload_follow(struct worker *w) {
   struct reload *r = w->host->fronts.reload;
   if (!r || w->host->stopping) return;
   if (w->index == 0) {
-    const bool unfinished = r->default_key || json_array_size(r->unscanned);
+    const bool unfinished = r->default_key || json_array_size(r->unscanned) ||
+                            rotation_is_pending(&r->rotation, w->config);
     const bool due = r->candidate || (unfinished && env_now_ms(w->objects.env) >= r->retry_ms);
     if (due && !r->task.count)
       (void)!fiber_start(w->objects.env, &r->task, "reload", reload_task, r);
   } else if (w->config_generation != r->generation) {
     w->config_generation = r->generation;
-    services_switch(w, r->loaded, r->default_key, NULL);
+    if (r->loaded) services_switch(w, r->loaded, r->default_key, NULL);
+    rotation_switch(&r->rotation, w);
     r->switched++;
   }
 }
@@ -372,6 +419,7 @@ void reload_free(struct reload *r) {
   json_t *all[] = {r->reloadable, r->topology, r->fixed, r->restart, r->unscanned, r->answer};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   candidate_free(r->candidate);
+  rotation_close(&r->rotation);
   config_unpin(&r->loaded);
   free(r);
 }

@@ -1,5 +1,5 @@
 /* reload.h: a running host takes its remotes, webhooks, OpenID providers and encryption keys anew
- * from its configuration (docs/run/reload.md).
+ * from its configuration (docs/run/reload.md), and also its secrets (rotation.h).
  *
  *   main thread: a signal -> read and check the files
  *   worker 0:    check the keys -> pause what changes -> the other workers switch -> switch, start
@@ -42,14 +42,20 @@ _waits_ json_t *reload_request(struct reload *r, const char *drop_keys);
 /* Each host tells the others this JSON object (storage/cluster/report.h):
  *
  *   items, secret   fingerprints_shared and fingerprint_secret
+ *   second_secret   fingerprint_secret of the other secret that it accepts
+ *   users           fingerprints_users
+ *   waiting_secret  whether its rotation of the cluster secret waits for other hosts
+ *   admin_open      whether its admin port answers other machines without credentials
  *   refused         whether its last reload was refused; the reason could quote a secret
  *   restart         the changed fields that need a restart
  *   waiting_key     its first encryption key, while it keeps the former default
  *   unscanned       the remotes with a new URL whose full scan it could not yet request
  *
+ * The hashes must reach only other hosts, because they allow guessing the cluster secret offline.
+ *
  * This returns the `items` that `summary` would have with the configuration `s`, or NULL if the
  * other host has told nothing that can be compared. */
-json_t *reload_expected_items(const struct host *h, const struct config *s, const json_t *summary);
+json_t *reload_expected_items(const struct config *s, const json_t *summary);
 /* Returns the first host that does not report this host's item of that kind (fingerprint.h) and
  * name, or -1. An offline host does not count, because it reads its file when it starts. */
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,

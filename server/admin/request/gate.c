@@ -9,6 +9,7 @@
 #include "config/base/invariant.h"
 #include "config/config.h"
 #include "server/access/sigv4.h"
+#include "server/admin/request/local_token.h"
 #include "server/host/services.h"
 #include "server/http/local_user.h"
 #include "server/http/token.h"
@@ -34,12 +35,34 @@ static bool judges_itself(const struct admin_route *route) {
   return route->run_keyed && !route->action;
 }
 
+static bool take_scheme(struct slice *value, const char *scheme) {
+  size_t n = strlen(scheme);
+  if (value->len <= n || !http_slice_is(slice_of(value->data, n), scheme)) return false;
+  while (n < value->len && value->data[n] == ' ') n++;
+  *value = slice_of(value->data + n, value->len - n);
+  return true;
+}
+
+static bool is_own_user(const struct http_request *req) {
+  const int uid = http_peer_uid(req);
+  return uid == 0 || (uid > 0 && (uid_t)uid == geteuid());
+}
+
+static bool has_token(const struct config *config, const struct http_request *req) {
+  struct slice value = http_header_find(req, "authorization");
+  return take_scheme(&value, "bearer ") && value.len == LOCAL_TOKEN_LEN &&
+         digest_equal(value.data, (const uint8_t *)config->server.admin_token, LOCAL_TOKEN_LEN);
+}
+
+static bool is_closed(const struct admin_route *route, const struct config *config) {
+  if (!config_admin_is_closed(config) || route->is_health_check) return false;
+  return route->permission != ADMIN_MONITOR || strcmp(config->server.admin_auth, "on") == 0;
+}
+
 bool admin_route_is_open(const struct admin_route *route, const struct config *config,
                          const struct http_request *req) {
-  if (route->permission == ADMIN_MANAGE) {
-    int uid = http_peer_uid(req);
-    return uid == 0 || (uid > 0 && (uid_t)uid == geteuid());
-  }
+  if (is_closed(route, config)) return has_token(config, req) && is_own_user(req);
+  if (route->permission == ADMIN_MANAGE) return is_own_user(req);
   if (req->origin.local) return true;
   /* The status tells more than the metrics, so it is never more open than they are. */
   return !config->server.metrics_auth &&
@@ -75,14 +98,6 @@ static struct admin_reply authorize(struct worker *w, struct http_request *req,
 
 static void credentials_wipe(struct credentials *c) {
   explicit_bzero(c, sizeof *c);
-}
-
-static bool take_scheme(struct slice *value, const char *scheme) {
-  size_t n = strlen(scheme);
-  if (value->len <= n || !http_slice_is(slice_of(value->data, n), scheme)) return false;
-  while (n < value->len && value->data[n] == ' ') n++;
-  *value = slice_of(value->data + n, value->len - n);
-  return true;
 }
 
 /* Returns NULL, or what is wrong with the Authorization header. */
@@ -220,6 +235,16 @@ static bool comes_from_web_page(const struct http_request *req) {
          !http_header_find(req, "sec-fetch-mode").data;
 }
 
+static struct admin_reply ask_for_token(const struct config *config, struct http_request *req) {
+  const struct admin_reply reply =
+      admin_turn_away(req, 401,
+                      "server.admin_auth requires an access key, or the host's token file from "
+                      "root or kofn's user");
+  if (is_own_user(req))
+    json_object_set_new(reply.doc, "token_file", admin_text(local_token_path(config).text));
+  return reply;
+}
+
 /* Decides how a request without a proven key is served. It may also reply at once. */
 static struct admin_reply admit(struct admin_call *call) {
   const struct admin_route *route = call->route;
@@ -236,18 +261,21 @@ static struct admin_reply admit(struct admin_call *call) {
     return route->is_health_check && !req->query.len ? route->run(call->worker, req)
                                                      : ADMIN_CONTINUE;
   }
-  if (!req->origin.secure && manages)
+  const bool closed_here = req->origin.local && is_closed(route, call->worker->host->config);
+  const bool takes_key = req->origin.secure || closed_here;
+  if (!takes_key && manages)
     return admin_turn_away(
         req, 403,
         "kofn is managed from this machine, by the user that kofn runs as or by root; "
         "or over HTTPS with a key of root (--host)");
-  if (!req->origin.secure)
+  if (!takes_key)
     return admin_turn_away(req, 403,
                            "from another machine this needs HTTPS and an access key (--host)");
   call->serve = serve_with_key;
   /* A request without credentials is refused before its body is read. */
   _cleanup_(credentials_wipe) struct credentials c = {0};
   const char *fault = credentials_parse(call, &c);
+  if (fault && closed_here) return ask_for_token(call->worker->host->config, req);
   return fault ? admin_turn_away(req, 401, fault) : ADMIN_CONTINUE;
 }
 

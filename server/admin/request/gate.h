@@ -7,7 +7,10 @@
  *
  * A key also passes where its user's policies allow the row's `action`, within the key's limit.
  * With server.metrics_auth, "all" is only this machine. A key comes as HTTP Basic, or as a
- * signature of version 4 that covers the body. */
+ * signature of version 4 that covers the body.
+ *
+ * With server.admin_auth, only the health checks, and perhaps the metrics, stay open. This machine
+ * sends the token of local_token.h, or a key, for which it needs no TLS. */
 #ifndef KOFN_SERVER_ADMIN_REQUEST_GATE_H
 #define KOFN_SERVER_ADMIN_REQUEST_GATE_H
 

@@ -91,9 +91,9 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(pid), "--pid", "PID",
             "sends SIGHUP to this process instead of using the admin port."},
            JSON),
-   "One host reads its remotes, webhooks, OpenID providers, encryption keys and certificates "
-   "again, and names the changed fields that need a restart. If it refuses the file, the old "
-   "configuration stays and the exit status is 1. `kofn status` says if the hosts differ.",
+   "One host reads its secrets, remotes, webhooks, OpenID providers, encryption keys and "
+   "certificates again, and names the changed fields that need a restart. If it refuses the file, "
+   "the old configuration stays and the exit status is 1. `kofn status` says if the hosts differ.",
    .admin = "the host"},
 
   {"status", "show the health of the cluster",

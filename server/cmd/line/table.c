@@ -6,7 +6,7 @@
 const struct cmd_option cmd_admin_options[] = {
     {AT(host), "--host", "H",
      "instead of ADMIN, connects to a host on another machine over TLS: NAME or NAME:PORT of its "
-     "admin port (" CMD_ADMIN_PORT " unless given)"},
+     "admin port (" CMD_ADMIN_PORT " unless given). The default is KOFN_ADMIN_HOST."},
     {AT(cacert), "--cacert", "FILE",
      "the CA certificates to trust (default: AWS_CA_BUNDLE, or the system's)"},
     {0},

@@ -63,13 +63,15 @@ int cmd_reload(const struct cmd_args *a) {
   bool any = print_labels(doc, "added", "added");
   any |= print_labels(doc, "changed", "changed");
   any |= print_labels(doc, "removed", "removed");
-  if (!any) puts("No remote, webhook, OpenID provider or encryption key has changed.");
+  if (!any) puts("No remote, webhook, OpenID provider, encryption key or secret has changed.");
   print_labels(doc, "restart", "warning: these changes need a restart");
   print_labels(doc, "certificate_refusals", "warning: the old certificate stays");
   if (json_is_true(json_object_get(doc, "topology")))
     puts(
         "warning: a reload does not change hosts and pools; `kofn cluster plan` shows if any "
         "change is pending");
+  if (json_is_true(json_object_get(doc, "waiting_secret")))
+    puts("The old cluster secret stays valid until all hosts have the new one; see `kofn status`.");
   if (text_of(doc, "waiting_key")[0])
     printf("New objects get the key %s once all hosts have it.\n", text_of(doc, "waiting_key"));
   return CMD_OK;

@@ -4,17 +4,19 @@ A PROXY protocol header makes a client count as another machine. tests/proof/htt
 import base64
 import contextlib
 import datetime
+import functools
 import json
+import os
 import re
 import signal
 
 import pytest
 
-from cluster import SOURCE
+from cluster import SOURCE, Cluster, free_ports
 from program import kofn
 from sign import UNSIGNED, Signed
 from tls_bed import Pair, TlsWire, client, says
-from wire import Wire, eventually, head, running
+from wire import CLUSTERS, Wire, eventually, head, running
 
 ADMIN_C = SOURCE / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', ADMIN_C.read_text()))
@@ -121,6 +123,54 @@ def test_metrics_auth():
         assert [send(c, head("GET", "/metrics", basic(f"GUESS{i}", "x"))) for i in range(3)] == [401, 401, 503]
         assert send(c, head("GET", "/metrics", basic(c.key_of("bob")[0], "wrong"))) == 503  # as an unknown key
         assert admitted(c, bob) == ANY_KEY
+
+
+@pytest.mark.parametrize("mode", ["on", "except_metrics"])
+def test_admin_auth(work, mode):
+    """Being root on this machine is not enough, and the token is worth nothing elsewhere."""
+    with Cluster(work, **CLUSTERS["1 host"], tls=True, server=PROXIES + f"admin_auth: {mode}") as c:
+        host, near = c.hosts[0], {"tls": False, "preface": b""}
+        c.start(wait=None).wait_ready()
+        file = host.dir / f"state/admin-{host.admin_port}.token"
+        token, root = "Authorization: Bearer " + file.read_text().strip(), basic(c.access_key, c.secret_key)
+        public = MONITOR - {("GET", "/metrics")} if mode == "on" else MONITOR
+        users = functools.partial(head, "GET", "/admin/v1/users")
+        assert admitted(c, **near) == admitted(c, token, tls=False) == admitted(c, root, tls=False) == public
+        assert [send(c, users(line), **how) for line in (token, root) for how in (near, {})] == [200, 401, 200, 200]
+        for line in (token[:-1], token[:-1] + "x", token + "0", basic(c.access_key, "wrong")):
+            assert send(c, users(line), **near) == 401, line
+        if os.geteuid() == 0:
+            with contextlib.ExitStack() as stack:
+                os.seteuid(65534)
+                stack.callback(os.seteuid, 0)
+                assert admitted(c, **near) == admitted(c, token, **near) == public
+
+        kofn(c, "user", "add", "ann")
+        assert "ann" in kofn("user", "list", "--host", f"localhost:{host.admin_port}", "--cacert", c.ca_file)
+        (work / "long.yaml").write_text(host.config.read_text() + "#" * 500_000)
+        kofn(c, "cluster", "plan", work / "long.yaml")
+        file.write_text("damaged")
+        assert f"cannot use the token file {file}" in kofn(c, "status", ends=1)
+        kofn(c, "status", env={"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key})
+        assert not any(c.stop())
+        c.wait_ready([host.start({"KOFN_SERVER_ADMIN_LISTEN": f"0.0.0.0:{host.admin_port}"})])
+        assert "admin_auth" not in kofn(c, "status") and file.stat().st_mode & 0o777 == 0o600
+
+
+def test_open_port_is_named(work):
+    with Cluster(work, **CLUSTERS["1 host"]) as c:
+        host = c.hosts[0]
+        c.wait_ready([host.start({"KOFN_SERVER_ADMIN_LISTEN": f"0.0.0.0:{host.admin_port}"})])
+        assert all("server.admin_auth" in kofn(c, "status", *options) for options in ([], ["--verbose"]))
+        assert host.admin_json("/admin/v1/status")["configuration"]["warnings"] == []
+        assert "except_metrics" in kofn("config", "check", host.config, env={"KOFN_SERVER_ADMIN_AUTH": "of"}, ends=2)
+
+
+def test_host_variable(c):
+    kofn("status", "--cacert", c.ca_file, env={"KOFN_ADMIN_HOST": f"localhost:{c.hosts[0].admin_port}"})
+    nowhere = {"KOFN_ADMIN_HOST": f"127.0.0.1:{free_ports(1)[0]}"}
+    assert "server.admin_listen" in kofn("status", env=nowhere, ends=1)
+    assert "admin_auth" not in kofn(c, "status", env=nowhere)
 
 
 def test_without_tls():

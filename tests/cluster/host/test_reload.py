@@ -1,4 +1,4 @@
-"""test_reload.py: remotes, webhooks, OpenID providers and encryption keys change while the hosts run."""
+"""test_reload.py: secrets, remotes, webhooks, OpenID providers and encryption keys change while the hosts run."""
 import concurrent.futures
 import contextlib
 import json
@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import threading
+import types
 
 import pytest
 
@@ -16,6 +17,7 @@ from reloading import hook, keys, reload, sso, write
 from scratch import scratch
 from single import Single
 from sites import Link, remote, targets
+from visitor import Visitor
 from webhooks import OK, Receiver, metric, notifying
 from wire import CLUSTERS, eventually, expect, running, wait_read
 
@@ -210,6 +212,76 @@ def test_differences(c):
     assert not warnings(host)
     host.config.write_text(host.config.read_text().replace("pools:\n", "pools:\n  - {name: more, k: 1, m: 2}\n"))
     assert "kofn cluster plan" in kofn(host, "reload")
+
+
+def temporary_key(c):
+    return Temporary(c, sts(c, "AssumeRole", types.SimpleNamespace(key=c.access_key, secret=c.secret_key)))
+
+
+def statuses(ask, **how):
+    """Asks often enough to reach every worker."""
+    return {ask("GET", "/", **how).status for _ in range(12)}
+
+
+def test_root_secret(work):
+    """The old secret ends with its sessions and temporary keys, and the status names the host that still has it."""
+    with Cluster(work, server="workers: 2", console=True) as c:
+        n1, n2, n3 = c.start().hosts
+        key, visitor, file = temporary_key(c), Visitor(c, c.access_key, c.secret_key), c.dir / "secret_key"
+        file.write_text("the-new-secret \n")
+        assert "ends with a blank" in kofn(n1, "reload", ends=1)
+        assert statuses(key.ask) == statuses(c.request, host=0) == {200} and visitor.signed_in()
+        file.write_text("the-new-secret\n")
+        for host in (n1, n2):
+            said = kofn(host, "reload")
+            assert "changed: root's credentials" in said and "restart" not in said
+        assert statuses(key.ask) == statuses(c.request, host=0) == {403} and not visitor.signed_in()
+        assert configuration(n1)["differs"] == {"n2": [], "n3": ["root's credentials"]}
+        kofn(n1, "status", "--check", ends=1)
+        kofn(n3, "reload")
+        assert not warnings(n1)
+        assert "the-new-secret" in str(n1.admin_json("/admin/v1/keys?secrets=true"))
+
+        c.secret_key = "the-new-secret"
+        n1.config.write_text(n1.config.read_text().replace(c.access_key, "ANOTHER"))
+        assert "need a restart: users" in kofn(n1, "reload")
+        assert statuses(c.request, host=0) == {200}
+        assert not any(c.stop())
+
+
+def test_cluster_secret(work):
+    """One reload of each host rotates it, while no request fails and an upload goes on."""
+    with Cluster(work, server="workers: 2\nlog_level: debug") as c, contextlib.ExitStack() as stack:
+        n1, n2, n3 = c.start().hosts
+        c.make_bucket("box")
+        key, old = temporary_key(c), (c.dir / "secret").read_text()
+        (c.dir / "secret").write_text("the new secret of the cluster")
+        for host in (n1, n2):
+            said = kofn(host, "reload")
+            assert "changed: cluster.secret" in said and "stays valid" in said and "restart" not in said
+        assert "n2 keeps the old cluster secret" in warnings(n3)
+        assert configuration(n1)["differs"] == {"n2": [], "n3": ["the accepted cluster secrets"]}
+        assert statuses(key.ask) == {200}
+
+        slow = stack.enter_context(contextlib.closing(c.connection(n1)))
+        slow.request("PUT", "/box/slow", bytes(12 << 20), c.auth() | {"Content-Length": str((12 << 20) + 1)})
+        wait_read(slow.sock)
+        kofn(n3, "reload")
+
+        def finished():
+            for host in c.hosts:
+                expect(c.put("box", "key", b"x", host=host), 200)
+            return not warnings(n1) and all("with the new cluster secret" in h.log_text() for h in c.hosts)
+        eventually("the rotation ends", finished)
+        slow.send(b"x")
+        assert slow.getresponse().status == 200
+        assert statuses(key.ask) == {400} and statuses(temporary_key(c).ask, host=2) == {200}
+
+        n3.kill(signal.SIGTERM)
+        n3.start({"KOFN_CLUSTER_SECRET": old})
+        eventually("the old secret is refused", lambda: "secret_differs" in kofn(n1, "status", "--json"))
+        n2.kill()
+        c.wait_ready([n2.start()])
 
 
 @pytest.mark.parametrize("variable", ["KOFN_OPENID_0_CLIENT_SECRET_FILE", "MINIO_KMS_SECRET_KEY_FILE"])
