@@ -2,7 +2,7 @@
 #include "server/identity/sts/keyring.h"
 
 #include "config/config.h"
-#include "server/identity/secrets_stored.h"
+#include "server/identity/seed.h"
 
 void keyring_derive(struct keyring *k) {
   const struct slice stored = slice_of(k->stored, sizeof k->stored);
