@@ -13,6 +13,7 @@
 #include "server/notify/message.h"
 #include "server/replicate/replicate.h"
 #include "server/s3/dispatch.h"
+#include "server/s3/format/sse_seal.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/report.h"
 #include "storage/fiber/fiber.h"
@@ -112,6 +113,7 @@ static int worker_open_servers(struct worker *w) {
   limits.throttle = w->host->throttle;
   w->objects.announce = notify_announce;
   w->objects.announce_config = s;
+  w->objects.digest_keys = s3_digest_keys(s);
   w->s3 = (struct s3){.objects = &w->objects,
                       .config = s,
                       .users = w->users,

@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/s3/format/long_name.h"
 #include "server/xml/write.h"
+#include "storage/object/digests.h"
 #include "storage/rescue/index_link.h"
 
 /* Prints a JSON string that is safe on a terminal. A byte that is not UTF-8 counts as Latin-1. */
@@ -50,6 +52,15 @@ static void row_print(FILE *f, const struct row *row) {
   fputc('}', f);
 }
 
+static void row_print_decrypted(FILE *f, const struct digest_keys *keys, struct row row) {
+  _cleanup_free_ void *etag = xmemdup(row.etag.data, row.etag.len);
+  _cleanup_free_ void *attrs = xmemdup(row.attrs_raw.data, row.attrs_raw.len);
+  row.etag.data = etag;
+  row.attrs_raw.data = attrs;
+  digests_open_row(keys, &row);
+  row_print(f, &row);
+}
+
 static void report_count(struct report *r, const struct report_line *line) {
   const struct rescue_version *v = line->version;
   r->undecided += !v->decided;
@@ -83,7 +94,7 @@ int report_add(struct report *r, const struct report_line *line) {
   if (line->renamed) fputs(", \"renamed\": true", f);
   if (line->padded) fputs(", \"padded\": true", f);
   if (!v->decided) fputs(", \"undecided\": true", f);
-  if (!line->leftover) row_print(f, &v->row);
+  if (!line->leftover) row_print_decrypted(f, &r->digest_keys, v->row);
   fputs("}\n", f);
   if (fflush(f) != 0) return -errno; /* an interrupted rescue still tells what its files are */
   return ferror(f) ? -EIO : 0;

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "storage/object/layer.h"
 #include "storage/rescue/versions.h"
 
 #define REPORT_LOSSES_SHOWN 20 /* on the terminal */
@@ -20,6 +21,7 @@ struct report_line {
 struct report {
   FILE *file;
   uint64_t rescued, bytes, lost, renamed, undecided, leftovers, lost_leftovers;
+  struct digest_keys digest_keys;
 };
 
 _must_check_ int report_add(struct report *r, const struct report_line *line);

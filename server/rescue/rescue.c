@@ -18,6 +18,7 @@
 
 struct rescue {
   struct rescue_options *opt;
+  struct config keys; /* has only the encryption keys */
   struct rescue_drives drives;
   struct rescue_buckets buckets;
   struct inventory inventory;
@@ -136,9 +137,10 @@ static bool any_index_intact(const struct rescue *r) {
 }
 
 static int rescue_write(struct rescue *r) {
-  const struct config keys = {.encryption = {.keys = r->opt->keys, .key_count = r->opt->key_count}};
+  r->report.digest_keys = s3_digest_keys(&r->keys);
+  r->keys = (struct config){.encryption = {.keys = r->opt->keys, .key_count = r->opt->key_count}};
   int err = inventory_build(&r->inventory, &r->drives, r->target.scratch_fd);
-  if (err == 0) err = records_rescue(&r->reader, &r->target, &keys, r->opt->secrets);
+  if (err == 0) err = records_rescue(&r->reader, &r->target, &r->keys, r->opt->secrets);
   if (r->opt->catalog_only) r->records_lost = err > 0;
   if (err > 0) err = 0;
   if (r->opt->catalog_only) return err;

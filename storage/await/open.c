@@ -36,7 +36,10 @@ static void parts_done(void *wait, int err, const struct upload_part *parts, uns
 _waits_ int await_version_parts(const struct open_version *v, struct part_list *ret_list) {
   struct fiber_wait wait = FIBER_WAIT(ret_list);
   object_get_parts(v->get, parts_done, &wait);
-  return fiber_await(&wait, 0);
+  const int err = fiber_await(&wait, 0);
+  for (unsigned i = 0; err == 0 && i < ret_list->count; i++)
+    object_get_open_part(v->get, &ret_list->parts[i]);
+  return err;
 }
 
 static void upload_parts_done(void *wait, int err, const struct upload_part *parts, unsigned count,

@@ -38,11 +38,27 @@ struct object_layer_stats {
 };
 
 struct bucket_cache;
+struct config;
 
 /* The drives that have slots in a pool. */
 struct pool_holders {
   uint16_t drives[MAP_DRIVES_MAX];
   unsigned count;
+};
+
+#define DIGEST_KEY_ID_LEN 16
+
+/* The key that encrypts an object's ETag and checksums (digests.h). */
+struct digest_key {
+  char id[DIGEST_KEY_ID_LEN + 1]; /* empty: they are not encrypted */
+  bool keeps_etag;                /* The ETag is random, and stays readable without the key. */
+  uint8_t bytes[32];
+};
+
+struct digest_keys {
+  /* Fills key->bytes for key->id, or returns false. It may be NULL. */
+  bool (*find)(const struct config *config, struct digest_key *key);
+  const struct config *config;
 };
 
 struct object_layer {
@@ -79,6 +95,7 @@ struct object_layer {
   int (*announce)(struct object_layer *o, struct slice key, const struct row *row,
                   void (*cb)(void *arg, int err), void *arg);
   const struct config *announce_config;
+  struct digest_keys digest_keys;
   /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for
    * ever. */
   uint64_t purge_after_ms;

@@ -104,6 +104,7 @@ struct object_key {
   uint8_t bytes[CIPHER_KEY_LEN];
   bool sealed;           /* as in codec/sum/seal.h, which needs LEVEL_REPAIR; else as in cipher.h */
   struct id128 manifest; /* If not zero, a reader takes only a manifest with this digest. */
+  struct digest_key digests; /* for a writer; it needs LEVEL_SECRETS */
 };
 
 /* ---- PUT and DELETE ---- */
@@ -243,6 +244,9 @@ struct upload_part {
 typedef void (*object_parts_cb)(void *arg, int err, const struct upload_part *parts,
                                 unsigned count);
 void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg);
+/* Parts are reported as they are stored. This decrypts `md5` and `note` of a copy, or empties them
+ * if their key is missing. */
+void object_get_open_part(const struct object_get *get, struct upload_part *part);
 
 /* ---- DELETE of one version, for good ---- */
 /* The errors are ERR_NO_SUCH_VERSION (nothing to do), ERR_UNAVAILABLE (nothing happened) and

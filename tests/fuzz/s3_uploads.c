@@ -132,6 +132,8 @@ void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {
   task_new(OBJECT_PARTS, NULL, arg)->cb.object_parts = cb;
 }
 
+void object_get_open_part(const struct object_get *get, struct upload_part *part) {}
+
 /* ---- answers ---- */
 
 static unsigned parts_make(struct upload_part parts[3], unsigned after) {

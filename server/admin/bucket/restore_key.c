@@ -16,6 +16,7 @@
 #include "server/s3/object/copy.h"
 #include "storage/await/open.h"
 #include "storage/loop/wall_clock.h"
+#include "storage/object/digests.h"
 #include "storage/object/get/manifest.h"
 #include "storage/protocol/attr_set.h"
 
@@ -139,6 +140,10 @@ static void rewrite_encrypt(struct rewrite *r) {
   if (object_layer_level(scope->s3->objects) >= LEVEL_REPAIR)
     text = s3_seal_begin(sse, &scope->bucket.uuid, r->k->key, &salt, r->sse_text);
   s3_seal_key(sse, &scope->bucket.uuid, r->k->key, text, &r->cipher);
+  s3_digest_key_choose(scope->s3->objects, sse, &r->cipher.digests);
+  if (r->source->manifest.parts && r->cipher.digests.id[0]) /* An upload has no lock yet. */
+    r->attrs[r->attr_count++] =
+        (struct attr){SLICE_LIT(DIGESTS_UPLOAD_ATTR), slice_str(r->cipher.digests.id)};
   r->attrs[r->attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), text};
 }
 
@@ -274,8 +279,10 @@ static int upload_choose(void *wait, const struct row *row, const struct upload_
   if (count != s->manifest.count) return ERR_BAD_DIGEST;
   choice->chosen = xcalloc(count, sizeof *choice->chosen);
   for (; choice->count < count; choice->count++) {
-    const struct upload_part *is = &parts[choice->count], *was = &s->manifest.parts[choice->count];
-    if (is->size != was->size || strcmp(is->md5, was->md5) != 0) return ERR_BAD_DIGEST;
+    const struct upload_part *was = &s->manifest.parts[choice->count];
+    struct upload_part is = parts[choice->count];
+    digests_toggle_part(&r->cipher.digests, &is);
+    if (is.size != was->size || strcmp(is.md5, was->md5) != 0) return ERR_BAD_DIGEST;
     choice->chosen[choice->count] = choice->count;
   }
   memcpy(choice->etag, s->etag, sizeof choice->etag);

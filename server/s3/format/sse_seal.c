@@ -5,6 +5,8 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/config.h"
+#include "server/identity/secret.h"
 #include "storage/protocol/instance.h"
 
 #define WORD_LEN ID128_HEX_LEN
@@ -88,4 +90,34 @@ int s3_seal_open(const struct s3_sse *sse, const struct id128 *bucket, struct sl
   if (sound) *ret_key = key;
   explicit_bzero(&key, sizeof key);
   return sound ? 0 : ERR_CORRUPT;
+}
+
+_Static_assert(DIGEST_KEY_ID_LEN == SECRET_FINGERPRINT_LEN, "the id is the key's fingerprint");
+
+static void digest_key_derive(const uint8_t *server_key, struct digest_key *key) {
+  hmac_sha256(slice_of(server_key, CIPHER_KEY_LEN), SLICE_LIT("kofn digests"), key->bytes);
+}
+
+static bool digest_key_fill(const struct config *s, struct digest_key *key) {
+  const struct config_cipher_key *found = secret_key_find(s, slice_str(key->id));
+  if (found) digest_key_derive(found->key, key);
+  return found;
+}
+
+struct digest_keys s3_digest_keys(const struct config *s) {
+  return (struct digest_keys){digest_key_fill, s};
+}
+
+void s3_digest_key_choose(const struct object_layer *o, const struct s3_sse *sse,
+                          struct digest_key *ret_key) {
+  *ret_key = (struct digest_key){""};
+  if (!o->digest_keys.find || object_layer_level(o) < LEVEL_SECRETS) return;
+  const uint8_t *server_key = sse->key;
+  if (sse->kind == S3_SSE_CLIENT) {
+    const struct config_cipher_key *current = secret_key_current(o->digest_keys.config);
+    if (!current) return;
+    server_key = current->key;
+  }
+  secret_fingerprint(server_key, ret_key->id);
+  digest_key_derive(server_key, ret_key);
 }

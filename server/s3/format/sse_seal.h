@@ -34,4 +34,10 @@ void s3_seal_key(const struct s3_sse *sse, const struct id128 *bucket, struct sl
 _must_check_ int s3_seal_open(const struct s3_sse *sse, const struct id128 *bucket,
                               struct slice name, const struct row *row, struct object_key *ret_key);
 
+/* Returns the keys of digests (storage/object/digests.h), which follow from the server's keys. */
+struct digest_keys s3_digest_keys(const struct config *s);
+/* Chooses that key for a new object: from its server key, or for SSE-C from the current one. */
+void s3_digest_key_choose(const struct object_layer *o, const struct s3_sse *sse,
+                          struct digest_key *ret_key);
+
 #endif

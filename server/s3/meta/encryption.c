@@ -76,6 +76,7 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
   if (refused || op->sse.kind == S3_SSE_NONE) return refused;
   struct slice text = sse_attr(op);
   s3_seal_key(&op->sse, &op->bucket.uuid, op->key, text, &op->sse.object);
+  s3_digest_key_choose(op->s3->objects, &op->sse, &op->sse.object.digests);
   if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), text};
   return S3E_NONE;
@@ -93,6 +94,7 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   env_random(op->s3->objects->env, &random, sizeof random);
   id128_hex(&random, op->write.sse_etag);
   args->etag = slice_str(op->write.sse_etag);
+  op->sse.object.digests.keeps_etag = !op->import.on; /* An import may replace it. */
 }
 
 /* Finds the server's key for an attribute, or the client's in the headers with that prefix. */

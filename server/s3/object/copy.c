@@ -29,6 +29,7 @@ struct s3_copy {
   uint64_t offset, len;
 
   struct object_put_args put_args;
+  char md5[2 * MD5_LEN + 1]; /* of the part that is copied whole */
   struct object_put *put;
   struct object_put_result result;
   enum s3_error refused;
@@ -153,9 +154,12 @@ static void copy_parts_known(void *arg, int err, const struct upload_part *parts
     copy_refuse(c, S3E_NONE);
     return;
   }
+  struct upload_part same = {0};
   uint64_t at = 0;
   for (unsigned i = 0; i < count && at <= c->offset; at += parts[i++].size)
-    if (at == c->offset && parts[i].size == c->len) c->put_args.etag = slice_str(parts[i].md5);
+    if (at == c->offset && parts[i].size == c->len) same = parts[i];
+  object_get_open_part(c->get, &same);
+  if (same.md5[0]) c->put_args.etag = slice_str(memcpy(c->md5, same.md5, sizeof c->md5));
   copy_write(c);
 }
 

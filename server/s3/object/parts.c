@@ -8,15 +8,19 @@
 
 struct parts_read {
   struct s3_op *op;
+  struct object_get *get;
   struct id128 upload;
+  bool lists;                /* The manifest lacks the checksums. */
   struct upload_part *parts; /* a copy of the manifest's */
-  unsigned count;
+  unsigned count, from;
   unsigned at, end; /* the indexes of the parts that still need their checksums */
   object_parts_cb cb;
   void *arg;
 };
 
 static void parts_end(struct parts_read *r, int err) {
+  for (unsigned i = r->from; err == 0 && i < r->end; i++)
+    object_get_open_part(r->get, &r->parts[i]);
   r->cb(r->arg, err, r->parts, r->count);
   free(r->parts);
   free(r);
@@ -55,7 +59,7 @@ static void parts_found(void *arg, int err, const struct upload_part *parts, uns
   memcpy(r->parts, parts, count * sizeof *parts);
   r->count = count;
   r->end = MIN(r->end, count);
-  if (r->at >= r->end || (err = parts_list(r)) < 0) parts_end(r, err);
+  if (!r->lists || r->at >= r->end || (err = parts_list(r)) < 0) parts_end(r, err);
 }
 
 static bool sums_are_left_out(const struct row *row) {
@@ -68,7 +72,7 @@ static bool sums_are_left_out(const struct row *row) {
 
 void s3_object_parts(struct s3_op *op, struct object_get *get, const struct row *row, unsigned from,
                      unsigned count, object_parts_cb cb, void *arg) {
-  if (count == 0 || !sums_are_left_out(row)) {
+  if (count == 0) {
     object_get_parts(get, cb, arg);
     return;
   }
@@ -79,6 +83,9 @@ void s3_object_parts(struct s3_op *op, struct object_get *get, const struct row 
   }
   *r = (struct parts_read){.op = op,
                            .upload = upload_of_data(&row->data_id),
+                           .get = get,
+                           .lists = sums_are_left_out(row),
+                           .from = from,
                            .at = from,
                            .end = from + count,
                            .cb = cb,

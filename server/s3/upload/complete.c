@@ -114,11 +114,14 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   struct s3_upload upload;
   s3_upload_of_row(row, &upload);
   c->refused = complete_sse(op, row);
+  _cleanup_free_ struct upload_part *opened =
+      c->refused ? NULL : s3_upload_open_parts(op, &upload, parts, count);
+  if (!c->refused && !opened) c->refused = S3E_UNAVAILABLE;
   if (c->refused) {
     snprintf(c->words, sizeof c->words, "%s", op->refusal ? op->refusal : "");
     return ERR_INVALID;
   }
-  c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, parts, count, choice, c->words);
+  c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, opened, count, choice, c->words);
   if (c->refused) return ERR_INVALID;
   c->sum_element = NULL;
   /* An event may tell the object's metadata, and is still right without it. */

@@ -56,8 +56,14 @@ static void parts_listed(void *arg, int err, const struct upload_part *parts, un
     s3_answer_error(op, s3_upload_error(op, err));
     return;
   }
+  const struct parts_op *p = op->state;
+  _cleanup_free_ struct upload_part *opened = s3_upload_open_parts(op, &p->upload, parts, count);
+  if (!opened) {
+    s3_answer_refusal(op, S3E_UNAVAILABLE);
+    return;
+  }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  parts_write(&w, op, parts, count, truncated);
+  parts_write(&w, op, opened, count, truncated);
   s3_answer_xml(op, &w);
 }
 

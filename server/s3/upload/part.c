@@ -108,7 +108,8 @@ static enum s3_error part_sum_check(struct s3_op *op, struct part_op *p) {
 
 /* A part is encrypted like the upload, whose key a client must send again. */
 static enum s3_error part_sse(struct s3_op *op, const struct part_op *p) {
-  return s3_sse_upload(op, slice_str(p->upload.sse));
+  const enum s3_error refused = s3_sse_upload(op, slice_str(p->upload.sse));
+  return refused ? refused : s3_upload_digest_key(op, &p->upload, &op->sse.object.digests);
 }
 
 static void part_put(struct s3_op *op) {

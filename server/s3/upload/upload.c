@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/acl.h"
@@ -14,6 +15,7 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/owner.h"
 #include "server/s3/upload/handlers.h"
+#include "storage/object/digests.h"
 
 #define UPLOAD_ALGORITHM "upload-checksum-algorithm"
 #define UPLOAD_TYPE "upload-checksum-type"
@@ -48,6 +50,27 @@ void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
   text_copy(ret->initiator, sizeof ret->initiator, row_attr_find(row, UPLOAD_INITIATOR));
   text_copy(ret->owner, sizeof ret->owner, row_attr_find(row, S3_OWNER_ATTR));
   text_copy(ret->sse, sizeof ret->sse, row_attr_find(row, S3_SSE_ATTR));
+  text_copy(ret->digest_key_id, sizeof ret->digest_key_id, row_attr_find(row, DIGESTS_UPLOAD_ATTR));
+}
+
+enum s3_error s3_upload_digest_key(struct s3_op *op, const struct s3_upload *upload,
+                                   struct digest_key *ret_key) {
+  if (digest_key_find(&op->s3->objects->digest_keys, slice_str(upload->digest_key_id), ret_key))
+    return S3E_NONE;
+  op->refusal = "This host lacks the key that the data is encrypted with.";
+  return S3E_UNAVAILABLE;
+}
+
+struct upload_part *s3_upload_open_parts(struct s3_op *op, const struct s3_upload *upload,
+                                         const struct upload_part *parts, unsigned count) {
+  struct digest_key key;
+  if (s3_upload_digest_key(op, upload, &key)) return NULL;
+  struct upload_part *opened = xcalloc(count + 1, sizeof *opened);
+  for (unsigned i = 0; i < count; i++) {
+    opened[i] = parts[i];
+    digests_toggle_part(&key, &opened[i]);
+  }
+  return opened;
 }
 
 enum s3_error s3_upload_error(struct s3_op *op, int err) {
@@ -135,7 +158,11 @@ static enum s3_error create_note(struct s3_op *op, const struct s3_upload *u) {
       {SLICE_LIT(UPLOAD_TYPE), slice_str(s3_upload_sum_type(&u->sum))},
       {SLICE_LIT(UPLOAD_INITIATOR),
        slice_str(op->identity ? op->identity->principal->canonical_id : "")}};
-  if (op->write.attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  const struct slice key_id = slice_str(op->sse.object.digests.id);
+  if (op->write.attr_count + ARRAY_LEN(notes) + (key_id.len > 0) > ATTR_COUNT_MAX)
+    return S3E_METADATA_TOO_LARGE;
+  if (key_id.len)
+    op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(DIGESTS_UPLOAD_ATTR), key_id};
   for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
     op->write.attrs[op->write.attr_count++] = notes[i];
   if ((op->import.on || !u->sum.full) && op->write.attr_count < ATTR_COUNT_MAX)

@@ -18,6 +18,7 @@ struct s3_upload {
   char initiator[CONFIG_CANONICAL_ID_LEN + 1]; /* "" for an anonymous caller */
   char owner[CONFIG_CANONICAL_ID_LEN + 1];     /* of the object to be; "": the bucket's */
   char sse[S3_SSE_TEXT_BYTES];                 /* how its parts are encrypted */
+  char digest_key_id[DIGEST_KEY_ID_LEN + 1];   /* and their digests */
   bool imported;
 };
 
@@ -37,5 +38,12 @@ void s3_upload_people(struct byte_writer *w, const struct s3_op *op,
                       const struct s3_upload *upload);
 /* <ChecksumAlgorithm> and <ChecksumType>, where there are any. */
 void s3_upload_sum_xml(struct byte_writer *w, const struct s3_upload_sum *sum);
+
+/* Finds the key of the parts' digests. An error has its message in op->refusal. */
+_must_check_ enum s3_error s3_upload_digest_key(struct s3_op *op, const struct s3_upload *upload,
+                                                struct digest_key *ret_key);
+/* Returns a decrypted copy of stored parts, which the caller frees, or NULL after that error. */
+struct upload_part *s3_upload_open_parts(struct s3_op *op, const struct s3_upload *upload,
+                                         const struct upload_part *parts, unsigned count);
 
 #endif

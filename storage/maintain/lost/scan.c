@@ -18,6 +18,7 @@
 #include "storage/maintain/lost/check.h"
 #include "storage/maintain/lost/label.h"
 #include "storage/maintain/lost/register.h"
+#include "storage/object/digests.h"
 #include "storage/protocol/slots.h"
 
 #define SCAN_PAGE_ROWS 64
@@ -145,8 +146,11 @@ static _waits_ int row_forget(const struct scan_row *r) {
   }
   struct object_put_args args = {
       .bucket = q->bucket, .key = q->key, .kind = ROW_TOMB, .note = note};
-  args.conditions = (struct write_conditions){
-      .if_match = q->row.etag, .has_if_mtime = true, .if_mtime_ms = q->row.mtime_ms};
+  char etag[ETAG_BYTES_MAX];
+  args.conditions =
+      (struct write_conditions){.if_match = digests_etag(&o->digest_keys, q->row.etag, etag),
+                                .has_if_mtime = true,
+                                .if_mtime_ms = q->row.mtime_ms};
   return await_put(o, &args, NULL);
 }
 

@@ -42,6 +42,7 @@ struct get_found {
   struct row row;
   uint8_t *row_bytes;  /* `row` borrows from these */
   uint8_t *attr_bytes; /* and, after object_get_set_attrs, from these */
+  struct slice digest_key_id;
   uint32_t healthy;
 };
 

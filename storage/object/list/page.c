@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/digests.h"
 #include "storage/protocol/slots.h"
 
 #define LIST_ITEM_BYTES_MAX \
@@ -67,7 +68,8 @@ struct object_version_item *list_page_add(struct list_page *page, struct slice k
   item->size = row->size;
   item->sum = row_sum(row);
   item->mtime_ms = row->mtime_ms;
-  item->etag = page_keep(page, row->etag);
+  char etag[ETAG_BYTES_MAX];
+  item->etag = page_keep(page, digests_etag(&page->o->digest_keys, row->etag, etag));
   struct slice class = row_attr_find(row, ATTR_CLASS);
   if (class.len <= ATTR_CLASS_BYTES_MAX) item->class = page_keep(page, class);
   struct foreign foreign = {0};

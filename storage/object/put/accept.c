@@ -11,8 +11,10 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/digests.h"
 #include "storage/object/put/put.h"
 #include "storage/protocol/feed/note.h"
+#include "storage/protocol/instance.h"
 
 static int put_import_encode(struct object_put *put, uint8_t **ret_bytes, size_t *ret_len) {
   struct row row = *put->args.import;
@@ -34,6 +36,42 @@ static void put_name_holders(const struct object_put *put, struct row *row) {
     if (MUTANT(FEW_HOLDERS) && slots_count(row->holders) >= put->place.q)
       row->holders &= ~(1u << i);
   }
+}
+
+/* A part's ETag is its MD5, its blob id and the head of its note. Its attribute is the tail. */
+static int put_part_encode(const struct object_put *put, struct row row, uint8_t **ret_bytes,
+                           size_t *ret_len) {
+  struct upload_part part = {.size = row.size,
+                             .data_id = instance_blob(&put->place.bucket, &put->data_id)};
+  const size_t md5_len = sizeof part.md5 - 1, head_len = put->args.upload.note.len;
+  struct attr tail = put->args.upload.note_tail;
+  char etag[sizeof put->etag], *head = etag + md5_len + ID128_HEX_LEN;
+  memcpy(etag, put->etag, sizeof etag);
+  memcpy(part.md5, etag, md5_len);
+  memcpy(part.note, head, head_len);
+  if (tail.value.len) memcpy(part.note + head_len, tail.value.data, tail.value.len);
+  digests_toggle_part(&put->code.key.digests, &part);
+  memcpy(etag, part.md5, md5_len);
+  memcpy(head, part.note, head_len);
+  tail.value = slice_of(part.note + head_len, tail.value.len);
+  row.etag = slice_str(etag);
+  return row_encode(&row, &tail, tail.value.len > 0, &put->place.bucket, put->args.key, ret_bytes,
+                    ret_len);
+}
+
+static int put_encrypted_encode(const struct object_put *put, struct row row, uint8_t **ret_bytes,
+                                size_t *ret_len) {
+  const unsigned count = put->args.attrs ? put->args.attr_count : 0;
+  struct attr attrs[ATTR_COUNT_MAX];
+  struct digests_text text;
+  char etag[sizeof put->etag] = "";
+  if (count > ATTR_COUNT_MAX) return ERR_TOO_LARGE;
+  if (count) memcpy(attrs, put->args.attrs, count * sizeof *attrs);
+  if (row.etag.len) memcpy(etag, row.etag.data, row.etag.len);
+  const int err = digests_encrypt(&put->code.key.digests, &put->data_id, etag, attrs, count, &text);
+  if (err < 0) return err;
+  row.etag = slice_str(text.etag);
+  return row_encode(&row, attrs, count, &put->place.bucket, put->args.key, ret_bytes, ret_len);
 }
 
 int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **ret_bytes,
@@ -68,6 +106,10 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
   if (put->code.digested) memcpy(row.digests, put->code.digests, sizeof row.digests);
   if (put->place.by_holders) put_name_holders(put, &row);
   if (put->place.by_holders) row.note = slice_of(put->note.bytes, put->note.len);
+  if (put->code.key.digests.id[0]) {
+    if (!put->args.upload.is_part) return put_encrypted_encode(put, row, ret_bytes, ret_len);
+    if (put->state != PUT_START) return put_part_encode(put, row, ret_bytes, ret_len);
+  }
   static const struct attr none;
   return row_encode(&row, put->args.attrs ? put->args.attrs : &none,
                     put->args.attrs ? put->args.attr_count : 0, &put->place.bucket, put->args.key,

@@ -9,6 +9,7 @@
  * proves that it is not chosen, and another writer's base above it proves nothing. */
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/digests.h"
 #include "storage/object/put/put.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/settle.h"
@@ -28,7 +29,10 @@ static int put_condition(struct object_put *put, const struct classification *c)
       (c->verdict == VERDICT_ABSENT || !id128_eq(&c->row.op_id, &want->if_newest)))
     return ERR_PRECONDITION;
   if (!exists) return write_conditions_need_object(want) ? ERR_NO_SUCH_KEY : 0;
-  put->result.unmet = write_conditions_unmet(want, &c->row);
+  char etag[ETAG_BYTES_MAX];
+  struct row row = c->row;
+  row.etag = digests_etag(&put->o->digest_keys, row.etag, etag);
+  put->result.unmet = write_conditions_unmet(want, &row);
   return put->result.unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;
 }
 

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "config/util/site_mutant.h"
+#include "storage/object/digests.h"
 #include "storage/object/put/put.h"
 
 int put_foreign_begin(struct object_put *put) {
@@ -43,8 +44,11 @@ static bool foreign_is(const struct object_put *put, const struct row *row) {
   struct foreign has;
   const bool named = row_foreign(row, &has) && id128_eq(&has.name, &v->name);
   if (v->id.len) return row->keep && (named || id128_eq(&row->op_id, &v->name));
+  const struct digest_keys *keys = &put->o->digest_keys;
+  char theirs[ETAG_BYTES_MAX], ours[ETAG_BYTES_MAX];
   return named && row->kind == put->args.kind && row->keep == put_keeps(put) &&
-         (row->kind == ROW_TOMB || slice_eq(row->etag, slice_str(put->etag)));
+         (row->kind == ROW_TOMB || slice_eq(digests_etag(keys, row->etag, theirs),
+                                            digests_etag(keys, slice_str(put->etag), ours)));
 }
 
 /* Where versions are kept, a client's DELETE writes a marker, and only kofn a plain tombstone. */

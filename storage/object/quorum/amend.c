@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/digests.h"
 #include "storage/object/object.h"
 #include "storage/object/quorum/promise.h"
 #include "storage/object/quorum/settle.h"
@@ -84,6 +85,23 @@ static void amend_killed(void *arg, int err) {
     promise_start(&a->promise, a->rounds++);
 }
 
+/* The caller has seen encrypted checksums decrypted, or not at all, so they come from the base. */
+static int amend_encode(struct object_amend *a, const struct row *row, uint8_t **ret_bytes,
+                        size_t *ret_len) {
+  const bool encrypted = digests_key_id(row->etag).len > 0;
+  struct attr attrs[ATTR_COUNT_MAX] = {0}, attr;
+  unsigned count = 0;
+  for (unsigned i = 0; i < a->attrs.count; i++)
+    if (!encrypted || !digests_is_checksum(a->attrs.attrs[i].name))
+      attrs[count++] = a->attrs.attrs[i];
+  for (size_t at = 0; encrypted && row_attr(row, &at, &attr);) {
+    if (!digests_is_checksum(attr.name)) continue;
+    if (count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
+    attrs[count++] = attr;
+  }
+  return row_encode(row, attrs, count, &a->place.bucket, amend_key(a), ret_bytes, ret_len);
+}
+
 static int amend_propose(struct object_amend *a) {
   const struct classification *base = &a->promise.base;
   struct id128 bucket = a->place.bucket;
@@ -96,7 +114,7 @@ static int amend_propose(struct object_amend *a) {
     feed_note_time(a->note, env_date_ms(a->o->env));
   }
   row.note = slice_of(a->note, a->place.by_holders ? a->note_len : 0);
-  int err = row_encode(&row, a->attrs.attrs, a->attrs.count, &bucket, amend_key(a), &bytes, &len);
+  int err = amend_encode(a, &row, &bytes, &len);
   if (err < 0) return err;
   err = row_decode(slice_of(bytes, len), &bucket, amend_key(a), &row);
   if (err == 0)

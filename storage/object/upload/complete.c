@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/digests.h"
 #include "storage/object/memory_io.h"
 #include "storage/object/put/put.h"
 #include "storage/object/upload/ops.h"
@@ -63,7 +64,8 @@ struct upload_complete {
 
   struct complete_register reg;
   struct upload_all all;
-  struct upload_choice choice;
+  struct upload_choice choice; /* with its ETag and checksums as they are stored */
+  struct digests_text digests;
   struct complete_object object;
   struct complete_name name;
   struct attr marks[2]; /* of the register's tombstone */
@@ -133,6 +135,12 @@ static void old_collect(struct upload_complete *c) {
     else
       old[c->all.old_count++] = (struct upload_old){c->all.parts[i].number, c->all.parts[i].op_id};
   }
+}
+
+static void complete_set_etag(struct upload_complete *c, struct slice stored) {
+  char room[ETAG_BYTES_MAX];
+  const struct slice etag = digests_etag(&c->o->digest_keys, stored, room);
+  snprintf(c->result.etag, sizeof c->result.etag, "%.*s", (int)etag.len, (const char *)etag.data);
 }
 
 static void complete_answer(struct upload_complete *c, int err) {
@@ -255,7 +263,7 @@ static void complete_put(void *arg, const struct object_put_result *result) {
   c->result.size = c->object.size;
   c->result.no_object = err == ERR_NO_SUCH_KEY;
   c->result.unmet = result->unmet;
-  snprintf(c->result.etag, sizeof c->result.etag, "%s", c->choice.etag);
+  complete_set_etag(c, slice_str(c->choice.etag));
   bool recalled = !version_is_zero(&c->reg.first), kept = c->bucket.versioning != VERSIONING_OFF;
   if (err == 0 || err == ERR_DONE) {
     /* Below a later version, ours may have become chosen only because a reader looked for it. We
@@ -377,11 +385,26 @@ static int complete_attrs(struct upload_complete *c) {
   return err;
 }
 
+/* Lets the caller choose, and encrypts the digests. The same choice gives the same bytes. */
+static int complete_choose(struct upload_complete *c, const struct upload_part *parts,
+                           unsigned count, struct upload_choice *choice) {
+  struct digest_key key;
+  int err = c->args.choose(c->arg, c->reg.row, parts, count, choice);
+  if (err < 0) return err;
+  if (!digest_key_find(&c->o->digest_keys, row_attr_find(c->reg.row, DIGESTS_UPLOAD_ATTR), &key))
+    return ERR_UNAVAILABLE;
+  if (!key.id[0]) return 0;
+  err = digests_encrypt(&key, &c->upload, choice->etag, choice->attrs, choice->attr_count,
+                        &c->digests);
+  if (err == 0) memcpy(choice->etag, c->digests.etag, sizeof choice->etag);
+  return err;
+}
+
 static void complete_listed(void *arg, int err, const struct upload_all *all) {
   struct upload_complete *c = arg;
   struct upload_choice *choice = &c->choice;
   c->all = *all;
-  if (err == 0) err = c->args.choose(c->arg, c->reg.row, c->all.parts, c->all.count, choice);
+  if (err == 0) err = complete_choose(c, c->all.parts, c->all.count, choice);
   if (err == 0) err = complete_attrs(c);
   if (err == 0)
     err = manifest_encode(c->all.parts, choice->chosen, choice->count, &c->object.manifest,
@@ -429,7 +452,7 @@ static void complete_looked(void *arg, int err, const struct row *row) {
     c->result.keep = row->keep;
     c->result.op_id = row->op_id;
     c->result.size = row->size;
-    memcpy(c->result.etag, row->etag.data, row->etag.len);
+    complete_set_etag(c, row->etag);
   }
   complete_answer(c, err);
 }
@@ -472,7 +495,7 @@ static bool complete_is_ours(struct upload_complete *c) {
   unsigned count = 0;
   int err = manifest_decode(slice_of(c->object.manifest, c->object.manifest_len), c->object.size,
                             &parts, &count);
-  if (err == 0) err = c->args.choose(c->arg, c->reg.row, parts, count, &choice);
+  if (err == 0) err = complete_choose(c, parts, count, &choice);
   bool ours = err == 0 && choice.count == count && strcmp(choice.etag, c->choice.etag) == 0;
   free(choice.chosen);
   free(parts);

@@ -1,13 +1,16 @@
 """test_sealed.py: what is changed on the drives of an encrypted object is never an answer, even if every CRC fits."""
+import base64
+import hashlib
 import random
 import re
 
 import pytest
 
 from forging import HEADER, POLYNOMIAL, UNIT, forge
+from rescue_bed import Rescue
 from sse import KMS, S3, client_key, source_key
 from uploads import Upload, code_of
-from wire import eventually, expect, running
+from wire import eventually, expect, running, xml_of
 
 B = "vault"
 DATA = random.Random(1).randbytes(100_000)
@@ -95,3 +98,62 @@ def test_rows(c):
             assert b"fail authentication" in expect(c.get(B, key, headers=read), 500).body
             expect(c.head(B, key, headers=read), 500)
     assert "metadata was changed" in host.log_text()
+
+
+@pytest.mark.parametrize("algorithm", ["sha256", "sha512"])  # A manifest has no room for the second.
+def test_digests(algorithm):
+    """Clients get the true ETags and checksums, no drive has them, and a missing key does not destroy them"""
+    header, with_sums = f"x-amz-checksum-{algorithm}", {"x-amz-checksum-mode": "ENABLED"}
+    tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
+    md5, checksum = hashlib.md5(b"4711"), base64.b64encode(hashlib.new(algorithm, b"4711").digest()).decode()
+    composite = base64.b64encode(hashlib.new(algorithm, base64.b64decode(checksum)).digest()).decode() + "-1"
+    of_parts = hashlib.md5(md5.digest()).hexdigest() + "-1"
+
+    def listed():
+        return {item.findtext("Key"): item.findtext("ETag").strip('"')
+                for item in xml_of(expect(c.request("GET", f"/{B}"), 200)).iter("Contents")}
+
+    def start(*cipher_keys):
+        c.cipher_keys = cipher_keys
+        c.write_config(c.hosts[0])
+        c.start()
+
+    with running("1 host", drives_per_host=1, pool="1+0", cipher_keys=("k1", "k2")) as c:
+        c.make_bucket(B)
+        clear = expect(c.put(B, "clear", b"other"), 200).headers["ETag"].strip('"')
+        for name, how, read in KINDS:
+            etag = expect(c.put(B, name, b"4711", headers=how | {header: checksum}), 200).headers["ETag"]
+            expect(c.put(B, name, b"4711", headers=how | {header: checksum, "If-Match": etag}), 200)
+            expect(c.request("PUT", f"/{B}/{name}?tagging", tags), 200)
+            up = Upload(c, B, f"{name}-parts", how | {"x-amz-checksum-algorithm": algorithm.upper()})
+            up.put(1, b"4711", read | {header: checksum})
+            assert all(text.encode() in up.ask("GET", headers=read).body for text in (md5.hexdigest(), checksum))
+            body = up.listing(more=f"<Checksum{algorithm.upper()}>{checksum}</Checksum{algorithm.upper()}>")
+            for _ in range(2):
+                assert of_parts.encode() in up.complete(body=body).body
+        expect(c.put(B, "copy", b"", headers={"x-amz-copy-source": f"{B}/s3-parts"}), 200)
+        etags = listed()
+        assert etags["s3"] == etags["copy"] == md5.hexdigest() and etags["kms-parts"] == of_parts
+        c.stop()
+        drive = c.hosts[0].drives[0]
+        stored = b"".join(path.read_bytes() for path in drive.rglob("*") if path.is_file())
+        assert clear.encode() in stored and md5.digest() not in stored
+        assert not [text for text in (md5.hexdigest(), of_parts, checksum[:40], checksum[-40:], composite)
+                    if text.encode() in stored]
+        lines = Rescue([drive], "--prefix", "s3", "--key-file", c.cipher_key("k1")).lines
+        assert {(line["etag"], line["data"]) for line in lines} == {(md5.hexdigest(), b"4711"), (of_parts, b"4711")}
+
+        start()
+        without = listed()
+        assert without.keys() == etags.keys() and (without["clear"], without["client"]) == (clear, etags["client"])
+        for key in "client", "client-parts":
+            got = expect(c.get(B, key, headers=client_key("a") | with_sums), 200)
+            assert got.body == b"4711" and header not in got.headers
+            expect(c.request("PUT", f"/{B}/{key}?tagging", tags), 200)
+        c.stop()
+
+        start("k2", "k1")
+        assert listed() == etags
+        for name, _, read in KINDS:
+            for path, wanted in (("", checksum), ("-parts", composite), ("-parts?partNumber=1", checksum)):
+                assert c.request("GET", f"/{B}/{name}{path}", headers=read | with_sums).headers[header] == wanted

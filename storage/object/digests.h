@@ -1,0 +1,49 @@
+/* digests.h: encrypts the ETag and checksums of an encrypted object, which would confirm a guess
+ * of its content. It does no I/O.
+ *
+ *   stored ETag = ' ' | 'e' | key id, 16 digits | nonce, 24 digits | encrypted ETag
+ *
+ * No other ETag has a space. With 'c' in place of 'e', only the checksums are encrypted. A list
+ * carries the stored ETag, so it needs nothing else to decrypt it.
+ *
+ * The cipher is HMAC-SHA256 in counter mode. Its stream is XORed into the values of the hex or
+ * base64 digits, so checksums and parts keep their stored form, and drives, heal and moves need no
+ * key. It does not authenticate. A part's nonce is its blob id, and its key is named by the
+ * upload's register or the object's ETag.
+ *
+ * GET, lists, conditions and the feed decrypt rows. If the key is missing, the nonce stands in for
+ * the ETag and there is no checksum, so the object can still be listed and deleted. */
+#ifndef KOFN_STORAGE_OBJECT_DIGESTS_H
+#define KOFN_STORAGE_OBJECT_DIGESTS_H
+
+#include "storage/object/object.h"
+
+#define DIGESTS_UPLOAD_ATTR "upload-digests" /* of a register: the id of the key of its parts */
+
+/* The memory of what digests_encrypt has replaced. */
+struct digests_text {
+  char etag[ETAG_BYTES_MAX + 1];
+  char sums[2 * ATTR_SUM_BYTES_MAX];
+};
+
+/* Finds the key with this id. An empty id gives the key that encrypts nothing. */
+_must_check_ bool digest_key_find(const struct digest_keys *keys, struct slice id,
+                                  struct digest_key *ret_key);
+/* Returns the id of a stored ETag's key, which is empty if there is none. */
+struct slice digests_key_id(struct slice stored_etag);
+bool digests_is_checksum(struct slice attr_name);
+
+/* Writes the stored ETag, and points the checksums among `attrs` at encrypted values. `unique`
+ * names the content. The error is ERR_TOO_LARGE. */
+_must_check_ int digests_encrypt(const struct digest_key *key, const struct id128 *unique,
+                                 const char *etag, struct attr *attrs, unsigned count,
+                                 struct digests_text *out);
+/* Returns the ETag that clients know, which borrows from `stored` or `room`. */
+struct slice digests_etag(const struct digest_keys *keys, struct slice stored,
+                          char room[ETAG_BYTES_MAX]);
+/* Decrypts a row in place. The caller must own the bytes that it borrows from. */
+void digests_open_row(const struct digest_keys *keys, struct row *row);
+/* Encrypts or decrypts, which is the same, a part's `md5` and `note`. */
+void digests_toggle_part(const struct digest_key *key, struct upload_part *part);
+
+#endif
