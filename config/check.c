@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "config/base/err.h"
 #include "config/cluster_map.h"
@@ -35,10 +36,22 @@ static int refuse_taken(struct raw *raw, enum section section, unsigned index, u
   return schema_refuse(raw, &p, "\"%s\" is taken by %s (line %d)", value, path, before.line);
 }
 
+/* The path may be that of another machine, so a missing one counts too. */
+static bool is_device(const char *path) {
+  struct stat st;
+  return slice_starts_with(slice_str(path), SLICE_LIT("/dev/")) &&
+         !slice_starts_with(slice_str(path), SLICE_LIT("/dev/shm/")) &&
+         (stat(path, &st) != 0 || !S_ISDIR(st.st_mode));
+}
+
 static int check_drives(struct raw *raw, const struct config_host *h, unsigned host) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct raw_item *item = &raw->lists[SECTION_HOSTS].items[host].sub.items[i];
     struct place p = {SECTION_HOST_DRIVES, (int)host, (int)i, "path", item->line, NULL};
+    if (is_device(h->drives[i].path))
+      return schema_refuse(
+          raw, &p, "\"%s\" is a device; mount its file system, and give a directory on that",
+          h->drives[i].path);
     for (unsigned j = 0; j < i; j++) {
       const struct config_drive *a = &h->drives[i], *b = &h->drives[j];
       bool same_path = strcmp(a->path, b->path) == 0;

@@ -14,6 +14,7 @@
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/schema.h"
+#include "config/topology.h"
 
 #define LOCAL_HOST_ID "local"
 #define LOCAL_ADDRESS "127.0.0.1:9001"
@@ -106,15 +107,18 @@ static int local_host(struct raw *raw, char *const *dirs, unsigned dir_count) {
   return err;
 }
 
+struct pool_shape pool_shape_for(unsigned dir_count) {
+  static const struct pool_shape shapes[] = {{"1", "0"}, {"1", "1"}, {"2", "1"},
+                                             {"2", "2"}, {"3", "2"}, {"4", "2"}};
+  return shapes[MIN(dir_count, (unsigned)ARRAY_LEN(shapes)) - 1];
+}
+
 static int local_pool(struct raw *raw, unsigned dir_count) {
-  static const struct {
-    const char *k, *m;
-  } shapes[] = {{"1", "0"}, {"1", "1"}, {"2", "1"}, {"2", "2"}, {"3", "2"}, {"4", "2"}};
-  unsigned shape = MIN(dir_count, (unsigned)ARRAY_LEN(shapes)) - 1;
+  const struct pool_shape shape = pool_shape_for(dir_count);
   struct raw_item *pool = raw_list_add(&raw->lists[SECTION_POOLS], 0);
   int err = pool ? raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL, NULL) : -ENOMEM;
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shapes[shape].k, NULL);
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shapes[shape].m, NULL);
+  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shape.k, NULL);
+  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shape.m, NULL);
   return err;
 }
 

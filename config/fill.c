@@ -123,11 +123,18 @@ static const char *address_fault(const char *text) {
                                               : "is not an address";
 }
 
+/* A drive that has moved is named after its first path. */
+static const char *former_path_fault(const char *text) {
+  char clean[CONFIG_PATH_BYTES_MAX + 1];
+  return value_clean_path(text, clean) >= 0 && strcmp(text, clean) == 0 ? NULL : "is not a name";
+}
+
 static const char *text_fault(const struct field *f, const char *text) {
   char hostname[256];
   uint16_t port;
   switch (f->type) {
     case FIELD_NAME:
+      if (f->section == SECTION_HOST_DRIVES && text[0] == '/') return former_path_fault(text);
       /* MinIO's clients know its unnamed target as "_". */
       if (f->section == SECTION_WEBHOOKS && strcmp(text, "_") == 0) return NULL;
       if (text[0] && strchr("._-", text[0])) return "must begin with a letter or a digit";

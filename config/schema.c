@@ -108,7 +108,7 @@ const struct field schema_fields[] = {
      "paths, or {name, path, index_path, size}"},
 
     {SECTION_HOST_DRIVES, "name", FIELD_NAME, IN_DRIVE(name), false, 1, NAME_MAX_, NULL, 0,
-     "permanent name of the drive; default: the path"},
+     "permanent name, or its first path (the default)"},
     {SECTION_HOST_DRIVES, "path", FIELD_PATH, IN_DRIVE(path), true, 1, PATH_MAX_, NULL, 0,
      "directory of the drive"},
     {SECTION_HOST_DRIVES, "index_path", FIELD_PATH, IN_DRIVE(index_path), false, 1, PATH_MAX_, NULL,

@@ -16,4 +16,12 @@ _must_check_ int topology_load(const char *path, char **ret_text, struct config_
 _must_check_ int topology_parse(const char *name, struct slice text, struct config **ret_config,
                                 struct config_error *ret_error);
 
+/* The erasure code that a single host gets for its number of directories. */
+struct pool_shape {
+  const char *k, *m;
+};
+
+/* `dir_count` is at least 1. */
+struct pool_shape pool_shape_for(unsigned dir_count);
+
 #endif

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "config/config.h"
+#include "config/schema.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/moves.h"
 #include "server/admin/health/usage.h"
@@ -28,7 +29,8 @@ static void print_host(FILE *f, const struct moves *m, unsigned host) {
     const struct peer_state *s = state_of(m->c, d);
     uint32_t mib = m->p->drives[d].size_mib;
     print_quoted(f, "      - {path: ", drive->path);
-    if (strcmp(name, drive->path) != 0) print_quoted(f, ", name: ", name + 1);
+    if (strcmp(name, drive->path) != 0)
+      print_quoted(f, ", name: ", name + value_is_name(name + 1, CONFIG_NAME_BYTES_MAX));
     if (mib && s && mib != s->total_bytes >> 20) fprintf(f, ", size: %uMiB", mib);
     fputs("}\n", f);
   }

@@ -17,7 +17,7 @@ struct draft {
   struct placement *next;
   const struct weight *weight;
   /* The poll does not know the drives that are being added. */
-  bool surveyed[MAP_DRIVES_MAX];
+  bool surveyed[MAP_DRIVES_MAX], on_system_disk[MAP_DRIVES_MAX];
   uint64_t free_bytes[MAP_DRIVES_MAX];
 };
 

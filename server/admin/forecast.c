@@ -182,11 +182,12 @@ static json_t *pool_json(const struct forecast *f, unsigned pool) {
 static json_t *drive_json(const struct forecast *f, unsigned drive) {
   const struct load *l = &f->drives[drive];
   const struct placed_drive *placed = &f->draft->next->drives[drive];
-  return json_pack("{s:o, s:b, s:b, s:I, s:i, s:i, s:I, s:I}", "name",
+  return json_pack("{s:o, s:b, s:b, s:I, s:i, s:i, s:I, s:I, s:b}", "name",
                    admin_text(f->map->drives[drive].name), "absent", f->absent[drive], "destroyed",
                    placed->status == PLACED_DESTROYED, "size", (json_int_t)placed->size_mib << 20,
                    "slots_before", (int)l->before, "slots_after", (int)l->after, "bytes_before",
-                   (json_int_t)l->bytes_before, "bytes_after", (json_int_t)l->bytes_after);
+                   (json_int_t)l->bytes_before, "bytes_after", (json_int_t)l->bytes_after,
+                   "system_disk", f->draft->on_system_disk[drive]);
 }
 
 json_t *draft_forecast(const struct draft *d) {

@@ -13,8 +13,10 @@
 #include "server/admin/handlers.h"
 #include "server/replicate/damage.h"
 #include "storage/await/layout.h"
+#include "storage/cluster/moved/moved.h"
 #include "storage/cluster/survey.h"
 #include "storage/maintain/rebalance/removal.h"
+#include "storage/maintain/task/guard.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 
@@ -67,10 +69,12 @@ static void draft_drives(struct draft *d, const struct config *wanted) {
     const struct peer_state *state = state_of(d->poll, i);
     struct placed_drive *placed = &d->next->drives[i];
     if (now->drives[i].removed && !used[i]) { /* Another disk may take its name. */
-      placed->status = PLACED_IN;
+      if (!d->map->drives[i].removed || placed->status != PLACED_DESTROYED)
+        placed->status = PLACED_IN;
       placed->size_mib = 0;
     }
-    if (state_poll_votes(d->poll, i)) placed->status = PLACED_IN; /* The mover may not know yet. */
+    if (state_poll_votes(d->poll, i) && !guard_holds_destroyed(d->poll, d->next, i))
+      placed->status = PLACED_IN; /* The mover may not know yet. */
     if (state && state->total_bytes) placed->size_mib = mib_of(state->total_bytes);
     if (!state && used[i] && d->map->drives[i].removed && placed->status == PLACED_IN)
       placed->status = PLACED_OUT;
@@ -130,6 +134,28 @@ static void draft_quorums(struct plan *p) {
   }
 }
 
+static bool lists_drives(const struct config *wanted, const char *pool) {
+  for (unsigned i = 0; i < wanted->pool_count; i++)
+    if (strcmp(wanted->pools[i].name, pool) == 0) return wanted->pools[i].drives != NULL;
+  return false;
+}
+
+/* Notes a refusal if data without redundancy would spread from one drive over several. */
+static void draft_striping(struct plan *p) {
+  const struct cluster_map *now = p->poll->map;
+  for (unsigned i = 0; i < now->pool_count && !p->wanted->cluster.allow_unsafe_layout; i++) {
+    const struct map_pool *pool = &p->merged->pools[i];
+    const bool bare = i == MAP_POOL_SYSTEM ? cluster_map_copies_due(p->merged) == 1
+                                           : !lists_drives(p->wanted, pool->name);
+    if (bare && now->pools[i].drive_count == 1 && pool->drive_count > 1)
+      map_refuse(&p->error, p->wanted, 0,
+                 "pool %s has no redundancy, and would spread over %u drives, so that the loss of "
+                 "any of them loses data. `kofn cluster grow DIR...` adds drives with redundancy; "
+                 "--force accepts the risk",
+                 pool->name, pool->drive_count);
+  }
+}
+
 static int draft_members(struct plan *p) {
   struct draft *d = &p->draft;
   int err = cluster_map_merge(d->map, p->wanted, &p->merged, &p->error);
@@ -151,6 +177,7 @@ static int draft_members(struct plan *p) {
   err = draft_copies(p);
   if (err < 0) return err;
   draft_quorums(p);
+  draft_striping(p);
   d->map = p->merged;
   draft_drives(d, p->wanted);
   free(TAKE(d->next->members));
@@ -184,6 +211,7 @@ static _waits_ bool plan_survey(struct plan *p) {
     if (!draft_adds(d, i) || (!found[i].heard && *size_mib)) continue;
     if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
     d->surveyed[i] = found[i].usable;
+    d->on_system_disk[i] = found[i].on_system_disk;
     d->free_bytes[i] = found[i].free_bytes;
     all_heard = all_heard && found[i].heard;
     if (!found[i].usable)
@@ -333,6 +361,7 @@ static _waits_ struct admin_reply plan_topology(struct worker *w, struct http_re
   if (admin_param_is_true(req, "own")) return plan_run(&plan);
   struct config *parsed = NULL;
   struct admin_reply reply = topology_read(req, &parsed);
+  if (parsed) moved_drives_match(parsed, w->objects.map);
   plan.wanted = parsed;
   if (!reply.status) reply = plan_run(&plan);
   config_free(parsed);

@@ -6,6 +6,7 @@
 #include "config/topology.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
+#include "server/cmd/grow.h"
 
 #define WAIT_LINE_POLLS 10 /* between two lines of progress */
 #define MOVES_PATH "/admin/v1/cluster"
@@ -146,6 +147,16 @@ static void print_plan_total(const json_t *plan, bool counted) {
   sentence_print("", &s);
 }
 
+static void print_system_disks(const json_t *plan) {
+  size_t i;
+  json_t *drive;
+  json_array_foreach(json_object_get(plan, "drives"), i, drive) {
+    if (flag_of(drive, "system_disk"))
+      printf("warning: %s is on the system disk; is its own disk mounted?\n",
+             text_of(drive, "name"));
+  }
+}
+
 static void print_plan(const json_t *plan) {
   static const struct share_names names = {{"slots_before", "slots_after"},
                                            {"bytes_before", "bytes_after"}};
@@ -176,6 +187,7 @@ static void print_plan(const json_t *plan) {
   }
   if (json_array_size(json_object_get(plan, "warnings"))) putchar('\n');
   print_each(plan, "warnings", "WARNING: ");
+  print_system_disks(plan);
   print_plan_total(plan, counted);
 }
 
@@ -302,6 +314,16 @@ int cmd_cluster_change(const struct cmd_args *a) {
   return result;
 }
 
+int cmd_apply_and_wait(const char *address, const char *topology) {
+  json_auto_t *plan = NULL;
+  const int result = ask_plan(address, "POST", MOVES_PATH "/apply?file=grow", topology, &plan);
+  if (result != CMD_OK) return result;
+  print_each(plan, "changes", "");
+  print_each(plan, "warnings", "WARNING: ");
+  print_system_disks(plan);
+  return wait_for_moves(address, number_of(plan, "layout"), false);
+}
+
 int cmd_cluster_status(const struct cmd_args *a) {
   if (a->wait && wait_for_moves(a->address, 0, a->json) != CMD_OK) return CMD_FAILED;
   return cluster_status(a->address, a->json);
@@ -319,8 +341,7 @@ int cmd_drive_destroyed(const struct cmd_args *a) {
   printf(
       "\nDeclare %s destroyed only if it will never answer again. The risks:\n"
       "  - Objects that need its chunks are permanently lost; `kofn lost list` will name them.\n"
-      "    If the disk can still be read, first save them (`kofn help rescue`): once its data\n"
-      "    has moved, a drive that comes back erases all that it holds.\n"
+      "    If the disk can still be read, keep it: `kofn help rescue` says how to save them.\n"
       "  - Where only destroyed drives have seen a change, it is undone: keys, buckets and\n"
       "    users can vanish, come back or have an older state.\n"
       "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",

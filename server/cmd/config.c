@@ -11,6 +11,7 @@
 #include "codec/codec.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
+#include "config/base/log.h"
 #include "config/base/next_step.h"
 #include "config/cluster_members.h"
 #include "config/cluster_spread.h"
@@ -22,6 +23,7 @@
 #include "server/host/capacity.h"
 #include "server/identity/users.h"
 #include "server/tls/tls.h"
+#include "storage/cluster/moved/moved.h"
 #include "storage/cluster/stored.h"
 #include "storage/protocol/survival.h"
 
@@ -131,6 +133,8 @@ static int config_check(const struct config *s, const struct cluster_map *map,
   int err = preflight_config(s, e);
   if (err == 0) err = preflight_secrets(s, !started, print_warning, e);
   if (err == 0) err = preflight_machine(s, started, print_warning, e);
+  log_level_set(LOG_ERROR); /* The checks of a start would log its warnings. */
+  if (err == 0 && (started || preflight_is_its_machine(s))) err = stored_check_start(s, map, e);
   if (err == 0)
     printf("%s: cluster `%s`: %u hosts, %u drives, this host is `%s`\n", s->file, map->name,
            map->host_count, map->drive_count, map->hosts[map->self].id);
@@ -265,6 +269,7 @@ int cmd_config(const struct cmd_args *a) {
   int result = CMD_REFUSED;
   if ((check ? load_as_service(path, a->user, who, &s, &err) : config_load(path, &s, &err)) < 0)
     goto out;
+  if (check) moved_drives_recognise(s);
   if (cluster_map_build(s, &map, &err) < 0) goto out;
   if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
   if (tls_new(s, &tls, &err) < 0) goto out;

@@ -134,7 +134,8 @@ static bool replace_is_checking(const json_t *progress) {
 }
 
 /* Prints why the first drive that waits cannot go on, unless that is what was `said` last. */
-static void replace_explain(const char *address, const json_t *progress, struct sentence *said) {
+static void replace_explain(const char *address, const json_t *progress, bool of_host,
+                            struct sentence *said) {
   const json_t *order;
   json_auto_t *status = NULL;
   struct sentence why = {""};
@@ -148,7 +149,11 @@ static void replace_explain(const char *address, const json_t *progress, struct 
                    : text_of(drive, "reason"));
   if (flag_of(drive, "to_be_replaced") && strcmp(why.text, said->text) != 0) {
     sentence_print("problem: ", &why);
-    print_advice(json_object_get(drive, "advice"));
+    const json_t *advice = json_object_get(drive, "advice");
+    if (of_host && strcmp(text_of(advice, "code"), "host_down") == 0)
+      printf(" action: start the new machine with this host's configuration and empty disks\n");
+    else
+      print_advice(advice);
     printf("The replacement then continues automatically, even after this command exits.\n");
     fflush(stdout);
     *said = why;
@@ -161,7 +166,7 @@ static int replace_run(const char *command, const char *address, const char *pat
   int waiting = replace_print(doc, NULL);
   const bool ordered = waiting > 0;
   for (uint64_t us = 0; waiting > 0; us += ANSWER_POLL_US) {
-    replace_explain(address, doc, &said);
+    replace_explain(address, doc, strcmp(command, "host") == 0, &said);
     if (!waits && (us >= REPLACE_CHECK_US || !replace_is_checking(doc))) break;
     usleep(ANSWER_POLL_US);
     json_auto_t *before = doc;

@@ -339,7 +339,7 @@ static int check_drives(const struct config *s, bool started, preflight_warn_fn 
 }
 
 /* The package makes a state directory for the service. One of root's may be left from a trial. */
-static bool is_its_machine(const struct config *s) {
+bool preflight_is_its_machine(const struct config *s) {
   const struct config_host *self = config_self(s);
   struct stat st;
   for (unsigned i = 0; i < self->drive_count; i++)
@@ -349,7 +349,7 @@ static bool is_its_machine(const struct config *s) {
 
 int preflight_machine(const struct config *s, bool started, preflight_warn_fn warn,
                       struct config_error *ret_error) {
-  if (!started && !is_its_machine(s)) {
+  if (!started && !preflight_is_its_machine(s)) {
     warn("this machine has none of the host's drive directories, so the host would not start here");
     return 0;
   }

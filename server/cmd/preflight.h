@@ -26,5 +26,7 @@ _must_check_ int preflight_secrets(const struct config *s, bool strict, prefligh
  * look like the host's machine. */
 _must_check_ int preflight_machine(const struct config *s, bool started, preflight_warn_fn warn,
                                    struct config_error *ret_error);
+/* Returns true if this machine seems to be the one that the host runs on. */
+bool preflight_is_its_machine(const struct config *s);
 
 #endif

@@ -6,6 +6,9 @@
 #include "config/config.h"
 #include "server/host/reload.h"
 #include "server/s3/object/copy.h"
+#include "storage/cluster/report.h"
+#include "storage/maintain/task/guard.h"
+#include "storage/protocol/level.h"
 
 /* The other hosts store the layout while this one does. */
 static void layout_chosen(struct object_layer *o, struct slice layout) {
@@ -120,4 +123,49 @@ void host_wake_workers(struct host *h) {
   if (!host_look_begin(h)) return;
   news_post(h);
   host_look_end(h);
+}
+
+/* ---- the guard against erasing ---- */
+
+#define ANSWER_BYTES_MAX 256
+
+struct host_guard {
+  struct erase_guard guard;
+  struct worker *worker;
+};
+
+static struct worker *worker_of(struct erase_guard *g) {
+  return container_of(g, struct host_guard, guard)->worker;
+}
+
+/* A host that does not answer may have trusted a drive. An older release keeps no record. */
+static _waits_ bool any_trusted(struct erase_guard *g) {
+  struct worker *w = worker_of(g);
+  const struct cluster_map *map = w->objects.map;
+  for (unsigned h = 0; h < map->host_count; h++) {
+    _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ANSWER_BYTES_MAX};
+    struct peer_host *peer = w->peer_hosts[h];
+    if (h != map->self) {
+      if (map->hosts[h].gone || object_layer_level(&w->objects) < LEVEL_SECRETS) continue;
+      if (!peer || !peer_host_connected(peer)) return true;
+    }
+    const int err = cluster_control(w->host->cluster, peer, cluster_trusted_request(),
+                                    w->objects.peer_timeout_ms, &reply);
+    if (err < 0 || !reply.len || reply.data[0]) return true;
+  }
+  return false;
+}
+
+static bool has_consent(struct erase_guard *g, unsigned drive) {
+  return cluster_drive_may_erase(worker_of(g)->host->cluster, drive);
+}
+
+static void report(struct erase_guard *g, unsigned drive, bool keeps) {
+  cluster_drive_set_keeps(worker_of(g)->host->cluster, drive, keeps);
+}
+
+struct erase_guard *erase_guard_new(struct worker *w) {
+  struct host_guard *g = xcalloc(1, sizeof *g);
+  *g = (struct host_guard){{any_trusted, has_consent, report}, w};
+  return &g->guard;
 }

@@ -13,4 +13,8 @@ void host_follow(struct host *h, bool on);
 /* Has every worker call worker_follow soon, if the host serves. Any thread may call this. */
 void host_wake_workers(struct host *h);
 
+/* Connects storage/maintain/task/guard.h with the cluster.
+ * The caller frees the result with free(), after the worker's fibers have ended. */
+struct erase_guard *erase_guard_new(struct worker *w);
+
 #endif

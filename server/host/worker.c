@@ -155,6 +155,7 @@ static int worker_open_servers(struct worker *w) {
   sweeps = !getenv("KOFN_TEST_NO_SWEEP");
 #endif
   if (sweeps) err = sweep_start(&w->objects, NULL);
+  w->erase_guard = erase_guard_new(w);
   struct runner_options options = {
       s->repair.bandwidth_bytes,
       s->repair.scrub_every_ms,
@@ -163,6 +164,7 @@ static int worker_open_servers(struct worker *w) {
       .bucket_grace_ms = BUCKET_CACHE_FRESH_MS + BUCKET_CACHE_FRESH_MS / 4,
       .replace_after_ms = s->cluster.replace_after_ms,
       .tranche_rows = TRANCHE_ROWS,
+      .guard = w->erase_guard,
       .first_sizes = cluster_first_sizes(w->host->cluster)};
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
@@ -328,6 +330,7 @@ static void worker_free(struct worker *w) {
   s3_close(&w->s3);
   quota_close(&w->objects);
   free(TAKE(w->catalogue));
+  free(TAKE(w->erase_guard));
   if (w->objects.map) object_layer_close(&w->objects);
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) peer_local_free(TAKE(w->local[d]));
   if (w->env) env_uv_close(w->env);

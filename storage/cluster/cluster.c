@@ -17,6 +17,7 @@
 #include "config/util/state_file.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
+#include "storage/cluster/stored.h"
 #include "storage/drive/store/spin_up.h"
 #include "storage/loop/env_uv.h"
 
@@ -417,11 +418,31 @@ int cluster_open(const struct config *s, const struct cluster_map *map, unsigned
   return 0;
 }
 
+int stored_check_start(const struct config *s, const struct cluster_map *file,
+                       struct config_error *ret_error) {
+  struct cluster *c = NULL;
+  struct drive_error e = {""};
+  bool first_start = false;
+  int err = cluster_new(s, file, &c, &e);
+  if (c) {
+    c->dry_run = true;
+    err = state_dir_read(s->server.state_dir, &c->dir, &e);
+    if (err == 0 && members_open(c) < 0) err = error_words(&e, -ENOMEM, "out of memory");
+    if (err == 0) err = cluster_check(c, &first_start, &e);
+  }
+  cluster_close(c);
+  if (err < 0)
+    snprintf(ret_error->text, sizeof ret_error->text, "%.*s", (int)sizeof ret_error->text - 1,
+             e.text);
+  return err;
+}
+
 void cluster_close(struct cluster *c) {
   if (!c) return;
-  layouts_close(c);
+  layouts_stop(c);
   keeper_stop(c);
   for (unsigned i = 0; i < c->own_count; i++) own_close(&c->own[i]);
+  layouts_close(c);
   serials_close(&c->serials);
   runs_close(&c->runs);
   state_dir_close(c->dir);

@@ -27,14 +27,15 @@
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
  * a u8 "accepted" and, on refusal, a str16 message and (after 0.3.0) a u8 "permanent". */
 #define CONTROL_INIT 1
-#define CONTROL_DRIVE 2   /* struct drive_order */
-#define CONTROL_LAYOUT 3  /* layouts_put, both ways */
-#define CONTROL_SURVEY 4  /* survey.c */
-#define CONTROL_IN_USE 5  /* The answer is a u32: cluster_layout_in_use. */
-#define CONTROL_REPORT 6  /* report.h */
-#define CONTROL_RUNS 7    /* The answer is that of runs_put_list. */
-#define CONTROL_OBSERVE 8 /* report.h */
-#define CONTROL_PONG 9    /* hello_put_pong, for a host that cannot send PING */
+#define CONTROL_DRIVE 2    /* struct drive_order */
+#define CONTROL_LAYOUT 3   /* layouts_put, both ways */
+#define CONTROL_SURVEY 4   /* survey.c */
+#define CONTROL_IN_USE 5   /* The answer is a u32: cluster_layout_in_use. */
+#define CONTROL_REPORT 6   /* report.h */
+#define CONTROL_RUNS 7     /* The answer is that of runs_put_list. */
+#define CONTROL_OBSERVE 8  /* report.h */
+#define CONTROL_PONG 9     /* hello_put_pong, for a host that cannot send PING */
+#define CONTROL_TRUSTED 10 /* report.h */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -95,11 +96,16 @@ struct own_drive {
     uint64_t untrimmed_mib, due_ms;
   } compaction; /* the keeper's view of an index that cannot be trimmed */
   struct own_compare compare;
+  atomic_bool keeps;         /* see cluster_drive_set_keeps */
   uint64_t committed_serial; /* Only the thread that commits uses it. */
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */
   struct own_diagnosis diagnosis;
+  struct {
+    bool given;
+    uint32_t left; /* of its placed_drive then; a consent does not cover slots that move later */
+  } consent;
   /* What each host's last HELLO remembered of the drive, in case it opens later. */
   struct drive_serial heard_by[MAP_HOSTS_MAX];
   struct drive_error obstacle; /* why its directory cannot be formatted, or "" */
@@ -157,6 +163,7 @@ struct cluster {
   struct state_dir *dir;
   struct own_drive *own; /* has room for MAP_DRIVES_MAX */
   bool share_disk;
+  bool dry_run;                /* It locks and opens nothing, and asks no other host. */
   uint64_t started_ms;         /* monotonic */
   char *config_summary;        /* under the state's lock; may be NULL */
   struct work_report work;     /* under the state's lock */
@@ -236,6 +243,8 @@ uint32_t layouts_take(struct cluster *c, struct byte_reader *r);
 /* Blocks until the state directory has `f`, which may be NULL. It logs a failure. */
 _must_check_ int layouts_store(struct cluster *c, const struct layout_file *f);
 _must_check_ int layouts_start(struct cluster *c);
+void layouts_stop(struct cluster *c);
+/* The keeper's jobs take the mutex too, so they must have ended. */
 void layouts_close(struct cluster *c);
 
 /* clones.c */
@@ -330,6 +339,7 @@ _must_check_ int keeper_start(struct cluster *c);
 void keeper_wake(struct cluster *c);
 _must_check_ int cluster_thread_start(pthread_t *thread, void *(*main)(void *), void *arg);
 /* Waits for the jobs that run. */
+_must_check_ int trusted_answer(const struct cluster *c, struct byte_writer *reply);
 void keeper_stop(struct cluster *c);
 /* Sets the time of a drive's next check. The caller holds the state's lock. */
 void keeper_postpone(struct own_drive *o, uint64_t pause_ms);

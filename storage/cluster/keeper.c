@@ -9,7 +9,10 @@
  * (docs/internals/repair.md). A check that fails doubles the pause. Each check has a thread of its
  * own, because its disk may hang. */
 #include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "config/base/err.h"
@@ -17,6 +20,7 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/clock.h"
+#include "config/util/state_file.h"
 #include "storage/cluster/impl.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
@@ -32,6 +36,55 @@
 void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
   o->job.pause_ms = pause_ms;
   o->job.due_ms = monotonic_ms() + pause_ms;
+}
+
+/* ---- trust, and the consent to erase ---- */
+
+#define TRUSTED_FILE "trusted" /* an empty file in the state directory */
+
+static int trusted_record(const struct cluster *c, struct drive_error *e) {
+  const char *dir = c->config->server.state_dir;
+  const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int err = fd < 0 ? -errno : state_file_replace(fd, TRUSTED_FILE, SLICE_LIT(""));
+  if (fd >= 0) close(fd);
+  if (err == 0) return 0;
+  return error_words(e, ERR_CONFIG, "cannot write state directory %s: %s", dir, err_words(err));
+}
+
+int trusted_answer(const struct cluster *c, struct byte_writer *reply) {
+  char path[CONFIG_PATH_BYTES_MAX + sizeof "/" TRUSTED_FILE];
+  snprintf(path, sizeof path, "%s/" TRUSTED_FILE, c->config->server.state_dir);
+  put_u8(reply, access(path, F_OK) == 0 || errno != ENOENT);
+  return 0;
+}
+
+struct slice cluster_trusted_request(void) {
+  static const uint8_t op = CONTROL_TRUSTED;
+  return slice_of(&op, sizeof op);
+}
+
+/* On a drive that has failed, --rebuild asks for a repair and gives up nothing. The caller
+ * holds the state's lock. */
+static void own_note_consent(struct own_drive *o) {
+  o->consent.given = o->job.action == DRIVE_REBUILD && !o->trouble.text[0];
+  o->consent.left = o->cluster->placement->drives[o->drive].left;
+}
+
+bool cluster_drive_may_erase(struct cluster *c, unsigned drive) {
+  const struct own_drive *o = own_find(c, drive);
+  state_lock(c->dir);
+  const bool may = o && o->consent.given && o->consent.left == c->placement->drives[drive].left;
+  state_unlock(c->dir);
+  return may;
+}
+
+void cluster_drive_set_keeps(struct cluster *c, unsigned drive, bool keeps) {
+  struct own_drive *o = own_find(c, drive);
+  if (o && !atomic_exchange(&o->keeps, keeps) && keeps)
+    log_warn(
+        "drive",
+        "%s may hold the only copy of some data, and erases nothing; `kofn status` has the steps",
+        own_name(o));
 }
 
 /* ---- a job, on its own thread ---- */
@@ -140,6 +193,7 @@ static int job_check(struct own_drive *o, struct drive_options opt, struct drive
   /* A drive that failed under an earlier release has no number to prove that it lost nothing. */
   opt.serial_known = MAX(opt.serial_known, 1u);
   int err = cluster_check_again(o, e);
+  if (err == 0 && opt.trusted) err = trusted_record(o->cluster, e);
   if (err < 0) return err;
   err = drive_index_check(&opt, e);
   if (err == -ENOENT) err = job_renew_dirs(o, &opt, e);
@@ -179,6 +233,7 @@ static bool job_run(struct own_drive *o) {
   struct drive_options opt = own_options(o);
   job_set_losses(o, NULL);
   state_lock(c->dir);
+  own_note_consent(o);
   bool intact = compacts && !o->trouble.text[0];
   state_unlock(c->dir);
   if (intact) intact = drive_index_compact(&opt, &outcome) != ERR_DRIVE_FAILED;

@@ -159,13 +159,17 @@ int layouts_start(struct cluster *c) {
   return 0;
 }
 
-void layouts_close(struct cluster *c) {
+void layouts_stop(struct cluster *c) {
   struct layouts *l = &c->layouts;
   uv_mutex_lock(&l->mutex);
   l->stop = true;
   uv_cond_broadcast(&l->wake);
   uv_mutex_unlock(&l->mutex);
   for (unsigned i = 0; i < l->thread_count; i++) pthread_join(l->threads[i], NULL);
+}
+
+void layouts_close(struct cluster *c) {
+  struct layouts *l = &c->layouts;
   layout_file_free(l->newest);
   uv_cond_destroy(&l->wake);
   uv_mutex_destroy(&l->mutex);

@@ -101,6 +101,14 @@ static void say_if_gone(const struct cluster_map *map) {
              map->hosts[map->self].id);
 }
 
+/* The pool of `kofn server DIR...` counts only at the first start. */
+static void say_directory_difference(const struct cluster *c) {
+  const struct config_host *self = config_self(c->config);
+  for (const struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++)
+    if (cluster_map_match_drive(c->map, c->map->self, d->name) < 0)
+      log_warn("cluster", "%s is not used until `kofn cluster grow` adds it", d->path);
+}
+
 static void say_file_difference(const struct cluster *c) {
   struct cluster_map *wanted = NULL;
   struct config_error why;
@@ -176,7 +184,10 @@ int members_settle(struct cluster *c) {
   if (err == 0) err = map_keep(c, first, 0);
   if (err == 0) err = settle(c, first, map, f->layout);
   if (err < 0) return err;
-  say_file_difference(c);
+  if (c->config->file)
+    say_file_difference(c);
+  else
+    say_directory_difference(c);
   say_if_gone(map);
   return 0;
 }
@@ -266,6 +277,7 @@ static char *recall_first(struct cluster *c) {
     c->id = id.cluster_id;
     if (memcmp(id.map_digest, c->map_digest, SHA256_LEN) == 0) break;
     if (memcmp(id.map_digest, c->older.digest, SHA256_LEN) == 0) return strdup(c->older.canonical);
+    if (c->dry_run) break;
     struct drive_options opt = own_options(o);
     opt.check = peek_canonical;
     opt.check_arg = (void *)&canonical;
@@ -306,7 +318,7 @@ int members_open(struct cluster *c) {
   if (err == ERR_NOT_FOUND)
     err = settle_first(c, c->layouts.newest ? c->layouts.newest->canonical : canonical);
   free(canonical);
-  if (err == ERR_NOT_FOUND && c->file->host_count > 1) {
+  if (err == ERR_NOT_FOUND && c->file->host_count > 1 && !c->dry_run) {
     bootstrap_ask(c); /* The file may have been applied while this host was away. */
     err = members_settle(c);
   }

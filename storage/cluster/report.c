@@ -58,7 +58,9 @@ static enum drive_fault fault_of(struct own_drive *o, struct drive_error *cause)
     return FAULT_HANGS;
   }
   if (drive_votes(d)) return FAULT_NONE;
-  error_words(cause, 0, "it is copying its metadata from the other drives");
+  error_words(cause, 0, "%s",
+              o->keeps ? "it may hold the only copy of some data"
+                       : "it is copying its metadata from the other drives");
   return FAULT_SYNCING;
 }
 
@@ -91,7 +93,9 @@ static void detail_put(const struct own_drive *o, struct byte_writer *reply) {
   const bool serves = !o->trouble.text[0];
   put_u16(reply, o->drive);
   put_u8(reply, serves || (o->diagnosis.has_data && !o->disk_err));
-  put_u8(reply, (uint8_t)(serves ? DEFECT_OTHER : defect_of(o, &fix)));
+  put_u8(reply, (uint8_t)(!serves    ? defect_of(o, &fix)
+                          : o->keeps ? DEFECT_ONLY_COPY
+                                     : DEFECT_OTHER));
   state_unlock(o->cluster->dir);
   put_u64(reply, o->chunk_bytes);
   put_str16(reply, slice_str(fix.text));

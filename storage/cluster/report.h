@@ -39,6 +39,7 @@ enum drive_defect {
   DEFECT_INDEX_OFFLINE, /* the disk of its index is not there */
   DEFECT_NEEDS_REBUILD, /* its index has bad sectors, or a directory of chunks is missing */
   DEFECT_LOG_DAMAGED,   /* an operator must accept the loss */
+  DEFECT_ONLY_COPY,     /* It has not failed, but keeps data that the other drives may lack. */
 };
 
 /* How a host treats a drive. These values travel. */
@@ -94,5 +95,15 @@ void cluster_set_observe_answer(struct cluster *c, observe_answer_fn *answer, vo
 
 /* Returns true if every pool of the drive has other drives that hold its rows too. */
 bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);
+
+/* ---- for storage/maintain/task/guard.h ---- */
+
+/* The answer is a u8, which is 0 if the host has never trusted a drive. Other hosts may be asked
+ * from LEVEL_SECRETS on. */
+struct slice cluster_trusted_request(void);
+/* Returns true if `kofn drive check --rebuild` has given up the data of this host's drive. */
+bool cluster_drive_may_erase(struct cluster *c, unsigned drive);
+/* Sets whether the reports say that the drive keeps data which the others may lack. */
+void cluster_drive_set_keeps(struct cluster *c, unsigned drive, bool keeps);
 
 #endif

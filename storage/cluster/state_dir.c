@@ -454,7 +454,14 @@ static int open_dir(struct state_dir *dir, struct drive_error *e) {
   return 0;
 }
 
-int state_dir_open(const char *path, struct state_dir **ret_dir, struct drive_error *ret_error) {
+static int read_dir(struct state_dir *dir, struct drive_error *e) {
+  dir->dir_fd = open(dir->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (dir->dir_fd >= 0) return read_state(dir, e);
+  return errno == ENOENT ? 0 : fail(e, -errno, dir, "cannot open it");
+}
+
+static int state_dir_new(const char *path, bool read_only, struct state_dir **ret_dir,
+                         struct drive_error *ret_error) {
   if (strlen(path) > CONFIG_PATH_BYTES_MAX)
     return error_words(ret_error, -ENAMETOOLONG, "state directory: %s", err_words(-ENAMETOOLONG));
   struct state_dir *dir = xcalloc(1, sizeof *dir);
@@ -467,13 +474,21 @@ int state_dir_open(const char *path, struct state_dir **ret_dir, struct drive_er
   pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
   pthread_cond_init(&dir->wake, &attr);
   pthread_condattr_destroy(&attr);
-  int err = open_dir(dir, ret_error);
+  int err = read_only ? read_dir(dir, ret_error) : open_dir(dir, ret_error);
   if (err < 0) {
     state_dir_close(dir);
     return err;
   }
   *ret_dir = dir;
   return 0;
+}
+
+int state_dir_open(const char *path, struct state_dir **ret_dir, struct drive_error *ret_error) {
+  return state_dir_new(path, false, ret_dir, ret_error);
+}
+
+int state_dir_read(const char *path, struct state_dir **ret_dir, struct drive_error *ret_error) {
+  return state_dir_new(path, true, ret_dir, ret_error);
 }
 
 static json_t *state_peek(const char *path) {

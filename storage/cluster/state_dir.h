@@ -63,6 +63,9 @@ struct state_dir;
  * with ERR_BUSY, ERR_CONFIG or -errno, each with a message. */
 _must_check_ int state_dir_open(const char *path, struct state_dir **ret_dir,
                                 struct drive_error *ret_error);
+/* Only reads the state, which is empty if the directory is missing. It must not be saved. */
+_must_check_ int state_dir_read(const char *path, struct state_dir **ret_dir,
+                                struct drive_error *ret_error);
 /* Returns whether the state in `path` names this cluster. It takes no lock. */
 bool state_dir_is_of(const char *path, const struct id128 *cluster_id);
 /* Returns the first membership text of the state in `path` for the caller to free, or NULL. It

@@ -21,12 +21,12 @@ static struct cluster_map *if_ours(struct cluster_map *map, const struct config 
   return NULL;
 }
 
-static struct cluster_map *from_layouts(const struct config *s,
+static struct cluster_map *from_layouts(const struct config *s, unsigned drive_count,
                                         const struct placement **ret_layout) {
   const struct config_host *self = config_self(s);
   struct cluster_map *newest = NULL;
   const struct placement *layout = NULL;
-  for (unsigned i = 0; i <= self->drive_count; i++) {
+  for (unsigned i = 0; i <= drive_count; i++) {
     struct layout_file *f = NULL;
     struct cluster_map *map = NULL;
     if (layout_file_read(i ? self->drives[i - 1].path : s->server.state_dir, &f) < 0) continue;
@@ -87,11 +87,18 @@ static int first_table(const struct config *s, const struct cluster_map *map,
   return placement_build(map, ret_table);
 }
 
+struct cluster_map *stored_members(const struct config *s) {
+  const struct placement *layout = NULL;
+  struct cluster_map *map = from_layouts(s, 0, &layout);
+  placement_free(layout);
+  return map ? map : from_state(s);
+}
+
 int stored_layout(const struct config *s, const struct cluster_map *file,
                   struct cluster_map **ret_map, const struct placement **ret_layout) {
   const struct placement *layout = NULL;
   struct placement *first = NULL;
-  struct cluster_map *map = from_layouts(s, &layout);
+  struct cluster_map *map = from_layouts(s, config_self(s)->drive_count, &layout);
   if (!map) map = from_state(s);
   if (!map) map = if_on_drives(cluster_map_as_founded(file, s, file), s);
   if (!map) map = if_on_drives(cluster_map_as_founded(file, s, NULL), s);

@@ -10,5 +10,11 @@
  * ERR_NOT_FOUND means that neither its state directory nor its drives say so. */
 _must_check_ int stored_layout(const struct config *s, const struct cluster_map *file,
                                struct cluster_map **ret_map, const struct placement **ret_layout);
+/* Runs the checks of a start that open no index, and returns its refusal. */
+_must_check_ int stored_check_start(const struct config *s, const struct cluster_map *file,
+                                    struct config_error *ret_error);
+/* Returns the members that the state directory knows, for the caller to free, or NULL. It touches
+ * no drive. */
+struct cluster_map *stored_members(const struct config *s);
 
 #endif

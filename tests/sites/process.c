@@ -213,6 +213,10 @@ REPLACE(const uint64_t *, cluster_first_sizes, const struct cluster *c) {
   return NULL;
 }
 
+REPLACE(struct erase_guard *, erase_guard_new, struct worker *w) {
+  return NULL;
+}
+
 REPLACE(int, worker_adopt, struct worker *w) {
   const struct process *p = process_of_loop(w->env);
   memcpy(w->objects.peers, p->gw->o.peers, sizeof w->objects.peers);

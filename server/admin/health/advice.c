@@ -91,6 +91,11 @@ static const struct {
                                           "`{kofn} drive replace {drive} --force`"}},
     [PROBLEM_NEW_DISK_NEEDED] = {"new_disk_needed",
                                  {"once an empty disk is mounted, " MAKE_DIRECTORY}},
+    [PROBLEM_ONLY_COPY] =
+        {"only_copy",
+         {RESCUE, "let the drive erase that data with `{kofn} drive check {drive} --rebuild`"},
+         "the last step erases the objects that only this drive has, which can be all that it "
+         "holds. Some of them may have been deleted on purpose while it was offline"},
     [PROBLEM_DRAINING] =
         {"draining",
          {"to watch its data move to the other drives, run `{kofn} cluster status --wait`"}},
@@ -148,6 +153,7 @@ uint64_t advice_bytes_at_stake(const struct health *health) {
 }
 
 static bool data_is_at_risk(const struct health *health, enum problem problem) {
+  if (problem == PROBLEM_ONLY_COPY) return true;
   if (problem == PROBLEM_TOO_FEW_DRIVES) return advice_bytes_at_stake(health) > 0;
   for (unsigned pool = 0; pool < health->poll->map->pool_count; pool++)
     if (health->pools[pool].reads_survive < 0) return true;

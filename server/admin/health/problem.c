@@ -130,8 +130,13 @@ static enum problem problem_of_fault(const struct scene *s, unsigned d) {
   }
 }
 
+static bool keeps_only_copy(const struct scene *s, unsigned d) {
+  return s->health->reports->drives[d].detail.defect == DEFECT_ONLY_COPY;
+}
+
 /* Only a drive whose data is out of reach is ever called destroyed. */
 static enum problem problem_of_drive(const struct scene *s, unsigned d) {
+  if (keeps_only_copy(s, d)) return PROBLEM_ONLY_COPY;
   if (is_draining(s, d)) return PROBLEM_DRAINING;
   const enum problem problem = problem_of_fault(s, d);
   const bool gone = problem == PROBLEM_HOST_DOWN || problem == PROBLEM_DISK_MISSING ||
@@ -251,6 +256,15 @@ static json_t *find_unsaved(const struct scene *s) {
   return NULL;
 }
 
+static json_t *find_only_copy(const struct scene *s) {
+  for (unsigned d = 0; d < s->map->drive_count; d++)
+    if (keeps_only_copy(s, d))
+      return problem_json(
+          s, PROBLEM_ONLY_COPY, d,
+          admin_words("drive %s may hold the only copy of some data", s->map->drives[d].name));
+  return NULL;
+}
+
 static json_t *find_unreadable(const struct scene *s) {
   unsigned long long count = 0;
   for (unsigned i = 0; i < s->map->pool_count; i++) count += s->health->pools[i].unreadable;
@@ -320,8 +334,8 @@ static json_t *find_doubt(const struct scene *s) {
 
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
   static json_t *(*const finders[])(const struct scene *) = {
-      find_clone,    find_down,    find_unreadable, find_full,
-      find_shortage, find_unsaved, find_lack,       find_doubt};
+      find_clone,    find_down,    find_only_copy, find_unreadable, find_full,
+      find_shortage, find_unsaved, find_lack,      find_doubt};
   const struct scene s = {w, health, m, health->poll->map};
   json_t *found = NULL;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);

@@ -1,4 +1,5 @@
 /* rows_cluster.c: the commands that set up, run and repair a cluster. See table.h. */
+#include "server/cmd/grow.h"
 #include "server/cmd/line/rows.h"
 #include "server/cmd/setup/commands.h"
 
@@ -39,14 +40,8 @@ const struct cmd cmd_rows_cluster[] = {
              "On SIGTERM the host stops accepting connections, finishes running requests within "
              "server.shutdown_grace, and exits 0. SIGHUP does what `kofn reload` does. Exit "
              "status: 0 stopped, 1 failed while running, 2 refused to start.",
-             "To add a directory to a host that has no configuration file, start the host from now "
-             "on with a FILE like the one below, which lists its current directories and pool. "
-             "Then add the new directory to FILE, and run `kofn cluster apply FILE`. STATE is the "
-             "directory of the file `keys`, whose path is printed at every start."},
-   .example =
-     "  hosts: [{id: local, address: \"127.0.0.1:9001\", drives: [/data/d1, /data/d2, /data/d3]}]\n"
-     "  pools: [{name: default, k: 2, m: 1}]\n"
-     "  server: {state_dir: STATE, s3_listen: \"127.0.0.1:9000\"}\n"},
+             "To add directories, and to give a single directory redundancy, run `kofn cluster "
+             "grow DIR...` while the host runs."}},
 
   {"init", "write the configuration and secrets of a new cluster",
    FORMS({"", cmd_init, {{"HOST|DRIVE", WORD_OPTIONAL | WORD_MANY,
@@ -171,12 +166,13 @@ const struct cmd cmd_rows_cluster[] = {
           "shows every host and drive with its state and space."}),
    OPTIONS({AT(rebuild), "--rebuild", NULL,
             "also replaces an index that is unreadable because of bad sectors, and creates missing "
-            "chunk directories."},
+            "chunk directories. A returning drive that keeps data which no other drive has then "
+            "erases that data."},
            {AT(trust), "--trust", NULL,
             "returns a drive that has lost writes to service with the data that it still has. Use "
             "it only if the other drives cannot rebuild it: deleted objects can come back. If its "
             "log is damaged, the command first lists what is lost, and may ask for confirmation "
-            "unless --yes is given. Other drives that were restored or damaged then erase all data "
+            "unless --yes is given. Drives that have lost their indexes then erase all data "
             "that is unknown to the drives in service. Run `kofn rescue` first."},
            {AT(wait), "--wait", NULL,
             "returns when the drive is replaced and every drive has all its metadata and chunks, "
@@ -213,6 +209,10 @@ const struct cmd cmd_rows_cluster[] = {
           "starts the change and the rebalancing, which resumes after a restart. To revert it, "
           "apply the old file."},
          {"apply", cmd_cluster_change, .options = {AT(wait), AT(force), AT(json)}, NEEDS(AT(own))},
+         {"grow", cmd_cluster_grow, {{"DIR", WORD_MANY | WORD_NO_COLON}}, {AT(force)},
+          "adds empty directories to a single host, on its machine. A host without redundancy gets "
+          "the pool that `kofn server` chooses for so many directories, and all buckets move "
+          "there. Repeat the command if it is interrupted."},
          {"show", cmd_cluster_show, .help =
           "prints the current hosts and pools, as a FILE to edit and apply."},
          {"status", cmd_cluster_status, .options = {AT(wait), AT(json)},
@@ -223,7 +223,8 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(force), "--force", NULL,
             "applies the file even if the data does not seem to fit, a new drive is missing, too "
             "few drives are online for a higher write_quorum, or a pool is removed while a host is "
-            "offline or changes are pending."}, JSON),
+            "offline or changes are pending. It also lets data without redundancy spread over more "
+            "drives, and lets grow use directories that share a file system."}, JSON),
    "Adds and removes hosts, drives and empty pools, and changes a pool's write_quorum, without "
    "downtime. Start new hosts with the new file first. Only the hosts and pools of FILE are read, "
    "with overrides from the environment; its secrets are not. FILE may be - for standard input.",

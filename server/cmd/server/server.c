@@ -34,6 +34,7 @@
 #include "server/start/minio_variables.h"
 #include "server/start/minio_watch.h"
 #include "server/start/start.h"
+#include "storage/cluster/moved/moved.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 #include "storage/protocol/survival.h"
@@ -237,6 +238,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
     advice_log("%s", why.text);
     return CMD_REFUSED;
   }
+  moved_drives_remember(s);
   if (server_local_keys(s) < 0 || server_local_token(s) < 0) goto out;
   if (!cluster_ready(cluster)) {
     if (map->host_count > 1) supervisor_waiting();
@@ -385,6 +387,7 @@ static int server_config_again(void *arg, struct config **ret_config, struct con
   int err = a->config ? config_load(a->config, ret_config, e)
                       : start_config_again(source->running, a->certs_dir, source->minio_variables,
                                            &source->stored, ret_config, e);
+  if (err == 0) moved_drives_recognise(*ret_config);
   if (err == 0) err = cluster_map_build(*ret_config, &map, e);
   cluster_map_free(map);
   if (err == 0) err = cmd_check_pools(*ret_config, e);
@@ -411,6 +414,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
     return CMD_REFUSED;
   }
   int result = CMD_REFUSED, ret = server_config(&source, &notes, &minio_volumes, &s, &err);
+  if (ret == 0 && !minio_volumes.count) moved_drives_recognise(s);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {
     log_json_set(strcmp(s->server.log_format, "json") == 0);

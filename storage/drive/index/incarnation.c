@@ -13,6 +13,7 @@
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/serial.h"
 #include "storage/protocol/wire/wire.h"
+#include "storage/protocol/wire/work_local.h"
 
 #define SYS_INCARNATION "life"
 #define INCARNATION_BYTES 34
@@ -210,6 +211,7 @@ void incarnation_note_loss(struct drive *d) {
 
 int incarnation_admits(const struct drive_incarnation *inc, struct drive *d,
                        const struct peer_request *req, struct peer_reply *reply) {
+  if (req->verb == PEER_WORK && req->work.list == WORK_LOCAL_ROWS) return 0;
   unsigned traits = peer_verb_traits(req->verb);
   bool votes = !atomic_load(&d->lost_serial) && inc->vote_state == VOTE_STATE_VOTING;
   if ((traits & VERB_VOTES) && !votes && !MUTANT(VOTES_WHILE_SYNCING)) return ERR_NO_VOTE;

@@ -16,6 +16,7 @@
 #include "storage/drive/index/alias.h"
 #include "storage/drive/maintain/maintain.h"
 #include "storage/drive/maintain/merge_sort.h"
+#include "storage/protocol/wire/work_local.h"
 
 #define CURSOR_HEAD_BYTES (WORK_CURSOR_RESUME_AT + 16)
 #define RUNS_PER_SEGMENT 64 /* A run has 4 MiB, and less where tests have short segments. */
@@ -364,6 +365,11 @@ static int sorted_page(struct order_page *p) {
 int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
   const struct work_request *work = &req->work;
+  if (work->list == WORK_LOCAL_ROWS) {
+    struct peer_request all = *req;
+    all.work.list = WORK_ALL;
+    return work_in_key_order(d, txn, &all, reply);
+  }
   if ((work->list != WORK_HEAL && work->list != WORK_ALL) || !work->cursor.len ||
       !(work->cursor.data[0] & WORK_CURSOR_DISK_ORDER))
     return work_in_key_order(d, txn, req, reply);

@@ -17,6 +17,7 @@
 #include "config/base/log_limit.h"
 #include "storage/await/layout.h"
 #include "storage/maintain/heal/heal.h"
+#include "storage/maintain/task/guard.h"
 #include "storage/protocol/feed/entry.h"
 
 #define SYNC_RETRY_MS 1000
@@ -40,8 +41,9 @@ struct sync {
   struct bucket_pools pools;
   unsigned self;
   bool rejoins;
-  int former;     /* the drive whose slots this tranche gives it, or -1 */
-  bool may_scrub; /* it stays in a drop, and has not been scrubbed lately */
+  bool has_old_rows; /* which a rejoin would erase */
+  int former;        /* the drive whose slots this tranche gives it, or -1 */
+  bool may_scrub;    /* it stays in a drop, and has not been scrubbed lately */
   bool former_answered;
   bool misses_one;               /* a drive in use has not answered, and is not given up */
   bool clones;                   /* the former drive is the only source */
@@ -375,6 +377,8 @@ static _waits_ const char *sync_rejoin(struct sync *s) {
   const int err = await_layout_confirm(s->o);
   const bool survivors = s->written_off[s->self] && sync_has_all_survivors(s);
   if (err < 0 && (err == ERR_CONFLICT || !survivors)) return "the newest layout is not known";
+  if (s->has_old_rows && !guard_allows(s->walk.local, ERASE_ALL_ROWS))
+    return "it may hold the only copy of some data";
 
   bool fences = survivors; /* A drive without a slot needs no fence. */
   for (unsigned d = 0; !fences && d < s->map->drive_count; d++) fences = sync_aim(s, d);
@@ -439,6 +443,7 @@ static _waits_ struct task_result sync_run(struct task *task, const struct peer_
   s->placement = p;
   s->self = task->local->peer->drive;
   s->rejoins = sync_must_rejoin(state);
+  s->has_old_rows = state->vote_state == VOTE_STATE_LOST && state->rows;
   s->former = -1;
   s->may_scrub = !s->rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
                  env_now_ms(o->env) >= s->kept->scrub_again_ms;

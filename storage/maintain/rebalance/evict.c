@@ -6,6 +6,7 @@
 #include "config/base/sim_mutant.h"
 #include "storage/maintain/rebalance/rebalance.h"
 #include "storage/maintain/state/pools.h"
+#include "storage/maintain/task/guard.h"
 #include "storage/maintain/task/walk.h"
 
 #define EVICT_RETRY_MS 1000
@@ -57,6 +58,7 @@ static _waits_ bool evict(struct evict *ev) {
   const uint64_t left = epoch_in_tranche(0, ev->placement->drives[local->peer->drive].left);
   const struct peer_request install = {.verb = PEER_INSTALL, .epoch = left};
   if (drive_ask(r->o, local->peer, &install).err < 0) return false;
+  if (!guard_allows(ev->walk.local, ERASE_MOVED_SLOTS)) return false;
   if (bucket_pools_load(&ev->pools, r->o) < 0 || !evict_list(ev, WORK_ALL)) return false;
   /* A drive that was only told of an upload's end has no row and no reminder that names it. */
   if (!MUTANT(EVICT_KEEPS_ENDS) && !evict_list(ev, WORK_ENDS)) return false;

@@ -11,6 +11,7 @@
 #include "config/base/sim_mutant.h"
 #include "storage/await/layout.h"
 #include "storage/maintain/task/activity.h"
+#include "storage/maintain/task/guard.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 #include "storage/protocol/slots.h"
@@ -43,6 +44,10 @@ static bool rebalance_is_overdue(const struct rebalance *b, unsigned d) {
   return since && after && env_now_ms(r->o->env) - since >= after;
 }
 
+static bool rebalance_holds(const struct runner *r, const struct placement *p, unsigned d) {
+  return r->options.guard && guard_holds_destroyed(r->poll, p, d);
+}
+
 static bool rebalance_statuses(struct rebalance *b, struct placement *next) {
   const struct runner *r = b->task.runner;
   const struct cluster_map *map = r->o->map;
@@ -50,7 +55,7 @@ static bool rebalance_statuses(struct rebalance *b, struct placement *next) {
   for (unsigned d = 0; d < map->drive_count; d++) votes[d] = state_poll_votes(r->poll, d);
   for (unsigned d = 0; d < map->drive_count; d++) {
     struct placed_drive *placed = &next->drives[d];
-    if (placed->status != PLACED_IN && votes[d]) {
+    if (placed->status != PLACED_IN && votes[d] && !rebalance_holds(r, next, d)) {
       placed->status = PLACED_IN;
       changed = true;
     } else if (placed->status == PLACED_IN && rebalance_is_overdue(b, d)) {
@@ -67,14 +72,17 @@ static bool rebalance_statuses(struct rebalance *b, struct placement *next) {
 /* ---- a tranche that runs ---- */
 
 /* Returns whether a drive's tally counts chunks that the tranche must wait for. */
-static bool tranche_awaits(const struct placement *p, unsigned drive, const struct heal_tally *t) {
+static bool tranche_awaits(const struct runner *r, const struct placement *p, unsigned drive,
+                           const struct heal_tally *t) {
   const struct slot_move *m = placement_move(p, t->pool, t->partition);
   const int slot = placement_slot_of(p, t->pool, t->partition, drive);
   if (!m || slot < 0 || !((placement_filling(p, t->pool, t->partition) & t->missing) >> slot & 1))
     return false;
   if (t->not_at_former || MUTANT(EVICT_EARLY)) return false;
   /* With the former drive, no chunk goes out of reach that a new N could still get. */
-  const bool hopeless = p->resize == RESIZE_GAIN || p->drives[m->former].status == PLACED_DESTROYED;
+  const bool hopeless =
+      p->resize == RESIZE_GAIN ||
+      (p->drives[m->former].status == PLACED_DESTROYED && !rebalance_holds(r, p, m->former));
   return !hopeless || (p->resize && !t->aside);
 }
 
@@ -92,7 +100,7 @@ static bool tranche_is_settled(struct rebalance *b, const struct placement *p) {
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader tallies = byte_reader_of(c->drives[d].state.tallies);
     while (state_poll_votes(c, d) && heal_tally_next(&tallies, &t)) {
-      if (tranche_awaits(p, d, &t)) parts[t.partition].lacking |= 1u << t.pool;
+      if (tranche_awaits(r, p, d, &t)) parts[t.partition].lacking |= 1u << t.pool;
     }
   }
   for (unsigned pool = 0; pool < p->pool_count; pool++) {

@@ -86,6 +86,7 @@ struct runner_options {
   /* NULL unless this process has founded the cluster. Then it has the bytes that the file gives for
    * each drive, or 0, and outlives the runner. */
   const uint64_t *first_sizes;
+  struct erase_guard *guard; /* see guard.h; it may be NULL, and outlives the runner */
 };
 
 struct runner {

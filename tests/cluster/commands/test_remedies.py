@@ -369,6 +369,43 @@ def test_restored_drives(t):
     t.has_rescued()
 
 
+@case("only_copy", hosts=2, pool="1+1")
+def test_newer_copy_than_the_trusted_one(t):
+    for host in t.c.hosts:
+        with stopped(t, host):
+            subprocess.run(["cp", "-a", host.drives[0], host.dir / "copy"], check=True)
+        t.c.wait_ready()
+        whole(t.c)
+        if host is t.asked:
+            newer = t.store.put("newer", FILE)
+    with stopped(t, *t.c.hosts):
+        for host in t.c.hosts:
+            pull(host.drives[0])
+            (host.dir / "copy").rename(host.drives[0])
+    kofn(t.c, "drive", "check", "n1/d1", "--trust")
+    t.follow("only_copy", words="n2/d1 .*may hold the only copy",
+             by_hand=t.gathering() | {"let the drive": lambda: t.read("only_copy")})
+    t.has_rescued()
+    t.store.bodies[newer] = None
+
+
+@case("only_copy", hosts=1, drives_per_host=5,
+      pools=[("default", "1+0", ", drives: [n1/d1, n1/d2]"), ("other", "1+1", "")])
+def test_destroyed_drive_returns(t):
+    paths = t.store.fill("more", 30, (100,))
+    with stopped(t, t.asked):
+        put_back = pull(t.asked.drives[0])
+    kofn(t.c, "drive", "destroyed", "n1/d1", "--yes", "--wait")
+    lost = [path for path in t.store.bodies if t.store.ask("GET", path).status == 404]
+    assert set(lost) & set(paths)
+    with stopped(t, t.asked):
+        put_back()
+    t.follow("only_copy", words="n1/d1 may hold the only copy")
+    t.has_rescued()
+    t.store.bodies |= dict.fromkeys(lost)
+    eventually("it is a member again", lambda: "destroyed" not in kofn(t.c, "cluster", "status"))
+
+
 # ---- moves ----
 
 @case("move_blocked", "draining", hosts=1, drives_per_host=7,

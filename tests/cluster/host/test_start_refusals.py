@@ -14,6 +14,7 @@ import pytest
 
 import remains
 from cluster import BINARY, Cluster, free_ports, tree
+from program import kofn
 from scratch import scratch
 from wire import eventually, expect, running
 
@@ -135,6 +136,7 @@ def test_wrong_directories(c):
     os.rename(d2, da)
     os.rename(aside, d2)
     refused(c, "drive directories swapped within a host", [str(da), "d2", "swapped"])
+    assert "swapped" in kofn("config", "check", a.config, ends=2)
     os.rename(da, aside)
     os.rename(d2, da)
     os.rename(aside, d2)
@@ -204,6 +206,7 @@ def test_other_membership(c):
     ]:
         edit(a, *changes)
         refused(c, f"{what} than the stored membership", ["membership", "stored", "`kofn cluster apply", *words])
+        assert "membership" in kofn("config", "check", a.config, ends=2)
         os.rename(a.dir / "state", c.dir / "state-aside")  # the drives remember it as well
         lost = words if "name" in what else ["membership", "stored", *words]
         refused(c, f"{what}, with the state directory lost", [str(a.dir), *lost])
@@ -357,3 +360,32 @@ def test_first_start(work):
         files = {f: s for f, s in disk(c)[0].items() if "/state/" not in f}
         assert files == before, f"formatted without all: {set(files) - set(before)}"
     ok("a first start with a foreign directory: refused by its host, and no other host formats")
+
+
+def test_renamed_mount_points(work):
+    """Drives keep their names at new paths, also without the state directory, and after one of them has failed."""
+    with Cluster(work, hosts=1, drives_per_host=3, pool="2+1") as c:
+        host = c.hosts[0]
+        edit(host, *((f"name: {d.name}, ", "") for d in host.drives))
+        fill(c.start())
+        c.wait_whole()
+        paths = host.drives
+        for names in ("zyx", "bca"):
+            c.stop()
+            moved = [path.rename(work / name) for path, name in zip(paths, names, strict=True)]
+            edit(host, *((str(old), str(new)) for old, new in zip(paths, moved, strict=True)))
+            paths = moved
+            if names == "bca":
+                shutil.rmtree(host.dir / "state")
+            kofn("config", "check", host.config)
+            reads(c.start())
+        for text in (host.config.read_text(), kofn(c, "cluster", "show").stdout):
+            said = kofn(c, "cluster", "plan", "-", text=text)
+            assert "Nothing moves" in said and "is added" not in said, said
+        c.stop()
+        shutil.rmtree(paths[0])
+        reads(c.start())
+
+
+def test_device_as_drive(work):
+    assert "is a device" in kofn("init", "n1", "/dev/sdb", "--dir", work, "--dry-run", ends=2)

@@ -1,8 +1,11 @@
 """The pool system gains and drops copies while clients work, and buckets and users survive what the pools do."""
 import concurrent.futures
 import contextlib
+import http.client
 import itertools
 import json
+import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -13,6 +16,7 @@ from growing import add_hosts, all_see, apply, file_of
 from program import kofn
 from record_copies import NAMES, copies, has_records, make, make_records
 from replacing import fill, reads, start, swap
+from single import Single
 from wire import eventually, expect, running
 
 
@@ -148,3 +152,58 @@ def test_second_copy_waits_until_every_loop_sees_its_drive(added):
         with creating(c, "grown", create, pause=0.02):
             apply(c)
             reaches(c, 2)
+
+
+def test_apply_does_not_stripe_one_directory():
+    with running(hosts=1, pool="1+0") as c:
+        added = c.hosts[0].dir / "d2"
+        added.mkdir()
+        c.hosts[0].drives.append(added)
+        for pools in ([("default", "1+0", "")], [("default", "1+0", ", drives: [n1/d1]")],
+                      [("default", "1+0", ""), ("safe", "1+1", "")]):
+            c.pools = pools
+            assert "`kofn cluster grow" in apply(c, status=2)
+        assert ("n1/d2 is on the system disk" in apply(c)) == (added.stat().st_dev == os.stat("/").st_dev)
+
+
+def test_grow_from_one_volume(work):
+    """The command goes on after the host was killed, and the first volume can then be lost."""
+    dirs = [work / name for name in ("first", "b", "c")]
+    for directory in dirs:
+        directory.mkdir()
+    host = Single(work, dirs[:1], {"container": "oci", "KOFN_SERVER_CONSOLE_LISTEN": "off",
+                                   "KOFN_DRIVE_RESERVE_BYTES": "64MiB"})
+    admin = host.admin.removeprefix("http://")
+    grow, keys = ["cluster", "grow", *dirs[1:], admin], [f"/bucket/{i}" for i in range(10)]
+
+    def ask(method, path, body=None):
+        with contextlib.closing(http.client.HTTPConnection(host.address, host.s3_port, timeout=60)) as connection:
+            connection.request(method, path, body)
+            answer = connection.getresponse()
+            assert answer.status == 200
+            return answer.read()
+
+    with host.running():
+        ask("PUT", "/bucket")
+        for key in keys:
+            ask("PUT", key, key * 1000)
+        assert "on one file system" in kofn(*grow, ends=2)
+        kofn("heal", "bandwidth", "0", admin)
+        with subprocess.Popen([host.binary, *grow, "--force"]) as first:
+            try:
+                eventually("the new pool", lambda: "redundant" in kofn("cluster", "show", admin))
+                assert f"drives: ['local{dirs[0]}/kofn_drive']" in kofn("cluster", "show", admin)
+            finally:
+                host.kill()
+        assert first.returncode == 1
+        eventually("the restart", host.start(host.env).ready)
+        kofn("heal", "bandwidth", "auto", admin)
+        assert "pool default is removed" in kofn(*grow)
+        assert " is added" not in kofn(*grow)
+        kofn("heal", "watch", admin)
+    shutil.rmtree(dirs[0])
+    shutil.rmtree(work / "state")
+    host.drives = dirs
+    with host.running():
+        assert all(ask("GET", key) == key.encode() * 1000 for key in keys)
+    assert "differs" not in host.log_text()

@@ -28,7 +28,8 @@ def test_a_new_machine_and_the_old_one():
         new = new_machine(c, old).start()
         eventually("it says what it waits for", lambda: "`kofn host replace n1`" in new.log_text())
         assert not list(new.drives[0].iterdir())
-        kofn(others[0], "host", "replace", "n1", "--address", f"127.0.0.1:{new.peer_port}")
+        said = kofn(others[0], "host", "replace", "n1", "--address", f"127.0.0.1:{new.peer_port}")
+        assert "kofn host replace" not in said, said
         c.wait_ready([new, *others])
         objects = {**OBJECTS, "key-1": b"newer than the old machine"}
         expect(c.put("bucket", "key-1", objects["key-1"], host=others[0]), 200)

@@ -1,0 +1,11 @@
+/* grow.h: `kofn cluster grow`, and what it needs of `kofn cluster apply`. */
+#ifndef KOFN_SERVER_CMD_GROW_H
+#define KOFN_SERVER_CMD_GROW_H
+
+#include "server/cmd/cmd.h"
+
+cmd_fn cmd_cluster_grow;
+/* Prints the changes, and returns the exit status once all data has moved. */
+int cmd_apply_and_wait(const char *address, const char *topology);
+
+#endif
