@@ -43,6 +43,18 @@ await_heal() {
       "and \`$0 --no-heal\` continues without waiting"
 }
 
+# A healed cluster can still need the host, if another drive is full. An image without `ready stop` exits 2.
+await_approval() {
+  local said
+  if [ "$option" = --no-heal ]; then return; fi
+  for _ in {1..30}; do
+    await_heal "$1"
+    if said=$(ask "$1" ready stop 2>&1) || (($? == 2)); then return; fi
+    sleep 1
+  done
+  die "$1 must not stop now: $said; \`$0 --no-heal\` restarts it anyway"
+}
+
 hosts=$("${compose[@]}" config --services | grep -Ex 'n[0-9]+' | sort -V) ||
   die "Compose finds no hosts n1, n2 and so on; run this in the directory that holds .env"
 container=$("${compose[@]}" ps -aq | tail -n 1)
@@ -57,7 +69,7 @@ done
 if ((${#down[@]})); then renew "${down[@]}"; fi
 for host in ${down[@]+"${down[@]}"}; do await_start "$host"; done
 for host in ${serving[@]+"${serving[@]}"}; do
-  await_heal "$host"
+  await_approval "$host"
   renew "$host"
   await_start "$host"
 done

@@ -35,7 +35,10 @@ static json_t *obstacle_of(json_t *words) {
 
 static _waits_ struct admin_reply ready_for_stop(struct worker *w) {
   json_t *words;
-  if (!admin_may_stop(w, &words)) return admin_json(503, json_pack("{s:o?}", "error", words));
+  const enum stop_answer answer = admin_check_stop(w, &words);
+  if (answer != STOP_APPROVED)
+    return admin_json(
+        503, json_pack("{s:o?, s:b}", "error", words, "after_heal", answer == STOP_AFTER_HEAL));
   return admin_json(200, json_pack("{s:s, s:o*}", "status", "ready", "warning", words));
 }
 

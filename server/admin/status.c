@@ -329,7 +329,7 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
                       json_boolean(*w->host->fronts.minio_changed));
   status_work(w, health, &space, &m, doc);
   json_object_set_new(doc, "undecided", admin_undecided_json(w, health->poll));
-  admin_status_add_deliveries(w, doc);
+  admin_status_add_deliveries(w, kind == POLL_PATIENT, doc);
   json_object_set_new(json_object_get(doc, "summary"), "tolerance",
                       json_string(headline_tolerance(doc).text));
   json_object_set_new(doc, "warnings", headline_warnings(doc));

@@ -191,6 +191,9 @@ void print_status_detail(const json_t *doc) {
   status_clocks(doc);
 }
 
+/* The chart's hook waits up to a day on status 1, but has a much shorter limit for a heal. */
+#define READY_AFTER_HEAL 3
+
 int cmd_ready(const struct cmd_args *a) {
   char path[64];
   json_auto_t *doc = NULL;
@@ -199,6 +202,7 @@ int cmd_ready(const struct cmd_args *a) {
   if (status < 0) return CMD_FAILED;
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   if (text_of(doc, "warning")[0]) fprintf(stderr, "warning: %s\n", text_of(doc, "warning"));
+  if (json_is_true(json_object_get(doc, "after_heal"))) return READY_AFTER_HEAL;
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 

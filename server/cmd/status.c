@@ -88,6 +88,8 @@ static void add_space(struct sentence *s, const json_t *of) {
   const bool unmeasured = has_number(of, "used_bytes") && !has_number(of, "usable_bytes");
   sentence_add(s, "%s %s free", unmeasured ? "at most" : "about",
                bytes_words(number_of(of, "free_bytes")).text);
+  const bool blocked = is(of, "verdict", "read-only") || number_of(of, "more_losses_writes") < 0;
+  if (blocked && number_of(of, "free_bytes") > 0) sentence_add(s, " once writes work again");
 }
 
 static void print_holdings(const json_t *doc, const json_t *summary) {

@@ -19,7 +19,7 @@ static bool has_credentials(const struct http_request *req) {
 
 static _waits_ struct admin_reply maintenance_serve(struct admin_call *call) {
   json_auto_t *words = NULL;
-  const int status = admin_may_stop(call->worker, &words) ? 200 : 412;
+  const int status = admin_check_stop(call->worker, &words) == STOP_APPROVED ? 200 : 412;
   http_respond(call->req, status, (struct slice){NULL, 0});
   return ADMIN_ANSWERED;
 }

@@ -47,7 +47,9 @@ static void add_tolerance(struct next_text *s, const json_t *doc, const json_t *
     return;
   }
   if (read_only) next_text_add(s, "writes fail; ");
-  if (!drives && number_of(json_object_get(doc, "moves"), "slots_moving")) {
+  const json_t *moves = json_object_get(doc, "moves");
+  if (!drives && (number_of(moves, "slots_moving") ||
+                  (number_of(moves, "slots_left") && status_drives_are_healthy(summary)))) {
     next_text_add(s, "cannot lose a drive while data moves");
     return;
   }

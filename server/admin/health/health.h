@@ -71,9 +71,15 @@ static inline json_t *count_or_null(bool known, uint64_t count) {
 
 /* ---- stop.c ---- */
 
+enum stop_answer {
+  STOP_APPROVED,
+  STOP_AFTER_HEAL, /* The obstacle is one that `kofn heal watch` waits for. */
+  STOP_REFUSED,    /* Another drive is offline or full. */
+};
+
 /* Asks the drives whether this host may stop now. The words are the reason of a refusal, a warning
  * that comes with an approval, or NULL. */
-_waits_ bool admin_may_stop(struct worker *w, json_t **ret_words);
+_waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words);
 
 /* ---- stranded.c: partitions that have too few drives left to rebuild a new one ---- */
 

@@ -117,9 +117,31 @@ static unsigned partition_missed_max(const struct partition *p) {
   return p->code->n - p->evidence->quorums[p->pool];
 }
 
+/* Returns those of `slots` that a rebalance may take out of service. The next tranche can begin at
+ * any moment, and moves one slot of a partition, but never to an offline or full drive. */
+static uint32_t partition_moving(const struct partition *p, uint32_t slots) {
+  const struct placement *layout = p->evidence->placement;
+  const uint32_t running = slots & (placement_moving(layout, p->pool, p->index) |
+                                    placement_arriving(layout, p->pool, p->index));
+  if (running) return running;
+  const uint16_t *target = layout->target[p->pool];
+  uint32_t pending = 0;
+  bool can_begin = p->pool == MAP_POOL_SYSTEM && layout->copies;
+  if (can_begin) pending = slots;
+  for (unsigned s = 0; target && s < p->code->n; s++) {
+    const unsigned to = target[p->index * p->code->n + s];
+    if (to == p->drives[s]) continue;
+    pending |= 1u << s;
+    can_begin = can_begin || (p->evidence->drives[to].up && !p->evidence->drives[to].full);
+  }
+  pending &= slots & ~p->offline;
+  return can_begin ? pending & -pending : 0;
+}
+
 /* ---- pools and the cluster ---- */
 
-void protection_of_pool(const struct evidence *e, unsigned pool, struct pool_health *ret_health) {
+static void pool_count(const struct evidence *e, unsigned pool, bool without_moving,
+                       struct pool_health *ret_health) {
   struct partition p;
   partition_begin(&p, e, pool);
   const struct map_pool *mp = p.code;
@@ -127,6 +149,7 @@ void protection_of_pool(const struct evidence *e, unsigned pool, struct pool_hea
   int sure = (int)mp->n; /* what every object has to spare by its quorum alone */
   for (unsigned index = 0; index < e->placement->partitions; index++) {
     partition_read(&p, index);
+    if (without_moving) p.away |= partition_moving(&p, slots_all(mp->n));
     const int there = (int)(mp->n - slots_count(p.away));
     h->layout_spare = MIN(h->layout_spare, there - (int)mp->d);
     h->reads_survive = MIN(h->reads_survive, there - (int)MAX(mp->d, mp->r));
@@ -141,6 +164,10 @@ void protection_of_pool(const struct evidence *e, unsigned pool, struct pool_hea
   *ret_health = *h;
 }
 
+void protection_of_pool(const struct evidence *e, unsigned pool, struct pool_health *ret_health) {
+  pool_count(e, pool, false, ret_health);
+}
+
 /* Returns what one pool survives now, without the pool system that its requests need too. */
 static struct survived pool_survives(const struct evidence *e, const struct pool_health *h,
                                      unsigned pool) {
@@ -148,12 +175,14 @@ static struct survived pool_survives(const struct evidence *e, const struct pool
   bool absent[MAP_DRIVES_MAX];
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) absent[d] = !e->drives[d].up;
   struct survived s = outlook_now(e->map, e->placement, pool, absent);
-  const struct survived now = {.reads.drives = h->reads_survive,
-                               .writes.drives = (int)h->writable - (int)mp->w};
+  /* A rebalance uses up spare drives, but begins no step that would itself cause an outage. */
+  struct pool_health moving = *h;
+  if (layout_slots_left(e->placement) > 0) pool_count(e, pool, true, &moving);
+  const int spare[] = {MIN(h->reads_survive, MAX(moving.reads_survive, 0)),
+                       (int)MIN(h->writable, MAX(moving.writable, mp->w)) - (int)mp->w};
   /* The layout knows nothing of missing chunks and full drives. Where those take some of what it
    * has to spare, they are taken to be on other hosts than the ones that fail next. */
   struct losses *const of_layout[] = {&s.reads, &s.writes};
-  const int spare[] = {now.reads.drives, now.writes.drives};
   for (size_t i = 0; i < ARRAY_LEN(spare); i++) {
     struct losses *l = of_layout[i];
     if (spare[i] >= l->chunks) continue;
@@ -187,21 +216,6 @@ enum status_verdict protection_verdict(struct survived survived, bool has_proble
 static struct stop_verdict stop_found(const struct partition *p, enum stop_finding finding,
                                       uint32_t blamed, unsigned left, unsigned needed) {
   return (struct stop_verdict){finding, p->pool, p->drives[__builtin_ctz(blamed)], left, needed};
-}
-
-/* Returns those of `others` that a rebalance may take out of service while the host is offline. The
- * next tranche can begin at any moment, and moves one slot of a partition. */
-static uint32_t stop_moving(const struct partition *p, uint32_t others) {
-  const struct placement *layout = p->evidence->placement;
-  const uint32_t running = others & (placement_moving(layout, p->pool, p->index) |
-                                     placement_arriving(layout, p->pool, p->index));
-  if (running) return running;
-  const uint16_t *target = layout->target[p->pool];
-  const bool resizes = p->pool == MAP_POOL_SYSTEM && layout->copies;
-  slots_foreach(s, others & ~p->offline) {
-    if (resizes || (target && target[p->index * p->code->n + s] != p->drives[s])) return 1u << s;
-  }
-  return 0;
 }
 
 /* Returns true if the host still serves a slot that has left it, or is about to get one. */
@@ -266,7 +280,7 @@ static struct stop_verdict stop_check(const struct partition *p, unsigned host, 
     if (e->map->drives[p->drives[s]].host == host) own |= 1u << s;
   if (!(own & ~p->offline) && !stop_joins_move(p, host)) return (struct stop_verdict){STOP_SAFE};
 
-  const uint32_t others = slots_all(p->code->n) & ~own, moving = stop_moving(p, others),
+  const uint32_t others = slots_all(p->code->n) & ~own, moving = partition_moving(p, others),
                  left = others & ~(p->offline | p->silent | moving);
   struct stop_verdict v = stop_check_quorums(p, others, moving);
   if (v.finding == STOP_SAFE && (!*proven || *proven & ~left)) v = stop_check_chunks(p, left);

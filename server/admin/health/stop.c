@@ -25,7 +25,7 @@ static json_t *stop_words(const struct evidence *e, struct stop_verdict v) {
                      pool, drive, causes[v.finding], v.left, v.needed);
 }
 
-_waits_ bool admin_may_stop(struct worker *w, json_t **ret_words) {
+_waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) {
   struct object_layer *o = &w->objects;
   const struct cluster_map *map = o->map;
   const uint32_t layout = o->placement->number;
@@ -37,7 +37,7 @@ _waits_ bool admin_may_stop(struct worker *w, json_t **ret_words) {
     _cleanup_(state_poll_closep) struct state_poll *poll = state_poll_take(o, POLL_PATIENT);
     if (o->map != map || o->placement->number != layout) {
       *ret_words = json_string("the cluster's layout is changing");
-      return false;
+      return STOP_AFTER_HEAL;
     }
     admin_evidence(w, poll, e);
     const struct stop_verdict v = protection_of_stop(e, map->self, proven);
@@ -45,6 +45,7 @@ _waits_ bool admin_may_stop(struct worker *w, json_t **ret_words) {
     const bool transient = !allowed && v.finding <= STOP_DRIVE_SILENT;
     if (transient && env_now_ms(o->env) < deadline_ms && fiber_sleep(AGAIN_MS) == 0) continue;
     *ret_words = stop_words(e, v);
-    return allowed;
+    if (allowed) return STOP_APPROVED;
+    return v.finding <= STOP_REBALANCING ? STOP_AFTER_HEAL : STOP_REFUSED;
   }
 }

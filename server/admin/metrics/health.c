@@ -81,28 +81,33 @@ static void metrics_pools(const struct worker *w, const struct health *p, struct
   }
 }
 
-/* The hosts share the status's figure by their drives that are up, so that the sum over the hosts
- * stays right while one is offline. */
+/* A host reports the part of the status's figure that its own drives would store. That part stays
+ * within its usable bytes, and does not grow when another host goes offline. */
 static void metrics_free(const struct worker *w, const struct health *p, struct byte_writer *out) {
   const struct cluster_map *map = w->objects.map;
   const char *name = "kofn_capacity_usable_free_bytes";
   struct space space;
   space_count(w->host->cluster, p, &space);
-  metric_head(out, name, "gauge", "This host's share of the bytes that clients can still write");
+  metric_head(out, name, "gauge", "The part of the usable bytes that clients can still write");
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
     const struct map_pool *pool = &map->pools[i];
-    unsigned up = 0, own = 0;
+    const unsigned slots = partition_count * pool->n;
+    unsigned own = 0;
     if (pool_is_removed(map, i)) continue;
-    for (const uint16_t *d = pool->drives; d < pool->drives + pool->drive_count; d++) {
-      up += p->up[*d];
-      own += p->up[*d] && map->drives[*d].host == map->self;
+    for (unsigned at = 0; at < slots; at++) {
+      const unsigned d = p->poll->placement->slots[i][at];
+      own += p->up[d] && map->drives[d].host == map->self;
     }
-    const bool writes = up > 0 && p->pools[i].writable >= pool->w;
-    metric_sample(out, name, "pool", pool->name, writes ? space.pools[i].free_bytes / up * own : 0);
+    const bool writes = own > 0 && p->pools[i].writable >= pool->w;
+    metric_sample(out, name, "pool", pool->name,
+                  writes ? space.pools[i].free_bytes / slots * own : 0);
   }
 }
 
 void admin_verdict_metric(const struct health *p, bool healthy, struct byte_writer *out) {
+  /* `healthy` can be as old as the previous scrape, so this scrape's poll overrules it. */
+  for (unsigned d = 0; d < p->poll->map->drive_count; d++)
+    if (p->poll->o->used[d] && (!p->up[d] || p->evidence.drives[d].full)) healthy = false;
   metric_single(out, "kofn_status", "gauge",
                 "The verdict of the status: 0 healthy, 1 degraded, 2 read-only, 3 data unavailable",
                 protection_verdict(protection_of_cluster(&p->evidence, p->pools), !healthy));

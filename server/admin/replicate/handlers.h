@@ -11,7 +11,8 @@ admin_handler_fn admin_backup_add, admin_backup_remove;
 admin_handler_fn admin_restore_record_get, admin_restore_record_set;
 
 /* Adds "replication" and "webhooks" to the document of /admin/v1/status, and lets their problems
- * decide a verdict that would otherwise be healthy. */
-_waits_ void admin_status_add_deliveries(struct worker *w, json_t *status);
+ * decide a verdict that would otherwise be healthy. `refresh` reads the rules of all buckets
+ * again, which costs too much for each scrape of the metrics. */
+_waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t *status);
 
 #endif

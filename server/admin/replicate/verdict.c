@@ -171,7 +171,7 @@ static _waits_ json_t *webhooks_json(struct worker *w, json_t *summary) {
   return list;
 }
 
-_waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
+_waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t *status) {
   json_t *summary = json_object_get(status, "summary"), *webhook;
   size_t i;
   /* A status about drives in trouble must not wait for them. */
@@ -184,7 +184,8 @@ _waits_ void admin_status_add_deliveries(struct worker *w, json_t *status) {
     json_decref(degrade(summary, &minio_changed,
                         json_string("MinIO has written to its files since the migration")));
   if (asks && w->s3.config->remote_count) restore_judge(w, summary);
-  if (asks && w->replicator && !watch_is_unused(&w->replicator->watch)) copies_refresh(w);
+  if (refresh && asks && w->replicator && !watch_is_unused(&w->replicator->watch))
+    copies_refresh(w);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
   json_object_set_new(status, "webhooks", asks ? webhooks_json(w, summary) : json_null());
   json_array_foreach(json_object_get(status, "webhooks"), i, webhook) {

@@ -110,12 +110,12 @@ const struct cmd cmd_rows_cluster[] = {
           "exits 0 if the host reaches enough drives to read every object."},
          {"write", cmd_ready, .help = "exits 0 if it reaches enough drives to write every object."},
          {"stop", cmd_ready, .help =
-          "exits 1 if reads or writes need this host because other drives are offline, full, "
-          "healing or being rebalanced."},
+          "exits 1 if reads or writes need this host because other drives are offline or full, "
+          "and 3 if a heal or rebalance must finish first."},
          {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),
-   .about = "For health checks and scripts that wait. With exit status 1 it says what is lacking.",
+   .about = "For health checks and scripts that wait. Unless it exits 0, it says what is lacking.",
    .admin = "the host"},
 
   {"heal", "show the progress of healing, and limit its bandwidth",

@@ -123,6 +123,7 @@ def test_one_host():
         start(c, host)
         glance(c, "READ-ONLY; writes fail; .*\nproblem: drive n1/d1 and drive n1/d2 are down")
         check(c, 2, "CRITICAL: read-only")
+        glance(c, "free once writes work again")
         doc = json.loads(kofn(c, "status", "--json"))
         assert doc["summary"]["free_bytes"] < 0.55 * doc["hosts"][0]["drives"][2]["free_bytes"], "failures add no space"
         assert "drive destroyed" not in kofn(c, "status", "--verbose")

@@ -1,12 +1,15 @@
 """Hosts restart one after the other under load. A stopping host waits for the heal that needs its chunks.
 
 A stop that `kofn ready stop` approves harms no client. KOFN_TEST_SEED chooses other states."""
+import os
 import random
 import signal
+import subprocess
 
 import pytest
 
 import remains
+from cluster import SOURCE
 from growing import add_hosts, apply
 from heal_bed import FILE, away, logs, metric, says, start, status, stored, whole
 from program import kofn
@@ -81,20 +84,50 @@ def see_each_other(c):
         c.wait_sight(host, alive)
 
 
+def refusal(host, exit_status):
+    """Returns the reason if the stop is refused with this status. A drive that answers late causes another one."""
+    said = kofn(host, "ready", "stop", ends=None)
+    assert said.returncode != 0, said
+    return said if said.returncode == exit_status else ""
+
+
+def test_heal_has_its_own_exit_status():
+    """on status 1 the chart's hook would wait for a day, and not for stop.healSeconds"""
+    with stored() as (c, store):
+        kofn(c, "heal", "bandwidth", "0")
+        enter_state(store, "healing", c.hosts[2])
+        eventually("the refusal", lambda: "n3/d1 has yet to heal" in refusal(c.hosts[0], 3))
+
+
+@pytest.mark.parametrize(("answer", "options", "rolls"),
+                         [(0, [], True), (1, [], False), (2, [], True), (3, [], False), (1, ["--no-heal"], True)])
+def test_roll_script_asks(answer, options, rolls):
+    """roll.sh, with shell functions in place of Docker, restarts no host whose stop is refused"""
+    fakes = {"docker": f"if [[ $* == *'ready stop' ]]; then echo the reason; return {answer}; fi",
+             "docker-compose": "if [ $1 = up ]; then echo restarted; else echo n1; fi", "sleep": ":"}
+    script = "".join(f"{name}() {{ {body}; }}\n" for name, body in fakes.items()) + 'source "$0"'
+    done = subprocess.run(["bash", "-c", script, SOURCE / "docker/roll.sh", *options], capture_output=True, text=True,
+                          env={"PATH": os.environ["PATH"]}, timeout=120)
+    assert (done.returncode == 0) == ("restarted" in done.stdout) == ("the reason" not in done.stderr) == rolls, done
+
+
 def test_full_drives():
     """the checks, the metrics and the advice agree with the status while one drive after the other is full"""
     with stored() as (c, store):
         n1, n2, n3 = c.hosts
 
         def free_space_agrees(*hosts):
-            return sum(metric(h, FREE) for h in hosts) == pytest.approx(status(n1)["summary"]["free_bytes"], rel=0.05)
+            third = pytest.approx(status(n1)["summary"]["free_bytes"] / 3, rel=0.05)
+            return all(metric(h, FREE) == third for h in hosts)
         store.fill("k", 6)
         eventually("healthy", lambda: metric(n1, "kofn_status") == 0 and free_space_agrees(n1, n2, n3))
         n3.kill(signal.SIGTERM)
+        c.wait_sight(n1, [n3], up=False)
+        assert metric(n1, "kofn_status") > 0
         eventually("every object counts", lambda: status(n1)["pools"][-1]["with_chunk_offline"] == 6)
         eventually("the free space", lambda: free_space_agrees(n1, n2))
         start(c, n3, env=FULL)
-        eventually("the refusal", lambda: "n3/d1 is full" in kofn(n2, "ready", "stop", ends=1))
+        eventually("the refusal", lambda: "n3/d1 is full" in refusal(n2, 1))
         assert maintenance(n2) == 412
         eventually("the full host may stop", lambda: maintenance(n3) == 200)
         says(c, "action: look for other programs' files on the file system of n3/d1", "status")

@@ -3,6 +3,7 @@ import concurrent.futures
 import hmac
 import os
 import re
+import time
 
 import pytest
 
@@ -12,6 +13,7 @@ import real_stores
 import sites
 from backup_bed import backups, connect, connected, reload, wait
 from cluster import LONG, free_ports
+from heal_bed import metric
 from policies import allow, deny
 from program import kofn
 from wire import eventually, expect, running
@@ -192,6 +194,25 @@ def test_backlog_and_lag(work):
         eventually("the metric", lambda: b"\nkofn_status 1\n" in host.request_admin("GET", "/metrics")[1])
         clock.set(1000_000)
         eventually("the lag", lambda: summary(host)["code"] == "copy_lagging")
+
+
+def reads_between_scrapes(host):
+    series = "kofn_drive_operation_duration_seconds_count", 'operation="read"'
+    before = metric(host, *series)
+    time.sleep(5.5)  # A scrape reuses the verdict for five seconds.
+    return metric(host, *series) - before
+
+
+def test_a_scrape_does_not_reread_the_rules():
+    """that would take two reads for each bucket"""
+    with running("1 host") as c, running("1 host") as far:
+        for n in range(30):
+            c.make_bucket(f"bucket-{n}")
+        unreplicated = min(reads_between_scrapes(c.hosts[0]) for _ in range(2))  # Some refill a cache.
+        connect(c, far)
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        eventually("few reads", lambda: reads_between_scrapes(c.hosts[0]) < unreplicated + 60)
 
 
 def test_many_buckets():

@@ -106,8 +106,10 @@ static const struct {
     {"s..", 2, 2, STOP_SAFE, 0, 1},
     {"u..", 2, 2, STOP_UNKNOWN, 0, 1},
     {"..v", 2, 2, STOP_UNKNOWN, 0, 1},
-    {"..m", 2, 2, STOP_REBALANCING, 1, 1},
-    {"..p", 2, 2, STOP_REBALANCING, 1, 1},
+    {"..m", 2, 2, STOP_REBALANCING, 0, 1},
+    {"..p", 2, 2, STOP_REBALANCING, 0, 1},
+    {"f.p", 2, 2, STOP_SAFE, 1, 0},
+    {".op", 2, 2, STOP_DRIVE_OFFLINE, 0, 0},
     {"...", 2, 3, STOP_INTERRUPTS_WRITES, 1, 0},
     {"..f", 2, 3, STOP_INTERRUPTS_WRITES, 1, -1},
     {"..l", 2, 3, STOP_DRIVE_LACKS, 0, 0},
@@ -119,8 +121,8 @@ static const struct {
     {"...lo", 3, 3, STOP_DRIVE_LACKS, 0, 1},
     {"...fo", 3, 3, STOP_DRIVE_FULL, 1, 0},
     {"...fl", 3, 3, STOP_SAFE, 1, 1},
-    {"....m", 3, 3, STOP_SAFE, 2, 2},
-    {"...lm", 3, 3, STOP_DRIVE_LACKS, 1, 2},
+    {"....m", 3, 3, STOP_SAFE, 1, 2},
+    {"...lm", 3, 3, STOP_DRIVE_LACKS, 0, 2},
     {"....u", 2, 3, STOP_SAFE, 1, 2},
     {"....v", 2, 3, STOP_UNKNOWN, 0, 2},
 };
@@ -137,6 +139,8 @@ Test(protection, table) {
     const struct survived all = protection_of_cluster(&s.evidence, pools);
     const struct stop_verdict v = protection_of_stop(&s.evidence, 0, s.proven);
     cr_expect_eq(v.finding, cases[i].stop, "case %zu, %s: stop %d", i, drives, (int)v.finding);
+    cr_expect(v.finding == STOP_SAFE || all.reads.hosts == 0 || all.writes.hosts == 0,
+              "case %zu, %s: the status can lose a host that must not stop", i, drives);
     cr_expect_eq(all.reads.drives, cases[i].reads, "case %zu, %s: reads %d", i, drives,
                  all.reads.drives);
     cr_expect_eq((int)pools[POOL].writable - (int)cases[i].w, cases[i].writes,
