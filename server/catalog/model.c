@@ -98,3 +98,7 @@ void catalog_problem_add(json_t *problems, const char *where, int line, const ch
   json_array_append_new(problems, json_pack("{s:o, s:i, s:o}", "where", catalog_words("%s", where),
                                             "line", line, "cause", catalog_words("%s", cause)));
 }
+
+bool catalog_is_variable(const char *text) {
+  return strncmp(text, "${", 2) == 0 && text[strlen(text) - 1] == '}';
+}

@@ -58,6 +58,9 @@ const char **catalog_sorted_keys(const json_t *object);
 /* Returns a new array with the strings of `list` in order and each once, or NULL without memory. */
 json_t *catalog_sorted_set(const json_t *list);
 
+/* Returns whether the whole text has the form ${...}. */
+bool catalog_is_variable(const char *text);
+
 /* Appends a policy as compact JSON, or a text as it is. The error is -ENOMEM. */
 _must_check_ int catalog_document_write(const json_t *document, struct byte_writer *w);
 

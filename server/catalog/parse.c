@@ -238,6 +238,11 @@ static json_t *read_scalar(struct reader *r, const struct catalog_shape *shape,
   char wants[CATALOG_WORDS_BYTES], policy[KEY_POLICY_BYTES_MAX + 2];
   const char *text = node_is_null(node) ? "" : node_text(node);
   if (!text) return refuse_kind(r, node, "a single value");
+  /* Only a file that the operator can edit is refused. An encrypted backup must still restore. */
+  if (shape->secret && r->secrets && catalog_is_variable(text) &&
+      node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE)
+    return refuse(r, node,
+                  "kofn does not expand variables; give the path of a file in secret_key_file");
   if (shape->kind == CATALOG_DOCUMENT) {
     snprintf(policy, sizeof policy, "%s", text);
     key_policy_trim(policy);

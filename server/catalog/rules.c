@@ -226,6 +226,8 @@ static void key_check(const struct catalog_case *c) {
   else
     reference_check(c, "user", CATALOG_USERS, catalog_text(c->to, "user"));
   policy_field_check(c);
+  if (catalog_is_variable(catalog_text(c->to, "secret_key")))
+    warning(c, "secret_key", "kofn does not expand variables, so this very text is the secret");
   level_check(c, "expires", LEVEL_HOLDERS);
 }
 
@@ -252,8 +254,8 @@ static void pool_check(const struct catalog_case *c) {
 
 static void lasting_check(const struct catalog_case *c) {
   if (catalog_case_changes(c, "owner"))
-    refuse(c, "owner", "the bucket belongs to `%s`, and that cannot change",
-           catalog_text(c->from, "owner"));
+    refuse(c, "owner", "the bucket belongs to `%s`; `kofn bucket set %s --owner USER` changes that",
+           catalog_text(c->from, "owner"), c->name);
   if (catalog_case_changes(c, "location"))
     refuse(c, "location", "it cannot change, and the bucket has `%s`",
            catalog_text(c->from, "location"));

@@ -45,7 +45,7 @@ static bool text_is_ambiguous(const char *text) {
 }
 
 static void emit_text(struct writer *w, const char *text) {
-  const bool quoted = text_is_ambiguous(text) || strchr(text, '\n');
+  const bool quoted = text_is_ambiguous(text) || catalog_is_variable(text) || strchr(text, '\n');
   emit_scalar(w, text, quoted ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_ANY_SCALAR_STYLE);
 }
 

@@ -52,6 +52,7 @@ cmd_fn cmd_ready_uninstall;
 cmd_fn cmd_heal_list, cmd_heal_watch, cmd_heal_bandwidth, cmd_scrub_start, cmd_scrub_status;
 cmd_fn cmd_drive_job, cmd_drive_destroyed, cmd_replace, cmd_cluster_change, cmd_cluster_status;
 cmd_fn cmd_lost_list, cmd_lost_forget, cmd_lost_accept, cmd_lost_mend;
+cmd_fn cmd_user_info;
 cmd_fn cmd_user_add, cmd_user_list, cmd_user_change, cmd_key_create, cmd_key_list, cmd_key_change;
 cmd_fn cmd_key_set, cmd_group_add, cmd_group_leave, cmd_group_list, cmd_group_change;
 cmd_fn cmd_policy_create, cmd_policy_list, cmd_policy_show, cmd_policy_rm, cmd_policy_attach;

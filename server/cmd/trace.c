@@ -54,6 +54,7 @@ static void record_print(const json_t *r) {
     printf(" (bucket %s)", bucket);
   if (text_of(r, "error_code")[0]) printf("  %s", text_of(r, "error_code"));
   if (text_of(r, "reason")[0]) printf(": %s", text_of(r, "reason"));
+  if (text_of(r, "access_key")[0]) printf("  (access key %s)", text_of(r, "access_key"));
   putchar('\n');
 }
 

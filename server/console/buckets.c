@@ -17,7 +17,8 @@ struct report {
 };
 
 static bool encrypts(const struct s3_sse_rule *rule, const struct config *config) {
-  return rule->kind != S3_SSE_NONE && (!rule->implied || config->encryption.key_count > 0);
+  if (rule->kind == S3_SSE_NONE) return config->encryption.automatic;
+  return !rule->implied || config->encryption.key_count > 0;
 }
 
 static bool replicates(const struct s3_replication *r) {
@@ -36,6 +37,9 @@ static _waits_ void report_bucket(void *arg, const struct access_target *t) {
       "{s:b, s:b}", "may_delete",
       access_extent(v->s3, v->identity, t, "s3:DeleteObject") != EXTENT_NONE, "may_delete_version",
       access_extent(v->s3, v->identity, t, "s3:DeleteObjectVersion") != EXTENT_NONE);
+  if (r->by_name)
+    json_object_set_new(entry, "may_write",
+                        json_boolean(access_extent(v->s3, v->identity, t, "s3:PutObject")));
   if (access_allowed(v, t, "s3:GetBucketPolicyStatus") ||
       access_allowed(v, t, "s3:GetBucketPolicy"))
     json_object_set_new(entry, "public", access_summary(v->s3, NULL, t));

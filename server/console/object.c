@@ -21,9 +21,10 @@ static enum extent public_extent(struct s3 *s3, const struct access_target *t) {
 
 /* An action is false only if it cannot succeed. */
 static json_t *actions_json(const struct s3_op *v, const struct access_target *t) {
-  static const char *const actions[] = {"s3:DeleteObject", "s3:DeleteObjectVersion",
-                                        "s3:BypassGovernanceRetention", "s3:PutObjectRetention",
-                                        "s3:PutObjectLegalHold"};
+  static const char *const actions[] = {
+      "s3:DeleteObject",       "s3:DeleteObjectVersion",    "s3:BypassGovernanceRetention",
+      "s3:PutObjectRetention", "s3:PutObjectLegalHold",     "s3:PutObject",
+      "s3:PutObjectTagging",   "s3:PutObjectVersionTagging"};
   json_t *may = json_object();
   for (size_t i = 0; i < ARRAY_LEN(actions); i++)
     json_object_set_new(may, actions[i] + strlen("s3:"),

@@ -31,6 +31,7 @@ struct users_read {
   struct list link, queue_link, waiting;
   uint64_t began_ms;
   struct key_record key;
+  struct users_refusal refusal;
   bool unseen; /* It counts against the limit of users_cache_may_read. */
   int err;
   struct s3_identity *identity;
@@ -225,7 +226,9 @@ static _waits_ int principal_complete(struct users *u, struct principal *p,
   return err;
 }
 
-static _waits_ int principal_read(struct users *u, const char *name, struct principal **ret) {
+/* Sets *disabled, unless that is NULL, if the user exists. */
+static _waits_ int principal_read(struct users *u, const char *name, bool *disabled,
+                                  struct principal **ret) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const uint64_t began_ms = env_now_ms(u->o->env);
   char key[USERS_KEY_BYTES_MAX];
@@ -234,6 +237,7 @@ static _waits_ int principal_read(struct users *u, const char *name, struct prin
   int err = await_doc_read(u->o, &users_set, slice_str(key), &doc);
   if (err == 0) err = user_record_parse(doc.text, &user);
   if (err != 0) return err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
+  if (disabled) *disabled = !user.enabled;
   if (!user.enabled && !SITE_MUTANT(disabled_user_passes)) return ERR_NOT_FOUND;
   struct principal *p = principal_new(user.name, user.canonical_id);
   if (!p) return ERR_SLOW_DOWN;
@@ -252,7 +256,7 @@ static _waits_ int principal_read(struct users *u, const char *name, struct prin
 _waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret) {
   if (!user_name_valid(name)) return ERR_NOT_FOUND;
   struct principal *configured = configured_find(u, name);
-  if (!configured) return u->o ? principal_read(u, name, ret) : ERR_NOT_FOUND;
+  if (!configured) return u->o ? principal_read(u, name, NULL, ret) : ERR_NOT_FOUND;
   *ret = principal_ref(configured);
   return 0;
 }
@@ -302,10 +306,10 @@ static void read_report(struct env_timer *timer) {
   const int err = r->err;
   INVARIANT(err < 0 || (r->key.enabled && slice_eq(key, slice_str(identity->access_key))));
   if (err == 0 && r->unseen) users_cache_read_found(u->cache);
-  if (err == 0)
-    users_cache_store(u->cache, identity, r->began_ms);
-  else if (err == ERR_NOT_FOUND)
-    users_cache_store_absent(u->cache, key, r->began_ms);
+  if (err == 0) users_cache_store(u->cache, identity, r->began_ms);
+  struct users_refusal *refusal =
+      err == ERR_NOT_FOUND ? users_cache_store_absent(u->cache, key, r->began_ms) : NULL;
+  if (refusal) *refusal = r->refusal;
   list_remove(&r->link);
   u->reading--;
   u->o->running--;
@@ -332,7 +336,10 @@ static _waits_ int identity_load(struct users_read *r) {
   if (p && strcmp(p->name, k->user) == 0) {
     principal_ref(p);
   } else {
-    const int err = principal_read(r->u, k->user, &p);
+    bool disabled = false;
+    const int err = principal_read(r->u, k->user, &disabled, &p);
+    r->refusal.cause = disabled ? "does not work, because the user is disabled"
+                                : "does not work, because the user was removed";
     if (err != 0) return err;
     r->began_ms = MIN(r->began_ms, p->read_ms);
   }
@@ -386,6 +393,8 @@ static void read_key(void *arg, int err, struct slice text, const char *etag) {
   struct users_read *r = arg;
   _cleanup_(key_record_wipe) struct key_record key;
   if (err == 0) err = key_record_parse(text, &key);
+  if (err == 0) memcpy(r->refusal.user, key.user, sizeof key.user);
+  if (err == 0 && !key.enabled) r->refusal.cause = "is disabled";
   if (err == 0 && key.enabled && strcmp(key.access_key, r->key.access_key) == 0) {
     r->key = key;
     err = read_open(r);
@@ -449,6 +458,20 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
   bool room = seen || (u->reading < USERS_READS_MAX && users_cache_may_read(u->cache, now_ms));
   int err = room ? read_start(u, access_key, !seen, w) : ERR_SLOW_DOWN;
   if (err < 0) wait_answer(u, w, err, NULL);
+}
+
+struct users_refusal users_refusal_of(struct users *u, struct slice access_key) {
+  struct users_refusal refusal = {0};
+  if (!u->o || !access_key_valid(access_key)) return refusal;
+  const uint64_t now_ms = env_now_ms(u->o->env);
+  const struct users_refusal *absent = users_cache_refusal(u->cache, access_key, now_ms);
+  if (absent) return *absent;
+  const struct s3_identity *known = users_cache_find(u->cache, access_key, now_ms, UINT64_MAX);
+  if (known && known->expires_ms) {
+    refusal.cause = "has expired";
+    memcpy(refusal.user, known->principal->name, sizeof refusal.user);
+  }
+  return refusal;
 }
 
 struct find_wait {

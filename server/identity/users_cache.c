@@ -29,7 +29,8 @@ int users_cache_new(struct users_cache **ret_cache) {
                                .value_bytes = sizeof(struct present),
                                .release = present_release};
   struct cache_args absent = {.sets = USERS_ABSENT_SETS,
-                              .name_bytes_max = CONFIG_ACCESS_KEY_BYTES_MAX};
+                              .name_bytes_max = CONFIG_ACCESS_KEY_BYTES_MAX,
+                              .value_bytes = sizeof(struct users_refusal)};
   int err = cache_new(&present, &cache->present);
   if (err == 0) err = cache_new(&absent, &cache->absent);
   if (err < 0) {
@@ -69,10 +70,15 @@ void users_cache_store(struct users_cache *cache, struct s3_identity *identity, 
   cache_drop(cache->absent, key);
 }
 
-void users_cache_store_absent(struct users_cache *cache, struct slice access_key,
-                              uint64_t read_ms) {
-  if (!cache_drop_as_of(cache->present, access_key, read_ms)) return;
-  (void)cache_store(cache->absent, access_key, read_ms);
+struct users_refusal *users_cache_store_absent(struct users_cache *cache, struct slice access_key,
+                                               uint64_t read_ms) {
+  if (!cache_drop_as_of(cache->present, access_key, read_ms)) return NULL;
+  return cache_store(cache->absent, access_key, read_ms);
+}
+
+const struct users_refusal *users_cache_refusal(struct users_cache *cache, struct slice access_key,
+                                                uint64_t now_ms) {
+  return cache_find(cache->absent, access_key, now_ms, UINT64_MAX);
 }
 
 bool users_cache_may_read(struct users_cache *cache, uint64_t now_ms) {

@@ -7,7 +7,7 @@
 #ifndef KOFN_SERVER_IDENTITY_USERS_CACHE_H
 #define KOFN_SERVER_IDENTITY_USERS_CACHE_H
 
-#include "server/identity/identity.h"
+#include "server/identity/users_refusal.h"
 
 #define USERS_CACHE_SETS 2048
 #define USERS_ABSENT_SETS 256
@@ -27,8 +27,12 @@ struct s3_identity *users_cache_find(struct users_cache *cache, struct slice acc
 bool users_cache_absent(const struct users_cache *cache, struct slice access_key, uint64_t now_ms);
 /* `read_ms`: when the read began. The identity gets a reference. */
 void users_cache_store(struct users_cache *cache, struct s3_identity *identity, uint64_t read_ms);
-/* There is no such key (any more). */
-void users_cache_store_absent(struct users_cache *cache, struct slice access_key, uint64_t read_ms);
+/* There is no such key (any more). Returns the place for the cause, or NULL. */
+struct users_refusal *users_cache_store_absent(struct users_cache *cache, struct slice access_key,
+                                               uint64_t read_ms);
+/* Returns the cause for a key that is stored as absent, or NULL. */
+const struct users_refusal *users_cache_refusal(struct users_cache *cache, struct slice access_key,
+                                                uint64_t now_ms);
 /* True while the limit of reads for unseen keys is not used up; counts one. */
 bool users_cache_may_read(struct users_cache *cache, uint64_t now_ms);
 /* Takes one such read back, because it has found a key that works. */

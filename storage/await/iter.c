@@ -158,7 +158,7 @@ static int uploads_list(struct iter *it, const void *last_item, struct fiber_wai
   const struct upload_list_args args = {.bucket = it->bucket,
                                         .prefix = it->prefix,
                                         .key_marker = last ? last->key : it->after,
-                                        .upload_marker = last ? &last->upload : NULL,
+                                        .upload_marker = last ? &last->upload : it->after_op_id,
                                         .limit = it->page_items};
   return upload_list_start(it->o, &args, uploads_listed, wait);
 }

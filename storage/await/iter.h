@@ -23,7 +23,7 @@ struct iter {
   unsigned page_items;              /* up to 1000; 0 is ITER_PAGE_ITEMS */
   bool with_deleting;               /* as bucket_list_any, which takes no prefix */
   bool shows_undecided;             /* as in object_versions_args */
-  const struct id128 *after_op_id;  /* Versions begin after this one of the key `after`. */
+  const struct id128 *after_op_id;  /* It begins after this version or upload of `after`. */
 
   int err;                /* The caller may clear it to try the same page again. */
   struct slice undecided; /* as in object_list_result */

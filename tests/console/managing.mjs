@@ -169,7 +169,7 @@ export async function users(person, page) {
   await anna.confirm('Open');
   await anna.sees('readme');
   assert.equal(await anna.role('link', /Cluster|Users|Groups|Policies|Access keys/).count(), 0);
-  await anna.choose('Upload files', file('mine', randomBytes(3 << 20)));
+  await anna.drop(file('mine', randomBytes(3 << 20)));
   await anna.sees('AccessDenied');
   await person.press(`Disable ${key}`);
   await person.confirm('Disable');

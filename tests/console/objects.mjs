@@ -239,7 +239,7 @@ export async function versions(person, page) {
 
   await person.role('button', 'Delete').first().click();
   await person.confirm('Delete');
-  await person.sees('Nothing here yet');
+  await person.sees('No current objects');
   await person.field('Show versions').check();
   await person.follow('note.txt');
   await person.press('Restore', rows.nth(3));

@@ -1,6 +1,6 @@
 // protection.mjs: the scenes about badges, locked objects and the effective permissions of access keys.
 import assert from 'node:assert/strict';
-import { host, s3 } from './person.mjs';
+import { file, host, s3 } from './person.mjs';
 
 const LOCKABLE = { 'x-amz-bucket-object-lock-enabled': 'true' };
 
@@ -39,6 +39,52 @@ export async function badges(person, page) {
     assert.equal((await fetch(`${host.s3}/b-docs/${key}`)).ok, answer === 'Yes');
   }
   for (const name of Object.keys(opened)) await s3('DELETE', `/b-${name}?policy`);
+  await page.unrouteAll();
+  await hiddenSpace(person, page);
+  await readOnlyUser(person, page);
+}
+
+async function hiddenSpace(person, page) {
+  await s3('PUT', '/b-docs/open', 'x', { 'x-amz-acl': 'public-read' });
+  await s3('PUT', '/b-vault/old', 'x'.repeat(2048));
+  await s3('DELETE', '/b-vault/old');
+  const [, id] = (await s3('POST', '/b-vault/a%20%2B?uploads')).text.match(/<UploadId>(.*?)</);
+  await s3('PUT', `/b-vault/a%20%2B?partNumber=1&uploadId=${id}`, 'x'.repeat(3072));
+  for (let i = 0; i < 60; i++) await s3('POST', '/b-vault/empty?uploads');
+  await person.follow('Buckets');
+  await person.role('cell', 'b-docs Public objects').waitFor();
+  await person.follow('b-vault');
+  await person.follow('See what still takes space');
+  for (const amount of [/^0 B in 0 objects/, /^2 KiB in 1 version/, 'At least 3 KiB in 60 uploads']) {
+    await person.sees(amount, person.region('Space'));
+  }
+  await person.press('Count the rest');
+  await person.sees(/^3 KiB in 61 uploads/);
+  await person.audit('space');
+  assert.equal(await page.getByRole('alert').count(), 0);
+  const { text } = await s3('GET', '/b-vault?uploads&encoding-type=url');
+  for (const [, key, upload] of text.matchAll(/<Key>(.*?)<.*?<UploadId>(.*?)</g)) {
+    await s3('DELETE', `/b-vault/${key}?uploadId=${upload}`);
+  }
+}
+
+async function readOnlyUser(person, page) {
+  const Statement = [{ Effect: 'Allow', Action: ['s3:GetObject', 's3:ListBucket'], Resource: 'arn:aws:s3:::b-docs*' }];
+  await create('users', { name: 'viewer', policies: ['readwrite'] });
+  const key = await create('keys', { user: 'viewer', policy: JSON.stringify({ Statement }) });
+  await person.press('Sign out');
+  await person.signIn(key.access_key, key.secret_key);
+  const pages = { 'settings?': 'Versioning', 'object?key=b&': 'Metadata', 'objects?': 'Show versions' };
+  for (const [place, text] of Object.entries(pages)) {
+    await page.goto(`${host.console}/#${place}bucket=b-docs`);
+    await person.sees(text);
+    await person.settled();
+    assert.equal(await page.getByRole('alert').or(person.role('button', /Upload|Save|New folder/)).count(), 0, place);
+  }
+  await person.drop(file('unwanted', 'x'));
+  await person.sees('AccessDenied');
+  await fetch(`${host.admin}/admin/v1/keys?access_key=${key.access_key}`, { method: 'DELETE' });
+  await fetch(`${host.admin}/admin/v1/users?name=viewer`, { method: 'DELETE' });
 }
 
 export async function lockedVersions(person, page) {

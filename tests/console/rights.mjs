@@ -133,6 +133,6 @@ export async function dialects(person) {
   await person.confirm('Create');
   await person.sees('MinIO dialect', person.region('mover'));
   await person.press('Delete mover');
-  await person.sees('A bucket policy that names this user will apply to any new user of the same name.');
+  await person.sees('Take the name out of all bucket policies before you give it to a new user.');
   await person.confirm('Delete');
 }

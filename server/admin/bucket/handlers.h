@@ -7,6 +7,7 @@
 admin_handler_fn admin_bucket_make, admin_bucket_set, admin_bucket_remove; /* make.c */
 admin_handler_fn admin_bucket_settings;                                    /* settings.c */
 admin_keyed_handler_fn admin_bucket_access;                                /* access.c */
+admin_keyed_handler_fn admin_bucket_space;                                 /* space.c */
 admin_keyed_handler_fn admin_bucket_restore;                               /* restore.c */
 
 /* Returns the reply for an error that the route has no message of its own for. */

@@ -3,12 +3,15 @@
  *   POST    {"name", "owner", "pool", "versioning", "lock", "dialect"} creates a bucket
  *   PUT     ?bucket=B&dialect=D changes its dialect
  *           ?bucket=B&leading_slashes=drop|keep chooses what becomes of those in keys
+ *           ?bucket=B&owner=USER gives it to that user
  *   DELETE  ?bucket=B deletes it if it is empty */
 #include "config/config.h"
 #include "server/admin/bucket/handlers.h"
+#include "server/admin/bucket/transfer.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
 #include "server/s3/dialect/behaviour.h"
+#include "server/s3/history/history.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
@@ -127,10 +130,43 @@ static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_requ
                                    "warning", warning));
 }
 
+static _waits_ struct admin_reply owner_set(struct worker *w, struct http_request *req) {
+  char name[S3_BUCKET_NAME_MAX + 1], owner[CONFIG_NAME_BYTES_MAX + 1];
+  if (admin_param_text(req, "dialect", name, sizeof name) != ERR_NOT_FOUND ||
+      admin_param_text(req, "leading_slashes", name, sizeof name) != ERR_NOT_FOUND ||
+      admin_param_text(req, "bucket", name, sizeof name) < 0 ||
+      admin_param_text(req, "owner", owner, sizeof owner) < 0 || !owner[0])
+    return admin_message(400, "the parameters are bucket and owner, which is a user's name");
+  struct user_record user = {0};
+  struct bucket_info b;
+  int err = owner_find(w, owner, &user);
+  if (err == ERR_NO_SUCH_KEY)
+    return admin_message(404, "there is no user `%s`; `kofn user list` names them", owner);
+  if (err == 0) err = await_bucket_lookup_anew(&w->objects, slice_str(name), &b);
+  if (err != 0) return admin_bucket_failure(err);
+  if (s3_is_backup_id(b.owner) || s3_is_backup_id(user.canonical_id))
+    return admin_message(409, "a bucket cannot pass to or from the user of another site's backup");
+  if (b.move.phase != MOVE_NONE)
+    return admin_message(409, "the bucket is moving; `kofn bucket status %s --wait` waits for that",
+                         name);
+  err = bucket_transfer(&w->objects, &b, user.canonical_id);
+  if (err == ERR_TOO_LARGE)
+    return admin_message(409, "that user has too many buckets under a quota");
+  if (err < 0)
+    return admin_message(503, "the change of the owner is not complete, so repeat it: %s",
+                         err_words(err));
+  const enum dialect dialect = b.dialect == DIALECT_UNSET ? user.dialect : b.dialect;
+  return admin_json(200, json_pack("{s:s, s:s, s:s, s:b}", "name", name, "owner", user.canonical_id,
+                                   "previous", b.owner, "needs_policy",
+                                   dialect == DIALECT_MINIO && strcmp(owner, S3_ROOT_NAME) != 0));
+}
+
 _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_request *req) {
   uint8_t name[S3_BUCKET_NAME_MAX + 1], text[8];
   size_t name_len = 0, text_len = 0;
   enum dialect dialect;
+  if (admin_param(req, "owner", text, sizeof text, &text_len) != ERR_NOT_FOUND)
+    return owner_set(w, req);
   if (admin_param(req, "leading_slashes", text, sizeof text, &text_len) != ERR_NOT_FOUND)
     return slashes_set(w, req);
   if (admin_param(req, "bucket", name, sizeof name, &name_len) < 0 ||

@@ -1,6 +1,7 @@
 /* settings.c: GET /admin/v1/buckets/settings returns a bucket's settings as a catalog has them. */
 #include "server/catalog/settings.h"
 
+#include "config/config.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/meta/settings_document.h"
@@ -29,5 +30,9 @@ _waits_ struct admin_reply admin_bucket_settings(struct worker *w, struct http_r
   err = entry ? catalog_settings_load_sections(entry, settings->text) : -ENOMEM;
   if (err == 0 && admin_param_is_true(req, "slashes"))
     json_object_set_new(entry, "slashes", slashes_in_effect(w, &bucket));
+  if (admin_param_is_true(req, "encryption"))
+    json_object_set_new(
+        entry, "automatic_encryption",
+        json_boolean(settings->sse.kind == S3_SSE_NONE && w->s3.config->encryption.automatic));
   return err < 0 ? admin_bucket_failure(err) : admin_json(200, TAKE(entry));
 }

@@ -143,11 +143,14 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
       .name = creates && section >= CATALOG_USERS ? NULL : catalog_text(change, "name"),
       .only_existing = !creates,
       .flaws_checked = true,
+      .at_start = a->at_start,
+      .declared_buckets = a->declared_buckets,
       .in = in};
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);
   if (status == 200) return 0;
-  if (status == 404 || status == 409) return change_report(a, change, ERR_CONFLICT, result.words);
+  if (status == 404 || (status == 409 && result.error != DIRECTORY_NAME_GRANTED))
+    return change_report(a, change, ERR_CONFLICT, result.words);
   return change_report(a, change, status >= 500 ? ERR_UNAVAILABLE : ERR_INVALID, result.words);
 }
 

@@ -19,6 +19,9 @@ struct catalog_apply {
   void (*made)(void *arg, const json_t *change);
   void *arg;
   char *failure; /* CATALOG_WORDS_BYTES, empty at first; gets the change behind an error */
+  /* These two are as in struct directory_request. */
+  bool at_start;
+  const json_t *declared_buckets;
 };
 
 /* ERR_CONFLICT means that the cluster is no longer as the plan saw it, and asks for a new plan. */

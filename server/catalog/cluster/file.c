@@ -56,12 +56,13 @@ int catalog_file_read_sealed(const char *path, const char *key_file, struct cata
   int err = strcmp(path, "-") == 0 ? input_read(&file, &len)
                                    : value_read_file(path, CATALOG_BYTES_MAX, &file, &len);
   struct slice text = slice_of(file, len);
-  const char *fault = err == ERR_TOO_LARGE      ? "it is larger than 32 MiB"
-                      : err < 0                 ? err_words(err)
-                      : catalog_is_sealed(text) ? file_unseal(file, key_file, &text, words)
-                                                : NULL;
+  const bool sealed = err == 0 && catalog_is_sealed(text);
+  const char *fault = err == ERR_TOO_LARGE ? "it is larger than 32 MiB"
+                      : err < 0            ? err_words(err)
+                      : sealed             ? file_unseal(file, key_file, &text, words)
+                                           : NULL;
   if (!fault) {
-    err = catalog_parse(text, &(struct catalog_secrets){secret_read, path}, ret);
+    err = catalog_parse(text, sealed ? NULL : &(struct catalog_secrets){secret_read, path}, ret);
   } else {
     *ret = (struct catalog_parsed){.problems = json_array()};
     catalog_problem_add(ret->problems, "", 0, fault);

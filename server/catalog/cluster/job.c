@@ -9,6 +9,7 @@
 #include "server/catalog/cluster/apply.h"
 #include "server/catalog/cluster/file.h"
 #include "server/catalog/cluster/read.h"
+#include "server/catalog/cluster/revoked.h"
 #include "storage/await/await.h"
 
 #define RACES_MAX 12 /* attempts that a request may lose to others */
@@ -195,6 +196,18 @@ static _waits_ int attempt_plan(struct attempt *a) {
   return await_work(plan_make, a, CATALOG_BYTES_MAX);
 }
 
+/* Returns the set of buckets that already have the policy which the catalog gives them. */
+static json_t *buckets_declared(const struct attempt *a) {
+  json_t *set = json_object(), *wanted;
+  const char *name;
+  json_object_foreach(catalog_entries(a->job->parsed.catalog, CATALOG_BUCKETS), name, wanted) {
+    const json_t *stored = catalog_entry(a->stored.catalog, CATALOG_BUCKETS, name);
+    if (json_equal(json_object_get(wanted, "policy"), json_object_get(stored, "policy")))
+      json_object_set(set, name, json_true());
+  }
+  return set;
+}
+
 static _waits_ int attempt_run(struct attempt *a) {
   struct job *job = a->job;
   const struct catalog_request *request = &job->request;
@@ -212,8 +225,11 @@ static _waits_ int attempt_run(struct attempt *a) {
   json_array_foreach(a->plan.changes, i, change) {
     INVARIANT(request->prune || !catalog_change_is(change, "delete"));
   }
-  return catalog_apply(
-      &(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job, a->failure});
+  if (request->file) err = catalog_plan_keep_revoked(job->s3->users, &a->stored, &a->plan);
+  if (err < 0) return err;
+  json_auto_t *declared = buckets_declared(a);
+  return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job,
+                                               a->failure, request->file != NULL, declared});
 }
 
 /* A file is retried after every transient error, but a request only after a lost race. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "config/base/err.h"
 #include "config/config.h"
@@ -37,34 +38,43 @@ static int remove_keys(const struct cmd_args *a) {
   return result;
 }
 
-/* Returns whether the host has read the policy of every bucket in the page. */
-static bool page_warn(const json_t *page, const char *user) {
-  const json_t *bucket;
-  size_t i;
-  bool complete = true;
-  json_array_foreach(json_object_get(page, "buckets"), i, bucket) {
-    complete = complete && json_object_get(bucket, "names_user");
-    if (flag_of(bucket, "names_user"))
-      fprintf(stderr, "warning: the policy of the bucket %s names %s\n", text_of(bucket, "name"),
-              user);
-  }
-  return complete;
-}
-
-static void warn_of_bucket_policies(const char *address, const char *user) {
+/* Appends the entries of all buckets, with `names_user`. Returns false after a warning. */
+static bool buckets_fetch(const struct cmd_args *a, json_t *buckets) {
   json_auto_t *page = NULL;
-  bool complete = true;
   do {
     char path[ADMIN_PATH_BYTES_MAX];
     snprintf(path, sizeof path, "/admin/v1/buckets?from=%s&user=", text_of(page, "next"));
     json_decref(TAKE(page));
-    if (!cmd_path_append(path, sizeof path, user) ||
-        cmd_ask(address, "GET", path, NULL, &page) != 200 || !page_warn(page, user))
-      complete = false;
+    if (!cmd_path_append(path, sizeof path, a->words[0]) ||
+        cmd_ask(a->address, "GET", path, NULL, &page) != 200) {
+      fprintf(stderr, "warning: not every bucket policy could be searched for %s%s%s\n",
+              a->words[0], text_of(page, "error")[0] ? ": " : "", text_of(page, "error"));
+      return false;
+    }
+    json_array_extend(buckets, json_object_get(page, "buckets"));
   } while (text_of(page, "next")[0]);
-  if (!complete)
-    fprintf(stderr, "warning: not every bucket policy could be searched for %s%s%s\n", user,
-            text_of(page, "error")[0] ? ": " : "", text_of(page, "error"));
+  return true;
+}
+
+static void warn_of_bucket_policies(const struct cmd_args *a) {
+  json_auto_t *buckets = json_array();
+  const json_t *bucket;
+  size_t i, found = 0;
+  buckets_fetch(a, buckets);
+  json_array_foreach(buckets, i, bucket) {
+    const char *name = text_of(bucket, "name");
+    if (!json_object_get(bucket, "names_user"))
+      fprintf(stderr, "warning: the policy of the bucket %s could not be searched\n", name);
+    if (!flag_of(bucket, "names_user")) continue;
+    if (found++ == 0)
+      fprintf(stderr, "warning: take the name out of these policies before you use it again\n");
+    fprintf(stderr, "warning: the policy of the bucket %s names %s\n", name, a->words[0]);
+  }
+}
+
+/* Scripts read the lists from a pipe, and expect only entries there. */
+static bool prints_header(const struct cmd_args *a) {
+  return !a->json && isatty(STDOUT_FILENO);
 }
 
 int cmd_user_add(const struct cmd_args *a) {
@@ -95,6 +105,7 @@ int cmd_user_list(const struct cmd_args *a) {
   json_auto_t *doc = access_ask(a, "GET", "users", NULL, NULL);
   if (!doc) return CMD_FAILED;
   if (a->json) print_json(doc);
+  if (prints_header(a)) printf("%-20s %-8s %-64s  DETAILS\n", "USER", "STATE", "CANONICAL ID");
   json_array_foreach(json_object_get(doc, "users"), i, u) {
     if (a->json) break;
     printf("%-20s %-8s %s  %s%s%s (%s)", text_of(u, "name"),
@@ -200,38 +211,109 @@ int cmd_key_create(const struct cmd_args *a) {
   return CMD_OK;
 }
 
+/* The inline policy readwrite only passes on the user's permissions. With `says_inherited`, the
+ * line calls it so. */
+static void key_print(const json_t *k, bool says_inherited) {
+  const bool inherits = says_inherited && strcmp(text_of(k, "policy"), "readwrite") == 0;
+  printf("%-24s %-20s %-8s %s (%s)", text_of(k, "access_key"), text_of(k, "user"),
+         !flag_of(k, "enabled") || flag_of(k, "user_disabled") ? "DISABLED"
+         : flag_of(k, "expired")                               ? "EXPIRED"
+                                                               : "enabled",
+         inherits ? "inherited" : text_of(k, "policy"), text_of(k, "source"));
+  if (flag_of(k, "user_disabled"))
+    printf("  its user is disabled%s", flag_of(k, "enabled") ? "" : " too");
+  if (text_of(k, "name")[0]) printf("  \"%s\"", text_of(k, "name"));
+  if (number_of(k, "created"))
+    printf("  made %s", time_words((uint64_t)number_of(k, "created"), "%F").text);
+  if (text_of(k, "expires")[0]) printf("  ends %s", text_of(k, "expires"));
+  if (text_of(k, "policy")[0] == '{' || strcmp(access_dialect_of(k), "minio") == 0)
+    printf("  dialect: %s", access_dialect_of(k));
+  putchar('\n');
+  access_print_warnings(k, text_of(k, "access_key"));
+}
+
+/* Returns the set of the users whose policies or groups may allow less than reading and writing. */
+static json_t *users_restricted(const struct cmd_args *a) {
+  json_auto_t *doc = NULL, *only_readwrite = json_pack("[s]", "readwrite");
+  json_t *set = json_object(), *u;
+  size_t i;
+  if (cmd_ask(a->address, "GET", "/admin/v1/users", NULL, &doc) != 200) return set;
+  json_array_foreach(json_object_get(doc, "users"), i, u) {
+    const json_t *policies = json_object_get(u, "policies");
+    if (json_array_size(json_object_get(u, "groups")) ||
+        (json_array_size(policies) && !json_equal(policies, only_readwrite)))
+      json_object_set(set, text_of(u, "name"), json_true());
+  }
+  return set;
+}
+
 int cmd_key_list(const struct cmd_args *a) {
   size_t i;
   const json_t *k;
   json_auto_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, NULL);
   if (!doc) return CMD_FAILED;
-  if (a->json) print_json(doc);
+  if (a->json) {
+    print_json(doc);
+    return CMD_OK;
+  }
+  const bool terminal = prints_header(a);
+  json_auto_t *restricted = terminal ? NULL : users_restricted(a);
+  if (terminal) printf("%-24s %-20s %-8s PERMISSIONS\n", "ACCESS KEY", "USER", "STATE");
   json_array_foreach(json_object_get(doc, "keys"), i, k) {
-    if (a->json) break;
-    printf("%-24s %-20s %-8s %s (%s)", text_of(k, "access_key"), text_of(k, "user"),
-           !flag_of(k, "enabled") || flag_of(k, "user_disabled") ? "DISABLED"
-           : flag_of(k, "expired")                               ? "EXPIRED"
-                                                                 : "enabled",
-           text_of(k, "policy"), text_of(k, "source"));
-    if (flag_of(k, "user_disabled"))
-      printf("  its user is disabled%s", flag_of(k, "enabled") ? "" : " too");
-    if (text_of(k, "name")[0]) printf("  \"%s\"", text_of(k, "name"));
-    if (number_of(k, "created"))
-      printf("  made %s", time_words((uint64_t)number_of(k, "created"), "%F").text);
-    if (text_of(k, "expires")[0]) printf("  ends %s", text_of(k, "expires"));
-    if (text_of(k, "policy")[0] == '{' || strcmp(access_dialect_of(k), "minio") == 0)
-      printf("  dialect: %s", access_dialect_of(k));
-    putchar('\n');
-    access_print_warnings(k, text_of(k, "access_key"));
+    key_print(k, terminal || json_object_get(restricted, text_of(k, "user")));
   }
   return CMD_OK;
+}
+
+static void user_print(const json_t *u) {
+  static const char *const lists[][2] = {
+      {"policies:", "policies"}, {"groups:", "groups"}, {"owns:", "buckets"}};
+  const json_t *keys = json_object_get(u, "keys");
+  printf("user:         %s (%s)\n", text_of(u, "name"), text_of(u, "source"));
+  printf("state:        %s\n", flag_of(u, "enabled") ? "enabled" : "DISABLED");
+  printf("display name: %s\n", text_of(u, "display_name"));
+  if (text_of(u, "email")[0]) printf("email:        %s\n", text_of(u, "email"));
+  printf("canonical id: %s\n", text_of(u, "canonical_id"));
+  if (strcmp(text_of(u, "name"), "root") != 0) printf("dialect:      %s\n", access_dialect_of(u));
+  for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+    const json_t *names = json_object_get(u, lists[i][1]);
+    printf("%-14s", lists[i][0]);
+    print_names("", names);
+    puts(json_array_size(names) ? "" : names ? "none" : "unknown");
+  }
+  if (!json_array_size(keys)) printf("access keys:  %s\n", keys ? "none" : "unknown");
+  for (size_t i = 0; i < json_array_size(keys); i++) {
+    printf("%-14s", i ? "" : "access keys:");
+    key_print(json_array_get(keys, i), true);
+  }
+}
+
+int cmd_user_info(const struct cmd_args *a) {
+  json_auto_t *doc = access_ask(a, "GET", "users?name=", a->words[0], NULL);
+  if (!doc) return CMD_FAILED;
+  json_t *u = json_array_get(json_object_get(doc, "users"), 0), *bucket;
+  json_auto_t *keys = access_ask(a, "GET", "keys?user=", a->words[0], NULL);
+  json_auto_t *buckets = json_array(), *owned = json_array();
+  const bool listed = buckets_fetch(a, buckets);
+  size_t i;
+  json_array_foreach(buckets, i, bucket) {
+    if (strcmp(text_of(bucket, "owner"), text_of(u, "canonical_id")) == 0)
+      json_array_append(owned, json_object_get(bucket, "name"));
+  }
+  if (listed) json_object_set(u, "buckets", owned);
+  if (keys) json_object_set(u, "keys", json_object_get(keys, "keys"));
+  if (a->json)
+    print_json(u);
+  else
+    user_print(u);
+  return keys && listed ? CMD_OK : CMD_FAILED;
 }
 
 int cmd_user_change(const struct cmd_args *a) {
   int result = change(a, "users?name=");
   if (result != CMD_OK || strcmp(a->verb, "rm") != 0) return result;
   result = remove_keys(a);
-  warn_of_bucket_policies(a->address, a->words[0]);
+  warn_of_bucket_policies(a);
   return result;
 }
 

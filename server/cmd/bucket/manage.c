@@ -7,6 +7,7 @@
 #include "server/cmd/bucket/anonymous.h"
 #include "server/cmd/bucket/commands.h"
 #include "server/cmd/bucket/moment.h"
+#include "server/cmd/bucket/space.h"
 
 #define BUCKETS "/admin/v1/buckets"
 #define OWNER_ID_SHOWN 12
@@ -146,7 +147,7 @@ static void add_quota(const struct cmd_args *a, json_t *b) {
 
 /* Adds the bucket's `settings`, or null and a `settings_error`. */
 static void add_settings(const struct cmd_args *a, json_t *b) {
-  char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?slashes=true&bucket=";
+  char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?slashes=true&encryption=true&bucket=";
   json_auto_t *doc = NULL;
   const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
                      cmd_ask(a->address, "GET", path, NULL, &doc) == 200 && doc;
@@ -155,6 +156,8 @@ static void add_settings(const struct cmd_args *a, json_t *b) {
                                           : "the host does not answer";
   json_object_set(b, "slashes", json_object_get(doc, "slashes"));
   json_object_del(doc, "slashes");
+  json_object_set(b, "automatic_encryption", json_object_get(doc, "automatic_encryption"));
+  json_object_del(doc, "automatic_encryption");
   json_object_set(b, "settings", known ? doc : json_null());
   if (!known) json_object_set_new(b, "settings_error", json_string(why));
 }
@@ -205,7 +208,10 @@ static void print_settings(const json_t *b) {
     json_t *value = json_object_get(settings, rows[i].field);
     json_t *statements = json_object_get(value, "Statement");
     if (json_array_size(statements)) value = statements;
-    if (!value && rows[i].always) printf("%-13snone\n", rows[i].label);
+    if (strcmp(rows[i].field, "encryption") == 0 && flag_of(b, "automatic_encryption"))
+      printf("%-13saws:kms for new objects, by encryption.automatic\n", rows[i].label);
+    else if (!value && rows[i].always)
+      printf("%-13snone\n", rows[i].label);
     for (size_t n = 0; value && (n == 0 || n < json_array_size(value)); n++) {
       printf("%-13s", n ? "" : rows[i].label);
       print_rule(json_array_size(value) ? json_array_get(value, n) : value);
@@ -245,6 +251,7 @@ static void print_info(const json_t *b) {
   printf("\nobjects:     %s%s\n", count_words(b, "objects").text,
          versions ? ", counting older versions" : "");
   printf("size:        %s\n", count_words(b, "bytes").text);
+  bucket_space_print(b);
   printf("versioning:  %s\n", text_of(b, "versioning"));
   printf("object lock: %s\n", !json_is_boolean(lock) ? "?" : json_is_true(lock) ? "on" : "off");
   print_settings(b);
@@ -268,12 +275,13 @@ int cmd_bucket_info(const struct cmd_args *a) {
   name_owners(a, buckets);
   add_quota(a, b);
   add_settings(a, b);
+  const bool counted = bucket_space_add(a, b);
   const int checked = anonymous_check(a, buckets);
   if (a->json)
     print_json(b);
   else
     print_info(b);
-  return checked;
+  return a->scan && !counted ? CMD_FAILED : checked;
 }
 
 /* ---- create, set and rm ---- */
@@ -344,7 +352,31 @@ static int set_slashes(const struct cmd_args *a) {
   return CMD_OK;
 }
 
+static int set_owner(const struct cmd_args *a) {
+  char route[4 * CONFIG_NAME_BYTES_MAX], owner[sizeof route - sizeof "?owner=&"] = "";
+  json_auto_t *doc = NULL;
+  if (!a->owner[0] || !cmd_path_append(owner, sizeof owner, a->owner))
+    return cmd_misused("bucket", "--owner is %s", a->owner[0] ? "too long" : "empty");
+  snprintf(route, sizeof route, "?owner=%s&", owner);
+  const int result = bucket_request(a, "PUT", route, &doc);
+  if (result != CMD_OK) return result;
+  if (a->json) {
+    print_json(doc);
+    return CMD_OK;
+  }
+  printf(
+      "Bucket %s now belongs to %s.\n"
+      "- Its policy, ACLs, quota and rules are unchanged; `kofn bucket info %s` shows its "
+      "settings.\n"
+      "- Access logging works only between buckets of one owner.\n",
+      a->words[0], a->owner, a->words[0]);
+  if (flag_of(doc, "needs_policy"))
+    printf("- In the dialect minio, the owner needs a policy to use the bucket.\n");
+  return CMD_OK;
+}
+
 int cmd_bucket_set(const struct cmd_args *a) {
+  if (a->owner) return set_owner(a);
   if (a->leading_slashes) return set_slashes(a);
   enum dialect dialect;
   char route[32];

@@ -34,13 +34,15 @@ const struct cmd cmd_rows_access[] = {
    FORMS({"add", cmd_user_add, {{"NAME"}},
           {AT(display_name), AT(email), AT(canonical_id), AT(dialect), AT(json)}},
          {"list", cmd_user_list, .options = {AT(json)}},
+         {"info", cmd_user_info, {{"NAME"}}, {AT(json)},
+          "shows the user's policies, groups, access keys and buckets."},
          {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
          {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
           "blocks the user's access keys on every host within about a second."},
          {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},
          {"rm", cmd_user_change, {{"NAME"}}, {AT(json)},
-          "also removes the user's access keys. The user's buckets remain, and root can manage "
-          "them."}),
+          "also removes the user's access keys. The user's buckets remain, and `kofn bucket set` "
+          "can give them a new owner."}),
    account_options, "Users own buckets; `root` may do everything.",
    .admin = OWN_HOST, .any_values = true, .lenient = true},
 

@@ -20,6 +20,7 @@ const struct cmd cmd_rows_data[] = {
           "authenticated users. With aws, stored ACLs take effect again.", NEEDS(AT(dialect))},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           NEEDS(AT(leading_slashes))},
+         {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)}, NEEDS(AT(owner))},
          {"rm", cmd_bucket_remove, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "removes a bucket that is empty."},
          {"restore", cmd_bucket_restore,
@@ -37,7 +38,7 @@ const struct cmd cmd_rows_data[] = {
          {"status", cmd_bucket_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
           {AT(wait), AT(json)},
           "shows each bucket's pool, the progress of its move, and what blocks the move."}),
-   OPTIONS({AT(owner), "--owner", "USER", "root unless given"},
+   OPTIONS({AT(owner), "--owner", "USER", "the bucket's owner; for a new one, root unless given"},
            {AT(pool), "--pool", "POOL", "the default pool unless given"},
            {AT(versioning), "--versioning", NULL, "keeps what is overwritten or deleted."},
            {AT(lock), "--lock", NULL,
@@ -46,8 +47,8 @@ const struct cmd cmd_rows_data[] = {
            {AT(leading_slashes), "--leading-slashes", "MODE",
             "drop or keep: whether the key /x means x in a bucket of the dialect minio"},
            {AT(scan), "--scan", NULL,
-            "reads the ACL of every version, not only of the first ones. It exits 1 if a check is "
-            "incomplete."},
+            "reads the ACL and size of every version, not only of the first ones. It exits 1 if a "
+            "check is incomplete."},
            {AT(at), "--at", "TIME",
             "such as \"2h ago\", \"yesterday 18:00\", \"2026-03-01 14:30\" in local time, or "
             "2026-03-01T13:30:00Z"},

@@ -25,7 +25,7 @@ export function trail(bucket, prefix = '') {
 }
 
 // Shows a list one page at a time, so that its length does not matter. `load(from)` returns a page with its `next`.
-export function pager(load, draw) {
+export function pager(load, draw, drawError = fault) {
   const content = h('div', h('p.muted', { 'aria-busy': 'true' }, words.loading));
   const position = h('span.muted', { role: 'status' });
   const back = button(words.previous, () => turn(starts.slice(0, -1)));
@@ -41,7 +41,7 @@ export function pager(load, draw) {
     if (request !== newest) return;
     starts = wanted;
     next = page.next;
-    fill(content, page.error ? fault(page.error) : draw(page));
+    fill(content, page.error ? drawError(page.error) : draw(page));
     fill(position, words.page(starts.length + 1));
     back.disabled = !starts.length;
     forth.disabled = !next;

@@ -54,6 +54,8 @@ export const facts = pairs =>
   h('dl', pairs.filter(([, value]) => value).map(([name, value]) => [h('dt', name), h('dd', value)]));
 export const fault = error =>
   h('p.fault', { role: 'alert' }, error.code && h('strong', `${error.code}: `), error.message);
+// A part of a page that the session may not read is no failure.
+export const unreadable = error => error.status === 403 ? h('p.muted', words.notPermitted) : fault(error);
 export const progress = (label, value, max) => h('progress', { 'aria-label': label, value, max: max || 1 });
 export const select = (choices, chosen) =>
   h('select', Object.entries(choices).map(([value, text]) => h('option', { value, selected: value === chosen }, text)));

@@ -16,6 +16,7 @@ export const words = {
   trail: 'Breadcrumbs',
   loading: 'Loading…',
   failed: 'The request failed',
+  notPermitted: 'You do not have permission to see this.',
   add: 'Add',
   cancel: 'Cancel',
   close: 'Close',

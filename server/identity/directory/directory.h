@@ -50,6 +50,9 @@ struct directory_request {
   bool only_unattached;             /* REMOVE refuses a policy that a user or group has */
   enum dialect dialect; /* of a policy's document; if set, "dialect" in `in` is ignored */
   bool flaws_checked; /* The caller has accepted the policy despite any flaw; see policy_flaw.h. */
+  bool at_start;      /* server.catalog_file asks, and may return to a secret that it replaces. */
+  /* The set of buckets whose policies the caller declares along with a new user; may be NULL. */
+  const json_t *declared_buckets;
 };
 
 enum directory_error {
@@ -62,6 +65,7 @@ enum directory_error {
   DIRECTORY_NO_SUCH_GROUP,
   DIRECTORY_NO_SUCH_POLICY,
   DIRECTORY_NAME_TAKEN,
+  DIRECTORY_NAME_GRANTED, /* A bucket's policy grants access to a removed user of that name. */
   DIRECTORY_CONTENDED,
   DIRECTORY_NEEDS_UPGRADE,
   DIRECTORY_POLICY_ATTACHED,
@@ -87,6 +91,9 @@ void directory_result_free(struct directory_result *result);
 /* Returns ret_result->status. The caller frees the result in any case. */
 _waits_ int directory_call(struct users *users, const struct directory_request *request,
                            struct directory_result *ret_result);
+
+/* Returns 1 if this secret of the access key was ever removed or replaced, else 0 or an error. */
+_waits_ int directory_is_revoked(struct users *users, const char *access_key, const char *secret);
 
 /* The admin: actions that these calls ask for. NULL ends the list. */
 extern const char *const directory_actions[];

@@ -373,6 +373,7 @@ _waits_ bool keys_change(struct txn *t) {
         t, DIRECTORY_INVALID,
         "enabled: true or false; or name, description, expires, policy, dialect or secret_key");
   if ((terms || (flag && k.enabled)) && !may_widen(t, &k)) return false;
+  if (strcmp(old.secret_key, k.secret_key) != 0 && !tombstone_write_secret(t, &old)) return false;
 
   /* Each of these revokes the tokens that the key has issued. */
   k.times_disabled += strcmp(old.secret_key, k.secret_key) != 0;
@@ -387,6 +388,8 @@ _waits_ bool keys_change(struct txn *t) {
 _waits_ bool keys_remove(struct txn *t) {
   _cleanup_(key_record_wipe) struct key_record k = {0};
   if (!key_existing(t, "admin:RemoveServiceAccount", &k)) return false;
+  secret_try_open(t, &k);
+  if (!tombstone_write_secret(t, &k)) return false;
   txn_audit(t, "RemoveKey", t->r.name, k.user, k.policy);
   return txn_write(t, ACCESS_KEY_PREFIX, t->r.name, "removed",
                    json_pack("{s:s}", "status", "removed"));

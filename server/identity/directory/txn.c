@@ -35,6 +35,7 @@ static const struct {
     [DIRECTORY_NO_SUCH_GROUP] = {404, "NoSuchGroup"},
     [DIRECTORY_NO_SUCH_POLICY] = {404, "NoSuchPolicy"},
     [DIRECTORY_NAME_TAKEN] = {409, "NameTaken"},
+    [DIRECTORY_NAME_GRANTED] = {409, "NameStillGranted"},
     [DIRECTORY_CONTENDED] = {409, "ConcurrentChange"},
     [DIRECTORY_NEEDS_UPGRADE] = {409, "NeedsUpgrade"},
     [DIRECTORY_POLICY_ATTACHED] = {409, "PolicyAttached"},
@@ -237,6 +238,23 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
   if (err < 0) return txn_fail(t, err);
   log_info("admin", "%.*s %s: %s", (int)strlen(prefix) - 1, prefix, name, done);
   return true;
+}
+
+_waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name,
+                             struct slice text) {
+  char key[USERS_KEY_BYTES_MAX];
+  struct slice stored;
+  if (!txn_read(t, prefix, name, &stored)) return false;
+  if (slice_eq(stored, text)) return true;
+  const char *etag = json_string_value(json_object_get(doc_find(t, prefix, name), "etag"));
+  users_key(prefix, name, key);
+  const int err = await_doc_write(t->o, &users_set, slice_str(key), text, etag);
+  if (err == ERR_NO_SPACE && t->r.verb == DIRECTORY_REMOVE) {
+    log_warn("admin", "the drives are too full to remember that %s is removed", t->r.name);
+    return true; /* Full drives still take deletions, and must not prevent a revocation. */
+  }
+  t->retryable = err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME;
+  return err == 0 || txn_fail(t, t->retryable ? ERR_UNAVAILABLE : err);
 }
 
 /* ---- the whole request ---- */

@@ -72,6 +72,17 @@ void txn_audit(struct txn *t, const char *operation, const char *subject, const 
  * for the log, such as "created". */
 _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, const char *done,
                        json_t *answer);
+/* Stores another document before txn_write. It must be harmless if the transaction then fails. */
+_waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name,
+                             struct slice text);
+
+/* ---- tombstones.c ---- */
+
+bool tombstones_are_kept(const struct txn *t);
+_waits_ bool tombstone_write_secret(struct txn *t, const struct key_record *k);
+_waits_ bool tombstone_write_user(struct txn *t, struct slice record);
+/* Refuses a new user who would get what a bucket's policy grants to a removed one. */
+_waits_ bool tombstone_check_user(struct txn *t, const struct user_record *u);
 
 /* ---- rules.c ---- */
 

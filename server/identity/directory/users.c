@@ -192,7 +192,7 @@ _waits_ bool users_create(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights, idle;
   if (!user_new(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u))
+      !take_dialect(t, &u) || !tombstone_check_user(t, &u))
     return false;
   INVARIANT(!is_root(u.name) || txn_is_root(t));
   user_record_write(&u, &t->text);
@@ -226,8 +226,10 @@ _waits_ bool users_change(struct txn *t) {
 
 _waits_ bool users_remove(struct txn *t) {
   struct slice text;
-  if (!txn_needs(t, "admin:DeleteUser") || !user_read(t, &text)) return false;
+  if (!txn_needs(t, "admin:DeleteUser") || !user_read(t, &text) || !tombstone_write_user(t, text))
+    return false;
   txn_audit(t, "RemoveUser", t->r.name, NULL, NULL);
   return txn_write(t, USER_KEY_PREFIX, t->r.name, "removed",
-                   json_pack("{s:s, s:[s]}", "status", "removed", "warnings", REMOVED_WARNING));
+                   json_pack("{s:s, s:[s*]}", "status", "removed", "warnings",
+                             tombstones_are_kept(t) ? NULL : REMOVED_WARNING));
 }

@@ -121,7 +121,7 @@ static void entry_client(struct entry *e) {
   word(e, "acl_required", NULL);
 }
 
-struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {
+static void line_fill(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {
   struct entry e = {.line = line,
                     .s3 = o->s3,
                     .req = o->req,
@@ -142,5 +142,16 @@ struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_l
     s3_log_text(line, "reason", S3_LOG_QUOTED,
                 slice_str(o->op->log.reason ? o->op->log.reason : words));
   }
+}
+
+struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {
+  line_fill(o, reason, line);
+  return s3_log_end(line);
+}
+
+struct slice s3_trace_line(const struct s3_outcome *o, struct s3_log_line *line) {
+  const struct s3_identity *key = o->op->identity;
+  line_fill(o, true, line);
+  s3_log_text(line, "access_key", S3_LOG_WORD, slice_str(key ? key->access_key : ""));
   return s3_log_end(line);
 }

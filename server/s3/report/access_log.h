@@ -13,5 +13,7 @@
  *
  * Fills an empty line and returns it; it is empty if memory ran out. The caller frees line->w. */
 struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_log_line *line);
+/* Does the same with the reason, and adds the field access_key. */
+struct slice s3_trace_line(const struct s3_outcome *o, struct s3_log_line *line);
 
 #endif

@@ -183,7 +183,7 @@ void s3_trace_add(struct s3_trace *t, const struct s3_outcome *o) {
     if (!query_matches(&s->query, o)) continue;
     s->matched++;
     if (s->full) continue;
-    if (!record.data) record = s3_access_line(o, true, &line);
+    if (!record.data) record = s3_trace_line(o, &line);
     session_append(s, record);
   }
   pthread_mutex_unlock(&t->lock);

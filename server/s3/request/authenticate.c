@@ -13,6 +13,7 @@
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/identity/sts/tokens.h"
+#include "server/identity/users_refusal.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/limits.h"
@@ -455,10 +456,26 @@ static enum s3_error token_error(int err) {
                                : S3E_NONE;
 }
 
+/* Only the start of an unknown access key is logged, because it may be a misplaced secret. */
+static void auth_note_unknown(struct s3_op *op) {
+  const struct slice key = op->auth.access_key;
+  const struct users_refusal refusal = users_refusal_of(op->s3->users, key);
+  const bool temporary = slice_starts_with(key, SLICE_LIT(SIGV4_TEMPORARY_PREFIX));
+  char reason[CONFIG_ACCESS_KEY_BYTES_MAX + CONFIG_NAME_BYTES_MAX + 100];
+  if (refusal.cause)
+    snprintf(reason, sizeof reason, "the access key %.*s of the user %s %s", (int)key.len,
+             (const char *)key.data, refusal.user, refusal.cause);
+  else
+    snprintf(reason, sizeof reason, "the access key %.*s... %s", (int)MIN(key.len, (size_t)4),
+             key.len ? (const char *)key.data : "",
+             temporary ? "is revoked, or lacks its session token" : "does not exist");
+  s3_op_note_reason(op, reason);
+}
+
 static void auth_unknown(struct s3_op *op) {
   struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
   xml_text(&more, "AWSAccessKeyId", op->auth.access_key);
-  s3_op_note_reason(op, "the access key is unknown, disabled or expired, or its user is disabled");
+  auth_note_unknown(op);
   auth_answer(op, S3E_INVALID_ACCESS_KEY, NULL, slice_of(more.data, more.failed ? 0 : more.len));
   byte_writer_free(&more);
 }
@@ -518,6 +535,7 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
   s3_identity_unref(op->identity); /* The form's signer replaces that of an Authorization header. */
   op->identity = identity;
   if (!op->gone && !s3_limits_admit_sign_in(op)) return;
+  if (!op->gone && err == ERR_NOT_FOUND) auth_note_unknown(op);
   if (op->gone)
     policy_answer(op, S3E_INTERNAL, NULL);
   else if (err == ERR_NOT_FOUND)

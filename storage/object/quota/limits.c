@@ -165,7 +165,8 @@ static void change_listed(void *arg, int err, const struct bucket_info *buckets,
   struct change *c = arg;
   for (unsigned i = 0; i < count; i++) {
     const struct bucket_info *b = &buckets[i];
-    if (strcmp(b->owner, c->owner) != 0) continue;
+    const bool adopted = c->edit.adopts && bucket_is_same(&b->uuid, &c->edit.bucket);
+    if (strcmp(b->owner, c->owner) != 0 && !adopted) continue;
     const struct bucket_limit *old = limits_find(c->old, &b->uuid);
     struct quota_amount most = change_applied(c, &b->uuid, old ? old->most : QUOTA_UNLIMITED);
     if (!c->names_all && !quota_is_set(&most)) continue;

@@ -121,7 +121,7 @@ def test_commands(c):
         assert dialect(c, kind, name) == "aws"
         line = [line for line in c.hosts[0].log_text().splitlines() if f"Change{noun.title()}" in line][-1]
         assert name in line and "dialect" in line
-    assert "will apply to any new user of the same name" in kofn(c, "user", "rm", "anna").stderr
+    assert kofn(c, "user", "rm", "anna").stderr == ""
 
 
 def test_refusals(c, work):

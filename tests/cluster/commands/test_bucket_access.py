@@ -1,7 +1,9 @@
-"""test_bucket_access.py: `kofn bucket` shows dialects and anonymous access, and its routes obey a Deny."""
+"""test_bucket_access.py: `kofn bucket` shows dialects, anonymous access and space, changes owners, and obeys a Deny."""
+import base64
 import json
 import re
 import time
+from hashlib import md5
 
 import pytest
 
@@ -10,6 +12,7 @@ from directory import admin, new_key
 from policies import allow, deny, policy
 from program import kofn
 from scratch import scratch
+from uploads import Upload
 from user_keys import Key, kofn_json
 from visitor import Visitor
 from wire import expect
@@ -118,7 +121,8 @@ def test_restore_obeys_a_deny(c):
     for key in ("changed", "kept", "new"):
         put(c, f"/box/{key}")
     outsider = operator("outsider", deny("s3:*", Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}))
-    for method, path in (("POST", route), ("POST", route + "&dry_run=true"),
+    for method, path in (("POST", route), ("POST", route + "&dry_run=true"), ("GET", "buckets/space?bucket=box"),
+                         ("PUT", "buckets?bucket=box&owner=outsider"),
                          ("GET", "buckets/access?bucket=box&versions=1"), ("PUT", "buckets?bucket=box&dialect=minio")):
         expect(outsider.send(method, f"host/admin/v1/{path}"), 403)
     moved = operator("moved", deny("s3:*", Resource="arn:aws:s3:::box/*"), "minio")
@@ -128,3 +132,52 @@ def test_restore_obeys_a_deny(c):
     assert {k["key"]: k["outcome"] for k in json.loads(answer.body)["keys"]} == {
         "changed": "failed", "kept": "failed", "new": "deleted"}
     assert {k["outcome"] for k in admin(c, "POST", route)["keys"]} == {"restored", "deleted"}
+
+
+def test_space(c):
+    """Both lists have two pages, which meet inside one key."""
+    kofn(c, "bucket", "create", "used", "--versioning")
+    markers = "".join(f"<Object><Key>gone{i}</Key></Object>" for i in range(999))
+    body = f"<Delete>{markers}</Delete>".encode()
+    expect(c.request("POST", "/used?delete", body, {"Content-MD5": base64.b64encode(md5(body).digest()).decode()}), 200)
+    for size in 100, 20, 3:
+        expect(c.put("used", "kept", bytes(size)), 200)
+    uploads = [Upload(c, "used", "big") for _ in range(101)]
+    for upload, part in (0, 1), (0, 2), (100, 1):
+        uploads[upload].put(part, bytes(200))
+    said = kofn(c, "bucket", "info", "used")
+    for line in ("3 B in 1 current object;", "120 B in 2 noncurrent versions; .*NoncurrentVersionExpiration",
+                 "0 B in 999 delete markers", "600 B in 101 incomplete uploads; .*AbortIncompleteMultipartUpload"):
+        assert re.search(f"  {line}", said), said
+    admin(c, "GET", "buckets/space?bucket=used&from=zz", status=400)
+    admin(c, "GET", "buckets/space?bucket=absent", status=404)
+
+
+def test_new_owner(c):
+    kofn(c, "catalog", "apply", "-", text="""
+        users: {giver: {quota: {objects: 1}}, taker: }
+        buckets: {passed: {owner: giver, quota: {objects: 2}}, stays: {owner: giver}}""")
+    giver, taker = Key(c, "giver"), Key(c, "taker")
+    expect(giver.ask("PUT", "/passed/a", b"x"), 200)
+    kofn(c, "user", "add", "backup", "--canonical-id", b"kofn-backup".hex().ljust(64, "0"))
+    for owner, words in ("absent", "no user"), ("", "is empty"), ("backup", "another site"):
+        assert words in kofn(c, "bucket", "set", "passed", "--owner", owner, ends=2)
+    kofn(c, "bucket", "set", "passed", "--owner", "taker")
+    expect(giver.ask("GET", "/passed/a"), 403)
+    expect(giver.ask("PUT", "/stays/a", b"x"), 200)
+    expect(taker.ask("GET", "/passed/a"), 200)
+    expect(taker.ask("PUT", "/passed/b", b"x"), 200)
+    assert b"quota" in taker.ask("PUT", "/passed/c", b"x").body
+    assert re.search(f"owns: +passed\naccess keys: +{taker.key} .* inherited", kofn(c, "user", "info", "taker"))
+    kofn(c, "user", "rm", "taker")
+    kofn(c, "bucket", "set", "passed", "--owner", "root")
+    info = kofn_json(c, "bucket", "info", "passed")
+    assert (info["owner_name"], info["quota_objects"]) == ("root", 2)
+
+
+def test_automatic_encryption(work):
+    with Cluster(work / "c", hosts=1, drives_per_host=3, console=True, cipher_keys=["first"]) as c:
+        c.wait_ready([c.hosts[0].start({"KOFN_ENCRYPTION_AUTOMATIC": "true"})])
+        c.make_bucket("box")
+        assert "encryption:  aws:kms for new objects" in kofn(c, "bucket", "info", "box")
+        assert json.loads(Visitor(c, c.access_key, c.secret_key).send("GET", "buckets").body)["box"]["encrypted"]

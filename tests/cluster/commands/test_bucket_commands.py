@@ -2,6 +2,7 @@
 import base64
 import configparser
 import json
+import os
 import re
 import subprocess
 
@@ -90,3 +91,17 @@ def test_key_for_a_client(c):
     for wrong in (["--for", "s3cmd"], ["--for", "aws", "--json"], ["--for", "aws", "--endpoint", "s3.test"]):
         kofn(c, "key", "create", "root", *wrong, ends=2)
     assert kofn(c, "key", "list") == keys
+
+
+def test_lists_of_users_and_keys(c):
+    kofn(c, "user", "add", "viewer")
+    kofn(c, "key", "create", "viewer")
+    assert kofn(c, "key", "list", "--user", "viewer").split()[1:4] == ["viewer", "enabled", "readwrite"]
+    kofn(c, "policy", "attach", "readonly", "--user", "viewer")
+    assert kofn(c, "key", "list", "--user", "viewer").split()[1:4] == ["viewer", "enabled", "inherited"]
+    for noun in "user", "key":
+        assert "STATE" not in kofn(c, noun, "list")
+        screen, terminal = os.openpty()
+        with open(screen) as shown, open(terminal, "w") as out:
+            subprocess.run([c.binary, noun, "list", c.hosts[0].admin], stdout=out, check=True)
+            assert "STATE" in shown.readline()

@@ -154,3 +154,65 @@ def test_an_acl_without_effect_gets_a_warning(c):
     said = apply(c, {"buckets": {"idle": {"dialect": "minio", "acl": "public-read"}, "open": {"acl": "public-read"},
                                  "closed": {"dialect": "minio", "acl": "private"}}}, verb="plan")
     assert "warning: buckets.idle.acl" in said and said.count("an ACL has no effect") == 1
+
+
+def test_a_variable_is_no_secret(c):
+    text = "keys:\n  unset:\n    user: root\n    secret_key: {}\n"
+    assert "does not expand" in apply(c, text.format("${SECRET}"), ends=2)
+    assert "this very text is the secret" in apply(c, text.format("'${SECRET}'"))
+    assert 'secret_key: "${SECRET}"' in export(c)
+    kofn(c, "key", "rm", "unset")
+
+
+def test_a_new_user_inherits_no_grant(c):
+    statements = {"named": allow(Principal={"AWS": "arn:aws:iam:::user/named"}),
+                  "spared": deny("s3:PutObject", NotPrincipal={"AWS": ["root", "spared"]}),
+                  "tested": allow(Principal="*", Condition={"StringEquals": {"aws:username": "tested"}}),
+                  "barred": deny("s3:*", Principal={"AWS": "barred"})}
+    document = policy(*(s | {"Resource": "arn:aws:s3:::granted/*"} for s in statements.values()))
+    buckets = {"granted": {"policy": document}}
+    apply(c, {"buckets": buckets})
+    ids = {name: admin(c, "POST", "users", {"name": name})["canonical_id"] for name in statements}
+    for name in statements:
+        admin(c, "DELETE", f"users?name={name}")
+    for name in "named", "spared", "tested":
+        assert "bucket granted grants access to a removed user" in kofn(c, "user", "add", name, ends=1)
+    assert "to a removed user" in apply(c, {"users": {"named": {}}}, ends=1)
+    kofn(c, "user", "add", "barred")
+    kofn(c, "user", "add", "spared", "--canonical-id", ids["spared"])
+    apply(c, {"users": {"tested": {}}, "buckets": buckets})
+    expect(c.request("DELETE", "/granted?policy"), 204)
+    kofn(c, "user", "add", "named")
+
+
+def test_a_restart_revives_no_key(work):
+    revocations = {"removed": ("DELETE", "keys?access_key", None),
+                   "disabled": ("PUT", "keys?access_key", {"enabled": False}),
+                   "replaced": ("PUT", "keys?access_key", {"secret_key": "another-secret"}),
+                   "expired": ("PUT", "keys?access_key", {"expires": "2001-01-01T00:00:00Z"}),
+                   "blocked": ("PUT", "users?name", {"enabled": False}),
+                   "left": ("DELETE", "users?name", None)}
+    names, file = {*revocations, "kept"}, work / "catalog.yaml"
+
+    def working(secret):
+        return {name for name in names if c.request("GET", "/", None, basic(name, secret), auth=False).status == 200}
+
+    def start_with(secret):
+        file.write_text(json.dumps({"users": {name: {} for name in names},
+                                    "keys": {name: {"user": name, "secret_key": secret} for name in names}}))
+        c.hosts[0].log.unlink(missing_ok=True)
+        c.start()
+        eventually("the file is applied", lambda: f"applied {file}" in c.hosts[0].log_text())
+        return working(secret)
+
+    with Cluster(work / "c", hosts=1, drives_per_host=3, server=f"catalog_file: {file}", cipher_keys=["first"]) as c:
+        assert start_with("first-secret") == names
+        for name, (method, route, body) in revocations.items():
+            admin(c, method, f"{route}={name}", body)
+        for secret, works in (("first-secret", {"kept"}), ("second-secret", {"kept", "removed", "replaced"}),
+                              ("first-secret", {"kept"})):
+            c.stop()
+            assert start_with(secret) == works
+        assert "the key disabled stays disabled" in c.hosts[0].log_text()
+        apply(c, file.read_text())
+        eventually("an apply enforces the file", lambda: working("first-secret") == names)

@@ -10,6 +10,7 @@ import uuid
 
 import pytest
 
+from directory import admin, new_key
 from program import kofn
 from sign import Signed
 from sse import client_key
@@ -68,6 +69,24 @@ def test_filters(c):
     assert re.search(r"Z n2 403 +\d+ ms 127.0.0.1 anna GET /photos/key3  AccessDenied: .*s3:", denied), denied
     assert "- GET /photos/key4  AccessDenied: the secret key is wrong" in denied
     assert c.hosts[0].log_text().count("/admin/v1/trace") == len(wanted), "each start is audited once"
+
+
+def test_access_keys(c):
+    for name in "ben", "off", "gone":
+        admin(c, "POST", "users", {"name": name})
+    keys = {"(access key {})": new_key(c, "ben"),
+            "{} of the user ben is disabled": new_key(c, "ben", enabled=False),
+            "{} of the user ben has expired": new_key(c, "ben", expires="2001-01-01T00:00:00Z"),
+            "{} of the user off does not work, because the user is disabled": new_key(c, "off"),
+            "{} of the user gone does not work, because the user was removed": new_key(c, "gone"),
+            "the access key swap... does not exist": ("swapped-secret", "KEY")}
+    admin(c, "PUT", "users?name=off", {"enabled": False})
+    admin(c, "DELETE", "users?name=gone")
+    with Trace(c) as trace:
+        for pair in [*keys.values()] * 2:
+            assert b"of the user" not in expect(c.get("photos", "x", auth=False, headers=basic(*pair)), 403).body
+    for words, (key, _) in keys.items():
+        assert sum(words.format(key) in line for line in trace.lines) == 2, trace.lines
 
 
 def test_secrets_and_control_characters(c):

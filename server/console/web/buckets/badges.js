@@ -3,6 +3,7 @@ import { admin, inspect, may, queryOf } from '../api.js';
 import { badge, fill, h } from '../ui.js';
 import { words } from '../words.js';
 
+const SAMPLED_VERSIONS = 20;
 const say = words.badges;
 
 // Returns a map from names to states. A bucket or a member that is missing is unknown.
@@ -18,6 +19,13 @@ export async function readTargets(bucket) {
     if (target.state !== 'disabled') byBucket.set(target.bucket, [...byBucket.get(target.bucket) ?? [], target]);
   }
   return byBucket;
+}
+
+// Adds `publicObjects` to a state, from the ACLs of the bucket's first versions.
+export async function withObjectAcls(bucket, state) {
+  if (!may('InspectData') || !state?.public || state.public.read) return state;
+  const found = await admin('GET', `buckets/access${queryOf({ bucket, versions: SAMPLED_VERSIONS })}`).catch(() => {});
+  return { ...state, publicObjects: Boolean(found?.example) };
 }
 
 function publicBadge(rights = {}) {
@@ -36,6 +44,7 @@ export function badges(state = {}, targets) {
   const unknown = Object.keys(say.subjects).filter(name => !(name in state) && !(name === 'replicated' && targets));
   return [
     publicBadge(state.public),
+    state.publicObjects && badge(say.publicObjects, 'warn'),
     state.locked ? badge(words.lock.title, 'good') : state.versioning === 'enabled' && badge(say.versioned),
     state.encrypted && badge(say.encrypted, 'good'),
     replicationBadge(state.replicated, targets),
@@ -48,8 +57,8 @@ export function badgesOf(bucket, signal, state = readState(bucket)) {
   const element = h('span.badges', { role: 'group', 'aria-label': say.title });
   async function show(known) {
     element.ariaBusy = 'true';
-    const { replicated } = await known;
-    fill(element, badges(await known, replicated && (await readTargets(bucket)).get(bucket))).ariaBusy = null;
+    const whole = await withObjectAcls(bucket, await known);
+    fill(element, badges(whole, whole.replicated && (await readTargets(bucket)).get(bucket))).ariaBusy = null;
   }
   addEventListener('setting-saved', () => show(readState(bucket)), { signal });
   show(state);

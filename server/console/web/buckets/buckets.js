@@ -3,13 +3,14 @@ import { admin, all, leaf, may, pools, queryOf, s3, s3Xml, tag, text } from '../
 import { bytes, day, encode } from '../format.js';
 import { readStatus } from '../cluster/health.js';
 import { filtered, linkTo } from '../places.js';
-import { badges, readStates, readTargets } from './badges.js';
+import { badges, readStates, readTargets, withObjectAcls } from './badges.js';
 import { allUse, use } from './quota.js';
 import {
   ask, badge, button, checkbox, empty, field, fill, h, heading, icon, input, later, progress, table,
 } from '../ui.js';
 import { words } from '../words.js';
 
+const SAMPLED_BUCKETS = 200;
 const say = words.buckets;
 
 function askOpen() {
@@ -112,11 +113,19 @@ async function bucketList() {
   const { element, refilter } = filtered(buckets, may('DataUsageInfo') ? say.filterAll : say.filter,
     ({ name, cells }) => [name, ...[cells.owner, cells.pool, ...cells.badges.children].map(cell => cell.textContent)],
     draw);
+  async function showBadges([states, targets]) {
+    join(buckets, (cells, { name }) => fill(cells.badges, badges(states.get(name), targets.get(name))));
+    refilter();
+    for (const { name, cells } of buckets.slice(0, SAMPLED_BUCKETS)) {
+      const state = element.isConnected && await withObjectAcls(name, states.get(name));
+      if (!state?.publicObjects) continue;
+      fill(cells.badges, badges(state, targets.get(name)));
+      refilter();
+    }
+  }
   element.ariaBusy = 'true';
   Promise.allSettled([
-    Promise.all([readStates(), readTargets()]).then(([states, targets]) =>
-      join(buckets, (cells, { name }) => fill(cells.badges, badges(states.get(name), targets.get(name)))))
-      .then(refilter),
+    Promise.all([readStates(), readTargets()]).then(showBadges),
     allUse().then(answer => join(answer.buckets, (cells, entry) => fill(cells.held, use(entry)))),
     may('DataUsageInfo') && readDetails().then(entries => join(entries, describe)).then(refilter),
   ]).then(() => { element.ariaBusy = null; });

@@ -9,8 +9,9 @@ import { lock } from './lock.js';
 import { policy } from './policy.js';
 import { quota } from './quota.js';
 import { cors, notification, tagging } from './rules.js';
+import { space } from './space.js';
 import {
-  ask, badge, badgedHeading, button, checkbox, field, fill, form, h, input, later, nameList, notify, select,
+  ask, badge, badgedHeading, button, checkbox, field, fill, form, h, input, later, nameList, notify, select, unreadable,
 } from '../ui.js';
 import { words } from '../words.js';
 
@@ -108,6 +109,7 @@ async function deletion(bucket) {
 }
 
 const SECTIONS = {
+  space,
   versioning,
   lock,
   encryption,
@@ -126,6 +128,7 @@ export function settingsPage({ bucket }, signal) {
     trail(bucket),
     badgedHeading(words.settings.title, badgesOf(bucket, signal)),
     Object.entries(SECTIONS).map(([name, draw]) => h('section.card.setting', { 'aria-label': words[name].title },
-      h('div', h('h2', words[name].title), h('p.muted', words[name].hint)), later(() => draw(bucket, name)))),
+      h('div', h('h2', words[name].title), h('p.muted', words[name].hint)),
+      later(() => draw(bucket, name).catch(unreadable)))),
   ];
 }

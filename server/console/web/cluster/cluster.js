@@ -4,11 +4,11 @@ import { bytes, date, duration, number, sentence } from '../format.js';
 import { button, card, facts, fault, h, heading, notify, progress } from '../ui.js';
 import { words } from '../words.js';
 import { drivesOf, hostCards, uptime } from './drives.js';
-import { readStatus } from './health.js';
+import { readStatus, withCommands } from './health.js';
 import { loading, poll, update } from './live.js';
 import { movesCard, planChange } from './moves.js';
 import { trafficSection } from './plots.js';
-import { verdict, withCommands } from './verdict.js';
+import { verdict } from './verdict.js';
 import { warningsCard } from './warnings.js';
 
 const POLL_MS = 2000;

@@ -3,8 +3,8 @@ import { admin, may } from '../api.js';
 import { bytes, duration, sentence } from '../format.js';
 import { ask, badge, button, checkbox, dialog, h, input, notify, progress, sleep } from '../ui.js';
 import { words } from '../words.js';
-import { readStatus } from './health.js';
-import { adviceLines, withCommands } from './verdict.js';
+import { readStatus, withCommands } from './health.js';
+import { adviceLines } from './verdict.js';
 
 const JOB_POLL_MS = 500;
 const REPLACE_POLLS = 20;

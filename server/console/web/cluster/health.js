@@ -15,11 +15,15 @@ export const warning = h('div.warning', { role: 'status' });
 
 export const toneOf = ({ verdict }) => ({ healthy: 'good', degraded: 'warn' })[verdict] ?? 'bad';
 
+// The server puts commands between backticks.
+export const withCommands = text => text.split('`').map((part, i) => i % 2 ? h('code', part) : part);
+
 function warn(tone, title, problem) {
   // A screen reader would repeat a text that is written again.
   if (shownText === `${title} ${problem}`) return;
   shownText = `${title} ${problem}`;
-  fill(warning, tone !== 'good' && h(`p.${tone}`, icon('warn'), h('span', h('strong', title), ' ', problem),
+  fill(warning, tone !== 'good' && h(`p.${tone}`, icon('warn'),
+    h('span', h('strong', title), ' ', withCommands(problem)),
     h('a', { href: linkTo('cluster') }, say.details)));
 }
 

@@ -2,12 +2,9 @@
 import { sentence } from '../format.js';
 import { h, icon } from '../ui.js';
 import { words } from '../words.js';
-import { toneOf } from './health.js';
+import { toneOf, withCommands } from './health.js';
 
 const say = words.cluster;
-
-// The server puts commands between backticks.
-export const withCommands = text => text.split('`').map((part, i) => i % 2 ? h('code', part) : part);
 
 export function adviceLines({ risk, steps }) {
   const lead = (step, i) => i === 0 ? say.action : step.alternative ? say.otherwise : say.nextStep;

@@ -11,7 +11,7 @@ import { askRemove } from './remove.js';
 import { restoreVersion } from './restore.js';
 import {
   badge, badgedHeading, button, card, copyField, dialog, facts, field, fill, form, h, hidden, input, later, notify,
-  pairRows, refresh, select, table,
+  pairRows, refresh, select, table, unreadable,
 } from '../ui.js';
 import { words } from '../words.js';
 
@@ -49,19 +49,23 @@ function pairsForm(pairs, save, before) {
   return form([before, rows], words.save, () => save(read()), { beside });
 }
 
-async function tags(place) {
+async function tags(place, may) {
   const xml = await s3Xml('GET', place, { tagging: '' });
-  return pairsForm(all(xml, 'Tag').map(node => [text(node, 'Key'), text(node, 'Value')]), async pairs => {
+  const stored = all(xml, 'Tag').map(node => [text(node, 'Key'), text(node, 'Value')]);
+  if (may.PutObjectTagging === false && may.PutObjectVersionTagging === false) {
+    return stored.length ? facts(stored.map(([name, value]) => [name, value || ' '])) : h('p.muted', say.noTags);
+  }
+  return pairsForm(stored, async pairs => {
     const set = pairs.map(([name, value]) => tag('Tag', leaf('Key', name), leaf('Value', value)));
     await s3('PUT', place, { tagging: '' }, { body: tag('Tagging', tag('TagSet', set)) });
     return words.saved;
   });
 }
 
-function metadata(place, stored) {
+function metadata(place, stored, may) {
   const known = Object.entries(stored).filter(([name]) => name.startsWith(META))
     .map(([name, value]) => [name.slice(META.length), fromHeader(value)]);
-  if (place.version) return facts([[say.type, stored['content-type']], ...known]);
+  if (place.version || may.PutObject === false) return facts([[say.type, stored['content-type']], ...known]);
   const type = input({ value: stored['content-type'], required: true, pattern: '[ -~]+' });
   return pairsForm(known, async pairs => {
     const changes = { 'content-type': type.value };
@@ -110,7 +114,7 @@ function versions({ bucket, key }) {
   const draw = ({ entries }) => entries.every(entry => entry.version === 'null' && entry.latest)
     ? h('p.muted', words.versions.none)
     : table([[words.changed], [words.size, 'figure'], [hidden(words.actions), 'actions']], entries.map(versionRow));
-  return pager(load, draw).element;
+  return pager(load, draw, unreadable).element;
 }
 
 async function details(place, showState) {
@@ -128,8 +132,8 @@ async function details(place, showState) {
         [say.public, say.publicStates[state.public] ?? words.unknown],
       ])),
       lockCard({ ...place, version: encode(stored['x-amz-version-id'] ?? 'null') }, state),
-      card(say.tags, later(() => tags(place))),
-      card(say.metadata, metadata(place, stored))));
+      card(say.tags, later(() => tags(place, state.may).catch(unreadable))),
+      card(say.metadata, metadata(place, stored, state.may))));
 }
 
 export function objectPage({ bucket, key, version }, signal) {

@@ -1,6 +1,7 @@
 // objects.js: one folder of a bucket, which also takes the files to upload.
 import { list, s3 } from '../api.js';
 import { badgesOf, readState } from '../buckets/badges.js';
+import { hasHiddenData } from '../buckets/space.js';
 import { bytes, date, encode, nameOf, shown } from '../format.js';
 import { thumbnails } from './pictures.js';
 import { linkTo, pager, trail } from '../places.js';
@@ -112,7 +113,7 @@ export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
     const options = { prefix: prefix + encode(search.value), delimiter: '/', versions, limit: PAGE_KEYS, from };
     const page = await list(bucket, options);
     rights = await state;
-    return page;
+    return { ...page, hides: !page.entries.length && !options.prefix && await hasHiddenData(bucket) };
   }, draw);
   const zone = h('div.zone', { 'data-hint': say.drop }, pages.element);
 
@@ -142,19 +143,24 @@ export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
     onselect([]);
     actions.hidden = !entries.length;
     if (entries.length) return entryTable(entries, { prefix, versions, thumbnail }, onselect);
-    return search.value ? empty('file', say.noMatch, say.noMatchHint) : empty('upload', say.none, say.noneHint);
+    if (search.value) return empty('file', say.noMatch, say.noMatchHint);
+    if (!page.hides) return empty('upload', say.none, rights.may_write !== false && say.noneHint);
+    return empty('file', say.noneCurrent, h('a', { href: linkTo('settings', { bucket }) }, say.stillUsed));
   }
 
+  const writes = [
+    button(say.newFolder, () => askFolder(bucket, prefix)),
+    button(say.uploadFolder, () => chooseFiles(true, take), { class: 'wide' }),
+    button([icon('upload'), say.uploadFiles], () => chooseFiles(false, take), { class: 'primary' }),
+  ];
+  state.then(known => writes.forEach(element => element.toggleAttribute('hidden', known.may_write === false)));
   arrange();
   takeDrops(zone, take, signal);
   addEventListener('uploaded', () => selected.length || pages.reload(), { signal });
   return [
     trail(bucket, prefix),
     badgedHeading(shown(nameOf(prefix.slice(0, -1))) || bucket, !prefix && badgesOf(bucket, signal, state),
-      h('a.button', { href: linkTo('settings', { bucket }) }, words.settings.title),
-      button(say.newFolder, () => askFolder(bucket, prefix)),
-      button(say.uploadFolder, () => chooseFiles(true, take), { class: 'wide' }),
-      button([icon('upload'), say.uploadFiles], () => chooseFiles(false, take), { class: 'primary' })),
+      h('a.button', { href: linkTo('settings', { bucket }) }, words.settings.title), writes),
     h('div.row.tools', search, h('label.row', toggle, say.versions), h('label.row', tiles, say.tiles), actions),
     zone,
   ];

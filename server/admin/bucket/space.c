@@ -1,0 +1,123 @@
+/* space.c: GET /admin/v1/buckets/space adds up one page of a bucket's versions or uploads.
+ *
+ * The drives count only a bucket's total, so the parts of it have to be listed. The host keeps no
+ * state between pages. */
+#include "config/base/hex.h"
+#include "server/admin/bucket/deny.h"
+#include "server/admin/bucket/handlers.h"
+#include "storage/await/iter.h"
+#include "storage/await/open.h"
+
+#define PAGE_VERSIONS 1000
+#define PAGE_UPLOADS 100
+#define READS_MAX 8
+
+struct space_cursor {
+  struct {
+    struct id128 id;
+    uint8_t key[OBJECT_KEY_BYTES_MAX];
+  } at; /* In hex, this is `next` and `from`. */
+  size_t key_len;
+};
+
+struct space_sum {
+  json_int_t count, bytes;
+};
+
+struct space_scan {
+  struct object_layer *o;
+  struct bucket_info bucket;
+  struct space_cursor last;
+  struct space_sum current, noncurrent, markers, uploads;
+  int err;
+};
+
+static void cursor_set(struct space_cursor *c, struct slice key, const struct id128 *id) {
+  c->at.id = *id;
+  c->key_len = key.len;
+  memcpy(c->at.key, key.data, key.len);
+}
+
+static bool cursor_parse(const struct http_request *req, struct space_cursor *c) {
+  char text[2 * sizeof c->at + 1];
+  size_t len = 0;
+  const int err = admin_param(req, "from", (uint8_t *)text, sizeof text, &len);
+  if (err < 0 || len == 0) return err != ERR_INVALID;
+  if (len / 2 <= sizeof c->at.id) return false;
+  c->key_len = len / 2 - sizeof c->at.id;
+  return hex_decode(slice_of(text, len), (uint8_t *)&c->at, len / 2) == 0;
+}
+
+static _waits_ void versions_add(struct space_scan *scan, struct iter *it) {
+  const struct object_version_item *item;
+  for (unsigned i = 0; i < PAGE_VERSIONS && (item = iter_next_version(it)); i++) {
+    struct space_sum *sum = item->marker   ? &scan->markers
+                            : item->latest ? &scan->current
+                                           : &scan->noncurrent;
+    sum->count++;
+    sum->bytes += (json_int_t)item->size;
+    cursor_set(&scan->last, item->key, &item->op_id);
+  }
+}
+
+static _waits_ void upload_add(void *arg) {
+  struct space_scan *scan = arg;
+  const struct space_cursor c = scan->last;
+  _cleanup_(part_list_free) struct part_list list = {0};
+  const int err =
+      await_upload_parts(scan->o, &scan->bucket, slice_of(c.at.key, c.key_len), &c.at.id, &list);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_UPLOAD_OVER) scan->err = err;
+  scan->uploads.count += err == 0;
+  for (unsigned i = 0; i < list.count; i++) scan->uploads.bytes += (json_int_t)list.parts[i].size;
+}
+
+static _waits_ void uploads_add(struct space_scan *scan, struct iter *it) {
+  struct fiber_group reads = {0};
+  const struct upload_item *item;
+  for (unsigned i = 0; i < PAGE_UPLOADS && !scan->err && (item = iter_next_upload(it)); i++) {
+    cursor_set(&scan->last, item->key, &item->upload);
+    fiber_spawn(&reads, READS_MAX, upload_add, scan);
+  }
+  fiber_join(&reads);
+}
+
+static json_t *sum_json(struct space_sum sum) {
+  return json_pack("{s:I, s:I}", "count", sum.count, "bytes", sum.bytes);
+}
+
+_waits_ struct admin_reply admin_bucket_space(struct worker *w, struct http_request *req,
+                                              const struct s3_identity *key) {
+  char name[S3_BUCKET_NAME_MAX + 1];
+  struct space_cursor from = {0};
+  struct space_scan scan = {&w->objects};
+  const bool uploads = admin_param_is_true(req, "uploads");
+  if (admin_param_text(req, "bucket", name, sizeof name) < 0 || !cursor_parse(req, &from))
+    return admin_message(400,
+                         "the parameters are bucket, and optionally uploads=true and from (the "
+                         "last answer's `next`)");
+  int err = await_bucket_lookup_anew(scan.o, slice_str(name), &scan.bucket);
+  if (err == 0)
+    err = deny_check_listing(&(struct deny_scope){&w->s3, key, req, &scan.bucket}, SLICE_LIT(""));
+  if (err == ERR_REFUSED) return admin_message(403, DENY_LISTING_WORDS);
+  if (err < 0) return admin_bucket_failure(err);
+
+  _cleanup_(iter_free) struct iter it = {scan.o,
+                                         &scan.bucket,
+                                         .after = slice_of(from.at.key, from.key_len),
+                                         .after_op_id = from.key_len ? &from.at.id : NULL,
+                                         .page_items = uploads ? PAGE_UPLOADS : PAGE_VERSIONS,
+                                         .shows_undecided = true};
+  if (uploads)
+    uploads_add(&scan, &it);
+  else
+    versions_add(&scan, &it);
+  if (it.err < 0 || scan.err < 0) return admin_bucket_failure(it.err < 0 ? it.err : scan.err);
+  char next[2 * sizeof from.at + 1] = "";
+  if (iter_may_have_more(&it))
+    hex_encode((const uint8_t *)&scan.last.at, sizeof from.at.id + scan.last.key_len, next);
+  json_t *sums =
+      uploads ? json_pack("{s:o}", "uploads", sum_json(scan.uploads))
+              : json_pack("{s:o, s:o, s:o}", "current", sum_json(scan.current), "noncurrent",
+                          sum_json(scan.noncurrent), "delete_markers", sum_json(scan.markers));
+  return admin_json(200, json_pack("{s:o, s:s}", "space", sums, "next", next));
+}

@@ -1,0 +1,11 @@
+/* space.h: what takes a bucket's space, for `kofn bucket info`. */
+#ifndef KOFN_SERVER_CMD_BUCKET_SPACE_H
+#define KOFN_SERVER_CMD_BUCKET_SPACE_H
+
+#include "server/cmd/answer.h"
+
+/* Adds `space` to the bucket's entry. Returns false if a request has failed. */
+bool bucket_space_add(const struct cmd_args *a, json_t *bucket);
+void bucket_space_print(const json_t *bucket);
+
+#endif
