@@ -67,6 +67,12 @@ static json_t *topology_json(const struct config *own, const struct moves *m) {
 
 /* ---- where clients reach S3 ---- */
 
+static bool is_loopback(const char *listen) {
+  char hostname[256];
+  uint16_t port;
+  return config_parse_address(listen, hostname, &port) == 0 && value_is_loopback(hostname);
+}
+
 /* A host that listens on all addresses is known by the name that its peers use. */
 static json_t *s3_json(const struct config *s) {
   const char *listen = s->server.s3_tls_listen ? s->server.s3_tls_listen : s->server.s3_listen;
@@ -87,12 +93,13 @@ static json_t *s3_json(const struct config *s) {
     json_array_append_new(webhooks, admin_text(s->webhooks[i].name));
     json_object_set_new(formats, s->webhooks[i].name, admin_text(s->webhooks[i].format));
   }
-  return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:s, s:b}", "url", url, "own_url", own,
-                   "region", admin_text(s->server.region), "encryption_keys", keys, "webhooks",
+  return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:s, s:b, s:b}", "url", url, "own_url",
+                   own, "region", admin_text(s->server.region), "encryption_keys", keys, "webhooks",
                    webhooks, "webhook_formats", formats, "encryption_automatic",
                    s->encryption.automatic, "cors_origins",
                    admin_text(s->server.cors_origins ? s->server.cors_origins : ""), "dialect",
-                   dialect_name(s->server.dialect), "acls", s->server.acls);
+                   dialect_name(s->server.dialect), "acls", s->server.acls, "loopback_only",
+                   is_loopback(listen) && is_loopback(s->server.s3_listen));
 }
 
 /* ---- the route ---- */

@@ -14,7 +14,7 @@ _waits_ enum outcome check_count(struct transfer *t) {
   if (t->source.listed->marker) return OUTCOME_OK;
   const enum outcome outcome = transfer_describe(t, &t->source, 0);
   if (outcome) return outcome;
-  t->copy->progress.encrypted += fact(&t->source, FACT_SSE).data != NULL;
+  t->copy->progress.encrypted += original_encryption(t).kind != ENCRYPTION_NONE;
   if ((slice_eq(class, SLICE_LIT("GLACIER")) || slice_eq(class, SLICE_LIT("DEEP_ARCHIVE"))) &&
       !fact(&t->source, "x-amz-restore").data) {
     transfer_report(t, OUTCOME_UNSUPPORTED, WHY_ARCHIVED);
@@ -36,19 +36,17 @@ static bool has_etag_of(const struct remote_call *call, const struct copy_versio
 
 /* Without a list, nothing tells which versions the target has. Only an overwrite can go on. */
 _waits_ enum outcome check_unlisted(struct transfer *t) {
-  static const char words[] =
-      "the target cannot hold it; MinIO lists no key a/b while it has the key a, so no import "
-      "would bring it back";
   const struct copy_version *v = t->source.listed;
   REQUEST call = {.key = t->target.key};
   if (!request_send(t->target.store, REMOTE_HEAD, &call) &&
       !remote_call_answer(&call, "x-amz-delete-marker").len)
     return call.status == 404 ? OUTCOME_OK : request_outcome(t->target.store, &call, t->why);
-  const bool is_current = has_etag_of(&call, v) || slice_eq(remote_call_answer(&call, FACT_STAMP),
-                                                            slice_str(align_stamp(v).text));
+  const bool is_current =
+      has_etag_of(&call, v) ||
+      slice_eq(stamp_bare(remote_call_answer(&call, FACT_STAMP)), slice_str(align_stamp(v).text));
   if (t->copy->mode != COPY_WRITE || !newest_only(t->rules) || is_current)
-    return explain(OUTCOME_UNLISTED, t->why, words);
-  transfer_report(t, OUTCOME_UNLISTED, words);
+    return explain(OUTCOME_UNLISTED, t->why, WHY_HIDDEN);
+  transfer_report(t, OUTCOME_UNLISTED, WHY_HIDDEN);
   return OUTCOME_OK;
 }
 
@@ -110,6 +108,11 @@ static unsigned differing_groups(const struct transfer *t, unsigned groups) {
 
 static bool copy_is_in_clear(const struct transfer *t) {
   return fact(&t->source, FACT_SSE).data && !fact(&t->target, FACT_SSE).data;
+}
+
+static bool restore_would_decrypt(const struct transfer *t) {
+  return fact(&t->source, FACT_SSE).data &&
+         slice_eq(fact(&t->target, FACT_ORIGINAL_SSE), SLICE_LIT(ORIGINAL_PLAIN));
 }
 
 static bool copy_lacks_checksum(const struct transfer *t) {
@@ -208,7 +211,7 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
   /* The same bytes may have been written again with other metadata. */
   if (may_send_again(t) &&
       ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
-       copy_is_in_clear(t)))
+       copy_is_in_clear(t) || restore_would_decrypt(t)))
     return send_version(t);
   for (unsigned left = differing_groups(t, amendable_groups(t)); left; left &= left - 1) {
     REQUEST call = request_for(&t->target);
@@ -347,7 +350,7 @@ _waits_ enum outcome check_bytes(struct transfer *t) {
 /* The plan has matched the two by their ETags, but several versions can have the same bytes. */
 static bool stamp_contradicts(const struct transfer *t) {
   const struct slice stamp = fact(&t->target, FACT_STAMP);
-  if (!stamp.len || !t->target.listed) return false;
+  if (!stamp.len || !t->target.listed || t->rules->target.exact) return false;
   _cleanup_free_ char *text = xmemdup(stamp.data, stamp.len);
   struct copy_version copy = *t->target.listed;
   copy.stamp = text;
@@ -387,5 +390,5 @@ static _waits_ enum outcome object_check(struct transfer *t) {
 _waits_ enum outcome check_copy(struct transfer *t) {
   const enum outcome outcome = t->source.listed->marker ? marker_check(t) : object_check(t);
   if (!outcome && t->result == NOT_SENT) transfer_arrived(t);
-  return outcome;
+  return outcome ? outcome : hidden_check(t);
 }

@@ -154,14 +154,6 @@ void transfer_wrote(const struct transfer *t, const struct remote_call *call) {
   if (t->copy->wrote && call->attempts) t->copy->wrote(t->copy, t->target.key, call->in_doubt);
 }
 
-struct slice transfer_kms_key(const struct transfer *t) {
-  const struct slice id = fact(&t->source, FACT_KMS_KEY);
-  if (!slice_starts_with(id, SLICE_LIT("arn:"))) return id;
-  size_t at = id.len;
-  while (id.data[at - 1] != ':' && id.data[at - 1] != '/') at--;
-  return slice_of(id.data + at, id.len - at);
-}
-
 _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o, unsigned flags) {
   struct copy *copy = t->copy;
   const struct slice listed = o->listed ? o->listed->facts : (struct slice){0};
@@ -177,9 +169,10 @@ _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o
     outcome = o->store->ops->describe(o, flags, t->why);
   if (outcome) return outcome;
   if (o == &t->source) copy->progress.bytes_moved += o->bytes.len;
+  if (o == &t->source) original_retain(t);
   if (o->unread) quirks_report_unread(t);
   if (o == &t->source && copy->key_used && fact(o, FACT_SSE).data)
-    copy->key_used(copy, transfer_kms_key(t));
+    copy->key_used(copy, original_encryption(t).key);
   return o->facts.failed ? explain(OUTCOME_FAILED, t->why, "its metadata is too long") : OUTCOME_OK;
 }
 
@@ -201,7 +194,8 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
       v->replica || slice_eq(fact(&t->source, FACT_REPLICATION), SLICE_LIT("REPLICA"));
   /* Such a stand-in only repeats what has been selected before. */
   if (t->stand_in.len && (v->marker || !version_is_null(v))) return OUTCOME_OK;
-  if ((copy->replica && is_replica) || (copy->wanted && !copy->wanted(copy, &candidate)))
+  if ((copy->replica && is_replica && !copy->passes_replicas) ||
+      (copy->wanted && !copy->wanted(copy, &candidate)))
     return OUTCOME_UNWANTED;
   if (!t->rules->target.kofn && name_is_probe(t->source.key)) return OUTCOME_UNWANTED;
   if (key_is_bare_folder(t->rules)) t->target.store->lacks |= LACKS_FOLDER_FACTS;

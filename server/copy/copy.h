@@ -104,6 +104,12 @@ struct copy_repair {
   uint64_t counts[COPY_CHANGES];
 };
 
+/* Makes a copy restore a backup; see original.c. The members are the defaults of the bucket. */
+struct copy_restore {
+  struct slice sse, kms_key, lock_mode; /* Each may be empty. */
+  uint64_t retention_ms;
+};
+
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three
  * paragraphs. All that it points to must live until copy_close. */
 struct copy {
@@ -118,6 +124,8 @@ struct copy {
    * is shortened, and what only the target has is no finding. A kofn also gets the versions that
    * it lacks beneath newer ones. Without this the target must be a kofn. */
   bool replica;
+  bool backup;          /* The target belongs to `kofn replicate add --all`. */
+  bool passes_replicas; /* The source's own replicas are copied too. */
   /* Imported versions that the source no longer has are deleted. With `replica` no version is ever
    * deleted by its id: a key that is gone from a source without versioning gets a plain DELETE. */
   bool deletes;
@@ -126,7 +134,8 @@ struct copy {
   /* A target's bucket that lacks versioning or object lock gets what it can hold, as a replica
    * does. Without this the copy fails there. */
   bool fits_target;
-  struct copy_repair *repair; /* may be NULL */
+  struct copy_repair *repair;         /* may be NULL */
+  const struct copy_restore *restore; /* may be NULL */
   /* For a replica at a target that keeps history. A version that the source lacks is recorded as
    * lost if it has come from the bucket with this identity, or if the source is `complete`. */
   struct id128 sender;
@@ -154,6 +163,8 @@ struct copy {
   bool (*follows_current)(struct copy *copy);
   /* While it returns false, copies at another store get no stamp (format/align.h). */
   bool (*may_stamp)(const struct copy *copy);
+  /* While it returns true, a stamp also says how the original is encrypted. */
+  bool (*stamps_encryption)(const struct copy *copy);
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */

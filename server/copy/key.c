@@ -139,6 +139,7 @@ static void rules_set(struct key *k) {
                                               : copy->mode == COPY_WRITE ? PLAN_WRITE
                                                                          : PLAN_COMPARE,
                                       .replica = copy->replica,
+                                      .backup = copy->backup,
                                       .deletes = copy->deletes,
                                       .current_only = k->current_only,
                                       .source = s->source.traits,

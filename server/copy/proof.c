@@ -19,12 +19,17 @@ struct search {
   char *why;
 };
 
-bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,
-                     struct slice headers) {
-  size_t bytes = strlen(FACT_STAMP) + strlen(align_stamp(original).text);
+bool proof_stamp_fits(size_t len, struct slice headers) {
+  size_t bytes = strlen(FACT_STAMP) + len;
   for (struct slice name, value; remote_headers_next(&headers, &name, &value);)
     if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) bytes += name.len + value.len;
-  return bytes <= USER_METADATA_BYTES_MAX && (!copy->may_stamp || copy->may_stamp(copy));
+  return bytes <= USER_METADATA_BYTES_MAX;
+}
+
+bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,
+                     struct slice headers) {
+  return proof_stamp_fits(strlen(align_stamp(original).text), headers) &&
+         (!copy->may_stamp || copy->may_stamp(copy));
 }
 
 static struct copy_object object_of(const struct copy_object *key, const struct copy_version *v) {
@@ -80,7 +85,7 @@ static _waits_ enum outcome proof_read(const struct search *s, struct copy_versi
   /* A 400 is due to a client's object with SSE-C. */
   if (!request_send(o.store, REMOTE_HEAD, &call))
     return call.status == 400 ? OUTCOME_OK : request_outcome(o.store, &call, s->why);
-  const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
+  const struct slice stamp = stamp_bare(remote_call_answer(&call, FACT_STAMP));
   if (stamp.len) object->stamp = xmemdup(stamp.data, MIN(stamp.len, sizeof(struct stamp)));
   if (stamp.len || !plan_needs_stamp(s->key->plan, object)) return OUTCOME_OK;
   const struct slice headers = written(&call.answer_headers);

@@ -64,17 +64,18 @@ void send_mark_import(const struct transfer *t, struct remote_call *call) {
 void send_add_metadata(const struct transfer *t, struct remote_call *call) {
   const struct copy_state *s = t->copy->state;
   const bool exact = t->rules->target.exact;
-  const struct slice key = transfer_kms_key(t), redirect = fact(&t->source, FACT_REDIRECT);
+  const struct slice redirect = fact(&t->source, FACT_REDIRECT);
+  const struct encryption e = original_encryption(t);
+  const bool names_key = exact && e.key.len && e.key.len < sizeof s->unknown_kms_key &&
+                         !slice_eq(e.key, slice_str(s->unknown_kms_key));
   facts_put(written(&t->source.facts), send_groups(t), &call->headers);
-  if (!exact && proof_can_stamp(t->copy, t->source.listed, written(&call->headers)))
-    remote_call_header(call, FACT_STAMP, slice_str(align_stamp(t->source.listed).text));
+  original_stamp(t, names_key, call);
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
-  if (!fact(&t->source, FACT_SSE).data) return;
+  if (!e.kind) return;
   INVARIANT(exact || s->target_encrypts);
-  remote_call_header(call, FACT_SSE, slice_str(exact && is_kms(t) ? "aws:kms" : "AES256"));
-  if (exact && is_kms(t) && key.len && key.len < sizeof s->unknown_kms_key &&
-      !slice_eq(key, slice_str(s->unknown_kms_key)))
-    remote_call_header(call, FACT_KMS_KEY, key);
+  remote_call_header(call, FACT_SSE,
+                     slice_str(exact && e.kind == ENCRYPTION_KMS ? "aws:kms" : "AES256"));
+  if (names_key) remote_call_header(call, FACT_KMS_KEY, e.key);
 }
 
 void send_add_identity(const struct transfer *t, struct remote_call *call, bool with_etag) {
@@ -112,7 +113,7 @@ static bool tags_may_be_refused(const struct transfer *t, const struct remote_ca
 enum outcome send_refusal(const struct transfer *t, const struct remote_call *call, char *why) {
   struct copy_state *s = t->copy->state;
   const enum outcome outcome = request_outcome(t->target.store, call, why);
-  const struct slice key = transfer_kms_key(t);
+  const struct slice key = original_encryption(t).key;
   const bool mismatch = code_is(call, "BadDigest") || code_is(call, "XAmzContentChecksumMismatch");
   /* What keeps a version from going beneath another is usually transient. */
   if (code_is(call, "ImportConflict") &&
@@ -155,7 +156,7 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
     transfer_report(t, OUTCOME_UNSUPPORTED, "the target refuses its tags, so the copy has none");
   quirks_learn_from_copy(t, call);
   transfer_arrived(t);
-  return OUTCOME_OK;
+  return hidden_check(t);
 }
 
 /* ---- versions ---- */

@@ -41,6 +41,7 @@ struct copy_state {
 struct key_report {
   bool has_finding, failed, unreachable;
   bool key_fits;        /* quirks_check_key has accepted it. */
+  bool hiding_checked;  /* by hidden_check */
   uint64_t bytes_shown; /* in the progress, which does not count repeated work */
 };
 
@@ -97,8 +98,6 @@ struct copy_candidate transfer_candidate(const struct transfer *t);
 void transfer_arrived(const struct transfer *t);
 /* Tells the caller's hook of a request that changes the key at the target, whatever its result. */
 void transfer_wrote(const struct transfer *t, const struct remote_call *call);
-/* Returns the name of the source's KMS key, without the rest of an ARN. It may be empty. */
-struct slice transfer_kms_key(const struct transfer *t);
 /* These read the facts or the layout of t->source or t->target. */
 _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o, unsigned flags);
 _waits_ enum outcome transfer_read_layout(struct transfer *t, struct copy_object *o);
@@ -138,8 +137,31 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion);
 /* Asks whether the source may have lost a version of that date by damage. */
 _waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged);
 
+/* ---- original.c ---- */
+
+struct encryption {
+  enum { ENCRYPTION_NONE, ENCRYPTION_S3, ENCRYPTION_KMS } kind;
+  struct slice key; /* the name of a KMS key, without the rest of an ARN; may be empty */
+};
+/* Returns how the copy of the described version is to be encrypted. */
+struct encryption original_encryption(const struct transfer *t);
+/* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */
+void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call);
+/* Adds the default retention to the facts of a version that was written during a failover. */
+void original_retain(struct transfer *t);
+
+/* ---- hidden.c ---- */
+
+#define WHY_HIDDEN                                                                                \
+  "the target cannot hold it; MinIO lists no key a/b while it has the key a, so no import would " \
+  "bring it back"
+/* For a version that has a copy: reports its key if MinIO hides that, and the keys that it hides. */
+_waits_ enum outcome hidden_check(struct transfer *t);
+
 /* ---- proof.c ---- */
 
+/* Returns whether the user's metadata in these headers leaves room for a stamp of that length. */
+bool proof_stamp_fits(size_t len, struct slice headers);
 /* Returns whether a copy with these headers may get a stamp, and has room for it. */
 bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,
                      struct slice headers);

@@ -216,7 +216,10 @@ static _waits_ int target_create(struct job *j, bool lock) {
     if (versioned) return 0;
     err = reservation_set(p->site->o, &j->bucket, p->remote, j->to.name);
     if (err < 0 || backup_make_bucket(p->site, &call, j->to.bucket, lock)) return err;
-    if (exists || strcmp(call.code, "BucketAlreadyExists") != 0) return call_failed(j, &call);
+    /* Backblaze B2 refuses a name of fewer than six characters. */
+    const bool bad_name = strcmp(call.code, "BucketAlreadyExists") == 0 ||
+                          strcmp(call.code, "InvalidBucketName") == 0;
+    if (exists || !bad_name) return call_failed(j, &call);
     j->to = unique;
   }
   return backup_make_bucket(p->site, &call, j->to.bucket, lock) ? 0 : call_failed(j, &call);

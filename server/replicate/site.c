@@ -31,6 +31,12 @@ static bool hosts_know_stamps(const struct copy *copy) {
   return object_layer_level(s3->objects) >= LEVEL_STAMPS;
 }
 
+/* A host of 0.4.0 would take the longer stamp for that of another version. */
+static bool hosts_know_long_stamps(const struct copy *copy) {
+  const struct s3 *s3 = copy->source.arg;
+  return object_layer_level(s3->objects) >= LEVEL_SECRETS;
+}
+
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode) {
   return (struct copy){.source = copy_source_local(site->s3),
@@ -40,7 +46,8 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .mode = mode,
                        .keys_max = DIV_UP(site->config->connections, 2),
                        .replica = true,
-                       .may_stamp = hosts_know_stamps};
+                       .may_stamp = hosts_know_stamps,
+                       .stamps_encryption = hosts_know_long_stamps};
 }
 
 static void call_reuse(struct remote_call *call) {

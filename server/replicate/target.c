@@ -582,6 +582,8 @@ void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_
   s3_settings_unref(t->settings);
   t->settings = settings;
   t->index = index;
+  t->copy.backup = is_backup(t);
+  t->copy.passes_replicas = s3_replication_passes_replicas(settings->replication, index);
   t->bucket = *bucket;
   target_tick(t);
 }

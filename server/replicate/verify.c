@@ -69,6 +69,7 @@ static _waits_ void verify_compare(void *arg) {
   v->copy = site_copier(site, v->of.bucket.name, to->bucket,
                         v->bytes ? COPY_COMPARE_BYTES : COPY_COMPARE);
   v->copy.prefix = to->prefix;
+  v->copy.backup = v->copy.passes_replicas = to->backup;
   v->copy.wanted = verify_wants;
   v->copy.sender = bucket_identity(&v->of.bucket.uuid);
   v->copy.follows_losses = verify_wants_loss;

@@ -256,9 +256,9 @@ def second_site(new_machine, backup, backup_address):
     main = new_main()
     main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
     main.sh("cat >hook.py; python3 -u hook.py >events 2>/dev/null &", typed=WEBHOOK)
-    export, plan, restore = rebuild.splitlines(keepends=True)[1:]
+    plan, restore = rebuild.splitlines(keepends=True)[1:]
     assert after_theft.splitlines()[1] == restore.strip() + " \\"
-    main.sh(export + plan + after_theft.replace("2026-03-01 14:30", f"@{then}"))
+    main.sh(plan + after_theft.replace("2026-03-01 14:30", f"@{then}"))
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
     main.sh("kofn bucket info photos | grep 'object lock: *off'")
     main.sh("kofn catalog plan /etc/kofn/lost.yaml | grep 'Nothing to change'")
@@ -268,7 +268,7 @@ def second_site(new_machine, backup, backup_address):
     main.sh("kofn replicate wait")
     backup.sh(failover)
     backup.sh("""curl -fsS -u "APPKEY:$(cat app.key)" http://127.0.0.1:9000/photos/fourth -T /usr/bin/curl""")
-    main.sh(export + failback, typed="yes\n")
+    main.sh(failback, typed="yes\n")
     main.sh(f"{READ}; {OBJECTS}/fourth | cmp - /usr/bin/curl")
 
 

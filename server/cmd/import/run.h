@@ -23,8 +23,9 @@ struct import_run {
   const char *command;        /* for messages; `kofn site restore` shares these steps */
   int exit_status;
   uint64_t bytes_per_second;
-  uint64_t began_ms; /* by the loop's clock */
-  json_t *profile;   /* of the source; see import_profile_read */
+  uint64_t began_ms;                      /* by the loop's clock */
+  json_t *profile;                        /* of the source; see import_profile_read */
+  const struct config_remote *configured; /* the source as a remote of this host, or NULL */
   struct remote *source;
   struct remote_writable *target;
   struct minio_volume *volume; /* With --from-drives, these two take the place of `source`. */

@@ -247,11 +247,11 @@ const struct cmd cmd_rows_data[] = {
           "configuration as REMOTE."},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
-          AT(bandwidth), AT(from_cacert), AT(endpoint)},
+          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config)},
           "restores users, access keys, settings and objects into an empty cluster. With --bucket "
-          "it repairs a bucket of a cluster that is in use. It reads the backup's credentials from "
-          "KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY. If it is interrupted, run it "
-          "again.", NEEDS(AT(from))}),
+          "it repairs a bucket of a cluster that is in use. It uses the keys of the configured "
+          "remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, KOFN_IMPORT_SECRET_KEY and "
+          "--key-file give others. If it is interrupted, run it again.", NEEDS(AT(from))}),
    OPTIONS({AT(url), "--url", "URL", "this cluster's S3 address, as the other site reaches it"},
            {AT(keep), "--keep", "TIME",
             "how long a version is kept after the other site has deleted or overwritten it "

@@ -246,7 +246,9 @@ static void target_print(const json_t *t) {
   const json_t *keys = json_object_get(t, "refused_keys"), *key;
   struct sentence s = {""};
   size_t i;
-  sentence_add(&s, "%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), text_of(t, "state"));
+  const char *state = text_of(t, "state");
+  if (refused && strcmp(state, "current") == 0) state = "incomplete";
+  sentence_add(&s, "%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), state);
   if (number_of(t, "compared"))
     sentence_add(&s, " (%lld versions so far)", number_of(t, "compared"));
   if (lag)

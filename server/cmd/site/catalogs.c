@@ -295,7 +295,7 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
     return REFUSE(s->r, "more than one copy of the catalog could be meant; choose one as above");
   if (s->locked)
     return REFUSE(s->r, "%s is not the catalog_key of the newest copy of the catalog",
-                  s->r->run.a->key_file);
+                  s->r->run.a->key_file ? s->r->run.a->key_file : "the key in the configuration");
   if (s->later)
     return REFUSE(s->r, "no catalog with a bucket had been copied by %s; give a later --at",
                   moment_utc((int64_t)s->r->at_ms).text);

@@ -51,17 +51,26 @@ void secret_draw(char out[SECRET_HEX_BYTES]) {
   hex_encode(bytes, sizeof bytes, out);
 }
 
-bool config_file_open(struct config_file *f, const char *path) {
-  struct config_error e;
+static bool file_load(struct config_file *f, const char *path, struct config_error *e) {
   size_t len = 0;
   _cleanup_free_ char *bytes = NULL;
   if (!path) path = CMD_CONFIG_PATH;
   const int err = realpath(path, f->path)
                       ? value_read_file(f->path, CONFIG_FILE_BYTES_MAX, &bytes, &len)
                       : -errno;
-  if (err < 0) snprintf(e.text, sizeof e.text, "%.400s: %s", path, err_words(err));
+  if (err < 0) snprintf(e->text, sizeof e->text, "%.400s: %s", path, err_words(err));
   if (err == 0) f->text = xmemdup(bytes, len);
-  if (err == 0 && config_from_text(f->path, slice_of(bytes, len), &f->config, &e) == 0) return true;
+  return err == 0 && config_from_text(f->path, slice_of(bytes, len), &f->config, e) == 0;
+}
+
+void config_file_try(struct config_file *f) {
+  struct config_error e;
+  file_load(f, NULL, &e);
+}
+
+bool config_file_open(struct config_file *f, const char *path) {
+  struct config_error e;
+  if (file_load(f, path, &e)) return true;
   cmd_misused("site", "%s; --config names this host's configuration", e.text);
   return false;
 }

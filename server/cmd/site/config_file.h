@@ -17,6 +17,8 @@ struct config_file {
 
 /* `path` may be NULL for the package's file. The caller zeroes `f` first, and always frees it. */
 _must_check_ bool config_file_open(struct config_file *f, const char *path);
+/* Opens the package's file if the caller can read it, and otherwise leaves f->config NULL. */
+void config_file_try(struct config_file *f);
 void config_file_free(struct config_file *f);
 /* Writes NAME.key beside the configuration, for the server's user alone, and returns its path. A
  * NULL secret stands for a random one, unless the file exists. A file with another secret is an

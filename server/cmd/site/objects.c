@@ -17,6 +17,7 @@ struct view {
   struct copy_store_ops ops; /* for another store */
   struct copy_history history;
   bool of_kofn, versioned;
+  struct copy_restore defaults;
 };
 
 static struct slice bucket_of(const json_t *source) {
@@ -25,6 +26,19 @@ static struct slice bucket_of(const json_t *source) {
 
 static bool is_filled(const struct restore *r, const json_t *source) {
   return catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
+}
+
+static const json_t *entry_of(const struct restore *r, const json_t *source) {
+  return catalog_entry(is_filled(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS,
+                       text_of(source, "bucket"));
+}
+
+static struct copy_restore defaults_of(const json_t *entry) {
+  const json_t *sse = json_object_get(entry, "encryption");
+  const json_t *lock = json_object_get(entry, "retention");
+  const long long days = number_of(lock, "days") + 365 * number_of(lock, "years");
+  return (struct copy_restore){slice_str(text_of(sse, "algorithm")), slice_str(text_of(sse, "key")),
+                               slice_str(text_of(lock, "mode")), (uint64_t)days * DAY_MS};
 }
 
 /* ---- the copy as of a time ---- */
@@ -65,7 +79,8 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   *v = (struct view){copy_store_s3,
                      {r->run.source, r->at_ms, store.traits.history},
                      store.traits.kofn && store.traits.versioned,
-                     store.traits.versioned};
+                     store.traits.versioned,
+                     defaults_of(entry_of(r, source))};
   v->ops.list = view_list;
   r->has_history |= store.traits.history;
   copy->source =
@@ -74,13 +89,13 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   copy->target = r->run.target;
   copy->target_bucket = slice_str(bucket);
   copy->fits_target = true;
+  copy->restore = &v->defaults;
   return true;
 }
 
 static void view_report(struct restore *r, const json_t *source, const struct view *v) {
   const char *bucket = text_of(source, "bucket");
-  const json_t *entry =
-      catalog_entry(is_filled(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS, bucket);
+  const json_t *entry = entry_of(r, source);
   if (!v->history.recorded && json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has not recorded permanent deletions, so these are undone%s",

@@ -218,6 +218,21 @@ static bool encryption_prepare(const struct config_file *f, const struct cmd_arg
   return true;
 }
 
+static void listener_check(const struct cmd_args *a) {
+  json_auto_t *cluster = NULL;
+  char hostname[256];
+  uint16_t port;
+  struct url url;
+  if (url_parse(a->url, &url) || config_parse_address(url.address, hostname, &port) < 0 ||
+      value_is_loopback(hostname) ||
+      cmd_ask(a->address, "GET", "/admin/v1/cluster", NULL, &cluster) != 200 ||
+      !flag_of(json_object_get(cluster, "s3"), "loopback_only"))
+    return;
+  advice_print("unless a proxy forwards that URL, change server.s3_listen and restart kofn",
+               "kofn: warning: this host's S3 port listens only on loopback, so %s cannot reach %s",
+               a->words[0], a->url);
+}
+
 int cmd_site_prepare(const struct cmd_args *a) {
   _cleanup_(config_file_free) struct config_file f = {""};
   struct prepare p = {a};
@@ -237,6 +252,7 @@ int cmd_site_prepare(const struct cmd_args *a) {
   printf(
       "Take %s, which holds the access key, to %s. There, run `kofn site connect backup FILE`.\n",
       p.output, a->words[0]);
+  listener_check(a);
   return CMD_OK;
 }
 

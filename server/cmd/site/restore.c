@@ -17,6 +17,7 @@
 #include "config/schema.h"
 #include "config/util/clock.h"
 #include "server/cmd/site/commands.h"
+#include "server/cmd/site/config_file.h"
 #include "server/identity/principal.h"
 #include "server/s3/request/params.h"
 
@@ -133,6 +134,8 @@ static int names_read(struct restore *r, json_t *names) {
 static _waits_ int catalog_find(struct restore *r, const char *place) {
   uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   const char *key_file = r->run.a->key_file;
+  if (!key_file && r->run.configured && r->run.configured->catalog_key)
+    return restore_catalog_find(r, place, slice_str(r->run.configured->catalog_key));
   if (!key_file)
     return REFUSE(r, "the catalog is encrypted; --key-file names the file with its catalog_key");
   const int len = value_read_secret(key_file, secret);
@@ -425,8 +428,12 @@ int cmd_site_restore(const struct cmd_args *a) {
     return cmd_misused("site", "%s needs --bucket", a->prefix ? "--prefix" : "--delete");
   json_auto_t *prefix = json_string(a->prefix ? a->prefix : "");
   if (!prefix) return cmd_misused("site", "--prefix is not UTF-8");
+  _cleanup_(config_file_free) struct config_file f = {""};
+  if (a->config && !config_file_open(&f, a->config)) return CMD_REFUSED;
+  if (!a->config) config_file_try(&f);
   struct restore r = {
       {a, .command = "site"}, (uint64_t)at_ms, .wanted = catalog_new(), .sources = json_array()};
+  if (f.config) r.run.configured = restore_remote_configured(f.config, a->from);
   const int status = import_run_steps(&r.run, restore_main);
   json_t *all[] = {r.remotes, r.record, r.copy, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);

@@ -36,6 +36,8 @@ _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *pla
 
 /* sources.c: returns whether one of r->remotes has the address of --from. */
 bool restore_is_source(const struct restore *r, const json_t *remote);
+/* Returns the remote with that URL, or NULL. Of several, it must be the only one with a catalog. */
+const struct config_remote *restore_remote_configured(const struct config *config, const char *url);
 /* Adds a bucket's copies to r->sources, and reports what its rules leave out. */
 _must_check_ int restore_sources_add(struct restore *r, const char *bucket, const json_t *entry);
 

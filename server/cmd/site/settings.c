@@ -3,6 +3,8 @@
  * Before the objects, a bucket gets only the settings that its versions need. Nothing then expires,
  * announces, encrypts or refuses them, and without access keys and policies no client sees a bucket
  * that is half restored. */
+#include "server/catalog/settings.h"
+
 #include "config/base/err.h"
 #include "server/catalog/write.h"
 #include "server/cmd/catalog/job.h"
@@ -20,6 +22,37 @@ void restore_accounts_want(struct restore *r) {
     }
 }
 
+static void stale_webhooks_drop(struct restore *r, const char *bucket, json_t *entry) {
+  json_t *rules = json_object_get(entry, "notifications");
+  for (size_t i = json_array_size(rules); i-- > 0;) {
+    const struct slice name = catalog_rule_webhook(json_array_get(rules, i));
+    if (import_list_has(json_object_get(r->run.s3, "webhooks"), name)) continue;
+    restore_report(
+        r, "note", bucket,
+        catalog_words("a notification rule is left out, because the webhook %.*s is not configured",
+                      (int)name.len, (const char *)name.data));
+    json_array_remove(rules, i);
+  }
+  if (!json_array_size(rules)) json_object_del(entry, "notifications");
+}
+
+/* The log bucket may have changed since logging was set up. One that only waits for its own restore
+ * is not stale. */
+static void stale_logging_drop(struct restore *r, const char *bucket, json_t *entry) {
+  const char *name = text_of(json_object_get(entry, "logging"), "bucket"), *why = NULL;
+  const json_t *logs = catalog_entry(r->catalog, CATALOG_BUCKETS, name);
+  if (!logs)
+    why = "had been deleted";
+  else if (strcmp(text_of(logs, "owner"), text_of(entry, "owner")) != 0)
+    why = "has another owner";
+  else if (json_object_get(logs, "retention"))
+    why = "has a default retention";
+  if (!name[0] || !why) return;
+  restore_report(r, "note", bucket,
+                 catalog_words("its logging is left out, because the bucket %s %s", name, why));
+  json_object_del(entry, "logging");
+}
+
 /* A cluster without the remote, such as that of a drill, must not write to the second site. */
 void restore_bucket_want(struct restore *r, const char *bucket) {
   json_t *entry = json_deep_copy(catalog_entry(r->catalog, CATALOG_BUCKETS, bucket));
@@ -34,6 +67,8 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
     json_array_remove(rules, i);
   }
   if (!json_array_size(rules)) json_object_del(entry, "replication");
+  stale_webhooks_drop(r, bucket, entry);
+  stale_logging_drop(r, bucket, entry);
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
 }
 

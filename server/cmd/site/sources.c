@@ -1,4 +1,5 @@
 /* sources.c: follows a bucket's rules of replication to its copies at the second site. */
+#include "config/config.h"
 #include "server/cmd/site/restore.h"
 #include "server/s3/replication/rules.h"
 
@@ -13,6 +14,20 @@ static struct slice remote_name_of(const char *target) {
 
 bool restore_is_source(const struct restore *r, const json_t *remote) {
   return slice_eq(url_bare(text_of(remote, "url")), url_bare(text_of(r->run.profile, "url")));
+}
+
+const struct config_remote *restore_remote_configured(const struct config *config,
+                                                      const char *url) {
+  const struct config_remote *found = NULL;
+  unsigned count = 0, catalogs = 0;
+  for (unsigned i = 0; i < config->remote_count; i++) {
+    const struct config_remote *remote = &config->remotes[i];
+    if (!slice_eq(url_bare(remote->url), url_bare(url))) continue;
+    count++;
+    catalogs += remote->catalog_key != NULL;
+    if (!found || remote->catalog_key) found = remote;
+  }
+  return count == 1 || catalogs == 1 ? found : NULL;
 }
 
 const json_t *restore_remote_find(const struct restore *r, const char *target) {

@@ -22,6 +22,7 @@ static const struct {
   enum facts_group group;
 } known[] = {
     {FACT_STAMP, FACTS_OTHER},
+    {FACT_ORIGINAL_SSE, FACTS_OTHER},
     {"x-amz-meta-", FACTS_HEADERS},
     {"content-type", FACTS_HEADERS},
     {"content-encoding", FACTS_HEADERS},
@@ -94,6 +95,12 @@ void facts_add(struct byte_writer *facts, struct slice name, struct slice value)
     value = slice_str(until.text);
   }
   if (http_slice_is(name, "etag")) value = etag_bare(value);
+  if (http_slice_is(name, FACT_STAMP) && stamp_bare(value).len < value.len) {
+    const size_t len = stamp_bare(value).len;
+    remote_headers_add(facts, SLICE_LIT(FACT_ORIGINAL_SSE),
+                       slice_of(value.data + len + 1, value.len - len - 1));
+    value.len = len;
+  }
   remote_headers_add(facts, name, value);
 }
 
@@ -326,6 +333,11 @@ struct stated_checksum facts_checksum(struct slice facts) {
     return (struct stated_checksum){kind, value, composite};
   }
   return (struct stated_checksum){.composite = false};
+}
+
+struct slice stamp_bare(struct slice header) {
+  const uint8_t *space = header.len ? memchr(header.data, ' ', header.len) : NULL;
+  return space ? slice_of(header.data, (size_t)(space - header.data)) : header;
 }
 
 struct slice etag_bare(struct slice etag) {

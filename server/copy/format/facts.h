@@ -19,6 +19,9 @@
 #define FACT_REDIRECT "x-amz-website-redirect-location"
 #define FACT_REPLICATION "x-amz-replication-status"
 #define FACT_STAMP "x-amz-meta-kofn-source" /* see align.h */
+/* What follows a space in that header: "none", "AES256", or "aws:kms:" and the name of a key. */
+#define FACT_ORIGINAL_SSE "kofn-original-encryption"
+#define ORIGINAL_PLAIN "none"
 
 enum facts_group {
   FACTS_HEADERS = 1 << 0, /* Content-Type, its like, and the user's metadata */
@@ -72,6 +75,8 @@ struct stated_checksum {
 };
 struct stated_checksum facts_checksum(struct slice facts);
 
+/* Returns the part of a FACT_STAMP header that names the original. */
+struct slice stamp_bare(struct slice header);
 struct slice etag_bare(struct slice etag);
 static inline bool etag_is_weak(struct slice etag) {
   return slice_starts_with(etag, SLICE_LIT("W/"));

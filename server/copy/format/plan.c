@@ -245,8 +245,10 @@ static struct action version_action(struct plan *p, const struct copy_version *v
                                     const struct copy_version *copy) {
   p->planned++;
   if (p->rules.goal == PLAN_COUNT) return (struct action){ACTION_COUNT, v};
+  /* A backup cannot exclude such a key, and loses no data with the history of an empty folder. */
   if (target_cannot_keep(p, v))
-    return (struct action){ACTION_UNSUPPORTED, v,
+    return (struct action){p->rules.backup && !p->source->bytes ? ACTION_NOTE : ACTION_UNSUPPORTED,
+                           v,
                            .words =
                                "the target cannot hold all its versions; of a key that ends in a "
                                "slash, it keeps one object and no delete marker"};

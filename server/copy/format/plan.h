@@ -29,8 +29,8 @@ struct store_traits {
 
 struct plan_rules {
   enum { PLAN_COUNT, PLAN_WRITE, PLAN_COMPARE } goal;
-  bool replica, deletes; /* as in struct copy */
-  bool current_only;     /* The older versions are in order, but the current ones may differ. */
+  bool replica, backup, deletes; /* as in struct copy */
+  bool current_only; /* The older versions are in order, but the current ones may differ. */
   struct store_traits source, target;
   struct slice key, changed_id; /* as for copy_key */
   bool stale;                   /* The lists come from a walk, and may be minutes old. */

@@ -37,6 +37,9 @@ static struct remote_call list_request(const struct copy_store *s, enum list_for
   if (prefix.len) remote_call_param(&call, "prefix", prefix);
   if (form != LIST_OBJECTS && s->marks_imports)
     remote_call_header(&call, "x-kofn-import-list", SLICE_LIT("true"));
+  /* Without this, Google lists versions with other element names. */
+  if (form != LIST_OBJECTS && !s->traits.kofn && !s->traits.minio)
+    remote_call_header(&call, "x-goog-interop-list-objects-format", SLICE_LIT("enabled"));
   if (s->lists_history) request_add_time(s, &call);
   return call;
 }

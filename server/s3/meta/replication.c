@@ -26,6 +26,14 @@ bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
   return kind != FEED_ACL && s3_replication_selects(rules, target, &object);
 }
 
+bool s3_replication_passes_replicas(const struct s3_replication *rules, unsigned target) {
+  for (const struct s3_replication_rule *r = rules->rules; r < rules->rules + rules->rule_count;
+       r++)
+    if (!r->backup && strcmp(rules->targets[r->target].remote, rules->targets[target].remote) == 0)
+      return false;
+  return true;
+}
+
 /* Other stores also allow underscores. */
 static bool target_name_valid(struct s3_replication_target target) {
   for (char *c = target.bucket; (c = strchr(c, '_'));) *c = '-';

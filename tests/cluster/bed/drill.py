@@ -19,9 +19,9 @@ class Drill(contextlib.ExitStack):
         self.key_file.touch(mode=0o600)
         self.key_file.write_text("the secret that opens the copies of the catalog")
 
-    def cluster(self, shape="1 host", more="", connected=True, **options):
+    def cluster(self, shape="1 host", more="", connected=True, keys=("one",), **options):
         self.count += 1
-        c = self.enter_context(Cluster(self.work / str(self.count), **CLUSTERS[shape], cipher_keys=["one"], **options))
+        c = self.enter_context(Cluster(self.work / str(self.count), **CLUSTERS[shape], cipher_keys=keys, **options))
         if self.remote and connected:
             sites.add_remotes(c, self.remote)
         for host in c.hosts:

@@ -100,7 +100,7 @@ class Bucket:
                       key=lambda v: v.key.encode())
         if marker := query.get("key-marker") or query.get("continuation-token"):
             left = list(itertools.dropwhile(lambda v: (v.key, v.id) != self.markers[marker], left))
-        size = min(next(self.page_sizes), int(query["max-keys"]))
+        size = min(next(self.page_sizes), int(query.get("max-keys", 1000)))
         more = [tag("IsTruncated", str(size < len(left)).lower()), tag("EncodingType", "url") * self.encodes]
         if size < len(left):
             self.markers[token := f"[a+b {secrets.token_hex(4)}]"] = left[size].key, left[size].id

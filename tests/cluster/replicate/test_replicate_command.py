@@ -122,7 +122,7 @@ def test_wait_ends_when_objects_are_refused(c):
     eventually("all have FAILED", lambda: {status(c, "many", key) for key in keys["many"]} == {"FAILED"})
     for bucket in ("names", "few"):
         eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
-        assert f"current, {len(keys[bucket])} not copied" in kofn(c, "replicate", "status", bucket)
+        assert f"incomplete, {len(keys[bucket])} not copied" in kofn(c, "replicate", "status", bucket)
     Picky.full = False
     kofn(c, "replicate", "resync", "few")
     assert "not copied" not in wait(c, "few")

@@ -112,6 +112,27 @@ def test_a_key_that_minio_hides(work):
 
 @real_minio.needed
 @pytest.mark.unshare("--net")
+def test_a_backup_names_hidden_keys_without_a_scan(work):
+    with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
+        minio_as_remote(c, minio)
+        rule = {"id": "kofn-all:far:", "to": f"far/{B}", "delete_markers": True, "existing_objects": True}
+        bucket = {"versioning": "enabled", "replication": [rule]}
+        kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {B: bucket}}))
+        for key in ("file", "folder/a", "folder/deep/a", "empty/", "shown/a"):
+            expect(c.put(B, key, ""), 200)
+        for key in ("file", "empty/"):
+            expect(c.delete(B, key), 204)
+        wait(c)
+        for key in ("file/a", "file/deep/a", "folder"):
+            expect(c.put(B, key, "x"), 200)
+        assert "4 not copied" in wait(c, ends=1)
+        found = map(json.loads, kofn(c, "replicate", "verify", B, "--json", ends=1).stdout.splitlines())
+        assert {f["key"] for f in found if f["kind"] != "note"} == {
+            "file/a", "file/deep/a", "folder/a", "folder/deep/a"}
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
 def test_a_hidden_key_without_versions_gets_new_bytes(work):
     with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
         minio_as_remote(c, minio)
@@ -162,6 +183,7 @@ def test_the_rights_that_the_manual_lists(work):
     pair = "copier", "a secret of the copier"
     actions = ["s3:Get*", "s3:List*", "s3:PutObject*", "s3:DeleteObject", "s3:AbortMultipartUpload"]
     (work / "policy").write_text(json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": "Deny", "Action": "s3:DeleteObjectVersion", "Resource": f"arn:aws:s3:::{B}/*"},
         {"Effect": "Allow", "Action": actions, "Resource": [f"arn:aws:s3:::{B}", f"arn:aws:s3:::{B}/*"]}]}))
     lock = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": "2100-01-01T00:00:00Z"}
     with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
@@ -180,3 +202,5 @@ def test_the_rights_that_the_manual_lists(work):
         expect(c.delete(B, "deleted"), 204)
         wait(c)
         assert "3 versions (2 B), 0 differences" in kofn(c, "replicate", "verify")
+        version = sites.client(minio.url, *pair).put_object(Bucket=B, Key="unlocked")["VersionId"]
+        assert real_minio.request(real_minio.PORT, pair, "DELETE", f"/{B}/unlocked?versionId={version}")[0] == 403

@@ -6,8 +6,12 @@ import pytest
 import real_minio
 import sites
 from drill import Drill, catalog, contents, copied, current
+from odd_store import SSE, Bucket, OddStore, error, odd_store
 from program import kofn
 from wire import expect
+
+KMS_KEY = f"{SSE}-aws-kms-key-id"
+TENANT = {SSE: "aws:kms", KMS_KEY: "tenant"}
 
 
 @pytest.fixture
@@ -109,6 +113,105 @@ def test_force_gives_up_no_other_bucket_unasked(d):
     assert "earlier runs" in d.restore(new, ends=1) and new.get("two", "k").body == b"two"
     assert "given up: 2" in d.restore(small, "--bucket", "one", "--force", "--yes", ends=1)
     assert "has already finished" in d.restore(small, ends=1)
+
+
+def encryption(c, bucket, key):
+    headers = expect(c.get(bucket, key), 200).headers
+    assert "x-amz-meta-kofn-source" not in headers
+    return headers.get(SSE), headers.get(KMS_KEY)
+
+
+def test_all_of_the_site_comes_back(work):
+    """It has stale references, received replicas, a KMS key that the second site lacks, and a failover."""
+    replica = {"x-kofn-import-time": "2024-05-01T12:00:00.123Z", "x-kofn-import-replica": "true"}
+    with Drill(work) as d:
+        d.prepare()
+        for url, warns in ("http://backup.invalid:9000", True), (d.link.url, False):
+            assert ("only on loopback" in kofn(d.far, "site", "prepare", "main", "--url", url, cwd=work)) == warns
+        c = d.cluster(more=f'webhooks: [{{name: hook, url: "{d.link.url}"}}]\n', keys=["one", "tenant"])
+        kofn(c, "catalog", "apply", "-", text="""buckets:
+          logs: {}
+          www: {logging: {bucket: logs}, notifications: {webhook: hook, events: ["s3:ObjectTagging:*"]}}
+          both-ways: {logging: {bucket: www}}
+          vault: {object_lock: true, retention: {mode: GOVERNANCE, days: 30}, encryption: AES256}""")
+        expect(c.request("DELETE", "/logs"), 204)
+        for key in "early", "deleted":
+            expect(c.put("www", key, "x", headers=replica), 200)
+        expect(c.put("www", "tenant", "x", headers=TENANT), 200)
+        expect(c.put("vault", "bare", "x", headers={"x-kofn-import-time": replica["x-kofn-import-time"]}), 200)
+        kofn(c, "replicate", "add", "--all", "backup")
+        copied(c)
+        expect(sites.set_rules(c, "both-ways", sites.rule("backup/both-ways")), 200)
+        for bucket in "www", "both-ways":
+            expect(c.put(bucket, "late", "x", headers=replica), 200)
+        expect(c.request("DELETE", "/www/deleted", headers=replica), 204)
+        copied(c)
+        kofn(c, "replicate", "verify", "www")
+        assert "late" in kofn(c, "replicate", "verify", "both-ways", ends=1) and not d.far.list_keys("both-ways")
+        tenant = encryption(c, "www", "tenant")
+        c.stop()
+        forged = {"x-amz-meta-kofn-source": "1/null/0 none"}
+        expect(d.far.put("vault", "failover", "x", headers=forged), 200)
+        expect(d.far.put("www", "failover", "x", headers=forged | {SSE: "AES256"}), 200)
+
+        new = d.cluster(keys=["one", "tenant"])
+        said = kofn(new, *d.command[:4], "--config", new.hosts[0].config)
+        assert "webhook hook is not configured" in said and "logs had been deleted" in said
+        assert catalog(new).count("logging") == 1
+        assert [key for key in new.list_keys("www") if key.isalpha()] == ["early", "failover", "late", "tenant"]
+        assert encryption(new, "www", "tenant") == tenant
+        assert encryption(new, "vault", "failover") == encryption(new, "www", "failover") == ("AES256", None)
+        head = sites.client_of(new).head_object(Bucket="vault", Key="failover")
+        assert (head["ObjectLockRetainUntilDate"] - head["LastModified"]).days == 30
+        assert "x-amz-object-lock-mode" not in expect(new.head("vault", "bare"), 200).headers
+
+
+def test_from_a_cloud(work):
+    """The store encrypts everything like Amazon, lists versions like Google, and refuses short names like B2."""
+    def reply(method, target, headers, body):
+        name, _, key = target[1:].partition("?")[0].partition("/")
+        if method == "PUT" and not key and len(name) < 6:
+            return error(400, "InvalidBucketName")
+        if method == "PUT" and not key:
+            odd.buckets.setdefault(name, Bucket())
+            return 200, {}, b""
+        if "list-type" in target:
+            (view := Bucket(versioned=False)).versions = odd.buckets[name].versions
+            view.page_sizes = iter([1000])
+            return view.page({})
+        status, answer, data = OddStore.reply(odd, method, target, headers | {SSE: "AES256"}, body)
+        if "x-goog-interop-list-objects-format" not in headers:
+            data = data.replace(b"ListVersionsResult", b"ListBucketResult")
+        return status, answer, data
+
+    with odd_store() as odd, Drill(work) as d:
+        odd.reply = reply
+        d.connect(odd.url, "odd", "12345678")
+        c = d.cluster(keys=["one", "tenant"])
+        kofn(c, "catalog", "apply", "-", text="buckets: {data: {versioning: enabled}, secrets: {}}")
+        for body in "old", "new":
+            expect(c.put("data", "k", body), 200)
+        expect(c.put("secrets", "s3", "x", headers={SSE: "AES256", "x-amz-meta-kofn-source": "1/null/0 none"}), 200)
+        expect(c.put("secrets", "kms", "x", headers=TENANT), 200)
+        s3, place = sites.client_of(c), {"Bucket": "secrets", "Key": "parts"}
+        place["UploadId"] = s3.create_multipart_upload(**place, ServerSideEncryption="aws:kms")["UploadId"]
+        parts = [{"PartNumber": n, "ETag": s3.upload_part(**place, PartNumber=n, Body=bytes(size))["ETag"]}
+                 for n, size in ((1, 5 << 20), (2, 1))]
+        s3.complete_multipart_upload(**place, MultipartUpload={"Parts": parts})
+        kofn(c, "replicate", "add", "--all", "backup")
+        copied(c)
+        kofn(c, "replicate", "verify")
+        lost = {key: encryption(c, "secrets", key) for key in ("s3", "kms", "parts")}
+        c.stop()
+
+        keyless, new = d.cluster(connected=False, keys=[]), d.cluster(connected=False, keys=["one", "tenant"])
+        d.restore(keyless, "--bucket", "data", "--plan")
+        d.restore(keyless, ends=1)
+        assert {bucket: len(keys.get("k", keys)) for bucket, keys in contents(keyless).items()} == {
+            "data": 2, "secrets": 0}
+        d.restore(new)
+        assert {key: encryption(new, "secrets", key) for key in lost} == lost
+        assert encryption(new, "data", "k") == (None, None)
 
 
 @real_minio.needed

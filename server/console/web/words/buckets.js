@@ -246,7 +246,7 @@ export const bucketsWords = {
     noLocks: 'Saved, but the target bucket has no object lock',
     states: {
       current: 'Up to date', copying: 'Replicating', comparing: 'Scanning', failing: 'Failing', disabled: 'Disabled',
-      pending: 'Being set up',
+      pending: 'Being set up', incomplete: 'Incomplete',
     },
     rule: rule => [
       rule.prefix || rule.tags.length ? 'objects' : 'all objects',
