@@ -4,6 +4,7 @@
  *                       -> or compare the metadata -> the parts -> a hash of each side's bytes */
 #include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
+#include "server/s3/meta/import.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -167,6 +168,11 @@ static const char *amendment_write(const struct transfer *t, unsigned group,
       xml_text(w, "Status", slice_str(held ? "ON" : "OFF"));
       xml_close(w, "LegalHold");
       return "legal-hold";
+    case FACTS_RIGHTS:
+      facts_put(written(&t->source.facts), FACTS_RIGHTS, &call->headers);
+      if (call->headers.len == headers_len)
+        remote_call_header(call, FACT_RIGHTS, SLICE_LIT(S3_RIGHTS_PRIVATE));
+      return "acl";
     default:
       facts_put(written(&t->source.facts), FACTS_ACL, &call->headers);
       if (call->headers.len == headers_len)
@@ -200,7 +206,7 @@ static unsigned amendable_groups(const struct transfer *t) {
   if (retained_until_ms(&t->source) >= retained_until_ms(&t->target) &&
       (check_is_under_compliance(&t->source) || !check_is_under_compliance(&t->target)))
     kept &= ~(unsigned)FACTS_RETENTION;
-  return send_groups(t) & FACTS_AMENDABLE & ~kept;
+  return send_groups(t) & (FACTS_AMENDABLE | FACTS_RIGHTS) & ~kept;
 }
 
 static _waits_ enum outcome copy_amend(struct transfer *t) {

@@ -19,7 +19,8 @@ struct copy_source copy_source_history(struct copy_history *history) {
 void copy_open(struct copy *copy) {
   struct copy_state *s = copy->state = xcalloc(1, sizeof *s);
   s->source = (struct copy_store){copy->source.ops, copy->source.arg, .bucket = copy->source_bucket,
-                                  .marks_imports = copy->replica, .needs_acls = !copy->replica};
+                                  .marks_imports = copy->replica,
+                                  .needs_acls = !copy->replica && !copy->restore};
   s->target = (struct copy_store){&copy_store_s3,
                                   remote_of(copy->target),
                                   .writable = copy->mode == COPY_WRITE ? copy->target : NULL,
@@ -160,6 +161,7 @@ _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o
   enum outcome outcome = OUTCOME_OK;
   copy_object_clear(o);
   if (flags & DESCRIBE_TAGS && t->source.store->traits.acls) flags |= DESCRIBE_ACL;
+  if (original_keeps_rights(t)) flags |= DESCRIBE_RIGHTS;
   if (t->unconfirmed) flags |= DESCRIBE_IF_NEWEST;
   if (remote_headers_find(listed, FACT_SSE_C).data)
     return explain(OUTCOME_UNSUPPORTED, t->why, WHY_SSE_C);

@@ -104,10 +104,11 @@ struct copy_repair {
   uint64_t counts[COPY_CHANGES];
 };
 
-/* Makes a copy restore a backup; see original.c. The members are the defaults of the bucket. */
+/* Makes a copy restore a backup; see original.c. */
 struct copy_restore {
-  struct slice sse, kms_key, lock_mode; /* Each may be empty. */
+  struct slice sse, kms_key, lock_mode; /* the bucket's defaults; each may be empty */
   uint64_t retention_ms;
+  bool rights; /* The rule has followed every change, so no recorded ACL has been revoked unseen. */
 };
 
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three

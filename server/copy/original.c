@@ -10,7 +10,7 @@
 #include "server/copy/transfer.h"
 
 #define KMS_PREFIX "aws:kms:"
-#define KOFN_HEADERS_MAX 100 /* With more, a stamp might exceed the attributes of a kofn's row. */
+#define KOFN_HEADERS_MAX 80 /* With more, a stamp might exceed the headers that a kofn accepts. */
 
 /* After a failback the version has a sender, and its lock is the one that the source has sent. */
 static bool is_failover_write(const struct transfer *t) {
@@ -67,6 +67,13 @@ void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_
     remote_call_header(call, FACT_STAMP, slice_str(text));
   else if (!exact)
     remote_call_header(call, FACT_STAMP, stamp_bare(slice_str(text)));
+}
+
+bool original_keeps_rights(const struct transfer *t) {
+  const struct plan_rules *r = t->rules;
+  return r->source.rights && r->target.rights &&
+         (t->copy->replica ? r->target.history
+                           : t->copy->restore && t->copy->restore->rights && r->source.history);
 }
 
 void original_retain(struct transfer *t) {

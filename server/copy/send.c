@@ -35,6 +35,7 @@ unsigned send_groups(const struct transfer *t) {
   unsigned groups = FACTS_HEADERS | FACTS_TAGS;
   if (key_is_bare_folder(t->rules)) return 0;
   if (target->exact) groups |= FACTS_CLASS;
+  if (original_keeps_rights(t)) groups |= FACTS_RIGHTS;
   if (t->source.store->traits.acls || t->kept.len) groups |= FACTS_ACL;
   if ((!(t->copy->replica || t->copy->fits_target) || target->locks) && !t->stand_in.len)
     groups |= FACTS_RETENTION | FACTS_HOLD;

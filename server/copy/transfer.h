@@ -147,6 +147,8 @@ struct encryption {
 struct encryption original_encryption(const struct transfer *t);
 /* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call);
+/* Returns whether the owner and the ACL go to a bucket that keeps history, or come from one. */
+bool original_keeps_rights(const struct transfer *t);
 /* Adds the default retention to the facts of a version that was written during a failover. */
 void original_retain(struct transfer *t);
 
@@ -155,7 +157,7 @@ void original_retain(struct transfer *t);
 #define WHY_HIDDEN                                                                                \
   "the target cannot hold it; MinIO lists no key a/b while it has the key a, so no import would " \
   "bring it back"
-/* For a version that has a copy: reports its key if MinIO hides that, and the keys that it hides. */
+/* For a version that has a copy: reports its key if MinIO hides it, and the keys that it hides. */
 _waits_ enum outcome hidden_check(struct transfer *t);
 
 /* ---- proof.c ---- */

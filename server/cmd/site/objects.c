@@ -81,6 +81,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      store.traits.kofn && store.traits.versioned,
                      store.traits.versioned,
                      defaults_of(entry_of(r, source))};
+  v->defaults.rights = flag_of(source, "complete");
   v->ops.list = view_list;
   r->has_history |= store.traits.history;
   copy->source =
@@ -105,9 +106,12 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
                                      : ""));
   const char *ownership = text_of(entry, "ownership");
   if (ownership[0] ? strcmp(ownership, "BucketOwnerEnforced") != 0 : flag_of(r->run.s3, "acls"))
-    restore_report(r, "note", bucket,
-                   json_string("replicas have no object ACLs or owners, so restored objects are "
-                               "private and belong to the bucket's owner"));
+    restore_report(
+        r, "note", bucket,
+        catalog_words("replicas have no object ACLs or owners%s objects are "
+                      "private and belong to the bucket's owner",
+                      v->history.recorded && v->defaults.rights ? " if they date from 0.4.0; such"
+                                                                : ", so restored"));
   if (!v->versioned && !json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has no versioning and therefore got no deletions, so deleted "

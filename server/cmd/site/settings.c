@@ -108,8 +108,8 @@ int restore_secrets_replace(struct restore *r) {
 /* In a living cluster the bucket gets its rules at once, or `replicate add --all` would give it a
  * new target. An import ignores the default retention. */
 static void catalog_reduce(const struct restore *r, json_t *catalog) {
-  static const char *const needed[] = {"owner",      "pool",        "location",  "dialect",
-                                       "versioning", "object_lock", "ownership", "leading_slashes"};
+  static const char *const needed[] = {"owner",      "pool",        "location",       "dialect",
+                                       "versioning", "object_lock", "leading_slashes"};
   const char *name, *field;
   json_t *entry, *value;
   void *next;
@@ -120,6 +120,8 @@ static void catalog_reduce(const struct restore *r, json_t *catalog) {
       for (size_t i = 0; i < ARRAY_LEN(needed); i++) stays |= strcmp(field, needed[i]) == 0;
       if (!stays) json_object_del(entry, field);
     }
+    /* No restored ACL may take effect before the policy and the public access block do. */
+    json_object_set_new(entry, "ownership", json_string("BucketOwnerEnforced"));
   }
   json_object_foreach(catalog_entries(catalog, CATALOG_USERS), name, entry) {
     json_object_del(entry, "quota");

@@ -34,6 +34,7 @@ static const struct {
     {FACT_LOCK_MODE, FACTS_RETENTION},
     {FACT_LOCK_UNTIL, FACTS_RETENTION},
     {FACT_HOLD, FACTS_HOLD},
+    {FACT_RIGHTS, FACTS_RIGHTS},
     {"x-amz-acl", FACTS_ACL},
     {"x-amz-grant-", FACTS_ACL},
     {"x-amz-checksum-type", FACTS_OTHER},
@@ -310,9 +311,9 @@ bool facts_have_metadata(struct slice facts) {
 }
 
 const char *facts_group_words(unsigned groups) {
-  static const char *const words[] = {"the metadata",     "the tags", "the retention",
-                                      "the legal hold",   "the ACL",  "the checksum",
-                                      "the storage class"};
+  static const char *const words[] = {
+      "the metadata", "the tags",     "the retention",     "the legal hold",
+      "the ACL",      "the checksum", "the storage class", "the ACL or the owner"};
   assert(groups & (FACTS_OTHER - 1));
   return words[__builtin_ctz(groups)];
 }

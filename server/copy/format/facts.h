@@ -18,6 +18,7 @@
 #define FACT_HOLD "x-amz-object-lock-legal-hold"
 #define FACT_REDIRECT "x-amz-website-redirect-location"
 #define FACT_REPLICATION "x-amz-replication-status"
+#define FACT_RIGHTS "x-kofn-import-rights"  /* see server/s3/meta/import.h */
 #define FACT_STAMP "x-amz-meta-kofn-source" /* see align.h */
 /* What follows a space in that header: "none", "AES256", or "aws:kms:" and the name of a key. */
 #define FACT_ORIGINAL_SSE "kofn-original-encryption"
@@ -31,7 +32,8 @@ enum facts_group {
   FACTS_ACL = 1 << 4,
   FACTS_CHECKSUM = 1 << 5,
   FACTS_CLASS = 1 << 6,
-  FACTS_OTHER = 1 << 7, /* These are read one by one, and never sent or compared as a group. */
+  FACTS_RIGHTS = 1 << 7,
+  FACTS_OTHER = 1 << 8, /* These are read one by one, and never sent or compared as a group. */
 };
 
 #define FACTS_AMENDABLE (FACTS_TAGS | FACTS_RETENTION | FACTS_HOLD | FACTS_ACL)

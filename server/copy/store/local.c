@@ -64,6 +64,7 @@ static _waits_ enum outcome local_survey(struct copy_store *s, struct slice pref
   int err;
   for (struct retry r = {0}; retries(&r, err = bucket_find(s, &bucket));) continue;
   traits->versioned = err == 0 && bucket.versioning != VERSIONING_OFF;
+  traits->rights = s3_rights_are_open(s->arg);
   return outcome_of(err, why);
 }
 
@@ -265,6 +266,9 @@ static int facts_from_row(const struct row *row, const struct s3_sse *sse,
     attr = s3_long_name_unfold(attr);
     facts_add(facts, attr.name, attr.value);
   }
+  _cleanup_(byte_writer_free) struct byte_writer rights = {0};
+  s3_rights_write(row, &rights);
+  if (rights.len) facts_add(facts, SLICE_LIT(FACT_RIGHTS), written(&rights));
   facts_add(facts, SLICE_LIT("etag"), row->etag);
   if (row_foreign(row, &foreign) && foreign.replica)
     facts_add(facts, SLICE_LIT(FACT_REPLICATION), SLICE_LIT("REPLICA"));

@@ -82,6 +82,7 @@ static bool traits_from_list(const struct remote_call *call, struct store_traits
   traits->seaweed = slice_starts_with(server, SLICE_LIT("SeaweedFS"));
   traits->exact = remote_call_answer(call, "x-kofn-import-list").data != NULL;
   traits->history = remote_call_answer(call, S3_HISTORY_KEPT).data != NULL;
+  traits->rights = remote_call_answer(call, FACT_RIGHTS).data != NULL;
   traits->kofn = traits->exact || slice_starts_with(server, SLICE_LIT("kofn"));
   if (http_date_parse(remote_call_answer(call, "date"), &date_ms) < 0) date_ms = now_ms;
   traits->clock_slack_ms = CLOCK_SLACK_MS + now_ms - MIN(date_ms, now_ms);
@@ -230,6 +231,7 @@ static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, c
   REQUEST call = request_for(o);
   call.answer_bytes_max = SMALL_BYTES_MAX;
   remote_call_header(&call, "x-amz-checksum-mode", SLICE_LIT("ENABLED"));
+  if (flags & DESCRIBE_RIGHTS) remote_call_header(&call, "x-kofn-import-list", SLICE_LIT("true"));
   bool ok = request_send(o->store, small ? REMOTE_GET : REMOTE_HEAD, &call);
   call.accepts_gzip = may_be_decompressed(&call);
   if (call.accepts_gzip) ok = request_send(o->store, call.method, &call);

@@ -131,6 +131,7 @@ enum {
   DESCRIBE_TAGS = 4,
   DESCRIBE_ACL = 8,
   DESCRIBE_IF_NEWEST = 16, /* Return OUTCOME_STALE unless it surely is the key's newest version. */
+  DESCRIBE_RIGHTS = 32,
 };
 
 struct copy_store_ops {

@@ -9,9 +9,9 @@
 #define JOURNAL_ATTR ATTR_FOREIGN ":journal"
 
 /* The journal stores these numbers. */
-enum field { FIELD_TAGS, FIELD_LOCK, FIELD_RETENTION, FIELD_LOSS, FIELDS };
+enum field { FIELD_TAGS, FIELD_LOCK, FIELD_RETENTION, FIELD_LOSS, FIELD_RIGHTS, FIELDS };
 static const char *const field_names[FIELDS] = {S3_TAGS_ATTR, S3_LOCK_ATTR, S3_RETENTION_ATTR,
-                                                S3_LOSS_ATTR};
+                                                S3_LOSS_ATTR, S3_RIGHTS_ATTR};
 
 struct undo {
   uint64_t until_ms;
@@ -135,6 +135,7 @@ int s3_history_attrs_at(const struct row *row, struct slice attrs, uint64_t at_m
   const struct slice tags = value_at(attrs, FIELD_TAGS, at_ms);
   const struct slice changed = value_at(attrs, FIELD_LOCK, at_ms);
   const struct slice retention = value_at(attrs, FIELD_RETENTION, at_ms);
+  const struct slice rights = value_at(attrs, FIELD_RIGHTS, at_ms);
   char text[S3_LOCK_TEXT_BYTES];
   struct s3_lock own;
   if (s3_lock_decode(changed.data ? changed : row_attr_find(row, S3_LOCK_ATTR), &own) < 0)
@@ -144,6 +145,7 @@ int s3_history_attrs_at(const struct row *row, struct slice attrs, uint64_t at_m
   if (retention.data && s3_lock_decode(retention, &source.lock) < 0) return ERR_CORRUPT;
   if (SITE_MUTANT(own_lock_restored)) source.lock = own;
   source.lock.hold = own.hold; /* The legal hold of a replica is always that of its source. */
+  if (rights.data) attr_put(w, SLICE_LIT(S3_RIGHTS_ATTR), rights);
   if (tags.data) attr_put(w, SLICE_LIT(S3_TAGS_ATTR), tags);
   attr_put(w, SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&source.lock, text));
   return 0;

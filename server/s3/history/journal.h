@@ -14,6 +14,7 @@
 
 /* Attributes of the register. */
 #define S3_RETENTION_ATTR ATTR_FOREIGN ":retention" /* the source's, as a stored lock */
+#define S3_RIGHTS_ATTR ATTR_FOREIGN ":rights"       /* also of the row; see meta/import.h */
 #define S3_LOSS_ATTR ATTR_FOREIGN ":loss"
 #define S3_SENDER_ATTR ATTR_FOREIGN ":sender" /* It replaces the sender of the arrival. */
 

@@ -1,6 +1,7 @@
 /* import.c: see import.h. */
 #include "server/s3/meta/import.h"
 
+#include "config/base/alloc.h"
 #include "config/util/copy_id.h"
 #include "server/http/token.h"
 #include "server/s3/format/tags.h"
@@ -78,7 +79,7 @@ static enum s3_error header_read(struct s3_op *op, const struct http_header *h) 
     if (strcmp(op->route->name, "DeleteObject") != 0) wanted = "sent with DeleteObject";
   } else if (slice_eq(h->name, SLICE_LIT(S3_HISTORY_SENDER))) {
     if (hex_decode(h->value, i->sender.bytes, sizeof i->sender) < 0) wanted = "32 hex digits";
-  } else {
+  } else if (!slice_eq(h->name, SLICE_LIT(S3_RIGHTS_HEADER))) {
     return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%.*s is not offered by this server.",
                      SHOWN(h->name));
   }
@@ -163,7 +164,7 @@ enum s3_error s3_import_check(struct s3_op *op) {
     v->null = false;
   }
   v->guarded = v->null && op->settings->lock.on;
-  return S3E_NONE;
+  return s3_rights_check(op);
 }
 
 /* ---- the write ---- */
@@ -295,4 +296,82 @@ enum s3_error s3_import_register(struct s3_op *op, const struct s3_register *r, 
   s3_register_set(r->attrs, claim.name, claim.value, w);
   ret_register->attrs = slice_of(w->data, w->len);
   return w->failed ? S3E_SLOW_DOWN : S3E_NONE;
+}
+
+/* ---- owner and ACL ---- */
+
+#define RIGHTS_BYTES_MAX 8192 /* enough for S3_GRANTS_MAX grants */
+
+struct rights {
+  struct slice owner, acl;
+};
+
+static struct rights rights_split(struct slice text) {
+  const uint8_t *end = text.len ? memchr(text.data, ';', text.len) : NULL;
+  if (!end) return (struct rights){0};
+  const size_t len = (size_t)(end - text.data);
+  return (struct rights){slice_of(text.data, len), slice_of(end + 1, text.len - len - 1)};
+}
+
+bool s3_rights_are_open(const struct s3 *s3) {
+  return object_layer_level(s3->objects) >= LEVEL_SECRETS;
+}
+
+void s3_rights_write(const struct row *row, struct byte_writer *w) {
+  const struct rights r = {row_attr_find(row, S3_OWNER_ATTR), row_attr_find(row, S3_ACL_ATTR)};
+  if (!r.owner.len && !r.acl.len) return;
+  w->max = r.owner.len + 1 + r.acl.len;
+  put_bytes(w, r.owner);
+  put_u8(w, ';');
+  put_bytes(w, r.acl);
+  alloc_checked(w->failed ? NULL : w->data);
+}
+
+void s3_rights_show(struct s3_op *op, const struct row *row) {
+  _cleanup_(byte_writer_free) struct byte_writer own = {0};
+  s3_rights_write(row, &own);
+  const struct slice text = s3_import_keeps_history(op) ? row_attr_find(row, S3_RIGHTS_ATTR)
+                                                        : slice_of(own.data, own.len);
+  if (text.len > strlen(S3_RIGHTS_PRIVATE))
+    http_header_add_slice(op->req, SLICE_LIT(S3_RIGHTS_HEADER), text);
+}
+
+struct slice s3_rights_sent(const struct s3_op *op) {
+  return op->import.on ? http_header_find(op->req, S3_RIGHTS_HEADER) : (struct slice){0};
+}
+
+/* The ACL needs no check, because a grant that is not understood grants nothing. */
+enum s3_error s3_rights_check(struct s3_op *op) {
+  const struct slice text = s3_rights_sent(op);
+  const struct rights r = rights_split(text);
+  uint8_t id[CONFIG_CANONICAL_ID_LEN / 2];
+  if (!text.data) return S3E_NONE;
+  if (!s3_rights_are_open(op->s3))
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED, S3_RIGHTS_HEADER " needs every host to be upgraded.");
+  if (!r.acl.data || text.len > RIGHTS_BYTES_MAX ||
+      (r.owner.len && hex_decode(r.owner, id, sizeof id) < 0))
+    return s3_refuse(op, S3E_INVALID_ARGUMENT, S3_RIGHTS_HEADER " must be OWNER;ACL.");
+  if (op->import.version.replica ? s3_import_keeps_history(op)
+                                 : op->identity && op->identity->principal->is_root)
+    return S3E_NONE;
+  return s3_refuse(op, S3E_ACCESS_DENIED,
+                   S3_RIGHTS_HEADER " is only for a backup's replicas, and for imports by root.");
+}
+
+/* A bucket that blocks a public ACL still gets its data back. */
+struct attr s3_rights_attr(const struct s3_op *op) {
+  const struct slice text = s3_rights_sent(op), acl = rights_split(text).acl;
+  if (op->import.version.replica) return (struct attr){SLICE_LIT(S3_RIGHTS_ATTR), text};
+  return (struct attr){SLICE_LIT(S3_ACL_ATTR),
+                       s3_acl_allowed(op->settings, acl) ? SLICE_LIT("") : acl};
+}
+
+enum s3_error s3_rights_attach(struct s3_op *op) {
+  const struct attr attr = s3_rights_attr(op);
+  const struct slice owner = rights_split(s3_rights_sent(op)).owner;
+  if (op->write.attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  if (attr.value.len) op->write.attrs[op->write.attr_count++] = attr;
+  if (owner.len && !op->import.version.replica)
+    op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_OWNER_ATTR), owner};
+  return S3E_NONE;
 }

@@ -69,4 +69,27 @@ _must_check_ enum s3_error s3_import_register(struct s3_op *op, const struct s3_
  * sooner. */
 _must_check_ int s3_import_retain(const struct s3_op *op, struct s3_lock *lock);
 
+/* ---- owner and ACL, on their way to a backup and back (docs/reference/history.md) ----
+ *
+ * They are one text, "OWNER;ACL", with both parts as they are stored. A replica only records that
+ * text, which grants nothing. It takes effect when root imports a version that is no replica. */
+
+#define S3_RIGHTS_HEADER "x-kofn-import-rights"
+#define S3_RIGHTS_PRIVATE ";"
+
+bool s3_rights_are_open(const struct s3 *s3);
+/* Writes nothing for a private version of the bucket's owner. */
+void s3_rights_write(const struct row *row, struct byte_writer *w);
+/* Adds the header to the answer of a GET or HEAD. */
+void s3_rights_show(struct s3_op *op, const struct row *row);
+
+/* Returns the header of an import. Its data is NULL if there is none. */
+struct slice s3_rights_sent(const struct s3_op *op);
+/* An error has its message in op->refusal. The functions below need a header that has passed. */
+_must_check_ enum s3_error s3_rights_check(struct s3_op *op);
+/* Returns the attribute that PutObjectAcl sets. Its name ends with a zero byte. */
+struct attr s3_rights_attr(const struct s3_op *op);
+/* Adds the attributes of a new version to op->write. */
+_must_check_ enum s3_error s3_rights_attach(struct s3_op *op);
+
 #endif

@@ -23,7 +23,7 @@ bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
                             enum feed_kind kind, struct slice key) {
   const struct s3_replication_object object = {
       key, .marker = kind == FEED_MARKER || kind == FEED_DELETED || kind == FEED_KILLED};
-  return kind != FEED_ACL && s3_replication_selects(rules, target, &object);
+  return s3_replication_selects(rules, target, &object);
 }
 
 bool s3_replication_passes_replicas(const struct s3_replication *rules, unsigned target) {

@@ -220,6 +220,7 @@ static enum s3_error collect_class(struct s3_op *op, const struct http_header *h
 static enum s3_error collect_acl(struct s3_op *op, const struct http_header *headers,
                                  unsigned count) {
   struct slice acl;
+  if (s3_rights_sent(op).data) return s3_rights_attach(op);
   if (s3_acl_is_ignored(op)) return S3E_NONE;
   enum s3_error refused = s3_acl_headers(op, s3_acls_of(op), headers, count, &acl);
   return refused ? refused : s3_acl_attach(op, acl);

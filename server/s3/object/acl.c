@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "server/s3/meta/amend.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
@@ -41,6 +42,10 @@ static void acl_change(struct s3_op *op, const struct row *row) {
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
   struct slice acl;
   op->body.len = 0; /* of an earlier round */
+  if (s3_rights_sent(op).data) {
+    s3_amend(op, row, s3_rights_attr(op).value);
+    return;
+  }
   enum s3_error refused = s3_acl_take(op, a->body, s3_acl_owner(op, row, owner), &acl);
   if (refused)
     s3_answer_refusal(op, refused);
@@ -79,7 +84,7 @@ static void acl_read(struct s3_op *op, struct slice body) {
   }
   a->body = body;
   a->amend = (struct s3_amend){
-      .name = S3_ACL_ATTR,
+      .name = s3_rights_sent(op).data ? (const char *)s3_rights_attr(op).name.data : S3_ACL_ATTR,
       .keeps = S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_TAGS | S3_ATTRS_OWNER | S3_ATTRS_LOCK,
       .status = 200,
       .again = acl_begin};

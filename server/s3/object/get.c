@@ -12,6 +12,7 @@
 #include "server/s3/format/tags.h"
 #include "server/s3/history/history.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/replication.h"
@@ -131,6 +132,8 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   s3_lifecycle_header(op, row->size, row->mtime_ms, row_attr_find(row, S3_TAGS_ATTR));
   s3_lock_headers(op, row);
   s3_replication_header(op, row);
+  if (http_header_find(op->req, S3_IMPORT_LIST).data && s3_may_see(op, row, "s3:GetObjectAcl"))
+    s3_rights_show(op, row);
   s3_op_note_size(op, row->size);
   s3_sse_answer(op);
   s3_version_show(op, row);

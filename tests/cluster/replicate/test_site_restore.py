@@ -1,4 +1,7 @@
 """test_site_restore.py: which catalog and which copies `kofn site restore` takes, from stores that record nothing."""
+import base64
+import contextlib
+import http.client
 import re
 
 import pytest
@@ -8,6 +11,7 @@ import sites
 from drill import Drill, catalog, contents, copied, current
 from odd_store import SSE, Bucket, OddStore, error, odd_store
 from program import kofn
+from uploads import Upload
 from wire import expect
 
 KMS_KEY = f"{SSE}-aws-kms-key-id"
@@ -117,7 +121,6 @@ def test_force_gives_up_no_other_bucket_unasked(d):
 
 def encryption(c, bucket, key):
     headers = expect(c.get(bucket, key), 200).headers
-    assert "x-amz-meta-kofn-source" not in headers
     return headers.get(SSE), headers.get(KMS_KEY)
 
 
@@ -160,10 +163,67 @@ def test_all_of_the_site_comes_back(work):
         assert catalog(new).count("logging") == 1
         assert [key for key in new.list_keys("www") if key.isalpha()] == ["early", "failover", "late", "tenant"]
         assert encryption(new, "www", "tenant") == tenant
+        assert "x-amz-meta-kofn-source" not in new.head("www", "tenant").headers
         assert encryption(new, "vault", "failover") == encryption(new, "www", "failover") == ("AES256", None)
         head = sites.client_of(new).head_object(Bucket="vault", Key="failover")
         assert (head["ObjectLockRetainUntilDate"] - head["LastModified"]).days == 30
         assert "x-amz-object-lock-mode" not in expect(new.head("vault", "bare"), 200).headers
+
+
+def test_acls_and_owners(work):
+    def acls(cluster):
+        return {(bucket, key): expect(cluster.request("GET", f"/{bucket}/{key}?acl"), 200).body
+                for bucket in buckets for key in keys}
+
+    def is_public(cluster, path):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", cluster.hosts[0].s3_port)) as anyone:
+            anyone.request("GET", path)
+            return anyone.getresponse().status == 200
+
+    buckets, keys = ("media", "shared"), ("public", "revoked", "granted", "parts", "hers")
+    public, rights = {"x-amz-acl": "public-read"}, {"x-kofn-import-rights": ";public-read"}
+    imported = {"x-kofn-import-time": "2024-05-01T12:00:00.123Z"}
+    alice = {"Authorization": "Basic " + base64.b64encode(b"ALICE:the secret of alice").decode()}
+    with Drill(work) as d:
+        d.prepare()
+        c = d.cluster()
+        kofn(c, "catalog", "apply", "-", text="""
+          policies: {all: {Statement: [{Effect: Allow, Action: ["s3:*", "kofn:ImportObject"], Resource: "*"}]}}
+          users: {alice: {policies: [all]}}
+          keys: {ALICE: {user: alice, secret_key: the secret of alice}}
+          buckets: {media: {}, shared: {versioning: enabled, ownership: ObjectWriter}, tail: {dialect: minio}}""")
+        for bucket in buckets:
+            for key, headers in ("public", public), ("revoked", public), ("granted", {}), ("hers", alice):
+                expect(c.put(bucket, key, "x", headers=headers), 200)
+            (upload := Upload(c, bucket, "parts", public)).put(1, b"x")
+            expect(upload.complete(), 200)
+        expect(c.put("tail", "k", "x"), 200)
+        for headers, status in (rights, 400), (rights | imported | alice, 403), (
+                imported | {"x-kofn-import-rights": "no-id;"}, 400):
+            expect(c.put("media", "forged", "x", headers=headers), status)
+        kofn(c, "replicate", "add", "--all", "backup")
+        then, before = copied(c), acls(c)
+        assert before["shared", "hers"] != before["shared", "granted"]
+        for bucket in buckets:
+            for key, acl in ("revoked", "private"), ("granted", "public-read"):
+                expect(c.request("PUT", f"/{bucket}/{key}?acl", headers={"x-amz-acl": acl}), 200)
+        copied(c)
+        kofn(c, "replicate", "verify")
+        lost = acls(c), catalog(c)
+        c.stop()
+        assert not any(is_public(d.far, f"/media/{key}") for key in keys)
+        expect(d.far.put("media", "copy", "", headers={"x-amz-copy-source": "/media/public"}), 200)
+
+        earlier, new = d.cluster(connected=False), d.cluster()
+        d.restore(earlier, "--at", then)
+        assert acls(earlier) == before
+        d.link.denied = b"/tail/k"
+        d.restore(new, ends=1)
+        assert new.get("media", "public").body == b"x" and not is_public(new, "/media/public")
+        d.link.denied = None
+        d.restore(new)
+        assert (acls(new), catalog(new)) == lost
+        assert [key for key in (*keys, "copy") if is_public(new, f"/media/{key}")] == ["public", "granted", "parts"]
 
 
 def test_from_a_cloud(work):
