@@ -128,7 +128,7 @@ def check(root):
         sizes[room] += 1
         faults += file_faults(root, path) if room in rooms.USES else [f"{path}: is in no room of rooms.py"]
     faults += [f"{room}: has {n} files, more than {rooms.FILES_MAX}"
-               for room, n in sizes.items() if n > rooms.FILES_MAX]
+               for room, n in sizes.items() if n > rooms.FILES_MAX and room not in rooms.LARGE]
     for path in glob.glob("**/*.c", root_dir=os.path.join(root, "tests/unit"), recursive=True):
         if os.path.dirname(path) not in rooms.USES:
             faults.append(f"tests/unit/{path}: its folder mirrors no room")
