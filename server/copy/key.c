@@ -5,7 +5,6 @@
  * A version is sent only after all older ones. Whenever the outcome of a write is in doubt, the key
  * starts again with fresh lists, so nothing is written twice. */
 #include "config/util/backoff.h"
-#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 
 #define RETRIES_MAX 8        /* in a row without a write */
@@ -179,7 +178,6 @@ static _waits_ enum outcome target_list(struct key *k, char *why) {
 static _waits_ enum outcome key_list(struct key *k, char *why) {
   const struct plan_rules *r = &k->plan.rules;
   enum outcome outcome = OUTCOME_OK;
-  rules_set(k);
   if (k->lists == LISTS_GUESSED && !k->sends_blind) k->lists = LISTS_OWN;
   if (writes_replica(k) && (outcome = target_list(k, why))) return outcome;
   if (k->lists == LISTS_OWN) {
@@ -365,71 +363,76 @@ static void total_set(struct key *k, const struct key_versions *source) {
   progress->bytes += source->bytes;
 }
 
-/* Without versions at the source, each copy or marker replaces the last, so nothing is recorded. */
+static struct plan_attempt attempt_of(const struct key *k) {
+  struct copy *copy = k->copy;
+  return (struct plan_attempt){
+      .of_walk = k->of_walk,
+      .only_loss = k->only_loss,
+      .rechecks = k->rechecks,
+      .complete = copy->complete,
+      .follows_current = copy->follows_current && copy->follows_current(copy),
+      .has_sent = k->has_sent,
+      .change_is_new = k->change_is_new};
+}
+
 static _waits_ enum step losses_run(struct key *k) {
-  const struct plan_rules *r = &k->plan.rules;
+  const struct plan_attempt attempt = attempt_of(k);
+  const enum plan_losses losses = plan_losses(&k->plan.rules, &attempt);
   TRANSFER t = transfer_of(k, NULL, NULL);
-  if (!r->replica || !r->target.history || !(r->source.versioned || k->copy->complete))
+  if (losses == LOSSES_SKIP || (losses == LOSSES_RECORD_UNLESS_SETTLED && losses_are_settled(&t)))
     return STEP_NEXT;
-  if (k->change_is_new || (r->stale && losses_are_settled(&t))) return STEP_NEXT;
-  if (SITE_MUTANT(scan_skips_losses) && k->of_walk) return STEP_NEXT;
   return outcome_handle(k, &t, losses_record(&t, k->only_loss));
 }
 
-static bool follows_current(const struct key *k) {
-  if (k->copy->state->target.traits.exact) return false;
-  if (k->rechecks && k->plan.source->count && !SITE_MUTANT(late_copy_stays)) return true;
-  return k->copy->follows_current && k->copy->follows_current(k->copy);
+/* Answers the plan's questions about the target's current version, until it has decided. */
+static _waits_ enum outcome step_decide(struct key *k, struct transfer *t,
+                                        __typeof__(plan_current) *decide, enum plan_step *step) {
+  const struct plan_attempt attempt = attempt_of(k);
+  struct plan_answers known = {0};
+  enum outcome outcome = OUTCOME_OK;
+  while (!outcome) {
+    *step = decide(&k->plan, &attempt, known);
+    if (*step == PLAN_ASK_DAMAGE) {
+      bool damaged = false;
+      INVARIANT(t->target.listed);
+      outcome = damage_ask(t, t->target.listed->time_ms, &damaged);
+      known.damage = damaged ? DAMAGE_POSSIBLE : DAMAGE_NONE;
+    } else if (*step == PLAN_ASK_WRITER) {
+      struct copy_candidate origin = {0};
+      outcome = proof_read_origin(t, &origin);
+      known.writer = origin.hides.exact ? WRITER_CLIENT : WRITER_UNKNOWN;
+      if (origin.hides.imported) known.writer = WRITER_REPLICATION;
+    } else {
+      break;
+    }
+  }
+  return outcome;
 }
 
-/* Another store keeps what the source has deleted permanently. If that is current there, the key is
- * planned once more as if it had no history, which sends the source's current version again. */
 static _waits_ enum step current_run(struct key *k) {
-  const struct align *a = &k->plan.align;
-  const struct copy_version *theirs = versions_newest(k->plan.target);
-  struct plan_rules *r = &k->plan.rules;
-  if (!theirs || !follows_current(k) || newest_only(r) || key_is_folder(r)) return STEP_NEXT;
-  if (k->has_sent || (k->plan.source->count ? a->reached < a->seen : theirs->marker))
-    return STEP_NEXT;
-  if (a->reached && a->last + 1 == a->count && !k->only_loss) return STEP_NEXT;
-  if (k->plan.source->count && SITE_MUTANT(undelete_ignored)) return STEP_NEXT;
-  if (!k->plan.source->count && SITE_MUTANT(emptied_key_stays)) return STEP_NEXT;
-  if (r->stale) return SITE_MUTANT(scan_ignores_undelete) ? STEP_NEXT : STEP_RESTART;
-
-  TRANSFER t = transfer_of(k, NULL, theirs);
-  bool damaged = false;
-  const enum outcome asked =
-      k->only_loss || theirs->marker ? OUTCOME_OK : damage_ask(&t, theirs->time_ms, &damaged);
-  if (asked || damaged) return outcome_handle(k, &t, asked);
-  if (!k->plan.source->count) {
-    r->current_only = true;
+  TRANSFER t = transfer_of(k, NULL, versions_newest(k->plan.target));
+  enum plan_step step;
+  const enum outcome outcome = step_decide(k, &t, plan_current, &step);
+  if (outcome) return outcome_handle(k, &t, outcome);
+  if (step == PLAN_HIDE) {
+    k->plan.rules.current_only = true;
     t.source.id = SLICE_LIT("null"); /* The source knows no id of the target. */
     return outcome_handle(k, &t, send_deletion(&t));
   }
-  /* What a client has written at the target stays current. */
-  struct copy_candidate origin = {0};
-  const enum outcome outcome = theirs->marker ? OUTCOME_OK : proof_read_origin(&t, &origin);
-  if (outcome || (origin.hides.exact && !origin.hides.imported))
-    return outcome_handle(k, &t, outcome);
-  k->current_only = true;
-  snprintf(k->current_id, sizeof k->current_id, "%.*s",
-           (int)versions_newest(k->plan.source)->id.len,
-           (const char *)versions_newest(k->plan.source)->id.data);
-  return STEP_RESTART;
+  if (step == PLAN_RESEND) {
+    const struct slice id = versions_newest(k->plan.source)->id;
+    k->current_only = true;
+    snprintf(k->current_id, sizeof k->current_id, "%.*s", (int)id.len, (const char *)id.data);
+  }
+  return step == PLAN_KEEP ? STEP_NEXT : STEP_RESTART;
 }
 
-/* Clients may have moved to the target since, so a recheck changes only what replication may have
- * written. A kofn refuses a late DELETE, so a key that it lacks needs no repair. */
 static _waits_ enum step recheck_admit(struct key *k) {
-  const struct copy_version *theirs = versions_newest(k->plan.target);
-  if (SITE_MUTANT(recheck_overwrites)) return STEP_NEXT;
-  if (k->plan.rules.target.exact) return theirs && theirs->replica ? STEP_NEXT : STEP_STOP;
-  if (!theirs || theirs->marker) return STEP_NEXT;
-  TRANSFER t = transfer_of(k, NULL, theirs);
-  struct copy_candidate origin = {0};
-  const enum outcome outcome = proof_read_origin(&t, &origin);
+  TRANSFER t = transfer_of(k, NULL, versions_newest(k->plan.target));
+  enum plan_step step;
+  const enum outcome outcome = step_decide(k, &t, plan_recheck, &step);
   if (outcome) return list_outcome_handle(k, outcome, t.why);
-  return origin.hides.imported ? STEP_NEXT : STEP_STOP;
+  return step == PLAN_PROCEED ? STEP_NEXT : STEP_STOP;
 }
 
 static _waits_ enum step key_attempt(struct key *k) {
@@ -439,13 +442,12 @@ static _waits_ enum step key_attempt(struct key *k) {
   k->done = k->compared = (struct amount){0};
   k->filled_gaps = k->has_sent = k->change_is_new = false;
   k->copy->state->source.traits.versioned |= k->only_loss; /* The survey may be older. */
-  if (k->only_loss && !follows_current(k)) {
-    rules_set(k);
-    return STEP_NEXT;
-  }
+  rules_set(k);
+  const struct plan_attempt attempt = attempt_of(k);
+  if (k->only_loss && !plan_follows_current(&k->plan, &attempt)) return STEP_NEXT;
   const enum outcome outcome = key_list(k, why);
   if (outcome) return list_outcome_handle(k, outcome, why);
-  const enum step admitted = k->rechecks ? recheck_admit(k) : STEP_NEXT;
+  const enum step admitted = recheck_admit(k);
   if (admitted != STEP_NEXT) return admitted;
   if (!k->of_walk && !k->total.versions) total_set(k, k->plan.source);
   if (k->plan.source->has_older || k->plan.target->has_older) return long_history_run(k);

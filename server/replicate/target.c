@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/site_mutant.h"
+#include "server/copy/format/plan.h"
 #include "server/replicate/backup.h"
 #include "server/replicate/damage.h"
 #include "server/s3/meta/replication.h"
@@ -94,11 +95,19 @@ static bool task_skips(struct target *t, struct task *task, const struct copy_ca
   return task->skipped_young;
 }
 
-static enum hides marker_hides(const struct target *t, const struct copy_candidate *marker) {
-  const uint64_t since_ms = marker->hides.exact ? t->bucket.created_ms : t->tracker.record.since_ms;
-  if (SITE_MUTANT(scan_hides_anything)) return HIDES_NEW_COPY;
-  if (marker->hides.exact && !marker->hides.imported) return HIDES_ANYTHING;
-  return marker->hides.time_ms < since_ms ? HIDES_OLD_COPY : HIDES_NEW_COPY;
+static struct plan_checks checks_of(const struct target *t, const struct task *task,
+                                    const struct copy_candidate *version) {
+  struct plan_offer offer = {.cause = task ? CAUSE_RETRY : CAUSE_SCAN,
+                             .versioned = t->bucket.versioning != VERSIONING_OFF,
+                             .marker = version->marker,
+                             .hidden_ms = version->hides.time_ms,
+                             .exact = version->hides.exact,
+                             .imported = version->hides.imported,
+                             .bucket_ms = t->bucket.created_ms,
+                             .rules_ms = t->tracker.record.since_ms};
+  if (task && task->change)
+    offer.cause = task->change->kind == FEED_DELETED ? CAUSE_DELETE : CAUSE_CHANGE;
+  return plan_checks(&offer);
 }
 
 static _waits_ int damaged_since(struct copy *copy, uint64_t time_ms) {
@@ -106,9 +115,7 @@ static _waits_ int damaged_since(struct copy *copy, uint64_t time_ms) {
 }
 
 /* Returns whether a key that a bucket without versions lacks may have been lost by damage. */
-static _waits_ bool may_be_damage(struct target *t, const struct feed_change *change,
-                                  const struct copy_candidate *marker) {
-  if (change && change->kind == FEED_DELETED) return false;
+static _waits_ bool may_be_damage(struct target *t, const struct copy_candidate *marker) {
   const int result = damaged_since(&t->copy, marker->hides.time_ms);
   if (!result || tracker_may_hide(&t->tracker, marker->key, HIDES_ANYTHING, false)) return false;
   if (result < 0)
@@ -118,22 +125,21 @@ static _waits_ bool may_be_damage(struct target *t, const struct feed_change *ch
 }
 
 static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidate *version) {
+  static const enum hides needed[] = {[HIDDEN_NEW_COPY] = HIDES_NEW_COPY,
+                                      [HIDDEN_OLD_COPY] = HIDES_OLD_COPY,
+                                      [HIDDEN_CLIENT_OBJECT] = HIDES_ANYTHING};
   struct target *t = container_of(copy, struct target, copy);
   struct task *task = task_find(t, version->key);
   const struct feed_change *change = task ? task->change : NULL;
-  /* All versions of the key are deleted permanently, unless a rebuilt cluster never had them. */
-  const bool emptied = version->hides.time_ms && t->bucket.versioning != VERSIONING_OFF;
-  if (emptied && marker_hides(t, version) > (task ? HIDES_OLD_COPY : HIDES_NEW_COPY)) return false;
-  if (task && !emptied && task_skips(t, task, version)) return false;
+  const struct plan_checks checks = checks_of(t, task, version);
+  if (checks.refused || (task && checks.age && task_skips(t, task, version))) return false;
   /* An imported version may be of any age, and is new all the same. */
   const bool is_new = change && change->kind <= FEED_MARKER &&
                       slice_eq(slice_str(task->version_id), version->version_id);
-  if (!change && version->marker && t->bucket.versioning == VERSIONING_OFF &&
-      !tracker_may_hide(&t->tracker, version->key, marker_hides(t, version), target_has_gap(t)))
+  if (checks.pending_delete &&
+      !tracker_may_hide(&t->tracker, version->key, needed[checks.hidden], target_has_gap(t)))
     return false;
-  if (version->marker && t->bucket.versioning == VERSIONING_OFF &&
-      may_be_damage(t, change, version))
-    return false;
+  if (checks.damage && may_be_damage(t, version)) return false;
   return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
                     version);
 }

@@ -6,7 +6,6 @@ set(mutated
   copy/format/align.c
   copy/format/page.c
   copy/format/plan.c
-  copy/key.c
   copy/losses.c
   copy/store/history.c
   copy/proof.c

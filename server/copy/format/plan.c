@@ -399,3 +399,73 @@ struct slice plan_id_at_target(const struct plan *p, const struct copy_version *
   snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64, v->time_ms);
   return slice_str(room);
 }
+
+/* ---- before and after the actions of a replica ---- */
+
+/* Clients may have moved to the target since, so a recheck changes only what replication may have
+ * written. A kofn refuses a late DELETE, so a key that it lacks needs no repair. */
+enum plan_step plan_recheck(const struct plan *p, const struct plan_attempt *attempt,
+                            struct plan_answers known) {
+  const struct copy_version *theirs = versions_newest(p->target);
+  if (!attempt->rechecks || SITE_MUTANT(recheck_overwrites)) return PLAN_PROCEED;
+  if (p->rules.target.exact) return theirs && theirs->replica ? PLAN_PROCEED : PLAN_KEEP;
+  if (!theirs || theirs->marker) return PLAN_PROCEED;
+  if (known.writer == WRITER_UNASKED) return PLAN_ASK_WRITER;
+  return known.writer == WRITER_REPLICATION ? PLAN_PROCEED : PLAN_KEEP;
+}
+
+bool plan_follows_current(const struct plan *p, const struct plan_attempt *attempt) {
+  if (p->rules.target.exact) return false;
+  return attempt->follows_current ||
+         (attempt->rechecks && p->source->count && !SITE_MUTANT(late_copy_stays));
+}
+
+/* Another store keeps what the source has deleted permanently. If that is current there, the key is
+ * planned once more as if it had no history, which sends the source's current version again. */
+enum plan_step plan_current(const struct plan *p, const struct plan_attempt *attempt,
+                            struct plan_answers known) {
+  const struct align *a = &p->align;
+  const struct plan_rules *r = &p->rules;
+  const struct copy_version *theirs = versions_newest(p->target);
+  const bool emptied = p->source->count == 0;
+  if (!theirs || !plan_follows_current(p, attempt) || newest_only(r) || key_is_folder(r))
+    return PLAN_KEEP;
+  if (attempt->has_sent || (emptied ? theirs->marker : a->reached < a->seen)) return PLAN_KEEP;
+  if (a->reached && a->last + 1 == a->count && !attempt->only_loss) return PLAN_KEEP;
+  if (!emptied && SITE_MUTANT(undelete_ignored)) return PLAN_KEEP;
+  if (emptied && SITE_MUTANT(emptied_key_stays)) return PLAN_KEEP;
+  if (r->stale) return SITE_MUTANT(scan_ignores_undelete) ? PLAN_KEEP : PLAN_RELIST;
+  if (theirs->marker) return PLAN_RESEND;
+
+  if (!attempt->only_loss && known.damage != DAMAGE_NONE)
+    return known.damage == DAMAGE_UNASKED ? PLAN_ASK_DAMAGE : PLAN_KEEP;
+  if (emptied) return PLAN_HIDE; /* plan_checks then spares a client's object. */
+  if (known.writer == WRITER_UNASKED) return PLAN_ASK_WRITER;
+  return known.writer == WRITER_CLIENT ? PLAN_KEEP : PLAN_RESEND;
+}
+
+/* Without versions at the source, each copy or marker replaces the last, so nothing is recorded. */
+enum plan_losses plan_losses(const struct plan_rules *r, const struct plan_attempt *attempt) {
+  if (!r->replica || !r->target.history || !(r->source.versioned || attempt->complete))
+    return LOSSES_SKIP;
+  if (attempt->change_is_new || (SITE_MUTANT(scan_skips_losses) && attempt->of_walk))
+    return LOSSES_SKIP;
+  return r->stale ? LOSSES_RECORD_UNLESS_SETTLED : LOSSES_RECORD;
+}
+
+struct plan_checks plan_checks(const struct plan_offer *o) {
+  struct plan_checks checks = {HIDDEN_NEW_COPY};
+  if (o->hidden_ms < (o->exact ? o->bucket_ms : o->rules_ms)) checks.hidden = HIDDEN_OLD_COPY;
+  if (o->exact && !o->imported) checks.hidden = HIDDEN_CLIENT_OBJECT;
+  if (SITE_MUTANT(scan_hides_anything)) checks.hidden = HIDDEN_NEW_COPY;
+  /* All versions of the key are deleted permanently, unless a rebuilt cluster never had them. */
+  if (o->hidden_ms && o->versioned) {
+    checks.refused = checks.hidden > (o->cause == CAUSE_SCAN ? HIDDEN_NEW_COPY : HIDDEN_OLD_COPY);
+    return checks;
+  }
+  const bool deletes = o->marker && !o->versioned;
+  checks.age = o->cause != CAUSE_SCAN;
+  checks.pending_delete = deletes && (o->cause == CAUSE_SCAN || o->cause == CAUSE_RETRY);
+  checks.damage = deletes && o->cause != CAUSE_DELETE;
+  return checks;
+}

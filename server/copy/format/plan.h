@@ -116,6 +116,66 @@ bool plan_needs_stamp(const struct plan *p, const struct copy_version *object);
 /* Returns whether the target's versions beneath an object are irrelevant to the changed one. */
 bool plan_can_start_at(const struct plan *p, const struct copy_version *object);
 
+/* ---- before and after the actions of a replica ---- */
+
+/* Why the key is being copied, and what this attempt has done. */
+struct plan_attempt {
+  bool of_walk, only_loss, rechecks; /* copy_walk, copy_loss or copy_recheck */
+  bool complete, follows_current;    /* as in struct copy */
+  bool has_sent;
+  bool change_is_new; /* The changed version has just become the target's newest. */
+};
+
+/* What is known of the target's current version. Each answer costs I/O, so the plan asks for it. */
+struct plan_answers {
+  enum { WRITER_UNASKED, WRITER_REPLICATION, WRITER_CLIENT, WRITER_UNKNOWN } writer;
+  enum { DAMAGE_UNASKED, DAMAGE_NONE, DAMAGE_POSSIBLE } damage; /* to its original */
+};
+
+/* What to do about the target's current version. */
+enum plan_step {
+  PLAN_ASK_WRITER, /* Fill in that answer, and call again. */
+  PLAN_ASK_DAMAGE,
+  PLAN_KEEP,
+  PLAN_PROCEED, /* with the key's actions */
+  PLAN_RELIST,
+  PLAN_HIDE,   /* Put a delete marker on it. */
+  PLAN_RESEND, /* Plan again with `current_only`. */
+};
+
+/* Decides whether a recheck may change the key. */
+enum plan_step plan_recheck(const struct plan *p, const struct plan_attempt *attempt,
+                            struct plan_answers known);
+/* Decides, after the actions, about a current version that the source has deleted permanently. */
+enum plan_step plan_current(const struct plan *p, const struct plan_attempt *attempt,
+                            struct plan_answers known);
+/* Returns false if plan_current keeps whatever the target has. */
+bool plan_follows_current(const struct plan *p, const struct plan_attempt *attempt);
+
+enum plan_losses { LOSSES_SKIP, LOSSES_RECORD, LOSSES_RECORD_UNLESS_SETTLED };
+/* Decides whether the target is told which versions the source has lost. */
+enum plan_losses plan_losses(const struct plan_rules *r, const struct plan_attempt *attempt);
+
+/* A version or a delete marker that replication is about to write. */
+struct plan_offer {
+  enum { CAUSE_SCAN, CAUSE_RETRY, CAUSE_CHANGE, CAUSE_DELETE } cause;
+  bool versioned, marker; /* The first is about the source's bucket. */
+  /* If only the target has the key, these describe the object that the marker would hide. */
+  uint64_t hidden_ms;
+  bool exact, imported;         /* as in struct copy_candidate */
+  uint64_t bucket_ms, rules_ms; /* when the source's bucket and its first rule were created */
+};
+
+/* The checks that such a write must pass besides the bucket's rules. */
+struct plan_checks {
+  enum { HIDDEN_NEW_COPY, HIDDEN_OLD_COPY, HIDDEN_CLIENT_OBJECT } hidden;
+  bool refused;
+  bool age;            /* A racing write can no longer come before it. */
+  bool pending_delete; /* A DELETE is pending that may hide such an object. */
+  bool damage;         /* The source has not lost the key by damage. */
+};
+struct plan_checks plan_checks(const struct plan_offer *offer);
+
 /* ---- for the actions ---- */
 
 /* Returns the action for a version that the target lacks, although it may have newer ones. */

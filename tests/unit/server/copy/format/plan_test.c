@@ -266,3 +266,115 @@ Test(copy_plan, a_copy_is_found_above_a_later_marker_of_the_same_second) {
   _cleanup_(plan_free) struct plan p = planned(rules_of(UNSTAMPED), &source, &target);
   cr_assert(p.actions[0].kind == ACTION_CHECK && p.actions[0].target == &target.at[2]);
 }
+
+/* The histories are written as in the first table. */
+Test(copy_plan, the_current_version_at_the_target) {
+  const struct plan_attempt rule = {0}, backup = {.follows_current = true};
+  const struct plan_attempt loss = {.only_loss = true, .follows_current = true};
+  const struct plan_attempt sent = {.follows_current = true, .has_sent = true};
+  const struct plan_attempt recheck = {.rechecks = true};
+  const struct {
+    __typeof__(plan_current) *decide;
+    const char *source, *target;
+    const struct plan_attempt *attempt;
+    enum plan_step step;
+    struct plan_answers known;
+    unsigned flags;
+  } rows[] = {
+      {plan_current, "a", "a1", &backup, PLAN_RESEND},
+      {plan_current, "a", "a1", &recheck, PLAN_RESEND},
+      {plan_current, "a", "a1", &rule, PLAN_KEEP},
+      {plan_current, "a", "a1", &sent, PLAN_KEEP},
+      {plan_current, "a", "a1", &backup, PLAN_RELIST, .flags = STALE},
+      {plan_current, "a", "a1", &backup, PLAN_KEEP, .flags = KOFN},
+      {plan_current, "a", "a1", &backup, PLAN_KEEP, .flags = FLAT_SOURCE},
+      {plan_current, "a", "", &backup, PLAN_KEEP},
+      {plan_current, "ab", "ab", &backup, PLAN_KEEP},
+      {plan_current, "ac", "ab", &backup, PLAN_KEEP},
+      {plan_current, "a", "ab", &backup, PLAN_ASK_DAMAGE},
+      {plan_current, "a", "ab", &backup, PLAN_KEEP, {.damage = DAMAGE_POSSIBLE}},
+      {plan_current, "a", "ab", &backup, PLAN_ASK_WRITER, {.damage = DAMAGE_NONE}},
+      {plan_current, "a", "ab", &loss, PLAN_ASK_WRITER},
+      {plan_current, "a", "ab", &loss, PLAN_RESEND, {WRITER_REPLICATION}},
+      {plan_current, "a", "ab", &loss, PLAN_RESEND, {WRITER_UNKNOWN}},
+      {plan_current, "a", "aB", &loss, PLAN_KEEP, {WRITER_CLIENT}},
+      {plan_current, "", "a", &loss, PLAN_HIDE},
+      {plan_current, "", "a", &backup, PLAN_HIDE, {.damage = DAMAGE_NONE}},
+      {plan_current, "", "a", &backup, PLAN_KEEP, {.damage = DAMAGE_POSSIBLE}},
+      {plan_current, "", "a", &recheck, PLAN_KEEP},
+      {plan_current, "", "a1", &loss, PLAN_KEEP},
+      {plan_recheck, "b", "A", &rule, PLAN_PROCEED, .flags = KOFN},
+      {plan_recheck, "b", "A", &recheck, PLAN_KEEP, .flags = KOFN},
+      {plan_recheck, "b", "a", &recheck, PLAN_PROCEED, .flags = KOFN},
+      {plan_recheck, "b", "", &recheck, PLAN_KEEP, .flags = KOFN},
+      {plan_recheck, "b", "", &recheck, PLAN_PROCEED},
+      {plan_recheck, "b", "b1", &recheck, PLAN_PROCEED},
+      {plan_recheck, "b", "a", &recheck, PLAN_ASK_WRITER},
+      {plan_recheck, "b", "a", &recheck, PLAN_PROCEED, {WRITER_REPLICATION}},
+      {plan_recheck, "b", "a", &recheck, PLAN_KEEP, {WRITER_UNKNOWN}},
+      {plan_recheck, "b", "A", &recheck, PLAN_KEEP, {WRITER_CLIENT}},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    const unsigned flags = rows[i].flags;
+    struct side source = {0}, target = {.now_ms = 256 * TICK_MS};
+    for (const uint8_t *c = (const uint8_t *)rows[i].source; *c; c++)
+      source.at[source.count++] = original_of(flags, *c, *c);
+    for (const uint8_t *c = (const uint8_t *)rows[i].target; *c; c++) {
+      target_write(flags, &target, original_of(flags, *c, isdigit(*c) ? 0 : *c));
+      target.at[target.count - 1].replica = !isupper(*c);
+    }
+    _cleanup_(plan_free) struct plan p = planned(rules_of(flags), &source, &target);
+    cr_expect_eq(rows[i].decide(&p, rows[i].attempt, rows[i].known), rows[i].step, "row %zu", i);
+  }
+}
+
+Test(copy_plan, losses) {
+  static const struct {
+    unsigned flags;
+    enum plan_losses losses;
+    struct plan_attempt attempt;
+  } rows[] = {{KOFN, LOSSES_RECORD},
+              {KOFN, LOSSES_SKIP, {.change_is_new = true}},
+              {KOFN | STALE, LOSSES_RECORD_UNLESS_SETTLED, {.of_walk = true}},
+              {KOFN | FLAT_SOURCE, LOSSES_SKIP},
+              {KOFN | FLAT_SOURCE, LOSSES_RECORD, {.complete = true}},
+              {IMPORT, LOSSES_SKIP},
+              {0, LOSSES_SKIP}};
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    struct plan_rules rules = rules_of(rows[i].flags);
+    rules.target.history = rules.target.exact;
+    cr_expect_eq(plan_losses(&rules, &rows[i].attempt), rows[i].losses, "row %zu", i);
+  }
+}
+
+/* The bucket was created at 10, and its first rule at 20. */
+Test(copy_plan, checks_before_a_write) {
+  static const struct {
+    struct plan_offer offer;
+    const char *checks;
+  } rows[] = {{{CAUSE_SCAN, true}, ""},
+              {{CAUSE_CHANGE, false}, "age "},
+              {{CAUSE_CHANGE, true, true}, "age "},
+              {{CAUSE_SCAN, true, true, 15, true, true}, ""},
+              {{CAUSE_SCAN, true, true, 5, true, true}, "refused "},
+              {{CAUSE_SCAN, true, true, 15}, "refused "},
+              {{CAUSE_SCAN, true, true, 25}, ""},
+              {{CAUSE_RETRY, true, true, 5, true, true}, ""},
+              {{CAUSE_CHANGE, true, true, 25, true, false}, "refused "},
+              {{CAUSE_DELETE, false, true, 25, true, false}, "age "},
+              {{CAUSE_CHANGE, false, true, 25, true, true}, "age damage "},
+              {{CAUSE_RETRY, false, true, 25, true, true}, "age damage new"},
+              {{CAUSE_SCAN, false, true, 5, true, true}, "damage old"},
+              {{CAUSE_SCAN, false, true, 25, true, false}, "damage client"}};
+  static const char *const hidden[] = {"new", "old", "client"};
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    struct plan_offer offer = rows[i].offer;
+    offer.bucket_ms = 10;
+    offer.rules_ms = 20;
+    const struct plan_checks c = plan_checks(&offer);
+    char text[64];
+    snprintf(text, sizeof text, "%s%s%s%s", c.refused ? "refused " : "", c.age ? "age " : "",
+             c.damage ? "damage " : "", c.pending_delete ? hidden[c.hidden] : "");
+    cr_expect_str_eq(text, rows[i].checks, "row %zu: %s", i, text);
+  }
+}
