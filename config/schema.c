@@ -358,7 +358,7 @@ const struct field schema_fields[] = {
     {SECTION_REMOTES, "bandwidth", FIELD_SIZE, IN_REMOTE(bandwidth_bytes), false, 0,
      CONFIG_BANDWIDTH_MAX, "0", 0, "replication bandwidth in bytes per second; 0: no limit"},
     {SECTION_REMOTES, "connections", FIELD_UINT, IN_REMOTE(connections), false, 1, 256, "128", 0,
-     "maximum of changes that are replicated concurrently"},
+     "maximum of concurrent requests to the remote"},
     {SECTION_REMOTES, "queue_max", FIELD_UINT, IN_REMOTE(queue_max), false, 1, 100000000, "262144",
      0, "limit of queued changes per drive; a full scan finds the rest"},
     {SECTION_REMOTES, "catalog_bucket", FIELD_NAME, IN_REMOTE(catalog_bucket), false, 1, NAME_MAX_,

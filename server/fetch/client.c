@@ -49,6 +49,10 @@ static void socket_drop(struct socket *s) {
 static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *known) {
   struct http_client *c = arg;
   struct socket *s = known;
+  char *owner = NULL;
+  libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &owner);
+  struct transfer *t = (struct transfer *)owner;
+  if (t && !t->has_socket && what != CURL_POLL_REMOVE) t->fd = fd;
   if (what == CURL_POLL_REMOVE) {
     if (s) socket_drop(s);
     return 0;
@@ -93,11 +97,13 @@ static bool client_open(struct http_client *c, struct env *env) {
   libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETDATA, c);
   libcurl.multi_setopt(c->curl, CURLMOPT_TIMERFUNCTION, on_timer);
   libcurl.multi_setopt(c->curl, CURLMOPT_TIMERDATA, c);
-  libcurl.multi_setopt(c->curl, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT_MAX);
+  libcurl.multi_setopt(c->curl, CURLMOPT_MAXCONNECTS,
+                       c->kept_max ? (long)c->kept_max : CONNECTIONS_KEPT_MAX);
   return true;
 }
 
 void http_client_close(struct http_client *c) {
+  c->route.expires_ms = 0;
   if (!c->curl) return;
   libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETFUNCTION, NULL);
   list_foreach_safe(it, &c->sockets) socket_drop(container_of(it, struct socket, link));
@@ -151,8 +157,19 @@ static CURLcode on_tls_context(CURL *easy, void *context, void *trust) {
 
 /* ---- transfers ---- */
 
+static curl_socket_t on_open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *unused) {
+  struct transfer *t = arg;
+  t->needs_socket = !t->has_socket;
+  t->has_socket = false;
+  return t->needs_socket ? CURL_SOCKET_BAD : t->fd;
+}
+
+static int on_socket_options(void *arg, curl_socket_t fd, curlsocktype purpose) {
+  return CURL_SOCKOPT_ALREADY_CONNECTED;
+}
+
 void transfer_open(struct transfer *t, const char *url, X509_STORE *trust) {
-  *t = (struct transfer){.easy = alloc_checked(libcurl.easy_init())};
+  *t = (struct transfer){.easy = alloc_checked(libcurl.easy_init()), .fd = -1};
   TRANSFER_SET(t, PRIVATE, t);
   TRANSFER_SET(t, ERRORBUFFER, t->error);
   TRANSFER_SET(t, URL, url);
@@ -161,9 +178,9 @@ void transfer_open(struct transfer *t, const char *url, X509_STORE *trust) {
   TRANSFER_SET(t, HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
   TRANSFER_SET(t, PROXY, "");
   TRANSFER_SET(t, NOSIGNAL, 1L);
-  /* Otherwise transfer_close would block the loop until a name lookup ends. libcurl detaches the
-   * lookup's thread instead, which frees its memory and sockets when getaddrinfo returns. */
-  TRANSFER_SET(t, QUICK_EXIT, 1L);
+  TRANSFER_SET(t, OPENSOCKETFUNCTION, on_open_socket);
+  TRANSFER_SET(t, OPENSOCKETDATA, t);
+  TRANSFER_SET(t, SOCKOPTFUNCTION, on_socket_options);
   if (strncasecmp(url, "https:", 6) != 0) return;
   TRANSFER_SET(t, SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
   TRANSFER_SET(t, CAINFO, NULL);
@@ -188,8 +205,20 @@ void transfer_add_headers(struct transfer *t, struct slice lines) {
   explicit_bzero(copy, lines.len);
 }
 
+void transfer_give_socket(struct transfer *t, const struct dial *dial, int fd) {
+  t->fd = fd;
+  t->has_socket = true;
+  t->turn = dial->turn;
+}
+
 bool transfer_start(struct transfer *t, struct http_client *client, struct env *env,
                     void (*ended)(struct transfer *t, CURLcode code)) {
+  /* Nothing connects to this address. It spares libcurl a lookup, and keeps it from reusing the
+   * connections of earlier turns. */
+  if (!t->has_socket) t->turn = client->route.turn;
+  snprintf(t->pool_name, sizeof t->pool_name, "::127.0.%u.1:", t->turn % 256);
+  t->pool.data = t->pool_name;
+  TRANSFER_SET(t, CONNECT_TO, &t->pool);
   header_append(t, "Accept:");
   header_append(t, "Content-Type:");
   header_append(t, "Expect:");
@@ -205,6 +234,24 @@ void transfer_close(struct transfer *t) {
   libcurl.easy_cleanup(TAKE(t->easy));
   for (struct curl_slist *h = t->headers; h; h = h->next) explicit_bzero(h->data, strlen(h->data));
   libcurl.slist_free_all(TAKE(t->headers));
+  if (t->has_socket) close(t->fd);
+  t->has_socket = false;
+  t->fd = -1;
+}
+
+/* On a slow line, the buffers of libcurl and the kernel take minutes to drain. libcurl reports no
+ * progress meanwhile, so this asks the kernel. */
+uint64_t transfer_watch(struct transfer *t, uint64_t tick_ms) {
+  const struct tcp_progress now = tcp_progress_read(t->fd);
+  const uint64_t before = t->socket.acked; /* The first reading includes earlier requests. */
+  const bool moved = now.acked != before || now.received != t->socket.received;
+  t->silent_ms = moved ? 0 : t->silent_ms + tick_ms;
+  t->socket = now;
+  return before && now.acked > before ? now.acked - before : 0;
+}
+
+void transfer_avoid_address(const struct transfer *t) {
+  if (t->client && t->turn == t->client->route.turn) t->client->route.turn++;
 }
 
 long transfer_info(const struct transfer *t, CURLINFO what) {

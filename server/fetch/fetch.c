@@ -1,10 +1,6 @@
-/* fetch.c: see fetch.h.
- *
- * libcurl gets a socket that is connected already. By itself it would race only IPv6 against IPv4,
- * and would return again and again to an address that accepts connections and then hangs. */
+/* fetch.c: see fetch.h. */
 #include "server/fetch/fetch.h"
 
-#include <pthread.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -12,21 +8,18 @@
 #include "config/trim.h"
 #include "config/url.h"
 #include "server/fetch/client.h"
-#include "server/fetch/connect.h"
 
 #define IDLE_MS 1000 /* A server may serve only one connection at a time. */
 #define STOP_POLL_MS 100
-#define STALL_TICKS 30 /* A stall is counted in ticks, so a suspended process does not see one. */
+#define STALL_TICKS 30
 #define HEADS_BYTES_MAX (64u << 10)  /* of one answer, with those of 1xx */
 #define DROPPED_BYTES_MAX (1u << 20) /* Beyond it, a new connection is cheaper. */
 #define TOKEN_BYTES_MAX (16u << 10)
-#define TIMED_OUT "it does not answer in time"
 
 struct fetch_session {
   struct env *env;
   struct http_client client;
   struct env_timer idle;
-  unsigned failures; /* Each makes the next connection begin with another address. */
 };
 
 /* One request in progress. */
@@ -40,20 +33,17 @@ struct run {
   struct fiber_cond step_ended;
 
   /* Opening a connection. */
-  int abandoned; /* atomic */
-  struct mail opened;
-  int fd; /* -1 unless a socket waits for libcurl */
+  struct dial dial;
+  int fd; /* negative unless a socket waits for the transfer */
+  bool https;
   X509_STORE *trust;
   char *token;
 
   /* The transfer. */
   struct transfer transfer;
   CURLcode code;
-  bool needs_socket;
   int status; /* It is set once the final head is whole. */
   size_t head_bytes, dropped_bytes;
-  curl_off_t moved_bytes;
-  unsigned silent_ticks;
 };
 
 static bool run_fail(struct run *r, int err, const char *lead, const char *words) {
@@ -68,13 +58,14 @@ static void step_end(struct run *r) {
   fiber_cond_broadcast(&r->step_ended);
 }
 
-/* Waits for step_end. Returns false if the time runs out first, or if no byte moves for
- * STALL_TICKS times `tick_ms`. */
-static _waits_ bool step_wait(struct run *r, uint64_t tick_ms) {
+/* Waits for step_end. Returns false if the time runs out first, or if the transfer moves no byte
+ * for `stall_ms`, unless that is 0. */
+static _waits_ bool step_wait(struct run *r, uint64_t stall_ms) {
+  const uint64_t tick_ms = stall_ms ? DIV_UP(stall_ms, STALL_TICKS) : FIBER_FOREVER;
   r->step_done = false;
-  r->silent_ticks = 0;
   for (uint64_t now; !r->step_done && (now = env_now_ms(fiber_env())) < r->deadline_ms;) {
-    if (r->silent_ticks++ == STALL_TICKS) break;
+    if (stall_ms) transfer_watch(&r->transfer, tick_ms);
+    if (stall_ms && r->transfer.silent_ms > stall_ms) break;
     const bool cancelled = fiber_cancelled();
     if (cancelled) {
       r->deadline_ms = MIN(r->deadline_ms, now + r->request->grace_ms);
@@ -107,62 +98,43 @@ static bool token_read(struct run *r) {
   return good || run_fail(r, ERR_CONFIG, "", "its token_file holds no token");
 }
 
-static bool open_blocking(struct run *r) {
-  struct url url;
-  struct http_address address;
-  if (r->request->token_file && !token_read(r)) return false;
-  if (url_parse(r->request->url, &url) || http_address_parse(url.address, &address) < 0)
-    return run_fail(r, -EHOSTUNREACH, "", "its hostname is unknown");
-  if (url.https && (r->answer->ca_fault = http_trust_load(r->request->ca_file, &r->trust)))
-    return run_fail(r, ERR_CONFIG, "its ca_file cannot be read: ", r->answer->ca_fault);
-  address.first = r->session->failures;
-  const int fd = http_address_connect(&address, &r->abandoned);
-  if (fd < 0) return run_fail(r, fd, "", err_words(fd));
+static int files_read(struct dial *dial) {
+  struct run *r = container_of(dial, struct run, dial);
+  if (r->request->token_file && !token_read(r)) return r->err;
+  if (r->https && (r->answer->ca_fault = http_trust_load(r->request->ca_file, &r->trust)))
+    run_fail(r, ERR_CONFIG, "its ca_file cannot be read: ", r->answer->ca_fault);
+  else if (!libcurl_load())
+    run_fail(r, FETCH_NO_LIBCURL, "", LIBCURL_MISSING);
+  return r->err;
+}
+
+static void on_dialled(struct dial *dial, int fd) {
+  struct run *r = container_of(dial, struct run, dial);
   r->fd = fd;
-  return libcurl_load() || run_fail(r, FETCH_NO_LIBCURL, "", LIBCURL_MISSING);
-}
-
-static void *open_thread(void *arg) {
-  struct run *r = arg;
-  open_blocking(r);
-  mailbox_post(env_uv_mailbox(env_uv_of(r->session->env)), &r->opened);
-  return NULL;
-}
-
-static void on_opened(struct mail *m) {
-  step_end(container_of(m, struct run, opened));
+  step_end(r);
 }
 
 static _waits_ bool run_open(struct run *r) {
-  pthread_t thread;
-  r->opened.deliver = on_opened;
-  const int err = -pthread_create(&thread, NULL, open_thread, r);
-  if (err < 0) return run_fail(r, err, "", err_words(err));
-  if (!step_wait(r, FIBER_FOREVER)) {
-    __atomic_store_n(&r->abandoned, 1, __ATOMIC_RELAXED);
+  struct url url;
+  if (url_parse(r->request->url, &url))
+    return run_fail(r, -EHOSTUNREACH, "", dial_words(DIAL_UNKNOWN_NAME));
+  r->https = url.https;
+  r->dial = (struct dial){&r->session->client.route, on_dialled, files_read};
+  int err = dial_start(&r->dial, fiber_env(), url.address);
+  if (err == 0 && !step_wait(r, 0)) {
+    dial_interrupt(&r->dial);
     const bool shielded = fiber_shield(true); /* The thread still uses `r`. */
     fiber_cond_wait(&r->step_ended, FIBER_FOREVER);
     fiber_shield(shielded);
     r->err = 0; /* The timeout is the cause of whatever the thread reports. */
-    run_fail(r, -ETIMEDOUT, "", TIMED_OUT);
+    return run_fail(r, -ETIMEDOUT, "", TRANSFER_TIMED_OUT);
   }
-  pthread_join(thread, NULL);
-  return r->err == 0;
+  if (err == 0) err = r->fd;
+  return err >= 0 ||
+         run_fail(r, err == DIAL_UNKNOWN_NAME ? -EHOSTUNREACH : err, "", dial_words(err));
 }
 
 /* ---- what libcurl calls ---- */
-
-static curl_socket_t on_open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *unused) {
-  struct run *r = arg;
-  const int fd = r->fd;
-  r->fd = -1;
-  r->needs_socket = fd < 0;
-  return fd < 0 ? CURL_SOCKET_BAD : fd;
-}
-
-static int on_socket_options(void *arg, curl_socket_t fd, curlsocktype purpose) {
-  return CURL_SOCKOPT_ALREADY_CONNECTED;
-}
 
 static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
   struct run *r = arg;
@@ -177,21 +149,13 @@ static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
 
 static size_t on_body(char *bytes, size_t one, size_t len, void *arg) {
   struct run *r = arg;
+  r->transfer.silent_ms = 0;
   if (r->request->answer_bytes_max)
     put_bytes(&r->answer->body, slice_of(bytes, len));
   else
     r->dropped_bytes += len;
   if (!r->answer->body.failed && r->dropped_bytes <= DROPPED_BYTES_MAX) return len;
   run_fail(r, ERR_TOO_LARGE, "", "its answer is too long");
-  return 0;
-}
-
-/* libcurl's own limit demands at least a byte a second, and the blanks of a restore are slower. */
-static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
-                       curl_off_t sent) {
-  struct run *r = arg;
-  if (received + sent != r->moved_bytes) r->silent_ticks = 0;
-  r->moved_bytes = received + sent;
   return 0;
 }
 
@@ -212,12 +176,11 @@ static void header_add(struct transfer *t, const char *lead, const char *value) 
 }
 
 static void run_prepare(struct run *r) {
-  /* A numeric address spares libcurl a lookup. Nothing connects to it: see on_open_socket. */
-  static char any_host[] = "::127.0.0.1:";
-  static struct curl_slist connect_to = {any_host};
   const struct fetch_request *q = r->request;
   struct transfer *t = &r->transfer;
   transfer_open(t, q->url, r->trust);
+  if (r->fd >= 0) transfer_give_socket(t, &r->dial, r->fd);
+  r->fd = -1;
   transfer_add_headers(t, slice_str(q->headers ? q->headers : "Accept: */*\nUser-Agent: kofn\n"));
   header_add(t, "Content-Type: ", q->content_type);
   header_add(t, "Authorization: ", q->authorization);
@@ -228,13 +191,6 @@ static void run_prepare(struct run *r) {
     TRANSFER_SET(t, POSTFIELDSIZE, (long)q->body.len);
     TRANSFER_SET(t, POSTFIELDS, q->body.len ? (const char *)q->body.data : "");
   }
-  TRANSFER_SET(t, NOPROGRESS, 0L);
-  TRANSFER_SET(t, XFERINFOFUNCTION, on_progress);
-  TRANSFER_SET(t, XFERINFODATA, r);
-  TRANSFER_SET(t, CONNECT_TO, &connect_to);
-  TRANSFER_SET(t, OPENSOCKETFUNCTION, on_open_socket);
-  TRANSFER_SET(t, OPENSOCKETDATA, r);
-  TRANSFER_SET(t, SOCKOPTFUNCTION, on_socket_options);
   TRANSFER_SET(t, HEADERFUNCTION, on_head_line);
   TRANSFER_SET(t, HEADERDATA, r);
   TRANSFER_SET(t, WRITEFUNCTION, on_body);
@@ -266,11 +222,11 @@ static _waits_ void run_transfer(struct run *r) {
   struct transfer *t = &r->transfer;
   const struct fetch_request *q = r->request;
   const uint64_t stall_ms = q->stall_ms ? q->stall_ms : HTTP_CLIENT_TIMEOUT_S * UINT64_C(1000);
-  const uint64_t tick_ms = q->timeout_ms ? FIBER_FOREVER : DIV_UP(stall_ms, STALL_TICKS);
   run_prepare(r);
   r->code = CURLE_FAILED_INIT;
-  if (transfer_start(t, &r->session->client, fiber_env(), on_ended) && !step_wait(r, tick_ms))
-    run_fail(r, -ETIMEDOUT, "", TIMED_OUT);
+  if (transfer_start(t, &r->session->client, fiber_env(), on_ended) &&
+      !step_wait(r, q->timeout_ms ? 0 : stall_ms))
+    run_fail(r, -ETIMEDOUT, "", TRANSFER_TIMED_OUT);
   else if (r->code != CURLE_OK || !r->status)
     run_fail(r, error_of(t, r->code), "", transfer_words(t, r->code));
   r->answer->connected = transfer_info(t, CURLINFO_REQUEST_SIZE) > 0;
@@ -290,7 +246,7 @@ _waits_ int fetch(struct fetch_session *session, const struct fetch_request *req
   /* Only libcurl can tell whether the last request's connection is still usable. */
   const bool reuses = s->client.curl && !request->token_file;
   if (reuses) run_transfer(&r);
-  if (!reuses || r.needs_socket) {
+  if (!reuses || r.transfer.needs_socket) {
     r.err = 0;
     if (run_open(&r)) run_transfer(&r);
   }
@@ -301,7 +257,7 @@ _waits_ int fetch(struct fetch_session *session, const struct fetch_request *req
   const bool answered = r.status && (r.err == 0 || !request->answer_bytes_max);
   const bool failed = !answered || r.status >= 500;
   if (answered) snprintf(ret_answer->words, sizeof ret_answer->words, "it answers %d", r.status);
-  s->failures += failed;
+  s->client.route.turn += failed;
   if (failed || !session)
     http_client_close(&s->client);
   else

@@ -86,7 +86,8 @@ static int remote_prepare(struct shipper *s, struct s3 *s3, const struct config_
                                        .ca_file = c->ca_file,
                                        .bytes_per_second = c->bandwidth_bytes,
                                        .patience_ms = PATIENCE_MS,
-                                       .stall_ms = STALL_MS};
+                                       .stall_ms = STALL_MS,
+                                       .connections = c->connections};
   char words[REMOTE_WORDS_BYTES];
   s->site = (struct site){c, s3, s3->objects};
   const int err = remote_open_writable(s3->objects->env, &config, words, &s->site.remote);

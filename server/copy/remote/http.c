@@ -1,10 +1,15 @@
 /* http.c: the transport to a store on another machine, with libcurl; see transport.h.
  *
+ *   the queue -> a transfer on an idle connection, or else: dial -> a transfer on the new one
+ *
  * An attempt rests while its caller has no room or no bytes, and while the limit of bandwidth gives
  * it no credit. One timer hands out that credit in turn, and ends attempts that have stalled. */
+#include <unistd.h>
+
 #include "config/url.h"
 #include "server/copy/remote/sign.h"
 #include "server/copy/remote/transport.h"
+#include "server/copy/remote/uplink.h"
 #include "server/fetch/client.h"
 
 #define URL_TEXT_BYTES_MAX (64u << 10)
@@ -13,6 +18,8 @@
 #define EXPECT_BYTES_MIN (1u << 20) /* For less, a refused body costs less than a round trip. */
 #define TICK_LIMITED_MS 10
 #define TICK_MS 250
+#define OFF_LINE_MS 2000 /* A body that is stuck for so long holds up no other. */
+#define NO_ANSWER "it closes the connection without an answer"
 #define BURST_MS 50
 /* The code of SSL_R_WRONG_VERSION_NUMBER, which libcurl passes on only inside its message. */
 #define OPENSSL_NOT_TLS ":0A00010B:"
@@ -28,6 +35,13 @@ struct http_remote {
   uint64_t stall_ms;
   struct list attempts;
   struct env_timer tick;
+  uint64_t watched_ms;
+  uint64_t signs_of_life; /* It grows with each good answer, and while a body advances. */
+
+  unsigned connections, running, running_uploads;
+  struct uplink uplink;
+  struct list queue; /* the attempts that have not begun */
+  struct env_timer admit;
 
   uint64_t bytes_per_second, filled_ms;
   uint64_t budget;    /* in thousandths of a byte */
@@ -39,10 +53,13 @@ struct attempt {
   struct remote_call *call;
   struct transfer transfer;
   struct list link, hungry_link;
-  uint64_t credit, moved_ms;
+  struct dial dial;
+  struct uplink_body body;
+  uint64_t credit, acked_bytes;
+  uint64_t signs_of_life; /* of the remote, when this attempt last saw one */
   size_t body_sent;
   size_t taken; /* of the bytes that libcurl will offer again */
-  bool resting, sent;
+  bool is_upload, running, resting, sent;
 };
 
 static struct env *env_of(const struct http_remote *r) {
@@ -78,7 +95,7 @@ static size_t attempt_allowance(struct attempt *a, size_t len) {
 
 static void attempt_moved(struct attempt *a, size_t len) {
   a->credit -= MIN(a->credit, len);
-  a->moved_ms = env_now_ms(env_of(a->remote));
+  a->transfer.silent_ms = 0;
 }
 
 /* ---- what libcurl calls ---- */
@@ -87,8 +104,7 @@ static void attempt_moved(struct attempt *a, size_t len) {
 static int on_request(void *arg, char *peer, char *local, int peer_port, int local_port) {
   struct attempt *a = arg;
   if (a->sent) {
-    snprintf(a->transfer.error, sizeof a->transfer.error,
-             "it closes the connection without an answer");
+    snprintf(a->transfer.error, sizeof a->transfer.error, NO_ANSWER);
     return CURL_PREREQFUNC_ABORT;
   }
   a->sent = true;
@@ -152,19 +168,82 @@ static size_t on_body_wanted(char *bytes, size_t one, size_t len, void *arg) {
 
 /* ---- one attempt ---- */
 
+static void http_admit_later(struct http_remote *r) {
+  if (list_empty(&r->queue))
+    env_timer_stop(env_of(r), &r->admit);
+  else if (!r->admit.armed)
+    env_timer_start(env_of(r), &r->admit, 0);
+}
+
 static void attempt_end(struct attempt *a, int err, const char *words) {
   struct http_remote *r = a->remote;
+  dial_abandon(&a->dial);
   transfer_close(&a->transfer);
   list_remove(&a->link);
   list_remove(&a->hungry_link);
   r->budget += a->credit * 1000;
+  r->running -= a->running;
+  r->running_uploads -= a->running && a->is_upload;
+  uplink_count(&r->uplink, &a->body, false);
   if (list_empty(&r->attempts)) env_timer_stop(env_of(r), &r->tick);
+  http_admit_later(r);
   remote_got_end(a->call, err, words);
   free(a);
 }
 
+/* If the whole store is silent, the queued attempts fail too, instead of timing out one by one. */
+static void attempt_time_out(struct attempt *a) {
+  struct http_remote *r = a->remote;
+  if (a->signs_of_life == r->signs_of_life) {
+    list_foreach_safe(it, &r->queue) {
+      attempt_end(container_of(it, struct attempt, link), -ECONNREFUSED, TRANSFER_TIMED_OUT);
+    }
+  }
+  transfer_avoid_address(&a->transfer);
+  attempt_end(a, a->sent ? ERR_TIMEOUT : -ECONNREFUSED, TRANSFER_TIMED_OUT);
+}
+
+static void attempt_fail_to_connect(struct attempt *a, int err) {
+  char words[REMOTE_WORDS_BYTES];
+  snprintf(words, sizeof words, "cannot connect to %.200s: %.80s", a->remote->url.address,
+           dial_words(err));
+  attempt_end(a, -ECONNREFUSED, words);
+}
+
+static void attempt_dial(struct attempt *a) {
+  struct http_remote *r = a->remote;
+  const struct slice bucket = a->call->bucket;
+  char address[2 * HTTP_ADDRESS_TEXT_BYTES];
+  if (r->virtual_host && bucket.len)
+    snprintf(address, sizeof address, "%.*s.%s", (int)MIN(bucket.len, 255), bucket.data,
+             r->url.address);
+  else
+    snprintf(address, sizeof address, "%s", r->url.address);
+  const char *local = strcasestr(address, ".localhost:"); /* RFC 6761, 6.3 */
+  transfer_close(&a->transfer);
+  const int err = dial_start(&a->dial, env_of(r), local ? local + 1 : address);
+  if (err < 0) attempt_fail_to_connect(a, err);
+}
+
+/* One error among good answers is no reason to give up all connections. */
+static void attempt_judge_address(struct attempt *a, CURLcode code) {
+  struct http_remote *r = a->remote;
+  const int status = a->call->status;
+  if (status && (status < 500 || status == 501 || status == 507))
+    r->signs_of_life++;
+  else if (a->signs_of_life == r->signs_of_life && r->client.route.address.choice_count > 1)
+    transfer_avoid_address(&a->transfer);
+  if (code == CURLE_OK && status < 300 && a->body_sent > a->acked_bytes)
+    uplink_delivered(&r->uplink, a->body_sent - a->acked_bytes, env_now_ms(env_of(r)));
+}
+
 static void attempt_ended(struct transfer *t, CURLcode code) {
   struct attempt *a = container_of(t, struct attempt, transfer);
+  if (t->needs_socket && !a->sent) {
+    attempt_dial(a);
+    return;
+  }
+  attempt_judge_address(a, code);
   int err = a->sent ? ERR_PEER_DOWN : -ECONNREFUSED;
   if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
       code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_URL_MALFORMAT ||
@@ -173,7 +252,7 @@ static void attempt_ended(struct transfer *t, CURLcode code) {
   if (code == CURLE_OK && a->call->status)
     attempt_end(a, 0, NULL);
   else
-    attempt_end(a, err, transfer_words(t, code));
+    attempt_end(a, err, t->needs_socket ? NO_ANSWER : transfer_words(t, code));
 }
 
 static void attempt_wake(struct attempt *a) {
@@ -253,6 +332,41 @@ static bool attempt_start(struct attempt *a) {
   return transfer_start(t, &a->remote->client, env_of(a->remote), attempt_ended);
 }
 
+/* `fd` is the socket of the attempt's dial, or -1 to use an idle connection. */
+static void attempt_send(struct attempt *a, int fd) {
+  if (!attempt_open(a)) {
+    if (fd >= 0) close(fd);
+    attempt_end(a, ERR_TOO_LARGE, NULL);
+    return;
+  }
+  if (fd >= 0) {
+    transfer_give_socket(&a->transfer, &a->dial, fd);
+    TRANSFER_SET(&a->transfer, FRESH_CONNECT, 1L);
+  }
+  if (!attempt_start(a)) attempt_end(a, -ENOMEM, NULL);
+}
+
+static void attempt_dialled(struct dial *dial, int fd) {
+  struct attempt *a = container_of(dial, struct attempt, dial);
+  if (fd < 0)
+    attempt_fail_to_connect(a, fd);
+  else
+    attempt_send(a, fd);
+}
+
+static void attempt_watch(struct attempt *a) {
+  struct http_remote *r = a->remote;
+  struct transfer *t = &a->transfer;
+  const uint64_t acked = transfer_watch(t, a->resting ? 0 : TICK_MS);
+  const bool sends = a->body_sent < a->body.bytes || t->socket.sending;
+  a->acked_bytes += acked;
+  if (acked) a->signs_of_life = ++r->signs_of_life;
+  uplink_delivered(&r->uplink, acked, env_now_ms(env_of(r)));
+  uplink_count(&r->uplink, &a->body, sends && t->silent_ms < OFF_LINE_MS);
+  if (t->silent_ms > (a->dial.job ? MIN(r->stall_ms, CONNECT_MS_MAX) : r->stall_ms))
+    attempt_time_out(a);
+}
+
 /* ---- the transport ---- */
 
 static void http_tick_later(struct http_remote *r) {
@@ -270,12 +384,38 @@ static void http_tick(struct env_timer *t) {
     attempt_wake(a);
   }
   const uint64_t now = env_now_ms(env_of(r));
-  list_foreach_safe(it, &r->attempts) {
-    struct attempt *a = container_of(it, struct attempt, link);
-    if (!a->resting && now - a->moved_ms >= r->stall_ms)
-      attempt_end(a, a->sent ? ERR_TIMEOUT : -ECONNREFUSED, "it does not answer in time");
+  if (!r->bytes_per_second || now - r->watched_ms >= TICK_MS) {
+    r->watched_ms = now;
+    list_foreach_safe(it, &r->attempts) attempt_watch(container_of(it, struct attempt, link));
+    http_admit_later(r);
   }
   http_tick_later(r);
+}
+
+static bool http_admits(struct http_remote *r, const struct attempt *a) {
+  if (!r->connections) return true;
+  if (a->call->timeout_ms) return r->running <= r->connections;
+  /* Uploads can take hours, so they leave a connection to lists, probes and deletions. */
+  if (a->is_upload && r->running_uploads >= MAX(r->connections - 1, 1)) return false;
+  return r->running < r->connections && uplink_admits(&r->uplink, &a->body, env_now_ms(env_of(r)));
+}
+
+/* Begins the queued attempts for which there is room, oldest first. */
+static void http_admit(struct env_timer *t) {
+  struct http_remote *r = container_of(t, struct http_remote, admit);
+  list_foreach_safe(it, &r->queue) {
+    struct attempt *a = container_of(it, struct attempt, link);
+    if (!http_admits(r, a)) continue;
+    list_remove(&a->link);
+    list_push_back(&r->attempts, &a->link);
+    a->running = true;
+    a->signs_of_life = r->signs_of_life;
+    r->running++;
+    r->running_uploads += a->is_upload;
+    uplink_count(&r->uplink, &a->body, true);
+    http_tick_later(r);
+    attempt_send(a, -1);
+  }
 }
 
 static void http_start(struct remote *remote, struct remote_call *call) {
@@ -283,14 +423,12 @@ static void http_start(struct remote *remote, struct remote_call *call) {
   struct attempt *a = xcalloc(1, sizeof *a);
   a->remote = r;
   a->call = call;
+  a->dial = (struct dial){&r->client.route, attempt_dialled};
+  a->body = (struct uplink_body){body_length(call), call->give != NULL};
+  a->is_upload = call->key.len && a->body.bytes;
   call->transport = a;
-  list_push_back(&r->attempts, &a->link);
-  attempt_moved(a, 0);
-  http_tick_later(r);
-  if (!attempt_open(a))
-    attempt_end(a, ERR_TOO_LARGE, NULL);
-  else if (!attempt_start(a))
-    attempt_end(a, -ENOMEM, NULL);
+  list_push_back(&r->queue, &a->link);
+  if (http_admits(r, a)) http_admit(&r->admit);
 }
 
 static void http_resume(struct remote *remote, struct remote_call *call) {
@@ -303,7 +441,7 @@ static void http_cancel(struct remote *remote, struct remote_call *call) {
 
 static void http_close(struct remote *remote) {
   struct http_remote *r = container_of(remote, struct http_remote, base.remote);
-  assert(list_empty(&r->attempts));
+  assert(list_empty(&r->attempts) && list_empty(&r->queue));
   http_client_close(&r->client);
   X509_STORE_free(r->trust);
   for (size_t i = 0; i < ARRAY_LEN(r->texts); i++) {
@@ -354,6 +492,9 @@ int remote_open_writable(struct env *env, const struct remote_config *config,
   r->stall_ms = config->stall_ms ? config->stall_ms : REMOTE_STALL_MS_DEFAULT;
   r->bytes_per_second = MIN(config->bytes_per_second, (uint64_t)1 << 50);
   r->tick.fire = http_tick;
+  r->admit.fire = http_admit;
+  r->connections = r->client.kept_max = config->connections;
+  list_init(&r->queue);
   list_init(&r->attempts);
   list_init(&r->hungry);
   const int err = http_configure(r, config, words);

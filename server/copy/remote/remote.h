@@ -29,6 +29,9 @@ struct remote_config {
   uint64_t bytes_per_second; /* of all bodies together, in both directions; 0: no limit */
   uint64_t patience_ms;      /* how long a request that fails is repeated; 0: the default */
   uint64_t stall_ms;         /* An attempt ends after so long without a byte; 0: the default. */
+  /* So many requests run at once, and fewer uploads on a slow line. A call with a timeout may take
+   * one more connection. 0: no request waits for another. */
+  unsigned connections;
 };
 
 enum remote_method { REMOTE_GET, REMOTE_HEAD, REMOTE_PUT, REMOTE_POST, REMOTE_DELETE };

@@ -1,4 +1,4 @@
-"""test_addresses.py: hosts with IPv6 addresses, and webhooks whose names have several addresses.
+"""test_addresses.py: hosts with IPv6 addresses, and webhooks and remotes whose names have several addresses.
 
 It runs in a network and with an /etc/hosts of its own.
 """
@@ -7,12 +7,16 @@ import re
 import shutil
 import socket
 import subprocess
+import threading
 
 import pytest
 
+import sites
 from cluster import Cluster
+from odd_store import Bucket, odd_store
+from program import kofn
 from webhooks import Receiver, configured, metric, notifying, rule
-from wire import expect
+from wire import eventually, expect
 
 pytestmark = [pytest.mark.unshare("--net", "--mount"),
               pytest.mark.skipif(not shutil.which("ip"), reason="there is no `ip`")]
@@ -65,3 +69,23 @@ def test_second_address(work):
         for receiver in receivers.values():
             receiver.wait("box", 1)
         assert metric(c.hosts[0], "failures_total", "off") == 0
+
+
+def test_second_address_of_a_remote(work):
+    """The first address takes connections, and closes them without an answer"""
+    def drop_all():
+        with contextlib.suppress(OSError):
+            while True:
+                first.accept()[0].close()
+
+    set_up_network(work)
+    with (odd_store() as far, Cluster(work / "site", hosts=1, drives_per_host=3) as c,
+          socket.create_server(("::1", far.server_port), family=socket.AF_INET6) as first):
+        threading.Thread(target=drop_all, daemon=True).start()
+        far.buckets["box"] = Bucket()
+        sites.add_remotes(c, {"name": "far", "url": f"http://hook.test:{far.server_port}", "access_key": "odd",
+                              "secret_key": "12345678"})
+        c.start().make_bucket("box")
+        kofn(c, "replicate", "add", "box", "far")
+        expect(c.put("box", "k", b"x"), 200)
+        eventually("the copy", lambda: far.buckets["box"].of("k"))
