@@ -111,6 +111,17 @@ struct copy_restore {
   bool rights; /* The rule has followed every change, so no recorded ACL has been revoked unseen. */
 };
 
+/* Stores one note of up to UPLOAD_NOTE_BYTES_MAX for each key whose upload was interrupted, so that
+ * any host can resume it. Both functions may wait. */
+#define UPLOAD_NOTE_BYTES_MAX 60000
+struct copy_uploads {
+  bool (*put)(struct copy_uploads *uploads, struct slice key, struct slice note);
+  /* Removes the key's note, if any, and appends it to `note`. With `cheaply` it may miss one that
+   * another host has just stored. */
+  void (*take)(struct copy_uploads *uploads, struct slice key, bool cheaply,
+               struct byte_writer *note);
+};
+
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three
  * paragraphs. All that it points to must live until copy_close. */
 struct copy {
@@ -137,6 +148,7 @@ struct copy {
   bool fits_target;
   struct copy_repair *repair;         /* may be NULL */
   const struct copy_restore *restore; /* may be NULL */
+  struct copy_uploads *uploads;       /* NULL: an interrupted upload starts over */
   /* For a replica at a target that keeps history. A version that the source lacks is recorded as
    * lost if it has come from the bucket with this identity, or if the source is `complete`. */
   struct id128 sender;

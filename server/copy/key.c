@@ -484,6 +484,10 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
     if (step == STEP_NEXT) step = losses_run(k);
     if (step == STEP_NEXT) step = current_run(k);
   }
+  if (ready && !k->report.failed && !k->only_loss && !k->rechecks) {
+    struct transfer whole_key = transfer_of(k, NULL, NULL);
+    multipart_abort_interrupted(&whole_key);
+  }
   quirks_note(copy);
 
   list_remove(&k->link);

@@ -4,7 +4,10 @@
  *
  * The parts are the source's, so their MD5s must give its ETag before anything is committed. A kofn
  * returns the MD5 of each part. For other targets a part is read twice, first for its Content-MD5:
- * their ETags may be no MD5s, and with object lock they demand that header. */
+ * their ETags may be no MD5s, and with object lock they demand that header.
+ *
+ * An upload that an outage interrupts stays open, and a later attempt sends the missing parts. */
+#include "codec/sum/digest.h"
 #include "config/util/format.h"
 #include "server/copy/transfer.h"
 #include "server/http/query.h"
@@ -19,6 +22,7 @@
 #define ANSWER_ELEMENTS_MAX 64
 #define UPLOADS_ELEMENTS_MAX 40000
 #define CLEAN_UP_MS 3000
+#define FRUITLESS_MAX 100 /* resumed attempts in a row; then the upload itself may be broken */
 
 struct multipart {
   struct transfer *t;
@@ -31,6 +35,11 @@ struct multipart {
   uint8_t stated_md5[MD5_LEN];
   struct checksum md5;
   enum outcome outcome; /* of the first part that has failed */
+
+  uint8_t fingerprint[SHA256_LEN]; /* of the version, its metadata and its parts */
+  uint8_t fruitless;               /* resumed attempts since a part last arrived */
+  bool has_parts;
+  bool interrupted; /* A part has failed with a transient error of the target. */
 };
 
 /* ---- old uploads ---- */
@@ -80,6 +89,84 @@ _waits_ bool multipart_abort_old(const struct copy_store *target, struct slice k
   return !refused;
 }
 
+/* ---- the note of an interrupted upload ----
+ *
+ *   str16 upload id, fingerprint, u8 fruitless, and for each part: u8 enum noted [, str16 ETag]
+ *
+ * Most ETags are the part's MD5, which is computed again. Until then, such a part's ETag is "". */
+
+enum noted { NOTED_MISSING, NOTED_MD5, NOTED_ETAG };
+
+static void fingerprint_set(struct multipart *u, const struct remote_call *create) {
+  const struct copy_object *source = &u->t->source;
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = COMPLETE_BYTES_MAX};
+  put_str32(&w, written(&create->headers));
+  put_str32(&w, source->id);
+  put_str32(&w, source->listed->etag);
+  put_u64(&w, source->listed->time_ms);
+  put_u8(&w, u->t->rules->target.exact);
+  for (unsigned i = 0; i < source->layout.count; i++) {
+    put_u32(&w, source->layout.parts[i].number);
+    put_u64(&w, source->layout.parts[i].size);
+  }
+  sha256(alloc_checked(w.failed ? NULL : w.data), w.len, u->fingerprint);
+}
+
+static char *md5_etag(const struct part *part) {
+  char text[2 * MD5_LEN + 2] = "\"";
+  hex_encode(part->md5, MD5_LEN, text + 1);
+  text[sizeof text - 1] = '"';
+  return xmemdup(text, sizeof text);
+}
+
+/* It works in a cancelled fiber too, because a host that cannot reach the target gives way. */
+static _waits_ bool note_put(const struct multipart *u) {
+  const struct layout *layout = &u->t->source.layout;
+  struct copy_uploads *uploads = u->t->copy->uploads;
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = UPLOAD_NOTE_BYTES_MAX};
+  if (!uploads || !u->has_parts || layout->count < 2) return false;
+  put_str16(&w, slice_str(u->id));
+  put_bytes(&w, slice_of(u->fingerprint, SHA256_LEN));
+  put_u8(&w, u->fruitless);
+  for (const struct part *part = layout->parts; part < layout->parts + layout->count; part++) {
+    _cleanup_free_ char *usual = md5_etag(part);
+    if (part->etag && (!part->etag[0] || strcmp(part->etag, usual) == 0)) {
+      put_u8(&w, NOTED_MD5);
+    } else if (part->etag && w.len + 2 + strlen(part->etag) + layout->count <= w.max) {
+      put_u8(&w, NOTED_ETAG);
+      put_str16(&w, slice_str(part->etag));
+    } else {
+      put_u8(&w, NOTED_MISSING);
+    }
+  }
+  const bool was_shielded = fiber_shield(true);
+  const bool stored = !w.failed && uploads->put(uploads, u->t->target.key, written(&w));
+  fiber_shield(was_shielded);
+  return stored;
+}
+
+/* Takes over the key's interrupted upload, if that was begun with the same fingerprint. */
+static _waits_ bool note_resume(struct multipart *u) {
+  const struct layout *layout = &u->t->source.layout;
+  struct copy_uploads *uploads = u->t->copy->uploads;
+  _cleanup_(byte_writer_free) struct byte_writer note = {.max = UPLOAD_NOTE_BYTES_MAX};
+  if (uploads && layout->count > 1) uploads->take(uploads, u->t->target.key, false, &note);
+  struct byte_reader r = byte_reader_of(written(&note));
+  const struct slice id = get_str16(&r), fingerprint = get_bytes(&r, SHA256_LEN);
+  const uint8_t fruitless = get_u8(&r);
+  if (r.failed || !id.len || !slice_eq(fingerprint, slice_of(u->fingerprint, SHA256_LEN)))
+    return false;
+  u->id = xmemdup(id.data, id.len);
+  u->fruitless = (uint8_t)MIN(fruitless + 1, FRUITLESS_MAX);
+  u->has_parts = true;
+  for (unsigned i = 0; i < layout->count; i++) {
+    const uint8_t noted = get_u8(&r);
+    const struct slice etag = noted == NOTED_ETAG ? get_str16(&r) : SLICE_LIT("");
+    if (noted != NOTED_MISSING && !r.failed) layout->parts[i].etag = xmemdup(etag.data, etag.len);
+  }
+  return true;
+}
+
 /* ---- creating and aborting ---- */
 
 struct graceful_request {
@@ -127,15 +214,31 @@ static _waits_ enum outcome upload_create(struct multipart *u, struct remote_cal
   return u->id ? OUTCOME_OK : send_refusal(u->t, call, u->t->why);
 }
 
-/* Aborts the upload, unless it has become the version. */
+/* Returns false if the target was unavailable. */
+static _waits_ bool upload_abort(const struct multipart *u) {
+  REQUEST call = upload_request(u, 0);
+  send_mark_import(u->t, &call);
+  graceful_send((struct graceful_request){u->t->target.store, REMOTE_DELETE, &call});
+  return call.err == 0 && !remote_call_may_pass(&call);
+}
+
+_waits_ void multipart_abort_interrupted(struct transfer *key) {
+  struct copy_uploads *uploads = key->copy->uploads;
+  _cleanup_(byte_writer_free) struct byte_writer note = {.max = UPLOAD_NOTE_BYTES_MAX};
+  if (uploads && !fiber_cancelled()) uploads->take(uploads, key->target.key, true, &note);
+  struct byte_reader r = byte_reader_of(written(&note));
+  const struct slice id = get_str16(&r);
+  if (r.failed || !id.len) return;
+  _cleanup_free_ char *text = xmemdup(id.data, id.len);
+  upload_abort(&(struct multipart){key, .id = text});
+}
+
+/* Aborts the upload, unless it has become the version or is left for a later attempt. */
 static _waits_ void upload_close(struct multipart *u) {
   const struct copy_object *target = &u->t->target;
-  if (u->id && u->t->result != SENT) {
-    REQUEST call = upload_request(u, 0);
-    send_mark_import(u->t, &call);
-    graceful_send((struct graceful_request){target->store, REMOTE_DELETE, &call});
-  }
-  if (u->may_have_twin) multipart_abort_old(target->store, target->key, false);
+  bool left = u->interrupted && u->fruitless < FRUITLESS_MAX && !fiber_cancelled() && note_put(u);
+  if (!left && u->id && u->t->result != SENT && !upload_abort(u)) left = note_put(u);
+  if (u->may_have_twin && !left) multipart_abort_old(target->store, target->key, false);
   checksum_abort(&u->md5);
   free(u->id);
 }
@@ -180,6 +283,17 @@ static _waits_ enum outcome part_sum(struct multipart *u, struct part *part, cha
   return outcome;
 }
 
+/* The target has the part already, but the completion needs its sums. */
+static _waits_ enum outcome part_resume(struct multipart *u, struct part *part, char *why) {
+  const enum outcome outcome = part_sum(u, part, why);
+  if (outcome) return outcome;
+  transfer_advance(u->t, part->size);
+  if (part->etag[0]) return OUTCOME_OK;
+  free(part->etag);
+  part->etag = md5_etag(part);
+  return OUTCOME_OK;
+}
+
 static _waits_ enum outcome part_put(struct multipart *u, struct part *part, char *why) {
   const bool exact = u->t->rules->target.exact;
   REQUEST call = upload_request(u, part->number);
@@ -193,17 +307,21 @@ static _waits_ enum outcome part_put(struct multipart *u, struct part *part, cha
     remote_call_header(&call, checksum_header(u->checksum.kind), slice_str(part->checksum));
   if (!outcome) outcome = stream_put(u->t, part, &call, why);
   if (outcome) return outcome;
+  u->interrupted |= remote_call_may_pass(&call);
   const struct slice etag = remote_call_answer(&call, "etag");
   if (!remote_call_ok(&call) || !etag.len || (exact && !etag_digest(etag_bare(etag), part->md5)))
     return send_refusal(u->t, &call, why);
   part->etag = xmemdup(etag.data, etag.len);
+  u->has_parts = true;
+  u->fruitless = 0;
   return OUTCOME_OK;
 }
 
 static _waits_ int part_send(void *arg, size_t index) {
   struct multipart *u = arg;
   char why[WHY_BYTES];
-  const enum outcome outcome = part_put(u, &u->t->source.layout.parts[index], why);
+  struct part *part = &u->t->source.layout.parts[index];
+  const enum outcome outcome = part->etag ? part_resume(u, part, why) : part_put(u, part, why);
   if (outcome && !u->outcome) u->outcome = explain(outcome, u->t->why, "%s", why);
   return outcome ? ERR_UNAVAILABLE : 0;
 }
@@ -258,6 +376,24 @@ static _waits_ void upload_prepare(struct multipart *u) {
   sum_begin(&u->md5, CHECKSUM_MD5);
 }
 
+static _waits_ enum outcome upload_commit(struct multipart *u, struct slice body, bool repeated) {
+  struct transfer *t = u->t;
+  REQUEST call = upload_request(u, 0);
+  send_add_identity(t, &call, u->verify != VERIFY_PARTS || t->etag_is_false);
+  condition_add(t, REMOTE_POST, &call);
+  call.once = false; /* An upload can be completed only once anyway. */
+  call.body = body;
+  if (u->checksum.value.data)
+    remote_call_header(&call, checksum_header(u->checksum.kind), u->checksum.value);
+  request_send(t->target.store, REMOTE_POST, &call);
+  transfer_wrote(t, &call);
+  if (call.status == 400 && !t->rules->target.exact && !layout_is_even(&t->source.layout))
+    return OUTCOME_BAD_PARTS;
+  /* The store has dropped the upload when it refused the condition. */
+  if (repeated && call.status == 404 && !call.in_doubt) return OUTCOME_BAD_CONDITION;
+  return send_committed(t, &call);
+}
+
 static _waits_ enum outcome upload_complete(struct multipart *u) {
   struct transfer *t = u->t;
   const struct layout *layout = &t->source.layout;
@@ -281,18 +417,10 @@ static _waits_ enum outcome upload_complete(struct multipart *u) {
     return explain(OUTCOME_BAD_DIGEST, t->why, "its bytes do not match the source's ETag");
   if (send_check_evidence(t)) return OUTCOME_BAD_DIGEST;
 
-  REQUEST call = upload_request(u, 0);
-  send_add_identity(t, &call, u->verify != VERIFY_PARTS || t->etag_is_false);
-  condition_add(t, REMOTE_POST, &call);
-  call.once = false; /* An upload can be completed only once anyway. */
-  call.body = written(&w);
-  if (u->checksum.value.data)
-    remote_call_header(&call, checksum_header(u->checksum.kind), u->checksum.value);
-  request_send(t->target.store, REMOTE_POST, &call);
-  transfer_wrote(t, &call);
-  if (call.status == 400 && !t->rules->target.exact && !layout_is_even(layout))
-    return OUTCOME_BAD_PARTS;
-  return send_committed(t, &call);
+  const enum outcome outcome = upload_commit(u, written(&w), false);
+  if (outcome != OUTCOME_BAD_CONDITION) return outcome;
+  t->without_condition = true;
+  return upload_commit(u, written(&w), true);
 }
 
 _waits_ enum outcome multipart_send(struct transfer *t) {
@@ -300,8 +428,6 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
   enum outcome outcome = transfer_read_layout(t, &t->source);
   if (outcome) return outcome;
   upload_prepare(&u);
-  /* A kofn aborts an interrupted conditional completion only after a later write of its key. */
-  u.may_have_twin = !multipart_abort_old(t->target.store, t->target.key, false);
 
   REQUEST create = upload_request(&u, 0);
   send_add_metadata(t, &create);
@@ -311,7 +437,12 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
     remote_call_header(&create, "x-amz-checksum-type",
                        slice_str(u.checksum.composite ? "COMPOSITE" : "FULL_OBJECT"));
   }
-  outcome = upload_create(&u, &create);
+  fingerprint_set(&u, &create);
+  if (!note_resume(&u)) {
+    /* A kofn aborts an interrupted conditional completion only after a later write of its key. */
+    u.may_have_twin = !multipart_abort_old(t->target.store, t->target.key, false);
+    outcome = upload_create(&u, &create);
+  }
   if (outcome) return outcome;
   const unsigned width = u.verify == VERIFY_WHOLE ? 1 : PARTS_AT_ONCE;
   if (fiber_for_each(t->source.layout.count, width, part_send, &u) < 0)

@@ -222,6 +222,8 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
 /* ---- multipart.c ---- */
 
 _waits_ enum outcome multipart_send(struct transfer *t);
+/* Aborts the interrupted upload of a key that has been copied without it. */
+_waits_ void multipart_abort_interrupted(struct transfer *key);
 /* Fails unless the target shows that it encrypts what it is told to. */
 _waits_ enum outcome multipart_try_encryption(struct transfer *t);
 /* Aborts the uploads that an earlier run has left open, of one key or of all with that prefix.

@@ -11,8 +11,9 @@
 static bool set_is_named(const struct watch *w, const struct id128 *set) {
   for (size_t i = 0; i < w->records.count; i++) {
     const struct record *r = &w->records.items[i]->record;
+    const struct id128 uploads = upload_notes_set(r);
     if (id128_eq(set, &r->failed.rows) || id128_eq(set, &r->spared.rows) ||
-        id128_eq(set, &r->scan_id))
+        id128_eq(set, &r->scan_id) || id128_eq(set, &uploads))
       return true;
     if (!w->records.items[i]->etag[0]) return true; /* It could not be read. */
   }

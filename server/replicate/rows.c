@@ -6,6 +6,7 @@
 #include "config/base/invariant.h"
 #include "config/base/log.h"
 
+#define LEVEL_UPLOAD_NOTES LEVEL_SECRETS
 #define PAGE_ROWS 1000
 #define WIDTH 16 /* rows that are read or deleted at a time */
 
@@ -134,4 +135,48 @@ _waits_ int rows_collect(struct object_layer *o,
     memcpy(after, first->key.data, ID128_HEX_LEN);
     after[ID128_HEX_LEN] = '/' + 1; /* This sorts after all rows of the set. */
   }
+}
+
+/* ---- interrupted uploads ---- */
+
+struct id128 upload_notes_set(const struct record *record) {
+  struct id128 set = record->failed.rows;
+  set.bytes[0] ^= 1;
+  return set;
+}
+
+static _waits_ bool notes_put(struct copy_uploads *hooks, struct slice key, struct slice note) {
+  struct upload_notes *n = container_of(hooks, struct upload_notes, hooks);
+  const struct id128 set = upload_notes_set(n->record);
+  if (object_layer_level(n->o) < LEVEL_UPLOAD_NOTES) return false;
+  key_filter_add(&n->filter, key);
+  return rows_write(n->o, &set, key, note, NULL) == 0;
+}
+
+static _waits_ void notes_list(struct upload_notes *n) {
+  _cleanup_(rows_iter_free) struct rows_iter it = {n->o, upload_notes_set(n->record)};
+  n->listed = true;
+  n->listers++;
+  for (struct slice key; rows_next(&it, &key);) key_filter_add(&n->filter, key);
+  n->listers--;
+  n->listed &= it.list.err == 0;
+}
+
+/* The deletion is conditional, so only one host gets a note. */
+static _waits_ void notes_take(struct copy_uploads *hooks, struct slice key, bool cheaply,
+                               struct byte_writer *note) {
+  struct upload_notes *n = container_of(hooks, struct upload_notes, hooks);
+  struct object_layer *o = n->o;
+  const struct id128 set = upload_notes_set(n->record);
+  _cleanup_(doc_copy_free) struct doc_copy row = {0};
+  if (object_layer_level(o) < LEVEL_UPLOAD_NOTES) return;
+  if (cheaply && !n->listed) notes_list(n);
+  if (cheaply && !n->listers && !key_filter_may_have(&n->filter, key)) return;
+  if (rows_read(o, &set, key, &row) == 0 &&
+      rows_write(o, &set, key, (struct slice){0}, row.etag) == 0)
+    put_bytes(note, row.text);
+}
+
+struct upload_notes upload_notes_of(struct object_layer *o, const struct record *record) {
+  return (struct upload_notes){{notes_put, notes_take}, o, record};
 }

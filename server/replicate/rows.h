@@ -5,6 +5,7 @@
 #ifndef KOFN_SERVER_REPLICATE_ROWS_H
 #define KOFN_SERVER_REPLICATE_ROWS_H
 
+#include "server/copy/copy.h"
 #include "server/replicate/record.h"
 #include "storage/await/iter.h"
 
@@ -40,5 +41,19 @@ _waits_ int rows_read_page(struct object_layer *o, const struct id128 *set, stru
 /* Deletes the rows of every set for which `is_garbage`, which may wait, returns true. */
 _waits_ int rows_collect(struct object_layer *o,
                          bool (*is_garbage)(void *arg, const struct id128 *set), void *arg);
+
+/* Keeps the notes of a target's interrupted uploads as rows, from level 5 on. Another host often
+ * takes over during an outage, so memory would not do. A lost note makes its upload start over. */
+struct upload_notes {
+  struct copy_uploads hooks;
+  struct object_layer *o;
+  const struct record *record;
+  struct key_filter filter;
+  bool listed;      /* The owner clears this if another host may have added notes. */
+  unsigned listers; /* The filter is incomplete while there are any. */
+};
+struct upload_notes upload_notes_of(struct object_layer *o, const struct record *record);
+/* Returns the set of those rows. Its id follows from that of the failed keys. */
+struct id128 upload_notes_set(const struct record *record);
 
 #endif

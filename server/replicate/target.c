@@ -276,6 +276,7 @@ static void health_set(struct target *t, enum target_health health) {
   t->site->offline_count += (health == TARGET_OFFLINE) - (t->health == TARGET_OFFLINE);
   if (health == TARGET_GOOD && t->health != TARGET_GOOD)
     t->tracker.scan.at_once = t->tracker.retry.at_once = true;
+  t->uploads.listed &= health == TARGET_GOOD;
   t->health = health;
 }
 
@@ -613,6 +614,8 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   t->copy.wrote = key_written;
+  t->uploads = upload_notes_of(site->o, &t->tracker.record);
+  t->copy.uploads = &t->uploads.hooks;
   copy_open(&t->copy);
   target_adopt(t, bucket, settings, index);
   return t;

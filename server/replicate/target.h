@@ -35,6 +35,7 @@ struct target {
   bool opening, syncing;
 
   struct copy copy;
+  struct upload_notes uploads;
   struct list copying; /* tasks, at most one for each key */
   struct fiber_cond key_released;
   uint64_t counted_versions, counted_bytes; /* already in the site's stats */

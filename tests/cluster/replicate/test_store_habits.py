@@ -21,7 +21,7 @@ from odd_store import PROBE, Bucket, OddStore, Version, document, error, odd_sto
 from program import kofn
 from scratch import scratch
 from uploads import PART, Upload
-from wire import expect
+from wire import eventually, expect
 
 PAIR = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
 TAGS = {"x-amz-tagging": "a=b"}
@@ -296,6 +296,62 @@ def test_one_refused_tag_is_no_lack_of_tags(p):
     p.run("wait", "verify", ends=1)
     assert [(v.key, v.tags) for v in p.far.versions] == [("a", {}), ("b", {"a": "b"})]
     assert p.refused().keys() == {"a"}
+
+
+def put_in_parts(p, key, first=b"a"):
+    upload = Upload(p.c, p.name, key)
+    upload.put(1, first * PART)
+    upload.put(2, b"end")
+    expect(upload.complete(), 200)
+    return first * PART + b"end"
+
+
+def test_outage_in_the_middle_of_uploads(p):
+    """The host restarts meanwhile, so it knows no more than another one that takes over."""
+    def habit(r):
+        if not recovered and (r.query.get("partNumber") == "2" or all_begun()):
+            return error(503, "ServiceUnavailable")
+        status, headers, body = p.answer(r)
+        if r.query.get("partNumber") == "1" and r.key != "opaque":
+            headers["etag"] = f'"{headers["etag"]}"'
+        if r.method == "POST" and "uploadId" in r.query:
+            completions[r.key] = r.body
+        first_parts.extend([r.key] * (r.query.get("partNumber") == "1"))
+        return status, headers, body
+
+    def all_begun():
+        return len(set(first_parts)) == 4
+
+    recovered, first_parts, completions = False, [], {}
+    bodies = {key: put_in_parts(p, key) for key in ("deleted", "kept", "opaque", "replaced")}
+    p.habit = habit
+    p.run("add")
+    eventually("the first parts", all_begun)
+    seen = len(p.requests)
+    eventually("later retries", lambda: len(p.requests) > seen + 8)
+    p.c.stop()
+    p.c.start()
+    expect(p.c.delete(p.name, "deleted"), 204)
+    del bodies["deleted"]
+    bodies["replaced"] = put_in_parts(p, "replaced", b"b")
+    recovered = True
+    p.run("wait")
+    assert sorted(first_parts) == ["deleted", "kept", "opaque", "replaced", "replaced"]
+    assert {key: body == bodies[key] for key, body in p.copies()} == dict.fromkeys(bodies, True)
+    assert all(hashlib.md5(body[:PART]).hexdigest().encode() in completions[key] for key, body in bodies.items())
+    assert not p.far.uploads
+
+
+@pytest.mark.parametrize("drops_upload", [False, True])
+def test_target_refuses_the_condition_of_a_completion(p, drops_upload):
+    def habit(r):
+        if drops_upload and "if-none-match" in r.headers:
+            p.far.uploads.clear()
+        return "if-none-match" in r.headers and error(501, "NotImplemented")
+    p.habit = habit
+    put_in_parts(p, "k")
+    p.run("add", "wait", "verify")
+    assert p.writes("k") == (4 if drops_upload else 2)
 
 
 def test_target_wants_parts_of_one_size(p):
