@@ -19,6 +19,7 @@
 #define PROBE_PAUSE_MS_MAX 10000
 #define RETRY_PAUSE_MS_MAX 600000
 #define RETRY_PAUSE_MS_PER_KEY 10 /* so that many failed keys do not keep the remote busy */
+#define RETRY_STRIDE_MAX 144      /* so many rounds take a day */
 #define SCAN_PAUSE_MS_MAX 3600000
 #define SCAN_REPORT_MS 5000
 #define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
@@ -447,22 +448,38 @@ _waits_ bool target_apply(struct target *t, const struct feed_change *change) {
 struct retries {
   struct target *target;
   struct slice next_key;
+  uint64_t stride; /* One in so many refused keys has its turn. 0: all are tried. */
+  uint64_t place;  /* of the next key, plus the number of the round */
   bool aborted;
 };
 
-static _waits_ void key_retry(void *arg) {
-  struct retries *r = arg;
-  _cleanup_free_ void *key = xmemdup(r->next_key.data, r->next_key.len);
-  if (!task_run(r->target, &(struct task){slice_of(key, r->next_key.len)})) r->aborted = true;
+/* Requests cost money at many stores, so a key that the target has refused waits for its turn. */
+static _waits_ bool retry_skips(struct target *t, struct slice key, bool has_turn) {
+  const struct failure_row row = tracker_find(&t->tracker, key);
+  if (!row.found || row.failure.kind == FAILURE_TRANSIENT) return false;
+  if (has_turn && (row.failure.kind == FAILURE_DENIED || !copy_key_is_unreadable(&t->copy, key)))
+    return false;
+  failure_totals_add(&t->tracker.retried, &row.failure);
+  return true;
 }
 
-/* Tries every failed key once. */
+static _waits_ void key_retry(void *arg) {
+  struct retries *r = arg;
+  _cleanup_free_ void *name = xmemdup(r->next_key.data, r->next_key.len);
+  const struct slice key = slice_of(name, r->next_key.len);
+  if (r->stride && retry_skips(r->target, key, r->place++ % r->stride == 0)) return;
+  if (!task_run(r->target, &(struct task){key})) r->aborted = true;
+}
+
+/* Tries the failed keys once: all of them if something has happened that may help. */
 static _waits_ void target_retry(void *arg) {
   struct target *t = arg;
   struct tracker *tr = &t->tracker;
   _cleanup_(rows_iter_free) struct rows_iter it = {tr->o, tr->record.failed.rows};
   struct fiber_group keys = {0};
-  struct retries r = {t};
+  struct retries r = {t, .place = t->retry_rounds++};
+  if (!tr->retry.at_once)
+    r.stride = MIN(DIV_UP(tr->record.failed.count, FEW_KEYS), RETRY_STRIDE_MAX);
   schedule_begin(&tr->retry);
   tr->retried = (struct failure_totals){0};
   t->site->bulk_jobs++;

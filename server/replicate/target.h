@@ -33,6 +33,7 @@ struct target {
   struct tracker tracker; /* The target ends when this is closed. */
   struct fiber_group fibers;
   bool opening, syncing;
+  uint64_t retry_rounds;
 
   struct copy copy;
   struct upload_notes uploads;

@@ -1,4 +1,5 @@
 """test_store_habits.py: a mock store with one habit of a real one at a time, as a source and as a target."""
+import base64
 import dataclasses
 import gzip
 import hashlib
@@ -296,6 +297,33 @@ def test_one_refused_tag_is_no_lack_of_tags(p):
     p.run("wait", "verify", ends=1)
     assert [(v.key, v.tags) for v in p.far.versions] == [("a", {}), ("b", {"a": "b"})]
     assert p.refused().keys() == {"a"}
+
+
+def test_refused_keys_take_turns(p):
+    """A transient failure is retried in every round, and so counts them. No retry can help an SSE-C object."""
+    def lists(key):
+        return sum(r.query.get("prefix", "").startswith(key) for r in p.requests)
+
+    def rounds(count):
+        goal = p.writes("clock") + count
+        eventually("rounds of retries", lambda: p.writes("clock") >= goal, timeout=300)
+
+    p.far.page_sizes = itertools.repeat(1000)
+    p.habit = lambda r: r.method == "PUT" and (error(409, "Busy") if r.key == "clock" else error(403, "AccessDenied"))
+    p.put("secret", b"x", {"x-amz-server-side-encryption-customer-" + name: value for name, value in (
+        ("algorithm", "AES256"), ("key", base64.b64encode(bytes(32)).decode()),
+        ("key-md5", base64.b64encode(hashlib.md5(bytes(32)).digest()).decode()))})
+    for key in ("clock", *(f"denied{n:02}" for n in range(38))):
+        p.put(key, b"x")
+    p.run("add")
+    eventually("the scan", lambda: f"finished the full scan for odd/{p.name}" in p.c.hosts[0].log_text())
+    rounds(3)
+    clock, denied, secret = p.writes("clock"), lists("denied"), lists("secret")
+    rounds(2)
+    assert lists("secret") == secret and lists("denied") - denied <= 19 * (p.writes("clock") - clock + 1)
+    p.habit = lambda r: None
+    p.put("denied00", b"y")
+    eventually("one accepted key brings all others", lambda: p.refused().keys() == {"secret"})
 
 
 def put_in_parts(p, key, first=b"a"):
