@@ -4,7 +4,8 @@
  *
  * A change moves from the feed to a record and never back, so this order misses none. Each round
  * replaces the lists, so no pointer into them outlives a wait. A round that no caller has asked for
- * reads only the feeds if those show that no drive has stored anything since the last one. */
+ * reads only the feeds if those show that no drive has stored anything since the last one. It
+ * reads the buckets only if their list shows a change. */
 #ifndef KOFN_SERVER_REPLICATE_WATCH_H
 #define KOFN_SERVER_REPLICATE_WATCH_H
 
@@ -30,6 +31,7 @@ struct watched_buckets {
   size_t pending_count;
   struct json_t *uncopied; /* the names of buckets without a target, except other sites' backups */
   uint64_t generation;     /* of the drives before the list was read (struct feed_backlog), or 0 */
+  uint64_t etags_hash; /* of all buckets before the list was read, or 0 if it must be read again */
 };
 
 /* A target's failed keys at one generation. */

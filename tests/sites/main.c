@@ -83,6 +83,7 @@ static const struct mutant {
     {"extras_unseen", "import", "is not erased"},
     {"generation_frozen", "idle calm", "not copied after a rest"},
     {"generation_unknown", "idle calm", "grow with the buckets"},
+    {"buckets_always_read", "idle calm", "has the buckets read again"},
     {"lease_circles", "idle calm", "while the remote is offline"},
     {"cut_off_for_ever", "idle calm", "not copied after a rest"},
 };

@@ -5,6 +5,8 @@
 #include "storage/drive/index/index.h"
 #include "tests/sites/story.h"
 
+#define WRITES 12
+#define WRITE_EVERY_MS (5 * SECOND_MS)
 #define BUCKETS 12
 #define SETTLE_MS (90 * SECOND_MS)
 #define SAMPLE_MS (60 * SECOND_MS)
@@ -29,6 +31,16 @@ static _waits_ struct cost cost_sample(const struct sim *site) {
   fiber_sleep(SAMPLE_MS);
   const struct cost after = cost_so_far(site);
   return (struct cost){after.reads - before.reads, after.commits - before.commits};
+}
+
+/* Returns the reads while a client writes to a bucket without rules. */
+static _waits_ unsigned long long reads_beside_writes(void) {
+  const struct cost before = cost_so_far(MAIN);
+  for (unsigned i = 0; i < WRITES; i++) {
+    request_must(SITE_MAIN, "PUT", "/unrelated/key", "x");
+    fiber_sleep(WRITE_EVERY_MS);
+  }
+  return cost_so_far(MAIN).reads - before.reads;
 }
 
 static _waits_ void copy_await(const char *target) {
@@ -67,12 +79,17 @@ static _waits_ void outage_play(void) {
 
 static _waits_ void idle_finish(void) {
   if (!biased("idle")) return;
+  request_must(SITE_MAIN, "PUT", "/unrelated", "");
   const struct cost none = cost_sample(MAIN);
+  const unsigned long long busy_none = reads_beside_writes();
   for (unsigned i = 0; i < BUCKETS; i++) bucket_add(i);
   for (unsigned i = 0; i < BUCKETS; i++) copy_await(text("/idle%02u/old", i).s);
   const struct cost many = cost_sample(MAIN);
   if (many.reads > none.reads + none.reads / 10)
     run_fail("idle reads grow with the buckets, from %llu to %llu", none.reads, many.reads);
+  const unsigned long long busy_many = reads_beside_writes();
+  if (busy_many > busy_none + 1ULL * BUCKETS * WRITES * MAIN->host_count)
+    run_fail("each write has the buckets read again: %llu reads, not %llu", busy_many, busy_none);
   outage_play();
 }
 
