@@ -280,9 +280,17 @@ enum outcome quirks_check_folder(struct transfer *t) {
                  "is not copied");
 }
 
+/* Such a key has no other case or normalization, and case_learn learns nothing from it. */
+static bool key_is_numeric(struct slice key) {
+  for (const uint8_t *c = key.data; c < key.data + key.len; c++)
+    if ((*c < '0' || *c > '9') && *c != '-' && *c != '_') return false;
+  return true;
+}
+
 static bool may_have_twin(const struct transfer *t) {
   const struct quirks *q = &t->copy->state->quirks;
   const struct slice key = t->target.key;
+  if (q->letter_case == CASE_UNKNOWN && key_is_numeric(key)) return false;
   /* A HEAD also finds a folder at SeaweedFS, and a hidden key at MinIO (see check_unlisted). */
   if (t->rules->target.seaweed || (t->rules->target.minio && memchr(key.data, '/', key.len)))
     return q->letter_case == CASE_IGNORED;

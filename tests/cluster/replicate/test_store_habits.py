@@ -299,6 +299,12 @@ def test_one_refused_tag_is_no_lack_of_tags(p):
     assert p.refused().keys() == {"a"}
 
 
+def test_a_numeric_key_costs_no_head(p):
+    p.put("2026-03", b"x")
+    p.run("add", "wait")
+    assert next(r.method for r in p.requests if r.key == "2026-03") == "PUT"
+
+
 def test_refused_keys_take_turns(p):
     """A transient failure is retried in every round, and so counts them. No retry can help an SSE-C object."""
     def lists(key):
