@@ -21,8 +21,9 @@ admin_handler_fn admin_log, admin_log_change, admin_support;                    
 admin_handler_fn admin_trace;                                                      /* trace.c */
 admin_handler_fn admin_traffic, admin_warnings;                                    /* recent.c */
 admin_handler_fn admin_reload;                                                     /* reload.c */
-admin_handler_fn admin_buckets;                                                    /* buckets.c */
-admin_handler_fn admin_quota;                                                      /* quota.c */
+admin_handler_fn admin_encryption_count, admin_encryption_move; /* encryption.c */
+admin_handler_fn admin_buckets;                                 /* buckets.c */
+admin_handler_fn admin_quota;                                   /* quota.c */
 
 /* Returns the document of the status. Only POLL_PATIENT counts what the buckets hold. */
 _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind);

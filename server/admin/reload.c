@@ -13,7 +13,8 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_message(400, "the parameter drop_keys is a comma-separated list of key names");
   struct reload *reload = w->host->fronts.reload;
-  json_auto_t *answer = reload ? reload_request(reload, drop_keys) : NULL;
+  json_auto_t *answer =
+      reload ? reload_request(reload, drop_keys, admin_param_is_true(req, "force")) : NULL;
   if (!answer) return admin_error(503, ERR_SHUTDOWN);
   const char *refusal = json_string_value(json_object_get(answer, "refusal"));
   if (refusal)
@@ -33,6 +34,9 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
   const json_t *restart = json_object_get(summary, "restart");
   const json_t *unscanned = json_object_get(summary, "unscanned");
   const char *key = json_string_value(json_object_get(summary, "waiting_key"));
+  const json_t *of_keys = json_object_get(json_object_get(summary, "keys"), "warning");
+  if (json_is_string(of_keys))
+    json_array_append_new(warnings, admin_words("host %s %s", host, json_string_value(of_keys)));
   if (json_is_true(json_object_get(summary, "refused")))
     json_array_append_new(warnings,
                           admin_words("host %s has refused its new configuration and keeps the old "

@@ -14,6 +14,8 @@
 #include "server/admin/lost/handlers.h"
 #include "server/admin/replicate/handlers.h"
 #include "server/host/clock_watch.h"
+#include "server/host/reload.h"
+#include "server/keys/keeper.h"
 #include "storage/protocol/survival.h"
 
 static json_t *count_json(uint64_t count) {
@@ -337,6 +339,7 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
 }
 
 _waits_ struct admin_reply admin_status(struct worker *w, struct http_request *req) {
+  key_keeper_await_first_check(reload_key_keeper(w->host));
   return admin_json(200, admin_status_json(w, POLL_PATIENT));
 }
 

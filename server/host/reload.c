@@ -9,6 +9,7 @@
 #include "server/host/fingerprint.h"
 #include "server/host/rotation.h"
 #include "server/host/services.h"
+#include "server/keys/retire.h"
 #include "server/replicate/rules.h"
 #include "server/s3/format/sse.h"
 #include "storage/cluster/report.h"
@@ -16,6 +17,7 @@
 
 #define RETRY_MS 1000
 #define ASK_MS 1000
+#define KEYS_SETTLE_MS 3000
 
 /* The result of reading the files once. */
 struct candidate {
@@ -50,7 +52,9 @@ struct reload {
   struct fiber_group task;
   const char *drop_keys; /* not NULL while a reload_request runs */
   json_t *answer;        /* for that request */
+  bool force;            /* It drops keys that are needed, too. */
   struct fiber_cond progress;
+  struct key_keeper keeper;
 };
 
 static void candidate_free(struct candidate *c) {
@@ -89,6 +93,8 @@ static void summary_publish(const struct reload *r) {
                 "waiting_key", waiting_key(r), "unscanned", r->unscanned);
   json_object_update_new(summary, rotation_summary(&r->rotation, s, w->users));
   json_object_set_new(summary, "admin_open", json_boolean(admin_port_is_open(s)));
+  json_object_set_new(summary, "keys",
+                      key_keeper_summary(&r->keeper, r->loaded ? r->loaded : r->host->config));
   cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));
 }
 
@@ -128,6 +134,30 @@ _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const
 
 /* ---- encryption keys ---- */
 
+static _waits_ bool keeper_ask_hosts(struct key_keeper *k, json_t *fingerprints) {
+  struct worker *w = container_of(k->s3, struct worker, s3);
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    if (h == w->objects.map->self || w->objects.map->hosts[h].gone) continue;
+    if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h])) return false;
+    json_auto_t *summary = summary_ask(w, h, w->objects.peer_timeout_ms);
+    json_t *told = json_object_get(json_object_get(summary, "keys"), "fingerprints");
+    if (json_object_update(fingerprints, told) < 0) return false;
+  }
+  return true;
+}
+
+static void keeper_summary_changed(struct key_keeper *k) {
+  summary_publish(container_of(k, struct reload, keeper));
+}
+
+static void keeper_wake(void *host) {
+  host_wake_workers(host);
+}
+
+struct key_keeper *reload_key_keeper(const struct host *h) {
+  return h->fronts.reload ? &h->fronts.reload->keeper : NULL;
+}
+
 /* Returns the place of a key with the same bytes, or -1. */
 static int key_place(const struct config *s, const struct config_cipher_key *key) {
   for (unsigned i = 0; i < s->encryption.key_count; i++)
@@ -135,14 +165,18 @@ static int key_place(const struct config *s, const struct config_cipher_key *key
   return -1;
 }
 
-/* Objects need a key's bytes, and the settings of buckets need its name. Only a read of every
- * version could prove that neither is needed, so the operator has to say it. */
-static int keys_check(const struct config *old, struct candidate *c, const char *drop_keys) {
+/* Objects need a key's bytes, and the settings of buckets need its name. A count cannot see what
+ * other hosts and clients will still write, so the operator has to confirm the loss too. */
+static _waits_ int keys_check(struct reload *r, const struct config *old, struct candidate *c,
+                              const char *drop_keys) {
+  bool drops = false;
   for (unsigned i = 0; i < old->encryption.key_count; i++) {
     const struct config_cipher_key *key = &old->encryption.keys[i];
     const bool has_bytes = key_place(c->config, key) >= 0;
-    const bool has_name = s3_sse_key_find(c->config, slice_str(key->name)) != NULL;
-    bool allowed = has_bytes && has_name;
+    const bool has_name = key_named(c->config, key->name) != NULL;
+    if ((has_bytes && has_name) || key_was_never_used(&r->keeper, key)) continue;
+    bool allowed = false;
+    drops = true;
     struct slice word;
     for (const char *left = drop_keys; words_next(&left, &word);)
       allowed |= slice_eq(word, slice_str(key->name));
@@ -157,7 +191,10 @@ static int keys_check(const struct config *old, struct candidate *c, const char 
              key->name);
     return ERR_CONFIG;
   }
-  return 0;
+  struct key_message why;
+  if (!drops || r->force || key_removal_check(&r->keeper, c->config, &why) == 0) return 0;
+  snprintf(c->error.text, sizeof c->error.text, "encryption.keys: %.400s", why.text);
+  return ERR_CONFIG;
 }
 
 /* New objects keep getting the present default until every worker of every host could read them
@@ -233,6 +270,7 @@ static _waits_ int candidate_rotate(struct reload *r, struct worker *w, struct c
 
 static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct candidate *c) {
   const bool new_remotes = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_REMOTE);
+  const bool new_keys = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_KEY);
   const unsigned default_key = default_key_keep(w->config, c->config);
   struct replicator *replicator = NULL;
   if (new_remotes && replicator_new(&w->s3, c->config, &replicator) < 0) {
@@ -257,6 +295,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   remotes_scan_moved(r, w);
   if (new_remotes) watch_refresh(&w->replicator->watch);
   services_resume(w);
+  if (new_keys) key_keeper_reloaded(&r->keeper, KEYS_SETTLE_MS);
   return default_key_advance(r, w);
 }
 
@@ -295,7 +334,7 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
 
 static _waits_ void candidate_run(struct reload *r, struct worker *w, struct candidate *c) {
   const bool requested = r->drop_keys && !r->answer && c->request == r->requests;
-  int err = c->config ? keys_check(w->config, c, requested ? r->drop_keys : NULL) : ERR_CONFIG;
+  int err = c->config ? keys_check(r, w->config, c, requested ? r->drop_keys : NULL) : ERR_CONFIG;
   if (err == 0) err = rotation_check(w, c->config, &c->error);
   if (err == 0 && !fingerprints_same_list(r->reloadable, c->reloadable, ""))
     err = candidate_apply(r, w, c);
@@ -339,6 +378,7 @@ void reload_follow(struct worker *w) {
   struct reload *r = w->host->fronts.reload;
   if (!r || w->host->stopping) return;
   if (w->index == 0) {
+    key_keeper_follow(&r->keeper);
     const bool unfinished = r->default_key || json_array_size(r->unscanned) ||
                             rotation_is_pending(&r->rotation, w->config);
     const bool due = r->candidate || (unfinished && env_now_ms(w->objects.env) >= r->retry_ms);
@@ -357,11 +397,12 @@ static _waits_ bool request_wait(struct reload *r) {
   return !r->host->stopping && fiber_cond_wait(&r->progress, RETRY_MS / 10) != ERR_CANCELLED;
 }
 
-_waits_ json_t *reload_request(struct reload *r, const char *drop_keys) {
+_waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool force) {
   while (r->drop_keys)
     if (!request_wait(r)) return NULL;
   if (r->host->stopping) return NULL;
   r->drop_keys = drop_keys;
+  r->force = force;
   r->requests++;
   pthread_kill(r->main_thread, RELOAD_SIGNAL);
   while (!r->answer && request_wait(r)) continue;
@@ -411,6 +452,10 @@ void reload_attach(struct reload *r, struct host *h) {
   pthread_sigmask(SIG_BLOCK, &wake, NULL);
   r->host = h;
   r->main_thread = pthread_self();
+  r->keeper.s3 = &h->workers[0].s3;
+  r->keeper.ask_hosts = keeper_ask_hosts;
+  r->keeper.summary_changed = keeper_summary_changed;
+  cipher_keys_open(keeper_wake, h);
   summary_publish(r);
 }
 
@@ -420,6 +465,8 @@ void reload_free(struct reload *r) {
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   candidate_free(r->candidate);
   rotation_close(&r->rotation);
+  key_keeper_close(&r->keeper);
+  cipher_keys_close();
   config_unpin(&r->loaded);
   free(r);
 }

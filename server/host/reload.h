@@ -36,8 +36,11 @@ void reload_begin(struct reload *r, const siginfo_t *cause);
 /* Does the worker's part of a reload, if one is due. */
 void reload_follow(struct worker *w);
 /* Reloads, and returns the answer of POST /admin/v1/reload, or NULL if the host stops. `drop_keys`
- * names the encryption keys that may be lost (config/words.h). Only for worker 0. */
-_waits_ json_t *reload_request(struct reload *r, const char *drop_keys);
+ * names the encryption keys that may be lost (config/words.h), with `force` even if they are
+ * needed. Only for worker 0. */
+_waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool force);
+/* Returns the keeper of the encryption keys, which only worker 0 may use, or NULL. */
+struct key_keeper *reload_key_keeper(const struct host *h);
 
 /* Each host tells the others this JSON object (storage/cluster/report.h):
  *
@@ -49,6 +52,7 @@ _waits_ json_t *reload_request(struct reload *r, const char *drop_keys);
  *   refused         whether its last reload was refused; the reason could quote a secret
  *   restart         the changed fields that need a restart
  *   waiting_key     its first encryption key, while it keeps the former default
+ *   keys            key_keeper_summary
  *   unscanned       the remotes with a new URL whose full scan it could not yet request
  *
  * The hashes must reach only other hosts, because they allow guessing the cluster secret offline.

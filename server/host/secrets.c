@@ -8,6 +8,7 @@
 #include "server/host/host.h"
 #include "server/host/reload.h"
 #include "server/host/root_file.h"
+#include "server/identity/cipher_keys.h"
 #include "server/identity/secret.h"
 #include "server/identity/secrets_stored.h"
 
@@ -84,7 +85,8 @@ _waits_ void secrets_watch(void *worker) {
     /* A reload may have brought back a key that was missing. */
     if (seen_keys != w->config->encryption.keys) progress = (struct rewriting){""};
     seen_keys = w->config->encryption.keys;
-    if (key && object_layer_level(&w->objects) >= LEVEL_SECRETS)
+    if (key && cipher_key_verdict(key->key) == KEY_ACCEPTED &&
+        object_layer_level(&w->objects) >= LEVEL_SECRETS)
       progress_advance(&progress, w, key);
   } while (fiber_sleep(LOOK_MS) == 0);
 }

@@ -8,14 +8,13 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "config/config.h"
+#include "server/identity/cipher_keys.h"
 
 #define HEX_AT (SECRET_FINGERPRINT_LEN + 1)
 #define SALT_LEN sizeof(struct id128)
 
 void secret_fingerprint(const uint8_t key[CIPHER_KEY_LEN], char out[SECRET_FINGERPRINT_LEN + 1]) {
-  uint8_t hash[SHA256_LEN];
-  hmac_sha256(slice_of(key, CIPHER_KEY_LEN), SLICE_LIT("kofn key of the server"), hash);
-  hex_encode(hash, SECRET_FINGERPRINT_LEN / 2, out);
+  memcpy(out, key_fingerprint_of(key).hex, SECRET_FINGERPRINT_LEN + 1);
 }
 
 const struct config_cipher_key *secret_key_current(const struct config *s) {
@@ -28,7 +27,7 @@ const struct config_cipher_key *secret_key_find(const struct config *s, struct s
     secret_fingerprint(s->encryption.keys[i].key, is);
     if (slice_eq(fingerprint, slice_str(is))) return &s->encryption.keys[i];
   }
-  return NULL;
+  return cipher_key_moved(fingerprint);
 }
 
 static void subkey_derive(const struct config_cipher_key *key, const char *purpose,

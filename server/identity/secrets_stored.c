@@ -70,16 +70,28 @@ _waits_ int secrets_rewrite(struct object_layer *o, const struct config *s,
   return keys < 0 ? keys : seeds;
 }
 
-static int key_count(struct walk *w, struct slice text, struct byte_writer *replacement) {
-  _cleanup_(key_record_wipe) struct key_record k;
-  if (key_record_parse(text, &k) < 0 || !k.sealed_secret[0]) return 0;
-  k.sealed_secret[SECRET_FINGERPRINT_LEN] = 0;
-  const json_int_t count = json_integer_value(json_object_get(w->counts, k.sealed_secret));
-  return json_object_set_new(w->counts, k.sealed_secret, json_integer(count + 1)) < 0 ? -ENOMEM : 0;
+static int sealed_count(struct walk *w, const char *sealed) {
+  char label[SECRET_FINGERPRINT_LEN + CONFIG_NAME_BYTES_MAX + 1];
+  if (!secret_is_sealed(sealed)) return 0;
+  snprintf(label, sizeof label, "%.*s%.*s", SECRET_FINGERPRINT_LEN, sealed,
+           (int)CONFIG_NAME_BYTES_MAX, secret_key_name(sealed));
+  const json_int_t count = json_integer_value(json_object_get(w->counts, label));
+  return json_object_set_new(w->counts, label, json_integer(count + 1)) < 0 ? -ENOMEM : 0;
 }
 
-_waits_ int secrets_count(struct object_layer *o, json_t *counts) {
+static int key_count(struct walk *w, struct slice text, struct byte_writer *replacement) {
+  _cleanup_(key_record_wipe) struct key_record k;
+  return key_record_parse(text, &k) < 0 ? 0 : sealed_count(w, k.sealed_secret);
+}
+
+static int seed_count(struct walk *w, struct slice text, struct byte_writer *replacement) {
+  _cleanup_(seed_wipe) struct seed seed;
+  return seed_open(w->config, text, &seed) < 0 ? 0 : sealed_count(w, seed.sealed);
+}
+
+_waits_ int secrets_count(struct object_layer *o, const struct config *s, json_t *counts) {
   struct secrets_tally unused = {0};
-  struct walk w = {o, .tally = &unused, .counts = counts};
-  return walk_run(&w, ACCESS_KEY_PREFIX, key_count);
+  struct walk w = {o, s, .tally = &unused, .counts = counts};
+  const int err = walk_run(&w, SEED_DOCUMENT, seed_count);
+  return err < 0 ? err : walk_run(&w, ACCESS_KEY_PREFIX, key_count);
 }

@@ -17,7 +17,8 @@ struct secrets_tally {
  * An error means that some may be left. */
 _waits_ int secrets_rewrite(struct object_layer *o, const struct config *s,
                             const struct config_cipher_key *key, struct secrets_tally *tally);
-/* Adds the number of access keys that need each encryption key to `counts`, by fingerprint. */
-_waits_ int secrets_count(struct object_layer *o, json_t *counts);
+/* Adds the number of secrets of each encryption key to `counts`, under its fingerprint followed by
+ * its name. A seed that `s` cannot decrypt does not count, because the next one replaces it. */
+_waits_ int secrets_count(struct object_layer *o, const struct config *s, json_t *counts);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "config/base/hex.h"
+#include "server/identity/cipher_keys.h"
 #include "server/identity/users_record.h"
 
 #define SEEDS_MAX 64
@@ -24,6 +25,7 @@ int seed_open(const struct config *s, struct slice text, struct seed *seed) {
 }
 
 static _waits_ void seed_create(struct object_layer *o, const struct config *s, struct slice name) {
+  if (cipher_keys_await_current(s) < 0) return;
   const struct config_cipher_key *key =
       object_layer_level(o) >= LEVEL_SECRETS ? secret_key_current(s) : NULL;
   _cleanup_(seed_wipe) struct seed seed;

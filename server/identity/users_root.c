@@ -3,6 +3,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
+#include "server/identity/cipher_keys.h"
 #include "server/identity/identity.h"
 #include "server/identity/users.h"
 #include "storage/await/iter.h"
@@ -67,7 +68,8 @@ static _waits_ int root_create(struct object_layer *o, const struct config *s) {
   env_random(o->env, id, sizeof id);
   hex_encode(id, sizeof id, key.canonical_id);
   key_record_random(o->env, &key);
-  int err = key_record_seal(&key, s, object_layer_level(o));
+  int err = cipher_keys_await_current(s);
+  if (err == 0) err = key_record_seal(&key, s, object_layer_level(o));
   if (err < 0) return err;
   key_record_write(&key, &text);
   users_key(ACCESS_KEY_PREFIX, key.access_key, name);

@@ -8,9 +8,11 @@
 
 #include <errno.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/catalog/stored.h"
 #include "server/identity/principal.h"
+#include "server/keys/record.h"
 #include "storage/object/bucket/row.h"
 #include "storage/object/bucket/settings.h"
 #include "storage/object/quota/limits.h"
@@ -87,12 +89,21 @@ static int bucket_take(struct walk *w, const struct rescue_version *v) {
   return err;
 }
 
+/* Without this record, the data of a moved key needs that key's own file. */
+static int moved_keys_take(struct walk *w, const struct rescue_version *v) {
+  _cleanup_free_ struct known_keys *known = xcalloc(1, sizeof *known);
+  if (known_keys_decode(slice_of(w->text.data, w->text.len), known) == 0)
+    known_keys_load_moved(known, w->r->stored.config);
+  return 0;
+}
+
 static int records_read(struct records *r, const struct config *keys) {
   static const struct {
     const struct id128 *set;
     const char *prefix;
     int (*take)(struct walk *w, const struct rescue_version *v);
-  } kinds[] = {{&users_set, POLICY_KEY_PREFIX, document_take},
+  } kinds[] = {{&users_set, KNOWN_KEYS_DOCUMENT, moved_keys_take},
+               {&users_set, POLICY_KEY_PREFIX, document_take},
                {&users_set, GROUP_KEY_PREFIX, document_take},
                {&users_set, USER_KEY_PREFIX, document_take},
                {&users_set, ACCESS_KEY_PREFIX, document_take},

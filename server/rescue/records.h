@@ -8,7 +8,8 @@
 
 #define RECORDS_FILE "_catalog.yaml"
 
-/* Writes RECORDS_FILE and prints what it holds. Returns how many records it cannot read, or an
+/* Loads the keys that were moved to `keys`, which objects need too.
+ * Writes RECORDS_FILE and prints what it holds. Returns how many records it cannot read, or an
  * error of the target or the machine. */
 _must_check_ int records_rescue(struct rescue_reader *reader, struct target *target,
                                 const struct config *keys, bool secrets);

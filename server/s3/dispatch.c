@@ -11,6 +11,7 @@
 #include "server/s3/format/cors.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/key/keys.h"
+#include "server/s3/key_wait.h"
 #include "server/s3/lenient.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
@@ -61,6 +62,10 @@ static bool needs_current(const struct s3_route *route) {
          strcmp(route->name, "GetObjectLockConfiguration") == 0;
 }
 
+static void route_admit(struct s3_op *op) {
+  s3_key_admit(op, op->route->run);
+}
+
 static void route_run(struct s3_op *op) {
   op->log.authorized = true;
   enum s3_error refused = s3_lenient_check(op);
@@ -68,7 +73,7 @@ static void route_run(struct s3_op *op) {
   if (refused)
     s3_answer_refusal(op, refused);
   else
-    s3_key_admit(op, op->route->run);
+    s3_wait_for_keys(op, route_admit);
 }
 
 static void route_authorize(struct s3_op *op) {
@@ -262,9 +267,9 @@ void s3_handle(void *arg, struct http_request *req) {
   if (req->method == HTTP_M_OPTIONS)
     route_preflight(op);
   else if (s3_sts_is_meant(op))
-    s3_sts_handle(op);
+    s3_wait_for_keys(op, s3_sts_handle);
   else
-    route_begin(op);
+    s3_wait_for_keys(op, route_begin);
 }
 
 static void s3_describe(void *arg, int status, const char *code, const char *message,

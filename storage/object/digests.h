@@ -31,6 +31,8 @@ _must_check_ bool digest_key_find(const struct digest_keys *keys, struct slice i
                                   struct digest_key *ret_key);
 /* Returns the id of a stored ETag's key, which is empty if there is none. */
 struct slice digests_key_id(struct slice stored_etag);
+/* Returns the same for the version that `get` has found, whose row is decrypted already. */
+struct slice object_get_digest_key_id(const struct object_get *get);
 bool digests_is_checksum(struct slice attr_name);
 
 /* Writes the stored ETag, and points the checksums among `attrs` at encrypted values. `unique`

@@ -36,6 +36,17 @@ def main():
         expect(c.request("PUT", f"/{B}?encryption", blocking("SSE-C"), host=0), 501)
         expect(c.request("PUT", f"/{B}?encryption", blocking("NONE"), host=0), 200)
         assert expect(c.put(B, "k", b"x", host=1), 200).headers["x-amz-server-side-encryption"] == "AES256"
+    with running("1 host", binary=release.BINARY, cipher_keys=("k1",)) as c:
+        c.make_bucket(B)
+        expect(c.put(B, "k", b"x", headers=S3), 200)
+        c.binary = release.TODAY
+        file = c.cipher_key("k1")
+        for text, status in (("ab" * 32, 503), (file.read_text(), 200)):  # The first start has a wrong key.
+            c.stop()
+            file.write_text(text)
+            c.start()
+            expect(c.put(B, "new", b"x", headers=S3), status)
+            expect(c.get(B, "k"), status)
 
 
 if __name__ == "__main__":

@@ -125,6 +125,10 @@ static const struct {
     [PROBLEM_FEW_DESCRIPTORS] = {"few_descriptors",
                                  {"unless clients can use fewer connections, raise the hard limit "
                                   "of open files of {host} and restart it{with_restart}"}},
+    [PROBLEM_KEY_MISSING] =
+        {"key_missing",
+         {"put the original key into encryption.keys of {host}, and reload or restart that host",
+          "see what needs each key with `{kofn} encryption list`"}},
     [PROBLEM_STATE_UNSAVED] =
         {"state_unsaved",
          {"free some space in the state directory of {host}, or fix the error in its log"}},

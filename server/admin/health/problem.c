@@ -274,6 +274,22 @@ static json_t *find_unreadable(const struct scene *s) {
                                   count == 1 ? "object has" : "objects have"));
 }
 
+static json_t *find_missing_key(const struct scene *s) {
+  bool seen[MAP_HOSTS_MAX] = {0};
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    const unsigned h = s->map->drives[d].host;
+    if (seen[h] || s->map->hosts[h].gone) continue;
+    seen[h] = true;
+    const struct slice told = s->health->reports->hosts[h].config_summary;
+    json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, NULL);
+    const json_t *words = json_object_get(json_object_get(summary, "keys"), "problem");
+    if (json_is_string(words))
+      return problem_json(s, PROBLEM_KEY_MISSING, d,
+                          admin_words("host %s %s", s->map->hosts[h].id, json_string_value(words)));
+  }
+  return NULL;
+}
+
 static json_t *find_full(const struct scene *s) {
   const char *name = NULL;
   bool of_index = false;
@@ -334,8 +350,8 @@ static json_t *find_doubt(const struct scene *s) {
 
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
   static json_t *(*const finders[])(const struct scene *) = {
-      find_clone,    find_down,    find_only_copy, find_unreadable, find_full,
-      find_shortage, find_unsaved, find_lack,      find_doubt};
+      find_clone, find_down,     find_only_copy, find_unreadable, find_missing_key,
+      find_full,  find_shortage, find_unsaved,   find_lack,       find_doubt};
   const struct scene s = {w, health, m, health->poll->map};
   json_t *found = NULL;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);

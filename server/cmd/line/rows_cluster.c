@@ -1,4 +1,5 @@
 /* rows_cluster.c: the commands that set up, run and repair a cluster. See table.h. */
+#include "server/cmd/encryption.h"
 #include "server/cmd/grow.h"
 #include "server/cmd/line/rows.h"
 #include "server/cmd/setup/commands.h"
@@ -79,10 +80,12 @@ const struct cmd cmd_rows_cluster[] = {
             "server.state_dir)."}, JSON)},
 
   {"reload", "apply a changed configuration without a restart",
-   FORMS({"", cmd_reload, .options = {AT(drop_key), AT(pid), AT(json)}}),
+   FORMS({"", cmd_reload, .options = {AT(drop_key), AT(force), AT(pid), AT(json)}}),
    OPTIONS({AT(drop_key), "--drop-key", "NAME",
-            "confirms that nothing needs this encryption key any more. It may be repeated.",
+            "confirms the removal of this encryption key, which must be moved or unused. It may be "
+            "repeated.",
             .repeats = true},
+           {AT(force), "--force", NULL, "drops the key even if that makes data unreadable."},
            {AT(pid), "--pid", "PID",
             "sends SIGHUP to this process instead of using the admin port."},
            JSON),
@@ -90,6 +93,20 @@ const struct cmd cmd_rows_cluster[] = {
    "certificates again, and names the changed fields that need a restart. If it refuses the file, "
    "the old configuration stays and the exit status is 1. `kofn status` says if the hosts differ.",
    .admin = "the host"},
+
+  {"encryption", "count what needs each encryption key, and retire keys",
+   FORMS({"list", cmd_encryption_list, .options = {AT(json)},
+          "counts the versions, unfinished uploads, bucket defaults and stored secrets of each "
+          "key. It reads the metadata of every version, and exits 1 if the count is incomplete."},
+         {"move", cmd_encryption_move,
+          {{"NAME", WORD_DASHED, "a key that `kofn encryption list` shows"}}, {AT(json)},
+          "stores the key in the cluster, encrypted with the current key, so that the hosts no "
+          "longer need it. No object is encrypted again, so this does not help if the old key has "
+          "leaked."}),
+   OPTIONS(JSON),
+   "To retire a key, put a new one first in encryption.keys and reload all hosts. Then move the "
+   "old key, remove it from the configuration, and run `kofn reload --drop-key NAME` on each host.",
+   .admin = ANY_HOST},
 
   {"status", "show the health of the cluster",
    FORMS({"", cmd_status, .options = {AT(check), AT(verbose), AT(json)}}),

@@ -45,7 +45,9 @@ static bool print_labels(const json_t *doc, const char *member, const char *titl
 }
 
 int cmd_reload(const struct cmd_args *a) {
-  char path[8192] = "/admin/v1/reload?drop_keys=";
+  char path[8192];
+  snprintf(path, sizeof path, "/admin/v1/reload?%sdrop_keys=", a->force ? "force=true&" : "");
+  if (a->force && !a->drop_key) return cmd_misused("reload", "--force needs --drop-key");
   if (a->pid && (a->drop_key || a->json))
     return cmd_misused("reload", "--pid cannot be used with other options");
   if (a->pid) return reload_by_signal(a->pid);

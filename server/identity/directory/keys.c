@@ -9,6 +9,7 @@
  *   manage their own keys therefore cannot choose the access key. */
 #include "config/config.h"
 #include "config/util/format.h"
+#include "server/identity/cipher_keys.h"
 #include "server/identity/directory/txn.h"
 #include "server/identity/users_root.h"
 #include "server/xml/read.h"
@@ -245,7 +246,11 @@ static _waits_ bool key_write(struct txn *t, const char *access_key, struct key_
                               const char *operation, const char *done, json_t *answer) {
   INVARIANT(txn_is_root(t) || strcmp(k->user, S3_ROOT_NAME) != 0);
   if (t->r.verb == DIRECTORY_CREATE || txn_has(t, "secret_key")) {
-    const int err = key_record_seal(k, users_config(t->users), object_layer_level(t->o));
+    int err = cipher_keys_await_current(users_config(t->users));
+    if (err == ERR_REFUSED)
+      txn_refuse(t, DIRECTORY_NOT_ALLOWED,
+                 "this host has a changed encryption key; see `kofn status`");
+    if (err == 0) err = key_record_seal(k, users_config(t->users), object_layer_level(t->o));
     if (err < 0) txn_fail(t, err);
   }
   key_record_write(k, &t->text);

@@ -7,15 +7,14 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/http/http.h"
+#include "server/identity/cipher_keys.h"
 #include "server/s3/format/error.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
-/* A key is recognised by its hash with one of these labels. Blob keys are hashes of 16 bytes, so
- * the labels have other lengths. */
-#define SERVER_KEY_LABEL "kofn key of the server"
+/* A client's key is recognised by its hash with this label. Blob keys are hashes of 16 bytes, so
+ * the label has another length. */
 #define CLIENT_KEY_LABEL "kofn key of a client"
-#define SERVER_KEY_HASH_LEN 8
 #define CLIENT_KEY_HASH_LEN 16
 
 #define RULE_ELEMENTS_MAX 16
@@ -101,11 +100,12 @@ struct slice s3_sse_key_name(struct slice id) {
 
 const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice id) {
   const struct slice name = s3_sse_key_name(id);
-  if (name.len == 0)
-    return s->encryption.key_count ? &s->encryption.keys[s->encryption.default_key] : NULL;
+  if (s->encryption.key_count == 0) return NULL;
+  const struct config_cipher_key *current = &s->encryption.keys[s->encryption.default_key];
+  if (name.len == 0) return current;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (slice_eq(name, slice_str(s->encryption.keys[i].name))) return &s->encryption.keys[i];
-  return NULL;
+  return cipher_key_name_is_moved(name) ? current : NULL;
 }
 
 static void server_use(const struct config_cipher_key *key, enum s3_sse_kind kind,
@@ -116,16 +116,9 @@ static void server_use(const struct config_cipher_key *key, enum s3_sse_kind kin
 }
 
 /* Its name may have been given to another key since: the hash tells. */
-static void server_hash(const uint8_t key[CIPHER_KEY_LEN], char out[2 * SERVER_KEY_HASH_LEN + 1]) {
-  uint8_t hash[SHA256_LEN];
-  hmac_sha256(slice_of(key, CIPHER_KEY_LEN), SLICE_LIT(SERVER_KEY_LABEL), hash);
-  hex_encode(hash, SERVER_KEY_HASH_LEN, out);
-}
-
 static bool server_is(const struct config_cipher_key *key, struct slice hash) {
-  char is[2 * SERVER_KEY_HASH_LEN + 1];
-  server_hash(key->key, is);
-  return slice_eq(hash, slice_str(is));
+  const struct key_fingerprint is = key_fingerprint_of(key->key);
+  return slice_eq(hash, slice_str(is.hex));
 }
 
 static const struct config_cipher_key *server_key_of(const struct config *s, struct slice name,
@@ -134,7 +127,7 @@ static const struct config_cipher_key *server_key_of(const struct config *s, str
   if (named && server_is(named, hash)) return named;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (server_is(&s->encryption.keys[i], hash)) return &s->encryption.keys[i];
-  return NULL;
+  return cipher_key_moved(hash);
 }
 
 /* ---- what a new object gets ---- */
@@ -199,17 +192,17 @@ static void client_hash(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT
 
 struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                            char out[S3_SSE_TEXT_BYTES]) {
-  char first[2 * SERVER_KEY_HASH_LEN + 1], second[2 * CLIENT_KEY_HASH_LEN + 1];
+  char first[2 * KEY_FINGERPRINT_LEN + 1], second[2 * CLIENT_KEY_HASH_LEN + 1];
   uint8_t hash[SHA256_LEN];
   const char *last = sse->name;
-  _Static_assert(S3_SSE_SALT_LEN <= SERVER_KEY_HASH_LEN, "room for the salt");
+  _Static_assert(S3_SSE_SALT_LEN <= KEY_FINGERPRINT_LEN, "room for the salt");
   if (sse->kind == S3_SSE_CLIENT) {
     client_hash(sse, salt, hash);
     hex_encode(salt, S3_SSE_SALT_LEN, first);
     hex_encode(hash, CLIENT_KEY_HASH_LEN, second);
     last = second;
   } else {
-    server_hash(sse->key, first);
+    memcpy(first, key_fingerprint_of(sse->key).hex, sizeof first);
   }
   int len = snprintf(out, S3_SSE_TEXT_BYTES, "%s %s %s", kinds[sse->kind], first, last);
   return slice_of(out, (size_t)len);
@@ -242,6 +235,15 @@ bool s3_sse_hides_digests(struct slice text) {
 bool s3_sse_is_client(struct slice text) {
   text = behind_seal(text);
   return slice_eq(next_word(&text), slice_str(kinds[S3_SSE_CLIENT]));
+}
+
+bool s3_sse_names_key(struct slice text, struct slice *ret_fingerprint, struct slice *ret_name) {
+  if (text.len == 0 || s3_sse_is_client(text)) return false;
+  text = behind_seal(text);
+  next_word(&text);
+  *ret_fingerprint = next_word(&text);
+  *ret_name = text;
+  return true;
 }
 
 static enum s3_error open_client(const struct s3_sse *client, struct slice salt_text,

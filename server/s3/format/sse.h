@@ -4,7 +4,7 @@
  *   attribute, and the reader's headers -> struct s3_sse
  *
  * SSE-S3 and SSE-KMS take a key of `encryption.keys`, and SSE-C takes one that the client sends
- * with every request. No key is ever stored. The attribute has the name and a short hash of the
+ * with every request. No row holds a key. The attribute has the name and a short hash of the
  * server's key, because an operator may reuse a name. Of a client's key it has a salted and keyed
  * hash, which reveals a wrong key before any byte is sent. An error may come with a static message.
  *
@@ -71,6 +71,8 @@ bool s3_sse_is_client(struct slice text);
 /* Returns whether the attribute is of SSE-C or SSE-KMS, for which kofn stores no digest of the
  * plain object unless the client asks for one. */
 bool s3_sse_hides_digests(struct slice text);
+/* Returns whether the object needs a key of the server, and which. */
+bool s3_sse_names_key(struct slice text, struct slice *ret_fingerprint, struct slice *ret_name);
 /* Finds the key for the object with this attribute. `client` comes from s3_sse_client_read.
  * S3E_UNAVAILABLE means that this host lacks the key named in ret->name. */
 _must_check_ enum s3_error s3_sse_open(const struct config *s, struct slice text,
@@ -79,7 +81,7 @@ _must_check_ enum s3_error s3_sse_open(const struct config *s, struct slice text
 
 /* Returns the name in a key id, which is NAME or, in MinIO's form, arn:aws:kms:NAME. */
 struct slice s3_sse_key_name(struct slice id);
-/* The key of `encryption.keys` with that id ("": the first), or NULL. */
+/* The key of `encryption.keys` with that id ("" or a retired key: the current one), or NULL. */
 const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice id);
 
 /* <ServerSideEncryptionConfiguration>; `w` (or NULL) gets it as it is kept. Does not look whether

@@ -5,6 +5,8 @@
 
 #include "config/base/log.h"
 #include "config/config.h"
+#include "server/identity/cipher_keys.h"
+#include "server/identity/secret.h"
 #include "server/s3/format/sse_seal.h"
 #include "storage/object/get/manifest.h"
 
@@ -16,6 +18,7 @@ static void sse_lacks(struct s3_op *op, const char *name) {
   op->refusal = "This host lacks the key that the data is encrypted with.";
   if (op->s3->key_lacked_ms && now - op->s3->key_lacked_ms < LACKS_EVERY_MS) return;
   op->s3->key_lacked_ms = now;
+  cipher_keys_report_lack();
   log_error("encryption", "key=\"%s\" bucket=%s: not among this host's encryption.keys", name,
             op->bucket_name);
 }
@@ -51,6 +54,19 @@ static enum s3_error sse_check_blocked(struct s3_op *op) {
   return S3E_ACCESS_DENIED;
 }
 
+/* With SSE-C, the server's current key encrypts the digests. */
+static enum s3_error sse_check_accepted(struct s3_op *op) {
+  const struct config_cipher_key *current = secret_key_current(op->s3->config);
+  if (op->sse.kind == S3_SSE_NONE || !current) return S3E_NONE;
+  const enum key_verdict verdict =
+      cipher_key_verdict(op->sse.kind == S3_SSE_CLIENT ? current->key : op->sse.key);
+  if (verdict == KEY_ACCEPTED) return S3E_NONE;
+  op->refusal = verdict == KEY_CHANGED
+                    ? "This host's encryption key differs from the cluster's key of that name."
+                    : "This host has not yet compared its encryption key with the cluster's.";
+  return S3E_UNAVAILABLE;
+}
+
 /* Writes the attribute of a new object or upload. It is sealed once every host can open that. */
 static struct slice sse_attr(struct s3_op *op) {
   uint8_t salt[S3_SSE_SALT_LEN];
@@ -73,6 +89,7 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
   op->refusal = words;
   if (!refused) refused = sse_check_blocked(op);
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, op->sse.name);
+  if (!refused) refused = sse_check_accepted(op);
   if (refused || op->sse.kind == S3_SSE_NONE) return refused;
   struct slice text = sse_attr(op);
   s3_seal_key(&op->sse, &op->bucket.uuid, op->key, text, &op->sse.object);

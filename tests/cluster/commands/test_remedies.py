@@ -154,6 +154,20 @@ def test_low_limit_of_open_files(t):
         t.follow("few_descriptors", host=host, by_hand={"raise the hard limit": lambda: setattr(host, "prefix", plain)})
 
 
+@case("key_missing", cipher_keys=("k1",))
+def test_changed_key(t):
+    """The other hosts report it, and go on writing."""
+    host, file = t.c.hosts[2], t.c.cipher_key("k1")
+    t.c.make_bucket("sealed")
+    assert t.c.put("sealed", "k", b"x", headers=S3).status == 200
+    with stopped(t, host):
+        original = file.read_text()
+        file.write_text("ab" * 32)
+    t.read("key_missing", "host n3 has a changed encryption key k1")
+    assert [t.c.put("sealed", "k", b"x", headers=S3, host=i).status for i in (0, 2)] == [200, 503]
+    t.follow("key_missing", by_hand={"original key": lambda: (file.write_text(original), kofn(host, "reload"))})
+
+
 @case("state_unsaved")
 def test_state_cannot_be_written(t):
     host = t.c.hosts[2]

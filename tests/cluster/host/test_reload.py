@@ -14,9 +14,13 @@ from cluster import Cluster
 from program import kofn
 from providers import Provider, SigningKey, Temporary, sts
 from reloading import hook, keys, reload, sso, write
+from rescue_bed import Rescue
 from scratch import scratch
 from single import Single
 from sites import Link, remote, targets
+from sse import S3, client_key
+from uploads import Upload, code_of
+from user_keys import Key
 from visitor import Visitor
 from webhooks import OK, Receiver, metric, notifying
 from wire import CLUSTERS, eventually, expect, running, wait_read
@@ -174,8 +178,106 @@ def test_keys(c):
                       "has another name": [{"name": "older", "file": c.cipher_key("old")}]}.items():
         assert f"the key old {why}" in reload(one, "--drop-key", "new", encryption={"keys": new + rest}, ends=1)
         expect(c.get("sealed", "early", host=0), 200)
-    assert "removed: encryption key old" in reload(one, "--drop-key", "old", encryption={"keys": new})
+    assert "old is needed by 1 version;" in reload(one, "--drop-key", "old", encryption={"keys": new}, ends=1)
+    assert "removed: encryption key old" in reload(one, "--drop-key", "old", "--force", encryption={"keys": new})
     assert [c.get("sealed", key, host=0).status for key in ("early", "late")] == [503, 200]
+    for key in ("early", "late"):
+        expect(c.request("DELETE", f"/sealed/{key}"), 204)
+
+
+def counted(c, ends=0):
+    found = json.loads(kofn(c, "encryption", "list", "--json", ends=ends).stdout)["keys"]
+    return {key["name"]: [key[part] for part in ("state", "versions", "uploads", "defaults", "secrets")]
+            for key in found}
+
+
+def restart_with(c, encryption):
+    assert not any(c.stop())
+    for host in c.hosts:
+        write(host, encryption=encryption)
+    c.start()
+
+
+def problem(host):
+    return host.admin_json("/admin/v1/status")["summary"]["problem"] or ""
+
+
+def test_key_retires():
+    """After two moves, the third key alone opens all that the first has encrypted."""
+    with running("1 host", server="workers: 2") as c:
+        reload(c.hosts, encryption=keys(c, "a"))
+        kofn(c, "bucket", "create", "box", "--lock")
+        expect(c.request("PUT", "/box?encryption", (
+            "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms"
+            "</SSEAlgorithm><KMSMasterKeyID>a</KMSMasterKeyID></ApplyServerSideEncryptionByDefault></Rule>"
+            "</ServerSideEncryptionConfiguration>")), 200)
+        held = S3 | {"x-amz-object-lock-legal-hold": "ON", "Content-MD5": "iwTV43ddKY54RV78XKQE1Q=="}
+        first = expect(c.put("box", "k", b"first", headers=held), 200).headers["x-amz-version-id"]
+        expect(c.put("box", "k", b"second"), 200)
+        expect(c.delete("box", "k"), 204)
+        expect(c.put("box", "own", b"x", headers=client_key("a")), 200)  # Only its digests need the key.
+        upload, user = Upload(c, "box", "parts"), Key(c, "root")
+        upload.put(1, b"part")
+        versions = c.request("GET", "/box?versions").body
+        assert counted(c) == {"a": ["current", 3, 1, 1, 1]}
+        assert "is the current key" in kofn(c, "encryption", "move", "a", ends=1)
+        assert "no encryption key z" in kofn(c, "encryption", "move", "z", ends=1)
+
+        for old, new in ("ab", "bc"):
+            reload(c.hosts, encryption=keys(c, new, old))
+            said = reload(c.hosts, "--drop-key", old, encryption=keys(c, new), ends=1)
+            assert f"{old} is needed by 3 versions, 1 unfinished upload, 1 bucket default" in said
+            kofn(c, "encryption", "move", old)
+            reload(c.hosts, "--drop-key", old, encryption=keys(c, new))
+            assert user.ask("GET", f"/box/k?versionId={first}").body == b"first"
+        restart_with(c, keys(c, "c"))
+        assert user.ask("GET", f"/box/k?versionId={first}").body == b"first"
+        assert c.request("GET", "/box?versions").body == versions and not problem(c.hosts[0])
+        assert code_of(upload.complete()) is None and c.get("box", "parts").body == b"part"
+        assert expect(c.put("box", "late", b""), 200).headers[KEY_ID] == "c"
+        assert "retired (opened by c)" in kofn(c, "encryption", "list")
+        reload(c.hosts, encryption=keys(c, "a", "c"))
+        assert "a has been moved itself" in kofn(c, "encryption", "move", "c", ends=1)
+
+        restart_with(c, keys(c, "d"))
+        eventually("the problem", lambda: "key c, needed by at least 4 versions" in problem(c.hosts[0]))
+        c.stop()
+        for name, lost in (("c", {"own"}), ("d", {"own", "k", "parts", "late"})):
+            assert set(Rescue(c.hosts[0].drives, "--versions", "--key-file", c.cipher_key(name), status=1).lost) == lost
+        secret = c.cipher_key("a").read_text()
+        for data in (path.read_bytes() for path in c.hosts[0].drives[0].rglob("*") if path.is_file()):
+            assert secret.encode() not in data and bytes.fromhex(secret) not in data
+
+
+def test_key_changes_at_start():
+    """A changed key encrypts neither objects nor secrets, until nothing needs the original."""
+    with running("1 host", server="workers: 2") as c:
+        restart_with(c, keys(c, "k"))
+        c.make_bucket("box")
+        expect(c.put("box", "k", b"x", headers=S3), 200)
+        restart_with(c, {"keys": [{"name": "k", "file": c.cipher_key("other")}]})
+        assert b"differs" in expect(c.put("box", "new", b"x", headers=S3), 503).body
+        expect(c.put("box", "plain", b"x"), 200)
+        kofn(c, "key", "create", "root", ends=1)
+        assert "changed encryption key k" in kofn(c, "status", "--check", ends=1)
+        expect(c.delete("box", "k"), 204)
+        assert counted(c) == {"k": ["current", 0, 0, 0, 0]} and not problem(c.hosts[0])
+        expect(c.put("box", "new", b"x", headers=S3), 200)
+
+
+def test_incomplete_count():
+    """What cannot be read is unknown, and keeps a key from being dropped."""
+    with running() as c:
+        reload(c.hosts, encryption=keys(c, "a"))
+        c.make_bucket("box")
+        reload(c.hosts[:1], encryption=keys(c, "b", "a"))
+        assert "n2 does not report the key b" in kofn(c, "encryption", "move", "a", ends=1)
+        for host in c.hosts[1:]:
+            host.kill()
+        assert counted(c, ends=1)["a"][1:] == [None] * 4
+        said = kofn(c, "encryption", "list", ends=1)
+        assert "unknown" in said and " 0 " not in said
+        reload(c.hosts[:1], "--drop-key", "a", encryption=keys(c, "b"), ends=1)
 
 
 def test_bad_files(c, work):

@@ -1,0 +1,57 @@
+/* cipher_keys.h: what this process knows about encryption keys beyond its configuration: which
+ * configured keys the cluster accepts for writing, and the moved keys (server/keys/record.h).
+ *
+ * A host's key keeper fills the table, and any thread may read it. In a process without a keeper,
+ * such as a command, every key is accepted. */
+#ifndef KOFN_SERVER_IDENTITY_CIPHER_KEYS_H
+#define KOFN_SERVER_IDENTITY_CIPHER_KEYS_H
+
+#include "codec/sum/cipher.h"
+#include "config/base/config_types.h"
+#include "storage/fiber/fiber.h"
+
+#define CIPHER_KEYS_KNOWN_MAX 200 /* in the life of a cluster; their record is one document */
+#define KEY_FINGERPRINT_LEN 8
+
+struct config_cipher_key;
+
+/* The keyed hash by which encrypted data names its key. */
+struct key_fingerprint {
+  char hex[2 * KEY_FINGERPRINT_LEN + 1];
+};
+struct key_fingerprint key_fingerprint_of(const uint8_t key[CIPHER_KEY_LEN]);
+
+enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED };
+enum key_verdict cipher_key_verdict(const uint8_t key[CIPHER_KEY_LEN]);
+/* Returns whether the moved keys are loaded and, for a write, all keys of `s` have a verdict. */
+bool cipher_keys_ready(const struct config *s, bool for_write);
+/* Returns the moved key with this fingerprint, which stays valid, or NULL. */
+const struct config_cipher_key *cipher_key_moved(struct slice fingerprint);
+bool cipher_key_name_is_moved(struct slice name);
+
+/* Asks the keeper for a check, and returns a ticket for cipher_keys_checked. */
+uint64_t cipher_keys_request_check(void);
+/* Returns whether a check that began after the request has ended, with or without success. */
+bool cipher_keys_checked(uint64_t ticket);
+/* Waits for the verdict on the current key of `s`, if it has one. Returns 0 if a secret may be
+ * encrypted with it, ERR_REFUSED if it is changed, and ERR_UNAVAILABLE if that is unknown. */
+_waits_ int cipher_keys_await_current(const struct config *s);
+/* Tells the keeper that a request has needed a key which this host lacks. */
+void cipher_keys_report_lack(void);
+
+/* ---- for the keeper ---- */
+
+/* From now on a key needs a verdict. Any thread may call `wake`. Call this before they start. */
+void cipher_keys_open(void (*wake)(void *arg), void *arg);
+/* Wipes the table, once no other thread runs. */
+void cipher_keys_close(void);
+/* `verdicts` has one for each key of `s`. KEY_UNCHECKED keeps the key's present verdict. */
+void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *verdicts);
+void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]);
+/* Returns the newest ticket, which the keeper passes to cipher_keys_end_check after its check. */
+uint64_t cipher_keys_last_ticket(void);
+void cipher_keys_end_check(uint64_t ticket);
+/* Returns whether a lack was reported since the last call. */
+bool cipher_keys_take_lack(void);
+
+#endif

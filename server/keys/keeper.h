@@ -1,0 +1,70 @@
+/* keeper.h: compares a host's encryption keys with the cluster's record. It runs on worker 0.
+ *
+ *   a check: read the record -> add what a count has found -> add new keys -> write -> verdicts
+ *
+ * A check runs at the start, after a reload or a count, and on request (cipher_keys.h). It is
+ * repeated only while something is wrong or undecided, so a healthy host does nothing.
+ *
+ * Data may be older than the record. Until one complete count has surveyed it, a key is added only
+ * after a sample of the data, so a wrong key cannot take its name by being first. Below
+ * LEVEL_SECRETS no record is written, and each host judges by its own sample.
+ *
+ * A host that lacks a recorded key counts once what needs it. The record forgets a key that nothing
+ * needs and no host has, unless it takes part in a move. */
+#ifndef KOFN_SERVER_KEYS_KEEPER_H
+#define KOFN_SERVER_KEYS_KEEPER_H
+
+#include "server/keys/count.h"
+#include "server/keys/record.h"
+#include "storage/await/await.h"
+
+struct key_message {
+  char text[512];
+};
+
+struct key_keeper {
+  /* The owner sets these, and zeroes the rest. */
+  struct s3 *s3;
+  /* Adds the "fingerprints" of the other hosts' summaries to an object. It waits, and returns false
+   * if a host does not tell them. */
+  bool (*ask_hosts)(struct key_keeper *k, json_t *fingerprints);
+  void (*summary_changed)(struct key_keeper *k);
+
+  struct known_keys record; /* as of the last check */
+  struct fiber_group checker, counter;
+  struct fiber_cond progress;
+  uint64_t check_due_ms;
+  unsigned level, failures;
+  bool has_checked;
+  struct key_message problem, obstacle;
+
+  struct key_count *count, *counting; /* the last one that has ended, and the one that runs */
+  json_t *unheld;      /* the recorded fingerprints that no host had before or after `count` */
+  bool count_recorded; /* Its findings are in the stored record. */
+  bool count_stale;    /* It may have missed data that needs a missing key. */
+  bool count_wanted;   /* Another count follows the one that runs. */
+  uint64_t count_due_ms, count_pause_ms; /* for the repetition of an incomplete count */
+};
+
+/* Starts a check if one is due. The owner calls it regularly, and when cipher_keys.h wakes it. */
+void key_keeper_follow(struct key_keeper *k);
+void key_keeper_close(struct key_keeper *k);
+/* Waits for a new check, and for a count that it starts. */
+_waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms);
+/* Does the same after the configured keys have changed. */
+_waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms);
+/* Waits briefly if no check has succeeded since the start. `k` may be NULL. */
+_waits_ void key_keeper_await_first_check(struct key_keeper *k);
+/* Starts a count, now or after the one that runs. */
+_must_check_ int key_keeper_count(struct key_keeper *k);
+/* Returns {"fingerprints": {FINGERPRINT: true}, "problem", "warning"}. The last two are optional,
+ * and continue a sentence that begins with the host. */
+json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s);
+
+/* Reads the record, which is empty if there is none. `doc` gets the ETag for a write. */
+_waits_ int known_keys_read(struct object_layer *o, struct doc_copy *doc, struct known_keys *r);
+/* Writes it if it has changed. ERR_CONFLICT means that another writer was first. */
+_waits_ int known_keys_write(struct object_layer *o, const struct doc_copy *doc,
+                             const struct known_keys *r);
+
+#endif

@@ -1,0 +1,128 @@
+/* retire.c: see retire.h. */
+#include "server/keys/retire.h"
+
+#include "config/config.h"
+
+#define RACES_MAX 8
+#define COUNT_MS 20000 /* An operator waits for the reload, and a move needs no count. */
+
+#define REFUSE(why, ...) (snprintf((why)->text, sizeof(why)->text, __VA_ARGS__), ERR_REFUSED)
+
+const struct config_cipher_key *key_named(const struct config *s, const char *name) {
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (strcmp(s->encryption.keys[i].name, name) == 0) return &s->encryption.keys[i];
+  return NULL;
+}
+
+static bool name_is_moved(const struct known_keys *r, const struct config *s, const char *name) {
+  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++)
+    if (strcmp(e->name, name) == 0 && e->wrapper.hex[0] &&
+        known_keys_opens(r, s, e->fingerprint.hex))
+      return true;
+  return false;
+}
+
+static int move_apply(struct known_keys *r, const struct config *s, const char *name,
+                      struct key_message *why) {
+  const struct config_cipher_key *old = key_named(s, name), *current = s->encryption.keys;
+  struct id128 salt;
+  if (!old && name_is_moved(r, s, name)) return 0;
+  if (!old)
+    return REFUSE(why, "this host has no encryption key %s; see `kofn encryption list`", name);
+  if (old == current)
+    return REFUSE(why, "%s is the current key; put a new key before it, and run `kofn reload`",
+                  name);
+  const struct key_entry *target = known_keys_find(r, key_fingerprint_of(current->key).hex, NULL);
+  const bool old_accepted = known_keys_judge(r, s, old) == KEY_ACCEPTED;
+  if (!old_accepted || !target || known_keys_judge(r, s, current) != KEY_ACCEPTED)
+    return REFUSE(why, "the cluster has not accepted this host's key %s; see `kofn status`",
+                  old_accepted ? current->name : name);
+  if (target->wrapper.hex[0])
+    return REFUSE(why,
+                  "the current key %s has been moved itself; put a new key before it, and "
+                  "run `kofn reload`",
+                  current->name);
+  /* An offline host may depend on the wrapper that the key has already. */
+  const struct key_entry *source = known_keys_find(r, key_fingerprint_of(old->key).hex, NULL);
+  if (source && known_keys_outermost(r, source) == target) return 0;
+  env_random(fiber_env(), &salt, sizeof salt);
+  return known_keys_move(r, old->key, current->key, &salt);
+}
+
+_waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why) {
+  struct object_layer *o = k->s3->objects;
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
+  int err = ERR_CONFLICT;
+  if (object_layer_level(o) < LEVEL_SECRETS)
+    return REFUSE(why, "moving a key needs all hosts to be upgraded; see `kofn status`");
+  for (unsigned i = 0; i < RACES_MAX && err == ERR_CONFLICT; i++) {
+    err = known_keys_read(o, &doc, r);
+    if (err == 0) err = move_apply(r, k->s3->config, name, why);
+    if (err == 0) err = known_keys_write(o, &doc, r);
+  }
+  if (err < 0 && err != ERR_REFUSED)
+    snprintf(why->text, sizeof why->text, "the move is not confirmed: %s; see `kofn status`",
+             err_words(err));
+  cipher_keys_request_check();
+  return err;
+}
+
+bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
+  return cipher_key_verdict(key->key) == KEY_CHANGED &&
+         !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, NULL);
+}
+
+static bool name_is_lost(const struct known_keys *r, const struct config *next, const char *name) {
+  return !key_named(next, name) && !name_is_moved(r, next, name);
+}
+
+/* Sums up what needs `key`, or a key that has been moved to it, and would fail with `next`. */
+static struct key_use loss_sum(const struct known_keys *r, const struct key_count *c,
+                               struct config_cipher_key *key, const struct config *next) {
+  const struct config alone = {.encryption = {.keys = key, .key_count = 1}};
+  struct key_use sum = {0};
+  const json_t *number;
+  const char *name;
+  for (const struct key_use *use = c->uses; use < c->uses + c->use_count; use++)
+    if (known_keys_opens(r, &alone, use->fingerprint.hex) &&
+        !known_keys_opens(r, next, use->fingerprint.hex))
+      key_count_add(c, use->fingerprint.hex, NULL, &sum);
+  json_object_foreach(c->defaults, name, number) {
+    if (name[0] ? !name_is_lost(r, &alone, name) && name_is_lost(r, next, name)
+                : next->encryption.key_count == 0)
+      sum.defaults += (uint64_t)json_integer_value(number);
+  }
+  return sum;
+}
+
+_waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
+                              struct key_message *why) {
+  const struct config *s = k->s3->config;
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  _cleanup_(key_count_free) struct key_count *c = xcalloc(1, sizeof *c);
+  _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
+  const int err = known_keys_read(k->s3->objects, &doc, r);
+  if (err < 0) return REFUSE(why, "the record of the keys cannot be read: %s", err_words(err));
+  known_keys_load_moved(r, s); /* No read may fall between the reload and the next check. */
+  for (unsigned i = 0; i < s->encryption.key_count; i++) {
+    struct config_cipher_key *key = &s->encryption.keys[i];
+    const bool stays = known_keys_opens(r, next, key_fingerprint_of(key->key).hex);
+    if (key_was_never_used(k, key) || (stays && !name_is_lost(r, next, key->name))) continue;
+    if (!c->deadline_ms) {
+      c->deadline_ms = env_now_ms(fiber_env()) + COUNT_MS;
+      key_count_run(k->s3, c);
+    }
+    const struct key_use loss = loss_sum(r, c, key, next);
+    const struct key_use_words words = key_use_words(&loss);
+    if (words.text[0])
+      return REFUSE(why, "the key %s is needed by %s%s; first run `kofn encryption move %s`",
+                    key->name, c->complete ? "" : "at least ", words.text, key->name);
+    if (!c->complete)
+      return REFUSE(why,
+                    "the key %s may be needed, because the count is incomplete (%s); first "
+                    "run `kofn encryption move %s`",
+                    key->name, c->err ? err_words(c->err) : "it takes too long", key->name);
+  }
+  return 0;
+}

@@ -1,0 +1,18 @@
+/* retire.h: the two steps that retire an encryption key: its move, and its removal by a reload.
+ * After an error, `why` has the reason for the operator. */
+#ifndef KOFN_SERVER_KEYS_RETIRE_H
+#define KOFN_SERVER_KEYS_RETIRE_H
+
+#include "server/keys/keeper.h"
+
+/* Returns the key that `s` itself has under this name, or NULL. */
+const struct config_cipher_key *key_named(const struct config *s, const char *name);
+/* Moves the key with this name to the current one (record.h). It can be repeated. */
+_waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why);
+/* Returns 0 only if nothing needs what the host would lose by taking the keys of `next`. */
+_waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
+                              struct key_message *why);
+/* Returns whether the cluster has refused this configured key from the start. */
+bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key);
+
+#endif
