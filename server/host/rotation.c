@@ -125,11 +125,29 @@ static void step_take(struct rotation *r, struct worker *w, struct hello_secrets
   __atomic_store_n(&cluster_policy(w->host->cluster)->reloaded, &p->slices, __ATOMIC_RELEASE);
 }
 
+/* A host has room for a third secret only once all hosts connect with the same one of the other
+ * two. They choose the one that all accept, or else the one that sorts first. */
+static bool should_swap(struct hello_secrets now, const json_t *summaries) {
+  bool second_is_used = false, first_is_refused = false;
+  const json_t *host;
+  for (size_t i = 0; (host = json_array_get(summaries, i)); i++) {
+    if (!summary_has(host, "secret", now.second_secret)) continue;
+    second_is_used = true;
+    if (!summary_has(host, "second_secret", now.secret)) first_is_refused = true;
+  }
+  return second_is_used && (first_is_refused || slice_cmp(now.second_secret, now.secret) < 0);
+}
+
 bool rotation_step(struct rotation *r, struct worker *w, const json_t *summaries) {
   const struct hello_secrets now = secrets_of(w->config), wanted = secrets_wanted(r, w->config);
-  const struct hello_secrets steps[] = {
-      wanted, {wanted.secret, now.secret}, {now.secret, wanted.secret}};
-  const size_t count = slice_eq(now.secret, wanted.secret) ? 1 : ARRAY_LEN(steps);
+  struct hello_secrets steps[4] = {wanted};
+  size_t count = 1;
+  if (!slice_eq(now.secret, wanted.secret)) {
+    steps[count++] = (struct hello_secrets){wanted.secret, now.secret};
+    steps[count++] = (struct hello_secrets){now.secret, wanted.secret};
+    if (should_swap(now, summaries))
+      steps[count++] = (struct hello_secrets){now.second_secret, now.secret};
+  }
   for (size_t i = 0; i < count && !secrets_equal(now, steps[i]); i++) {
     if (!step_is_safe(now, steps[i], summaries)) continue;
     step_take(r, w, steps[i]);

@@ -36,6 +36,7 @@
 #define CONTROL_OBSERVE 8  /* report.h */
 #define CONTROL_PONG 9     /* hello_put_pong, for a host that cannot send PING */
 #define CONTROL_TRUSTED 10 /* report.h */
+/* 11 is CONTROL_RENEW, which the connection answers itself (storage/net/handshake.h). */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 

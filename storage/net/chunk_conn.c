@@ -450,13 +450,22 @@ static void rx_cancel(struct chunk_conn *c, uint32_t stream) {
   stages_given_up(c, stream);
 }
 
+static int control_answer(struct stream *s, struct slice request, struct byte_writer *w) {
+  struct hello_policy *p = s->hs.policy;
+  if (!request.len || request.data[0] != CONTROL_RENEW)
+    return p->control ? p->control(p, s->hs.host, request, w) : ERR_INVALID;
+  uint8_t message[RENEWAL_BYTES];
+  int err = renewal_take(&s->hs, s->tls, request);
+  if (err == 0) err = renewal_prove(&s->hs, s->tls, s->hs.secret, message);
+  if (err == 0) put_bytes(w, slice_of(message, sizeof message));
+  return err;
+}
+
 static int rx_control(struct chunk_conn *c, uint32_t stream, struct slice request) {
-  struct chunk_server *s = c->server;
   struct byte_writer w = {0};
   frame_begin(&w, FRAME_CONTROL_REPLY);
   put_u32(&w, 0);
-  int err = s->policy->control ? s->policy->control(s->policy, c->stream->hs.host, request, &w)
-                               : ERR_INVALID;
+  int err = control_answer(c->stream, request, &w);
   if (w.failed) { /* the answer does not fit, so send only an error */
     byte_writer_free(&w);
     w = (struct byte_writer){0};

@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "config/base/err.h"
+#include "storage/net/psk_tls.h"
 
 uint64_t handshake_now_ms(void) {
   return uv_hrtime() / 1000000;
@@ -186,6 +187,8 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
     hs->secret = accepted.second_secret;
     err = proof_of(hs, role, proof);
   }
+  const struct hello_transcript t = transcript_of(hs);
+  if (err == 0) err = hello_key(SLICE_LIT("hellos"), &t, hs->hellos_hash);
   if (err < 0) return refuse(hs, err, "no memory");
   if (!digest_equal(proof, bytes.data, SHA256_LEN)) return refuse(hs, REFUSED_SECRET, SECRET_WORDS);
   bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;
@@ -207,4 +210,40 @@ int handshake_retry(struct handshake *hs) {
   hs->tls = they_can && (hs->tls_wanted || hs->remote->tls >= HELLO_TLS_WANTED);
   hs->step = HANDSHAKE_DONE;
   return 0;
+}
+
+/* ---- renewal ---- */
+
+#define RENEWAL_LABEL "kofn renewal"
+
+static int renewal_of(const struct handshake *hs, struct psk_tls *tls, enum hello_role role,
+                      struct slice secret, uint8_t ret_message[RENEWAL_BYTES]) {
+  struct {
+    uint8_t label[sizeof RENEWAL_LABEL], role, hellos[SHA256_LEN], session[SHA256_LEN];
+  } text = {RENEWAL_LABEL, (uint8_t)role};
+  memcpy(text.hellos, hs->hellos_hash, sizeof text.hellos);
+  const int err = tls ? psk_tls_binding(tls, text.session) : 0;
+  if (err < 0) return err;
+  ret_message[0] = CONTROL_RENEW;
+  hmac_sha256(secret, slice_of(&text, sizeof text), ret_message + 1);
+  return 0;
+}
+
+int renewal_prove(const struct handshake *hs, struct psk_tls *tls, struct slice secret,
+                  uint8_t ret_message[RENEWAL_BYTES]) {
+  return renewal_of(hs, tls, hs->role, secret, ret_message);
+}
+
+int renewal_take(struct handshake *hs, struct psk_tls *tls, struct slice message) {
+  const struct hello_secrets accepted = hello_secrets(hs->policy);
+  const struct slice secrets[] = {accepted.secret, accepted.second_secret};
+  const enum hello_role role = hs->role == HELLO_CONNECTOR ? HELLO_LISTENER : HELLO_CONNECTOR;
+  uint8_t expected[RENEWAL_BYTES];
+  for (size_t i = 0; i < ARRAY_LEN(secrets) && message.len == sizeof expected; i++) {
+    if (!secrets[i].len || renewal_of(hs, tls, role, secrets[i], expected) < 0) continue;
+    if (!digest_equal(expected, message.data, sizeof expected)) continue;
+    hs->secret = secrets[i];
+    return 0;
+  }
+  return REFUSED_SECRET;
 }

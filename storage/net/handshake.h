@@ -17,7 +17,7 @@
 #include "storage/net/runs/runs.h"
 
 #define HANDSHAKE_AGAIN 1
-/* A connection outlives its secret by this long, so that the uploads on it can finish. */
+/* A connection outlives its secret by this long, which is the time for a renewal. */
 #define HANDSHAKE_SECRET_GRACE_MS 60000
 #define HANDSHAKE_EXPIRED_WORDS "the connection's cluster secret is no longer accepted"
 
@@ -44,6 +44,7 @@ struct handshake {
   struct slice secret;    /* of both proofs */
   uint64_t expires_ms;    /* 0 while the policy accepts that secret */
   struct run_claim claim; /* The caller releases it when the connection ends. */
+  uint8_t hellos_hash[SHA256_LEN];
   uint16_t version;
   bool tls_wanted;                 /* by our HELLO */
   bool tls;                        /* the handshake is done, and has decided that TLS follows */
@@ -75,5 +76,22 @@ uint64_t handshake_now_ms(void);
 bool handshake_secret_expired(struct handshake *hs, uint64_t now_ms);
 /* Derives the key for TLS from a handshake that is done. */
 _must_check_ int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]);
+
+/* In a renewal, an open connection changes to a new cluster secret.
+ *
+ *   connector: CONTROL (CONTROL_RENEW, proof) -> listener: checks it, and replies in the same form
+ *
+ * Reconnecting would discard the staged chunks of all uploads. A proof covers the sender's role,
+ * both HELLOs and the TLS session, so it is useless on any other connection. */
+#define CONTROL_RENEW 11 /* The other operations are in storage/cluster/impl.h. */
+#define RENEWAL_BYTES (1 + SHA256_LEN)
+
+struct psk_tls;
+
+/* Writes this end's proof of `secret`. `tls` is NULL for a connection without TLS. */
+_must_check_ int renewal_prove(const struct handshake *hs, struct psk_tls *tls, struct slice secret,
+                               uint8_t ret_message[RENEWAL_BYTES]);
+/* Sets hs->secret to the accepted secret that the other end proves, or returns REFUSED_SECRET. */
+_must_check_ int renewal_take(struct handshake *hs, struct psk_tls *tls, struct slice message);
 
 #endif

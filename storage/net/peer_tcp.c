@@ -263,7 +263,6 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
   frame_begin(&w, FRAME_REQUEST);
   frame_put_request(&w, peer->drive, &call->req);
   call->state = CALL_FLYING;
-  if (call->req.verb == PEER_STAGE) h->staged_ms = call->started_ms;
   struct flight *f = flight_start(h, &w, FRAME_REQUEST, call, call->req.timeout_ms);
   call->priv[0] = f;
   if (!f) call_finish(h, call, -ENOMEM);

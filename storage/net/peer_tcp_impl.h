@@ -119,7 +119,7 @@ struct peer_host {
   uint64_t tick_ms;                  /* when it fired last */
   uint64_t active_ms;                /* last byte in, or backlog that went out */
   uint64_t tick_handed, tick_unsent; /* bytes that the kernel took, bytes that wait */
-  uint64_t staged_ms;                /* when the last STAGE was sent */
+  uint64_t renewal_ms;               /* when the last renewal was sent */
   uint64_t ping_ms;
   bool ping_out;
   uint64_t runs_asked_ms; /* 0 unless a request for its list of runs is under way */

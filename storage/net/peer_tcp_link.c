@@ -19,8 +19,6 @@
 #define RESOLVE_WORDS_BYTES 160
 /* A longer gap between two ticks means that this process stalled, not the peer. */
 #define TICK_LATE_MS 1000
-/* After so long without a STAGE, a connection is taken to carry no upload. */
-#define STAGES_QUIET_MS 20000
 #define HURRY_MS 250          /* A younger attempt or PING is not repeated for a greeting. */
 #define FIRST_VERSION "0.1.0" /* of the hosts that name none */
 
@@ -400,20 +398,24 @@ static bool link_is_idle(const struct peer_host *h, uint64_t now) {
   return list_empty(&h->flights);
 }
 
-/* The end of a connection discards its staged chunks, so a new secret waits for a quiet moment. */
-static bool link_may_change_secret(const struct peer_host *h, uint64_t now) {
-  return list_empty(&h->flights) && (!h->staged_ms || now - h->staged_ms >= STAGES_QUIET_MS) &&
-         !host_is_gone(h) && !slice_eq(h->stream->hs.secret, hello_secrets(h->policy).secret);
+static void renewal_answered(void *arg, int err, struct slice reply) {
+  struct peer_host *h = arg;
+  if (err == 0 && peer_host_connected(h) &&
+      renewal_take(&h->stream->hs, h->stream->tls, reply) == 0)
+    log_debug("peer", "the connection to host %s continues with the new cluster secret",
+              host_id(h));
 }
 
-/* The drives stay up, and calls wait for the new connection. */
-static void link_reconnect(struct peer_host *h) {
-  log_debug("peer", "reconnecting to host %s with the new cluster secret", host_id(h));
-  stream_reset(TAKE(h->stream));
-  h->ping_out = false;
-  h->need = NEED_FIRST;
-  h->first_attempts = 0;
-  link_connect(h);
+static void tick_renewal(struct peer_host *h, uint64_t now) {
+  const struct slice secret = hello_secrets(h->policy).secret;
+  uint8_t message[RENEWAL_BYTES];
+  if (slice_eq(h->stream->hs.secret, secret) || h->release.level < LEVEL_SECRETS ||
+      now - h->renewal_ms < PEER_PING_MS)
+    return;
+  h->renewal_ms = now;
+  if (renewal_prove(&h->stream->hs, h->stream->tls, secret, message) == 0)
+    peer_host_control(h, slice_of(message, sizeof message), PEER_TIMEOUT_MS_DEFAULT,
+                      renewal_answered, h);
 }
 
 void tick_fired(uv_timer_t *timer) {
@@ -432,13 +434,12 @@ void tick_fired(uv_timer_t *timer) {
       link_drop(h, "it has been silent for too long");
     else if (host_is_gone(h) && link_is_idle(h, now))
       link_drop(h, "it has been removed");
-    else if (link_may_change_secret(h, now))
-      link_reconnect(h);
     else if (handshake_secret_expired(&h->stream->hs, now))
       link_drop(h, HANDSHAKE_EXPIRED_WORDS);
     else
       tick_ping(h, now);
   }
+  if (peer_host_connected(h)) tick_renewal(h, now);
   waiting_tick(h, now);
   h->tick_busy = !list_empty(&h->flights) || !list_empty(&h->waiting);
   uv_timer_start(&h->tick, tick_fired, h->tick_busy ? PEER_TICK_BUSY_MS : PEER_TICK_IDLE_MS, 0);

@@ -217,6 +217,14 @@ int psk_tls_write(struct psk_tls *t, struct slice plain) {
   return ERR_PROTOCOL;
 }
 
+int psk_tls_binding(struct psk_tls *t, uint8_t ret_binding[SHA256_LEN]) {
+  static const char label[] = "EXPORTER-Channel-Binding"; /* RFC 9266 */
+  const int result = SSL_export_keying_material(t->ssl, ret_binding, SHA256_LEN, label,
+                                                sizeof label - 1, NULL, 0, 0);
+  ERR_clear_error();
+  return result == 1 ? 0 : ERR_PROTOCOL;
+}
+
 void psk_tls_output_expect(struct psk_tls *t, size_t plain_bytes) {
   t->output_expected = plain_bytes;
 }

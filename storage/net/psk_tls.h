@@ -39,6 +39,8 @@ _must_check_ int psk_tls_shake(struct psk_tls *t);
 _must_check_ int psk_tls_read(struct psk_tls *t, void *out, size_t cap, size_t *ret_len);
 /* Encrypts 1 to PSK_TLS_RECORD_BYTES as one record. Returns 0 or ERR_PROTOCOL. */
 _must_check_ int psk_tls_write(struct psk_tls *t, struct slice plain);
+/* Derives a value that only the two ends of this session share. Returns 0 or ERR_PROTOCOL. */
+_must_check_ int psk_tls_binding(struct psk_tls *t, uint8_t ret_binding[SHA256_LEN]);
 
 /* Announces about how much will be written next, so that the output is allocated once. */
 void psk_tls_output_expect(struct psk_tls *t, size_t plain_bytes);

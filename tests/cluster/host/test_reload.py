@@ -351,6 +351,24 @@ def test_root_secret(work):
         assert not any(c.stop())
 
 
+def renewed(c, connections):
+    return all(host.log_text().count("continues with the new cluster secret") >= connections for host in c.hosts)
+
+
+def test_third_secret(work):
+    """The secret changes again while the hosts connect with two different ones, here under TLS."""
+    with Cluster(work, server="workers: 1\nlog_level: debug") as c:
+        files = [host.config.read_text().replace("name: test,", "name: test, encrypt: on,") for host in c.hosts]
+        for host, text, (first, second) in zip(c.hosts, files, ("ab", "ba", "ba"), strict=True):
+            pair = f"secret: {first * 32}, second_secret: {second * 32}}}"
+            host.config.write_text(text.replace(f"secret_file: {c.dir}/secret}}", pair))
+        c.start()
+        for host, text in zip(c.hosts, files, strict=True):
+            host.config.write_text(text)
+            assert "changed: cluster.secret" in kofn(host, "reload")
+        eventually("the rotation ends", lambda: not warnings(c.hosts[0]) and renewed(c, connections=2))
+
+
 def test_cluster_secret(work):
     """One reload of each host rotates it, while no request fails and an upload goes on."""
     with Cluster(work, server="workers: 2\nlog_level: debug") as c, contextlib.ExitStack() as stack:
@@ -373,7 +391,7 @@ def test_cluster_secret(work):
         def finished():
             for host in c.hosts:
                 expect(c.put("box", "key", b"x", host=host), 200)
-            return not warnings(n1) and all("with the new cluster secret" in h.log_text() for h in c.hosts)
+            return not warnings(n1) and renewed(c, connections=4)
         eventually("the rotation ends", finished)
         slow.send(b"x")
         assert slow.getresponse().status == 200

@@ -239,6 +239,37 @@ Test(handshake, a_reload_refuses_the_old_secret_and_ends_its_connections) {
   free(e);
 }
 
+static int renew(const struct handshake *from, const char *secret, struct handshake *to) {
+  uint8_t message[RENEWAL_BYTES];
+  cr_assert_eq(renewal_prove(from, NULL, slice_str(secret), message), 0);
+  cr_assert_eq(renewal_take(to, NULL, slice_of(message, sizeof message - 1)), REFUSED_SECRET);
+  return renewal_take(to, NULL, slice_of(message, sizeof message));
+}
+
+Test(handshake, only_a_proof_of_the_new_secret_keeps_a_connection) {
+  struct ends *e = calloc(1, sizeof *e);
+  const struct hello_secrets last = {SLICE_LIT("new")};
+  char why[HELLO_WORDS_BYTES_MAX];
+  bool by_listener;
+  ends_open(e, "old", "old");
+  cr_assert_eq(shake(e, why, &by_listener), 0);
+  e->p1.policy.reloaded = e->p2.policy.reloaded = &last;
+  for (unsigned i = 0; i < 2; i++) {
+    struct handshake *from = i ? &e->l : &e->c, *to = i ? &e->c : &e->l, other = *from;
+    memset(other.hellos_hash, 0, sizeof other.hellos_hash);
+    cr_assert_not(handshake_secret_expired(to, 0));
+    cr_assert_eq(renew(from, "old", to), REFUSED_SECRET);
+    cr_assert_eq(renew(from, "", to), REFUSED_SECRET);
+    cr_assert_eq(renew(to, "new", to), REFUSED_SECRET);
+    cr_assert_eq(renew(&other, "new", to), REFUSED_SECRET);
+    cr_assert(handshake_secret_expired(to, HANDSHAKE_SECRET_GRACE_MS));
+    cr_assert_eq(renew(from, "new", to), 0);
+    cr_assert_not(handshake_secret_expired(to, HANDSHAKE_SECRET_GRACE_MS));
+  }
+  ends_close(e);
+  free(e);
+}
+
 Test(hello, a_refusal_has_its_code_whatever_the_words_and_also_from_a_released_host) {
   const struct {
     int sent;
