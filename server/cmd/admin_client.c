@@ -1,8 +1,8 @@
 /* admin_client.c: how every command reaches an admin port: the address, TLS and the signature.
  *
  * A request over TLS is signed if the environment has a key. The secret itself is never sent, so a
- * mistyped hostname cannot give it away. A closed port on this machine gets its token file, or else
- * a signature. */
+ * mistyped hostname cannot give it away. A closed port on this machine gets a proof of its token.
+ * Without TLS, a signature is sent only with --host, because a false listener could replay it. */
 #include <arpa/inet.h>
 #include <unistd.h>
 
@@ -20,6 +20,7 @@
 #include "server/fetch/fetch.h"
 
 #define ADMIN_REPLY_BYTES_MAX (64u << 20)
+#define BEARER "Bearer "
 #define OPENSSL_PREFIX "SSL routines::" /* ends the codes in a message, which are not shown */
 #define SIGNED_REGION "us-east-1"       /* The admin port takes any. */
 
@@ -32,6 +33,11 @@ struct target {
   bool tls;
   char hostname[256];
   char address[HTTP_ADDRESS_TEXT_BYTES]; /* hostname:port */
+};
+
+struct bearer {
+  char token[LOCAL_TOKEN_LEN + 1];
+  char header[sizeof BEARER + LOCAL_TOKEN_LEN];
 };
 
 static const char *env_text(const char *name) {
@@ -184,25 +190,36 @@ static int request_send(const struct target *t, struct fetch_request request, bo
   return status;
 }
 
+/* This fails only if the connection has ended, which the request then reports. */
+static void bearer_complete(void *arg, int fd) {
+  struct bearer *b = arg;
+  (void)!local_token_prove(b->token, fd, true, b->header + strlen(BEARER));
+}
+
 /* Repeats a request to this machine with the credentials for which the 401 in `answer` asks. */
 static int request_repeat(const struct target *t, struct fetch_request request,
                           struct fetch_answer *answer) {
   json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL);
   const char *file = json_string_value(json_object_get(doc, "token_file"));
-  char bearer[sizeof "Bearer " + LOCAL_TOKEN_LEN] = "Bearer ";
-  const int err =
-      file ? local_token_read(file, t->address, bearer + strlen(bearer)) : ERR_NOT_FOUND;
+  struct bearer bearer = {.header = BEARER};
+  const int err = file ? local_token_read(file, t->address, bearer.token) : ERR_NOT_FOUND;
   int status = 401;
-  if (err == 0) request.authorization = bearer;
-  if (err == 0 || !t->tls) {
+  if (err == 0) {
+    request.authorization = bearer.header;
+    request.connected = bearer_complete;
+    request.connected_arg = &bearer;
+  }
+  if (err == 0 || (options.host && !t->tls)) {
     fetch_answer_free(answer);
     *answer = (struct fetch_answer){0};
     status = request_send(t, request, err < 0, answer);
   }
-  explicit_bzero(bearer, sizeof bearer);
+  explicit_bzero(&bearer, sizeof bearer);
   if (status == 401 && file)
     fprintf(stderr, "kofn: cannot use the token file %s: %s; a restart of the host repairs it\n",
-            file, err < 0 ? err_words(err) : "it has changed");
+            file, err < 0 && err != ERR_INVALID ? err_words(err) : "it has changed");
+  if (status == 401 && !t->tls && !options.host)
+    fprintf(stderr, "kofn: to use an access key without TLS, add `--host http://%s`\n", t->address);
   return status;
 }
 

@@ -111,6 +111,7 @@ static int files_read(struct dial *dial) {
 static void on_dialled(struct dial *dial, int fd) {
   struct run *r = container_of(dial, struct run, dial);
   r->fd = fd;
+  if (fd >= 0 && r->request->connected) r->request->connected(r->request->connected_arg, fd);
   step_end(r);
 }
 

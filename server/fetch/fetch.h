@@ -22,6 +22,9 @@ struct fetch_request {
   uint64_t timeout_ms;     /* for the whole request; 0: only `stall_ms` limits it */
   uint64_t stall_ms;       /* how long such a request may go without a byte; 0: 30 s */
   uint64_t grace_ms;       /* how long the request may continue after its fiber is cancelled */
+  /* Runs with each new socket, and may complete the text of `authorization`. */
+  void (*connected)(void *arg, int fd);
+  void *connected_arg;
 };
 
 struct fetch_answer {

@@ -124,3 +124,8 @@ int http_peer_uid(const struct http_request *req) {
   conn->has_peer_uid = conn->peer_uid >= 0;
   return conn->peer_uid;
 }
+
+int http_socket(const struct http_request *req) {
+  uv_os_fd_t fd;
+  return uv_fileno((const uv_handle_t *)&req->conn->transport.tcp, &fd) == 0 ? fd : -1;
+}

@@ -8,5 +8,7 @@
  * (/proc/net/tcp, tcp6); negative where it comes from elsewhere or is not listed. Asks the
  * kernel once for each connection. */
 int http_peer_uid(const struct http_request *req);
+/* Returns the socket of the request's connection, or -1. */
+int http_socket(const struct http_request *req);
 
 #endif

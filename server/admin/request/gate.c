@@ -50,8 +50,12 @@ static bool is_own_user(const struct http_request *req) {
 
 static bool has_token(const struct config *config, const struct http_request *req) {
   struct slice value = http_header_find(req, "authorization");
-  return take_scheme(&value, "bearer ") && value.len == LOCAL_TOKEN_LEN &&
-         digest_equal(value.data, (const uint8_t *)config->server.admin_token, LOCAL_TOKEN_LEN);
+  const char *token = config->server.admin_token;
+  char proof[LOCAL_TOKEN_LEN + 1] = "";
+  if (!token[0] || !take_scheme(&value, "bearer ") || value.len != LOCAL_TOKEN_LEN) return false;
+  if (digest_equal(value.data, (const uint8_t *)token, LOCAL_TOKEN_LEN)) return true;
+  return local_token_prove(token, http_socket(req), false, proof) == 0 &&
+         digest_equal(value.data, (const uint8_t *)proof, LOCAL_TOKEN_LEN);
 }
 
 static bool is_closed(const struct admin_route *route, const struct config *config) {

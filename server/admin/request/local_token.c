@@ -3,14 +3,20 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "config/base/random.h"
 #include "config/config.h"
+
+struct endpoint {
+  uint8_t address[16], port[2];
+};
 
 static struct local_token_path path_of(const char *dir, const char *address) {
   struct local_token_path path = {""};
@@ -58,4 +64,34 @@ int local_token_load(struct config *s) {
   if (fd < 0) return -errno;
   const int err = dprintf(fd, "%s\n", s->server.admin_token) < 0 ? -errno : 0;
   return close(fd) < 0 && err == 0 ? -errno : err;
+}
+
+/* A listener for both families sees IPv4 addresses in their mapped form, so both ends use that. */
+static struct endpoint endpoint_of(const struct sockaddr_storage *a) {
+  struct endpoint e = {{[10] = 0xff, 0xff}};
+  if (a->ss_family == AF_INET) {
+    const struct sockaddr_in *in = (const struct sockaddr_in *)a;
+    memcpy(e.address + 12, &in->sin_addr, sizeof in->sin_addr);
+    memcpy(e.port, &in->sin_port, sizeof e.port);
+  } else {
+    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)a;
+    memcpy(e.address, &in6->sin6_addr, sizeof e.address);
+    memcpy(e.port, &in6->sin6_port, sizeof e.port);
+  }
+  return e;
+}
+
+int local_token_prove(const char *token, int fd, bool is_client,
+                      char ret_proof[LOCAL_TOKEN_LEN + 1]) {
+  struct sockaddr_storage self = {0}, peer = {0};
+  socklen_t self_len = sizeof self, peer_len = sizeof peer;
+  if (getsockname(fd, (struct sockaddr *)&self, &self_len) < 0 ||
+      getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0)
+    return -errno;
+  const struct endpoint ends[] = {endpoint_of(is_client ? &self : &peer),
+                                  endpoint_of(is_client ? &peer : &self)};
+  uint8_t sum[SHA256_LEN];
+  hmac_sha256(slice_of(token, LOCAL_TOKEN_LEN), slice_of(ends, sizeof ends), sum);
+  hex_encode(sum, sizeof sum, ret_proof);
+  return 0;
 }

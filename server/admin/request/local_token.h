@@ -1,6 +1,6 @@
 /* local_token.h: the token file that admits local commands under server.admin_auth.
  *
- *   request -> 401 with "token_file" -> the command reads that file -> request with the token
+ *   request -> 401 with "token_file" -> the command reads that file -> request with a proof
  *
  * The gate wants both the token and a connection of root or kofn's user. A proxy or a browser has
  * at most the user id, and a leaked token is useless to other users and on other machines. */
@@ -23,5 +23,9 @@ _must_check_ int local_token_load(struct config *s);
  * token file for this very port, so that a server cannot ask for other files. */
 _must_check_ int local_token_read(const char *path, const char *address,
                                   char ret_token[LOCAL_TOKEN_LEN + 1]);
+/* Writes what a command sends in place of the token, since any local user could be listening on the
+ * port: an HMAC of both addresses of the connection `fd`. Returns 0 or -errno. */
+_must_check_ int local_token_prove(const char *token, int fd, bool is_client,
+                                   char ret_proof[LOCAL_TOKEN_LEN + 1]);
 
 #endif

@@ -5,10 +5,12 @@ import base64
 import contextlib
 import datetime
 import functools
+import http.server
 import json
 import os
 import re
 import signal
+import threading
 
 import pytest
 
@@ -125,6 +127,26 @@ def test_metrics_auth():
         assert admitted(c, bob) == ANY_KEY
 
 
+def heard_by_stranger(c, token_file, env):
+    """Returns the credentials that a command sends to another program on the stopped host's admin port."""
+    heard = []
+
+    class Stranger(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            heard.extend(self.headers.get_all("Authorization", []))
+            self.send_response_only(401)
+            self.end_headers()
+            self.wfile.write(json.dumps({"token_file": str(token_file)}).encode())
+
+    with http.server.HTTPServer(("127.0.0.1", c.hosts[0].admin_port), Stranger) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        try:
+            assert "--host http://" in kofn(c, "status", env=env, ends=1)
+        finally:
+            server.shutdown()
+    return heard
+
+
 @pytest.mark.parametrize("mode", ["on", "except_metrics"])
 def test_admin_auth(work, mode):
     """Being root on this machine is not enough, and the token is worth nothing elsewhere."""
@@ -151,8 +173,16 @@ def test_admin_auth(work, mode):
         kofn(c, "cluster", "plan", work / "long.yaml")
         file.write_text("damaged")
         assert f"cannot use the token file {file}" in kofn(c, "status", ends=1)
-        kofn(c, "status", env={"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key})
+        keys = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
+        kofn("status", "--host", f"http://127.0.0.1:{host.admin_port}", env=keys)
         assert not any(c.stop())
+        assert heard_by_stranger(c, file, keys) == []
+        file.write_text("0" * 64)
+        [heard] = heard_by_stranger(c, file, keys)
+        c.wait_ready([host.start()])
+        assert [send(c, users(f"Authorization: {v}"), **near) for v in (heard, "Bearer " + "0" * 64)] == [401, 200]
+        assert not any(c.stop())
+        file.write_text("damaged")
         c.wait_ready([host.start({"KOFN_SERVER_ADMIN_LISTEN": f"0.0.0.0:{host.admin_port}"})])
         assert "admin_auth" not in kofn(c, "status") and file.stat().st_mode & 0o777 == 0o600
 
