@@ -4,7 +4,6 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
-#include "server/host/rotation.h"
 
 _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *req) {
   char drop_keys[CONFIG_CIPHER_KEYS_MAX * (CONFIG_NAME_BYTES_MAX + 1) + 1] = "";

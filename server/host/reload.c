@@ -7,7 +7,6 @@
 #include "config/words.h"
 #include "server/host/adopt.h"
 #include "server/host/fingerprint.h"
-#include "server/host/rotation.h"
 #include "server/host/services.h"
 #include "server/keys/retire.h"
 #include "server/replicate/rules.h"

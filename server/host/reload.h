@@ -1,5 +1,5 @@
 /* reload.h: a running host takes its remotes, webhooks, OpenID providers and encryption keys anew
- * from its configuration (docs/run/reload.md), and also its secrets (rotation.h).
+ * from its configuration (docs/run/reload.md), and also its secrets (rotation.c).
  *
  *   main thread: a signal -> read and check the files
  *   worker 0:    check the keys -> pause what changes -> the other workers switch -> switch, start
@@ -64,5 +64,37 @@ json_t *reload_expected_items(const struct config *s, const json_t *summary);
  * name, or -1. An offline host does not count, because it reads its file when it starts. */
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
                                        uint64_t timeout_ms);
+
+/* rotation.c is the part of a reload that changes the cluster secret and the users' secret keys.
+ *
+ * Secret keys change at once. A host approaches the cluster secrets of its file in steps, and takes
+ * a step only if it and every connected host can still authenticate each other:
+ *
+ *   (secret, second): (old, none) -> (old, new) -> (new, old) -> (new, none)
+ *
+ * Worker 0 owns the struct. The others read it in rotation_switch, while worker 0 waits. */
+struct rotation {
+  struct config *wanted;     /* a pin of the last accepted configuration, or NULL */
+  struct secret_pair *pairs; /* newest first; connections borrow the older ones */
+};
+void rotation_close(struct rotation *r);
+
+/* Returns ERR_CONFIG if `loaded` has a new secret with a blank or the like at either end. */
+_must_check_ int rotation_check(const struct worker *w, const struct config *loaded,
+                                struct config_error *ret_error);
+/* Makes `loaded` the goal, and switches worker 0's secret keys. Returns the changed labels. */
+json_t *rotation_begin(struct rotation *r, struct worker *w, const struct config *loaded);
+/* Returns whether the cluster secrets in the worker's view `s` are not yet the wanted ones. */
+bool rotation_is_pending(const struct rotation *r, const struct config *s);
+/* Takes the longest safe step, given the list of the connected hosts' summaries. If it
+ * returns true, all workers must switch. */
+bool rotation_step(struct rotation *r, struct worker *w, const json_t *summaries);
+void rotation_switch(const struct rotation *r, struct worker *w);
+
+/* Returns the members that it has in this host's summary. `users` may be NULL (fingerprint.h). */
+json_t *rotation_summary(const struct rotation *r, const struct config *s,
+                         const struct users *users);
+/* Appends the labels of the secrets in which another host differs from this one. */
+void rotation_differences(const struct worker *w, const json_t *summary, json_t *labels);
 
 #endif

@@ -1,9 +1,8 @@
-/* rotation.c: see rotation.h. */
-#include "server/host/rotation.h"
-
+/* rotation.c: changes the secrets at a reload (see reload.h). */
 #include "config/config.h"
 #include "config/trim.h"
 #include "server/host/fingerprint.h"
+#include "server/host/reload.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
 
