@@ -60,11 +60,19 @@ int root_file_write(const struct config *s, struct root_pair *pair) {
   return err;
 }
 
+static bool is_in_use(const struct config *s, const struct root_pair *pair) {
+  for (unsigned i = 0; i < s->user_count; i++)
+    if (slice_eq(slice_str(s->users[i].access_key), slice_str(pair->access_key))) return true;
+  return false;
+}
+
+/* If the configuration has users, the file may be another one, such as an encryption key. */
 int root_file_rewrite(const struct config *s) {
   struct root_pair pair;
   int err = root_file_read(s, &pair);
-  if (err == -ENOENT || err == ERR_UNAVAILABLE) return 0;
-  if (err == 0 && (pair.key_name[0] || lies_beside_drive(s))) err = root_file_write(s, &pair);
+  if (err == -ENOENT || err == -EACCES || err == ERR_CORRUPT || err == ERR_UNAVAILABLE) return 0;
+  if (err == 0 && (pair.key_name[0] || (is_in_use(s, &pair) && lies_beside_drive(s))))
+    err = root_file_write(s, &pair);
   explicit_bzero(&pair, sizeof pair);
   return err;
 }

@@ -101,3 +101,13 @@ def test_generated_root_pair():
         host.env = encrypted
         with host.running():
             assert root_secret() == secret
+
+
+def test_another_file_of_that_name_stays():
+    with running("1 host", drives_per_host=1, pool="1+0") as c:
+        path = c.hosts[0].dir / "state/keys"
+        for text, names in ("ab" * 32, ["first"]), ("short", ["second", "first"]):
+            path.write_text(text)
+            reload(c.hosts, encryption=keys(c, *names))
+            rewritten(c.hosts, names[0])
+            assert path.read_text() == text
