@@ -53,10 +53,20 @@ static json_t *hash_of(const struct sides *s, const json_t *value) {
   return json_string(hex);
 }
 
+static json_t *field_hash_of(const struct sides *s, const char *field, const json_t *value) {
+  if (!value) return NULL;
+  if (!s->m->base_key || strcmp(field, "secret_key") != 0) return hash_of(s, value);
+  _cleanup_(catalog_unrefp) json_t *keyed = json_pack("[s, o]", s->m->base_key, hash_of(s, value));
+  return hash_of(s, keyed);
+}
+
+/* The base may be from a run that had no key. */
 static bool equals_base(const struct sides *s, json_t *entry, const char *field) {
   const json_t *value = value_of(entry, field);
   _cleanup_(catalog_unrefp) json_t *hash = value ? hash_of(s, value) : NULL;
-  return same(hash, json_object_get(s->base, field));
+  if (same(hash, json_object_get(s->base, field))) return true;
+  _cleanup_(catalog_unrefp) json_t *keyed = field_hash_of(s, field, value);
+  return same(keyed, json_object_get(s->base, field));
 }
 
 static bool has_base(const struct sides *s, const char *field) {
@@ -158,7 +168,7 @@ static void entry_merge(const struct sides *s) {
     }
     _cleanup_(catalog_unrefp) json_t *value = source_value(s, field);
     changes = changes || !same(value, value_of(s->cluster, field));
-    member_set(s, next, field, value ? hash_of(s, value) : NULL);
+    member_set(s, next, field, field_hash_of(s, field, value));
     if (s->section != CATALOG_POLICIES) {
       member_set(s, to, field, TAKE(value));
     } else {

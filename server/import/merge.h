@@ -26,6 +26,8 @@ struct import_merge {
   /* It is a migration in place. That has no --force and no --delete to recommend, and names an
    * operator's change only if the source has changed the same thing. */
   bool in_place;
+  /* If not NULL, it keys the hashes of secret keys, so that the base confirms no guess of one. */
+  const char *base_key;
 
   /* The results are catalogs, which import_merge_free frees. */
   json_t *wanted;  /* the entries to create or change */

@@ -1,7 +1,9 @@
 /* drives.c: the steps of an import that differ with --from-drives. */
 #include <unistd.h>
 
+#include "codec/sum/digest.h"
 #include "config/base/fd_limit.h"
+#include "config/base/hex.h"
 #include "server/cmd/import/run.h"
 #include "server/identity/builtin.h"
 #include "server/import/users.h"
@@ -31,6 +33,15 @@ static int volume_open(struct import_run *r, struct minio_secrets *secrets,
   return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, flags, secrets, &r->volume, e);
 }
 
+static json_t *base_key_of(const struct minio_secrets *secrets) {
+  uint8_t sum[SHA256_LEN];
+  char hex[2 * SHA256_LEN + 1];
+  hmac_sha256(slice_of(secrets->master_key, sizeof secrets->master_key),
+              SLICE_LIT("kofn base of an import"), sum);
+  hex_encode(sum, sizeof sum, hex);
+  return json_string(hex);
+}
+
 int import_drives_open(struct import_run *r) {
   struct minio_secrets secrets;
   struct config_error e;
@@ -44,6 +55,7 @@ int import_drives_open(struct import_run *r) {
     r->profile =
         json_pack("{s:s+, s:o*, s:o*}", "url", "drives:", minio_volume_id(r->volume), "access_key",
                   json_string(secrets.root_user), "secret_key", json_string(secrets.root_password));
+    if (secrets.has_master_key) json_object_set_new(r->profile, "base_key", base_key_of(&secrets));
   }
   explicit_bzero(&secrets, sizeof secrets);
   return err < 0 ? import_report_error(r, CMD_REFUSED, "%s", e.text) : CMD_OK;

@@ -165,7 +165,8 @@ static struct import_merge merge_of(const struct import_run *r, enum import_stag
                                .knows_buckets = !r->a->bucket && minds_deletions,
                                .force = r->a->force,
                                .deletes = r->a->deletes,
-                               .in_place = r->watch};
+                               .in_place = r->watch,
+                               .base_key = text_or_null(r->profile, "base_key")};
 }
 
 static int report_failed(struct import_run *r, const json_t *report) {

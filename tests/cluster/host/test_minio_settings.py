@@ -1,4 +1,5 @@
 """The start on MinIO's volume takes the settings that MinIO has stored, and asks only about data and protections."""
+import hmac
 import json
 import shutil
 import stat
@@ -193,6 +194,19 @@ def test_stored_root_password_is_kept_encrypted(work):
     for env in given, KMS:
         with host.serving(**env):
             assert contents() == {"a": b"text"}
+
+
+def test_state_confirms_no_guess_of_a_password(work):
+    host = fs_host(work, {".minio.sys/config/iam/users/anna/identity.json": {"credentials": {"secretKey": SECRET}}},
+                   **KMS)
+    with host.serving():
+        base = json.loads(next(work.glob("data/.kofn/**/import-*.json")).read_text())["keys"]["anna"]
+        assert base["user"] == hmac.digest(b"anna", b'"anna"', "sha256")[:16].hex()
+        assert base["secret_key"] != hmac.digest(b"anna", f'"{SECRET}"'.encode(), "sha256")[:16].hex()
+        (work / "secret").write_text("another-secret")
+        (work / "secret").chmod(0o600)
+        host.run("key", "set", "anna", "--secret-file", work / "secret")
+        host.run("minio", "remove")  # The base proves that MinIO's password has not changed.
 
 
 # ---- ordinary volumes ----
