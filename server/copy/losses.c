@@ -163,12 +163,23 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
   return OUTCOME_OK;
 }
 
+/* A source that lacks a version's encryption key lists a wrong ETag, and fails to describe it. */
+static _waits_ enum outcome null_confirm_etag(const struct pass *p) {
+  struct transfer *key = p->key;
+  struct copy_object o = {key->source.store, key->source.key, p->null->id, p->null->size, p->null};
+  const enum outcome outcome = o.store->ops->describe(&o, 0, key->why);
+  copy_object_clear(&o);
+  return outcome == OUTCOME_FAILED ? outcome : OUTCOME_OK;
+}
+
 static _waits_ enum outcome version_visit(struct pass *p, const struct copy_version *v) {
   const bool is_null = version_copies_null(v);
   if (version_is_stand_in(v) || (is_null && p->null_settled)) return OUTCOME_OK;
   enum outcome outcome = is_null && !p->knows_null ? null_find(p) : OUTCOME_OK;
   bool held = is_null && p->null && plan_is_copy(p->key->plan, p->null, v);
   p->null_settled |= held;
+  if (!outcome && !held && is_null && p->null && !p->null->marker && p->null->time_ms == v->time_ms)
+    outcome = null_confirm_etag(p);
   if (!outcome && !held && !version_is_null(v)) outcome = source_has(p->key, v->id, &held);
   if (outcome) return outcome;
   if (!held) return absent_visit(p, v);

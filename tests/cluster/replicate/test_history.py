@@ -9,7 +9,7 @@ import pytest
 import sites
 from backup_bed import connect, wait
 from program import kofn
-from wire import expect, running
+from wire import eventually, expect, running
 
 NOW = {"x-kofn-import-at": "now"}
 REPLICA = {"x-kofn-import-time": "2001-01-01T00:00:00Z", "x-kofn-import-replica": "true"}
@@ -118,3 +118,26 @@ def test_thousands_of_versions(pair):
     wait(c)
     assert lost(far, "long", NOW) == set(ids[500:])
     kofn(c, "replicate", "verify", "vault")
+
+
+def test_a_missing_encryption_key_is_no_loss():
+    """The source then lists another ETag for its "null" version"""
+    small = {"drives_per_host": 1, "pool": "1+0", "cipher_keys": ["one"]}
+    with running("1 host", **small) as far, running("1 host", **small) as c:
+        connect(c, far)
+        c.make_bucket("vault")
+        expect(c.put("vault", "k", "old", headers={"x-amz-server-side-encryption": "AES256"}), 200)
+        expect(c.request("PUT", "/vault?versioning",
+                         "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
+        expect(c.put("vault", "k", "new"), 200)
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        c.stop()
+        config = c.hosts[0].config
+        one, other = (f"{name}, file: {c.cipher_key(name)}" for name in ("one", "other"))
+        config.write_text(config.read_text().replace(one, other))
+        c.start()
+        kofn(c, "replicate", "resync", "vault")
+        eventually("the scan", lambda: "finished the full scan" in
+                   c.hosts[0].log_text().partition("is not among this host's encryption.keys")[2])
+        assert not lost(far, "k", NOW)
