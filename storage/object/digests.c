@@ -9,6 +9,9 @@
 #define NONCE_AT (ID_AT + DIGEST_KEY_ID_LEN)
 #define NONCE_LEN 24
 #define ETAG_AT (NONCE_AT + NONCE_LEN)
+#define CLIENT_ID "----------------"
+#define HEAD_ATTR CHECKSUM_PREFIX "key" /* With this prefix it goes wherever the checksums go. */
+_Static_assert(ETAG_AT == DIGESTS_HEAD_LEN, "the ETag follows the head");
 
 /* Each value has a key stream of its own. A checksum's is STREAM_SUM plus its kind. */
 enum stream { STREAM_NONCE, STREAM_ETAG, STREAM_PART_MD5, STREAM_PART_NOTE, STREAM_SUM };
@@ -40,9 +43,29 @@ bool digest_key_find(const struct digest_keys *keys, struct slice id, struct dig
   return keys->find && keys->find(keys->config, ret_key);
 }
 
+void digest_key_of_client(const struct object_key *object, struct digest_key *ret_key) {
+  *ret_key = (struct digest_key){CLIENT_ID, .keeps_etag = true};
+  hmac_sha256(slice_of(object->bytes, sizeof object->bytes), SLICE_LIT("kofn digests"),
+              ret_key->bytes);
+}
+
+/* Returns 0 for a text without a head. */
+static int form_of(struct slice stored) {
+  return stored.len >= ETAG_AT && stored.data[0] == ' ' ? stored.data[1] : 0;
+}
+
 struct slice digests_key_id(struct slice stored_etag) {
-  if (stored_etag.len < ETAG_AT || stored_etag.data[0] != ' ') return SLICE_LIT("");
+  if (!form_of(stored_etag) || form_of(stored_etag) == 'k') return SLICE_LIT("");
   return slice_of(stored_etag.data + ID_AT, DIGEST_KEY_ID_LEN);
+}
+
+struct digests_head digests_head_of(const struct row *stored) {
+  struct digests_head head = {""};
+  struct slice text = stored->etag;
+  if (!form_of(text) && text.len > ETAG_BYTES_MAX - ETAG_AT)
+    text = row_attr_find(stored, HEAD_ATTR);
+  if (form_of(text)) memcpy(head.text, text.data, ETAG_AT);
+  return head;
 }
 
 bool digests_is_checksum(struct slice attr_name) {
@@ -59,21 +82,34 @@ static unsigned stream_of(struct slice name) {
   return STREAM_SUM + (unsigned)kind;
 }
 
+static struct digests_head head_make(const struct digest_key *key, const struct id128 *unique,
+                                     const char *etag) {
+  const size_t len = strlen(etag), etag_at = 1 + sizeof *unique;
+  uint8_t source[1 + sizeof *unique + ETAG_BYTES_MAX + 1] = {STREAM_NONCE}, hash[SHA256_LEN];
+  struct digests_head head = {" e"};
+  memcpy(source + 1, unique, sizeof *unique);
+  memcpy(source + etag_at, etag, len + 1);
+  hmac_sha256(slice_of(key->bytes, sizeof key->bytes), slice_of(source, etag_at + len), hash);
+  if (key->keeps_etag) head.text[1] = strcmp(key->id, CLIENT_ID) == 0 ? 'k' : 'c';
+  memcpy(head.text + ID_AT, key->id, DIGEST_KEY_ID_LEN);
+  hex_encode(hash, NONCE_LEN / 2, head.text + NONCE_AT);
+  return head;
+}
+
 int digests_encrypt(const struct digest_key *key, const struct id128 *unique, const char *etag,
                     struct attr *attrs, unsigned count, struct digests_text *out) {
-  const size_t len = strlen(etag), head = 1 + sizeof *unique;
-  const struct slice nonce = slice_of(out->etag + NONCE_AT, NONCE_LEN);
-  uint8_t source[1 + sizeof *unique + ETAG_BYTES_MAX] = {STREAM_NONCE}, hash[SHA256_LEN];
-  if (len > ETAG_BYTES_MAX - ETAG_AT) return ERR_TOO_LARGE;
-  memcpy(source + 1, unique, sizeof *unique);
-  memcpy(source + head, etag, len + 1);
-  hmac_sha256(slice_of(key->bytes, sizeof key->bytes), slice_of(source, head + len), hash);
-  out->etag[0] = ' ';
-  out->etag[1] = key->keeps_etag ? 'c' : 'e';
-  memcpy(out->etag + ID_AT, key->id, DIGEST_KEY_ID_LEN);
-  hex_encode(hash, NONCE_LEN / 2, out->etag + NONCE_AT);
-  memcpy(out->etag + ETAG_AT, etag, len + 1);
-  if (!key->keeps_etag) text_toggle(key, STREAM_ETAG, nonce, out->etag + ETAG_AT, len);
+  const size_t len = strlen(etag);
+  if (len > ETAG_BYTES_MAX) return ERR_TOO_LARGE;
+  *out = (struct digests_text){.head = head_make(key, unique, etag)};
+  const struct slice nonce = slice_of(out->head.text + NONCE_AT, NONCE_LEN);
+  if (len > ETAG_BYTES_MAX - ETAG_AT) {
+    memcpy(out->etag, etag, len + 1);
+    out->extra = (struct attr){SLICE_LIT(HEAD_ATTR), slice_str(out->head.text)};
+  } else {
+    memcpy(out->etag, out->head.text, ETAG_AT);
+    memcpy(out->etag + ETAG_AT, etag, len + 1);
+    if (!key->keeps_etag) text_toggle(key, STREAM_ETAG, nonce, out->etag + ETAG_AT, len);
+  }
   size_t used = 0;
   for (unsigned i = 0; i < count; i++) {
     struct slice *value = &attrs[i].value;
@@ -91,7 +127,7 @@ int digests_encrypt(const struct digest_key *key, const struct id128 *unique, co
 static struct slice etag_open(const struct digest_key *key, struct slice stored, char *room) {
   const struct slice nonce = slice_of(stored.data + NONCE_AT, NONCE_LEN);
   const struct slice etag = slice_of(stored.data + ETAG_AT, stored.len - ETAG_AT);
-  if (stored.data[1] == 'c') return etag;
+  if (form_of(stored) != 'e') return etag;
   if (!key) return nonce;
   memmove(room, etag.data, etag.len);
   text_toggle(key, STREAM_ETAG, nonce, room, etag.len);
@@ -100,31 +136,70 @@ static struct slice etag_open(const struct digest_key *key, struct slice stored,
 
 struct slice digests_etag(const struct digest_keys *keys, struct slice stored,
                           char room[ETAG_BYTES_MAX]) {
-  const struct slice id = digests_key_id(stored);
   struct digest_key key;
-  if (!id.len) return stored;
-  return etag_open(digest_key_find(keys, id, &key) ? &key : NULL, stored, room);
+  if (!form_of(stored)) return stored;
+  const bool found = form_of(stored) == 'e' && digest_key_find(keys, digests_key_id(stored), &key);
+  return etag_open(found ? &key : NULL, stored, room);
 }
 
-void digests_open_row(const struct digest_keys *keys, struct row *row) {
-  const struct slice stored = row->etag, id = digests_key_id(stored);
+bool digests_etag_is_unknown(const struct digest_keys *keys, struct slice stored) {
   struct digest_key key;
+  return form_of(stored) == 'e' && !digest_key_find(keys, digests_key_id(stored), &key);
+}
+
+static void attrs_drop(struct row *row, struct slice prefix) {
   struct attr attr;
-  if (!id.len) return;
-  const bool found = digest_key_find(keys, id, &key);
-  row->etag = etag_open(found ? &key : NULL, stored, (char *)stored.data + ETAG_AT);
   for (size_t at = 0, before = 0; row_attr(row, &at, &attr); before = at) {
-    const unsigned stream = stream_of(attr.name);
-    if (found && stream)
-      text_toggle(&key, stream, slice_of(stored.data + NONCE_AT, NONCE_LEN),
-                  (char *)attr.value.data, attr.value.len);
-    if (found || !digests_is_checksum(attr.name)) continue;
+    if (!slice_starts_with(attr.name, prefix)) continue;
     uint8_t *all = (uint8_t *)row->attrs_raw.data;
     memmove(all + before, all + at, row->attrs_raw.len - at);
     row->attrs_raw.len -= at - before;
     row->attr_count--;
     at = before;
   }
+}
+
+static void sums_toggle(const struct digest_key *key, const struct digests_head *head,
+                        struct row *row) {
+  struct attr attr;
+  for (size_t at = 0; row_attr(row, &at, &attr);) {
+    const unsigned stream = stream_of(attr.name);
+    if (stream)
+      text_toggle(key, stream, slice_of(head->text + NONCE_AT, NONCE_LEN), (char *)attr.value.data,
+                  attr.value.len);
+  }
+}
+
+struct digests_head digests_open_found(const struct digest_keys *keys, struct row *row) {
+  const struct digests_head head = digests_head_of(row);
+  const struct slice id = digests_key_id(slice_str(head.text));
+  struct digest_key key;
+  if (!head.text[0]) return head;
+  const bool found = id.len && digest_key_find(keys, id, &key);
+  if (form_of(row->etag))
+    row->etag = etag_open(found ? &key : NULL, row->etag, (char *)row->etag.data + ETAG_AT);
+  else
+    attrs_drop(row, SLICE_LIT(HEAD_ATTR));
+  if (found)
+    sums_toggle(&key, &head, row);
+  else if (id.len)
+    attrs_drop(row, SLICE_LIT(CHECKSUM_PREFIX));
+  return head;
+}
+
+void digests_open_row(const struct digest_keys *keys, struct row *row) {
+  const struct digests_head head = digests_open_found(keys, row);
+  if (form_of(slice_str(head.text)) == 'k') attrs_drop(row, SLICE_LIT(CHECKSUM_PREFIX));
+}
+
+void digests_unlock_row(const struct object_key *object, struct digests_head *head,
+                        struct row *row) {
+  struct digest_key key;
+  if (form_of(slice_str(head->text)) != 'k') return;
+  digest_key_of_client(object, &key);
+  sums_toggle(&key, head, row);
+  explicit_bzero(&key, sizeof key);
+  *head = (struct digests_head){""};
 }
 
 void digests_toggle_part(const struct digest_key *key, struct upload_part *part) {

@@ -1,10 +1,12 @@
 /* digests.h: encrypts the ETag and checksums of an encrypted object, which would confirm a guess
  * of its content. It does no I/O.
  *
- *   stored ETag = ' ' | 'e' | key id, 16 digits | nonce, 24 digits | encrypted ETag
+ *   stored ETag = head | ETag      head = ' ' | form | key id, 16 digits | nonce, 24 digits
  *
- * No other ETag has a space. With 'c' in place of 'e', only the checksums are encrypted. A list
- * carries the stored ETag, so it needs nothing else to decrypt it.
+ * No other ETag has a space. The form 'e' encrypts the ETag and the checksums, 'c' only the
+ * checksums, and 'k' only the checksums, with a key that follows from an SSE-C client's. A list
+ * carries the stored ETag, so it needs nothing else to decrypt it. An imported ETag that leaves no
+ * room for the head is stored as it is, and the head becomes an attribute.
  *
  * The cipher is HMAC-SHA256 in counter mode. Its stream is XORed into the values of the hex or
  * base64 digits, so checksums and parts keep their stored form, and drives, heal and moves need no
@@ -19,20 +21,30 @@
 #include "storage/object/object.h"
 
 #define DIGESTS_UPLOAD_ATTR "upload-digests" /* of a register: the id of the key of its parts */
+#define DIGESTS_HEAD_LEN 42
+
+struct digests_head {
+  char text[DIGESTS_HEAD_LEN + 1]; /* empty: nothing is encrypted */
+};
 
 /* The memory of what digests_encrypt has replaced. */
 struct digests_text {
   char etag[ETAG_BYTES_MAX + 1];
   char sums[2 * ATTR_SUM_BYTES_MAX];
+  struct digests_head head;
+  struct attr extra; /* If it has a name, the caller adds it to the row. */
 };
 
 /* Finds the key with this id. An empty id gives the key that encrypts nothing. */
 _must_check_ bool digest_key_find(const struct digest_keys *keys, struct slice id,
                                   struct digest_key *ret_key);
-/* Returns the id of a stored ETag's key, which is empty if there is none. */
+/* Derives the key of the form 'k' from the key of an SSE-C object. */
+void digest_key_of_client(const struct object_key *object, struct digest_key *ret_key);
+/* Returns the id of the server's key in a stored ETag or a head. It is empty if there is none. */
 struct slice digests_key_id(struct slice stored_etag);
 /* Returns the same for the version that `get` has found, whose row is decrypted already. */
 struct slice object_get_digest_key_id(const struct object_get *get);
+struct digests_head digests_head_of(const struct row *stored);
 bool digests_is_checksum(struct slice attr_name);
 
 /* Writes the stored ETag, and points the checksums among `attrs` at encrypted values. `unique`
@@ -43,8 +55,15 @@ _must_check_ int digests_encrypt(const struct digest_key *key, const struct id12
 /* Returns the ETag that clients know, which borrows from `stored` or `room`. */
 struct slice digests_etag(const struct digest_keys *keys, struct slice stored,
                           char room[ETAG_BYTES_MAX]);
+/* Returns whether digests_etag would return a stand-in. */
+bool digests_etag_is_unknown(const struct digest_keys *keys, struct slice stored);
 /* Decrypts a row in place. The caller must own the bytes that it borrows from. */
 void digests_open_row(const struct digest_keys *keys, struct row *row);
+/* Does the same, but keeps checksums of the form 'k', still encrypted, for digests_unlock_row. */
+struct digests_head digests_open_found(const struct digest_keys *keys, struct row *row);
+/* Decrypts those, and then clears `head`. It does nothing for another form. */
+void digests_unlock_row(const struct object_key *object, struct digests_head *head,
+                        struct row *row);
 /* Encrypts or decrypts, which is the same, a part's `md5` and `note`. */
 void digests_toggle_part(const struct digest_key *key, struct upload_part *part);
 

@@ -112,12 +112,7 @@ void s3_digest_key_choose(const struct object_layer *o, const struct s3_sse *sse
                           struct digest_key *ret_key) {
   *ret_key = (struct digest_key){""};
   if (!o->digest_keys.find || object_layer_level(o) < LEVEL_SECRETS) return;
-  const uint8_t *server_key = sse->key;
-  if (sse->kind == S3_SSE_CLIENT) {
-    const struct config_cipher_key *current = secret_key_current(o->digest_keys.config);
-    if (!current) return;
-    server_key = current->key;
-  }
-  secret_fingerprint(server_key, ret_key->id);
-  digest_key_derive(server_key, ret_key);
+  if (sse->kind == S3_SSE_CLIENT) return;
+  secret_fingerprint(sse->key, ret_key->id);
+  digest_key_derive(sse->key, ret_key);
 }

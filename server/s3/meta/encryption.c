@@ -6,8 +6,8 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "server/identity/cipher_keys.h"
-#include "server/identity/secret.h"
 #include "server/s3/format/sse_seal.h"
+#include "storage/object/digests.h"
 #include "storage/object/get/manifest.h"
 
 #define LACKS_EVERY_MS 60000 /* one line in the log for many requests */
@@ -54,12 +54,9 @@ static enum s3_error sse_check_blocked(struct s3_op *op) {
   return S3E_ACCESS_DENIED;
 }
 
-/* With SSE-C, the server's current key encrypts the digests. */
 static enum s3_error sse_check_accepted(struct s3_op *op) {
-  const struct config_cipher_key *current = secret_key_current(op->s3->config);
-  if (op->sse.kind == S3_SSE_NONE || !current) return S3E_NONE;
-  const enum key_verdict verdict =
-      cipher_key_verdict(op->sse.kind == S3_SSE_CLIENT ? current->key : op->sse.key);
+  if (op->sse.kind == S3_SSE_NONE || op->sse.kind == S3_SSE_CLIENT) return S3E_NONE;
+  const enum key_verdict verdict = cipher_key_verdict(op->sse.key);
   if (verdict == KEY_ACCEPTED) return S3E_NONE;
   op->refusal = verdict == KEY_CHANGED
                     ? "This host's encryption key differs from the cluster's key of that name."
@@ -112,6 +109,9 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   id128_hex(&random, op->write.sse_etag);
   args->etag = slice_str(op->write.sse_etag);
   op->sse.object.digests.keeps_etag = !op->import.on; /* An import may replace it. */
+  /* An upload cannot do this, because it is listed and completed without the client's key. */
+  if (op->sse.kind == S3_SSE_CLIENT && object_layer_level(op->s3->objects) >= LEVEL_SECRETS)
+    digest_key_of_client(&op->sse.object, &op->sse.object.digests);
 }
 
 /* Finds the server's key for an attribute, or the client's in the headers with that prefix. */

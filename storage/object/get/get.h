@@ -2,6 +2,7 @@
 #ifndef KOFN_STORAGE_OBJECT_GET_GET_H
 #define KOFN_STORAGE_OBJECT_GET_GET_H
 
+#include "storage/object/digests.h"
 #include "storage/object/get/parts.h"
 #include "storage/object/manifest_cache.h"
 #include "storage/object/object.h"
@@ -42,7 +43,7 @@ struct get_found {
   struct row row;
   uint8_t *row_bytes;  /* `row` borrows from these */
   uint8_t *attr_bytes; /* and, after object_get_set_attrs, from these */
-  struct slice digest_key_id;
+  struct digests_head digests;
   uint32_t healthy;
 };
 

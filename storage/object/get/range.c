@@ -126,6 +126,7 @@ void object_get_cipher(struct object_get *get, const struct object_key *key) {
   assert(get->state == GET_FOUND);
   get->range.cipher_key = *key;
   get->range.ciphered = true;
+  digests_unlock_row(key, &get->found.digests, &get->found.row);
 }
 
 void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {

@@ -32,7 +32,12 @@ static int put_condition(struct object_put *put, const struct classification *c)
   char etag[ETAG_BYTES_MAX];
   struct row row = c->row;
   row.etag = digests_etag(&put->o->digest_keys, row.etag, etag);
-  put->result.unmet = write_conditions_unmet(want, &row);
+  const enum write_condition unmet = write_conditions_unmet(want, &row);
+  /* An ETag that differs from the stand-in may still be the true one. */
+  if ((unmet == CONDITION_MATCH || (unmet == CONDITION_NONE && want->if_none_match.data)) &&
+      digests_etag_is_unknown(&put->o->digest_keys, c->row.etag))
+    return ERR_UNAVAILABLE;
+  put->result.unmet = unmet;
   return put->result.unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;
 }
 

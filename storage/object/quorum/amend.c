@@ -88,7 +88,7 @@ static void amend_killed(void *arg, int err) {
 /* The caller has seen encrypted checksums decrypted, or not at all, so they come from the base. */
 static int amend_encode(struct object_amend *a, const struct row *row, uint8_t **ret_bytes,
                         size_t *ret_len) {
-  const bool encrypted = digests_key_id(row->etag).len > 0;
+  const bool encrypted = digests_head_of(row).text[0] != 0;
   struct attr attrs[ATTR_COUNT_MAX] = {0}, attr;
   unsigned count = 0;
   for (unsigned i = 0; i < a->attrs.count; i++)

@@ -374,8 +374,9 @@ static int complete_attrs(struct upload_complete *c) {
   if (err == 0) err = attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
   complete_drop_sums(&c->name.attrs);
   complete_drop_sums(&c->object.attrs);
-  for (unsigned i = 0; err == 0 && i < choice->attr_count; i++) {
-    const struct attr *attr = &choice->attrs[i];
+  const unsigned count = choice->attr_count + (c->digests.extra.name.len > 0);
+  for (unsigned i = 0; err == 0 && i < count; i++) {
+    const struct attr *attr = i < choice->attr_count ? &choice->attrs[i] : &c->digests.extra;
     attr_set_drop(&c->name.attrs, attr->name); /* A failed complete left it there. */
     attr_set_drop(&c->object.attrs, attr->name);
     if (c->name.attrs.count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
@@ -448,6 +449,7 @@ static void complete_looked(void *arg, int err, const struct row *row) {
   struct id128 upload = err == 0 ? upload_of_data(&row->data_id) : c->upload;
   bool ours = err == 0 && row->manifest_len && id128_eq(&upload, &c->upload);
   if (err == 0 && !ours) err = ERR_NO_SUCH_KEY;
+  if (err == 0 && digests_etag_is_unknown(&c->o->digest_keys, row->etag)) err = ERR_UNAVAILABLE;
   if (err == 0) {
     c->result.keep = row->keep;
     c->result.op_id = row->op_id;

@@ -108,10 +108,24 @@ def test_digests(algorithm):
     md5, checksum = hashlib.md5(b"4711"), base64.b64encode(hashlib.new(algorithm, b"4711").digest()).decode()
     composite = base64.b64encode(hashlib.new(algorithm, base64.b64decode(checksum)).digest()).decode() + "-1"
     of_parts = hashlib.md5(md5.digest()).hexdigest() + "-1"
+    long_etag = {"x-kofn-import-time": "2020-01-01T00:00:00Z", "x-kofn-import-etag": "e" * 128}
 
     def listed():
         return {item.findtext("Key"): item.findtext("ETag").strip('"')
                 for item in xml_of(expect(c.request("GET", f"/{B}"), 200)).iter("Contents")}
+
+    def upload(name, how, read):
+        up = Upload(c, B, f"{name}-parts", how | {"x-amz-checksum-algorithm": algorithm.upper()})
+        up.put(1, b"4711", read | {header: checksum})
+        return up
+
+    def listing(up):
+        return up.listing(more=f"<Checksum{algorithm.upper()}>{checksum}</Checksum{algorithm.upper()}>")
+
+    def complete(up, read):
+        assert all(text.encode() in up.ask("GET", headers=read).body for text in (md5.hexdigest(), checksum))
+        for _ in range(2):
+            assert of_parts.encode() in up.complete(body=listing(up)).body
 
     def start(*cipher_keys):
         c.cipher_keys = cipher_keys
@@ -121,16 +135,20 @@ def test_digests(algorithm):
     with running("1 host", drives_per_host=1, pool="1+0", cipher_keys=("k1", "k2")) as c:
         c.make_bucket(B)
         clear = expect(c.put(B, "clear", b"other"), 200).headers["ETag"].strip('"')
+        uploads = {}
         for name, how, read in KINDS:
             etag = expect(c.put(B, name, b"4711", headers=how | {header: checksum}), 200).headers["ETag"]
             expect(c.put(B, name, b"4711", headers=how | {header: checksum, "If-Match": etag}), 200)
             expect(c.request("PUT", f"/{B}/{name}?tagging", tags), 200)
-            up = Upload(c, B, f"{name}-parts", how | {"x-amz-checksum-algorithm": algorithm.upper()})
-            up.put(1, b"4711", read | {header: checksum})
-            assert all(text.encode() in up.ask("GET", headers=read).body for text in (md5.hexdigest(), checksum))
-            body = up.listing(more=f"<Checksum{algorithm.upper()}>{checksum}</Checksum{algorithm.upper()}>")
-            for _ in range(2):
-                assert of_parts.encode() in up.complete(body=body).body
+            if name != "client":
+                uploads[name] = upload(name, how, read)
+                complete(uploads[name], read)
+            expect(c.put(B, f"long-{name}", b"4711", headers=how | long_etag | {header: checksum}), 200)
+        up = upload("long", S3, {})
+        assert code_of(up.complete(body=listing(up), headers=long_etag)) is None
+        expect(c.request("PUT", f"/{B}/long-parts?tagging", tags), 200)
+        expect(c.put(B, "rekeyed", b"", headers=client_key("b") | source_key("a") | {
+            "x-amz-copy-source": f"{B}/client"}), 200)
         expect(c.put(B, "copy", b"", headers={"x-amz-copy-source": f"{B}/s3-parts"}), 200)
         etags = listed()
         assert etags["s3"] == etags["copy"] == md5.hexdigest() and etags["kms-parts"] == of_parts
@@ -143,17 +161,30 @@ def test_digests(algorithm):
         lines = Rescue([drive], "--prefix", "s3", "--key-file", c.cipher_key("k1")).lines
         assert {(line["etag"], line["data"]) for line in lines} == {(md5.hexdigest(), b"4711"), (of_parts, b"4711")}
 
+        start("k1")
+        up = upload(*KINDS[2])
+        c.stop()
+
         start()
+        complete(up, client_key("a"))
+        etags["client-parts"] = of_parts
+        assert code_of(uploads["s3"].complete(body=listing(uploads["s3"]))) == "ServiceUnavailable"
+        expect(c.put(B, "s3", b"other", headers={"If-Match": etags["s3"]}), 503)
         without = listed()
         assert without.keys() == etags.keys() and (without["clear"], without["client"]) == (clear, etags["client"])
-        for key in "client", "client-parts":
-            got = expect(c.get(B, key, headers=client_key("a") | with_sums), 200)
-            assert got.body == b"4711" and header not in got.headers
+        for key, wanted in ("client", checksum), ("client-parts", composite):
+            got = expect(c.get(B, key, headers=client_key("a") | with_sums | {"If-Match": etags[key]}), 200)
+            assert (got.body, got.headers[header]) == (b"4711", wanted)
+        for key in "client", "client-parts", "s3", "long-s3":
             expect(c.request("PUT", f"/{B}/{key}?tagging", tags), 200)
         c.stop()
 
         start("k2", "k1")
         assert listed() == etags
+        assert c.get(B, "rekeyed", headers=client_key("b") | with_sums).headers[header] == checksum
+        for name, _, read in *KINDS, ("parts?partNumber=1", S3, {}):
+            got = c.request("GET", f"/{B}/long-{name}", headers=read | with_sums).headers
+            assert (got["ETag"], got[header]) == (f'"{"e" * 128}"', checksum) and "x-amz-checksum-key" not in got
         for name, _, read in KINDS:
             for path, wanted in (("", checksum), ("-parts", composite), ("-parts?partNumber=1", checksum)):
                 assert c.request("GET", f"/{B}/{name}{path}", headers=read | with_sums).headers[header] == wanted

@@ -215,7 +215,8 @@ def test_key_retires():
         first = expect(c.put("box", "k", b"first", headers=held), 200).headers["x-amz-version-id"]
         expect(c.put("box", "k", b"second"), 200)
         expect(c.delete("box", "k"), 204)
-        expect(c.put("box", "own", b"x", headers=client_key("a")), 200)  # Only its digests need the key.
+        expect(c.put("box", "own", b"x", headers=client_key("a")), 200)  # It needs no key of the server.
+        expect(c.put("box", "third", b"x"), 200)
         upload, user = Upload(c, "box", "parts"), Key(c, "root")
         upload.put(1, b"part")
         versions = c.request("GET", "/box?versions").body
@@ -242,7 +243,7 @@ def test_key_retires():
         restart_with(c, keys(c, "d"))
         eventually("the problem", lambda: "key c, needed by at least 4 versions" in problem(c.hosts[0]))
         c.stop()
-        for name, lost in (("c", {"own"}), ("d", {"own", "k", "parts", "late"})):
+        for name, lost in (("c", {"own"}), ("d", {"own", "third", "k", "parts", "late"})):
             assert set(Rescue(c.hosts[0].drives, "--versions", "--key-file", c.cipher_key(name), status=1).lost) == lost
         secret = c.cipher_key("a").read_text()
         for data in (path.read_bytes() for path in c.hosts[0].drives[0].rglob("*") if path.is_file()):
