@@ -92,9 +92,6 @@ void directory_result_free(struct directory_result *result);
 _waits_ int directory_call(struct users *users, const struct directory_request *request,
                            struct directory_result *ret_result);
 
-/* Returns 1 if this secret of the access key was ever removed or replaced, else 0 or an error. */
-_waits_ int directory_is_revoked(struct users *users, const char *access_key, const char *secret);
-
 /* The admin: actions that these calls ask for. NULL ends the list. */
 extern const char *const directory_actions[];
 /* Returns whether the caller of a request may do anything here, whatever its body says. */

@@ -378,7 +378,7 @@ _waits_ bool keys_change(struct txn *t) {
         t, DIRECTORY_INVALID,
         "enabled: true or false; or name, description, expires, policy, dialect or secret_key");
   if ((terms || (flag && k.enabled)) && !may_widen(t, &k)) return false;
-  if (strcmp(old.secret_key, k.secret_key) != 0 && !tombstone_write_secret(t, &old)) return false;
+  if (!tombstone_write_change(t, &old, &k)) return false;
 
   /* Each of these revokes the tokens that the key has issued. */
   k.times_disabled += strcmp(old.secret_key, k.secret_key) != 0;
@@ -396,6 +396,10 @@ _waits_ bool keys_remove(struct txn *t) {
   secret_try_open(t, &k);
   if (!tombstone_write_secret(t, &k)) return false;
   txn_audit(t, "RemoveKey", t->r.name, k.user, k.policy);
-  return txn_write(t, ACCESS_KEY_PREFIX, t->r.name, "removed",
-                   json_pack("{s:s}", "status", "removed"));
+  json_t *answer = json_pack("{s:s}", "status", "removed");
+  if (!tombstones_are_kept(t) && users_config(t->users)->server.catalog_file)
+    json_object_set_new(
+        answer, "warnings",
+        json_pack("[s]", "the next start restores this access key if server.catalog_file has it"));
+  return txn_write(t, ACCESS_KEY_PREFIX, t->r.name, "removed", answer);
 }

@@ -2,24 +2,37 @@
  *
  *   removed/NAME             the canonical id of the last removed user of that name
  *   revoked/ACCESS_KEY/TAG   exists once that secret of the access key was removed or replaced
+ *   term/ACCESS_KEY/TAG      exists once that expiry, or the inline policy readwrite, was replaced
  *
  * A tombstone is written before the change that it records, and is never deleted. If the change
  * then fails, the tombstone has no effect, because it is read only to bring something back. */
+#include "server/identity/directory/tombstones.h"
+
 #include "codec/sum/digest.h"
+#include "config/util/format.h"
 #include "server/identity/directory/txn.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "storage/await/iter.h"
 
 #define REMOVED_PREFIX "removed/"
 #define REVOKED_PREFIX "revoked/"
+#define TERM_PREFIX "term/"
 #define PAIR_NAME_BYTES (CONFIG_ACCESS_KEY_BYTES_MAX + sizeof "/123456")
 _Static_assert(sizeof REVOKED_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
 
 bool tombstones_are_kept(const struct txn *t) {
-  return object_layer_level(t->o) >= LEVEL_SECRETS;
+  return object_layer_level(t->o) >= LEVEL_SECRETS && !t->too_full;
 }
 
-/* ---- secrets ---- */
+static _waits_ int tombstone_exists(struct users *users, const char *prefix, const char *name) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(prefix, name, key);
+  const int err = await_doc_read(users_layer(users), &users_set, slice_str(key), &doc);
+  return err == 0 ? 1 : err == ERR_NO_SUCH_KEY ? 0 : err;
+}
+
+/* ---- access keys ---- */
 
 /* The tag tells one key's secrets apart, but is too short to recover a secret from. */
 static void pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]) {
@@ -28,30 +41,50 @@ static void pair_name(const char *access_key, const char *secret, char out[PAIR_
   snprintf(out, PAIR_NAME_BYTES, "%s/%02x%02x%02x", access_key, mac[0], mac[1], mac[2]);
 }
 
-_waits_ bool tombstone_write_secret(struct txn *t, const struct key_record *k) {
+static _waits_ bool pair_write(struct txn *t, const char *prefix, const char *value) {
   char name[PAIR_NAME_BYTES];
   if (!tombstones_are_kept(t) || t->r.at_start) return true;
-  pair_name(t->r.name, k->secret_key, name);
-  return txn_write_ahead(t, REVOKED_PREFIX, name, SLICE_LIT("{}"));
+  pair_name(t->r.name, value, name);
+  return txn_write_ahead(t, prefix, name, SLICE_LIT("{}"));
 }
 
-static _waits_ int pair_is_revoked(struct users *users, const char *access_key,
-                                   const char *secret) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  char name[PAIR_NAME_BYTES], key[USERS_KEY_BYTES_MAX];
-  pair_name(access_key, secret, name);
-  users_key(REVOKED_PREFIX, name, key);
-  const int err = await_doc_read(users_layer(users), &users_set, slice_str(key), &doc);
-  return err == 0 ? 1 : err == ERR_NO_SUCH_KEY ? 0 : err;
+static _waits_ int pair_exists(struct users *users, const char *prefix, const char *access_key,
+                               const char *value) {
+  char name[PAIR_NAME_BYTES];
+  pair_name(access_key, value, name);
+  return tombstone_exists(users, prefix, name);
+}
+
+_waits_ bool tombstone_write_secret(struct txn *t, const struct key_record *k) {
+  return pair_write(t, REVOKED_PREFIX, k->secret_key);
+}
+
+_waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
+                                    const struct key_record *k) {
+  if (strcmp(old->secret_key, k->secret_key) != 0 && !tombstone_write_secret(t, old)) return false;
+  if (old->expires_ms && old->expires_ms != k->expires_ms &&
+      !pair_write(t, TERM_PREFIX, time_iso(old->expires_ms).text))
+    return false;
+  const bool restricts =
+      strcmp(old->policy, "readwrite") == 0 && strcmp(k->policy, old->policy) != 0;
+  return !restricts || pair_write(t, TERM_PREFIX, old->policy);
 }
 
 /* A secret that could not be read was recorded as the empty one, which stands for all. */
-_waits_ int directory_is_revoked(struct users *users, const char *access_key, const char *secret) {
-  const int revoked = pair_is_revoked(users, access_key, secret);
-  return revoked ? revoked : pair_is_revoked(users, access_key, "");
+_waits_ int tombstone_has_secret(struct users *users, const char *access_key, const char *secret) {
+  const int revoked = pair_exists(users, REVOKED_PREFIX, access_key, secret);
+  return revoked ? revoked : pair_exists(users, REVOKED_PREFIX, access_key, "");
+}
+
+_waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term) {
+  return pair_exists(users, TERM_PREFIX, access_key, term);
 }
 
 /* ---- users ---- */
+
+_waits_ int tombstone_has_user(struct users *users, const char *name) {
+  return tombstone_exists(users, REMOVED_PREFIX, name);
+}
 
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
   struct user_record u;

@@ -251,6 +251,7 @@ _waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name
   const int err = await_doc_write(t->o, &users_set, slice_str(key), text, etag);
   if (err == ERR_NO_SPACE && t->r.verb == DIRECTORY_REMOVE) {
     log_warn("admin", "the drives are too full to remember that %s is removed", t->r.name);
+    t->too_full = true;
     return true; /* Full drives still take deletions, and must not prevent a revocation. */
   }
   t->retryable = err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME;
@@ -263,7 +264,7 @@ static _waits_ bool txn_attempt(struct txn *t) {
   json_auto_t *docs = t->docs = alloc_checked(json_object());
   t->wanted = alloc_checked(json_object());
   t->text = (struct byte_writer){.max = DOC_BYTES_MAX};
-  t->authorized = t->retryable = false;
+  t->authorized = t->too_full = t->retryable = false;
   t->result->error = DIRECTORY_OK;
   const bool done = handlers[t->r.kind][t->r.verb](t);
   INVARIANT(done ? t->authorized && !t->result->error : t->result->error);

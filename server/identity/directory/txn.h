@@ -17,6 +17,7 @@ struct txn {
   struct object_layer *o;
   struct directory_result *result;
   bool authorized;         /* The caller has passed a check of its rights in this attempt. */
+  bool too_full;           /* A removal goes on without the document of txn_write_ahead. */
   struct byte_writer text; /* the record for txn_write; if it is empty, the document is removed */
 
   /* The rest is private to txn.c. */
@@ -80,6 +81,8 @@ _waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name
 
 bool tombstones_are_kept(const struct txn *t);
 _waits_ bool tombstone_write_secret(struct txn *t, const struct key_record *k);
+_waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
+                                    const struct key_record *k);
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record);
 /* Refuses a new user who would get what a bucket's policy grants to a removed one. */
 _waits_ bool tombstone_check_user(struct txn *t, const struct user_record *u);

@@ -13,6 +13,15 @@ static bool values_name(const json_t *values, struct slice name) {
   return false;
 }
 
+static bool values_name_in_any_case(const json_t *values, struct slice name) {
+  const json_t *one;
+  for (size_t i = 0; (one = one_or_many(values, i)); i++)
+    if (json_is_string(one) && json_string_length(one) == name.len &&
+        strncasecmp(json_string_value(one), (const char *)name.data, name.len) == 0)
+      return true;
+  return false;
+}
+
 static bool condition_grants(const struct statement *s, struct slice name) {
   const char *test, *key;
   json_t *keys, *values;
@@ -20,7 +29,8 @@ static bool condition_grants(const struct statement *s, struct slice name) {
     if (s->allow == (strstr(test, "Not") != NULL)) continue;
     json_object_foreach(keys, key, values) {
       if ((strcasecmp(key, "aws:username") == 0 || strcasecmp(key, "aws:PrincipalArn") == 0) &&
-          values_name(values, name))
+          (values_name(values, name) ||
+           (strstr(test, "IgnoreCase") && values_name_in_any_case(values, name))))
         return true;
     }
   }

@@ -168,6 +168,7 @@ def test_a_new_user_inherits_no_grant(c):
     statements = {"named": allow(Principal={"AWS": "arn:aws:iam:::user/named"}),
                   "spared": deny("s3:PutObject", NotPrincipal={"AWS": ["root", "spared"]}),
                   "tested": allow(Principal="*", Condition={"StringEquals": {"aws:username": "tested"}}),
+                  "cased": allow(Principal="*", Condition={"StringEqualsIgnoreCase": {"aws:username": "Cased"}}),
                   "barred": deny("s3:*", Principal={"AWS": "barred"})}
     document = policy(*(s | {"Resource": "arn:aws:s3:::granted/*"} for s in statements.values()))
     buckets = {"granted": {"policy": document}}
@@ -175,7 +176,7 @@ def test_a_new_user_inherits_no_grant(c):
     ids = {name: admin(c, "POST", "users", {"name": name})["canonical_id"] for name in statements}
     for name in statements:
         admin(c, "DELETE", f"users?name={name}")
-    for name in "named", "spared", "tested":
+    for name in "named", "spared", "tested", "cased":
         assert "bucket granted grants access to a removed user" in kofn(c, "user", "add", name, ends=1)
     assert "to a removed user" in apply(c, {"users": {"named": {}}}, ends=1)
     kofn(c, "user", "add", "barred")
@@ -190,19 +191,29 @@ def test_a_restart_revives_no_key(work):
                    "disabled": ("PUT", "keys?access_key", {"enabled": False}),
                    "replaced": ("PUT", "keys?access_key", {"secret_key": "another-secret"}),
                    "expired": ("PUT", "keys?access_key", {"expires": "2001-01-01T00:00:00Z"}),
+                   "shortened": ("PUT", "keys?access_key", {"expires": "2001-01-01T00:00:00Z"}),
+                   "limited": ("PUT", "keys?access_key", {"policy": policy(deny("s3:*", Resource="*"))}),
+                   "exported": ("DELETE", "users?name", None),
                    "blocked": ("PUT", "users?name", {"enabled": False}),
                    "left": ("DELETE", "users?name", None)}
     names, file = {*revocations, "kept"}, work / "catalog.yaml"
+    edits = {"first-secret": {"expires": "2090-01-01", "policy": "readonly"},
+             "second-secret": {"expires": "2091-01-01", "policy": "readwrite"}}
 
     def working(secret):
         return {name for name in names if c.request("GET", "/", None, basic(name, secret), auth=False).status == 200}
 
     def start_with(secret):
-        file.write_text(json.dumps({"users": {name: {} for name in names},
-                                    "keys": {name: {"user": name, "secret_key": secret} for name in names}}))
+        users = {name: {} for name in names} | {"exported": {"canonical_id": "e" * 64}}
+        keys = {name: {"user": name, "secret_key": secret} for name in names}
+        keys["shortened"]["expires"] = "2090-01-01"
+        keys["edited"] = {"user": "kept"} | edits[secret]
+        file.write_text(json.dumps({"users": users, "keys": keys}))
         c.hosts[0].log.unlink(missing_ok=True)
         c.start()
         eventually("the file is applied", lambda: f"applied {file}" in c.hosts[0].log_text())
+        edited, = admin(c, "GET", "keys?access_key=edited")["keys"]
+        assert {"expires": edited["expires"][:10], "policy": edited["policy"]} == edits[secret]
         return working(secret)
 
     with Cluster(work / "c", hosts=1, drives_per_host=3, server=f"catalog_file: {file}", cipher_keys=["first"]) as c:
@@ -216,3 +227,9 @@ def test_a_restart_revives_no_key(work):
         assert "the key disabled stays disabled" in c.hosts[0].log_text()
         apply(c, file.read_text())
         eventually("an apply enforces the file", lambda: working("first-secret") == names)
+        c.stop()
+        c.hosts[0].start({"KOFN_DRIVE_RESERVE_BYTES": "1000TiB"})
+        eventually("the full host serves", lambda: c.hosts[0].log_text().count(f"applied {file}") == 2)
+        kofn(c, "key", "rm", "kept")
+        c.stop()
+        assert start_with("first-secret") == names - {"kept"}
