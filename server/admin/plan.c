@@ -208,6 +208,10 @@ static _waits_ bool plan_survey(struct plan *p) {
   bool all_heard = true;
   for (unsigned i = 0; i < d->map->drive_count; i++) {
     uint32_t *size_mib = &d->next->drives[i].size_mib;
+    /* A destroyed disk that is added again must pass the guard before it erases its old data. */
+    if (draft_adds(d, i) && d->poll->placement->drives[i].status == PLACED_DESTROYED &&
+        !found[i].is_empty)
+      d->next->drives[i].status = PLACED_DESTROYED;
     if (!draft_adds(d, i) || (!found[i].heard && *size_mib)) continue;
     if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
     d->surveyed[i] = found[i].usable;

@@ -339,8 +339,8 @@ struct own_drive *own_find(struct cluster *c, unsigned drive);
 _must_check_ int keeper_start(struct cluster *c);
 void keeper_wake(struct cluster *c);
 _must_check_ int cluster_thread_start(pthread_t *thread, void *(*main)(void *), void *arg);
-/* Waits for the jobs that run. */
 _must_check_ int trusted_answer(const struct cluster *c, struct byte_writer *reply);
+/* Waits for the jobs that run. */
 void keeper_stop(struct cluster *c);
 /* Sets the time of a drive's next check. The caller holds the state's lock. */
 void keeper_postpone(struct own_drive *o, uint64_t pause_ms);

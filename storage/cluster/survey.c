@@ -2,7 +2,7 @@
  *
  *   request: CONTROL_SURVEY; each drive: first name str16, path str16
  *   answer:  each drive: size u64, free u64, trouble str16, which is empty if it is usable
- *            then each drive: on_system_disk u8, which releases up to 0.4.0 neither send nor read
+ *            then each drive: FOUND_* u8, which releases up to 0.4.0 neither send nor read
  *
  * A host that is not connected gets a connection that lasts only as long as the survey. */
 #include "storage/cluster/survey.h"
@@ -19,8 +19,15 @@
 
 /* ---- the host that is asked ---- */
 
+enum { FOUND_SYSTEM_DISK = 1, FOUND_EMPTY = 2 };
+
+static bool is_on_system_disk(const char *path) {
+  struct stat root, dir;
+  return stat("/", &root) == 0 && stat(path, &dir) == 0 && root.st_dev == dir.st_dev;
+}
+
 static int measure_directory(struct cluster *c, const char *name, const char *path,
-                             struct drive_stats *stats, struct drive_error *e) {
+                             struct drive_stats *stats, uint8_t *flags, struct drive_error *e) {
   struct drive_identity id;
   enum drive_state state;
   struct statvfs fs;
@@ -42,25 +49,24 @@ static int measure_directory(struct cluster *c, const char *name, const char *pa
   if (statvfs(path, &fs) < 0) return -errno;
   stats->total_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
   stats->free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+  if (state == DRIVE_EMPTY) *flags |= FOUND_EMPTY;
+  if (is_on_system_disk(path)) *flags |= FOUND_SYSTEM_DISK;
   return 0;
 }
 
-static bool is_on_system_disk(const char *path) {
-  struct stat root, dir;
-  return stat("/", &root) == 0 && stat(path, &dir) == 0 && root.st_dev == dir.st_dev;
-}
-
-/* It runs on a loop, so it does not touch a disk that has failed. Returns on_system_disk. */
-static bool measure(struct cluster *c, const char *name, const char *path, struct byte_writer *w) {
+/* It runs on a loop, so it does not touch a disk that has failed. Returns FOUND_*. */
+static uint8_t measure(struct cluster *c, const char *name, const char *path,
+                       struct byte_writer *w) {
   const int drive = cluster_ready(c) ? cluster_map_find_drive(c->map, name) : ERR_NOT_FOUND;
   const struct own_drive *o = drive < 0 ? NULL : own_find(c, (unsigned)drive);
   struct drive_stats stats = {0};
   struct drive_error e = {""};
   int err = 0;
+  uint8_t flags = 0;
   const bool is_new =
       !o || own_is_gone(o) || (!o->lanes && own_is_joining(o, cluster_incarnation(c, o->drive)));
   if (is_new)
-    err = measure_directory(c, name, path, &stats, &e);
+    err = measure_directory(c, name, path, &stats, &flags, &e);
   else if (o->lanes && !drive_failed(lanes_drive(o->lanes)))
     drive_stats_get(lanes_drive(o->lanes), &stats);
   else
@@ -68,7 +74,7 @@ static bool measure(struct cluster *c, const char *name, const char *path, struc
   put_u64(w, stats.total_bytes);
   put_u64(w, stats.free_bytes);
   put_str16(w, slice_str(err == 0 ? "" : e.text[0] ? e.text : err_words(err)));
-  return is_new && err == 0 && is_on_system_disk(path);
+  return flags;
 }
 
 static void text_get(struct byte_reader *r, char *out, size_t cap) {
@@ -78,15 +84,15 @@ static void text_get(struct byte_reader *r, char *out, size_t cap) {
 
 int survey_answer(struct cluster *c, struct byte_reader *r, struct byte_writer *reply) {
   char name[2 * CONFIG_PATH_BYTES_MAX], path[CONFIG_PATH_BYTES_MAX + 1];
-  uint8_t on_system_disk[MAP_DRIVES_MAX] = {0};
+  uint8_t flags[MAP_DRIVES_MAX] = {0};
   unsigned count = 0;
   for (; byte_reader_left(r); count++) {
     text_get(r, name, sizeof name);
     text_get(r, path, sizeof path);
     if (r->failed || count == MAP_DRIVES_MAX) return ERR_PROTOCOL;
-    on_system_disk[count] = measure(c, name, path, reply);
+    flags[count] = measure(c, name, path, reply);
   }
-  put_bytes(reply, slice_of(on_system_disk, count));
+  put_bytes(reply, slice_of(flags, count));
   return 0;
 }
 
@@ -146,8 +152,12 @@ static _waits_ void host_ask(struct survey *s, unsigned host, struct peer_host *
     found->heard = true;
     found->usable = !found->trouble[0];
   }
-  for (unsigned d = 0; d < map->drive_count && byte_reader_left(&r); d++)
-    if (map->drives[d].host == host) s->drives[d].on_system_disk = get_u8(&r);
+  for (unsigned d = 0; d < map->drive_count && byte_reader_left(&r); d++) {
+    if (map->drives[d].host != host) continue;
+    const uint8_t flags = get_u8(&r);
+    s->drives[d].on_system_disk = flags & FOUND_SYSTEM_DISK;
+    s->drives[d].is_empty = flags & FOUND_EMPTY;
+  }
   if (err < 0 || r.failed) host_failed(s, host, err_words(err < 0 ? err : ERR_PROTOCOL));
 }
 

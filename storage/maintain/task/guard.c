@@ -75,10 +75,10 @@ _waits_ bool guard_allows(struct local_drive *local, enum erasure what) {
   const unsigned drive = local->peer->drive;
   if (!g) return true;
   bool allows = g->has_consent(g, drive);
-  const uint64_t began_ms = env_now_ms(o->env);
-  if (!allows && began_ms < g->next_scan_ms[drive]) return false;
   if (!allows && o->placement->drives[drive].status != PLACED_DESTROYED)
     allows = what == ERASE_MOVED_SLOTS || !g->any_trusted(g);
+  const uint64_t began_ms = env_now_ms(o->env);
+  if (!allows && began_ms < g->next_scan_ms[drive]) return false;
   if (!allows) allows = guard_finds_all_elsewhere(local, what);
   if (fiber_cancelled()) return false;
   const uint64_t now_ms = env_now_ms(o->env);
@@ -88,7 +88,14 @@ _waits_ bool guard_allows(struct local_drive *local, enum erasure what) {
   return allows;
 }
 
+static bool has_moving_slot(const struct placement *p, unsigned drive) {
+  for (unsigned pool = 0; pool < p->pool_count && !p->resize; pool++)
+    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
+      if (p->moves[pool][part].runs && p->moves[pool][part].former == drive) return true;
+  return false;
+}
+
 bool guard_holds_destroyed(const struct state_poll *c, const struct placement *p, unsigned drive) {
   return p->drives[drive].status == PLACED_DESTROYED && state_poll_votes(c, drive) &&
-         c->drives[drive].state.evicted < p->drives[drive].left;
+         (c->drives[drive].state.evicted < p->drives[drive].left || has_moving_slot(p, drive));
 }

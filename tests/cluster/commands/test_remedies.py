@@ -420,6 +420,36 @@ def test_destroyed_drive_returns(t):
     eventually("it is a member again", lambda: "destroyed" not in kofn(t.c, "cluster", "status"))
 
 
+@case("only_copy", hosts=1, drives_per_host=5,
+      pools=[("default", "1+0", ", drives: [n1/d1, n1/d2]"), ("other", "1+1", "")])
+def test_destroyed_drive_is_added_again(t):
+    t.store.fill("more", 30, (100,))
+    with stopped(t, t.asked):
+        put_back = pull(t.asked.drives[0])
+    kofn(t.c, "drive", "destroyed", "n1/d1", "--yes", "--wait")
+    lost = [path for path in t.store.bodies if t.store.ask("GET", path).status == 404]
+    apply(t.c, re.sub(r"\{name: d1,.*?\}, |n1/d1, ", "", file_of(t.c)), "--force", "--wait")
+    with stopped(t, t.asked):
+        put_back()
+    apply(t.c, file_of(t.c), "--force")
+    t.follow("only_copy", words="n1/d1 may hold the only copy")
+    t.has_rescued()
+    t.store.bodies |= dict.fromkeys(lost)
+
+
+@case(hosts=1, drives_per_host=4)
+def test_destroyed_drive_with_nothing_of_its_own(t):
+    """It needs no operator, although its objects were overwritten meanwhile"""
+    t.store.fill("more", 8, (100,))
+    with stopped(t, t.asked):
+        put_back = pull(t.asked.drives[0])
+    kofn(t.c, "drive", "destroyed", "n1/d1", "--yes", "--wait")
+    t.store.fill("more", 8, (200,))
+    with stopped(t, t.asked):
+        put_back()
+    eventually("it is a member again", lambda: "destroyed" not in kofn(t.c, "cluster", "status"))
+
+
 # ---- moves ----
 
 @case("move_blocked", "draining", hosts=1, drives_per_host=7,

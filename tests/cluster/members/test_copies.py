@@ -166,6 +166,17 @@ def test_apply_does_not_stripe_one_directory():
         assert ("n1/d2 is on the system disk" in apply(c)) == (added.stat().st_dev == os.stat("/").st_dev)
 
 
+def test_changes_of_one_directory_that_stripe_nothing():
+    with running(hosts=1, pool="1+0") as c:
+        host = c.hosts[0]
+        own, host.drives = host.drives, [host.dir / "d2"]
+        host.drives[0].mkdir()
+        assert "would spread" not in kofn(host, "cluster", "plan", file_of(c))
+        host.drives, c.pools = own, [("default", "1+0", ""), ("safe", "2+1", "")]
+        add_hosts(c, 2)
+        assert "would spread" not in kofn(host, "cluster", "plan", file_of(c))
+
+
 def test_grow_from_one_volume(work):
     """The command goes on after the host was killed, and the first volume can then be lost."""
     dirs = [work / name for name in ("first", "b", "c")]
