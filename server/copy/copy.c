@@ -185,6 +185,20 @@ _waits_ enum outcome transfer_read_layout(struct transfer *t, struct copy_object
   return o->store->ops->parts(o, t->why);
 }
 
+/* A received replica may have come from the target itself, as after a failover. Sent back, it could
+ * undo what a client has done there since. */
+static bool replica_may_pass(const struct transfer *t) {
+  const struct store_traits *target = &t->rules->target;
+  const struct copy_version *copy = t->target.listed, *newest = versions_newest(t->plan->target);
+  const bool passes = t->copy->passes_replicas;
+  if (!target->exact) return passes;
+  /* A recorded ACL follows its original even if the rules have changed since. */
+  if (copy) return copy->replica && (passes || (t->copy->backup && target->history));
+  if (t->copy->mode != COPY_WRITE || t->beneath.len) return passes;
+  return passes && target->versioned &&
+         (!newest || newest->replica || newest->time_ms < t->source.listed->time_ms);
+}
+
 _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
   struct copy *copy = t->copy;
   const struct copy_version *v = t->source.listed;
@@ -196,7 +210,7 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
       v->replica || slice_eq(fact(&t->source, FACT_REPLICATION), SLICE_LIT("REPLICA"));
   /* Such a stand-in only repeats what has been selected before. */
   if (t->stand_in.len && (v->marker || !version_is_null(v))) return OUTCOME_OK;
-  if ((copy->replica && is_replica && !copy->passes_replicas) ||
+  if ((copy->replica && is_replica && !replica_may_pass(t)) ||
       (copy->wanted && !copy->wanted(copy, &candidate)))
     return OUTCOME_UNWANTED;
   if (!t->rules->target.kofn && name_is_probe(t->source.key)) return OUTCOME_UNWANTED;

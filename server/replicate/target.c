@@ -83,6 +83,11 @@ static bool adds_version(const struct feed_change *c) {
   return c && (c->kind == FEED_CREATED || c->kind == FEED_MARKER);
 }
 
+static bool is_of_replica(const struct feed_change *c) {
+  struct foreign foreign;
+  return c && c->row && c->kind != FEED_KILLED && row_foreign(c->row, &foreign) && foreign.replica;
+}
+
 /* Skips versions younger than TARGET_RACE_MS, as the feed does. Their own changes copy them, unless
  * a scan or a retry stands in for those. A fast clock can make an old version seem young. */
 static bool task_skips(struct target *t, struct task *task, const struct copy_candidate *version) {
@@ -132,6 +137,8 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   struct target *t = container_of(copy, struct target, copy);
   struct task *task = task_find(t, version->key);
   const struct feed_change *change = task ? task->change : NULL;
+  /* The deletion may have come from the target, where a client has written the key again. */
+  if (is_of_replica(change) && version->hides.exact && !version->hides.imported) return false;
   const struct plan_checks checks = checks_of(t, task, version);
   if (checks.refused || (task && checks.age && task_skips(t, task, version))) return false;
   /* An imported version may be of any age, and is new all the same. */
@@ -351,7 +358,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
   }
   if (task->rechecks) return copy_recheck(&t->copy, task->key);
   if (!c || task->failed_before) return copy_key(&t->copy, task->key, SLICE_LIT(""));
-  if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures ||
+  if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures || is_of_replica(c) ||
       t->tracker.record.scan.due_ms)
     return copy_key(&t->copy, c->key, id);
   const struct copy_candidate version = {c->key, id, c->row->mtime_ms, .etag = c->row->etag};
@@ -408,6 +415,7 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
 
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
   struct task task = {c->key, c};
+  if (is_of_replica(c) && !is_backup(t)) return true;
   if (t->health == TARGET_UNKNOWN) fiber_cond_wait(&t->probed, PROBE_PAUSE_MS_MAX);
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);

@@ -6,9 +6,11 @@
 #include "server/catalog/settings.h"
 
 #include "config/base/err.h"
+#include "server/catalog/document.h"
 #include "server/catalog/write.h"
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/site/restore.h"
+#include "server/identity/policy/policy_parsed.h"
 #include "server/identity/users_root.h"
 #include "server/s3/replication/rules.h"
 
@@ -53,6 +55,36 @@ static void stale_logging_drop(struct restore *r, const char *bucket, json_t *en
   json_object_del(entry, "logging");
 }
 
+static bool user_is_gone(const struct restore *r, const char *name) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/users?name=";
+  json_auto_t *answer = NULL;
+  return user_name_valid(name) && !canonical_id_valid(name) &&
+         !catalog_entry(r->wanted, CATALOG_USERS, name) &&
+         cmd_path_append(path, sizeof path, name) &&
+         cmd_ask(r->run.a->address, "GET", path, NULL, &answer) == 404;
+}
+
+/* A new Deny cannot have the ARN of a user that does not exist. The bare name is accepted, and also
+ * holds for a later user of that name. */
+static void stale_denials_rename(struct restore *r, const char *bucket, const json_t *entry) {
+  const json_t *statements = json_object_get(json_object_get(entry, "policy"), "Statement"), *s,
+               *arn;
+  for (size_t i = 0; (s = one_or_many(statements, i)); i++) {
+    const json_t *names = json_object_get(json_object_get(s, "Principal"), "AWS");
+    if (strcmp(text_of(s, "Effect"), "Deny") != 0) continue;
+    for (size_t n = 0; (arn = one_or_many(names, n)); n++) {
+      const struct slice user = policy_arn_user(slice_str(json_string_value(arn)));
+      _cleanup_free_ char *name = user.len ? xmemdup(user.data, user.len) : NULL;
+      if (!name || !user_is_gone(r, name)) continue;
+      restore_report(
+          r, "note", bucket,
+          catalog_words("its policy denies the deleted user %s, now by name instead of by ARN",
+                        name));
+      json_string_set((json_t *)arn, name);
+    }
+  }
+}
+
 /* A cluster without the remote, such as that of a drill, must not write to the second site. */
 void restore_bucket_want(struct restore *r, const char *bucket) {
   json_t *entry = json_deep_copy(catalog_entry(r->catalog, CATALOG_BUCKETS, bucket));
@@ -69,6 +101,7 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   if (!json_array_size(rules)) json_object_del(entry, "replication");
   stale_webhooks_drop(r, bucket, entry);
   stale_logging_drop(r, bucket, entry);
+  if (catalog_dialect(entry) != DIALECT_MINIO) stale_denials_rename(r, bucket, entry);
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
 }
 

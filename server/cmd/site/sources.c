@@ -74,9 +74,21 @@ static enum flaw flaw_of(const json_t *rule) {
   return flag_of(rule, "delete_markers") ? FLAW_NONE : FLAW_NO_DELETES;
 }
 
+static bool is_backup(const json_t *rule) {
+  return slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
+}
+
 static unsigned rank_of(const json_t *rule) {
-  return 2 * flaw_of(rule) +
-         slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
+  return 2 * flaw_of(rule) + is_backup(rule);
+}
+
+static bool has_plain_rule(const json_t *rules, const char *target) {
+  const json_t *rule;
+  size_t i;
+  json_array_foreach(rules, i, rule) {
+    if (!is_backup(rule) && strcmp(text_of(rule, "to"), target) == 0) return true;
+  }
+  return false;
 }
 
 /* Returns whether another rule's copy has all that this one's has. Of equal rules the first
@@ -135,6 +147,11 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     whole |= slice_starts_with(slice_str(r->run.a->prefix), slice_str(text_of(rule, "prefix")));
     sentence_add(&prefixes, "%s\"%s\"", prefixes.text[0] ? " or " : "", text_of(rule, "prefix"));
     source_add(r, bucket, rule);
+    if (is_backup(rule) && has_plain_rule(rules, text_of(rule, "to")))
+      restore_report(r, "note", bucket,
+                     catalog_words("another rule also names %s, so replicas that the bucket had "
+                                   "received from elsewhere are not there",
+                                   text_of(rule, "to")));
   }
   if (!json_array_size(rules))
     restore_report(

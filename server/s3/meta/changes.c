@@ -74,14 +74,16 @@ static void want_events(const struct s3_change *c, enum feed_kind kind, struct b
   if (any) detail_put(c, type, for_minio, detail);
 }
 
-/* Adds each remote that has a target for the change. */
+/* Adds each remote that has a target for the change. A host of 0.4.0 would take the change of a
+ * replica to every target of the remote. */
 static void want_copies(const struct s3_change *c, enum feed_kind kind, struct byte_writer *wants) {
   const struct s3_replication *r = c->settings->replication;
   const char *wanted[S3_REPLICATION_TARGETS_MAX];
   unsigned count = 0;
-  if (!r) return;
+  const bool replica = c->op && c->op->import.version.replica;
+  if (!r || (replica && object_layer_level(c->s3->objects) < LEVEL_SECRETS)) return;
   for (unsigned i = 0; i < r->target_count; i++) {
-    if (c->op && c->op->import.version.replica && !s3_replication_passes_replicas(r, i)) continue;
+    if (replica && !s3_replication_passes_replicas(r, i)) continue;
     const char *remote = r->targets[i].remote;
     bool is_new = s3_replication_follows(r, i, kind, c->key);
     for (unsigned j = 0; j < count; j++) is_new = is_new && strcmp(wanted[j], remote) != 0;

@@ -29,8 +29,7 @@ bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
 bool s3_replication_passes_replicas(const struct s3_replication *rules, unsigned target) {
   for (const struct s3_replication_rule *r = rules->rules; r < rules->rules + rules->rule_count;
        r++)
-    if (!r->backup && strcmp(rules->targets[r->target].remote, rules->targets[target].remote) == 0)
-      return false;
+    if (!r->backup && r->target == target) return false;
   return true;
 }
 

@@ -23,7 +23,7 @@ struct s3_remote_consumer s3_remote_consumer(const char *remote);
 bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
                             enum feed_kind kind, struct slice key);
 /* Returns whether the target also gets the replicas that the bucket has received. Only a backup
- * does, and only if no other rule names its remote: that may be one half of a two-way replication,
+ * does, and only if no other rule names its bucket: that may be one half of a two-way replication,
  * in which a change that is sent back could undo a newer one. */
 bool s3_replication_passes_replicas(const struct s3_replication *rules, unsigned target);
 

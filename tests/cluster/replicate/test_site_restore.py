@@ -132,12 +132,15 @@ def test_all_of_the_site_comes_back(work):
         for url, warns in ("http://backup.invalid:9000", True), (d.link.url, False):
             assert ("only on loopback" in kofn(d.far, "site", "prepare", "main", "--url", url, cwd=work)) == warns
         c = d.cluster(more=f'webhooks: [{{name: hook, url: "{d.link.url}"}}]\n', keys=["one", "tenant"])
-        kofn(c, "catalog", "apply", "-", text="""buckets:
+        kofn(c, "catalog", "apply", "-", text="""users: {left: {}, stays: {}}\nbuckets:
           logs: {}
+          denies: {policy: {Statement: {Effect: Deny, Action: "s3:DeleteObject", Resource: "arn:aws:s3:::denies/*",
+            Principal: {AWS: ["arn:aws:iam:::user/left", "arn:aws:iam:::user/stays", "arn:aws:iam:::user/root"]}}}}
           www: {logging: {bucket: logs}, notifications: {webhook: hook, events: ["s3:ObjectTagging:*"]}}
           both-ways: {logging: {bucket: www}}
           vault: {object_lock: true, retention: {mode: GOVERNANCE, days: 30}, encryption: AES256}""")
         expect(c.request("DELETE", "/logs"), 204)
+        kofn(c, "user", "rm", "left")
         for key in "early", "deleted":
             expect(c.put("www", key, "x", headers=replica), 200)
         expect(c.put("www", "tenant", "x", headers=TENANT), 200)
@@ -160,6 +163,9 @@ def test_all_of_the_site_comes_back(work):
         new = d.cluster(keys=["one", "tenant"])
         said = kofn(new, *d.command[:4], "--config", new.hosts[0].config)
         assert "webhook hook is not configured" in said and "logs had been deleted" in said
+        assert "the deleted user left" in said and "another rule also names backup/both-ways" in said
+        policy = expect(new.request("GET", "/denies?policy"), 200).body
+        assert b'["left","arn:aws:iam:::user/stays","arn:aws:iam:::user/root"]' in policy
         assert catalog(new).count("logging") == 1
         assert [key for key in new.list_keys("www") if key.isalpha()] == ["early", "failover", "late", "tenant"]
         assert encryption(new, "www", "tenant") == tenant
@@ -168,6 +174,35 @@ def test_all_of_the_site_comes_back(work):
         head = sites.client_of(new).head_object(Bucket="vault", Key="failover")
         assert (head["ObjectLockRetainUntilDate"] - head["LastModified"]).days == 30
         assert "x-amz-object-lock-mode" not in expect(new.head("vault", "bare"), 200).headers
+
+
+def test_a_replica_undoes_nothing_where_it_came_from(work):
+    """Late replicas arrive from the backup's own bucket, and from a two-way partner at the same remote."""
+    replica = {"x-kofn-import-time": "2024-05-01T12:00:00.123Z", "x-kofn-import-replica": "true"}
+    with Drill(work) as d:
+        far = d.cluster()
+        d.connect(far.hosts[0].s3, far.access_key, far.secret_key)
+        c = d.cluster()
+        kofn(far, "catalog", "apply", "-", text="buckets: {www: {versioning: enabled}, partner: {versioning: enabled}}")
+        kofn(c, "catalog", "apply", "-", text="""buckets: {www: {replication: [
+          {id: "kofn-all:backup:", to: backup/www, delete_markers: true, existing_objects: true},
+          {id: two-way, to: backup/partner, delete_markers: true, existing_objects: true}]}}""")
+        expect(c.put("www", "own", "x"), 200)
+        expect(c.put("www", "dropped", "x", headers=replica), 200)
+        copied(c)
+        for bucket in "www", "partner":
+            for key in "overwritten", "recreated", "deleted", "dropped":
+                expect(far.put(bucket, key, "newer"), 200)
+            expect(far.delete(bucket, "deleted"), 204)
+        for key in "deleted", "overwritten", "recreated", "third":
+            expect(c.put("www", key, "older", headers=replica), 200)
+        for key in "recreated", "own":
+            expect(c.request("DELETE", f"/www/{key}", headers=replica | {"x-kofn-import-repair": "true"}), 204)
+        expect(c.delete("www", "dropped"), 204)
+        copied(c)
+        for bucket, more in ("www", {"third": b"older"}), ("partner", {"own": b"x"}):
+            assert {key: far.get(bucket, key).body for key in far.list_keys(bucket)} == {
+                "overwritten": b"newer", "recreated": b"newer", **more}
 
 
 def test_acls_and_owners(work):
