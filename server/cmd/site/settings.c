@@ -12,6 +12,7 @@
 #include "server/cmd/site/restore.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/identity/users_root.h"
+#include "server/s3/format/sse.h"
 #include "server/s3/replication/rules.h"
 
 void restore_accounts_want(struct restore *r) {
@@ -85,6 +86,19 @@ static void stale_denials_rename(struct restore *r, const char *bucket, const js
   }
 }
 
+/* The name of a retired key stood for the current key, but only the lost cluster knew that. */
+static void stale_key_drop(struct restore *r, const char *bucket, json_t *entry) {
+  json_t *rule = json_object_get(entry, "encryption");
+  const json_t *keys = json_object_get(r->run.s3, "encryption_keys");
+  const char *id = text_of(rule, "key");
+  if (!id[0] || !json_array_size(keys) || import_list_has(keys, s3_sse_key_name(slice_str(id))))
+    return;
+  restore_report(
+      r, "note", bucket,
+      catalog_words("it encrypts with the current key, because the key %s is not configured", id));
+  json_object_del(rule, "key");
+}
+
 /* A cluster without the remote, such as that of a drill, must not write to the second site. */
 void restore_bucket_want(struct restore *r, const char *bucket) {
   json_t *entry = json_deep_copy(catalog_entry(r->catalog, CATALOG_BUCKETS, bucket));
@@ -102,6 +116,7 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   stale_webhooks_drop(r, bucket, entry);
   stale_logging_drop(r, bucket, entry);
   if (catalog_dialect(entry) != DIALECT_MINIO) stale_denials_rename(r, bucket, entry);
+  stale_key_drop(r, bucket, entry);
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
 }
 

@@ -299,3 +299,16 @@ def test_writes_at_the_second_site_come_back(d):
     other = d.cluster(connected=False)
     d.restore(other)
     assert [current(other, bucket) for bucket in buckets] == [current(new, bucket) for bucket in buckets]
+
+
+def test_default_names_a_retired_key(d):
+    c, _ = first_site(d, keys=["new", "old"])
+    kofn(c, "catalog", "apply", "-", text='buckets: {sealed: {encryption: {algorithm: "aws:kms", key: old}}}')
+    expect(c.put("sealed", "k", "x"), 200)
+    kofn(c, "encryption", "move", "old")
+    copied(c)
+    c.stop(signal.SIGKILL)
+    new = d.cluster(keys=["new"])
+    assert "the key old is not configured" in " ".join(d.restore(new).split())
+    assert new.get("sealed", "k").body == b"x"
+    assert expect(new.put("sealed", "late", "x"), 200).headers["x-amz-server-side-encryption-aws-kms-key-id"] == "new"
