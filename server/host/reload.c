@@ -281,7 +281,9 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
     config_unpin(&r->loaded);
     r->loaded = config_pin(c->config);
     r->default_key = default_key;
+    r->keeper.config_behind = true;
     err = other_workers_switch(r);
+    r->keeper.config_behind = false;
   }
   if (err < 0) {
     replicator_free(replicator);
@@ -326,6 +328,8 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
     log_info("reload", "new objects get the key %s once all hosts have it", waiting_key(r));
   json_object_update_new(answer, json_pack("{s:O, s:b, s:s?}", "restart", r->restart, "topology",
                                            new_topology, "waiting_key", waiting_key(r)));
+  if (r->keeper.problem.text[0])
+    json_object_set_new(answer, "key_problem", json_string(r->keeper.problem.text));
   json_object_set_new(answer, "waiting_secret",
                       json_boolean(rotation_is_pending(&r->rotation, r->host->workers[0].config)));
   return answer;

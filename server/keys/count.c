@@ -6,7 +6,6 @@
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/iter.h"
 #include "storage/await/open.h"
-#include "storage/object/digests.h"
 
 #define READS_AT_ONCE 8
 #define SAMPLE_ROWS 2000     /* After so many rows in all, */
@@ -53,13 +52,11 @@ static int use_find(struct key_count *c, struct slice fingerprint, struct slice 
   return 0;
 }
 
-/* An SSE-C object needs a key of the server for its digests, and does not store that key's name. */
-static int row_count(const struct row_read *r, const struct row *row, struct slice digest_key_id) {
+static int row_count(const struct row_read *r, const struct row *row) {
   struct key_count *c = r->scan->count;
-  struct slice fingerprint = digest_key_id, name = digest_key_id;
+  struct slice fingerprint, name;
   struct key_use *use = NULL;
-  if (!s3_sse_names_key(row_attr_find(row, S3_SSE_ATTR), &fingerprint, &name) && !fingerprint.len)
-    return 0;
+  if (!s3_sse_names_key(row_attr_find(row, S3_SSE_ATTR), &fingerprint, &name)) return 0;
   const int err = use_find(c, fingerprint, name, &use);
   if (err < 0) return err;
   use->uploads += r->is_upload;
@@ -70,8 +67,7 @@ static int row_count(const struct row_read *r, const struct row *row, struct sli
 
 static void upload_found(void *arg, int err, const struct row *row) {
   struct fiber_wait *wait = arg;
-  fiber_done(wait,
-             err < 0 ? err : row_count(wait->result, row, row_attr_find(row, DIGESTS_UPLOAD_ATTR)));
+  fiber_done(wait, err < 0 ? err : row_count(wait->result, row));
 }
 
 static _waits_ void row_read_run(void *arg) {
@@ -86,7 +82,7 @@ static _waits_ void row_read_run(void *arg) {
   } else {
     _cleanup_(open_version_close) struct open_version v = {0};
     err = await_open(o, scan->bucket, r.key, &r.version, false, &v);
-    if (err == 0) err = row_count(&r, v.row, object_get_digest_key_id(v.get));
+    if (err == 0) err = row_count(&r, v.row);
   }
   scan->count->rows_read++;
   const bool gone =

@@ -10,6 +10,9 @@
 #define WATCH_MS 2000
 #define FIRST_CHECK_MS 500
 #define RACES_MAX 8
+#define SAMPLE_MS 10000 /* Encrypted writes wait for the sample. */
+#define SAMPLE_TRIES 4
+#define SAMPLE_PAUSE_MS 500
 #define FAILURES_QUIET 15 /* Checks fail as a matter of course while a cluster starts. */
 
 _waits_ int known_keys_read(struct object_layer *o, struct doc_copy *doc, struct known_keys *r) {
@@ -136,12 +139,20 @@ static bool record_adopt(struct key_keeper *k, const struct known_keys *r) {
   return decided;
 }
 
+/* A bucket that stays unreadable is left to the survey, so that it stops no writes to others. */
 static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r) {
-  _cleanup_(key_count_free) struct key_count *sample = xcalloc(1, sizeof *sample);
-  sample->sample = true;
-  key_count_run(k->s3, sample);
-  const int err = record_add_found(r, sample);
-  return record_adopt(k, r) || err < 0 ? err : sample->err;
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SAMPLE_MS;
+  for (unsigned i = 0; i < SAMPLE_TRIES && env_now_ms(fiber_env()) < deadline_ms; i++) {
+    if (i > 0 && fiber_sleep(SAMPLE_PAUSE_MS) < 0) return ERR_CANCELLED;
+    _cleanup_(key_count_free) struct key_count *sample = xcalloc(1, sizeof *sample);
+    sample->sample = true;
+    sample->deadline_ms = deadline_ms;
+    key_count_run(k->s3, sample);
+    const int err = record_add_found(r, sample);
+    if (record_adopt(k, r) || err < 0) return err;
+    if (!sample->failed_bucket[0]) return sample->err;
+  }
+  return fiber_cancelled() ? ERR_CANCELLED : 0;
 }
 
 static _waits_ int record_check(struct key_keeper *k) {
@@ -247,6 +258,7 @@ static _waits_ void checker_main(void *arg) {
   uint64_t ticket;
   do {
     int err = ERR_CONFLICT;
+    while (k->config_behind && fiber_sleep(1) == 0) continue;
     ticket = cipher_keys_last_ticket();
     k->level = object_layer_level(k->s3->objects);
     for (unsigned i = 0; i < RACES_MAX && (err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME); i++)

@@ -36,6 +36,7 @@ struct key_keeper {
   uint64_t check_due_ms;
   unsigned level, failures;
   bool has_checked;
+  bool config_behind; /* Other workers may have newer keys, so a check would not answer them. */
   struct key_message problem, obstacle;
 
   struct key_count *count, *counting; /* the last one that has ended, and the one that runs */

@@ -118,11 +118,11 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
     if (words.text[0])
       return REFUSE(why, "the key %s is needed by %s%s; first run `kofn encryption move %s`",
                     key->name, c->complete ? "" : "at least ", words.text, key->name);
-    if (!c->complete)
+    if (c->err < 0)
       return REFUSE(why,
                     "the key %s may be needed, because the count is incomplete (%s); first "
                     "run `kofn encryption move %s`",
-                    key->name, c->err ? err_words(c->err) : "it takes too long", key->name);
+                    key->name, err_words(c->err), key->name);
   }
   return 0;
 }

@@ -9,7 +9,8 @@
 const struct config_cipher_key *key_named(const struct config *s, const char *name);
 /* Moves the key with this name to the current one (record.h). It can be repeated. */
 _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why);
-/* Returns 0 only if nothing needs what the host would lose by taking the keys of `next`. */
+/* Refuses if a count of limited duration fails, or finds a need for what the host would lose by
+ * taking the keys of `next`. The keeper counts everything after the removal. */
 _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
                               struct key_message *why);
 /* Returns whether the cluster has refused this configured key from the start. */

@@ -25,7 +25,6 @@ static bool may_encrypt(const struct s3_op *op) {
   if (op->req->method != HTTP_M_PUT || op->route->on != S3_ON_OBJECT) return false;
   return op->s3->config->encryption.automatic || !op->settings ||
          op->settings->sse.kind != S3_SSE_NONE || http_header_find(op->req, S3_SSE).data ||
-         http_header_find(op->req, S3_SSE_CUSTOMER "key").data ||
          http_header_find(op->req, "x-amz-copy-source").data;
 }
 

@@ -74,6 +74,8 @@ int cmd_reload(const struct cmd_args *a) {
         "change is pending");
   if (json_is_true(json_object_get(doc, "waiting_secret")))
     puts("The old cluster secret stays valid until all hosts have the new one; see `kofn status`.");
+  if (text_of(doc, "key_problem")[0])
+    printf("warning: this host %s; see `kofn status`\n", text_of(doc, "key_problem"));
   if (text_of(doc, "waiting_key")[0])
     printf("New objects get the key %s once all hosts have it.\n", text_of(doc, "waiting_key"));
   return CMD_OK;

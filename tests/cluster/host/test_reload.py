@@ -179,7 +179,8 @@ def test_keys(c):
         assert f"the key old {why}" in reload(one, "--drop-key", "new", encryption={"keys": new + rest}, ends=1)
         expect(c.get("sealed", "early", host=0), 200)
     assert "old is needed by 1 version;" in reload(one, "--drop-key", "old", encryption={"keys": new}, ends=1)
-    assert "removed: encryption key old" in reload(one, "--drop-key", "old", "--force", encryption={"keys": new})
+    said = reload(one, "--drop-key", "old", "--force", encryption={"keys": new})
+    assert "removed: encryption key old" in said and "warning: this host lacks the encryption key old" in said
     assert [c.get("sealed", key, host=0).status for key in ("early", "late")] == [503, 200]
     for key in ("early", "late"):
         expect(c.request("DELETE", f"/sealed/{key}"), 204)
@@ -264,6 +265,18 @@ def test_key_changes_at_start():
         expect(c.delete("box", "k"), 204)
         assert counted(c) == {"k": ["current", 0, 0, 0, 0]} and not problem(c.hosts[0])
         expect(c.put("box", "new", b"x", headers=S3), 200)
+
+
+def test_first_key_with_unreadable_bucket():
+    """A bucket that cannot be sampled does not stop encrypted writes to the others."""
+    with running(pools=[("default", "2+1", ""), ("thin", "1+0", "")],
+                 env={"KOFN_CLUSTER_ALLOW_UNSAFE_LAYOUT": "true"}) as c:
+        c.make_bucket("box")
+        kofn(c, "bucket", "create", "away", "--pool", "thin")
+        c.hosts[2].kill()
+        reload(c.hosts[:2], encryption=keys(c, "a"))
+        expect(c.put("box", "k", b"x", headers=S3, host=0), 200)
+        assert "bucket away" in kofn(c, "encryption", "list", ends=1)
 
 
 def test_incomplete_count():
