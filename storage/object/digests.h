@@ -42,8 +42,6 @@ _must_check_ bool digest_key_find(const struct digest_keys *keys, struct slice i
 void digest_key_of_client(const struct object_key *object, struct digest_key *ret_key);
 /* Returns the id of the server's key in a stored ETag or a head. It is empty if there is none. */
 struct slice digests_key_id(struct slice stored_etag);
-/* Returns the same for the version that `get` has found, whose row is decrypted already. */
-struct slice object_get_digest_key_id(const struct object_get *get);
 struct digests_head digests_head_of(const struct row *stored);
 bool digests_is_checksum(struct slice attr_name);
 
