@@ -120,6 +120,13 @@ static char *md5_etag(const struct part *part) {
 }
 
 /* It works in a cancelled fiber too, because a host that cannot reach the target gives way. */
+static _waits_ bool note_store(const struct transfer *t, struct slice note) {
+  const bool was_shielded = fiber_shield(true);
+  const bool stored = t->copy->uploads->put(t->copy->uploads, t->target.key, note);
+  fiber_shield(was_shielded);
+  return stored;
+}
+
 static _waits_ bool note_put(const struct multipart *u) {
   const struct layout *layout = &u->t->source.layout;
   struct copy_uploads *uploads = u->t->copy->uploads;
@@ -139,19 +146,13 @@ static _waits_ bool note_put(const struct multipart *u) {
       put_u8(&w, NOTED_MISSING);
     }
   }
-  const bool was_shielded = fiber_shield(true);
-  const bool stored = !w.failed && uploads->put(uploads, u->t->target.key, written(&w));
-  fiber_shield(was_shielded);
-  return stored;
+  return !w.failed && note_store(u->t, written(&w));
 }
 
 /* Takes over the key's interrupted upload, if that was begun with the same fingerprint. */
-static _waits_ bool note_resume(struct multipart *u) {
+static bool note_resume(struct multipart *u, struct slice note) {
   const struct layout *layout = &u->t->source.layout;
-  struct copy_uploads *uploads = u->t->copy->uploads;
-  _cleanup_(byte_writer_free) struct byte_writer note = {.max = UPLOAD_NOTE_BYTES_MAX};
-  if (uploads && layout->count > 1) uploads->take(uploads, u->t->target.key, false, &note);
-  struct byte_reader r = byte_reader_of(written(&note));
+  struct byte_reader r = byte_reader_of(note);
   const struct slice id = get_str16(&r), fingerprint = get_bytes(&r, SHA256_LEN);
   const uint8_t fruitless = get_u8(&r);
   if (r.failed || !id.len || !slice_eq(fingerprint, slice_of(u->fingerprint, SHA256_LEN)))
@@ -159,6 +160,7 @@ static _waits_ bool note_resume(struct multipart *u) {
   u->id = xmemdup(id.data, id.len);
   u->fruitless = (uint8_t)MIN(fruitless + 1, FRUITLESS_MAX);
   u->has_parts = true;
+  u->may_have_twin = true; /* The interrupted attempt could not look for one. */
   for (unsigned i = 0; i < layout->count; i++) {
     const uint8_t noted = get_u8(&r);
     const struct slice etag = noted == NOTED_ETAG ? get_str16(&r) : SLICE_LIT("");
@@ -222,15 +224,32 @@ static _waits_ bool upload_abort(const struct multipart *u) {
   return call.err == 0 && !remote_call_may_pass(&call);
 }
 
+/* Aborts the upload of a note, which may be empty. Returns false if the target was unavailable. */
+static _waits_ bool note_abort(struct transfer *t, struct slice note) {
+  struct byte_reader r = byte_reader_of(note);
+  const struct slice id = get_str16(&r);
+  if (r.failed || !id.len) return true;
+  _cleanup_free_ char *text = xmemdup(id.data, id.len);
+  return upload_abort(&(struct multipart){t, .id = text});
+}
+
+/* Resumes the key's interrupted upload, or aborts it. The target may deny the list of uploads. */
+static _waits_ bool upload_resume(struct multipart *u) {
+  struct copy_uploads *uploads = u->t->copy->uploads;
+  _cleanup_(byte_writer_free) struct byte_writer note = {.max = UPLOAD_NOTE_BYTES_MAX};
+  if (!uploads || u->t->source.layout.count < 2) return false;
+  uploads->take(uploads, u->t->target.key, false, &note);
+  if (note_resume(u, written(&note))) return true;
+  if (!note_abort(u->t, written(&note))) note_store(u->t, written(&note));
+  return false;
+}
+
 _waits_ void multipart_abort_interrupted(struct transfer *key) {
   struct copy_uploads *uploads = key->copy->uploads;
   _cleanup_(byte_writer_free) struct byte_writer note = {.max = UPLOAD_NOTE_BYTES_MAX};
-  if (uploads && !fiber_cancelled()) uploads->take(uploads, key->target.key, true, &note);
-  struct byte_reader r = byte_reader_of(written(&note));
-  const struct slice id = get_str16(&r);
-  if (r.failed || !id.len) return;
-  _cleanup_free_ char *text = xmemdup(id.data, id.len);
-  upload_abort(&(struct multipart){key, .id = text});
+  if (!uploads || fiber_cancelled()) return;
+  uploads->take(uploads, key->target.key, true, &note);
+  if (!note_abort(key, written(&note))) note_store(key, written(&note));
 }
 
 /* Aborts the upload, unless it has become the version or is left for a later attempt. */
@@ -438,7 +457,7 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
                        slice_str(u.checksum.composite ? "COMPOSITE" : "FULL_OBJECT"));
   }
   fingerprint_set(&u, &create);
-  if (!note_resume(&u)) {
+  if (!upload_resume(&u)) {
     /* A kofn aborts an interrupted conditional completion only after a later write of its key. */
     u.may_have_twin = !multipart_abort_old(t->target.store, t->target.key, false);
     outcome = upload_create(&u, &create);

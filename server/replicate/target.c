@@ -501,6 +501,16 @@ static _waits_ void target_retry(void *arg) {
   schedule_end(&tr->retry);
 }
 
+/* The key of an interrupted upload may be in neither list. Copying it aborts the upload. */
+static _waits_ void interrupted_keys_scan(struct target *t) {
+  _cleanup_(rows_iter_free) struct rows_iter it = {t->site->o, upload_notes_set(t->uploads.record)};
+  for (struct slice key; !t->scan.aborted && !fiber_cancelled() && rows_next(&it, &key);) {
+    key_filter_add(&t->uploads.filter, key);
+    if (!tracker_find(&t->tracker, key).found && !task_find(t, key))
+      copy_key(&t->copy, key, SLICE_LIT(""));
+  }
+}
+
 /* Lists the bucket on both sides, and copies what is missing. */
 static _waits_ void target_scan(void *arg) {
   struct target *t = arg;
@@ -515,6 +525,7 @@ static _waits_ void target_scan(void *arg) {
   tracker_begin_scan(tr, t->copy.prefix, t->copy.deletes);
   t->site->bulk_jobs++;
   if (tracker_sync(tr)) copy_walk(&t->copy); /* finding_record has seen every failure. */
+  if (!tr->closed) interrupted_keys_scan(t);
   t->site->bulk_jobs--;
   t->copy.prefix = (struct slice){0};
   schedule_end(&tr->scan);

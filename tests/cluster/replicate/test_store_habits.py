@@ -376,6 +376,37 @@ def test_outage_in_the_middle_of_uploads(p):
     assert not p.far.uploads
 
 
+@pytest.mark.parametrize("case", ["erased", "replaced", "created twice"])
+def test_no_interrupted_upload_stays_open(p, case):
+    """The target refuses the bucket after the first part, so the key is left to a full scan."""
+    def interrupt(r):
+        if r.query.get("partNumber") == "2":
+            return error(503, "ServiceUnavailable")
+        if any(parts for _, parts in p.far.uploads.values()):
+            return error(403, "AccessDenied")
+        if case == "created twice" and r.method == "POST" and not p.far.uploads:
+            p.answer(r)
+            return error(503, "ServiceUnavailable")
+        return None
+
+    p.use_versions()
+    p.run("add", "wait")
+    p.habit = interrupt
+    bodies = [put_in_parts(p, "k")]
+    eventually("the refusal", lambda: re.search(f"odd/{p.name} is failing: .*403", p.c.hosts[0].log_text()))
+    assert p.far.uploads
+    if case in ("erased", "replaced"):
+        version = p.c.head(p.name, "k").headers["x-amz-version-id"]
+        expect(p.c.request("DELETE", f"/{p.name}/k?versionId={version}"), 204)
+        bodies = [put_in_parts(p, "k", b"b")] if case == "replaced" else []
+    p.habit = lambda r: case == "replaced" and r.method == "GET" and "uploads" in r.query and error(403, "AccessDenied")
+    eventually("the probe", lambda: f"odd/{p.name} works again" in p.c.hosts[0].log_text())
+    eventually("the scan", lambda: sites.targets(p.c.hosts[0], p.name)[0]["state"] == "current")
+    p.run("wait")
+    assert [hashlib.md5(body).digest() for _, body in p.copies()] == [hashlib.md5(body).digest() for body in bodies]
+    assert not list(p.far.uploads)
+
+
 @pytest.mark.parametrize("drops_upload", [False, True])
 def test_target_refuses_the_condition_of_a_completion(p, drops_upload):
     def habit(r):
