@@ -145,6 +145,7 @@ enum sim_mutant {
   MUTANT_REFUSED_CHUNK_DROPPED,   /* a drive keeps no chunk of a slot in which it cannot vote */
   MUTANT_PUT_STAYS_BEHIND,        /* a PUT leaves its chunk at a slot's former drive */
   MUTANT_ACK_LEFT_BEHIND,         /* a PUT counts on a chunk that only a former drive has */
+  MUTANT_REPEAT_UNCHECKED,        /* a repeated completion succeeds with fewer than W chunks */
   MUTANT_EVICT_EARLY,             /* a tranche ends before its new drives have the chunks */
   MUTANT_EVICT_KEEPS_ENDS,        /* a former drive keeps the ends that it was told of */
   MUTANT_END_IN_GONE_INSTANCE,    /* an upload's end is copied into an instance that is gone */

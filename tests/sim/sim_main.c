@@ -235,6 +235,8 @@ static const struct {
       "a PUT leaves its chunk at a slot's former drive"),
     M(ACK_LEFT_BEHIND, "ack_left_behind", "gateway_stalls_in_move",
       "a PUT counts on a chunk that only a former drive has"),
+    M(REPEAT_UNCHECKED, "repeat_unchecked", "gateway_stalls_in_move",
+      "a repeated completion succeeds with fewer than W chunks"),
     M(EVICT_EARLY, "evict_early", "chunk_stays_behind",
       "a tranche ends before its new drives have the chunks"),
     M(EVICT_KEEPS_ENDS, "evict_keeps_ends", "told_end_is_evicted",

@@ -241,9 +241,13 @@ static void gateway_stalls_in_move(void) {
   gate(GATE_FAIL, PEER_FETCH, stuck ? E : 0, ALL);
   while (!op->ended && !op->unsure && sim_next(s)) continue;
   ungate(1);
+  /* If B fails before the repetition has copied the chunk, that must not report success. */
+  const bool early = !op->ended && sim_chance(s, 0.5);
+  fail(PEER_VERIFY, early ? B : 0);
+  fail(PEER_FETCH, early ? B : 0);
   while (!op->ended && sim_next(s)) continue;
-  ungate(2);
-  expect_service_without(host(B));
+  ungate(4);
+  if (!early || op->err == 0) expect_service_without(host(B));
 }
 
 /* ---- two hosts of 4+2 ---- */

@@ -168,7 +168,8 @@ static void deliver_answer(struct put_delivery *d) {
   put->follow.delivery = NULL;
   if (put->follow.found) { /* A drive that cannot take its chunk must not fail every retry. */
     if (d->lacked) commit_send(put->o, &place, put->args.key, &d->row.ver, d->lacked, all);
-    put_report(put, ERR_DONE);
+    const bool stored = !d->failed || slots_count(d->whole) >= place.w || MUTANT(REPEAT_UNCHECKED);
+    put_report(put, stored ? ERR_DONE : ERR_UNKNOWN_OUTCOME);
     return;
   }
   commit_send(put->o, &place, put->args.key, &put->result.ver, all & ~put->accept.round.acked, all);
