@@ -152,7 +152,7 @@ static void print_system_disks(const json_t *plan) {
   json_t *drive;
   json_array_foreach(json_object_get(plan, "drives"), i, drive) {
     if (flag_of(drive, "system_disk"))
-      printf("warning: %s is on the system disk; is its own disk mounted?\n",
+      printf("warning: %s is on the system disk; check that its own disk is mounted\n",
              text_of(drive, "name"));
   }
 }
