@@ -321,7 +321,7 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(catalog_only), "--catalog-only", NULL,
             "no objects, but only the catalog of users and buckets"},
            {AT(config), "--config", "FILE",
-            "decrypts objects with the encryption.keys of a configuration", true},
+            "decrypts objects and secrets with the encryption.keys of a configuration", true},
            {AT(key_file), "--key-file", "FILE",
             "a key of the server or of a client (SSE-C), in hex or base64; repeatable", true}),
    "Rebuilds objects from the directories of drives, with no cluster running. An object needs any "

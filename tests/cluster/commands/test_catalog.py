@@ -127,7 +127,9 @@ def test_hosts_apply_one_file_at_their_start(c, work):
 def test_rescue_writes_it(c):
     c.stop()
     drives = c.hosts[0].drives
-    assert body_of(Rescue(drives[1:], "--secrets", "--catalog-only").catalog) == EVERYTHING
+    assert body_of(Rescue(drives[1:], "--secrets", "--catalog-only", "--config", c.hosts[0].config).catalog) == \
+        EVERYTHING
+    assert "secret_key" not in Rescue(drives, "--secrets", "--catalog-only", status=1).catalog
     assert "secret_key" not in Rescue(drives, "--bucket", "logs").catalog
     c.start()
 
