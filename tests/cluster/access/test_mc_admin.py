@@ -120,16 +120,16 @@ def test_a_user_is_made_anew_after_kofn_user_rm(c, root):
 def test_a_removed_user_is_added_again(c, root):
     """A bucket's policy grants a user nothing in the dialect minio."""
     document = allowing("s3:GetObject")
-    document["Statement"][0] |= {"Principal": {"AWS": ["carl"]}, "Resource": "arn:aws:s3:::carls/*"}
-    assert add_user(root, "carl") is None
+    document["Statement"][0] |= {"Principal": {"AWS": ["cora"]}, "Resource": "arn:aws:s3:::coras/*"}
+    assert add_user(root, "cora") is None
     for dialect, error in ("minio", None), ("aws", "XMinioIAMActionNotAllowed"):
-        buckets = {"carls": {"dialect": dialect, "policy": document}}
+        buckets = {"coras": {"dialect": dialect, "policy": document}}
         kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": buckets}))
-        assert root.ask("DELETE", "remove-user", accessKey="carl") is None
-        assert add_user(root, "carl") == error
-    kofn(c, "bucket", "rm", "carls")
-    assert add_user(root, "carl") is None
-    assert Admin(c, "carl", SECRET).ask("GET", "list-service-accounts") == {"accounts": None}
+        assert root.ask("DELETE", "remove-user", accessKey="cora") is None
+        assert add_user(root, "cora") == error
+    kofn(c, "bucket", "rm", "coras")
+    assert add_user(root, "cora") is None
+    assert Admin(c, "cora", SECRET).ask("GET", "list-service-accounts") == {"accounts": None}
 
 
 def test_info_and_quota(c, root):
