@@ -257,8 +257,8 @@ static _waits_ int buckets_read(struct watch *w, uint64_t generation) {
     names -= s3_key_hash(slice_str(bucket->name));
   }
   /* A bucket that has come between the two lists could go again without a change of the hash. */
-  if (names || SITE_MUTANT(buckets_always_read) || SITE_MUTANT(generation_unknown))
-    list.etags_hash = 0;
+  if (names || SITE_MUTANT(buckets_always_read)) list.etags_hash = 0;
+  if (SITE_MUTANT(generation_unknown)) list.etags_hash = 0;
   buckets_free(it.err < 0 ? &list : &w->buckets);
   if (it.err == 0) w->buckets = list;
   return it.err;
