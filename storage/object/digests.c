@@ -31,7 +31,7 @@ static void text_toggle(const struct digest_key *key, unsigned stream, struct sl
       hmac_sha256(slice_of(key->bytes, sizeof key->bytes), slice_of(counter, sizeof counter),
                   block);
     }
-    const char *digit = memchr(digits, text[i], base);
+    const char *digit = text[i] ? strchr(digits, text[i]) : NULL;
     if (digit) text[i] = digits[((size_t)(digit - digits) ^ block[i % sizeof block]) & (base - 1)];
   }
 }

@@ -87,7 +87,8 @@ static int opened_open(struct opened *o, const char access_key[TOKEN_ACCESS_KEY_
   const struct keyring *ring = &o->tokens->keyring;
   for (unsigned i = 0; i < ring->count && !o->is_open; i++) {
     memcpy(o->key, ring->keys[i], sizeof o->key);
-    o->is_open = token_open(o->key, slice_of(o->text, o->text_len), &o->bytes, &o->token, &o->pair);
+    o->is_open =
+        token_open(ring->keys[i], slice_of(o->text, o->text_len), &o->bytes, &o->token, &o->pair);
   }
   if (!o->is_open || memcmp(access_key, o->pair.access_key, TOKEN_ACCESS_KEY_LEN) != 0)
     return ERR_INVALID;
