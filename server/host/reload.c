@@ -7,6 +7,7 @@
 #include "config/words.h"
 #include "server/host/adopt.h"
 #include "server/host/fingerprint.h"
+#include "server/host/root_file.h"
 #include "server/host/services.h"
 #include "server/keys/retire.h"
 #include "server/replicate/rules.h"
@@ -196,6 +197,28 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
   return ERR_CONFIG;
 }
 
+struct rekeying {
+  struct config old;
+  const struct config *next;
+};
+
+static int rekeying_work(void *arg) {
+  const struct rekeying *job = arg;
+  return root_file_rekey(&job->old, job->next);
+}
+
+/* Keeps root's generated key pair readable with the keys of the candidate. */
+static _waits_ int root_pair_keep(const struct reload *r, const struct config *old,
+                                  struct candidate *c) {
+  struct rekeying job = {*old, c->config};
+  const int err = await_work(rekeying_work, &job, SIZE_MAX);
+  if (err == 0 || (r->drop_keys && r->force)) return 0;
+  snprintf(c->error.text, sizeof c->error.text,
+           "encryption.keys: cannot rewrite %.200s/" ROOT_FILE " for the new keys: %s",
+           old->server.state_dir, err_words(err));
+  return ERR_CONFIG;
+}
+
 /* New objects keep getting the present default until every worker of every host could read them
  * with the new one. */
 static unsigned default_key_keep(const struct config *old, const struct config *s) {
@@ -276,7 +299,11 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
     snprintf(c->error.text, sizeof c->error.text, "a remote cannot be set up; the log says why");
     return ERR_CONFIG;
   }
-  int err = services_pause(w, r->reloadable, c->reloadable);
+  int err = 0;
+  while (r->keeper.root_file_busy && err == 0) err = fiber_sleep(1);
+  r->keeper.root_file_busy = true;
+  if (err == 0 && new_keys) err = root_pair_keep(r, w->config, c);
+  if (err == 0) err = services_pause(w, r->reloadable, c->reloadable);
   if (err == 0) {
     config_unpin(&r->loaded);
     r->loaded = config_pin(c->config);
@@ -285,6 +312,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
     err = other_workers_switch(r);
     r->keeper.config_behind = false;
   }
+  r->keeper.root_file_busy = false;
   if (err < 0) {
     replicator_free(replicator);
     return err;

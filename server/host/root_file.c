@@ -9,7 +9,7 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "config/util/state_file.h"
-#include "server/identity/secret.h"
+#include "server/keys/record.h"
 
 #define LINE_BYTES 320
 
@@ -42,6 +42,7 @@ int root_file_read(const struct config *s, struct root_pair *pair) {
                ? ERR_CORRUPT
                : 0;
   snprintf(pair->key_name, sizeof pair->key_name, "%s", secret_key_name(text));
+  memcpy(pair->key_fingerprint, text, SECRET_FINGERPRINT_LEN);
   return secret_open(s, pair->access_key, text, pair->secret_key, sizeof pair->secret_key);
 }
 
@@ -67,10 +68,28 @@ static bool is_in_use(const struct config *s, const struct root_pair *pair) {
 }
 
 /* If the configuration has users, the file may be another one, such as an encryption key. */
+static bool is_left_alone(int read_err) {
+  return read_err == -ENOENT || read_err == -EACCES || read_err == ERR_CORRUPT ||
+         read_err == ERR_UNAVAILABLE;
+}
+
+/* A moved key does not help, because a starting host reads the file before the drives. */
+int root_file_rekey(const struct config *s, const struct config *next) {
+  struct config rekeyed = *s;
+  struct root_pair pair;
+  rekeyed.encryption = next->encryption;
+  int err = root_file_read(s, &pair);
+  if (is_left_alone(err)) return 0;
+  if (err == 0 && pair.key_fingerprint[0] && !key_configured(next, pair.key_fingerprint))
+    err = root_file_write(&rekeyed, &pair);
+  explicit_bzero(&pair, sizeof pair);
+  return err;
+}
+
 int root_file_rewrite(const struct config *s) {
   struct root_pair pair;
   int err = root_file_read(s, &pair);
-  if (err == -ENOENT || err == -EACCES || err == ERR_CORRUPT || err == ERR_UNAVAILABLE) return 0;
+  if (is_left_alone(err)) return 0;
   if (err == 0 && (pair.key_name[0] || (is_in_use(s, &pair) && lies_beside_drive(s))))
     err = root_file_write(s, &pair);
   explicit_bzero(&pair, sizeof pair);

@@ -11,6 +11,7 @@
 #include "server/identity/cipher_keys.h"
 #include "server/identity/secret.h"
 #include "server/identity/secrets_stored.h"
+#include "server/keys/keeper.h"
 
 #define LOOK_MS 1000
 #define ASK_MS 2000
@@ -42,7 +43,13 @@ static _waits_ const char *pass_run(struct worker *w, const struct config_cipher
                                     bool first) {
   struct config for_thread = *w->config;
   struct secrets_tally tally = {0};
+  struct key_keeper *keeper = reload_key_keeper(w->host);
+  if (!keeper->record.surveyed)
+    return "it has not been checked against all objects; see `kofn encryption list`";
+  if (keeper->root_file_busy) return "a reload is running";
+  keeper->root_file_busy = true;
   const int file_err = await_work(root_file_work, &for_thread, SIZE_MAX);
+  keeper->root_file_busy = false;
   if (!all_connected(w) || reload_find_differing_host(w, LABEL_KEY, key->name, ASK_MS) >= 0 ||
       !all_connected(w))
     return "a host is offline or lacks that key";
@@ -79,6 +86,7 @@ _waits_ void secrets_watch(void *worker) {
   struct worker *w = worker;
   struct rewriting progress = {""};
   const void *seen_keys = NULL;
+  if (!reload_key_keeper(w->host)) return; /* Nothing checks the keys of a private host. */
   do {
     _cleanup_(config_unpin) struct config *pin __attribute__((unused)) = config_pin(w->config);
     const struct config_cipher_key *key = secret_key_current(w->config);

@@ -2,7 +2,8 @@
  *
  * Each host rewrites them after its start, when the cluster reaches LEVEL_SECRETS, and when its
  * current key changes. It first waits until every host has that key, because a host without it
- * could authenticate no stored user. A pass that is interrupted simply begins again. */
+ * could authenticate no stored user. It also waits for the survey (server/keys/keeper.h), which may
+ * show that the key is a wrong one. A pass that is interrupted simply begins again. */
 #ifndef KOFN_SERVER_HOST_SECRETS_H
 #define KOFN_SERVER_HOST_SECRETS_H
 

@@ -5,6 +5,7 @@
 #include "server/host/fingerprint.h"
 #include "server/host/host.h"
 #include "server/identity/openid/openid.h"
+#include "server/identity/sts/tokens.h"
 #include "server/notify/message.h"
 #include "server/notify/sender.h"
 #include "server/replicate/replicate.h"
@@ -49,6 +50,14 @@ static void senders_switch(struct worker *w, const struct config *loaded) {
   memcpy(w->senders, kept, sizeof kept);
 }
 
+static bool has_same_keys(const struct config *a, const struct config *b) {
+  bool same = a->encryption.key_count == b->encryption.key_count;
+  for (unsigned i = 0; same && i < a->encryption.key_count; i++)
+    same = memcmp(a->encryption.keys[i].key, b->encryption.keys[i].key,
+                  sizeof a->encryption.keys[i].key) == 0;
+  return same;
+}
+
 void services_switch(struct worker *w, struct config *loaded, unsigned default_key,
                      struct replicator *replicator) {
   senders_switch(w, loaded);
@@ -56,6 +65,7 @@ void services_switch(struct worker *w, struct config *loaded, unsigned default_k
     replicator_free(w->replicator);
     w->replicator = replicator;
   }
+  if (!has_same_keys(w->config, loaded)) tokens_reload_seed(w->s3.tokens);
   config_view_update(w->config, loaded);
   w->config->encryption.default_key = default_key;
   w->s3.openid = openid_renew(w->s3.openid, w->objects.env, w->config);

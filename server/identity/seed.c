@@ -37,6 +37,15 @@ static _waits_ void seed_create(struct object_layer *o, const struct config *s, 
   await_doc_write(o, &users_set, name, slice_str(key ? seed.sealed : seed.plain), NULL);
 }
 
+/* The seed may need a moved key, which only the check of the configured keys loads. */
+static _waits_ int seed_open_checked(const struct config *s, struct slice text, struct seed *seed) {
+  const int err = seed_open(s, text, seed);
+  if (err != ERR_UNAVAILABLE) return err;
+  if (cipher_keys_await_current(s) == ERR_UNAVAILABLE || !cipher_keys_ready(s, true))
+    return ERR_SLOW_DOWN;
+  return seed_open(s, text, seed);
+}
+
 _waits_ int secrets_seed(struct object_layer *o, const struct config *s,
                          uint8_t out[SECRETS_SEED_LEN]) {
   char name[USERS_KEY_BYTES_MAX] = SEED_DOCUMENT;
@@ -52,7 +61,7 @@ _waits_ int secrets_seed(struct object_layer *o, const struct config *s,
     }
     if (err == ERR_SLOW_DOWN || err == ERR_NO_SUCH_KEY) return ERR_SLOW_DOWN;
     if (err < 0) break;
-    err = seed_open(s, doc.text, &seed);
+    err = seed_open_checked(s, doc.text, &seed);
     if (err == 0 && hex_decode(slice_str(seed.plain), out, SECRETS_SEED_LEN) == 0) return 0;
     if (err != ERR_UNAVAILABLE) break;
   }

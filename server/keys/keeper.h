@@ -36,7 +36,8 @@ struct key_keeper {
   uint64_t check_due_ms;
   unsigned level, failures;
   bool has_checked;
-  bool config_behind; /* Other workers may have newer keys, so a check would not answer them. */
+  bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
+  bool root_file_busy; /* A reload and the rewrite of secrets exclude each other with this. */
   struct key_message problem, obstacle;
 
   struct key_count *count, *counting; /* the last one that has ended, and the one that runs */

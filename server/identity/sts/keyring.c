@@ -22,16 +22,22 @@ bool keyring_has(const struct keyring *k, const uint8_t key[SHA256_LEN]) {
 static _waits_ int keyring_read(struct keyring *k) {
   uint8_t bytes[SECRETS_SEED_LEN];
   _Static_assert(sizeof bytes == sizeof k->stored, "the keyring keeps the whole seed");
+  const unsigned generation = k->generation;
   const int err = secrets_seed(k->o, k->config, bytes);
   if (err < 0) return err;
   memcpy(k->stored, bytes, sizeof bytes);
+  k->generation_read = generation;
   keyring_derive(k);
   explicit_bzero(bytes, sizeof bytes);
   return 0;
 }
 
+bool keyring_is_current(const struct keyring *k) {
+  return k->count > 0 && k->generation_read == k->generation;
+}
+
 _waits_ int keyring_load(struct keyring *k) {
-  if (k->count > 0) return 0;
+  if (keyring_is_current(k)) return 0;
   if (k->loading)
     return fiber_cond_wait(&k->load_ended, FIBER_FOREVER) < 0 ? ERR_SLOW_DOWN : k->load_err;
   k->loading = true;

@@ -1,4 +1,4 @@
-/* keyring.h: the keys with which a cluster seals its session tokens. Each loop reads them once.
+/* keyring.h: the keys with which a cluster seals its session tokens. Each loop has a copy.
  *
  * The first host that needs them stores 32 random bytes as the document sts/key. A key is the HMAC
  * of the cluster's secret under those bytes. A token therefore does not help to guess a weak
@@ -15,14 +15,16 @@ struct keyring {
   struct object_layer *o;
   const struct config *config;
   uint8_t stored[SHA256_LEN];
-  uint8_t keys[2][SHA256_LEN]; /* New tokens get the first. */
-  unsigned count;              /* 0: they have not been read yet */
+  uint8_t keys[2][SHA256_LEN];          /* New tokens get the first. */
+  unsigned count;                       /* 0: they have not been read yet */
+  unsigned generation, generation_read; /* The owner raises the first to have them read again. */
   bool loading;
   int load_err; /* of the last attempt */
   struct fiber_cond load_ended;
 };
 
-/* Reads the keys unless they are known. Concurrent callers share one attempt. The errors are
+bool keyring_is_current(const struct keyring *k);
+/* Reads the keys unless they are current. Concurrent callers share one attempt. The errors are
  * ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
 _waits_ int keyring_load(struct keyring *k);
 /* Computes the keys of a loaded keyring from the cluster's present secrets. */

@@ -238,7 +238,8 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
     return;
   }
   *l = (struct lookup){.caller = w};
-  struct opened *known = opened_find(t, access_key);
+  const bool loaded = keyring_is_current(&t->keyring);
+  struct opened *known = loaded ? opened_find(t, access_key) : NULL;
   if (known && slice_eq(text, slice_of(known->text, known->text_len))) {
     l->opened = known;
     l->opened->refs++;
@@ -254,7 +255,7 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
   list_init(&l->opened->waits);
   memcpy(l->opened->text, text.data, text.len);
   memcpy(l->access_key, access_key.data, sizeof l->access_key);
-  if (t->keyring.count > 0)
+  if (loaded)
     lookup_open(l, 0);
   else
     lookup_queue(l, &t->waits, keyring_main, t);
@@ -406,6 +407,10 @@ struct tokens *tokens_new(struct object_layer *o, const struct config *config,
 
 void tokens_reload_secrets(struct tokens *t) {
   if (t->keyring.count > 0) keyring_derive(&t->keyring);
+}
+
+void tokens_reload_seed(struct tokens *t) {
+  t->keyring.generation++;
 }
 
 void tokens_free(struct tokens *t) {

@@ -56,5 +56,7 @@ const char *tokens_session_name(const struct tokens *t, const struct s3_identity
 
 /* Call this when the cluster's secrets in the configuration have changed. */
 void tokens_reload_secrets(struct tokens *t);
+/* Call this when the encryption keys change, because they decide which seed is used (seed.h). */
+void tokens_reload_seed(struct tokens *t);
 
 #endif

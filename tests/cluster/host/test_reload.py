@@ -38,7 +38,7 @@ def c():
 
 @pytest.fixture(autouse=True)
 def without_sections(c):
-    reload(c.hosts, "--drop-key", "old", "--drop-key", "new")
+    reload(c.hosts, "--drop-key", "old", "--drop-key", "new", "--force")  # The tokens' seed may need a key.
 
 
 def configuration(host):
@@ -157,6 +157,10 @@ def test_providers(c, work):
         assert answers(Temporary(c, waiting.result())) == {403}
 
 
+def rewritten(hosts, name):
+    return all(f"all stored secrets are encrypted with the key {name}" in host.log_text() for host in hosts)
+
+
 def test_keys(c):
     """A new default waits for the last host, and no key is lost without a confirmation."""
     def used(key):
@@ -173,6 +177,7 @@ def test_keys(c):
     eventually("all hosts use the new key", lambda: not warnings(c.hosts[0]))
     assert used("late") == {"new"} and c.get("sealed", "late", host=2).body == b"data"
 
+    eventually("no secret needs the old key", lambda: rewritten(c.hosts, "new"))
     one, new = c.hosts[:1], keys(c, "new")["keys"]
     for why, rest in {"is missing": [], "has changed": [{"name": "old", "file": c.cipher_key("third")}],
                       "has another name": [{"name": "older", "file": c.cipher_key("old")}]}.items():
@@ -279,6 +284,25 @@ def test_first_key_with_unreadable_bucket():
         assert "bucket away" in kofn(c, "encryption", "list", ends=1)
 
 
+def test_secrets_wait_for_the_survey():
+    """A key may be the wrong one while a bucket is unread, so the existing secrets do not get it."""
+    with running("1 host", pools=[("default", "2+1", ""), ("thin", "1+0", "")],
+                 env={"KOFN_CLUSTER_ALLOW_UNSAFE_LAYOUT": "true"}) as c:
+        host, user = c.hosts[0], Key(c, "root")
+        kofn(c, "bucket", "create", "away", "--pool", "thin")
+        c.stop()
+        aside = host.drives[2].rename(c.dir / "aside")
+        write(host, encryption=keys(c, "a"))
+        host.start()
+        eventually("a decision", lambda: "all stored secrets" in host.log_text())
+        assert "has not been checked against all objects" in host.log_text() and not rewritten([host], "a")
+        c.stop()
+        aside.rename(host.drives[2])
+        restart_with(c, keys(c, "b"))
+        expect(user.ask("GET", "/"), 200)
+        eventually("the rewrite", lambda: rewritten([host], "b"))
+
+
 def test_incomplete_count():
     """What cannot be read is unknown, and keeps a key from being dropped."""
     with running() as c:
@@ -337,6 +361,18 @@ def temporary_key(c):
 def statuses(ask, **how):
     """Asks often enough to reach every worker."""
     return {ask("GET", "/", **how).status for _ in range(12)}
+
+
+def test_tokens_follow_the_keys():
+    """Every worker returns to the first seed when a reload brings its key back."""
+    with running("1 host", server="workers: 2") as c:
+        reload(c.hosts, encryption=keys(c, "a"))
+        first = temporary_key(c)
+        restart_with(c, keys(c, "b"))
+        second = temporary_key(c)
+        assert statuses(second.ask) == {200}
+        reload(c.hosts, encryption=keys(c, "a", "b"))
+        assert statuses(first.ask) == statuses(temporary_key(c).ask) == {200} and statuses(second.ask) == {400}
 
 
 def test_root_secret(work):
@@ -432,6 +468,27 @@ def test_without_file(work, variable):
         said = json.loads(kofn("reload", "--json", "--drop-key", "key", f"127.0.0.1:{host.admin_port}"))
         assert said["changed"][0] == ("encryption key key" if "MINIO" in variable else "OpenID provider sso")
         assert not (said["restart"] or said["added"] or said["removed"] or said["topology"])
+
+
+def test_generated_root_outlasts_its_key(work):
+    """A reload drops the key of the file `keys` only after it has rewritten that file."""
+    (work / "secret").write_text(f"old:{'A' * 43}=")
+    (work / "d").mkdir()
+    host = Single(work, [work / "d"], {"MINIO_KMS_SECRET_KEY_FILE": str(work / "secret"),
+                                       "KOFN_SERVER_CONSOLE_LISTEN": "off", "KOFN_SERVER_ANONYMOUS": "false"})
+    drop, file = ("reload", "--drop-key", "old", f"127.0.0.1:{host.admin_port}"), work / "state/keys"
+    with host.running():
+        eventually("the first pass", lambda: rewritten([host], "old"))
+        pairs = host.admin_json("/admin/v1/keys?secrets=true")["keys"]
+        (work / "secret").write_text(f"new:{'E' * 43}=")
+        aside = file.rename(work / "aside")
+        file.symlink_to(file)
+        assert "cannot rewrite" in kofn(*drop, ends=1)
+        aside.replace(file)
+        kofn(*drop)
+    with host.running():
+        assert host.admin_json("/admin/v1/keys?secrets=true")["keys"] == pairs
+    assert pairs[0]["secret_key"] not in file.read_text()
 
 
 def test_start_and_stop(work):
