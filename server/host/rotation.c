@@ -115,8 +115,8 @@ static bool step_is_safe(struct hello_secrets now, struct hello_secrets next,
 
 static void step_take(struct rotation *r, struct worker *w, struct hello_secrets next) {
   struct secret_pair *p = xcalloc(1, sizeof *p);
-  memcpy(p->secret, next.secret.data, next.secret.len);
-  memcpy(p->second, next.second_secret.data, next.second_secret.len);
+  if (next.secret.len) memcpy(p->secret, next.secret.data, next.secret.len);
+  if (next.second_secret.len) memcpy(p->second, next.second_secret.data, next.second_secret.len);
   p->slices = (struct hello_secrets){slice_of(p->secret, next.secret.len),
                                      slice_of(p->second, next.second_secret.len)};
   p->older = r->pairs;

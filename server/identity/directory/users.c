@@ -225,7 +225,7 @@ _waits_ bool users_change(struct txn *t) {
 }
 
 _waits_ bool users_remove(struct txn *t) {
-  struct slice text;
+  struct slice text = {0};
   if (!txn_needs(t, "admin:DeleteUser") || !user_read(t, &text) || !tombstone_write_user(t, text))
     return false;
   txn_audit(t, "RemoveUser", t->r.name, NULL, NULL);
