@@ -37,6 +37,7 @@
 /* The caller holds the mutex. */
 static void submit_write(struct drive_lanes *l, struct drive_job *job) {
   list_push_back(&l->writes, &job->link);
+  if (request_is_of_client(job->req)) lanes_count_writer(l, true);
   if (++l->write_count == MAX(l->writes_awaited, 1u)) pthread_cond_signal(&l->writer_wake);
 }
 
@@ -46,6 +47,11 @@ void lanes_count_clients(struct drive_lanes *l, int change) {
   l->drive->stats.client_us += l->clients * (now_us - l->clients_counted_us);
   l->clients_counted_us = now_us;
   l->clients += (unsigned)change;
+}
+
+void lanes_count_writer(struct drive_lanes *l, bool has_client) {
+  if (has_client != l->writer_has_client) lanes_count_clients(l, has_client ? 1 : -1);
+  l->writer_has_client = has_client;
 }
 
 /* ---- readers ---- */

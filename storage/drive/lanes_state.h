@@ -39,7 +39,8 @@ struct drive_lanes {
   unsigned writes_awaited; /* so many wake the writer */
   unsigned chunks_coming;  /* jobs with has_chunk that have not reached the writer */
   uint64_t unanswered_ms;  /* since when writes have waited for a batch; hard disks only */
-  unsigned clients;        /* their jobs at the readers, and 1 for a batch that has any */
+  unsigned clients;        /* their jobs at the readers, and 1 for `writer_has_client` */
+  bool writer_has_client;  /* in its batch or in its queue */
   uint64_t clients_counted_us;
   struct list lazy;
   bool gc_is_wanted;    /* by another thread than the writer */
@@ -74,6 +75,7 @@ static inline size_t request_bytes(const struct peer_request *req) {
 
 /* Adds the time of `clients` to the drive's count, and changes it. The caller holds the mutex. */
 void lanes_count_clients(struct drive_lanes *l, int change);
+void lanes_count_writer(struct drive_lanes *l, bool has_client);
 void lanes_check_failed(struct drive_lanes *l);
 void lanes_end_job(struct drive_job *job, int err);
 void *lanes_writer_main(void *arg);

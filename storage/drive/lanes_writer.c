@@ -194,6 +194,7 @@ static void writer_await_chunks(struct drive_lanes *l) {
     if (l->write_count > 0) end_ms = MIN(end_ms, now_ms + chunk_wait_ms);
     if (now_ms >= MIN(open_ms, end_ms)) break;
     l->writes_awaited = l->write_count + 1;
+    lanes_count_writer(l, false); /* The disk is free meanwhile. */
     writer_wait(l, MIN(open_ms, end_ms));
   }
   l->writes_awaited = 0;
@@ -239,10 +240,8 @@ static void writer_await_regions(struct drive_lanes *l, uint64_t *next_ms) {
   if (!l->drive->regions_reading || !has_client(&l->writes)) return;
   const uint64_t began_ms = monotonic_ms();
   if (began_ms < *next_ms) return;
-  lanes_count_clients(l, 1);
   while (l->drive->regions_reading && monotonic_ms() < began_ms + REGION_WAIT_MS_MAX)
     writer_wait(l, monotonic_ms() + 1);
-  lanes_count_clients(l, -1);
   *next_ms = 2 * monotonic_ms() - began_ms;
 }
 
@@ -259,6 +258,7 @@ void *lanes_writer_main(void *arg) {
         (l->write_count || monotonic_ms() >= MIN(l->lazy_due_ms, l->gc_ms)))
       writer_await_chunks(l);
     if (l->rotates) writer_await_repairs(l, batch_us / 1000, longest_us / 1000);
+    lanes_count_writer(l, has_client(&l->writes));
     writer_await_regions(l, &region_wait_ms);
     uint64_t began_us = monotonic_us(), now = began_us / 1000;
     unsigned small = writer_small_writes(l);
@@ -269,12 +269,11 @@ void *lanes_writer_main(void *arg) {
       break;
     bool collects = now >= l->gc_ms && (!busy || now - l->gc_ms >= LANES_GC_BUSY_MS);
     if (list_empty(&jobs) && !collects && now < l->inspect_ms) {
+      lanes_count_writer(l, false); /* The write may have been withdrawn. */
       writer_wait(l, MIN(MIN(l->lazy_due_ms, l->gc_ms), l->inspect_ms));
       continue;
     }
-    const bool for_client = has_client(&jobs);
-    lanes_count_clients(l, for_client);
-    if (for_client && l->drive->warmer) l->drive->client_wrote_ms = l->drive->now_ms();
+    if (l->drive->warmer && has_client(&jobs)) l->drive->client_wrote_ms = l->drive->now_ms();
     pthread_mutex_unlock(&l->mutex);
     const bool writes = !list_empty(&jobs);
     const unsigned chunks = chunks_among(&jobs);
@@ -292,7 +291,8 @@ void *lanes_writer_main(void *arg) {
     if (now >= l->inspect_ms) writer_inspect(l);
     stall_end(&l->stall, l->reader_threads_max, writes, monotonic_ms());
     pthread_mutex_lock(&l->mutex);
-    lanes_count_clients(l, -for_client);
+    lanes_count_clients(l, 0); /* The count must advance even if the queue never empties. */
+    lanes_count_writer(l, has_client(&l->writes));
     if (writes) l->unanswered_ms = (began_us + batch_us) / 1000;
     if (chunks > 0) {
       l->chunks_expected = chunks + chunks_among(&l->writes);

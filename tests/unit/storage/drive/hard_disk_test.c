@@ -8,6 +8,7 @@
 
 #include "config/util/clock.h"
 #include "storage/drive/index/warmer.h"
+#include "storage/drive/lanes_state.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -190,6 +191,34 @@ Test(hard_disk, a_client_waits_for_a_region_but_not_for_ever) {
   cr_assert(reply.err == 0 && monotonic_ms() >= began_ms + 50);
   cr_assert(lanes_drive(lanes)->client_wrote_ms);
   lanes_stop(lanes);
+  bed_object_free(&o);
+}
+
+static struct drive_lanes *slow_lanes;
+static struct drive_job late_job;
+
+/* This runs on the writer, and so prolongs its batch. */
+static void submit_late_job(struct drive_job *job) {
+  lanes_submit(slow_lanes, &late_job);
+  usleep(200000);
+}
+
+Test(hard_disk, a_write_that_waits_behind_background_work_counts_as_load) {
+  struct bed_object o;
+  struct peer_reply replies[2];
+  start(CONFIG_ON);
+  bed_object(&o, "k", ROW_PUT, 1, 100, 2, 2);
+  struct peer_request of_client = bed_accept_request(&o), background = of_client;
+  background.origin = ORIGIN_BACKGROUND;
+  struct drive_job job = {.req = &background, .reply = &replies[0], .done = submit_late_job};
+  late_job = (struct drive_job){.req = &of_client, .reply = &replies[1], .done = note_answer};
+  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, NULL, NULL, &slow_lanes), 0);
+  lanes_submit(slow_lanes, &job);
+  while (!answered) usleep(1000);
+  lanes_retire(slow_lanes, "");
+  cr_assert_geq(lanes_drive(slow_lanes)->stats.client_us, 200000);
+  cr_assert_eq(slow_lanes->clients, 0);
+  lanes_stop(slow_lanes);
   bed_object_free(&o);
 }
 
