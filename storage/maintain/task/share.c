@@ -8,6 +8,7 @@
 /* Chunks for each request of a client. A job spends only a part of its time at any one drive. */
 #define JOBS_URGENT 0.6
 #define JOBS_OTHER 0.15
+#define FAR_MS 10 /* Such a round trip takes longer than the read of a chunk. */
 #define ROWS_PER_CHUNK 4
 /* Each host may always run so many. Most of a row's time is spent waiting for commits. */
 #define CHUNK_JOBS_MIN 0.25
@@ -17,7 +18,7 @@
 #define CROWD_JOBS 8
 #define PROBE_MS_MAX 3000
 #define CALM_TIMES 4
-#define FADE_MS 2500.0 /* A load of one vanishes in this time. */
+#define STILL_BUSY_MS 2000
 
 static struct share_class *class_at(struct runner *r, const struct share_ticket *t, unsigned i) {
   return &r->share.drives[t->drives[i]].classes[t->kind][t->urgent];
@@ -33,7 +34,7 @@ static double jobs_allowed(const struct runner *r, const struct share_ticket *t,
   /* A batch of writes counts as one request, however many clients share it. */
   const double load = r->share.drives[t->drives[i]].load;
   const double chunks =
-      (t->urgent ? MAX(load * JOBS_URGENT, 1) : load * JOBS_OTHER) / MAX(t->hosts, 1u);
+      (t->urgent ? MAX(load * JOBS_URGENT, t->far ? 2 : 1) : load * JOBS_OTHER) / MAX(t->hosts, 1u);
   return t->kind == PERMIT_ROW ? MAX(chunks * ROWS_PER_CHUNK, ROW_JOBS_MIN)
                                : MAX(chunks, CHUNK_JOBS_MIN);
 }
@@ -99,18 +100,19 @@ void share_open(struct runner *r) {
 
 /* A few clients that queue behind a wide repair look like many. If their load vanishes as soon as
  * repair gives way, it is not believed again for several times as long as that took. Any other load
- * fades, or clients that pause for a moment would return to a queue full of repair. */
+ * lingers, or clients that pause for a moment would return to a queue full of repair. */
 static void drive_judge(struct shared_drive *d, double load, uint64_t now) {
   if (load < (d->load > 0 ? STILL_BUSY_LOAD : BUSY_LOAD) || now < d->calm_until_ms) {
     const bool probed = d->load > 0 && d->crowded && now - d->busy_since_ms <= PROBE_MS_MAX;
     if (probed) d->calm_until_ms = now + (now - d->busy_since_ms) * CALM_TIMES;
-    d->load = MIN(d->load, 1) - (double)(now - d->heard_ms) / FADE_MS;
-    if (!probed && d->load >= STILL_BUSY_LOAD) return;
+    d->load = MIN(d->load, 1);
+    if (!probed && d->load > 0 && now < d->busy_until_ms) return;
     d->load = 0;
     d->crowded = drive_is_crowded(d);
     return;
   }
   if (d->load <= 0) d->busy_since_ms = now;
+  d->busy_until_ms = now + STILL_BUSY_MS;
   /* A job obeys the strictest of its drives, so noise would lower its share. */
   d->load = d->load > 0 ? (d->load + load) / 2 : load;
 }
@@ -130,6 +132,7 @@ void share_heard(struct runner *r, unsigned drive, uint64_t client_ms) {
 
 void share_add_drives(struct share_ticket *t, const struct key_place *place, uint32_t slots) {
   slots_foreach(slot, slots & key_place_awake(place)) {
+    t->far |= place->peers[slot]->round_trip_ms >= FAR_MS;
     unsigned i = 0;
     while (i < t->drive_count && t->drives[i] != place->peers[slot]->drive) i++;
     if (i == t->drive_count) t->drives[t->drive_count++] = place->peers[slot]->drive;

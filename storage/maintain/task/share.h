@@ -16,6 +16,7 @@ struct share_ticket {
   unsigned hosts; /* So many hosts do such jobs at these drives, and divide the share. */
   unsigned drive_count;
   uint16_t drives[2 * MAP_SLOTS_MAX];
+  bool far; /* The job spends much of its time on the network. */
 
   /* The rest is private to share.c. */
   bool admitted;
@@ -33,7 +34,7 @@ struct share {
     uint64_t client_ms, heard_ms; /* at the start of the window */
     double load;                  /* 0 unless it is busy */
     bool crowded;                 /* Repair ran at full width when it became busy. */
-    uint64_t busy_since_ms, calm_until_ms;
+    uint64_t busy_since_ms, busy_until_ms, calm_until_ms;
     struct share_class {
       unsigned jobs;
       uint64_t resume_ms, refused_pass;

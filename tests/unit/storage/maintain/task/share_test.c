@@ -129,6 +129,16 @@ Test(share, a_drive_stays_busy_through_a_short_pause_of_its_clients) {
   }
 }
 
+/* A PUT waits for its slowest drive, so each drive sees little more than half of a full load. */
+Test(share, a_drive_stays_busy_while_its_writers_wait_for_another) {
+  uint64_t client_ms = 0;
+  for (unsigned i = 0; i < 20; i++) {
+    share_heard(&runner, 0, client_ms += i % 4 == 3 ? 150 : 260);
+    cr_assert_eq(share_is_busy(&runner, 0), i > 0, "in window %u", i);
+    fake_run_for(&bed, 500);
+  }
+}
+
 Test(share, a_fixed_bandwidth_ignores_the_clients) {
   pace_set(&runner, 1u << 30);
   start(8, client, NULL);
