@@ -20,7 +20,8 @@
 struct heal {
   struct walk walk;
   bool retries, chunks;
-  bool yields;             /* The pass ends early, for entries with less redundancy. */
+  bool yields;     /* The pass ends early, for entries with less redundancy or for a retry. */
+  unsigned absent; /* the most drives that were unreachable when entries failed */
   unsigned worst, missing; /* the most slots that an entry misses, and those of this step */
   uint8_t *slots;          /* by partition */
   uint64_t searched_ms;    /* the time of the pages that have changed nothing */
@@ -80,6 +81,18 @@ static bool heal_has_worse(const struct heal *h) {
   return false;
 }
 
+static unsigned drives_absent(const struct object_layer *o) {
+  unsigned count = 0;
+  for (unsigned d = 0; d < o->map->drive_count; d++)
+    count += !o->peers[d]->up || o->peers[d]->suspect;
+  return count;
+}
+
+/* Returns whether a drive has returned, without which this pass has set entries aside. */
+static bool heal_may_retry(const struct heal *h) {
+  return drives_absent(h->walk.runner->o) < h->absent;
+}
+
 /* A new pass would sort the whole queue again, so a page that times out is repeated. */
 static _waits_ void heal_page(struct heal *h) {
   struct walk *w = &h->walk;
@@ -108,7 +121,10 @@ static _waits_ void heal_queue(struct heal *h, unsigned drive, unsigned pool) {
   uint64_t worked_ms = 0;
   do {
     const uint64_t began_ms = env_now_ms(fiber_env()), changed_before = w->result.changed;
+    const uint64_t failed_before = w->result.failed;
     heal_page(h);
+    if (h->chunks && w->result.failed > failed_before)
+      h->absent = MAX(h->absent, drives_absent(w->runner->o));
     const uint64_t page_ms = env_now_ms(fiber_env()) - began_ms;
     if (w->result.changed > changed_before)
       worked_ms += page_ms;
@@ -116,7 +132,8 @@ static _waits_ void heal_queue(struct heal *h, unsigned drive, unsigned pool) {
       h->searched_ms += page_ms;
     /* The next pass searches again, so this one first works several times as long as that took. */
     h->yields = h->chunks && w->cursor_len &&
-                worked_ms > YIELD_MS_MIN + YIELD_SEARCH_TIMES * h->searched_ms && heal_has_worse(h);
+                worked_ms > YIELD_MS_MIN + YIELD_SEARCH_TIMES * h->searched_ms &&
+                (heal_has_worse(h) || heal_may_retry(h));
   } while (w->cursor_len && !h->yields);
 }
 
@@ -163,10 +180,13 @@ static _waits_ struct task_result heal_run(struct task *task, const struct peer_
                    .worst = kept->worst,
                    .slots = slots};
   heal_queues(&h);
+  progress_forget_since(task->runner, task->began_ms); /* Rows do not predict chunks. */
   h.chunks = true;
   heal_queues(&h);
   activity_of(task->local)->heals_aside = false;
-  if (h.retries) {
+  if (heal_may_retry(&h)) {
+    kept->retry_ms = 0;
+  } else if (h.retries) {
     kept->retry_pause_ms = backoff_ms(RETRY_MS_FIRST, RETRY_MS_MAX, kept->retries++);
     kept->retry_ms = env_now_ms(fiber_env()) + kept->retry_pause_ms;
   }

@@ -36,6 +36,16 @@ static bool tasks_observe(const struct list *tasks, uint64_t passed_ms, bool act
   return heals;
 }
 
+static void aside_observe(struct drive_activity *a) {
+  const struct polled_drive *d = &a->local.runner->poll->drives[a->local.peer->drive];
+  bool remains = a->aside_is_new || !d->heard;
+  struct byte_reader r = byte_reader_of(d->state.tallies);
+  for (struct heal_tally t; a->aside_reason && !remains && heal_tally_next(&r, &t);)
+    remains = t.aside;
+  if (!remains) a->aside_reason = HEAL_WAITS;
+  a->aside_is_new = false;
+}
+
 void progress_observe(struct runner *r) {
   struct progress *p = &r->progress;
   const uint64_t now = env_now_ms(r->o->env),
@@ -50,6 +60,7 @@ void progress_observe(struct runner *r) {
     heals |=
         tasks_observe(&a->local.tasks, passed_ms, a->worked || (a->waiting && active) || all_pause);
     a->worked = false;
+    aside_observe(a);
     if (p->bandwidth != r->pace.bandwidth) scrub_meter_forget_rate(&a->scrub, r);
   }
   if (!heals || p->bandwidth != r->pace.bandwidth) p->measuring = false;
@@ -80,6 +91,10 @@ void progress_note_bytes(struct runner *r, uint64_t *unfinished_bytes, uint64_t 
   *unfinished_bytes += bytes;
 }
 
+void progress_forget_since(struct runner *r, uint64_t ms) {
+  if (r->progress.began_ms >= ms) r->progress.measuring = false;
+}
+
 static void tasks_report(const struct list *tasks, struct work_report *report) {
   list_foreach(it, tasks) {
     const struct task *t = container_of(it, struct task, link);
@@ -104,15 +119,13 @@ static void scrubs_report(const struct runner *r, struct work_report *report) {
 
 struct work_report progress_report(const struct runner *r) {
   const struct progress *p = &r->progress;
-  struct work_report report = {true, .bandwidth = r->pace.bandwidth,
-                               .aside_reason = p->aside_reason};
+  struct work_report report = {true, .bandwidth = r->pace.bandwidth};
   tasks_report(&r->tasks, &report);
   for (unsigned i = 0; i < r->local_count; i++) {
     tasks_report(&r->local[i]->tasks, &report);
-    if (activity_of(r->local[i])->heals_aside) report.aside_reason = HEAL_WAITS;
+    const struct drive_activity *a = activity_of(r->local[i]);
+    if (a->aside_reason && !a->heals_aside) report.aside_reason = a->aside_reason;
   }
-  for (unsigned i = 0; i < r->local_count && !report.aside_reason; i++)
-    report.aside_reason = activity_of(r->local[i])->aside_reason; /* Another drive may be stuck. */
   scrubs_report(r, &report);
   if (!p->measuring) return report;
   report.unfinished_bytes = p->unfinished_bytes;

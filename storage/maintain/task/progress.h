@@ -16,7 +16,6 @@ struct standstill {
 };
 
 struct progress {
-  uint8_t aside_reason;                         /* The heal sets this. */
   uint64_t unfinished_bytes;                    /* A heal subtracts its own when it ends. */
   uint64_t observed_ms, spent_bytes, bandwidth; /* at the last poll */
   /* The rate is measured from `older` on, which covers at least the later half of the heal. */
@@ -34,6 +33,8 @@ void progress_observe(struct runner *r);
 void progress_note(struct runner *r, struct heal_amount healed);
 /* Notes bytes of an object that is still queued, and adds them to that heal's own count. */
 void progress_note_bytes(struct runner *r, uint64_t *unfinished_bytes, uint64_t bytes);
+/* Discards the rate, if its measurement has begun at this time or later. */
+void progress_forget_since(struct runner *r, uint64_t ms);
 struct work_report progress_report(const struct runner *r);
 
 #endif

@@ -83,6 +83,9 @@ uint64_t work_report_seconds(const struct work_report *report, struct heal_amoun
   const double entry_bytes = report->throttled ? ENTRY_BYTES_THROTTLED : ENTRY_BYTES;
   const double done = cost_of(report->healed, entry_bytes);
   if (!report->bandwidth || done <= 0 || report->healed_ms < HEALED_MS_MIN) return 0;
+  if (report->bandwidth == BANDWIDTH_AUTO && report->healed.rows > report->healed.entries &&
+      report->healed.bytes < report->healed.rows * PEER_INLINE_BYTES_MAX)
+    return 0; /* The time of rows does not predict that of their chunks. */
   left.bytes -= MIN(left.bytes, report->unfinished_bytes);
   const double measured = cost_of(left, entry_bytes) / done * (double)report->healed_ms / 1000;
   if (!report->throttled && report->healed_ms < EARLY_MS && measured > EARLY_SECONDS_MAX) return 0;

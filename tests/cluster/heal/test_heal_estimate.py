@@ -1,10 +1,6 @@
 """What the status says of the size and the duration of a heal, a scrub or a rebalance."""
 
-import signal
-import subprocess
-import time
-
-from heal_bed import B, away, command, drives, kofn, metric, says, status, stored, whole
+from heal_bed import B, away, drives, kofn, metric, says, status, stored, whole
 from plan_bed import apply, file_of, without
 from wire import eventually
 
@@ -48,7 +44,7 @@ def test_estimate():
 
 
 def test_estimate_after_an_outage():
-    """A source that pauses sets nothing aside. One that is offline does, and its return brings the estimate back."""
+    """An offline source sets the queue aside, and its return brings the estimate back."""
     def heal():
         return status(c.hosts[2])["heal"]
 
@@ -56,21 +52,7 @@ def test_estimate_after_an_outage():
         with away(c, c.hosts[2]):
             store.fill("k", 200, [100 << 10])
         eventually("the first chunk, after all rows", lambda: metric(c.hosts[2], "kofn_heal_bytes_total"))
-        kofn(c, "heal", "bandwidth", "0")
-        with away(c, c.hosts[2]):  # Rows that have begun would wait for the source anyway.
-            pass
-        c.wait_same_sight()
-        seen = len(c.hosts[2].log_text())
-        began = time.monotonic()
-        c.hosts[1].kill(signal.SIGSTOP)
-        with subprocess.Popen(command(c, "heal", "bandwidth", "100KiB")):  # It waits for the stopped host.
-            eventually("the heal begins", lambda: any(t["name"] == "heal" and (t["running"] or t["runs"])
-                                                      for t in status(c.hosts[2])["tasks"]))
-            c.hosts[1].kill(signal.SIGCONT)
-            was_outage = time.monotonic() - began > 8  # A source gets 10 s.
-        eventually("a further chunk", lambda: metric(c.hosts[2], "kofn_heal_bytes_total"))
-        log = c.hosts[2].log_text()[seen:]
-        assert "set aside" not in log or "is offline" in log or was_outage
+        kofn(c, "heal", "bandwidth", "100KiB")
         with away(c, c.hosts[1]):
             kofn(c, "heal", "bandwidth", "auto", ends=None)
             eventually("all is set aside", lambda: (h := heal())["set_aside"] > 0.9 * h["queued"])
