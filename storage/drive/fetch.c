@@ -6,12 +6,11 @@
 #include <errno.h>
 
 #include "storage/drive/internal.h"
+#include "storage/drive/region.h"
 
 #define FETCH_TRIES_MAX 2
-#define REGION_BYTES (UINT64_C(4) << 20)
 #define REGION_PIECE_BYTES (1u << 20)
 #define REGION_RECENT_MS 5000
-#define WRITES_RECENT_MS 100
 #define SHORT_SEEK_BYTES (512u << 10) /* A hard disk reads this much in the time of one. */
 
 static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
@@ -47,10 +46,10 @@ static bool region_is_in_demand(struct drive *d, const struct chunk_name *name) 
  * disk. Where it wants many entries, the disk therefore reads whole regions. */
 static void fetch_regions(struct drive *d, struct store_file *file, const struct chunk_name *name,
                           uint64_t size) {
-  const uint64_t from = name->offset - name->offset % REGION_BYTES;
-  const uint64_t to = MIN(DIV_UP(name->offset + name->span, REGION_BYTES) * REGION_BYTES, size);
-  const bool holds_writer =
-      d->client_wrote_ms && d->now_ms() < d->client_wrote_ms + WRITES_RECENT_MS;
+  const bool holds_writer = d->client_wrote_ms && d->now_ms() < d->client_wrote_ms + REGION_BUSY_MS;
+  const uint64_t bytes = holds_writer ? REGION_BUSY_BYTES : REGION_BYTES;
+  const uint64_t from = name->offset - name->offset % bytes;
+  const uint64_t to = MIN(DIV_UP(name->offset + name->span, bytes) * bytes, size);
   if (from >= to) return;
   d->regions_reading += holds_writer;
   file->store->ops->file_read_ahead(file, from, to - from);

@@ -7,6 +7,7 @@
 #include "storage/drive/chunk/pending_entry.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/lanes_state.h"
+#include "storage/drive/region.h"
 #include "storage/protocol/wire/wire.h"
 
 #define LANES_GC_ITEMS 256
@@ -23,7 +24,6 @@
 #define GROUP_STRAGGLER_MS 15
 #define GROUP_WAIT_MS_MAX 250u
 #define GROUP_WAIT_BATCHES_MAX 16
-#define REGION_WAIT_MS_MAX 50
 #define REPAIRS_GAP_MS_MAX 10u
 #define REPAIRS_SEGMENT_GAP_MS_MAX 40u /* The seeks of another batch would take longer. */
 #define REPAIRS_BYTES_PER_MS 100000    /* on a disk's inner tracks */

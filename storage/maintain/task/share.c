@@ -8,7 +8,7 @@
 /* Chunks for each request of a client. A job spends only a part of its time at any one drive. */
 #define JOBS_URGENT 0.6
 #define JOBS_OTHER 0.15
-#define FAR_MS 10 /* Such a round trip takes longer than the read of a chunk. */
+#define FAR_MS 4 /* Such a round trip takes longer than the read of a chunk. */
 #define ROWS_PER_CHUNK 4
 /* Each host may always run so many. Most of a row's time is spent waiting for commits. */
 #define CHUNK_JOBS_MIN 0.25

@@ -9,6 +9,7 @@
 #include "config/util/clock.h"
 #include "storage/drive/index/warmer.h"
 #include "storage/drive/lanes_state.h"
+#include "storage/drive/region.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -188,7 +189,7 @@ Test(hard_disk, a_client_waits_for_a_region_but_not_for_ever) {
   const uint64_t began_ms = monotonic_ms();
   lanes_submit(lanes, &job);
   while (!answered) usleep(1000);
-  cr_assert(reply.err == 0 && monotonic_ms() >= began_ms + 50);
+  cr_assert(reply.err == 0 && monotonic_ms() >= began_ms + REGION_WAIT_MS_MAX);
   cr_assert(lanes_drive(lanes)->client_wrote_ms);
   lanes_stop(lanes);
   bed_object_free(&o);

@@ -5,6 +5,7 @@
  * objects are versions of one key, and slot 0 has missed them. */
 #include <criterion/criterion.h>
 
+#include "storage/drive/region.h"
 #include "storage/maintain/heal/heal.h"
 #include "storage/object/quorum/rebuild.h"
 #include "tests/unit/storage/object/fake_peer.h"
@@ -18,8 +19,6 @@
 #define TURN_MS 8
 #define SEEK_MS 9
 #define BYTES_PER_MS 180000
-#define REGION_BYTES (4 * MIB)
-#define REGION_WAIT_MS 50
 #define LINGER_MS 3
 #define CHECKPOINT_PUTS 400 /* fill one step of a checkpoint */
 #define CHECKPOINT_STEPS 5
@@ -48,7 +47,7 @@ static struct model {
   struct fiber_cond changed;
   enum area head;
   unsigned flushes, puts;
-  uint64_t free_ms, wanted_bytes, read_bytes;
+  uint64_t free_ms, client_wrote_ms, wanted_bytes, read_bytes;
   unsigned puts_waiting;
   uint64_t client_ms, counted_ms, heal_ms;
 } drives[DRIVES];
@@ -236,6 +235,7 @@ static _waits_ void writer_commit(struct model *d) {
     const struct peer_call *call = container_of(it, struct job, link)->call;
     bytes += call && call->req.to_segment ? OBJECT_BYTES / 2 : 0;
   }
+  if (puts) d->client_wrote_ms = bed.now_ms;
   if (bytes) disk_flush(d, AREA_SEGMENT, bytes, true);
   if (bytes) disk_flush(d, AREA_JOURNAL, 0, true);
   disk_flush(d, AREA_LOG, 0, !puts);
@@ -257,7 +257,7 @@ static _waits_ void writer(void *arg) {
     const uint64_t began_ms = bed.now_ms;
     const bool for_client = puts_among(&d->writes) > 0;
     if (for_client && began_ms >= next_wait_ms) {
-      while (d->read_bytes < d->wanted_bytes && bed.now_ms < began_ms + REGION_WAIT_MS)
+      while (d->read_bytes < d->wanted_bytes && bed.now_ms < began_ms + REGION_WAIT_MS_MAX)
         fiber_sleep(1);
       next_wait_ms = 2 * bed.now_ms - began_ms;
     }
@@ -276,7 +276,10 @@ struct rebuild {
 static _waits_ void rebuild_run(void *arg) {
   const struct rebuild_args *args = &((struct rebuild *)arg)->args;
   static uint64_t offset;
-  const uint64_t end = DIV_UP(offset += OBJECT_BYTES / 2, REGION_BYTES) * REGION_BYTES;
+  const bool busy = bed.now_ms < drives[1].client_wrote_ms + REGION_BUSY_MS;
+  const uint64_t bytes = busy ? REGION_BUSY_BYTES : REGION_BYTES;
+  offset += OBJECT_BYTES / 2;
+  const uint64_t end = DIV_UP(offset, bytes) * bytes;
   fiber_sleep(hop());
   for (struct model *d = drives + 1; d < drives + DRIVES; d++) {
     d->wanted_bytes = MAX(d->wanted_bytes, end);
@@ -410,12 +413,11 @@ static void check_share(void) {
 }
 
 Test(load, an_urgent_heal_gets_a_quarter_and_at_most_doubles_the_p99) {
-  hop_ms = 1;
   check_share();
 }
 
 Test(load, it_also_does_so_if_the_sources_are_far_away) {
-  hop_ms = drives[1].peer->round_trip_ms = drives[2].peer->round_trip_ms = 10;
+  hop_ms = drives[1].peer->round_trip_ms = drives[2].peer->round_trip_ms = 6;
   check_share();
 }
 
