@@ -58,6 +58,13 @@ static int on_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *ciphe
   return result;
 }
 
+/* Most kernels and OpenSSL releases cannot change the keys of kernel TLS, so a KeyUpdate of TLS 1.3
+ * would end the connection. The version is known before any keys are installed. */
+static void on_handshake_step(const SSL *ssl, int where, int result) {
+  if (SSL_get_state(ssl) == TLS_ST_SW_SRVR_HELLO && SSL_version(ssl) == TLS1_2_VERSION)
+    SSL_set_options((SSL *)ssl, SSL_OP_ENABLE_KTLS);
+}
+
 static bool context_set_up(struct tls *tls, bool kernel) {
   SSL_CTX *ctx = tls->ctx;
   /* A request says where it ends, so a close without close_notify cannot cut one unnoticed. */
@@ -65,7 +72,7 @@ static bool context_set_up(struct tls *tls, bool kernel) {
                                SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_clear_options(ctx, SSL_OP_ENABLE_KTLS);
-  if (kernel) SSL_CTX_set_options(ctx, SSL_OP_ENABLE_KTLS);
+  if (kernel) SSL_CTX_set_info_callback(ctx, on_handshake_step);
   SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_security_level(ctx, MAX(SSL_CTX_get_security_level(ctx), SECURITY_LEVEL_MIN));
   SSL_CTX_set_timeout(ctx, TLS_SESSION_S);

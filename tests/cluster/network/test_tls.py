@@ -97,7 +97,11 @@ def test_one_port():
             assert b"speaks HTTPS" in expect(call(c, w, "PUT", "/tls/plain", body=BIG), 400).body
             assert w.is_closed()
         expect(c.get("tls", "plain"), 404)
-        print("connections under kernel TLS:", metric(host, "kofn_tls_kernel_connections_total"))
+        in_kernel = metric(host, "kofn_tls_kernel_connections_total")
+        print("connections under kernel TLS:", in_kernel)
+        with TlsWire(port, client(version=ssl.TLSVersion.TLSv1_3)) as w:
+            expect(call(c, w, "GET", "/tls"), 200)
+        assert metric(host, "kofn_tls_kernel_connections_total") == in_kernel, "a KeyUpdate would fail in the kernel"
         with TlsWire(port, c.trust()) as w, Wire(port) as unfinished:
             unfinished.send(client_hello())
             w.send(head("GET", f"/tls/{len(BIG)}", auth_line(c)))
