@@ -86,6 +86,7 @@ struct config_webhook {
   char *format;  /* "s3" or "minio" */
   unsigned connections;
   uint64_t timeout_ms, pause_max_ms, delay_ms;
+  uint64_t drop_after_ms; /* 0: never */
 };
 
 /* Another S3 store, to which buckets may copy themselves. */

@@ -172,7 +172,7 @@ const struct field schema_fields[] = {
     {SECTION_SERVER, "tls", FIELD_LIST, 0, false, 1, CONFIG_TLS_PAIRS_MAX, NULL, SECTION_TLS,
      "certificates of S3, admin and console; the first is the default"},
     {SECTION_SERVER, "kernel_tls", FIELD_BOOL, IN_CONFIG(server.kernel_tls), false, 0, 1, "true", 0,
-     "let the kernel encrypt HTTPS where it can"},
+     "let the kernel encrypt TLS 1.2 where it can"},
     {SECTION_SERVER, "pace_lan", FIELD_BOOL, IN_CONFIG(server.pace_lan), false, 0, 1, "false", 0,
      "if the system uses BBR congestion control, keep it for round trips below 1 ms too"},
     {SECTION_SERVER, "admin_listen", FIELD_LISTEN, IN_CONFIG(server.admin_listen), false, 1, 65535,
@@ -338,6 +338,8 @@ const struct field schema_fields[] = {
     {SECTION_WEBHOOKS, "delay", FIELD_TIME, IN_WEBHOOK(delay_ms), false, 0,
      CONFIG_WEBHOOK_DELAY_MS_MAX, "1s", 0,
      "delay of each event, so that events of concurrent writes arrive in order"},
+    {SECTION_WEBHOOKS, "drop_after", FIELD_TIME, IN_WEBHOOK(drop_after_ms), false, 0, 3650 * DAY,
+     "0s", 0, "age at which a waiting event is dropped; 0s: never"},
 
     {SECTION_REMOTES, "name", FIELD_NAME, IN_REMOTE(name), true, 1, NAME_MAX_, NULL, 0,
      "name by which a bucket's replication rules choose it"},

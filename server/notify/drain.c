@@ -177,6 +177,10 @@ _waits_ int drain_read(const struct drain_entry *e, struct doc_copy *ret_body) {
   return queue_read(&e->drain->queue, &e->place, ret_body);
 }
 
+uint64_t drain_time_ms(const struct drain_entry *e) {
+  return load_be64(e->place.time_ms);
+}
+
 unsigned drain_failures(const struct drain_entry *e) {
   return e->failures;
 }

@@ -25,6 +25,7 @@ bool drain_is_elsewhere(const struct drain *d);
 
 /* Reads the body of the POST. ERR_NO_SUCH_KEY means that it was delivered since it was listed. */
 _waits_ int drain_read(const struct drain_entry *e, struct doc_copy *ret_body);
+uint64_t drain_time_ms(const struct drain_entry *e);
 unsigned drain_failures(const struct drain_entry *e);
 /* Returns whether the queue may have an event of this key, which the feed's must wait for. */
 bool drain_holds(const struct drain *d, struct slice bucket, struct slice key);

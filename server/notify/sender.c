@@ -14,6 +14,7 @@
 #include "server/fetch/fetch.h"
 #include "server/notify/drain.h"
 #include "server/notify/message.h"
+#include "storage/loop/wall_clock.h"
 #include "storage/object/origin.h"
 
 #define SENDER_TICK_MS 200
@@ -107,9 +108,19 @@ static bool load_failed(const struct slot *slot, int err) {
   return slot->change && err == ERR_CORRUPT; /* A retry cannot repair a damaged note. */
 }
 
+static bool drop_if_old(struct sender *s, uint64_t time_ms) {
+  const uint64_t limit_ms = s->hook->drop_after_ms;
+  if (!limit_ms || wall_clock_sure_ms() < time_ms + limit_ms) return false;
+  s->stats.dropped++;
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+              "dropping events of webhook %s that are older than its drop_after", s->hook->name);
+  return true;
+}
+
 static _waits_ bool post_change(struct slot *slot) {
   const struct sender *s = slot->sender;
   const struct feed_change *c = slot->change;
+  if (drop_if_old(slot->sender, c->time_ms)) return true;
   if (drain_holds(s->drain, c->bucket_name, c->key)) return false;
   _cleanup_free_ char *json = NULL;
   const int err = notify_message(s->config, s->hook, c, &json);
@@ -117,6 +128,7 @@ static _waits_ bool post_change(struct slot *slot) {
 }
 
 static _waits_ bool post_entry(struct slot *slot) {
+  if (drop_if_old(slot->sender, drain_time_ms(slot->entry))) return true;
   _cleanup_(doc_copy_free) struct doc_copy body = {0};
   const int err = drain_read(slot->entry, &body);
   if (err == ERR_NO_SUCH_KEY) return true;

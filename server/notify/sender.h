@@ -10,6 +10,7 @@
 
 struct sender_stats {
   uint64_t delivered, failures; /* POSTs of this host */
+  uint64_t dropped;             /* events beyond drop_after */
   uint64_t sending;             /* 1 if this host holds the lease */
   uint64_t oldest_s;            /* then the age of the oldest waiting event, or else 0 */
 };

@@ -11,6 +11,8 @@ static const struct {
      offsetof(struct sender_stats, delivered)},
     {"kofn_webhook_failures_total", "counter", "POSTs of this host that failed",
      offsetof(struct sender_stats, failures)},
+    {"kofn_webhook_dropped_total", "counter", "Events that this host dropped for their age",
+     offsetof(struct sender_stats, dropped)},
     {"kofn_webhook_sending", "gauge", "1 on the host that delivers to the webhook",
      offsetof(struct sender_stats, sending)},
     {"kofn_webhook_oldest_seconds", "gauge",

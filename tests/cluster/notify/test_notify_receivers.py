@@ -100,6 +100,24 @@ def test_hanging(c, r):
     r.wait("hung", 2)
 
 
+def test_drop_after(c, r):
+    """Events beyond drop_after leave the queue without a receiver, and younger ones are delivered"""
+    host = c.hosts[0]
+    notifying(c, "stale")
+    r.answer = lambda event: refusal(503)
+    for key in "aab":
+        expect(c.put("stale", key, b""), 200)
+    assert metric(host, "dropped_total") == 0 and c.stop() == [0]
+    c.wait_ready([host.start({"KOFN_WEBHOOKS_0_DROP_AFTER": "1s"})])
+    eventually("the drop", lambda: metric(host, "dropped_total") >= 3)
+    eventually("an empty queue", lambda: host.admin_json("/admin/v1/status")["webhooks"][0]["waiting"] == 0)
+    assert c.stop() == [0]
+    r.answer = lambda event: OK
+    c.wait_ready([host.start({"KOFN_WEBHOOKS_0_DROP_AFTER": "1h"})])
+    expect(c.put("stale", "a", b"new"), 200)
+    assert [e.object["size"] for e in r.wait("stale", 1)] == [3]
+
+
 def test_no_proxy(c, r, monkeypatch):
     """Events go straight to their URL as it is written, whatever proxy the environment names"""
     host, proxy = c.hosts[0], Receiver().listen()
