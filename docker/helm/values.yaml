@@ -61,8 +61,11 @@ console:
   # The console always listens on the pod's loopback, for `kubectl port-forward`. This gives it a Service too.
   expose: false
 
+# Requires credentials on the admin port, except for health checks and exposed metrics. `kubectl exec` needs none.
+adminAuth: false
+
 metrics:
-  # This opens the admin port, which also shows the status and object names, to networkPolicy.metricsFrom.
+  # This opens the admin port to networkPolicy.metricsFrom. Without adminAuth it also shows the status and object names.
   expose: false
   serviceMonitor:
     enabled: false # It implies `expose`.
@@ -87,7 +90,7 @@ stop:
   # A delay in which all pods learn the new address of the pod that restarted last, and Services remove this pod.
   # Keep it 10 seconds above the TTL of the cluster's DNS.
   settleSeconds: 40
-  healSeconds: 600 # The longest wait until the cluster has healed.
+  healSeconds: 600 # The longest wait for a heal, a rebalance, or space on another pod's full drive.
   drainSeconds: 5 # A last delay before SIGTERM.
   graceSeconds: 30 # The time for requests in flight after SIGTERM.
 

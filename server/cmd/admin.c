@@ -191,8 +191,8 @@ void print_status_detail(const json_t *doc) {
   status_clocks(doc);
 }
 
-/* The chart's hook waits up to a day on status 1, but has a much shorter limit for a heal. */
-#define READY_AFTER_HEAL 3
+/* The chart's hook waits up to a day on status 1, but has a much shorter limit for these. */
+enum { READY_AFTER_HEAL = 3, READY_NEEDS_SPACE, READY_ALWAYS_NEEDED };
 
 int cmd_ready(const struct cmd_args *a) {
   char path[64];
@@ -200,9 +200,14 @@ int cmd_ready(const struct cmd_args *a) {
   snprintf(path, sizeof path, "/health/ready?for=%s", a->verb);
   int status = cmd_ask(a->address, "GET", path, NULL, &doc);
   if (status < 0) return CMD_FAILED;
+  if (a->strict && text_of(doc, "warning")[0]) {
+    puts(text_of(doc, "warning"));
+    return READY_ALWAYS_NEEDED;
+  }
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   if (text_of(doc, "warning")[0]) fprintf(stderr, "warning: %s\n", text_of(doc, "warning"));
   if (json_is_true(json_object_get(doc, "after_heal"))) return READY_AFTER_HEAL;
+  if (json_is_true(json_object_get(doc, "needs_space"))) return READY_NEEDS_SPACE;
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 

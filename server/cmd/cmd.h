@@ -21,7 +21,7 @@ struct cmd_args {
   const char *all, *cancel, *force, *json, *leftovers, *own, *rebuild, *trust, *versions, *wait;
   const char *yes;
   const char *catalog_only, *prune, *scan, *secrets;
-  const char *check, *verbose;
+  const char *check, *strict, *verbose;
   const char *bucket_prefix, *ca_file, *encryption, *keep, *url;
   const char *before_import, *deep, *new_only, *no_deletes;
   const char *access_format, *access_key, *bucket, *bytes, *cacert, *canonical_id, *config, *days;

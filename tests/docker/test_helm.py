@@ -36,7 +36,7 @@ MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullS
         "drives": {"count": 2, "storageClass": "local"}, "pools": [{"name": "default", "k": 3, "m": 3}],
         "console": {"expose": True}, "metrics": {"serviceMonitor": {"enabled": True, "labels": {"release": "p"}}},
         "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
-        "config": {"server": {"connections_max": 1000000}}, "nodeSelector": {"disks": "many"},
+        "config": {"server": {"connections_max": 1000000}}, "adminAuth": True, "nodeSelector": {"disks": "many"},
         "tolerations": [{"operator": "Exists"}], "priorityClassName": "high", "podAnnotations": {"number": 1},
         "catalog": {"secret": "app", "content": {
             "keys": {"app-key": {"user": "root", "secret_key_file": "/run/kofn/secrets/key"}},
@@ -110,7 +110,7 @@ def check_schemas(work):
 def check_budget(work):
     env = {"KOFN_SERVER_HOST": "store-kofn-0", "KOFN_CLUSTER_SECRET": "0123456789abcdef"}
     layouts = [(3, 1, (2, 1)), (2, 1, (1, 1)), (4, 1, (2, 2)), (6, 1, (4, 2)), (3, 2, (3, 3)),
-               (3, 2, (4, 2, "cauchy", 4)), (3, 2, (4, 2, "cauchy", 5)),
+               (3, 2, (4, 2, "cauchy", 4)), (3, 2, (4, 2, "cauchy", 5)), (3, 2, (4, 2)), (5, 2, (4, 2)), (3, 4, (8, 4)),
                (6, 1, (2, 4)), (9, 1, (6, 3)), (8, 2, (6, 3)), (12, 1, (8, 4)), (6, 4, (8, 4)), (11, 2, (8, 4)),
                (12, 1, (8, 4), (2, 1)), (6, 1, (3, 3, "xor3p")), (6, 1, (4, 2, "cauchy", 4)), (6, 2, (2, 4))]
     for hosts, drives, *codes in layouts:
@@ -122,9 +122,6 @@ def check_budget(work):
         survived = [int(n or 0) for n in re.findall(r"^pool .*?, writes (?:of any (\d+) host)?", said, re.M)]
         budget = manifests["PodDisruptionBudget", "store-kofn"]["spec"]["maxUnavailable"]
         assert len(survived) == len(pools) + 1 and budget == min(survived), f"the budget is {budget}, but {said}"
-    # The chart cannot know whether an earlier release made the pool, with W = 5.
-    manifests = render(LEAST | {"hosts": 3, "drives": {"count": 2}, "pools": [{"name": "default", "k": 4, "m": 2}]})
-    assert manifests["PodDisruptionBudget", "store-kofn"]["spec"]["maxUnavailable"] == 0
     say(f"for {len(layouts)} layouts the disruption budget is what `kofn config check` says that writes survive")
 
 
@@ -187,6 +184,25 @@ def api_objects(running, ready):
     return objects
 
 
+def template_upgrade(work, values, setting):
+    return template(values, "--set", setting, "--dry-run=server", "--kubeconfig", work / "kubeconfig", "--is-upgrade",
+                    "--disable-openapi-validation", check=False, env={"PATH": os.environ["PATH"], "HOME": work})
+
+
+def pools_keep_their_quorum(work, api):
+    """A 4+2 pool on three pods has W = 5 if it began on six, and may have it if an earlier chart made it."""
+    values = LEAST | {"drives": {"count": 2}, "pools": [{"name": "default", "k": 4, "m": 2}]}
+    for hosts, recorded, setting, budget in ((3, True, "hosts=3", 1), (6, True, "leaving=3", 0),
+                                             (3, False, "hosts=3", 0), (3, False, "pools[0].write_quorum=4", 1)):
+        first = render(values | {"hosts": hosts})
+        if not recorded:
+            del first["ConfigMap", "store-kofn"]["data"]["quorums.json"]
+        api.objects = api_objects(first["StatefulSet", "store-kofn"], "y" * hosts) | {
+            "/api/v1/namespaces/shop/configmaps/store-kofn": first["ConfigMap", "store-kofn"]}
+        done = template_upgrade(work, values, setting)
+        assert f"maxUnavailable: {budget}\n" in done.stdout, (hosts, recorded, setting, done.stderr)
+
+
 def check_upgrade(work):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as api:
         threading.Thread(target=api.serve_forever, daemon=True).start()
@@ -203,10 +219,9 @@ def check_upgrade(work):
                 (LEAST, "nyy", "image.tag=2,stop.awaySeconds=0", ""), (wide, "nn" + "y" * 10, "image.tag=2", ""),
                 (wide, "nnn" + "y" * 9, "image.tag=2", "store-kofn-1, store-kofn-2;")):
             api.objects = api_objects(render(values)["StatefulSet", "store-kofn"], ready)
-            done = template(values, "--set", setting, "--dry-run=server", "--kubeconfig", work / "kubeconfig",
-                            "--is-upgrade", "--disable-openapi-validation", check=False,
-                            env={"PATH": os.environ["PATH"], "HOME": work})
+            done = template_upgrade(work, values, setting)
             assert bool(done.returncode) == bool(named) and named in done.stderr, (ready, setting, done.stderr)
+        pools_keep_their_quorum(work, api)
         api.shutdown()
     say("an update that would stop one pod too many is refused")
 
@@ -221,6 +236,12 @@ def check_stop_hook(work):
     subprocess.run([*shell, kofn + hook], cwd=work, check=True, timeout=60)
     assert (work / "asked").exists(), "the hook has not asked whether the pod may stop"
     say("one failed probe does not end the wait of a pod that is deleted")
+    # Each sleep takes 100 s of this clock.
+    for answer, seconds in {0: 0, 1: 86400, 2: 0, 3: 600, 4: 600}.items():
+        fakes = f"""t=0; date() {{ echo $t; }}; sleep() {{ t=$((t + 100 * $1)); }}
+                    kofn() {{ case $2 in uninstall) false ;; stop) return {answer} ;; esac; }}\n"""
+        assert int(run(*shell, f"{fakes}{hook}\necho $t").stdout) == seconds, answer
+    say("a pod waits stop.awaySeconds for an offline drive, and stop.healSeconds for a heal or a full drive")
 
 
 def first_start(cluster):
@@ -386,6 +407,7 @@ def all_options(work):
         pod.exec("kofn", "heal", "watch")
         assert os.stat(f"/proc/{pod.process.pid}").st_uid == pods.OPENSHIFT_ID and pod.probe("liveness")
         assert b"kofn_build_info" in send((pod.address, 9002), "GET", "/metrics")[1]
+        assert "admin_auth" in pod.exec("curl", "-sS", "http://127.0.0.1:9002/admin/v1/status").stdout
         wait("the catalog is applied", lambda: "catalog applied" in pod.log.read_text())
         curl(0, "/photos", "-u", "app-key:app-secret")
         curl(0, "/box", "-X", "PUT")

@@ -83,6 +83,9 @@ pools: {{ toJson $top.Values.pools }}
   "admin_listen" (print (ternary "127.0.0.1" $all (empty (include "kofn.metricsExposed" .))) ":9002")
   "console_listen" (print (ternary $all "127.0.0.1" .Values.console.expose) ":9003")
   "shutdown_grace" (print (int .Values.stop.graceSeconds) "s") }}
+{{- if .Values.adminAuth }}
+  {{- $_ := set $server "admin_auth" (ternary "on" "except_metrics" (empty (include "kofn.metricsExposed" .))) }}
+{{- end }}
 {{- if .Values.tls.secret }}
   {{- $_ := set $server "tls" (list (dict "cert_file" "/run/kofn/tls/tls.crt" "key_file" "/run/kofn/tls/tls.key")) }}
 {{- end }}
@@ -109,18 +112,42 @@ pools: {{ toJson $top.Values.pools }}
 {{- toYaml (mergeOverwrite $settings (deepCopy .Values.config)) }}
 {{- end }}
 
-{{/* How many pods may be away while every pool has W drives. W follows quorum_of in config/cluster_map.c, and the
-system pool set_system_pool. A host holds at most n / hosts chunks of an object, rounded up. */}}
+{{/* Takes a pool. Gives its W with a chunk to spare, as pool_set_quorums in config/cluster_map.c does. */}}
+{{- define "kofn.usualQuorum" -}}
+{{- $n := add .k .m }}
+{{- $d := ternary (sub $n 2) .k (eq (toString .technique) "xor3p") }}
+{{- max (add $d (ternary 1 0 (gt (sub $n $d) 1))) (add1 (div $n 2)) }}
+{{- end }}
+
+{{/* Gives each pool's W as JSON. A new pool's follows spread_write_quorum in config/cluster_spread.c. A pool keeps its W
+when hosts come and go, so the ConfigMap records it. An existing pool without a record counts with the higher default.
+A host holds at most n / hosts chunks of an object, rounded up. */}}
+{{- define "kofn.quorums" -}}
+{{- $hosts := int .Values.hosts }}
+{{- $record := lookup "v1" "ConfigMap" .Release.Namespace (include "kofn.name" .) | dig "data" "quorums.json" "" }}
+{{- $quorums := dict }}
+{{- range .Values.pools }}
+  {{- $n := add .k .m }}
+  {{- $w := int (include "kofn.usualQuorum" .) }}
+  {{- $least := max (ternary (sub $n 2) .k (eq (toString .technique) "xor3p")) (add1 (div $n 2)) }}
+  {{- $left := sub $n (div (add $n $hosts -1) $hosts) }}
+  {{- if and (ge $left $least) (or $record $.Release.IsInstall) }}{{ $w = min $w $left }}{{ end }}
+  {{- $_ := set $quorums .name (.write_quorum | default (get (fromJson ($record | default "{}")) .name) | default $w) }}
+{{- end }}
+{{- toJson $quorums }}
+{{- end }}
+
+{{/* How many pods may be away while every pool has W drives. The system pool follows set_system_pool. */}}
 {{- define "kofn.spareHosts" -}}
 {{- $hosts := int .Values.hosts }}
 {{- $widest := 0 }}
 {{- range .Values.pools }}{{ $widest = max $widest .m }}{{ end }}
-{{- $system := dict "k" 1 "m" (sub (min (add1 (mul 2 $widest)) (mul $hosts .Values.drives.count) 32) 1) }}
+{{- $system := dict "name" "" "k" 1 "m" (sub (min (add1 (mul 2 $widest)) (mul $hosts .Values.drives.count) 32) 1) }}
+{{- $quorums := include "kofn.quorums" . | fromJson }}
 {{- $spare := $hosts }}
 {{- range append .Values.pools $system }}
   {{- $n := add .k .m }}
-  {{- $d := ternary (sub $n 2) .k (eq (toString .technique) "xor3p") }}
-  {{- $w := .write_quorum | default (max (add $d (ternary 1 0 (gt (sub $n $d) 1))) (add1 (div $n 2))) }}
+  {{- $w := get $quorums .name | default (include "kofn.usualQuorum" .) }}
   {{- $spare = min $spare (div (sub $n $w) (div (add $n $hosts -1) $hosts)) }}
 {{- end }}
 {{- $spare }}

@@ -3,7 +3,8 @@
 1. While other pods are offline and the write quorum needs this one.
 2. For settleSeconds. The pod that restarted last has a new address, which a DNS cache may still hide from a third pod.
    That pod has a quorum only with this one.
-3. Until the cluster has healed, because a restarted pod is ready while it still rebuilds from this pod's chunks.
+3. Until the cluster has healed and `kofn ready stop` approves, for at most healSeconds. A restarted pod is ready while
+   it still rebuilds from this pod's chunks, and a full drive may need this pod too.
    A pod that has had no read quorum for settleSeconds skips this step. It waits at least 8 s for one, because it may
    still be connecting to the old address of a pod that has just restarted.
 4. For drainSeconds, without further checks. Pods that are all deleted together thus do not wait for each other.
@@ -18,13 +19,13 @@ began=$(date +%s) alone=$((settle > 8 ? settle : 8))
 needed_at=$began ready_at=$((began - 1))
 until kofn ready uninstall {{ $name }}.{{ $domain }} &&
       kofn ready uninstall {{ $name }}-peers.{{ $domain }}; do
-  now=$(date +%s)
-  kofn ready read && ready_at=$now
-  if [ $ready_at = $now ] && [ $now -lt $((began + away)) ] && { kofn ready stop; [ $? = 1 ]; }; then
+  now=$(date +%s) answer=0
+  kofn ready read && ready_at=$now && { kofn ready stop; answer=$?; }
+  if [ $answer = 1 ] && [ $now -lt $((began + away)) ]; then
     needed_at=$now
   elif [ $now -gt $((ready_at + alone)) ] || [ $now -ge $((needed_at + settle + heal)) ]; then
     break
-  elif [ $now -ge $((needed_at + settle)) ] && kofn heal watch --timeout 2s; then
+  elif [ $now -ge $((needed_at + settle)) ] && [ $answer -le 2 ] && kofn heal watch --timeout 2s; then
     break
   fi
   sleep 1

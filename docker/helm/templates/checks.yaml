@@ -32,6 +32,9 @@
 {{- if and $v.metrics.serviceMonitor.enabled $server.metrics_auth }}
   {{- fail "config.server.metrics_auth: the chart's ServiceMonitor has no credentials; set metrics.expose and write your own" }}
 {{- end }}
+{{- if and $v.metrics.serviceMonitor.enabled (eq (toString $server.admin_auth) "on") }}
+  {{- fail "config.server.admin_auth: the chart's ServiceMonitor has no credentials; set adminAuth=true instead" }}
+{{- end }}
 
 {{- $pods := add $v.hosts $v.leaving }}
 {{- if or (gt $pods 128) (gt (mul $pods $v.drives.count) 1024) }}

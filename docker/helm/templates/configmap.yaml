@@ -12,3 +12,5 @@ data:
   wanted.yml: |
     {{- include "kofn.members" (list . .Values.hosts) | nindent 4 }}
     {{- include "kofn.settings" . | nindent 4 }}
+  # The next `helm upgrade` reads the pools' write quorums here.
+  quorums.json: {{ include "kofn.quorums" . | quote }}

@@ -46,6 +46,7 @@ _waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) 
     if (transient && env_now_ms(o->env) < deadline_ms && fiber_sleep(AGAIN_MS) == 0) continue;
     *ret_words = stop_words(e, v);
     if (allowed) return STOP_APPROVED;
+    if (v.finding == STOP_DRIVE_FULL) return STOP_NEEDS_SPACE;
     return v.finding <= STOP_REBALANCING ? STOP_AFTER_HEAL : STOP_REFUSED;
   }
 }

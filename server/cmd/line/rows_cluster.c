@@ -126,12 +126,14 @@ const struct cmd cmd_rows_cluster[] = {
    FORMS({"read", cmd_ready, .help =
           "exits 0 if the host reaches enough drives to read every object."},
          {"write", cmd_ready, .help = "exits 0 if it reaches enough drives to write every object."},
-         {"stop", cmd_ready, .help =
-          "exits 1 if reads or writes need this host because other drives are offline or full, "
-          "and 3 if a heal or rebalance must finish first."},
+         {"stop", cmd_ready, .options = {AT(strict)}, .help =
+          "exits 1 if reads or writes need this host because another drive is offline, 3 if a "
+          "heal or rebalance must finish first, and 4 if another drive is full. If a pool needs "
+          "this host even when all is well, it warns and exits 0."},
          {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),
+   OPTIONS({AT(strict), "--strict", NULL, "exits 5 if a pool always needs this host."}),
    .about = "For health checks and scripts that wait. Unless it exits 0, it says what is lacking.",
    .admin = "the host"},
 

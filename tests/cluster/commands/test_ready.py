@@ -29,11 +29,13 @@ def test_spare_hosts(work):
         n2.kill(signal.SIGKILL)
         cluster.wait_sight(n1, [n2], up=False)
         becomes(cluster, n1, "stop", 0)
+        eventually("the approval", lambda: ready(cluster, "stop", "--strict", n1.admin[7:])[0] == 0)
         n3.kill(signal.SIGKILL)
         becomes(cluster, n1, "stop", 1)
     with Cluster(work / "pair", hosts=2, pool="1+1") as cluster:
         becomes(cluster, cluster.start().hosts[0], "stop", 0)
         eventually("the warning", lambda: "always needs this" in ready(cluster, "stop", cluster.hosts[0].admin[7:])[2])
+        eventually("the refusal", lambda: ready(cluster, "stop", "--strict", cluster.hosts[0].admin[7:])[0] == 5)
     print("a host may stop if writes can spare it, or if no other is away")
 
 

@@ -127,7 +127,7 @@ def test_full_drives():
         eventually("every object counts", lambda: status(n1)["pools"][-1]["with_chunk_offline"] == 6)
         eventually("the free space", lambda: free_space_agrees(n1, n2))
         start(c, n3, env=FULL)
-        eventually("the refusal", lambda: "n3/d1 is full" in refusal(n2, 1))
+        eventually("the refusal", lambda: "n3/d1 is full" in refusal(n2, 4))
         assert maintenance(n2) == 412
         eventually("the full host may stop", lambda: maintenance(n3) == 200)
         says(c, "action: look for other programs' files on the file system of n3/d1", "status")
