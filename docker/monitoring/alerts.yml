@@ -26,8 +26,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Drive {{ $labels.drive }} does not answer. `kofn status` says why."
+      # The second metric exists only for pools with parity.
       - alert: KofnSpareChunksGone
-        expr: min by (job, pool) (kofn_pool_reads_survive) < 1
+        expr: min by (job, pool) (kofn_pool_reads_survive) < 1 and on (job, pool) kofn_pool_objects_degraded
         for: 2m
         labels: {severity: critical}
         annotations:
