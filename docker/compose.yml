@@ -7,6 +7,7 @@ x-environment: &environment
   KOFN_ROOT_ACCESS_KEY: ${KOFN_ROOT_ACCESS_KEY:?set KOFN_ROOT_ACCESS_KEY to the user name of S3 requests (at least 3 characters)}
   KOFN_ROOT_SECRET_KEY: ${KOFN_ROOT_SECRET_KEY:?set KOFN_ROOT_SECRET_KEY to the password of S3 requests (at least 8 characters)}
   KOFN_CLUSTER_SECOND_SECRET: # It is passed on only if it is set.
+  KOFN_ROLLBACK_TO: # The same; see docs/run/upgrade.md.
   # curl -u and the console work without TLS, because every port below is published on this machine's loopback only.
   KOFN_SERVER_ALLOW_PLAIN_BASIC: "true"
   container: compose # The status then advises commands for these services.

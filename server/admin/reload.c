@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
+#include "storage/cluster/rollback.h"
 
 _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *req) {
   char drop_keys[CONFIG_CIPHER_KEYS_MAX * (CONFIG_NAME_BYTES_MAX + 1) + 1] = "";
@@ -77,11 +78,30 @@ static json_t *differences(const struct worker *w, const json_t *summary, json_t
   return all;
 }
 
+static json_t *notes_of(const struct worker *w, const json_t *defaults, const json_t *rollbacks) {
+  json_t *notes = json_array();
+  if (json_array_size(defaults))
+    json_array_append_new(notes,
+                          admin_words("MinIO's default password, which is public, is accepted by "
+                                      "%s; set another in MINIO_ROOT_PASSWORD or the configuration",
+                                      labels_join(defaults).text));
+  if (json_array_size(rollbacks))
+    json_array_append_new(
+        notes, admin_words(ROLLBACK_VARIABLE " is set on %s, %s", labels_join(rollbacks).text,
+                           object_layer_level(&w->objects) > ROLLBACK_LEVEL
+                               ? "but the upgrade is complete and cannot be rolled back; unset it"
+                               : "so a rollback to " ROLLBACK_RELEASE
+                                 " is possible; restart without it to complete the upgrade"));
+  return notes;
+}
+
 json_t *admin_configuration(const struct worker *w, const struct health *health) {
   const struct cluster_map *map = health->poll->map;
   json_t *warnings = json_array(), *differs = json_object(), *open_ports = json_array(), *hosts;
   json_auto_t *hosts_by_labels = json_object();
   json_auto_t *ours = json_object();
+  json_auto_t *defaults = json_array();
+  json_auto_t *rollbacks = json_array();
   const char *text;
   for (unsigned h = 0; h < map->host_count; h++) {
     if (map->hosts[h].gone) continue;
@@ -90,6 +110,10 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     warn_of_state(warnings, map->hosts[h].id, summary);
     if (json_is_true(json_object_get(summary, "admin_open")))
       json_array_append_new(open_ports, json_string(map->hosts[h].id));
+    if (json_is_true(json_object_get(summary, "default_password")))
+      json_array_append_new(defaults, json_string(map->hosts[h].id));
+    if (json_is_true(json_object_get(summary, "rollback")))
+      json_array_append_new(rollbacks, json_string(map->hosts[h].id));
     if (h == map->self) continue;
     json_auto_t *labels = differences(w, summary, ours);
     json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
@@ -105,6 +129,6 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
                               "hosts the same, and run `kofn reload` on each",
                               labels_join(hosts).text, map->hosts[map->self].id, text));
   }
-  return json_pack("{s:o, s:o, s:o}", "differs", differs, "warnings", warnings, "open_admin_ports",
-                   open_ports);
+  return json_pack("{s:o, s:o, s:o, s:o}", "differs", differs, "warnings", warnings,
+                   "open_admin_ports", open_ports, "notes", notes_of(w, defaults, rollbacks));
 }

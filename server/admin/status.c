@@ -16,6 +16,7 @@
 #include "server/host/clock_watch.h"
 #include "server/host/reload.h"
 #include "server/keys/keeper.h"
+#include "storage/cluster/rollback.h"
 #include "storage/protocol/survival.h"
 
 static json_t *count_json(uint64_t count) {
@@ -179,7 +180,8 @@ static json_t *status_host(struct worker *w, const struct health *health, const 
   json_object_set_new(out, "state", json_string(admin_host_is_down(w, health, h) ? "down" : "up"));
   if (!self)
     json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
-  static const struct peer_release own = {KOFN_VERSION, LEVEL_NEWEST};
+  const struct peer_release own = {KOFN_VERSION,
+                                   rollback_level_max(object_layer_level(&w->objects))};
   const struct peer_release *runs = self ? &own : peer_host_release(w->peer_hosts[h]);
   if (runs->level) {
     json_object_set_new(out, "version", admin_text(runs->version));

@@ -247,9 +247,12 @@ static void print_minio_files(const json_t *files) {
   print_labelled("note", &s);
 }
 
-static void print_open_ports(const json_t *configuration) {
+static void print_configuration_notes(const json_t *configuration) {
   const struct label_list hosts = labels_join(json_object_get(configuration, "open_admin_ports"));
+  const json_t *notes = json_object_get(configuration, "notes");
   struct sentence s = {""};
+  for (size_t i = 0; json_is_string(json_array_get(notes, i)); i++)
+    print_plain("note", json_string_value(json_array_get(notes, i)));
   if (!hosts.text[0]) return;
   sentence_add(&s,
                "the admin port of %s answers other machines without credentials; "
@@ -262,7 +265,7 @@ static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = NULL;
   bool shares = false, mixed = false;
   print_slow_drives(doc);
-  print_open_ports(json_object_get(doc, "configuration"));
+  print_configuration_notes(json_object_get(doc, "configuration"));
   print_paused_hosts(json_object_get(json_object_get(doc, "heal"), "paused_hosts"));
   print_minio_files(json_object_get(doc, "minio_files"));
   foreach_drive(doc, host, drive) {
@@ -477,7 +480,7 @@ int cmd_status(const struct cmd_args *a) {
   } else {
     if (summary) print_verdict(doc, summary);
     print_list("warning", json_object_get(json_object_get(doc, "configuration"), "warnings"));
-    print_open_ports(json_object_get(doc, "configuration"));
+    print_configuration_notes(json_object_get(doc, "configuration"));
     print_status_detail(doc);
   }
   return a->check ? (int)check_of(verdict_of(doc), warnings) : CMD_OK;

@@ -9,10 +9,12 @@
 #include "server/host/fingerprint.h"
 #include "server/host/root_file.h"
 #include "server/host/services.h"
+#include "server/identity/users.h"
 #include "server/keys/retire.h"
 #include "server/replicate/rules.h"
 #include "server/s3/format/sse.h"
 #include "storage/cluster/report.h"
+#include "storage/cluster/rollback.h"
 #include "storage/net/frame.h"
 
 #define RETRY_MS 1000
@@ -82,6 +84,19 @@ static bool admin_port_is_open(const struct config *s) {
          !config_address_is_loopback(s->server.admin_listen);
 }
 
+/* These are the defaults of MinIO's and Bitnami's images. */
+static bool has_default_password(const struct config *s, const struct users *users) {
+  for (unsigned i = 0; i < s->user_count; i++) {
+    const struct config_user *u = &s->users[i];
+    if (!u->access_key) continue;
+    const struct slice secret =
+        slice_str(users ? users_configured_secret(users, u->access_key) : u->secret_key);
+    if (slice_eq(secret, SLICE_LIT("minioadmin")) || slice_eq(secret, SLICE_LIT("miniosecret")))
+      return true;
+  }
+  return false;
+}
+
 static void summary_publish(const struct reload *r) {
   const struct worker *w = &r->host->workers[0];
   const struct config *s = w->config ? w->config : r->host->config;
@@ -93,6 +108,8 @@ static void summary_publish(const struct reload *r) {
                 "waiting_key", waiting_key(r), "unscanned", r->unscanned);
   json_object_update_new(summary, rotation_summary(&r->rotation, s, w->users));
   json_object_set_new(summary, "admin_open", json_boolean(admin_port_is_open(s)));
+  json_object_set_new(summary, "default_password", json_boolean(has_default_password(s, w->users)));
+  json_object_set_new(summary, "rollback", json_boolean(rollback_release()));
   json_object_set_new(summary, "keys",
                       key_keeper_summary(&r->keeper, r->loaded ? r->loaded : r->host->config));
   cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));

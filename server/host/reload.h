@@ -49,6 +49,8 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  *   users           fingerprints_users
  *   waiting_secret  whether its rotation of the cluster secret waits for other hosts
  *   admin_open      whether its admin port answers other machines without credentials
+ *   default_password  whether a configured user has the default password of an image
+ *   rollback        whether it has KOFN_ROLLBACK_TO
  *   refused         whether its last reload was refused; the reason could quote a secret
  *   restart         the changed fields that need a restart
  *   waiting_key     its first encryption key, while it keeps the former default

@@ -126,13 +126,12 @@ static void watchdog_watch(struct host *h) {
 
 /* ---- the life of the host ---- */
 
-bool supervisor_open(void) {
+void supervisor_open(void) {
   const char *name = getenv("NOTIFY_SOCKET");
-  if (!name || !name[0]) return false;
+  if (!name || !name[0]) return;
   int err = socket_open(name);
   if (err == 0) err = watchdog_start();
   if (err < 0) log_warn("server", "cannot report to NOTIFY_SOCKET %s: %s", name, err_words(err));
-  return err == 0;
 }
 
 void supervisor_waiting(void) {

@@ -8,8 +8,8 @@
 
 #include "server/host/host.h"
 
-/* Returns whether a supervisor listens. If it cannot be reached, the host warns and goes on. */
-bool supervisor_open(void);
+/* If the supervisor cannot be reached, the host warns and goes on. */
+void supervisor_open(void);
 void supervisor_close(void);
 
 /* A first start lasts until the operator has started the last host. It counts as ready, so that

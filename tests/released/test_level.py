@@ -167,6 +167,21 @@ def from_level_2(c):
     bars_the_release(c, {"key": Probe("/bucket/key", BODY)}, backup)
 
 
+def with_rollback_variable(c):
+    """The variable on one host keeps the way back open for all, and the release starts with it."""
+    for binary in release.TODAY, release.BINARY:
+        for host in c.hosts:
+            install(c, host, binary)
+            host.start({"KOFN_ROLLBACK_TO": release.VERSION} if host is c.hosts[0] else {})
+            c.wait_ready()
+            c.wait_same_sight()
+        if binary == release.TODAY:
+            c.make_bucket("trial")
+            c.put_whole("trial", "key", BODY)
+        assert {level(host) for host in c.hosts} == {release.LEVEL}
+        Probe("/trial/key", BODY).check(c, c.hosts[-1])
+
+
 def at_the_same_level(c):
     """Every host can go back even after the last one is upgraded, and reads what today's build has stored."""
     c.make_bucket("bucket")
@@ -190,6 +205,10 @@ def main():
         if release.LEVEL == release.TODAY_LEVEL:
             at_the_same_level(c)
             return
+        if release.LEVEL == release.TODAY_LEVEL - 1:
+            with running("1 host", binary=release.BINARY) as single:
+                with_rollback_variable(single)
+            with_rollback_variable(c)
         if release.LEVEL >= 2:
             from_level_2(c)
             return

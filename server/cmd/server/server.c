@@ -35,6 +35,7 @@
 #include "server/start/minio_watch.h"
 #include "server/start/start.h"
 #include "storage/cluster/moved/moved.h"
+#include "storage/cluster/rollback.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 #include "storage/protocol/survival.h"
@@ -62,10 +63,15 @@ static void server_hold_hangup(void) {
   pthread_sigmask(SIG_BLOCK, &hangup, NULL);
 }
 
-/* Tools that rotate logs often send SIGHUP. A host with none of these ends with its terminal. */
-static bool server_expects_hangup(const struct config *s) {
-  return s->server.tls_count || s->server.access_log || s->server.audit_log || s->remote_count ||
-         s->webhook_count || s->provider_count || s->encryption.key_count;
+static bool server_knows_rollback(void) {
+  const char *release = rollback_release();
+  if (!release || strcmp(release, ROLLBACK_RELEASE) == 0) return true;
+  fprintf(stderr,
+          "kofn: " ROLLBACK_VARIABLE
+          " is %s, but this release can only be rolled back to " ROLLBACK_RELEASE
+          "; correct or unset the variable\n",
+          release);
+  return false;
 }
 
 /* Blocks the signals until host_run fetches them. Otherwise one that came just after the last look
@@ -406,8 +412,8 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
   struct start_notes notes = {0};
   _cleanup_(dirs_free) struct dirs minio_volumes = {0};
   struct source source = {a, .trial_dir = trial_dir};
-  if (a->config) server_hold_hangup();
-  if (!random_is_available()) return CMD_REFUSED;
+  if (!trial_dir) server_hold_hangup();
+  if (!random_is_available() || !server_knows_rollback()) return CMD_REFUSED;
   if (access("/proc/self/maps", F_OK) < 0) {
     fprintf(stderr,
             "kofn: a host needs /proc to open its drives; run `mount -t proc proc /proc`\n");
@@ -430,7 +436,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
     goto out;
   }
   if (preflight_secrets(s, false, server_warn, &err) < 0) goto out;
-  if (supervisor_open() || server_expects_hangup(s)) server_hold_hangup();
+  supervisor_open();
   server_signals();
   server_raise_files();
   if (!s->server.pace_lan) pacing_setup();

@@ -422,7 +422,25 @@ def test_harmless_options_and_variables(work):
     words = ("minio", "-C", work, "--compat", "server", "-idle-timeout", "5m", "-json", "--quiet=false", "-S", work)
     with Container(work, *words, key=("minioadmin",) * 2, **{f"MINIO_{n}": v for n, v in env.items()}).running() as h:
         assert h.buckets() == []
+        assert "note: MinIO's default password" in kofn("status", f"127.0.0.1:{h.admin_port}")
     assert 'no effect: C, compat, idle-timeout"' in h.log_text() and "pool default: 1+1" in h.log_text()
+
+
+def test_hangup_reloads_a_host_without_a_file(work):
+    with Container(work, "minio", "server", work / "d", **ROOT).running() as host:
+        host.process.send_signal(signal.SIGHUP)
+        eventually("the reload", lambda: "reloaded" in host.log_text() or not host.alive())
+        assert "default password" not in kofn("status", f"127.0.0.1:{host.admin_port}")
+
+
+def test_rollback_variable_keeps_the_level(work):
+    """tests/released/test_level.py goes back to the release itself"""
+    assert "only be rolled back to" in kofn("server", work, env={"KOFN_ROLLBACK_TO": "0.3.0"}, ends=2)
+    for release, level, note in (("0.4.0", 4, "is possible"), ("", 5, ""), ("0.4.0", 5, "cannot be rolled back")):
+        with Container(work, "minio", "server", work / "d", **ROOT, KOFN_ROLLBACK_TO=release).running() as host:
+            status = host.admin_json("/admin/v1/status")
+            notes = "".join(status["configuration"]["notes"])
+            assert status["level"] == level and note in notes and bool(note) == bool(notes), status
 
 
 def test_auto_encryption_covers_every_write(work):
