@@ -125,6 +125,9 @@ static void host_say_ports(const struct host *h) {
            s->server.admin_listen, h->worker_count);
 }
 
+/* A terminal may send SIGHUP just before it closes, so the host looks this many times. */
+#define HANGUP_LOOKS 4
+
 static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
   _Static_assert(TLS_REFRESH_MS < CLOCKS_AWAKE_MS, "see wall_clock_tick");
   const struct timespec pause = {.tv_nsec = TLS_REFRESH_MS * 1000000L};
@@ -139,7 +142,14 @@ static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
   if (sigismember(&blocked, SIGHUP)) sigaddset(&set, SIGHUP);
   if (reload) sigaddset(&set, RELOAD_SIGNAL);
   int got = 0;
+  unsigned looks = 0;
   while (got != SIGINT && got != SIGTERM) {
+    if (got == SIGHUP) looks = HANGUP_LOOKS;
+    if (looks > 0 && supervisor_terminal_closed()) {
+      log_info("server", "the terminal has closed: stopping");
+      return;
+    }
+    if (looks > 0) looks--;
     const bool asked = got == SIGHUP || got == RELOAD_SIGNAL;
     if (h->tls) tls_refresh(h->tls, time(NULL), asked);
     if (reload && asked) reload_begin(reload, &cause);

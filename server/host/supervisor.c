@@ -2,6 +2,7 @@
 #include "server/host/supervisor.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +27,7 @@ static struct {
   int fd;
   struct sockaddr_un address;
   socklen_t address_len;
+  bool follows_terminal;
   uint64_t beat_us; /* 0: the thread does not run */
   pthread_t thread;
   pthread_mutex_t lock; /* for the members below */
@@ -122,6 +124,33 @@ static void watchdog_watch(struct host *h) {
   pthread_mutex_lock(&supervisor.lock);
   supervisor.watched = h;
   pthread_mutex_unlock(&supervisor.lock);
+}
+
+/* ---- the terminal ---- */
+
+static int terminal_open(void) {
+  return open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+}
+
+static bool is_ignored(int signum) {
+  struct sigaction action;
+  return sigaction(signum, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+void supervisor_follow_terminal(void) {
+  /* A script's background job stays in the foreground process group, but ignores SIGINT. */
+  const int fd = is_ignored(SIGHUP) || is_ignored(SIGINT) ? -1 : terminal_open();
+  if (fd < 0) return;
+  supervisor.follows_terminal = tcgetpgrp(fd) == getpgrp();
+  close(fd);
+}
+
+bool supervisor_terminal_closed(void) {
+  if (!supervisor.follows_terminal) return false;
+  const int fd = terminal_open();
+  if (fd < 0) return errno == ENXIO || errno == EIO;
+  close(fd);
+  return false;
 }
 
 /* ---- the life of the host ---- */

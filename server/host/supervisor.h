@@ -12,6 +12,11 @@
 void supervisor_open(void);
 void supervisor_close(void);
 
+/* Ties the host to its terminal, if it runs in the foreground of one and not under nohup. Call it
+ * before any signal handler is set. */
+void supervisor_follow_terminal(void);
+bool supervisor_terminal_closed(void);
+
 /* A first start lasts until the operator has started the last host. It counts as ready, so that
  * `systemctl start` returns on each machine in turn. */
 void supervisor_waiting(void);

@@ -413,6 +413,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
   _cleanup_(dirs_free) struct dirs minio_volumes = {0};
   struct source source = {a, .trial_dir = trial_dir};
   if (!trial_dir) server_hold_hangup();
+  if (!a->config) supervisor_follow_terminal();
   if (!random_is_available() || !server_knows_rollback()) return CMD_REFUSED;
   if (access("/proc/self/maps", F_OK) < 0) {
     fprintf(stderr,

@@ -433,6 +433,23 @@ def test_hangup_reloads_a_host_without_a_file(work):
         assert "default password" not in kofn("status", f"127.0.0.1:{host.admin_port}")
 
 
+@pytest.mark.parametrize("ignored", ["PIPE", "HUP", "INT"], ids=["foreground", "nohup", "background"])
+def test_closed_terminal_stops_only_a_foreground_host(work, ignored):
+    master, slave = os.openpty()
+    script = (f"exec <>{os.ttyname(slave)}; "  # This makes it the controlling terminal of the new session.
+              f'exec env --default-signal=HUP,INT --ignore-signal={ignored} "$@"')
+    with Container(work, "sh", "-c", script, "sh", "minio", "server", work / "d", **ROOT).running() as host:
+        host.process.send_signal(signal.SIGHUP)
+        eventually("the reload", lambda: "reloaded" in host.log_text())
+        os.close(slave)
+        os.close(master)
+        if ignored == "PIPE":
+            assert host.process.wait(120) == 0 and "the terminal has closed" in host.log_text()
+        else:
+            eventually("another reload", lambda: host.log_text().count("reloaded") == 2)
+            assert host.buckets() == []
+
+
 def test_rollback_variable_keeps_the_level(work):
     """tests/released/test_level.py goes back to the release itself"""
     assert "only be rolled back to" in kofn("server", work, env={"KOFN_ROLLBACK_TO": "0.3.0"}, ends=2)
