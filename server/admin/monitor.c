@@ -38,8 +38,9 @@ static _waits_ struct admin_reply ready_for_stop(struct worker *w) {
   const enum stop_answer answer = admin_check_stop(w, &words);
   if (answer != STOP_APPROVED)
     return admin_json(
-        503, json_pack("{s:o?, s:b, s:b}", "error", words, "after_heal", answer == STOP_AFTER_HEAL,
-                       "needs_space", answer == STOP_NEEDS_SPACE));
+        503, json_pack("{s:o?, s:b, s:b, s:b}", "error", words, "after_heal",
+                       answer == STOP_AFTER_HEAL, "needs_space", answer == STOP_NEEDS_SPACE,
+                       "always_needed", answer == STOP_ALWAYS_NEEDED));
   return admin_json(200, json_pack("{s:s, s:o*}", "status", "ready", "warning", words));
 }
 

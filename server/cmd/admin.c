@@ -208,6 +208,7 @@ int cmd_ready(const struct cmd_args *a) {
   if (text_of(doc, "warning")[0]) fprintf(stderr, "warning: %s\n", text_of(doc, "warning"));
   if (json_is_true(json_object_get(doc, "after_heal"))) return READY_AFTER_HEAL;
   if (json_is_true(json_object_get(doc, "needs_space"))) return READY_NEEDS_SPACE;
+  if (json_is_true(json_object_get(doc, "always_needed"))) return READY_ALWAYS_NEEDED;
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 

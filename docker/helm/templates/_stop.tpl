@@ -3,8 +3,8 @@
 1. While other pods are offline and the write quorum needs this one.
 2. For settleSeconds. The pod that restarted last has a new address, which a DNS cache may still hide from a third pod.
    That pod has a quorum only with this one.
-3. Until the cluster has healed and `kofn ready stop` approves, for at most healSeconds. A restarted pod is ready while
-   it still rebuilds from this pod's chunks, and a full drive may need this pod too.
+3. Until the cluster has healed and no full drive needs this pod, for at most healSeconds. A restarted pod is ready
+   while it still rebuilds from this pod's chunks.
    A pod that has had no read quorum for settleSeconds skips this step. It waits at least 8 s for one, because it may
    still be connecting to the old address of a pod that has just restarted.
 4. For drainSeconds, without further checks. Pods that are all deleted together thus do not wait for each other.
@@ -25,7 +25,7 @@ until kofn ready uninstall {{ $name }}.{{ $domain }} &&
     needed_at=$now
   elif [ $now -gt $((ready_at + alone)) ] || [ $now -ge $((needed_at + settle + heal)) ]; then
     break
-  elif [ $now -ge $((needed_at + settle)) ] && [ $answer -le 2 ] && kofn heal watch --timeout 2s; then
+  elif [ $now -ge $((needed_at + settle)) ] && [ $answer != 3 ] && [ $answer != 4 ] && kofn heal watch --timeout 2s; then
     break
   fi
   sleep 1

@@ -73,9 +73,10 @@ static inline json_t *count_or_null(bool known, uint64_t count) {
 
 enum stop_answer {
   STOP_APPROVED,
-  STOP_AFTER_HEAL,  /* The obstacle is one that `kofn heal watch` waits for. */
-  STOP_NEEDS_SPACE, /* Another drive is full. */
-  STOP_REFUSED,     /* Another drive is offline. */
+  STOP_AFTER_HEAL,    /* The obstacle is one that `kofn heal watch` waits for. */
+  STOP_NEEDS_SPACE,   /* Another drive is full. */
+  STOP_ALWAYS_NEEDED, /* The other hosts cannot read a pool even when all is well. */
+  STOP_REFUSED,       /* Another drive is offline. */
 };
 
 /* Asks the drives whether this host may stop now. The words are the reason of a refusal, a warning

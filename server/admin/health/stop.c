@@ -25,6 +25,12 @@ static json_t *stop_words(const struct evidence *e, struct stop_verdict v) {
                      pool, drive, causes[v.finding], v.left, v.needed);
 }
 
+static bool has_other_hosts(const struct cluster_map *map) {
+  for (unsigned h = 0; h < map->host_count; h++)
+    if (h != map->self && !map->hosts[h].gone) return true;
+  return false;
+}
+
 _waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) {
   struct object_layer *o = &w->objects;
   const struct cluster_map *map = o->map;
@@ -41,11 +47,11 @@ _waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) 
     }
     admin_evidence(w, poll, e);
     const struct stop_verdict v = protection_of_stop(e, map->self, proven);
-    const bool allowed = v.finding <= STOP_INTERRUPTS_READS;
-    const bool transient = !allowed && v.finding <= STOP_DRIVE_SILENT;
+    const bool transient = v.finding > STOP_INTERRUPTS_READS && v.finding <= STOP_DRIVE_SILENT;
     if (transient && env_now_ms(o->env) < deadline_ms && fiber_sleep(AGAIN_MS) == 0) continue;
     *ret_words = stop_words(e, v);
-    if (allowed) return STOP_APPROVED;
+    if (v.finding == STOP_INTERRUPTS_READS && has_other_hosts(map)) return STOP_ALWAYS_NEEDED;
+    if (v.finding <= STOP_INTERRUPTS_READS) return STOP_APPROVED;
     if (v.finding == STOP_DRIVE_FULL) return STOP_NEEDS_SPACE;
     return v.finding <= STOP_REBALANCING ? STOP_AFTER_HEAL : STOP_REFUSED;
   }

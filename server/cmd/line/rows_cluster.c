@@ -128,12 +128,13 @@ const struct cmd cmd_rows_cluster[] = {
          {"write", cmd_ready, .help = "exits 0 if it reaches enough drives to write every object."},
          {"stop", cmd_ready, .options = {AT(strict)}, .help =
           "exits 1 if reads or writes need this host because another drive is offline, 3 if a "
-          "heal or rebalance must finish first, and 4 if another drive is full. If a pool needs "
-          "this host even when all is well, it warns and exits 0."},
+          "heal or rebalance must finish first, 4 if another drive is full, and 5 if the other "
+          "hosts can never read a pool without it. For a single host, or one that only writes "
+          "always need, it warns and exits 0."},
          {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),
-   OPTIONS({AT(strict), "--strict", NULL, "exits 5 if a pool always needs this host."}),
+   OPTIONS({AT(strict), "--strict", NULL, "exits 5 instead of warning."}),
    .about = "For health checks and scripts that wait. Unless it exits 0, it says what is lacking.",
    .admin = "the host"},
 

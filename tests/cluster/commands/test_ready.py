@@ -36,6 +36,10 @@ def test_spare_hosts(work):
         becomes(cluster, cluster.start().hosts[0], "stop", 0)
         eventually("the warning", lambda: "always needs this" in ready(cluster, "stop", cluster.hosts[0].admin[7:])[2])
         eventually("the refusal", lambda: ready(cluster, "stop", "--strict", cluster.hosts[0].admin[7:])[0] == 5)
+    with Cluster(work / "striped", hosts=2, pool="2+0") as cluster:
+        cluster.env["KOFN_CLUSTER_ALLOW_UNSAFE_LAYOUT"] = "true"
+        assert "reads and writes fail" in becomes(cluster, cluster.start().hosts[0], "stop", 5)
+        assert cluster.request("GET", "/minio/health/cluster?maintenance=true", auth=False).status == 412
     print("a host may stop if writes can spare it, or if no other is away")
 
 
