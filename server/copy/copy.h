@@ -120,6 +120,7 @@ struct copy_uploads {
    * another host has just stored. */
   void (*take)(struct copy_uploads *uploads, struct slice key, bool cheaply,
                struct byte_writer *note);
+  const char *secret; /* It keys a note's hash of the ETag, and is not stored with the notes. */
 };
 
 /* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three

@@ -109,7 +109,9 @@ static void fingerprint_set(struct multipart *u, const struct remote_call *creat
     put_u32(&w, source->layout.parts[i].number);
     put_u64(&w, source->layout.parts[i].size);
   }
-  sha256(alloc_checked(w.failed ? NULL : w.data), w.len, u->fingerprint);
+  const struct copy_uploads *uploads = u->t->copy->uploads;
+  hmac_sha256(slice_str(uploads && uploads->secret ? uploads->secret : ""),
+              slice_of(alloc_checked(w.failed ? NULL : w.data), w.len), u->fingerprint);
 }
 
 static char *md5_etag(const struct part *part) {
@@ -117,6 +119,13 @@ static char *md5_etag(const struct part *part) {
   hex_encode(part->md5, MD5_LEN, text + 1);
   text[sizeof text - 1] = '"';
   return xmemdup(text, sizeof text);
+}
+
+/* Returns whether the target's ETag of a part is the MD5 of encrypted content, in any spelling. */
+static bool etag_reveals(const struct multipart *u, const struct part *part) {
+  char md5[2 * MD5_LEN + 1];
+  hex_encode(part->md5, MD5_LEN, md5);
+  return fact(&u->t->source, FACT_SSE).len && strcasestr(part->etag, md5);
 }
 
 /* It works in a cancelled fiber too, because a host that cannot reach the target gives way. */
@@ -139,7 +148,8 @@ static _waits_ bool note_put(const struct multipart *u) {
     _cleanup_free_ char *usual = md5_etag(part);
     if (part->etag && (!part->etag[0] || strcmp(part->etag, usual) == 0)) {
       put_u8(&w, NOTED_MD5);
-    } else if (part->etag && w.len + 2 + strlen(part->etag) + layout->count <= w.max) {
+    } else if (part->etag && !etag_reveals(u, part) &&
+               w.len + 2 + strlen(part->etag) + layout->count <= w.max) {
       put_u8(&w, NOTED_ETAG);
       put_str16(&w, slice_str(part->etag));
     } else {

@@ -651,6 +651,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.arrived = version_arrived;
   t->copy.wrote = key_written;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);
+  t->uploads.hooks.secret = site->config->secret_key;
   t->copy.uploads = &t->uploads.hooks;
   copy_open(&t->copy);
   target_adopt(t, bucket, settings, index);

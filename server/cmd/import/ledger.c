@@ -57,13 +57,18 @@ static int ledger_find(int fd, enum ledger_mark mark, const struct copy_candidat
 
 static bool ledger_visit(struct ledger *l, enum ledger_mark mark,
                          const struct copy_candidate *version, bool adds) {
-  const int found = l->err ? l->err : ledger_find(l->fd, mark, version, adds);
+  struct copy_candidate hidden = *version;
+  hidden.etag = SLICE_LIT(" "); /* No ETag has a space. */
+  const bool has_etag = version->etag.len > 0, hides = has_etag && l->hides_etags;
+  int found = l->err;
+  if (!found && has_etag) found = ledger_find(l->fd, mark, &hidden, adds && hides);
+  if (!found && !(adds && hides)) found = ledger_find(l->fd, mark, version, adds);
   l->err = MIN(found, 0);
   return found > 0;
 }
 
 void ledger_open(struct ledger *l, const char *path) {
-  l->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  *l = (struct ledger){.fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600)};
   l->err = l->fd < 0 ? -errno : 0;
 }
 

@@ -11,6 +11,9 @@
 struct ledger {
   int fd;
   int err; /* the first failure, after which the ledger has nothing and takes nothing */
+  /* The owner may set this after opening. New entries then leave out the ETag, whose hash would
+   * confirm a guess of encrypted content. The source's times must tell its versions apart. */
+  bool hides_etags;
 };
 
 void ledger_open(struct ledger *l, const char *path);

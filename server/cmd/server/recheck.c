@@ -32,6 +32,7 @@ static void on_ledger_open(struct import_watch *watch, const char *bucket, struc
   *l = (struct ledger){.fd = -1, .err = -ENOENT};
   if (a->record.state_is_lost) return; /* A ledger that is still there may be outdated. */
   move_ledger_open(a->move->config->server.state_dir, bucket, l);
+  l->hides_etags = a->move->config->encryption.key_count > 0;
 }
 
 /* The repair does not see a directory that is no bucket, such as one with an invalid name. */

@@ -67,6 +67,7 @@ static int sets_open(struct removal *r) {
   unlink(path_in(r->dir.text, THIS_RUN_FILE).text);
   ledger_open(&r->removable, path_in(r->dir.text, REMOVABLE_FILE).text);
   ledger_open(&r->this_run, path_in(r->dir.text, THIS_RUN_FILE).text);
+  r->this_run.hides_etags = true;
   move_state_discard(r->dir.text);
   err = move_state_restore(&r->volumes, &r->record, r->dir.text);
   if (err == -ENOENT) move_state_discard(r->dir.text);

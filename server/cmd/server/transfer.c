@@ -105,6 +105,7 @@ static void on_bucket_began(struct import_watch *watch, const char *name) {
   transfer_ledger_close(t);
   t->bucket = name;
   move_ledger_open(t->attempt->move->config->server.state_dir, name, &t->ledger);
+  t->ledger.hides_etags = t->attempt->move->config->encryption.key_count > 0;
 }
 
 static void doubt_note(const struct transfer *t, const struct copy_candidate *v) {

@@ -36,3 +36,20 @@ Test(ledger, has_what_was_added) {
   cr_expect_leq(lseek(second.fd, 0, SEEK_END), 40L * COUNT);
   ledger_close(&second);
 }
+
+Test(ledger, hidden_etag_confirms_no_guess) {
+  char path[] = "/tmp/kofn-ledger-XXXXXX";
+  struct copy_candidate old = version_at(1), hidden = version_at(2), absent = version_at(3);
+  struct ledger l;
+  close(mkstemp(path));
+  ledger_open(&l, path);
+  unlink(path);
+  ledger_add(&l, &old);
+  l.hides_etags = true;
+  ledger_add(&l, &hidden);
+  cr_expect(ledger_has(&l, &old) && ledger_has(&l, &hidden) && !ledger_has(&l, &absent));
+  l.hides_etags = false;
+  hidden.etag = old.etag = SLICE_LIT("guess");
+  cr_expect(ledger_has(&l, &hidden) && !ledger_has(&l, &old));
+  ledger_close(&l);
+}
