@@ -7,6 +7,7 @@
 #include "config/words.h"
 #include "server/host/adopt.h"
 #include "server/host/fingerprint.h"
+#include "server/host/restart.h"
 #include "server/host/root_file.h"
 #include "server/host/services.h"
 #include "server/identity/users.h"
@@ -20,6 +21,7 @@
 #define RETRY_MS 1000
 #define ASK_MS 1000
 #define KEYS_SETTLE_MS 3000
+#define SCANS_WAIT_MS 3000
 
 /* The result of reading the files once. */
 struct candidate {
@@ -50,6 +52,8 @@ struct reload {
   json_t *fixed;                 /* and as of the start */
   json_t *restart, *unscanned;   /* lists for the summary */
   bool refused;
+  bool key_chosen;                 /* The start has set default_key. */
+  bool urls_compared, urls_stored; /* restart.h */
   uint64_t retry_ms;
   struct fiber_group task;
   const char *drop_keys; /* not NULL while a reload_request runs */
@@ -76,7 +80,8 @@ static struct slice secret_of(const struct config *s) {
 }
 
 static const char *waiting_key(const struct reload *r) {
-  return r->loaded && r->default_key ? r->loaded->encryption.keys[0].name : NULL;
+  const struct config *s = r->loaded ? r->loaded : r->host->config;
+  return r->default_key ? s->encryption.keys[0].name : NULL;
 }
 
 static bool admin_port_is_open(const struct config *s) {
@@ -125,14 +130,14 @@ json_t *reload_expected_items(const struct config *s, const json_t *summary) {
   return NULL;
 }
 
-/* Returns NULL if the host does not answer, or has no summary. */
+/* Returns NULL if the host does not answer, and JSON's null if it has no summary. */
 static _waits_ json_t *summary_ask(struct worker *w, unsigned host, uint64_t timeout_ms) {
   _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
   if (cluster_control(w->host->cluster, w->peer_hosts[host], drive_reports_request(), timeout_ms,
                       &report) < 0)
     return NULL;
   const struct slice text = report_config_summary(slice_of(report.data, report.len));
-  return json_loadb((const char *)text.data, text.len, 0, NULL);
+  return text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_null();
 }
 
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
@@ -161,6 +166,18 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, json_t *fingerprints)
     if (json_object_update(fingerprints, told) < 0) return false;
   }
   return true;
+}
+
+static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {
+  struct worker *w = container_of(k->s3, struct worker, s3);
+  json_auto_t *summaries = json_array();
+  restart_await_hosts(w);
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    const struct peer_host *peer = w->peer_hosts[h];
+    if (peer && peer_host_connected(peer) && !w->objects.map->hosts[h].gone)
+      json_array_append_new(summaries, summary_ask(w, h, ASK_MS));
+  }
+  return restart_judge_keys(w->config, summaries);
 }
 
 static void keeper_summary_changed(struct key_keeper *k) {
@@ -209,6 +226,7 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
     return ERR_CONFIG;
   }
   struct key_message why;
+  r->keeper.reload_waits = false;
   if (!drops || r->force || key_removal_check(&r->keeper, c->config, &why) == 0) return 0;
   snprintf(c->error.text, sizeof c->error.text, "encryption.keys: %.400s", why.text);
   return ERR_CONFIG;
@@ -258,10 +276,12 @@ static void remotes_note_moved(struct reload *r, const struct config *old, const
 }
 
 static _waits_ void remotes_scan_moved(struct reload *r, struct worker *w) {
+  if (!r->urls_compared) r->urls_compared = restart_compare_urls(w, r->unscanned) == 0;
   for (const json_t *name; (name = json_array_get(r->unscanned, 0));) {
     if (replicate_resync_remote(w->replicator, json_string_value(name)) < 0) return;
     json_array_remove(r->unscanned, 0);
   }
+  if (r->urls_compared && !r->urls_stored) r->urls_stored = restart_store_urls(w) == 0;
 }
 
 /* ---- applying ---- */
@@ -276,9 +296,26 @@ static _waits_ int other_workers_switch(struct reload *r) {
   return r->host->stopping ? ERR_CANCELLED : 0;
 }
 
+/* A start does not know the former default, and takes the first key that no host lacks. */
+static _waits_ void default_key_choose(struct reload *r, struct worker *w) {
+  const struct key_poll poll = keeper_poll_hosts(&r->keeper);
+  unsigned place = 0;
+  while (place < w->config->encryption.key_count && poll.lacked[place]) place++;
+  if (place > 0 && place < w->config->encryption.key_count) {
+    r->default_key = w->config->encryption.default_key = place;
+    log_info("reload", "new objects get the key %s once all hosts have it",
+             w->config->encryption.keys[0].name);
+    other_workers_switch(r);
+  }
+  r->key_chosen = true;
+  r->keeper.config_behind = false;
+}
+
 static _waits_ int default_key_advance(struct reload *r, struct worker *w) {
   const char *name = waiting_key(r);
-  if (!name || reload_find_differing_host(w, LABEL_KEY, name, ASK_MS) >= 0) return 0;
+  if (!name || cipher_key_verdict(w->config->encryption.keys[0].key) != KEY_ACCEPTED ||
+      reload_find_differing_host(w, LABEL_KEY, name, ASK_MS) >= 0)
+    return 0;
   r->default_key = w->config->encryption.default_key = 0;
   const int err = other_workers_switch(r);
   if (err == 0) log_info("reload", "new objects now get the key %s", name);
@@ -292,7 +329,8 @@ static _waits_ int cluster_secret_advance(struct reload *r, struct worker *w) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     const struct peer_host *peer = w->peer_hosts[h];
     if (!peer || peer_host_away(peer) || w->objects.map->hosts[h].gone) continue;
-    if (json_array_append_new(summaries, summary_ask(w, h, ASK_MS)) < 0) return 0;
+    json_t *summary = summary_ask(w, h, ASK_MS);
+    if (json_is_null(summary) || json_array_append_new(summaries, summary) < 0) return 0;
   }
   if (!rotation_step(&r->rotation, w, summaries)) return 0;
   rotation_switch(&r->rotation, w);
@@ -335,6 +373,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
     return err;
   }
   remotes_note_moved(r, w->config, r->loaded);
+  r->urls_stored &= !new_remotes;
   services_switch(w, r->loaded, default_key, replicator);
   while (services_start(w) < 0) /* Only memory or fibers can be short. */
     if (fiber_sleep(RETRY_MS) < 0) return ERR_CANCELLED;
@@ -373,8 +412,9 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
     log_info("reload", "new objects get the key %s once all hosts have it", waiting_key(r));
   json_object_update_new(answer, json_pack("{s:O, s:b, s:s?}", "restart", r->restart, "topology",
                                            new_topology, "waiting_key", waiting_key(r)));
-  if (r->keeper.problem.text[0])
-    json_object_set_new(answer, "key_problem", json_string(r->keeper.problem.text));
+  const char *of_keys =
+      r->keeper.problem.text[0] ? r->keeper.problem.text : r->keeper.obstacle.text;
+  if (of_keys[0]) json_object_set_new(answer, "key_problem", json_string(of_keys));
   json_object_set_new(answer, "waiting_secret",
                       json_boolean(rotation_is_pending(&r->rotation, r->host->workers[0].config)));
   return answer;
@@ -414,6 +454,7 @@ static _waits_ void reload_retry(struct reload *r, struct worker *w) {
 static _waits_ void reload_task(void *arg) {
   struct reload *r = arg;
   struct worker *w = &r->host->workers[0];
+  if (!r->key_chosen) default_key_choose(r, w);
   if (!r->candidate) reload_retry(r, w);
   for (struct candidate *c; !r->host->stopping && (c = atomic_exchange(&r->candidate, NULL));) {
     candidate_run(r, w, c);
@@ -424,10 +465,12 @@ static _waits_ void reload_task(void *arg) {
 
 void reload_follow(struct worker *w) {
   struct reload *r = w->host->fronts.reload;
-  if (!r || w->host->stopping) return;
+  if (!r || w->host->stopping || !w->s3.objects) return;
   if (w->index == 0) {
     key_keeper_follow(&r->keeper);
-    const bool unfinished = r->default_key || json_array_size(r->unscanned) ||
+    r->keeper.reload_waits |= r->candidate != NULL;
+    const bool unfinished = !r->key_chosen || !r->urls_stored || r->default_key ||
+                            json_array_size(r->unscanned) ||
                             rotation_is_pending(&r->rotation, w->config);
     const bool due = r->candidate || (unfinished && env_now_ms(w->objects.env) >= r->retry_ms);
     if (due && !r->task.count)
@@ -435,6 +478,7 @@ void reload_follow(struct worker *w) {
   } else if (w->config_generation != r->generation) {
     w->config_generation = r->generation;
     if (r->loaded) services_switch(w, r->loaded, r->default_key, NULL);
+    w->config->encryption.default_key = r->default_key;
     rotation_switch(&r->rotation, w);
     r->switched++;
   }
@@ -445,15 +489,30 @@ static _waits_ bool request_wait(struct reload *r) {
   return !r->host->stopping && fiber_cond_wait(&r->progress, RETRY_MS / 10) != ERR_CANCELLED;
 }
 
+_waits_ void reload_await_scans(struct worker *w) {
+  struct reload *r = w->host->fronts.reload;
+  if (!r || w->index != 0) return;
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SCANS_WAIT_MS;
+  while ((!r->urls_compared || json_array_size(r->unscanned)) &&
+         env_now_ms(fiber_env()) < deadline_ms) {
+    r->retry_ms = 0;
+    reload_follow(w);
+    if (!request_wait(r)) return;
+  }
+}
+
 _waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool force) {
-  while (r->drop_keys)
+  while (r->drop_keys) {
+    r->keeper.reload_waits = true;
     if (!request_wait(r)) return NULL;
+  }
   if (r->host->stopping) return NULL;
   r->drop_keys = drop_keys;
   r->force = force;
   r->requests++;
   pthread_kill(r->main_thread, RELOAD_SIGNAL);
   while (!r->answer && request_wait(r)) continue;
+  r->keeper.reload_waits |= !r->answer;
   r->drop_keys = NULL;
   fiber_cond_broadcast(&r->progress);
   return TAKE(r->answer);
@@ -502,6 +561,10 @@ void reload_attach(struct reload *r, struct host *h) {
   r->main_thread = pthread_self();
   r->keeper.s3 = &h->workers[0].s3;
   r->keeper.ask_hosts = keeper_ask_hosts;
+  r->keeper.poll_hosts = keeper_poll_hosts;
+  r->key_chosen = h->config->encryption.key_count < 2;
+  r->keeper.config_behind = !r->key_chosen; /* Requests wait for the first check. */
+  r->urls_compared = r->urls_stored = h->config->remote_count == 0;
   r->keeper.summary_changed = keeper_summary_changed;
   cipher_keys_open(keeper_wake, h);
   summary_publish(r);

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "server/host/fingerprint.h"
 #include "server/host/host.h"
+#include "server/host/reload.h"
 #include "server/identity/openid/openid.h"
 #include "server/identity/sts/tokens.h"
 #include "server/notify/message.h"
@@ -72,6 +73,7 @@ void services_switch(struct worker *w, struct config *loaded, unsigned default_k
 }
 
 _waits_ int services_hold_replicator(struct worker *w) {
+  reload_await_scans(w);
   while (w->replicator_paused)
     if (w->host->stopping || fiber_cond_wait(&w->replicator_resumed, STOP_POLL_MS) == ERR_CANCELLED)
       return ERR_SHUTDOWN;

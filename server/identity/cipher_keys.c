@@ -26,7 +26,7 @@ static struct {
   void (*wake)(void *arg);
   void *wake_arg;
   _Atomic uint64_t last_ticket, ended_ticket;
-  _Atomic bool loaded, lacked;
+  _Atomic bool loaded, lacked, pending;
 
   struct {
     uint8_t key[CIPHER_KEY_LEN];
@@ -63,6 +63,10 @@ bool cipher_keys_ready(const struct config *s, bool for_write) {
   return table.loaded;
 }
 
+bool cipher_keys_are_pending(void) {
+  return table.pending;
+}
+
 const struct config_cipher_key *cipher_key_moved(struct slice fingerprint) {
   for (unsigned i = 0; i < table.moved_count; i++)
     if (slice_eq(fingerprint, slice_str(table.moved[i].fingerprint.hex)))
@@ -93,11 +97,12 @@ static enum key_verdict current_verdict(const struct config *s) {
 }
 
 _waits_ int cipher_keys_await_current(const struct config *s) {
-  const uint64_t ticket = current_verdict(s) == KEY_UNCHECKED ? cipher_keys_request_check() : 0;
+  const bool in_doubt = current_verdict(s) == KEY_UNCHECKED || table.pending;
+  const uint64_t ticket = in_doubt ? cipher_keys_request_check() : 0;
   for (unsigned i = 0; i < POLLS_MAX && !cipher_keys_checked(ticket); i++)
     if (fiber_sleep(POLL_MS) < 0) break;
   const enum key_verdict verdict = current_verdict(s);
-  if (verdict == KEY_ACCEPTED) return 0;
+  if (verdict == KEY_ACCEPTED || (verdict == KEY_UNCONFIRMED && table.pending)) return 0;
   return verdict == KEY_CHANGED ? ERR_REFUSED : ERR_UNAVAILABLE;
 }
 
@@ -130,6 +135,10 @@ void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *ve
   table.checked_count = count;
   pthread_mutex_unlock(&checked_lock);
   table.loaded = true;
+}
+
+void cipher_keys_set_pending(bool pending) {
+  table.pending = pending;
 }
 
 void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]) {

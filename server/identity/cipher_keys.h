@@ -21,10 +21,14 @@ struct key_fingerprint {
 };
 struct key_fingerprint key_fingerprint_of(const uint8_t key[CIPHER_KEY_LEN]);
 
-enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED };
+/* An unconfirmed key waits for a count of all data, which is too long for a request to wait. */
+enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED, KEY_UNCONFIRMED };
 enum key_verdict cipher_key_verdict(const uint8_t key[CIPHER_KEY_LEN]);
 /* Returns whether the moved keys are loaded and, for a write, all keys of `s` have a verdict. */
 bool cipher_keys_ready(const struct config *s, bool for_write);
+/* Returns whether the cluster is still getting its first key: a host has none, or it is
+ * unconfirmed. Secrets are then stored as in a cluster without a key, and rewritten later. */
+bool cipher_keys_are_pending(void);
 /* Returns the moved key with this fingerprint, which stays valid, or NULL. */
 const struct config_cipher_key *cipher_key_moved(struct slice fingerprint);
 bool cipher_key_name_is_moved(struct slice name);
@@ -34,7 +38,7 @@ uint64_t cipher_keys_request_check(void);
 /* Returns whether a check that began after the request has ended, with or without success. */
 bool cipher_keys_checked(uint64_t ticket);
 /* Waits for the verdict on the current key of `s`, if it has one. Returns 0 if a secret may be
- * encrypted with it, ERR_REFUSED if it is changed, and ERR_UNAVAILABLE if that is unknown. */
+ * stored, ERR_REFUSED if the key is changed, and ERR_UNAVAILABLE if that is unknown. */
 _waits_ int cipher_keys_await_current(const struct config *s);
 /* Tells the keeper that a request has needed a key which this host lacks. */
 void cipher_keys_report_lack(void);
@@ -47,6 +51,7 @@ void cipher_keys_open(void (*wake)(void *arg), void *arg);
 void cipher_keys_close(void);
 /* `verdicts` has one for each key of `s`. KEY_UNCHECKED keeps the key's present verdict. */
 void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *verdicts);
+void cipher_keys_set_pending(bool pending);
 void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]);
 /* Returns the newest ticket, which the keeper passes to cipher_keys_end_check after its check. */
 uint64_t cipher_keys_last_ticket(void);

@@ -21,6 +21,10 @@ const struct config_cipher_key *secret_key_current(const struct config *s) {
   return s->encryption.key_count ? &s->encryption.keys[s->encryption.default_key] : NULL;
 }
 
+const struct config_cipher_key *secret_key_in_force(const struct config *s) {
+  return cipher_keys_are_pending() ? NULL : secret_key_current(s);
+}
+
 const struct config_cipher_key *secret_key_find(const struct config *s, struct slice fingerprint) {
   char is[SECRET_FINGERPRINT_LEN + 1];
   for (unsigned i = 0; i < s->encryption.key_count; i++) {

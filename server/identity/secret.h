@@ -23,6 +23,8 @@ void secret_fingerprint(const uint8_t key[CIPHER_KEY_LEN], char out[SECRET_FINGE
 /* These return NULL if there is no such key. The result is valid until the next wait. */
 const struct config_cipher_key *secret_key_current(const struct config *s);
 const struct config_cipher_key *secret_key_find(const struct config *s, struct slice fingerprint);
+/* Returns the key for what all hosts must read: the current one, unless cipher_keys_are_pending. */
+const struct config_cipher_key *secret_key_in_force(const struct config *s);
 
 /* `out` has SECRET_SEALED_BYTES(strlen(plain)). The errors are those of seal_begin. */
 _must_check_ int secret_seal(const struct config_cipher_key *key, const char *context,

@@ -249,7 +249,7 @@ int key_record_open(struct key_record *r, const struct config *s) {
 }
 
 int key_record_seal(struct key_record *r, const struct config *s, unsigned level) {
-  const struct config_cipher_key *key = level >= LEVEL_SECRETS ? secret_key_current(s) : NULL;
+  const struct config_cipher_key *key = level >= LEVEL_SECRETS ? secret_key_in_force(s) : NULL;
   r->sealed_secret[0] = 0;
   return key ? secret_seal(key, r->access_key, r->secret_key, r->sealed_secret) : 0;
 }

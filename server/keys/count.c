@@ -6,6 +6,7 @@
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/iter.h"
 #include "storage/await/open.h"
+#include "storage/object/digests.h"
 
 #define READS_AT_ONCE 8
 #define SAMPLE_ROWS 2000     /* After so many rows in all, */
@@ -39,24 +40,28 @@ static int use_find(struct key_count *c, struct slice fingerprint, struct slice 
   while (use < c->uses + c->use_count && !slice_eq(fingerprint, slice_str(use->fingerprint.hex)))
     use++;
   if (use == c->uses + c->use_count) {
-    json_auto_t *valid = json_stringn((const char *)name.data, name.len);
     if (c->use_count == ARRAY_LEN(c->uses)) return ERR_TOO_LARGE;
-    if (!valid || name.len >= sizeof use->name || hex_decode(fingerprint, bytes, sizeof bytes) < 0)
-      return ERR_CORRUPT;
+    if (hex_decode(fingerprint, bytes, sizeof bytes) < 0) return ERR_CORRUPT;
     hex_encode(bytes, sizeof bytes, use->fingerprint.hex);
-    memcpy(use->name, name.data, name.len);
     json_object_set_new(c->buckets, use->fingerprint.hex, json_object());
     c->use_count++;
+  }
+  if (!use->name[0] && name.len) {
+    json_auto_t *valid = json_stringn((const char *)name.data, name.len);
+    if (!valid || name.len >= sizeof use->name) return ERR_CORRUPT;
+    memcpy(use->name, name.data, name.len);
   }
   *ret_use = use;
   return 0;
 }
 
-static int row_count(const struct row_read *r, const struct row *row) {
+/* SSE-C may need a key for its digests, whose name it does not store. */
+static int row_count(const struct row_read *r, const struct row *row, struct slice digest_key_id) {
   struct key_count *c = r->scan->count;
-  struct slice fingerprint, name;
+  struct slice fingerprint = digest_key_id, name = SLICE_LIT("");
   struct key_use *use = NULL;
-  if (!s3_sse_names_key(row_attr_find(row, S3_SSE_ATTR), &fingerprint, &name)) return 0;
+  if (!s3_sse_names_key(row_attr_find(row, S3_SSE_ATTR), &fingerprint, &name) && !fingerprint.len)
+    return 0;
   const int err = use_find(c, fingerprint, name, &use);
   if (err < 0) return err;
   use->uploads += r->is_upload;
@@ -67,7 +72,8 @@ static int row_count(const struct row_read *r, const struct row *row) {
 
 static void upload_found(void *arg, int err, const struct row *row) {
   struct fiber_wait *wait = arg;
-  fiber_done(wait, err < 0 ? err : row_count(wait->result, row));
+  fiber_done(wait,
+             err < 0 ? err : row_count(wait->result, row, row_attr_find(row, DIGESTS_UPLOAD_ATTR)));
 }
 
 static _waits_ void row_read_run(void *arg) {
@@ -82,7 +88,7 @@ static _waits_ void row_read_run(void *arg) {
   } else {
     _cleanup_(open_version_close) struct open_version v = {0};
     err = await_open(o, scan->bucket, r.key, &r.version, false, &v);
-    if (err == 0) err = row_count(&r, v.row);
+    if (err == 0) err = row_count(&r, v.row, object_get_digest_key_id(v.get));
   }
   scan->count->rows_read++;
   const bool gone =
@@ -92,7 +98,7 @@ static _waits_ void row_read_run(void *arg) {
 
 static bool is_at_limit(struct key_count *c, uint64_t listed) {
   const bool at_limit =
-      (c->deadline_ms && env_now_ms(fiber_env()) >= c->deadline_ms) ||
+      (c->stop && *c->stop) || (c->deadline_ms && env_now_ms(fiber_env()) >= c->deadline_ms) ||
       (c->sample && MAX(c->rows_read, listed) >= SAMPLE_ROWS && listed >= SAMPLE_LIST_ITEMS);
   if (at_limit) c->complete = false;
   return at_limit;

@@ -21,6 +21,7 @@ struct key_count {
   /* The caller zeroes the struct, and may set these limits. */
   bool sample;          /* Only the beginning of each bucket is read. */
   uint64_t deadline_ms; /* of env_now_ms */
+  const bool *stop;     /* The count ends when this becomes true. */
 
   bool complete;
   int err;                /* the first error; a limit is none */

@@ -6,8 +6,8 @@
  * repeated only while something is wrong or undecided, so a healthy host does nothing.
  *
  * Data may be older than the record. Until one complete count has surveyed it, a key is added only
- * after a sample of the data, so a wrong key cannot take its name by being first. Below
- * LEVEL_SECRETS no record is written, and each host judges by its own sample.
+ * if data is found with it, another host writes with it, or an operator accepts it. So a wrong key
+ * cannot take its name by being first. Below LEVEL_SECRETS no record is written.
  *
  * A host that lacks a recorded key counts once what needs it. The record forgets a key that nothing
  * needs and no host has, unless it takes part in a move. */
@@ -22,12 +22,21 @@ struct key_message {
   char text[512];
 };
 
+/* What the other hosts that answer say about the keys of one configuration. */
+struct key_poll {
+  bool has_keyless_host;
+  bool lacked[CONFIG_CIPHER_KEYS_MAX];  /* by some host */
+  bool trusted[CONFIG_CIPHER_KEYS_MAX]; /* Some host writes with it. */
+};
+
 struct key_keeper {
   /* The owner sets these, and zeroes the rest. */
   struct s3 *s3;
   /* Adds the "fingerprints" of the other hosts' summaries to an object. It waits, and returns false
    * if a host does not tell them. */
   bool (*ask_hosts)(struct key_keeper *k, json_t *fingerprints);
+  /* It waits, and the result is about the keys that the host has on return. */
+  struct key_poll (*poll_hosts)(struct key_keeper *k);
   void (*summary_changed)(struct key_keeper *k);
 
   struct known_keys record; /* as of the last check */
@@ -35,7 +44,8 @@ struct key_keeper {
   struct fiber_cond progress;
   uint64_t check_due_ms;
   unsigned level, failures;
-  bool has_checked;
+  bool has_checked, has_sampled;
+  bool reload_waits;   /* Another reload is due, so the count for the present one gives way. */
   bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
   bool root_file_busy; /* A reload and the rewrite of secrets exclude each other with this. */
   struct key_message problem, obstacle;
@@ -59,8 +69,8 @@ _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms);
 _waits_ void key_keeper_await_first_check(struct key_keeper *k);
 /* Starts a count, now or after the one that runs. */
 _must_check_ int key_keeper_count(struct key_keeper *k);
-/* Returns {"fingerprints": {FINGERPRINT: true}, "problem", "warning"}. The last two are optional,
- * and continue a sentence that begins with the host. */
+/* Returns {"fingerprints": {FINGERPRINT: ACCEPTED}, "problem", "warning"}. The last two may be
+ * absent, and continue a sentence that begins with the host. */
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s);
 
 /* Reads the record, which is empty if there is none. `doc` gets the ETag for a write. */

@@ -37,6 +37,7 @@ int known_keys_decode(struct slice text, struct known_keys *r) {
   const json_t *keys = json_object_get(doc, "keys");
   if (!json_is_array(keys) || json_array_size(keys) > CIPHER_KEYS_KNOWN_MAX) return ERR_CORRUPT;
   r->surveyed = json_is_true(json_object_get(doc, "surveyed"));
+  r->in_force = json_is_true(json_object_get(doc, "in_force"));
   for (r->count = 0; r->count < json_array_size(keys); r->count++)
     if (!entry_decode(json_array_get(keys, r->count), &r->entries[r->count])) return ERR_CORRUPT;
   return 0;
@@ -51,7 +52,8 @@ char *known_keys_encode(const struct known_keys *r) {
         json_pack("[ssbss]", e->name, e->fingerprint.hex, e->provisional, e->wrapper.hex, wrapped);
     if (json_array_append_new(keys, item) < 0) alloc_checked(NULL);
   }
-  json_auto_t *doc = json_pack("{s:b, s:o}", "surveyed", r->surveyed, "keys", keys);
+  json_auto_t *doc =
+      json_pack("{s:b, s:b, s:o}", "surveyed", r->surveyed, "in_force", r->in_force, "keys", keys);
   return alloc_checked(json_dumps(doc, JSON_COMPACT));
 }
 
@@ -110,16 +112,24 @@ static int entry_crypt(struct key_entry *e, const uint8_t wrapper[CIPHER_KEY_LEN
 
 int known_keys_move(struct known_keys *r, const uint8_t key[CIPHER_KEY_LEN],
                     const uint8_t wrapper[CIPHER_KEY_LEN], const struct id128 *salt) {
-  struct key_entry moved = {.fingerprint = key_fingerprint_of(key), .wrapped.salt = *salt};
-  if (!known_keys_find(r, moved.fingerprint.hex, NULL)) return ERR_NOT_FOUND;
-  memcpy(moved.wrapped.sealed, key, CIPHER_KEY_LEN);
-  const int err = entry_crypt(&moved, wrapper, true);
-  for (struct key_entry *e = r->entries; err == 0 && e < r->entries + r->count; e++) {
-    if (strcmp(e->fingerprint.hex, moved.fingerprint.hex) != 0) continue;
-    e->wrapper = key_fingerprint_of(wrapper);
-    e->wrapped = moved.wrapped;
+  const struct key_fingerprint old = key_fingerprint_of(key);
+  int err = known_keys_find(r, old.hex, NULL) ? 0 : ERR_NOT_FOUND;
+  for (unsigned i = 0; err == 0 && i < r->count; i++) {
+    struct key_entry e = r->entries[i];
+    if (strcmp(e.fingerprint.hex, old.hex) == 0)
+      memcpy(e.wrapped.sealed, key, CIPHER_KEY_LEN);
+    else if (strcmp(e.wrapper.hex, old.hex) == 0)
+      err = entry_crypt(&e, key, false);
+    else
+      continue;
+    e.wrapper = key_fingerprint_of(wrapper);
+    e.wrapped.salt = *salt;
+    e.wrapped.salt.bytes[0] ^= (uint8_t)i;
+    _Static_assert(CIPHER_KEYS_KNOWN_MAX <= 256, "each entry gets a salt of its own");
+    if (err == 0) err = entry_crypt(&e, wrapper, true);
+    if (err == 0) r->entries[i] = e;
+    explicit_bzero(&e, sizeof e);
   }
-  explicit_bzero(&moved, sizeof moved);
   return err;
 }
 

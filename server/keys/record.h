@@ -1,13 +1,14 @@
 /* record.h: the document in which a cluster remembers its encryption keys. This does no I/O.
  *
- *   {"surveyed": BOOL, "keys": [[NAME, FINGERPRINT, PROVISIONAL, WRAPPER, WRAPPED], ...]}
+ *   {"surveyed": BOOL, "in_force": BOOL,
+ *    "keys": [[NAME, FINGERPRINT, PROVISIONAL, WRAPPER, WRAPPED], ...]}
  *
  * A host records a key before it writes with it. A renamed key has one entry for each name.
  *
  * An object's key follows from the server's key and a salt in its row, and the row of a noncurrent
  * version never changes. So a move rewrites no row. It stores the old key here, encrypted with the
  * current one, its wrapper. That one write covers all data of the old key, also writes in flight. A
- * wrapper can be moved in turn. */
+ * wrapper can be moved in turn, and then hands the keys that it wraps to the new one. */
 #ifndef KOFN_SERVER_KEYS_RECORD_H
 #define KOFN_SERVER_KEYS_RECORD_H
 
@@ -29,6 +30,7 @@ struct key_entry {
 
 struct known_keys {
   bool surveyed; /* A complete count has added the keys of data that is older than the record. */
+  bool in_force; /* All online hosts have had a key, so no secret is stored in plaintext again. */
   unsigned count;
   struct key_entry entries[CIPHER_KEYS_KNOWN_MAX];
 };
@@ -51,7 +53,7 @@ const struct config_cipher_key *key_configured(const struct config *s, const cha
 enum key_verdict known_keys_judge(const struct known_keys *r, const struct config *s,
                                   const struct config_cipher_key *key);
 
-/* Wraps a recorded key. `salt` is random. */
+/* Wraps a recorded key, and those that it has wrapped. `salt` is random. */
 _must_check_ int known_keys_move(struct known_keys *r, const uint8_t key[CIPHER_KEY_LEN],
                                  const uint8_t wrapper[CIPHER_KEY_LEN], const struct id128 *salt);
 /* Returns whether `s` has the key with this fingerprint, or can unwrap it. */

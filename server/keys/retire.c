@@ -4,7 +4,7 @@
 #include "config/config.h"
 
 #define RACES_MAX 8
-#define COUNT_MS 20000 /* An operator waits for the reload, and a move needs no count. */
+#define COUNT_MS 20000 /* A short count comes first, because it finds most needs. */
 
 #define REFUSE(why, ...) (snprintf((why)->text, sizeof(why)->text, __VA_ARGS__), ERR_REFUSED)
 
@@ -49,23 +49,47 @@ static int move_apply(struct known_keys *r, const struct config *s, const char *
   return known_keys_move(r, old->key, current->key, &salt);
 }
 
-_waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why) {
+static int accept_apply(struct known_keys *r, const struct config *s, const char *name,
+                        struct key_message *why) {
+  const struct config_cipher_key *key = key_named(s, name);
+  if (!key)
+    return REFUSE(why, "this host has no encryption key %s; see `kofn encryption list`", name);
+  const enum key_verdict verdict = known_keys_judge(r, s, key);
+  if (verdict == KEY_CHANGED)
+    return REFUSE(why, "the cluster has another key with the name %s; see `kofn status`", name);
+  if (verdict == KEY_ACCEPTED) return 0;
+  return known_keys_add(r, name, key_fingerprint_of(key->key), !r->surveyed);
+}
+
+typedef int record_edit_fn(struct known_keys *r, const struct config *s, const char *name,
+                           struct key_message *why);
+
+static _waits_ int record_edit(struct key_keeper *k, record_edit_fn *edit, const char *name,
+                               struct key_message *why) {
   struct object_layer *o = k->s3->objects;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   int err = ERR_CONFLICT;
   if (object_layer_level(o) < LEVEL_SECRETS)
-    return REFUSE(why, "moving a key needs all hosts to be upgraded; see `kofn status`");
+    return REFUSE(why, "this command needs all hosts to be upgraded; see `kofn status`");
   for (unsigned i = 0; i < RACES_MAX && err == ERR_CONFLICT; i++) {
     err = known_keys_read(o, &doc, r);
-    if (err == 0) err = move_apply(r, k->s3->config, name, why);
+    if (err == 0) err = edit(r, k->s3->config, name, why);
     if (err == 0) err = known_keys_write(o, &doc, r);
   }
   if (err < 0 && err != ERR_REFUSED)
-    snprintf(why->text, sizeof why->text, "the move is not confirmed: %s; see `kofn status`",
+    snprintf(why->text, sizeof why->text, "the change is not confirmed: %s; see `kofn status`",
              err_words(err));
   cipher_keys_request_check();
   return err;
+}
+
+_waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why) {
+  return record_edit(k, move_apply, name, why);
+}
+
+_waits_ int key_accept(struct key_keeper *k, const char *name, struct key_message *why) {
+  return record_edit(k, accept_apply, name, why);
 }
 
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
@@ -96,11 +120,12 @@ static struct key_use loss_sum(const struct known_keys *r, const struct key_coun
   return sum;
 }
 
-_waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
-                              struct key_message *why) {
+/* `c` has the limits of the count. Returns ERR_TIMEOUT if they have left the question open. */
+static _waits_ int removal_count(struct key_keeper *k, const struct config *next,
+                                 struct key_count *c, struct key_message *why) {
+  bool counted = false;
   const struct config *s = k->s3->config;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  _cleanup_(key_count_free) struct key_count *c = xcalloc(1, sizeof *c);
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   const int err = known_keys_read(k->s3->objects, &doc, r);
   if (err < 0) return REFUSE(why, "the record of the keys cannot be read: %s", err_words(err));
@@ -109,10 +134,8 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
     struct config_cipher_key *key = &s->encryption.keys[i];
     const bool stays = known_keys_opens(r, next, key_fingerprint_of(key->key).hex);
     if (key_was_never_used(k, key) || (stays && !name_is_lost(r, next, key->name))) continue;
-    if (!c->deadline_ms) {
-      c->deadline_ms = env_now_ms(fiber_env()) + COUNT_MS;
-      key_count_run(k->s3, c);
-    }
+    if (!counted) key_count_run(k->s3, c);
+    counted = true;
     const struct key_use loss = loss_sum(r, c, key, next);
     const struct key_use_words words = key_use_words(&loss);
     if (words.text[0])
@@ -124,5 +147,20 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
                     "run `kofn encryption move %s`",
                     key->name, err_words(c->err), key->name);
   }
-  return 0;
+  return counted && !c->complete ? ERR_TIMEOUT : 0;
+}
+
+_waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
+                              struct key_message *why) {
+  for (unsigned pass = 0; pass < 2; pass++) {
+    _cleanup_(key_count_free) struct key_count *c = xcalloc(1, sizeof *c);
+    c->sample = pass == 0;
+    c->deadline_ms = c->sample ? env_now_ms(fiber_env()) + COUNT_MS : 0;
+    c->stop = c->sample ? NULL : &k->reload_waits;
+    const int err = removal_count(k, next, c, why);
+    if (err != ERR_TIMEOUT) return err;
+  }
+  return REFUSE(why,
+                "the count of what needs the key was interrupted; after "
+                "`kofn encryption move`, none is needed");
 }

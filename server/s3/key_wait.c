@@ -23,14 +23,19 @@ static bool may_encrypt(const struct s3_op *op) {
   if (!op->route) return false;
   if (op->req->method == HTTP_M_POST) return true;
   if (op->req->method != HTTP_M_PUT || op->route->on != S3_ON_OBJECT) return false;
-  return op->s3->config->encryption.automatic || !op->settings ||
+  return op->s3->config->encryption.automatic || !op->settings || op->import.on ||
          op->settings->sse.kind != S3_SSE_NONE || http_header_find(op->req, S3_SSE).data ||
          http_header_find(op->req, "x-amz-copy-source").data;
 }
 
 static bool is_ready(const struct s3_op *op) {
   const struct config *s = op->s3->config;
-  return s->encryption.key_count == 0 || cipher_keys_ready(s, may_encrypt(op));
+  if (s->encryption.key_count == 0) return true;
+  /* The last host may just have got the first key, which encrypts the digests of SSE-C. */
+  if (cipher_keys_are_pending() && op->route && (op->req->method == HTTP_M_POST || op->import.on) &&
+      http_header_find(op->req, S3_SSE_CUSTOMER "key").data)
+    return false;
+  return cipher_keys_ready(s, may_encrypt(op));
 }
 
 static void wait_poll(struct env_timer *timer) {

@@ -1,6 +1,8 @@
 /* digests.c: see digests.h. */
 #include "storage/object/digests.h"
 
+#include <ctype.h>
+
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
@@ -10,7 +12,7 @@
 #define NONCE_LEN 24
 #define ETAG_AT (NONCE_AT + NONCE_LEN)
 #define CLIENT_ID "----------------"
-#define HEAD_ATTR CHECKSUM_PREFIX "key" /* With this prefix it goes wherever the checksums go. */
+#define PACKED_BASE 255
 _Static_assert(ETAG_AT == DIGESTS_HEAD_LEN, "the ETag follows the head");
 
 /* Each value has a key stream of its own. A checksum's is STREAM_SUM plus its kind. */
@@ -54,18 +56,80 @@ static int form_of(struct slice stored) {
   return stored.len >= ETAG_AT && stored.data[0] == ' ' ? stored.data[1] : 0;
 }
 
-struct slice digests_key_id(struct slice stored_etag) {
-  if (!form_of(stored_etag) || form_of(stored_etag) == 'k') return SLICE_LIT("");
-  return slice_of(stored_etag.data + ID_AT, DIGEST_KEY_ID_LEN);
+/* ---- the packed form: all that follows the form is one number ----
+ *
+ * 40 hex digits and 128 printable characters take 1,001 bits, and 126 bytes hold 1,007. */
+
+/* A head and its ETag, padded with NULs. */
+struct unpacked {
+  char text[ETAG_AT + ETAG_BYTES_MAX + 1];
+};
+
+static const char head_digits[] = "0123456789abcdef";
+
+static unsigned base_at(size_t at) {
+  return at < ETAG_AT ? sizeof head_digits - 1 : '~' - ' ' + 1;
+}
+
+static unsigned digit_at(const struct unpacked *u, size_t at) {
+  if (at >= ETAG_AT) return u->text[at] ? (unsigned)(u->text[at] - ' ') : 0;
+  const char *digit = strchr(head_digits, u->text[at]);
+  return digit ? (unsigned)(digit - head_digits) : 0; /* The form 'k' has no id. */
+}
+
+static int pack(const struct unpacked *u, char out[ETAG_BYTES_MAX + 1]) {
+  uint8_t number[ETAG_BYTES_MAX - ID_AT] = {0};
+  for (size_t at = ID_AT; at < sizeof u->text - 1; at++) {
+    unsigned carry = digit_at(u, at);
+    if (carry >= base_at(at) || u->text[at] == ' ') return ERR_INVALID;
+    for (size_t i = 0; i < sizeof number; i++, carry /= PACKED_BASE) {
+      carry += number[i] * base_at(at);
+      number[i] = (uint8_t)(carry % PACKED_BASE);
+    }
+  }
+  out[0] = ' ';
+  out[1] = (char)toupper((uint8_t)u->text[1]);
+  for (size_t i = 0; i < sizeof number; i++) out[ID_AT + i] = (char)(number[i] + 1);
+  out[ETAG_BYTES_MAX] = 0;
+  return 0;
+}
+
+/* Returns a stored ETag in the usual form, which borrows from `stored` or `u`. */
+static struct slice unpack(struct slice stored, struct unpacked *u) {
+  uint8_t number[ETAG_BYTES_MAX - ID_AT];
+  if (stored.len != ETAG_BYTES_MAX || !isupper(form_of(stored))) return stored;
+  *u = (struct unpacked){{' ', (char)tolower(stored.data[1])}};
+  for (size_t i = 0; i < sizeof number; i++) number[i] = (uint8_t)(stored.data[ID_AT + i] - 1);
+  for (size_t at = sizeof u->text - 1; at-- > ID_AT;) {
+    unsigned rest = 0;
+    for (size_t i = sizeof number; i-- > 0; rest %= base_at(at)) {
+      rest = rest * PACKED_BASE + number[i];
+      number[i] = (uint8_t)(rest / base_at(at));
+    }
+    if (at < ETAG_AT)
+      u->text[at] = head_digits[rest];
+    else if (rest)
+      u->text[at] = (char)(' ' + rest);
+  }
+  return slice_str(u->text);
+}
+
+/* ---- rows ---- */
+
+struct slice digests_key_id(const struct digests_head *head) {
+  if (!head->text[0] || head->text[1] == 'k') return SLICE_LIT("");
+  return slice_of(head->text + ID_AT, DIGEST_KEY_ID_LEN);
+}
+
+static struct digests_head head_of(struct slice stored) {
+  struct digests_head head = {""};
+  struct unpacked u;
+  if (form_of(stored)) memcpy(head.text, unpack(stored, &u).data, ETAG_AT);
+  return head;
 }
 
 struct digests_head digests_head_of(const struct row *stored) {
-  struct digests_head head = {""};
-  struct slice text = stored->etag;
-  if (!form_of(text) && text.len > ETAG_BYTES_MAX - ETAG_AT)
-    text = row_attr_find(stored, HEAD_ATTR);
-  if (form_of(text)) memcpy(head.text, text.data, ETAG_AT);
-  return head;
+  return head_of(stored->etag);
 }
 
 bool digests_is_checksum(struct slice attr_name) {
@@ -100,16 +164,14 @@ int digests_encrypt(const struct digest_key *key, const struct id128 *unique, co
                     struct attr *attrs, unsigned count, struct digests_text *out) {
   const size_t len = strlen(etag);
   if (len > ETAG_BYTES_MAX) return ERR_TOO_LARGE;
-  *out = (struct digests_text){.head = head_make(key, unique, etag)};
-  const struct slice nonce = slice_of(out->head.text + NONCE_AT, NONCE_LEN);
-  if (len > ETAG_BYTES_MAX - ETAG_AT) {
-    memcpy(out->etag, etag, len + 1);
-    out->extra = (struct attr){SLICE_LIT(HEAD_ATTR), slice_str(out->head.text)};
-  } else {
-    memcpy(out->etag, out->head.text, ETAG_AT);
-    memcpy(out->etag + ETAG_AT, etag, len + 1);
-    if (!key->keeps_etag) text_toggle(key, STREAM_ETAG, nonce, out->etag + ETAG_AT, len);
-  }
+  const struct digests_head head = head_make(key, unique, etag);
+  const struct slice nonce = slice_of(head.text + NONCE_AT, NONCE_LEN);
+  struct unpacked u = {""};
+  memcpy(u.text, head.text, ETAG_AT);
+  memcpy(u.text + ETAG_AT, etag, len + 1);
+  if (!key->keeps_etag) text_toggle(key, STREAM_ETAG, nonce, u.text + ETAG_AT, len);
+  memcpy(out->etag, u.text, sizeof out->etag);
+  if (ETAG_AT + len > ETAG_BYTES_MAX && pack(&u, out->etag) < 0) return ERR_INVALID;
   size_t used = 0;
   for (unsigned i = 0; i < count; i++) {
     struct slice *value = &attrs[i].value;
@@ -123,14 +185,17 @@ int digests_encrypt(const struct digest_key *key, const struct id128 *unique, co
   return 0;
 }
 
-/* `key` is NULL if it is missing. `room` may be the place of the encrypted ETag. */
-static struct slice etag_open(const struct digest_key *key, struct slice stored, char *room) {
-  const struct slice nonce = slice_of(stored.data + NONCE_AT, NONCE_LEN);
-  const struct slice etag = slice_of(stored.data + ETAG_AT, stored.len - ETAG_AT);
-  if (form_of(stored) != 'e') return etag;
-  if (!key) return nonce;
+/* `key` is NULL if it is missing. `room` may be the place of the stored ETag. */
+static struct slice etag_open(const struct digest_key *key, const struct digests_head *head,
+                              struct slice stored, char *room) {
+  struct unpacked u;
+  const bool encrypted = head->text[1] == 'e';
+  const struct slice whole = unpack(stored, &u);
+  const struct slice nonce = slice_of(head->text + NONCE_AT, NONCE_LEN);
+  const struct slice etag =
+      encrypted && !key ? nonce : slice_of(whole.data + ETAG_AT, whole.len - ETAG_AT);
   memmove(room, etag.data, etag.len);
-  text_toggle(key, STREAM_ETAG, nonce, room, etag.len);
+  if (encrypted && key) text_toggle(key, STREAM_ETAG, nonce, room, etag.len);
   return slice_of(room, etag.len);
 }
 
@@ -138,13 +203,19 @@ struct slice digests_etag(const struct digest_keys *keys, struct slice stored,
                           char room[ETAG_BYTES_MAX]) {
   struct digest_key key;
   if (!form_of(stored)) return stored;
-  const bool found = form_of(stored) == 'e' && digest_key_find(keys, digests_key_id(stored), &key);
-  return etag_open(found ? &key : NULL, stored, room);
+  const struct digests_head head = head_of(stored);
+  const bool found = head.text[1] == 'e' && digest_key_find(keys, digests_key_id(&head), &key);
+  return etag_open(found ? &key : NULL, &head, stored, room);
+}
+
+bool digests_head_is_locked(const struct digest_keys *keys, const struct digests_head *head) {
+  struct digest_key key;
+  return head->text[1] == 'e' && !digest_key_find(keys, digests_key_id(head), &key);
 }
 
 bool digests_etag_is_unknown(const struct digest_keys *keys, struct slice stored) {
-  struct digest_key key;
-  return form_of(stored) == 'e' && !digest_key_find(keys, digests_key_id(stored), &key);
+  const struct digests_head head = head_of(stored);
+  return digests_head_is_locked(keys, &head);
 }
 
 static void attrs_drop(struct row *row, struct slice prefix) {
@@ -172,14 +243,11 @@ static void sums_toggle(const struct digest_key *key, const struct digests_head 
 
 struct digests_head digests_open_found(const struct digest_keys *keys, struct row *row) {
   const struct digests_head head = digests_head_of(row);
-  const struct slice id = digests_key_id(slice_str(head.text));
+  const struct slice id = digests_key_id(&head);
   struct digest_key key;
   if (!head.text[0]) return head;
   const bool found = id.len && digest_key_find(keys, id, &key);
-  if (form_of(row->etag))
-    row->etag = etag_open(found ? &key : NULL, row->etag, (char *)row->etag.data + ETAG_AT);
-  else
-    attrs_drop(row, SLICE_LIT(HEAD_ATTR));
+  row->etag = etag_open(found ? &key : NULL, &head, row->etag, (char *)row->etag.data);
   if (found)
     sums_toggle(&key, &head, row);
   else if (id.len)

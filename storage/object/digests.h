@@ -6,7 +6,7 @@
  * No other ETag has a space. The form 'e' encrypts the ETag and the checksums, 'c' only the
  * checksums, and 'k' only the checksums, with a key that follows from an SSE-C client's. A list
  * carries the stored ETag, so it needs nothing else to decrypt it. An imported ETag that leaves no
- * room for the head is stored as it is, and the head becomes an attribute.
+ * room for the head is packed with it into bytes from 1 to 255, and its form is a capital letter.
  *
  * The cipher is HMAC-SHA256 in counter mode. Its stream is XORed into the values of the hex or
  * base64 digits, so checksums and parts keep their stored form, and drives, heal and moves need no
@@ -31,8 +31,6 @@ struct digests_head {
 struct digests_text {
   char etag[ETAG_BYTES_MAX + 1];
   char sums[2 * ATTR_SUM_BYTES_MAX];
-  struct digests_head head;
-  struct attr extra; /* If it has a name, the caller adds it to the row. */
 };
 
 /* Finds the key with this id. An empty id gives the key that encrypts nothing. */
@@ -40,21 +38,22 @@ _must_check_ bool digest_key_find(const struct digest_keys *keys, struct slice i
                                   struct digest_key *ret_key);
 /* Derives the key of the form 'k' from the key of an SSE-C object. */
 void digest_key_of_client(const struct object_key *object, struct digest_key *ret_key);
-/* Returns the id of the server's key in a stored ETag or a head. It is empty if there is none. */
-struct slice digests_key_id(struct slice stored_etag);
+/* Returns the id of the server's key in a head. It is empty if there is none. */
+struct slice digests_key_id(const struct digests_head *head);
 struct digests_head digests_head_of(const struct row *stored);
 bool digests_is_checksum(struct slice attr_name);
 
 /* Writes the stored ETag, and points the checksums among `attrs` at encrypted values. `unique`
- * names the content. The error is ERR_TOO_LARGE. */
+ * names the content. The errors are ERR_TOO_LARGE, and ERR_INVALID for an unprintable ETag. */
 _must_check_ int digests_encrypt(const struct digest_key *key, const struct id128 *unique,
                                  const char *etag, struct attr *attrs, unsigned count,
                                  struct digests_text *out);
 /* Returns the ETag that clients know, which borrows from `stored` or `room`. */
 struct slice digests_etag(const struct digest_keys *keys, struct slice stored,
                           char room[ETAG_BYTES_MAX]);
-/* Returns whether digests_etag would return a stand-in. */
+/* These return whether digests_etag would return a stand-in. */
 bool digests_etag_is_unknown(const struct digest_keys *keys, struct slice stored);
+bool digests_head_is_locked(const struct digest_keys *keys, const struct digests_head *head);
 /* Decrypts a row in place. The caller must own the bytes that it borrows from. */
 void digests_open_row(const struct digest_keys *keys, struct row *row);
 /* Does the same, but keeps checksums of the form 'k', still encrypted, for digests_unlock_row. */
@@ -64,5 +63,9 @@ void digests_unlock_row(const struct object_key *object, struct digests_head *he
                         struct row *row);
 /* Encrypts or decrypts, which is the same, a part's `md5` and `note`. */
 void digests_toggle_part(const struct digest_key *key, struct upload_part *part);
+
+/* These tell the same as digests_key_id and digests_etag_is_unknown about what a GET has found. */
+struct slice object_get_digest_key_id(const struct object_get *get);
+bool object_get_etag_is_unknown(const struct object_get *get);
 
 #endif

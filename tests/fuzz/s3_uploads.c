@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "config/base/err.h"
+#include "storage/object/digests.h"
 #include "storage/object/upload/upload.h"
 #include "tests/fuzz/s3_objects.h"
 
@@ -130,6 +131,14 @@ int upload_list_start(struct object_layer *o, const struct upload_list_args *arg
 
 void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {
   task_new(OBJECT_PARTS, NULL, arg)->cb.object_parts = cb;
+}
+
+struct slice object_get_digest_key_id(const struct object_get *get) {
+  return SLICE_LIT("");
+}
+
+bool object_get_etag_is_unknown(const struct object_get *get) {
+  return false;
 }
 
 void object_get_open_part(const struct object_get *get, struct upload_part *part) {}

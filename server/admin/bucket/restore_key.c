@@ -9,6 +9,8 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/invariant.h"
+#include "config/config.h"
+#include "server/identity/cipher_keys.h"
 #include "server/s3/format/sse_seal.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/import.h"
@@ -130,17 +132,26 @@ static void rewrite_wipe(struct rewrite *r) {
   explicit_bzero(r, sizeof *r);
 }
 
-/* The server's key is the old version's, but the salt, and so the object's key, is new. */
+/* The server's key is the old version's, unless that is moved: it may have leaked. The salt, and so
+ * the object's key, is new. */
 static void rewrite_encrypt(struct rewrite *r) {
   const struct restore_scope *scope = r->k->scope;
-  const struct s3_sse *sse = &r->source->sse;
+  const struct config_cipher_key *current = s3_sse_key_find(scope->s3->config, SLICE_LIT(""));
+  struct s3_sse chosen = r->source->sse, *sse = &chosen;
+  const struct key_fingerprint old = key_fingerprint_of(sse->key);
   struct id128 salt;
+  if (cipher_key_moved(slice_str(old.hex)) && current &&
+      cipher_key_verdict(current->key) == KEY_ACCEPTED) {
+    snprintf(sse->name, sizeof sse->name, "%s", current->name);
+    memcpy(sse->key, current->key, sizeof sse->key);
+  }
   env_random(scope->s3->objects->env, &salt, sizeof salt);
   struct slice text = s3_sse_encode(sse, salt.bytes, r->sse_text);
   if (object_layer_level(scope->s3->objects) >= LEVEL_REPAIR)
     text = s3_seal_begin(sse, &scope->bucket.uuid, r->k->key, &salt, r->sse_text);
   s3_seal_key(sse, &scope->bucket.uuid, r->k->key, text, &r->cipher);
   s3_digest_key_choose(scope->s3->objects, sse, &r->cipher.digests);
+  explicit_bzero(sse, sizeof *sse);
   if (r->source->manifest.parts && r->cipher.digests.id[0]) /* An upload has no lock yet. */
     r->attrs[r->attr_count++] =
         (struct attr){SLICE_LIT(DIGESTS_UPLOAD_ATTR), slice_str(r->cipher.digests.id)};

@@ -82,8 +82,8 @@ const struct cmd cmd_rows_cluster[] = {
   {"reload", "apply a changed configuration without a restart",
    FORMS({"", cmd_reload, .options = {AT(drop_key), AT(force), AT(pid), AT(json)}}),
    OPTIONS({AT(drop_key), "--drop-key", "NAME",
-            "confirms the removal of this encryption key, which must be moved or unused. It may be "
-            "repeated.",
+            "confirms the removal of this encryption key, which must be moved or unused. Without "
+            "a move, the reload first reads the metadata of every version. It may be repeated.",
             .repeats = true},
            {AT(force), "--force", NULL, "drops the key even if that makes data unreadable."},
            {AT(pid), "--pid", "PID",
@@ -102,7 +102,11 @@ const struct cmd cmd_rows_cluster[] = {
           {{"NAME", WORD_DASHED, "a key that `kofn encryption list` shows"}}, {AT(json)},
           "stores the key in the cluster, encrypted with the current key, so that the hosts no "
           "longer need it. No object is encrypted again, so this does not help if the old key has "
-          "leaked."}),
+          "leaked."},
+         {"accept", cmd_encryption_accept,
+          {{"NAME", WORD_DASHED, "a key that `kofn encryption list` shows"}}, {AT(json)},
+          "lets the hosts write with a key before they have compared it with all objects. Use it "
+          "only if no other key has had that name."}),
    OPTIONS(JSON),
    "To retire a key, put a new one first in encryption.keys and reload all hosts. Then move the "
    "old key, remove it from the configuration, and run `kofn reload --drop-key NAME` on each host.",

@@ -8,6 +8,7 @@
 
 #define ATTEMPT_S 5
 #define ATTEMPTS 12
+#define COUNT_MS (7ull * 24 * 3600 * 1000) /* A drop may count all versions. */
 
 /* A service manager knows the process, but a bad file may hide the admin port. The signal is
  * repeated, because the kernel drops it while another SIGHUP is pending. */
@@ -55,6 +56,7 @@ int cmd_reload(const struct cmd_args *a) {
     if (g->option == CMD_AT(drop_key) &&
         !(cmd_path_append(path, sizeof path, g->value) && cmd_path_append(path, sizeof path, ",")))
       return cmd_misused("reload", "--drop-key is the name of an encryption key");
+  if (a->drop_key && !a->force) cmd_set_timeout(COUNT_MS);
   json_auto_t *doc = cmd_ask_ok(a->address, "POST", path);
   if (!doc) return CMD_FAILED;
   if (a->json) {

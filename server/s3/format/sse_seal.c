@@ -112,7 +112,12 @@ void s3_digest_key_choose(const struct object_layer *o, const struct s3_sse *sse
                           struct digest_key *ret_key) {
   *ret_key = (struct digest_key){""};
   if (!o->digest_keys.find || object_layer_level(o) < LEVEL_SECRETS) return;
-  if (sse->kind == S3_SSE_CLIENT) return;
-  secret_fingerprint(sse->key, ret_key->id);
-  digest_key_derive(sse->key, ret_key);
+  const uint8_t *server_key = sse->key;
+  if (sse->kind == S3_SSE_CLIENT) {
+    const struct config_cipher_key *key = secret_key_in_force(o->digest_keys.config);
+    if (!key) return;
+    server_key = key->key;
+  }
+  secret_fingerprint(server_key, ret_key->id);
+  digest_key_derive(server_key, ret_key);
 }

@@ -36,7 +36,8 @@ _must_check_ int s3_seal_open(const struct s3_sse *sse, const struct id128 *buck
 
 /* Returns the keys of digests (storage/object/digests.h), which follow from the server's keys. */
 struct digest_keys s3_digest_keys(const struct config *s);
-/* Chooses that key for a new object or upload. SSE-C gets none, and so needs no server key. */
+/* Chooses that key for a new object or upload. SSE-C gets the one of stored secrets, if any,
+ * because an upload is listed and completed without the client's key. */
 void s3_digest_key_choose(const struct object_layer *o, const struct s3_sse *sse,
                           struct digest_key *ret_key);
 

@@ -6,6 +6,7 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "server/identity/cipher_keys.h"
+#include "server/identity/secret.h"
 #include "server/s3/format/sse_seal.h"
 #include "storage/object/digests.h"
 #include "storage/object/get/manifest.h"
@@ -54,9 +55,20 @@ static enum s3_error sse_check_blocked(struct s3_op *op) {
   return S3E_ACCESS_DENIED;
 }
 
+/* Lists must show the ETag of an upload or import without the client's key. Others are random. */
+static bool etag_is_digest(const struct s3_op *op) {
+  return op->import.etag.data || s3_param(op, "uploads").data;
+}
+
 static enum s3_error sse_check_accepted(struct s3_op *op) {
-  if (op->sse.kind == S3_SSE_NONE || op->sse.kind == S3_SSE_CLIENT) return S3E_NONE;
-  const enum key_verdict verdict = cipher_key_verdict(op->sse.key);
+  const uint8_t *key = op->sse.key;
+  if (op->sse.kind == S3_SSE_NONE) return S3E_NONE;
+  if (op->sse.kind == S3_SSE_CLIENT) {
+    const struct config_cipher_key *of_digests = secret_key_in_force(op->s3->config);
+    if (!of_digests || !etag_is_digest(op)) return S3E_NONE;
+    key = of_digests->key;
+  }
+  const enum key_verdict verdict = cipher_key_verdict(key);
   if (verdict == KEY_ACCEPTED) return S3E_NONE;
   op->refusal = verdict == KEY_CHANGED
                     ? "This host's encryption key differs from the cluster's key of that name."
@@ -109,7 +121,7 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   id128_hex(&random, op->write.sse_etag);
   args->etag = slice_str(op->write.sse_etag);
   op->sse.object.digests.keeps_etag = !op->import.on; /* An import may replace it. */
-  /* An upload cannot do this, because it is listed and completed without the client's key. */
+  if (etag_is_digest(op) && op->sse.object.digests.id[0]) return;
   if (op->sse.kind == S3_SSE_CLIENT && object_layer_level(op->s3->objects) >= LEVEL_SECRETS)
     digest_key_of_client(&op->sse.object, &op->sse.object.digests);
 }

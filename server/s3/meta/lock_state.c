@@ -16,6 +16,7 @@
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/loop/wall_clock.h"
+#include "storage/object/digests.h"
 #include "storage/object/quorum/latch.h"
 #include "storage/protocol/instance.h"
 
@@ -171,6 +172,11 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
   enum write_condition unmet = row ? write_conditions_unmet(&k->conditions, row) : CONDITION_NONE;
   struct foreign foreign;
   if (row && k->version.withdrawn && !row_foreign(row, &foreign)) unmet = CONDITION_FOREIGN_WRITTEN;
+  if (unmet == CONDITION_MATCH && err == 0 && object_get_etag_is_unknown(get)) {
+    object_get_close(get);
+    kill_fail(k, ERR_UNAVAILABLE);
+    return;
+  }
   if (unmet != CONDITION_NONE) {
     if (err == 0) object_get_close(get);
     kill_end(k, &(struct object_kill_result){.err = ERR_PRECONDITION, .unmet = unmet});

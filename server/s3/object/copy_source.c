@@ -11,6 +11,7 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
+#include "storage/object/digests.h"
 
 #define SOURCE_BYTES_MAX (1 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
 
@@ -259,6 +260,11 @@ enum s3_error s3_copy_source_check(struct s3_op *op, const struct s3_copy_source
   if (refused) return refused;
   uint64_t now = env_wall_ms(op->s3->objects->env);
   const char *unmet = s3_copy_conditions(op->req, row->etag, row->mtime_ms, now);
+  const char *in_doubt = unmet ? "x-amz-copy-source-if-match" : "x-amz-copy-source-if-none-match";
+  if (http_header_find(op->req, in_doubt).data && object_get_etag_is_unknown(get)) {
+    op->refusal = "This host lacks the key that the ETag is encrypted with.";
+    return S3E_UNAVAILABLE;
+  }
   if (unmet) {
     s3_detail(op, "Condition", slice_str(unmet));
     return S3E_PRECONDITION;

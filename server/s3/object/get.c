@@ -24,6 +24,7 @@
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
 #include "server/xml/read.h"
+#include "storage/object/digests.h"
 #include "storage/object/upload/upload.h"
 
 /* Attributes are stored in lower case; some scripts match the usual spelling. x-amz-* stay lower,
@@ -279,6 +280,12 @@ static void get_answer(struct s3_op *op, struct object_get *get, const struct ro
   if (!get_overrides_are_safe(op, row)) {
     op->refusal = "An anonymous request cannot override headers so that the object becomes a page.";
     get_refuse(op, get, S3E_INVALID_REQUEST);
+    return;
+  }
+  if (condition == 412 && http_header_find(op->req, "if-match").data &&
+      object_get_etag_is_unknown(get)) {
+    op->refusal = "This host lacks the key that the ETag is encrypted with.";
+    get_refuse(op, get, S3E_UNAVAILABLE);
     return;
   }
   if (condition == 304) {

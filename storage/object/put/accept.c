@@ -61,7 +61,7 @@ static int put_part_encode(const struct object_put *put, struct row row, uint8_t
 
 static int put_encrypted_encode(const struct object_put *put, struct row row, uint8_t **ret_bytes,
                                 size_t *ret_len) {
-  unsigned count = put->args.attrs ? put->args.attr_count : 0;
+  const unsigned count = put->args.attrs ? put->args.attr_count : 0;
   struct attr attrs[ATTR_COUNT_MAX];
   struct digests_text text;
   char etag[sizeof put->etag] = "";
@@ -70,10 +70,6 @@ static int put_encrypted_encode(const struct object_put *put, struct row row, ui
   if (row.etag.len) memcpy(etag, row.etag.data, row.etag.len);
   const int err = digests_encrypt(&put->code.key.digests, &put->data_id, etag, attrs, count, &text);
   if (err < 0) return err;
-  if (text.extra.name.len) {
-    if (count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
-    attrs[count++] = text.extra;
-  }
   row.etag = slice_str(text.etag);
   return row_encode(&row, attrs, count, &put->place.bucket, put->args.key, ret_bytes, ret_len);
 }

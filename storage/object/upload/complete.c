@@ -374,9 +374,8 @@ static int complete_attrs(struct upload_complete *c) {
   if (err == 0) err = attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
   complete_drop_sums(&c->name.attrs);
   complete_drop_sums(&c->object.attrs);
-  const unsigned count = choice->attr_count + (c->digests.extra.name.len > 0);
-  for (unsigned i = 0; err == 0 && i < count; i++) {
-    const struct attr *attr = i < choice->attr_count ? &choice->attrs[i] : &c->digests.extra;
+  for (unsigned i = 0; err == 0 && i < choice->attr_count; i++) {
+    const struct attr *attr = &choice->attrs[i];
     attr_set_drop(&c->name.attrs, attr->name); /* A failed complete left it there. */
     attr_set_drop(&c->object.attrs, attr->name);
     if (c->name.attrs.count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;

@@ -5,7 +5,7 @@ import types
 from directory import admin
 from program import kofn
 from providers import Temporary, sts
-from reloading import keys, reload
+from reloading import keys, reload, write
 from rescue_bed import Rescue
 from scratch import scratch
 from single import Single
@@ -74,9 +74,17 @@ def test_waits_until_every_host_has_the_key():
         reload([n1], encryption=keys(c, "first"))
         eventually("the warning", lambda: "a host is offline or lacks that key" in n1.log_text())
         expect(key.ask("GET", "/", host=n2), 200)
+        expect(Key(c, "root").ask("GET", "/", host=n2), 200)
         reload([n2], encryption=keys(c, "first"))
+        late = Key(c, "root")
         rewritten([n2], "first")
         expect(key.ask("GET", "/", host=n1), 200)
+        write(n2)  # A host that loses its keys does not bring plaintext back.
+        c.stop()
+        c.start()
+        last = Key(c, "root")
+        c.stop()
+        assert holds(n1.dir, last.key) and not holds(n1.dir, late.secret) and not holds(n1.dir, last.secret)
 
 
 def test_generated_root_pair():

@@ -108,7 +108,8 @@ def test_digests(algorithm):
     md5, checksum = hashlib.md5(b"4711"), base64.b64encode(hashlib.new(algorithm, b"4711").digest()).decode()
     composite = base64.b64encode(hashlib.new(algorithm, base64.b64decode(checksum)).digest()).decode() + "-1"
     of_parts = hashlib.md5(md5.digest()).hexdigest() + "-1"
-    long_etag = {"x-kofn-import-time": "2020-01-01T00:00:00Z", "x-kofn-import-etag": "e" * 128}
+    longest = "~!" + md5.hexdigest() * 3 + "~" * 30
+    long_etag = {"x-kofn-import-time": "2020-01-01T00:00:00Z", "x-kofn-import-etag": longest}
 
     def listed():
         return {item.findtext("Key"): item.findtext("ETag").strip('"')
@@ -140,9 +141,8 @@ def test_digests(algorithm):
             etag = expect(c.put(B, name, b"4711", headers=how | {header: checksum}), 200).headers["ETag"]
             expect(c.put(B, name, b"4711", headers=how | {header: checksum, "If-Match": etag}), 200)
             expect(c.request("PUT", f"/{B}/{name}?tagging", tags), 200)
-            if name != "client":
-                uploads[name] = upload(name, how, read)
-                complete(uploads[name], read)
+            uploads[name] = upload(name, how, read)
+            complete(uploads[name], read)
             expect(c.put(B, f"long-{name}", b"4711", headers=how | long_etag | {header: checksum}), 200)
         up = upload("long", S3, {})
         assert code_of(up.complete(body=listing(up), headers=long_etag)) is None
@@ -150,7 +150,10 @@ def test_digests(algorithm):
         expect(c.put(B, "rekeyed", b"", headers=client_key("b") | source_key("a") | {
             "x-amz-copy-source": f"{B}/client"}), 200)
         expect(c.put(B, "copy", b"", headers={"x-amz-copy-source": f"{B}/s3-parts"}), 200)
+        for size in 86, 87:
+            expect(c.put(B, f"{size}", b"", headers=S3 | long_etag | {"x-kofn-import-etag": longest[:size]}), 200)
         etags = listed()
+        assert [etags[key] for key in ("86", "87", "long-client")] == [longest[:86], longest[:87], longest]
         assert etags["s3"] == etags["copy"] == md5.hexdigest() and etags["kms-parts"] == of_parts
         c.stop()
         drive = c.hosts[0].drives[0]
@@ -161,18 +164,19 @@ def test_digests(algorithm):
         lines = Rescue([drive], "--prefix", "s3", "--key-file", c.cipher_key("k1")).lines
         assert {(line["etag"], line["data"]) for line in lines} == {(md5.hexdigest(), b"4711"), (of_parts, b"4711")}
 
-        start("k1")
-        up = upload(*KINDS[2])
-        c.stop()
-
         start()
-        complete(up, client_key("a"))
-        etags["client-parts"] = of_parts
+        complete(upload("keyless", *KINDS[2][1:]), client_key("a"))
+        etags["keyless-parts"] = of_parts
         assert code_of(uploads["s3"].complete(body=listing(uploads["s3"]))) == "ServiceUnavailable"
         expect(c.put(B, "s3", b"other", headers={"If-Match": etags["s3"]}), 503)
+        expect(c.request("DELETE", f"/{B}/s3?versionId=null", headers={"If-Match": etags["s3"]}), 503)
+        expect(c.get(B, "client-parts", headers=client_key("a") | {"If-Match": of_parts}), 503)
+        expect(c.put(B, "x", b"", headers=source_key("a") | {
+            "x-amz-copy-source": f"{B}/client-parts", "x-amz-copy-source-if-match": of_parts}), 503)
+        assert c.get(B, "client-parts", headers=client_key("a") | with_sums).body == b"4711"
         without = listed()
         assert without.keys() == etags.keys() and (without["clear"], without["client"]) == (clear, etags["client"])
-        for key, wanted in ("client", checksum), ("client-parts", composite):
+        for key, wanted in ("client", checksum), ("keyless-parts", composite):
             got = expect(c.get(B, key, headers=client_key("a") | with_sums | {"If-Match": etags[key]}), 200)
             assert (got.body, got.headers[header]) == (b"4711", wanted)
         for key in "client", "client-parts", "s3", "long-s3":
@@ -184,7 +188,7 @@ def test_digests(algorithm):
         assert c.get(B, "rekeyed", headers=client_key("b") | with_sums).headers[header] == checksum
         for name, _, read in *KINDS, ("parts?partNumber=1", S3, {}):
             got = c.request("GET", f"/{B}/long-{name}", headers=read | with_sums).headers
-            assert (got["ETag"], got[header]) == (f'"{"e" * 128}"', checksum) and "x-amz-checksum-key" not in got
+            assert (got["ETag"], got[header]) == (f'"{longest}"', checksum) and "x-amz-checksum-key" not in got
         for name, _, read in KINDS:
             for path, wanted in (("", checksum), ("-parts", composite), ("-parts?partNumber=1", checksum)):
                 assert c.request("GET", f"/{B}/{name}{path}", headers=read | with_sums).headers[header] == wanted

@@ -1,6 +1,8 @@
 """test_reload.py: secrets, remotes, webhooks, OpenID providers and encryption keys change while the hosts run."""
+import base64
 import concurrent.futures
 import contextlib
+import hashlib
 import json
 import os
 import shutil
@@ -23,7 +25,7 @@ from uploads import Upload, code_of
 from user_keys import Key
 from visitor import Visitor
 from webhooks import OK, Receiver, metric, notifying
-from wire import CLUSTERS, eventually, expect, running, wait_read
+from wire import CLUSTERS, eventually, expect, running, wait_read, xml_of
 
 KMS = {"x-amz-server-side-encryption": "aws:kms"}
 KEY_ID = "x-amz-server-side-encryption-aws-kms-key-id"
@@ -83,6 +85,21 @@ def test_remotes(c):
         kofn(c, "replicate", "wait", "copied")
         assert other.list_keys("copied") == ["queued", "slow"]
         expect(c.request("DELETE", "/copied?replication"), 204)
+
+
+def test_restart_with_new_url():
+    with running("1 host") as c, running("1 host") as far, running("1 host") as other:
+        c.make_bucket("copied")
+        expect(c.put("copied", "k", b"1"), 200)
+        reload(c.hosts, remotes=[remote("far", far)])
+        kofn(c, "replicate", "add", "copied", "far/copied")
+        kofn(c, "replicate", "wait", "copied")
+        kofn(other, "bucket", "create", "copied", "--versioning")
+        c.stop()
+        write(c.hosts[0], remotes=[remote("far", other)])
+        c.start()
+        kofn(c, "replicate", "wait", "copied")
+        assert other.list_keys("copied") == ["k"]
 
 
 def test_slow_copy(work):
@@ -171,6 +188,12 @@ def test_keys(c):
     c.wait_sight(c.hosts[0], c.hosts)
     reload(c.hosts, encryption=keys(c, "old"))
     assert "once all hosts have it" in reload(c.hosts[:2], encryption=keys(c, "new", "old"))
+    assert used("early") == {"old"}
+    c.hosts[0].kill(signal.SIGTERM)  # A restart waits too.
+    c.hosts[0].start()
+    c.wait_ready()
+    for host in c.hosts:
+        c.wait_sight(host, c.hosts)
     assert used("early") == {"old"} and c.get("sealed", "early", host=2).body == b"data"
     assert "host n1 encrypts with the former default key" in warnings(c.hosts[2])
     reload(c.hosts[2:], encryption=keys(c, "new", "old"))
@@ -220,13 +243,17 @@ def test_key_retires():
         held = S3 | {"x-amz-object-lock-legal-hold": "ON", "Content-MD5": "iwTV43ddKY54RV78XKQE1Q=="}
         first = expect(c.put("box", "k", b"first", headers=held), 200).headers["x-amz-version-id"]
         expect(c.put("box", "k", b"second"), 200)
+        second_at = xml_of(c.request("GET", "/box")).findtext("Contents/LastModified")
+        assert c.get("box", "k").body == b"second"
         expect(c.delete("box", "k"), 204)
         expect(c.put("box", "own", b"x", headers=client_key("a")), 200)  # It needs no key of the server.
         expect(c.put("box", "third", b"x"), 200)
         upload, user = Upload(c, "box", "parts"), Key(c, "root")
         upload.put(1, b"part")
         versions = c.request("GET", "/box?versions").body
-        assert counted(c) == {"a": ["current", 3, 1, 1, 1]}
+        own = Upload(c, "box", "own", client_key("a"))  # Its digests need one.
+        assert counted(c) == {"a": ["current", 3, 2, 1, 1]}
+        expect(own.ask("DELETE"), 204)
         assert "is the current key" in kofn(c, "encryption", "move", "a", ends=1)
         assert "no encryption key z" in kofn(c, "encryption", "move", "z", ends=1)
 
@@ -242,6 +269,8 @@ def test_key_retires():
         assert c.request("GET", "/box?versions").body == versions and not problem(c.hosts[0])
         assert code_of(upload.complete()) is None and c.get("box", "parts").body == b"part"
         assert expect(c.put("box", "late", b""), 200).headers[KEY_ID] == "c"
+        kofn(c, "bucket", "restore", "box", "--prefix", "k", "--at", second_at)
+        assert expect(c.get("box", "k"), 200).headers[KEY_ID] == "c"
         assert "retired (opened by c)" in kofn(c, "encryption", "list")
         reload(c.hosts, encryption=keys(c, "a", "c"))
         assert "a has been moved itself" in kofn(c, "encryption", "move", "c", ends=1)
@@ -249,7 +278,7 @@ def test_key_retires():
         restart_with(c, keys(c, "d"))
         eventually("the problem", lambda: "key c, needed by at least 4 versions" in problem(c.hosts[0]))
         c.stop()
-        for name, lost in (("c", {"own"}), ("d", {"own", "third", "k", "parts", "late"})):
+        for name, lost in (("c", {"own"}), ("b", {"own", "third", "k", "parts", "late"})):
             assert set(Rescue(c.hosts[0].drives, "--versions", "--key-file", c.cipher_key(name), status=1).lost) == lost
         secret = c.cipher_key("a").read_text()
         for data in (path.read_bytes() for path in c.hosts[0].drives[0].rglob("*") if path.is_file()):
@@ -266,6 +295,8 @@ def test_key_changes_at_start():
         assert b"differs" in expect(c.put("box", "new", b"x", headers=S3), 503).body
         expect(c.put("box", "plain", b"x"), 200)
         kofn(c, "key", "create", "root", ends=1)
+        expect(c.request("POST", "/box/own?uploads", headers=client_key("a")), 503)
+        assert "another key with the name k" in kofn(c, "encryption", "accept", "k", ends=1)
         assert "changed encryption key k" in kofn(c, "status", "--check", ends=1)
         expect(c.delete("box", "k"), 204)
         assert counted(c) == {"k": ["current", 0, 0, 0, 0]} and not problem(c.hosts[0])
@@ -273,13 +304,17 @@ def test_key_changes_at_start():
 
 
 def test_first_key_with_unreadable_bucket():
-    """A bucket that cannot be sampled does not stop encrypted writes to the others."""
+    """An unread bucket may have another key of that name, so only the operator can allow encrypted writes."""
     with running(pools=[("default", "2+1", ""), ("thin", "1+0", "")],
                  env={"KOFN_CLUSTER_ALLOW_UNSAFE_LAYOUT": "true"}) as c:
         c.make_bucket("box")
         kofn(c, "bucket", "create", "away", "--pool", "thin")
         c.hosts[2].kill()
         reload(c.hosts[:2], encryption=keys(c, "a"))
+        expect(c.put("box", "k", b"x", headers=S3, host=0), 503)
+        expect(Key(c, "root").ask("PUT", "/box/plain", host=0), 200)
+        eventually("the advice", lambda: "`kofn encryption accept a`" in str(c.hosts[0].admin_json("/admin/v1/status")))
+        kofn(c, "encryption", "accept", "a")
         expect(c.put("box", "k", b"x", headers=S3, host=0), 200)
         assert "bucket away" in kofn(c, "encryption", "list", ends=1)
 
@@ -294,6 +329,8 @@ def test_secrets_wait_for_the_survey():
         aside = host.drives[2].rename(c.dir / "aside")
         write(host, encryption=keys(c, "a"))
         host.start()
+        eventually("the advice", lambda: "kofn encryption accept a" in host.log_text())
+        kofn(c, "encryption", "accept", "a")
         eventually("a decision", lambda: "all stored secrets" in host.log_text())
         assert "has not been checked against all objects" in host.log_text() and not rewritten([host], "a")
         c.stop()
@@ -301,6 +338,22 @@ def test_secrets_wait_for_the_survey():
         restart_with(c, keys(c, "b"))
         expect(user.ask("GET", "/"), 200)
         eventually("the rewrite", lambda: rewritten([host], "b"))
+
+
+def test_drop_counts_past_the_sample():
+    with running("1 host", drives_per_host=1, pool="1+0") as c:
+        reload(c.hosts, encryption=keys(c, "a"))
+        c.make_bucket("box")
+        expect(c.put("box", "last", b"x", headers=S3), 200)
+        expect(c.request("PUT", "/box?versioning",
+                         "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
+        body = "<Delete>%s</Delete>" % "".join(f"<Object><Key>{i}</Key></Object>" for i in range(1000))
+        md5 = {"Content-MD5": base64.b64encode(hashlib.md5(body.encode()).digest()).decode()}
+        for _ in range(2):
+            expect(c.request("POST", "/box?delete", body, headers=md5), 200)
+        assert "a is needed by 1 version;" in reload(c.hosts, "--drop-key", "a", ends=1)
+        expect(c.request("DELETE", "/box/last?versionId=null"), 204)
+        assert "removed: encryption key a" in reload(c.hosts, "--drop-key", "a")
 
 
 def test_incomplete_count():

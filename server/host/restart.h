@@ -1,0 +1,20 @@
+/* restart.h: gives a start the safeguards of a reload. A reload compares the configuration with the
+ * one before. A start has only the other hosts, and what this host has stored in the cluster. */
+#ifndef KOFN_SERVER_HOST_RESTART_H
+#define KOFN_SERVER_HOST_RESTART_H
+
+#include "server/host/host.h"
+#include "server/keys/keeper.h"
+
+/* Waits briefly until each other host is connected, or known to be offline. */
+_waits_ void restart_await_hosts(const struct worker *w);
+/* `summaries` lists those of other hosts (reload.h), with a null for a release that has none. */
+struct key_poll restart_judge_keys(const struct config *s, const json_t *summaries);
+
+/* Appends the names of the remotes whose URL is not the one that this host has stored. Each host
+ * has its own document, because a host that still has the old URL may run an earlier scan. */
+_waits_ int restart_compare_urls(struct worker *w, json_t *names);
+/* Stores the URLs. It fails below LEVEL_SECRETS. */
+_waits_ int restart_store_urls(struct worker *w);
+
+#endif
