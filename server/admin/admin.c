@@ -64,8 +64,6 @@ const struct admin_route admin_routes[] = {
      .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/encryption/count", admin_encryption_count,
      .action = "admin:ConfigUpdate"},
-    {HTTP_M_POST, "/admin/v1/encryption/accept", admin_encryption_accept,
-     .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/encryption/move", admin_encryption_move,
      .action = "admin:ConfigUpdate"},
     {HTTP_M_GET, "/admin/v1/trace", admin_trace, .action = "admin:ServerTrace"},

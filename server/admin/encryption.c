@@ -1,4 +1,4 @@
-/* encryption.c: the routes that count what needs each encryption key, and accept or move one. */
+/* encryption.c: the routes that count what needs each encryption key, and that move a key. */
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
@@ -101,18 +101,4 @@ _waits_ struct admin_reply admin_encryption_move(struct worker *w, struct http_r
   const int err = key_move(k, name, &why);
   if (err < 0) return admin_message(err == ERR_REFUSED ? 409 : 503, "%s", why.text);
   return admin_json(200, json_pack("{s:s, s:s}", "key", name, "moved_to", current));
-}
-
-_waits_ struct admin_reply admin_encryption_accept(struct worker *w, struct http_request *req) {
-  char name[CONFIG_NAME_BYTES_MAX + 2];
-  struct key_keeper *k = reload_key_keeper(w->host);
-  struct key_message why = {""};
-  if (!k) return admin_error(503, ERR_SHUTDOWN);
-  if (admin_param_text(req, "key", name, sizeof name) < 0 || !name[0])
-    return admin_message(400, "the parameter key is a name from `kofn encryption list`");
-  (void)!cipher_keys_await_current(w->config); /* The sample may yet find another key. */
-  const int err = key_accept(k, name, &why);
-  if (err < 0) return admin_message(err == ERR_REFUSED ? 409 : 503, "%s", why.text);
-  key_keeper_settle(k, ASK_MS);
-  return admin_json(200, json_pack("{s:s}", "key", name));
 }

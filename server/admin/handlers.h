@@ -22,7 +22,6 @@ admin_handler_fn admin_trace;                                                   
 admin_handler_fn admin_traffic, admin_warnings;                                    /* recent.c */
 admin_handler_fn admin_reload;                                                     /* reload.c */
 admin_handler_fn admin_encryption_count, admin_encryption_move; /* encryption.c */
-admin_handler_fn admin_encryption_accept;                       /* encryption.c */
 admin_handler_fn admin_buckets;                                 /* buckets.c */
 admin_handler_fn admin_quota;                                   /* quota.c */
 

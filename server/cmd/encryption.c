@@ -69,16 +69,3 @@ int cmd_encryption_move(const struct cmd_args *a) {
         text_of(doc, "moved_to"), name, name, name);
   return CMD_OK;
 }
-
-int cmd_encryption_accept(const struct cmd_args *a) {
-  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/encryption/accept?key=";
-  if (!cmd_path_append(path, sizeof path, a->words[0]))
-    return cmd_misused("encryption", "NAME is the name of an encryption key");
-  json_auto_t *doc = cmd_ask_ok(a->address, "POST", path);
-  if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    printf("The cluster has accepted this host's key %s.\n", a->words[0]);
-  return CMD_OK;
-}

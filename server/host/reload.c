@@ -412,9 +412,8 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
     log_info("reload", "new objects get the key %s once all hosts have it", waiting_key(r));
   json_object_update_new(answer, json_pack("{s:O, s:b, s:s?}", "restart", r->restart, "topology",
                                            new_topology, "waiting_key", waiting_key(r)));
-  const char *of_keys =
-      r->keeper.problem.text[0] ? r->keeper.problem.text : r->keeper.obstacle.text;
-  if (of_keys[0]) json_object_set_new(answer, "key_problem", json_string(of_keys));
+  if (r->keeper.problem.text[0])
+    json_object_set_new(answer, "key_problem", json_string(r->keeper.problem.text));
   json_object_set_new(answer, "waiting_secret",
                       json_boolean(rotation_is_pending(&r->rotation, r->host->workers[0].config)));
   return answer;

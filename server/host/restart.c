@@ -27,13 +27,12 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
     bool has_any = json_object_size(held) > 0;
     for (unsigned i = 0; i < s->encryption.key_count; i++) {
       const struct config_cipher_key *key = &s->encryption.keys[i];
-      const json_t *accepted = json_object_get(held, key_fingerprint_of(key->key).hex);
-      /* An older release writes with every key that it has, and 0.3.0 does not tell which. */
+      const bool holds = json_object_get(held, key_fingerprint_of(key->key).hex) != NULL;
+      /* 0.4.0 tells its keys only as items, and earlier releases not at all. */
       const bool differs =
           expected && !fingerprints_same_item(expected, json_object_get(summary, "items"),
                                               LABEL_KEY, key->name);
-      poll.lacked[i] |= held ? !accepted : differs;
-      poll.trusted[i] |= held ? json_is_true(accepted) : !differs;
+      poll.lacked[i] |= held ? !holds : differs;
       has_any |= !held && !differs;
     }
     poll.has_keyless_host |= !has_any;

@@ -33,6 +33,8 @@ static struct {
     enum key_verdict verdict;
   } checked[CONFIG_CIPHER_KEYS_MAX];
   unsigned checked_count;
+  char seen_name[CONFIG_NAME_BYTES_MAX + 1]; /* These two are under checked_lock too. */
+  struct key_fingerprint seen;
 
   struct moved_key moved[CIPHER_KEYS_KNOWN_MAX]; /* only appended to, so readers need no lock */
   _Atomic unsigned moved_count;
@@ -102,13 +104,33 @@ _waits_ int cipher_keys_await_current(const struct config *s) {
   for (unsigned i = 0; i < POLLS_MAX && !cipher_keys_checked(ticket); i++)
     if (fiber_sleep(POLL_MS) < 0) break;
   const enum key_verdict verdict = current_verdict(s);
-  if (verdict == KEY_ACCEPTED || (verdict == KEY_UNCONFIRMED && table.pending)) return 0;
+  if (verdict == KEY_ACCEPTED) return 0;
   return verdict == KEY_CHANGED ? ERR_REFUSED : ERR_UNAVAILABLE;
 }
 
 void cipher_keys_report_lack(void) {
   table.lacked = true;
   cipher_keys_request_check();
+}
+
+void cipher_keys_report_seen(struct slice name, struct slice fingerprint) {
+  uint8_t bytes[KEY_FINGERPRINT_LEN];
+  if (name.len == 0 || name.len >= sizeof table.seen_name ||
+      hex_decode(fingerprint, bytes, sizeof bytes) < 0)
+    return;
+  pthread_mutex_lock(&checked_lock);
+  memcpy(table.seen_name, name.data, name.len);
+  table.seen_name[name.len] = 0;
+  hex_encode(bytes, sizeof bytes, table.seen.hex);
+  pthread_mutex_unlock(&checked_lock);
+}
+
+struct key_fingerprint cipher_keys_seen(const char *name) {
+  struct key_fingerprint seen = {""};
+  pthread_mutex_lock(&checked_lock);
+  if (strcmp(table.seen_name, name) == 0) seen = table.seen;
+  pthread_mutex_unlock(&checked_lock);
+  return seen;
 }
 
 void cipher_keys_open(void (*wake)(void *arg), void *arg) {

@@ -21,13 +21,12 @@ struct key_fingerprint {
 };
 struct key_fingerprint key_fingerprint_of(const uint8_t key[CIPHER_KEY_LEN]);
 
-/* An unconfirmed key waits for a count of all data, which is too long for a request to wait. */
-enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED, KEY_UNCONFIRMED };
+enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED };
 enum key_verdict cipher_key_verdict(const uint8_t key[CIPHER_KEY_LEN]);
 /* Returns whether the moved keys are loaded and, for a write, all keys of `s` have a verdict. */
 bool cipher_keys_ready(const struct config *s, bool for_write);
-/* Returns whether the cluster is still getting its first key: a host has none, or it is
- * unconfirmed. Secrets are then stored as in a cluster without a key, and rewritten later. */
+/* Returns whether the cluster is still getting its first key, because a host has none. Secrets are
+ * then stored as in a cluster without a key, and rewritten later. */
 bool cipher_keys_are_pending(void);
 /* Returns the moved key with this fingerprint, which stays valid, or NULL. */
 const struct config_cipher_key *cipher_key_moved(struct slice fingerprint);
@@ -42,6 +41,8 @@ bool cipher_keys_checked(uint64_t ticket);
 _waits_ int cipher_keys_await_current(const struct config *s);
 /* Tells the keeper that a request has needed a key which this host lacks. */
 void cipher_keys_report_lack(void);
+/* Tells it which key stored data has named. Only the last report is kept. */
+void cipher_keys_report_seen(struct slice name, struct slice fingerprint);
 
 /* ---- for the keeper ---- */
 
@@ -58,5 +59,7 @@ uint64_t cipher_keys_last_ticket(void);
 void cipher_keys_end_check(uint64_t ticket);
 /* Returns whether a lack was reported since the last call. */
 bool cipher_keys_take_lack(void);
+/* Returns the fingerprint of cipher_keys_report_seen if it came with this name, or an empty one. */
+struct key_fingerprint cipher_keys_seen(const char *name);
 
 #endif

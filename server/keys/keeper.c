@@ -37,9 +37,7 @@ _waits_ int known_keys_write(struct object_layer *o, const struct doc_copy *doc,
 static json_t *fingerprints_of(const struct config *s) {
   json_t *all = json_object();
   for (unsigned i = 0; i < s->encryption.key_count; i++)
-    json_object_set_new(
-        all, key_fingerprint_of(s->encryption.keys[i].key).hex,
-        json_boolean(cipher_key_verdict(s->encryption.keys[i].key) == KEY_ACCEPTED));
+    json_object_set_new(all, key_fingerprint_of(s->encryption.keys[i].key).hex, json_true());
   return all;
 }
 
@@ -117,41 +115,39 @@ static void record_forget_unused(const struct key_keeper *k, struct known_keys *
   r->in_force &= kept > 0 || k->s3->config->encryption.key_count > 0;
 }
 
-static enum key_verdict record_judge_current(const struct known_keys *r, const struct config *s) {
-  return known_keys_judge(r, s, &s->encryption.keys[s->encryption.default_key]);
-}
-
-static _waits_ int record_add_configured(struct key_keeper *k, struct known_keys *r, bool decided) {
-  const struct config *s = k->s3->config;
-  if (s->encryption.key_count == 0) return 0;
-  const bool asks = !r->in_force || !(decided || r->surveyed);
-  const struct key_poll poll = asks ? k->poll_hosts(k) : (struct key_poll){0};
+static int record_add_configured(struct known_keys *r, const struct config *s) {
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
     const struct config_cipher_key *key = &s->encryption.keys[i];
-    const struct key_fingerprint fingerprint = key_fingerprint_of(key->key);
-    const bool confirmed = r->surveyed || poll.trusted[i] ||
-                           cipher_key_verdict(key->key) == KEY_ACCEPTED ||
-                           known_keys_find(r, fingerprint.hex, NULL);
-    if (confirmed && known_keys_judge(r, s, key) == KEY_UNCHECKED &&
-        known_keys_add(r, key->name, fingerprint, !r->surveyed) < 0)
+    if (known_keys_judge(r, s, key) == KEY_UNCHECKED &&
+        known_keys_add(r, key->name, key_fingerprint_of(key->key), !r->surveyed) < 0)
       return ERR_TOO_LARGE;
   }
-  if (s->encryption.key_count && !poll.has_keyless_host)
-    r->in_force |= record_judge_current(r, s) == KEY_ACCEPTED;
   return 0;
 }
 
-/* Makes the host act on `r`. Returns whether that decides about every configured key. The others
- * get the verdict `undecided`. */
-static bool record_adopt(struct key_keeper *k, const struct known_keys *r,
-                         enum key_verdict undecided) {
+/* A request may meet the original of a changed key long before the survey does. */
+static int record_add_seen(struct known_keys *r, const struct config *s) {
+  for (unsigned i = 0; i < s->encryption.key_count; i++) {
+    const char *name = s->encryption.keys[i].name;
+    const struct key_fingerprint seen = cipher_keys_seen(name);
+    if (seen.hex[0] && !known_keys_find(r, seen.hex, NULL))
+      return known_keys_add(r, name, seen, false);
+  }
+  return 0;
+}
+
+static _waits_ bool all_hosts_have_keys(struct key_keeper *k) {
+  return k->s3->config->encryption.key_count > 0 && !k->poll_hosts(k).has_keyless_host;
+}
+
+/* Makes the host act on `r`. Returns whether that has a verdict for every configured key. */
+static bool record_adopt(struct key_keeper *k, const struct known_keys *r) {
   const struct config *s = k->s3->config;
   enum key_verdict verdicts[CONFIG_CIPHER_KEYS_MAX] = {0};
   bool decided = true;
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
     verdicts[i] = known_keys_judge(r, s, &s->encryption.keys[i]);
     decided &= verdicts[i] != KEY_UNCHECKED;
-    if (verdicts[i] == KEY_UNCHECKED) verdicts[i] = undecided;
   }
   known_keys_load_moved(r, s);
   cipher_keys_set_pending(s->encryption.key_count && !r->in_force);
@@ -160,22 +156,19 @@ static bool record_adopt(struct key_keeper *k, const struct known_keys *r,
   return decided;
 }
 
-/* Reads the beginning of each bucket, and then as much of the rest as time allows. */
+/* A bucket that stays unreadable is left to the survey, so that it stops no writes to others. */
 static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r) {
   const uint64_t deadline_ms = env_now_ms(fiber_env()) + SAMPLE_MS;
-  bool reads_all = false;
   for (unsigned i = 0; i < SAMPLE_TRIES && env_now_ms(fiber_env()) < deadline_ms; i++) {
     if (i > 0 && fiber_sleep(SAMPLE_PAUSE_MS) < 0) return ERR_CANCELLED;
     _cleanup_(key_count_free) struct key_count *sample = xcalloc(1, sizeof *sample);
-    sample->sample = !reads_all;
+    sample->sample = true;
     sample->deadline_ms = deadline_ms;
     key_count_run(k->s3, sample);
     const int err = record_add_found(r, sample, true);
-    if (record_adopt(k, r, KEY_UNCHECKED) || r->surveyed || err < 0) return err;
-    if (sample->err < 0 && !sample->failed_bucket[0]) return sample->err;
-    reads_all |= sample->err == 0;
+    if (record_adopt(k, r) || err < 0) return err;
+    if (!sample->failed_bucket[0]) return sample->err;
   }
-  k->has_sampled = true;
   return fiber_cancelled() ? ERR_CANCELLED : 0;
 }
 
@@ -184,7 +177,6 @@ static _waits_ int record_check(struct key_keeper *k) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   const bool stores = k->level >= LEVEL_SECRETS;
-  const void *keys = k->s3->config->encryption.keys;
   int err = known_keys_read(o, &doc, r);
   if (err < 0) return err;
   if (!doc.etag[0]) {
@@ -196,14 +188,14 @@ static _waits_ int record_check(struct key_keeper *k) {
     record_forget_unused(k, r);
   }
   if (err == 0 && k->counting && !r->surveyed) err = record_add_found(r, k->counting, false);
-  const bool decided = record_adopt(k, r, KEY_UNCHECKED);
-  if (err == 0 && !decided && !r->surveyed && !k->has_sampled) err = record_add_sample(k, r);
-  if (err == 0) err = record_add_configured(k, r, decided);
+  if (err == 0 && !r->surveyed) err = record_add_seen(r, k->s3->config);
+  if (!record_adopt(k, r) && !r->surveyed && err == 0) err = record_add_sample(k, r);
+  if (err == 0) err = record_add_configured(r, k->s3->config);
+  if (err == 0 && !r->in_force) r->in_force = all_hosts_have_keys(k);
   if (err == 0 && stores) err = known_keys_write(o, &doc, r);
   if (err < 0) return err;
   k->count_recorded = true;
-  /* A key that a reload has just brought is left to the next check. */
-  record_adopt(k, r, keys == k->s3->config->encryption.keys ? KEY_UNCONFIRMED : KEY_UNCHECKED);
+  record_adopt(k, r);
   return 0;
 }
 
@@ -218,9 +210,11 @@ static struct key_message problem_find(const struct key_keeper *k) {
   const struct known_keys *r = &k->record;
   struct key_message m = {""};
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    if (cipher_key_verdict(s->encryption.keys[i].key) != KEY_CHANGED) continue;
-    snprintf(m.text, sizeof m.text, "has a changed encryption key %s, and does not write with it",
-             s->encryption.keys[i].name);
+    const struct config_cipher_key *key = &s->encryption.keys[i];
+    if (cipher_key_verdict(key->key) != KEY_CHANGED) continue;
+    const bool was_used = known_keys_find(r, key_fingerprint_of(key->key).hex, NULL) != NULL;
+    snprintf(m.text, sizeof m.text, "has a changed encryption key %s, and does not write with it%s",
+             key->name, was_used ? "; data may need it too, so keep it under another name" : "");
     return m;
   }
   for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++) {
@@ -239,27 +233,6 @@ static struct key_message problem_find(const struct key_keeper *k) {
   return m;
 }
 
-static const char *unconfirmed_key(const struct config *s) {
-  for (unsigned i = 0; i < s->encryption.key_count; i++)
-    if (cipher_key_verdict(s->encryption.keys[i].key) == KEY_UNCONFIRMED)
-      return s->encryption.keys[i].name;
-  return NULL;
-}
-
-static struct key_message obstacle_find(const struct key_keeper *k, int err) {
-  const char *name = unconfirmed_key(k->s3->config);
-  struct key_message m = {""};
-  if (name)
-    snprintf(m.text, sizeof m.text,
-             "does not write with the encryption key %s until it has compared it with all objects; "
-             "if no other key has had that name, run `kofn encryption accept %s`",
-             name, name);
-  else if (k->failures > FAILURES_QUIET && !cipher_keys_ready(k->s3->config, true))
-    snprintf(m.text, sizeof m.text,
-             "cannot check its encryption keys, so encrypted writes may fail: %s", err_words(err));
-  return m;
-}
-
 static bool is_first_host(const struct cluster_map *map) {
   for (unsigned h = 0; h < map->self; h++)
     if (!map->hosts[h].gone) return false;
@@ -270,17 +243,16 @@ static bool is_first_host(const struct cluster_map *map) {
 static bool count_if_needed(struct key_keeper *k) {
   const struct known_keys *r = &k->record;
   const bool unsurveyed = !r->surveyed && r->count > 0 && k->level >= LEVEL_SECRETS;
-  const bool unconfirmed = unconfirmed_key(k->s3->config) != NULL;
   bool lacks = false;
   for (unsigned i = 0; i < r->count; i++)
     lacks |= !known_keys_opens(r, k->s3->config, r->entries[i].fingerprint.hex);
   const bool surprised = cipher_keys_take_lack() && !k->problem.text[0];
   k->count_stale |= surprised;
   const bool needed = (surprised && (lacks || !r->surveyed)) || (lacks && !is_counted(k)) ||
-                      unconfirmed || (unsurveyed && is_first_host(k->s3->objects->map));
+                      (unsurveyed && is_first_host(k->s3->objects->map));
   if (needed && !k->counting && env_now_ms(fiber_env()) >= k->count_due_ms)
     (void)!key_keeper_count(k); /* The next check tries again. */
-  return unsurveyed || unconfirmed || cipher_keys_are_pending();
+  return unsurveyed || cipher_keys_are_pending();
 }
 
 static void check_conclude(struct key_keeper *k, int err) {
@@ -291,10 +263,10 @@ static void check_conclude(struct key_keeper *k, int err) {
   k->problem = problem;
   k->has_checked |= err == 0;
   k->failures = err < 0 ? k->failures + 1 : 0;
-  const struct key_message obstacle = obstacle_find(k, err);
-  if (obstacle.text[0] && !k->obstacle.text[0])
-    log_warn("encryption", "this host %s", obstacle.text);
-  k->obstacle = obstacle;
+  k->obstacle.text[0] = 0;
+  if (k->failures > FAILURES_QUIET && !cipher_keys_ready(k->s3->config, true))
+    snprintf(k->obstacle.text, sizeof k->obstacle.text,
+             "cannot check its encryption keys, so encrypted writes may fail: %s", err_words(err));
   const uint64_t now_ms = env_now_ms(fiber_env());
   if (err < 0)
     k->check_due_ms = now_ms + MIN((uint64_t)k->failures * RETRY_MS, (uint64_t)RETRY_MS_MAX);
@@ -340,7 +312,6 @@ _waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms) {
 
 _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms) {
   k->count_stale = true;
-  k->has_sampled = false;
   k->count_due_ms = 0;
   key_keeper_settle(k, timeout_ms);
 }

@@ -5,9 +5,11 @@
  * A check runs at the start, after a reload or a count, and on request (cipher_keys.h). It is
  * repeated only while something is wrong or undecided, so a healthy host does nothing.
  *
- * Data may be older than the record. Until one complete count has surveyed it, a key is added only
- * if data is found with it, another host writes with it, or an operator accepts it. So a wrong key
- * cannot take its name by being first. Below LEVEL_SECRETS no record is written.
+ * Data may be older than the record, and a complete count, the survey, can take hours. Writes wait
+ * only for a sample. A key that it does not contradict is recorded as provisional, and loses its
+ * name as soon as the survey or a request finds data with another key of that name. It stays in the
+ * record, so what it has encrypted is protected like all data. Below LEVEL_SECRETS no record is
+ * written.
  *
  * A host that lacks a recorded key counts once what needs it. The record forgets a key that nothing
  * needs and no host has, unless it takes part in a move. */
@@ -25,8 +27,7 @@ struct key_message {
 /* What the other hosts that answer say about the keys of one configuration. */
 struct key_poll {
   bool has_keyless_host;
-  bool lacked[CONFIG_CIPHER_KEYS_MAX];  /* by some host */
-  bool trusted[CONFIG_CIPHER_KEYS_MAX]; /* Some host writes with it. */
+  bool lacked[CONFIG_CIPHER_KEYS_MAX]; /* by some host */
 };
 
 struct key_keeper {
@@ -44,7 +45,7 @@ struct key_keeper {
   struct fiber_cond progress;
   uint64_t check_due_ms;
   unsigned level, failures;
-  bool has_checked, has_sampled;
+  bool has_checked;
   bool reload_waits;   /* Another reload is due, so the count for the present one gives way. */
   bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
   bool root_file_busy; /* A reload and the rewrite of secrets exclude each other with this. */
@@ -69,7 +70,7 @@ _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms);
 _waits_ void key_keeper_await_first_check(struct key_keeper *k);
 /* Starts a count, now or after the one that runs. */
 _must_check_ int key_keeper_count(struct key_keeper *k);
-/* Returns {"fingerprints": {FINGERPRINT: ACCEPTED}, "problem", "warning"}. The last two may be
+/* Returns {"fingerprints": {FINGERPRINT: true}, "problem", "warning"}. The last two may be
  * absent, and continue a sentence that begins with the host. */
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s);
 

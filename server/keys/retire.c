@@ -49,47 +49,23 @@ static int move_apply(struct known_keys *r, const struct config *s, const char *
   return known_keys_move(r, old->key, current->key, &salt);
 }
 
-static int accept_apply(struct known_keys *r, const struct config *s, const char *name,
-                        struct key_message *why) {
-  const struct config_cipher_key *key = key_named(s, name);
-  if (!key)
-    return REFUSE(why, "this host has no encryption key %s; see `kofn encryption list`", name);
-  const enum key_verdict verdict = known_keys_judge(r, s, key);
-  if (verdict == KEY_CHANGED)
-    return REFUSE(why, "the cluster has another key with the name %s; see `kofn status`", name);
-  if (verdict == KEY_ACCEPTED) return 0;
-  return known_keys_add(r, name, key_fingerprint_of(key->key), !r->surveyed);
-}
-
-typedef int record_edit_fn(struct known_keys *r, const struct config *s, const char *name,
-                           struct key_message *why);
-
-static _waits_ int record_edit(struct key_keeper *k, record_edit_fn *edit, const char *name,
-                               struct key_message *why) {
+_waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why) {
   struct object_layer *o = k->s3->objects;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   int err = ERR_CONFLICT;
   if (object_layer_level(o) < LEVEL_SECRETS)
-    return REFUSE(why, "this command needs all hosts to be upgraded; see `kofn status`");
+    return REFUSE(why, "moving a key needs all hosts to be upgraded; see `kofn status`");
   for (unsigned i = 0; i < RACES_MAX && err == ERR_CONFLICT; i++) {
     err = known_keys_read(o, &doc, r);
-    if (err == 0) err = edit(r, k->s3->config, name, why);
+    if (err == 0) err = move_apply(r, k->s3->config, name, why);
     if (err == 0) err = known_keys_write(o, &doc, r);
   }
   if (err < 0 && err != ERR_REFUSED)
-    snprintf(why->text, sizeof why->text, "the change is not confirmed: %s; see `kofn status`",
+    snprintf(why->text, sizeof why->text, "the move is not confirmed: %s; see `kofn status`",
              err_words(err));
   cipher_keys_request_check();
   return err;
-}
-
-_waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why) {
-  return record_edit(k, move_apply, name, why);
-}
-
-_waits_ int key_accept(struct key_keeper *k, const char *name, struct key_message *why) {
-  return record_edit(k, accept_apply, name, why);
 }
 
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {

@@ -1,4 +1,4 @@
-/* retire.h: what an operator does with an encryption key: accept it, move it, and drop it.
+/* retire.h: the two steps that retire an encryption key: its move, and its removal by a reload.
  * After an error, `why` has the reason for the operator. */
 #ifndef KOFN_SERVER_KEYS_RETIRE_H
 #define KOFN_SERVER_KEYS_RETIRE_H
@@ -9,8 +9,6 @@
 const struct config_cipher_key *key_named(const struct config *s, const char *name);
 /* Moves the key with this name to the current one (record.h). It can be repeated. */
 _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why);
-/* Records the unconfirmed key with this name, on the operator's word. It can be repeated. */
-_waits_ int key_accept(struct key_keeper *k, const char *name, struct key_message *why);
 /* Refuses unless a complete count finds no need for what the host would lose by taking the keys of
  * `next`. That can take hours. A moved key needs no count. */
 _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,

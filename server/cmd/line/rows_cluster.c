@@ -102,11 +102,7 @@ const struct cmd cmd_rows_cluster[] = {
           {{"NAME", WORD_DASHED, "a key that `kofn encryption list` shows"}}, {AT(json)},
           "stores the key in the cluster, encrypted with the current key, so that the hosts no "
           "longer need it. No object is encrypted again, so this does not help if the old key has "
-          "leaked."},
-         {"accept", cmd_encryption_accept,
-          {{"NAME", WORD_DASHED, "a key that `kofn encryption list` shows"}}, {AT(json)},
-          "lets the hosts write with a key before they have compared it with all objects. Use it "
-          "only if no other key has had that name."}),
+          "leaked."}),
    OPTIONS(JSON),
    "To retire a key, put a new one first in encryption.keys and reload all hosts. Then move the "
    "old key, remove it from the configuration, and run `kofn reload --drop-key NAME` on each host.",

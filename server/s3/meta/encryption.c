@@ -137,7 +137,10 @@ static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *p
   if (!refused) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
   explicit_bzero(&client, sizeof client);
   op->refusal = words;
-  if (refused == S3E_UNAVAILABLE) sse_lacks(op, ret->name);
+  if (refused != S3E_UNAVAILABLE) return refused;
+  struct slice fingerprint, name;
+  if (s3_sse_names_key(attr, &fingerprint, &name)) cipher_keys_report_seen(name, fingerprint);
+  sse_lacks(op, ret->name);
   return refused;
 }
 

@@ -296,7 +296,6 @@ def test_key_changes_at_start():
         expect(c.put("box", "plain", b"x"), 200)
         kofn(c, "key", "create", "root", ends=1)
         expect(c.request("POST", "/box/own?uploads", headers=client_key("a")), 503)
-        assert "another key with the name k" in kofn(c, "encryption", "accept", "k", ends=1)
         assert "changed encryption key k" in kofn(c, "status", "--check", ends=1)
         expect(c.delete("box", "k"), 204)
         assert counted(c) == {"k": ["current", 0, 0, 0, 0]} and not problem(c.hosts[0])
@@ -304,17 +303,13 @@ def test_key_changes_at_start():
 
 
 def test_first_key_with_unreadable_bucket():
-    """An unread bucket may have another key of that name, so only the operator can allow encrypted writes."""
+    """A bucket that cannot be sampled does not stop encrypted writes to the others."""
     with running(pools=[("default", "2+1", ""), ("thin", "1+0", "")],
                  env={"KOFN_CLUSTER_ALLOW_UNSAFE_LAYOUT": "true"}) as c:
         c.make_bucket("box")
         kofn(c, "bucket", "create", "away", "--pool", "thin")
         c.hosts[2].kill()
         reload(c.hosts[:2], encryption=keys(c, "a"))
-        expect(c.put("box", "k", b"x", headers=S3, host=0), 503)
-        expect(Key(c, "root").ask("PUT", "/box/plain", host=0), 200)
-        eventually("the advice", lambda: "`kofn encryption accept a`" in str(c.hosts[0].admin_json("/admin/v1/status")))
-        kofn(c, "encryption", "accept", "a")
         expect(c.put("box", "k", b"x", headers=S3, host=0), 200)
         assert "bucket away" in kofn(c, "encryption", "list", ends=1)
 
@@ -329,8 +324,6 @@ def test_secrets_wait_for_the_survey():
         aside = host.drives[2].rename(c.dir / "aside")
         write(host, encryption=keys(c, "a"))
         host.start()
-        eventually("the advice", lambda: "kofn encryption accept a" in host.log_text())
-        kofn(c, "encryption", "accept", "a")
         eventually("a decision", lambda: "all stored secrets" in host.log_text())
         assert "has not been checked against all objects" in host.log_text() and not rewritten([host], "a")
         c.stop()
