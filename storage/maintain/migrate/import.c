@@ -184,8 +184,12 @@ static _waits_ int import_row(struct import *i) {
   return err < 0 ? err : import_queue(i, result.missing);
 }
 
+static bool import_is_unreadable(const struct import *i) {
+  return !i->copied && i->read_err < 0 && i->read_err != ERR_CANCELLED;
+}
+
 static const char *import_failure_words(const struct import *i, int err) {
-  if (!i->copied && i->read_err < 0 && i->read_err != ERR_CANCELLED)
+  if (import_is_unreadable(i))
     return "cannot be read; see `kofn lost list`, or `kofn heal list` after a scrub";
   if (err == ERR_NO_SPACE) return "does not fit into the new pool";
   if (err == ERR_TOO_LARGE) return "has too much metadata for the new pool";
@@ -207,6 +211,7 @@ static _waits_ int import_entry(void *job) {
              space_of(&i->entry.bucket) == SPACE_PARTS ? "part" : "key",
              (int)MIN(i->entry.key.len, IMPORT_KEY_SHOWN), (const char *)i->entry.key.data,
              import_failure_words(i, err));
+  m->blocked |= err < 0 && import_is_unreadable(i);
   if (err == 0 && !reminder) *copied_entry(m, &i->digest) = i->digest;
   share_leave(m->walk.runner, &i->ticket);
   return err < 0 ? ERR_UNAVAILABLE : i->copied;

@@ -26,6 +26,7 @@
 #define MIGRATE_RETRY_MS_MAX 125000
 #define MIGRATE_SEARCH_MS 300000 /* for an order that no drive has heard of */
 #define MIGRATE_SEARCH_PAGE 1000
+#define MIGRATE_BLOCKED_MAX 16 /* Each keeps its mirror, and tries again every second. */
 #define MIGRATIONS_MAX (FIBERS_MAX / 2)
 
 /* A run of this task lists the buckets, and starts a migration for each that moves. */
@@ -50,6 +51,7 @@ struct migration {
   uint64_t paused_ms; /* when this mover paused the writes, or 0 */
   uint64_t pause_at_ms, run_at_ms;
   unsigned failed_pauses;
+  bool yields;        /* It is blocked, and lets other buckets go ahead. */
   bool all_know;      /* A drive that has missed the last push may still be FROZEN. */
   bool quota_follows; /* The owner's quota measures the present instance. */
 };
@@ -220,9 +222,19 @@ static bool migration_has_turn(const struct migration *mig) {
   list_foreach(it, &mig->all->list) {
     const struct migration *other = container_of(it, struct migration, link);
     bool begun = other->row.info.move.phase <= MOVE_PAUSED && !other->row.move_queued;
-    if (other->mirror || (begun && mig->row.move_queued)) return false;
+    if (!other->yields && (other->mirror || (begun && mig->row.move_queued))) return false;
   }
   return true;
+}
+
+static void migration_yield_if_blocked(struct migration *mig) {
+  unsigned others = 0;
+  const bool yielded = mig->yields;
+  mig->yields = false;
+  if (!mig->mirror || !mig->mirror->blocked) return;
+  list_foreach(it, &mig->all->list) others += container_of(it, struct migration, link)->yields;
+  mig->yields = others < MIGRATE_BLOCKED_MAX;
+  mig->all->stale |= mig->yields && !yielded;
 }
 
 /* Returns false if the bucket has to wait for its turn. */
@@ -231,6 +243,7 @@ static _waits_ bool migration_copy(struct migration *mig) {
   const uint64_t now = migration_now(mig);
   if (!mig->mirror && migration_has_turn(mig)) mig->mirror = mirror_new(r, &mig->row.info);
   struct mirror *m = mig->mirror;
+  migration_yield_if_blocked(mig);
   if (!m && mig->row.move_queued) return false;
   if (mig->paused_ms) { /* The pause has failed, and the drives must hear of its end at once. */
     const uint64_t period_ms =
@@ -332,6 +345,7 @@ static int migration_start(struct migrations *all, const struct bucket_info *buc
   list_foreach(it, &all->list) {
     const struct bucket_info *other = &container_of(it, struct migration, link)->row.info;
     if (strcmp(other->name, bucket->name) == 0) return 0;
+    if (container_of(it, struct migration, link)->yields) continue;
     if (bucket->move.phase == MOVE_COPYING && other->move.phase <= MOVE_PAUSED && all->settled)
       return 0;
   }

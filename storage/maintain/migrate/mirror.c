@@ -213,6 +213,7 @@ static _waits_ bool mirror_catch_up(struct mirror *m) {
     for (; lap.drive < o->map->drive_count && !lap.failed; lap.drive++) mirror_read_drive(m, &lap);
     if (lap.failed) return false;
     m->waits[0] = 0;
+    m->blocked = false;
     if (lap.scanned) continue;
 
     if (!mirror_covers(m, READER_QUIET))

@@ -15,6 +15,7 @@ struct mirror {
   struct bucket_info from, to;
   struct fiber_group run; /* Its one member copies. A run that is cancelled fails soon. */
   bool caught_up;         /* the last run has succeeded */
+  bool blocked;           /* by an object that cannot be read */
   char waits[BUCKET_WAITS_BYTES_MAX + 1]; /* why it has not, or empty */
 
   /* The rest is private to mirror.c and import.c. */

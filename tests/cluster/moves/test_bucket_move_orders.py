@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from heal_bed import SIZES, B, away, command, each, says, whole
+from heal_bed import SIZES, B, away, chunks_of, command, each, flip, says, whole
 from move_bed import SLOW_BYTES_S, begin_slowly, blobs, move, pooled, state
 from plan_bed import apply, file_of
 from program import kofn
@@ -65,6 +65,21 @@ def test_turns(c):
     eventually("no move is shown", lambda: "kofn bucket status" not in kofn(c, "status"))
     said = kofn(c, "bucket", "move", "next", "default")
     assert "WARNING: reads in pool default survive the loss of 1 drive, and in pool wide of 2" in said, said
+
+
+def test_unreadable_object_blocks_only_its_bucket(c):
+    for name in ("broken", "sound"):
+        c.make_bucket(name)
+        assert c.put(name, "key", bytes(5 << 20)).status == 200
+    whole(c)
+    for _, path in chunks_of(c, "key", "broken"):
+        flip(path)
+    kofn(c, "bucket", "move", "broken", "wide")
+    says(c, "cannot be read", "bucket", "status", "broken")
+    kofn(c, "bucket", "move", "sound", "wide")
+    says(c, "sound: pool wide", "bucket", "status", "sound")
+    assert c.delete("broken", "key").status == 204
+    move(c, "wide", "broken")
 
 
 def test_refusals(c):
