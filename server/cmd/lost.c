@@ -9,7 +9,7 @@
 struct tally {
   long long lost, waiting, forgotten, outdated, mended, not_heard;
   long long undecided, no_record_lost; /* These are among the lost and waiting. */
-  long long lost_bytes;
+  long long lost_bytes, closed;
   long long partitions, records_unread;
 };
 
@@ -70,6 +70,7 @@ static void tally_add(struct tally *t, const json_t *e) {
   if (strcmp(state, "lost") == 0) t->lost_bytes += number_of(e, "size");
   t->waiting += strcmp(state, "waiting") == 0;
   t->forgotten += strcmp(state, "forgotten") == 0;
+  t->closed += flag_of(e, "settings") && strcmp(state, "forgotten") == 0;
   t->outdated += strcmp(state, "outdated") == 0;
   t->mended += strcmp(state, "mended") == 0;
   t->undecided += flag_of(e, "undecided");
@@ -77,6 +78,10 @@ static void tally_add(struct tally *t, const json_t *e) {
 }
 
 static void tally_print(const struct tally *t, bool json) {
+  if (t->closed)
+    printf(
+        "Only root can use the objects of a bucket that has lost its settings. Set its object\n"
+        "lock, encryption and public access block again, and then set or delete its policy.\n");
   if (t->forgotten) printf("%lld forgotten, ", t->forgotten);
   if (!json) printf("%lld lost, %lld waiting for drives that are offline\n", t->lost, t->waiting);
   if (t->undecided && !json) printf(UNDECIDED_WORDS "\n");

@@ -9,6 +9,7 @@
 #include "server/admin/lost/handlers.h"
 #include "server/admin/lost/search.h"
 #include "server/replicate/damage.h"
+#include "server/s3/authorize/closed.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/settings_document.h"
 
@@ -114,6 +115,7 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
                               .losses_max = LOST_ANSWER_ENTRIES,
                               .found = lost_add,
                               .note = lost_note,
+                              .substitute = s3_closed_settings,
                               .at.pool = MAP_POOL_SYSTEM};
   if (!position_read(req, &s.scan.at))
     return admin_message(400, "`from` must be the `next` value of an earlier response");

@@ -2,6 +2,7 @@
 #include "server/s3/authorize/may.h"
 
 #include "server/identity/policy/policy_actions.h"
+#include "server/s3/authorize/closed.h"
 #include "server/s3/authorize/minio.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
@@ -202,7 +203,8 @@ static enum policy_verdict bucket_verdict(struct s3_may *m, const struct policy_
   /* MinIO gives a user nothing that a bucket allows to all. */
   struct policy_request asked = *r;
   asked.by_name |= s3_identity_follows_minio(m->op->identity);
-  enum policy_verdict verdict = policy_judge(c->policy, &asked, &statement);
+  enum policy_verdict verdict =
+      s3_closed_denies(m, r->action) ? POLICY_DENY : policy_judge(c->policy, &asked, &statement);
   if (verdict == POLICY_NOTHING || (verdict == POLICY_ALLOW && m->why.allowed)) return verdict;
   /* Under RestrictPublicBuckets a public policy admits only the owner. */
   if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&

@@ -43,4 +43,7 @@ _waits_ int bucket_change_swap(struct bucket_change *c, uint8_t kind);
 /* Waits until no gateway's cache can have the bucket's old state. */
 _waits_ void bucket_change_await_caches(struct bucket_change *c);
 
+/* Stores a settings document that no register names yet. Sets its new id even after a failure. */
+_waits_ int bucket_settings_store(struct object_layer *o, struct slice document, struct id128 *id);
+
 #endif

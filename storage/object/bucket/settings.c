@@ -122,15 +122,14 @@ static void settings_copied(void *wait, int err, struct slice document) {
   fiber_done(wait, copy->failed ? -ENOMEM : err);
 }
 
-static _waits_ int settings_store(struct settings_change *s, struct slice document) {
-  struct object_layer *o = s->change.o;
+_waits_ int bucket_settings_store(struct object_layer *o, struct slice document, struct id128 *id) {
   struct bucket_info bucket = settings_bucket();
   struct memory_body body;
   struct object_put *put;
   struct fiber_wait wait = FIBER_WAIT(&(struct object_put_result){0});
   char key[ID128_HEX_LEN + 1];
-  env_random(o->env, s->written.bytes, sizeof s->written.bytes);
-  id128_hex(&s->written, key);
+  env_random(o->env, id->bytes, sizeof id->bytes);
+  id128_hex(id, key);
   memory_body_init(&body, o->env, document);
   struct object_put_args args = {
       .bucket = &bucket, .key = slice_str(key), .kind = ROW_PUT, .body = &body.body};
@@ -154,7 +153,7 @@ static _waits_ int settings_replace(struct settings_change *s, struct slice old)
     bucket_change_await_caches(c); /* Another request may have stored it a moment ago. */
     return 0;
   }
-  result = document.len ? settings_store(s, document) : 0;
+  result = document.len ? bucket_settings_store(c->o, document, &s->written) : 0;
   bucket->settings = s->written;
   bucket->dialect = s->dialect;
   if (result == 0) result = bucket_change_swap(c, ROW_PUT);

@@ -53,6 +53,15 @@ def test_without_chunks():
         kofn(c, "user", "add", "ann")
         apply(c, file_of(c), "--wait")
 
+        # The lost settings may have blocked public access, or locked versions.
+        version = store.put("key", 10, headers={"x-amz-acl": "public-read"})
+        expect(c.request("GET", version, auth=False), 403)
+        expect(store.ask("DELETE", version), 403)
+        expect(store.ask("PUT", f"/{B}?versioning", VERSIONING), 403)
+        expect(store.ask("DELETE", f"/{B}?policy"), 204)
+        expect(c.request("GET", version, auth=False), 200)
+        store.delete(version)
+
 
 @pytest.mark.long
 def test_missed_move():

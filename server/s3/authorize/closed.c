@@ -1,0 +1,36 @@
+/* closed.c: see closed.h. */
+#include "server/s3/authorize/closed.h"
+
+#include <jansson.h>
+
+#include "config/base/alloc.h"
+#include "server/identity/policy/policy_actions.h"
+
+#define MARK "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Sid\":\"KofnSettingsWereLost\","
+
+char *s3_closed_settings(const char *bucket) {
+  json_auto_t *doc = json_pack(
+      "{s:s++}", "policy",
+      MARK
+      "\"Effect\":\"Deny\",\"Principal\":\"*\",\"Action\":\"s3:BypassGovernanceRetention\","
+      "\"Resource\":\"arn:aws:s3:::",
+      bucket, "/*\"}]}");
+  return alloc_checked(json_dumps(doc, JSON_COMPACT));
+}
+
+static bool may_end_versions(struct slice action) {
+  static const char *const actions[] = {"s3:DeleteObjectVersion", "s3:PutBucketVersioning",
+                                        "s3:PutLifecycleConfiguration", "s3:DeleteBucket",
+                                        POLICY_IMPORT_ACTION};
+  for (size_t i = 0; i < ARRAY_LEN(actions); i++)
+    if (slice_eq(action, slice_str(actions[i]))) return true;
+  return false;
+}
+
+bool s3_closed_denies(const struct s3_may *m, struct slice action) {
+  const struct slice policy = m->settings->text[S3_SECTION_POLICY];
+  const struct s3_identity *i = m->op->identity;
+  if (policy.len < strlen(MARK) || memcmp(policy.data, MARK, strlen(MARK)) != 0) return false;
+  if (!i || (m->bucket.versioning == VERSIONING_ENABLED && may_end_versions(action))) return true;
+  return !i->principal->is_root && (m->key.len > 0 || !s3_identity_owns(i, &m->bucket));
+}
