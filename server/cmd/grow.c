@@ -19,9 +19,13 @@
 #include "config/topology.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
+#include "server/start/minio_files.h"
+#include "server/start/move_record.h"
 #include "server/start/volumes.h"
 
 #define NEW_POOL "redundant"
+#define MINIO_SETTINGS "settings.json" /* server/start/minio_stored.h */
+#define BESIDE_MINIO "/" VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE
 
 struct growth {
   struct config *now;
@@ -81,15 +85,45 @@ static int descend(struct path *path, const char *name) {
   return err;
 }
 
+/* The settings that came from MinIO must survive the first disk even before the next start. */
+static int descend_beside_minio(const struct growth *g, struct path *path) {
+  struct stat st;
+  const struct path from = path_in(growth_path(g, 0), "../" MINIO_SETTINGS);
+  int err = descend(path, VOLUME_BESIDE_MINIO);
+  const struct path to = path_in(path->text, MINIO_SETTINGS);
+  if (err < 0) return err;
+  if (stat(from.text, &st) < 0) return errno == ENOENT ? 0 : -errno;
+  if (access(path_in(path->text, VOLUME_DRIVE "/" DRIVE_MARK).text, F_OK) == 0) return 0;
+  json_auto_t *doc = json_load_file(from.text, 0, NULL);
+  err = doc ? json_file_replace_as(path->text, MINIO_SETTINGS, doc, 0600) : -EIO;
+  return err == 0 && geteuid() == 0 && lchown(to.text, st.st_uid, st.st_gid) < 0 ? -errno : err;
+}
+
+/* While MinIO can still run, a start may migrate again, and needs exactly MinIO's directories. */
+static int growth_check_minio(struct growth *g) {
+  for (size_t i = 0; i < json_array_size(g->drives); i++) {
+    const char *drive = growth_path(g, i);
+    if (!has_suffix(drive, BESIDE_MINIO)) continue;
+    _cleanup_free_ char *volume = xmemdup(drive, strlen(drive) - strlen(BESIDE_MINIO));
+    if (minio_files_state(volume) == MINIO_FILES_PRESENT)
+      return start_refuse(&g->error,
+                          "%s still has MinIO's files; run `kofn minio remove` first, "
+                          "or grow with `kofn cluster apply FILE`",
+                          volume);
+  }
+  return 0;
+}
+
 /* A host that runs on volumes must find the new drive where it looks for the others. */
 static int growth_add(struct growth *g, const char *dir) {
   struct path path = {""};
   int err = realpath(dir, path.text) ? 0 : -errno;
   if (err == 0 && !has_suffix(path.text, "/" VOLUME_DRIVE)) {
-    if (has_suffix(growth_path(g, 0), "/" VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE))
-      return start_refuse(&g->error,
-                          "a host on MinIO's volumes grows with `kofn cluster apply FILE`");
-    if (has_suffix(growth_path(g, 0), "/" VOLUME_DRIVE)) err = descend(&path, VOLUME_DRIVE);
+    if (minio_files_state(path.text) == MINIO_FILES_PRESENT)
+      return start_refuse(&g->error, "%s holds MinIO's data; give an empty directory", dir);
+    if (has_suffix(growth_path(g, 0), BESIDE_MINIO)) err = descend_beside_minio(g, &path);
+    if (err == 0 && has_suffix(growth_path(g, 0), "/" VOLUME_DRIVE))
+      err = descend(&path, VOLUME_DRIVE);
   }
   if (err < 0) return start_refuse(&g->error, "%s: %s", dir, next_directory_error(err, dir).text);
   for (size_t i = 0; i < json_array_size(g->drives); i++) {
@@ -175,6 +209,7 @@ int cmd_cluster_grow(const struct cmd_args *a) {
   json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/cluster");
   if (!doc) return CMD_FAILED;
   int err = growth_read(&g, text_of(doc, "topology"));
+  if (err == 0) err = growth_check_minio(&g);
   for (unsigned i = 0; err == 0 && i < a->word_count; i++)
     err = dirs_add(&dirs, a->words[i], &g.error);
   for (unsigned i = 0; err == 0 && i < dirs.count; i++) err = growth_add(&g, dirs.paths[i]);

@@ -421,7 +421,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
     return CMD_REFUSED;
   }
   int result = CMD_REFUSED, ret = server_config(&source, &notes, &minio_volumes, &s, &err);
-  if (ret == 0 && !minio_volumes.count) moved_drives_recognise(s);
+  if (ret == 0) moved_drives_recognise(s);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {
     log_json_set(strcmp(s->server.log_format, "json") == 0);

@@ -66,6 +66,28 @@ def test_swap_and_way_back(work, volumes):
         assert walk(PORT) == original
 
 
+def test_rename_and_grow(work):
+    host = Swapped(work)
+    with host.minio():
+        objects = fill_box({"kept": b"1", "deleted": b"2"})
+    with host.serving():
+        s3(PORT, "DELETE", "/box/deleted")
+        del objects["deleted"]
+    (work / "data").rename(work / "data1")
+    (work / "data2").mkdir()
+    (work / "data3").mkdir()
+    host, grow = Swapped(work, "data1"), ("cluster", "grow", work / "data{2...3}", "--force")
+    with host.serving(KOFN_MOVE_AGAIN="on"):
+        assert contents() == objects
+        assert "kofn minio remove" in host.run(*grow, ends=2)
+        host.run("minio", "remove")
+        host.run(*grow)
+    assert len(list(work.glob("data?/.kofn/settings.json"))) == 3
+    shutil.rmtree(work / "data1")
+    with Swapped(work, "data{1...3}").serving():
+        assert contents() == objects
+
+
 def test_settings_take_effect_only_after_the_move(work):
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     receiver, pair = Receiver().listen(), Pair(work, "127.0.0.1", "localhost")
