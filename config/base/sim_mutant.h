@@ -213,6 +213,10 @@ enum sim_mutant {
   MUTANT_LATCH_OLD_GRANT,         /* a waiter counts the grants of earlier polls */
   MUTANT_LATCH_NEVER_EXPIRES,     /* a dead gateway keeps its latch */
   MUTANT_RESOLVE_UNLATCHED,       /* RESOLVE takes its promises without the latch */
+  MUTANT_GUARD_SPARES_OFFLINE,    /* a drive that was offline evicts without comparing */
+  MUTANT_GUARD_IGNORES_CHUNKS,    /* a drive evicts a chunk that the others need */
+  MUTANT_GUARD_SPARES_RESTORED,   /* a restored drive wipes its rows after a trust */
+  MUTANT_GUARD_DROPS_UNCLAIMED,   /* a new index drops unclaimed chunks after a trust */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

@@ -139,6 +139,8 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
     return admin_message(
         400, "expected ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
 
+  if (action == DRIVE_TRUST && damage_record_soon(&w->s3) < 0)
+    return admin_error(503, ERR_SLOW_DOWN);
   const bool irreplaceable = action == DRIVE_TRUST && admin_drive_lacks_sources(&w->objects, drive);
   const struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);
   _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX +

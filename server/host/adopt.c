@@ -5,6 +5,7 @@
 #include "config/base/log_limit.h"
 #include "config/config.h"
 #include "server/host/reload.h"
+#include "server/replicate/damage.h"
 #include "server/s3/object/copy.h"
 #include "storage/cluster/report.h"
 #include "storage/maintain/task/guard.h"
@@ -138,22 +139,30 @@ static struct worker *worker_of(struct erase_guard *g) {
   return container_of(g, struct host_guard, guard)->worker;
 }
 
-/* A host that does not answer may have trusted a drive. An older release keeps no record. */
-static _waits_ bool any_trusted(struct erase_guard *g) {
+/* The cluster cannot record a trust before it has a write quorum, so the hosts are asked too. */
+static _waits_ enum overruled overruled(struct erase_guard *g) {
   struct worker *w = worker_of(g);
   const struct cluster_map *map = w->objects.map;
+  bool all_heard = true;
   for (unsigned h = 0; h < map->host_count; h++) {
     _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ANSWER_BYTES_MAX};
     struct peer_host *peer = w->peer_hosts[h];
+    int err = 0;
     if (h != map->self) {
       if (map->hosts[h].gone || object_layer_level(&w->objects) < LEVEL_SECRETS) continue;
-      if (!peer || !peer_host_connected(peer)) return true;
+      if (!peer || !peer_host_connected(peer)) err = ERR_PEER_DOWN;
     }
-    const int err = cluster_control(w->host->cluster, peer, cluster_trusted_request(),
-                                    w->objects.peer_timeout_ms, &reply);
-    if (err < 0 || !reply.len || reply.data[0]) return true;
+    if (err == 0)
+      err = cluster_control(w->host->cluster, peer, cluster_trusted_request(),
+                            w->objects.peer_timeout_ms, &reply);
+    if (err < 0 || !reply.len)
+      all_heard = false;
+    else if (reply.data[0])
+      return OVERRULED_ONCE;
   }
-  return false;
+  const int damaged = damage_since(&w->objects, 0);
+  if (damaged > 0) return OVERRULED_ONCE;
+  return damaged == 0 && all_heard ? OVERRULED_NEVER : OVERRULED_UNKNOWN;
 }
 
 static bool has_consent(struct erase_guard *g, unsigned drive) {
@@ -166,6 +175,6 @@ static void report(struct erase_guard *g, unsigned drive, bool keeps) {
 
 struct erase_guard *erase_guard_new(struct worker *w) {
   struct host_guard *g = xcalloc(1, sizeof *g);
-  *g = (struct host_guard){{any_trusted, has_consent, report}, w};
+  *g = (struct host_guard){{overruled, has_consent, report}, w};
   return &g->guard;
 }

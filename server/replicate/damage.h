@@ -9,8 +9,8 @@
 #include "server/s3/request/front.h"
 #include "storage/await/await.h"
 
-/* Both do nothing on a host without remotes. The second keeps trying in the background, for a
- * cluster that cannot write yet. */
+/* The second keeps trying in the background, for a cluster that cannot write yet. A cluster without
+ * remotes needs the record too, for storage/maintain/task/guard.h. */
 _must_check_ _waits_ int damage_record(struct s3 *s3);
 _must_check_ int damage_record_soon(struct s3 *s3);
 /* Returns 1 if data has been given up since that date, 0 if not, or an error. */

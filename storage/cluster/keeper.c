@@ -9,10 +9,7 @@
  * (docs/internals/repair.md). A check that fails doubles the pause. Each check has a thread of its
  * own, because its disk may hang. */
 #include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include "config/base/err.h"
@@ -20,8 +17,8 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/clock.h"
-#include "config/util/state_file.h"
 #include "storage/cluster/impl.h"
+#include "storage/cluster/trust/mark.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
 
@@ -40,21 +37,8 @@ void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
 
 /* ---- trust, and the consent to erase ---- */
 
-#define TRUSTED_FILE "trusted" /* an empty file in the state directory */
-
-static int trusted_record(const struct cluster *c, struct drive_error *e) {
-  const char *dir = c->config->server.state_dir;
-  const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const int err = fd < 0 ? -errno : state_file_replace(fd, TRUSTED_FILE, SLICE_LIT(""));
-  if (fd >= 0) close(fd);
-  if (err == 0) return 0;
-  return error_words(e, ERR_CONFIG, "cannot write state directory %s: %s", dir, err_words(err));
-}
-
 int trusted_answer(const struct cluster *c, struct byte_writer *reply) {
-  char path[CONFIG_PATH_BYTES_MAX + sizeof "/" TRUSTED_FILE];
-  snprintf(path, sizeof path, "%s/" TRUSTED_FILE, c->config->server.state_dir);
-  put_u8(reply, access(path, F_OK) == 0 || errno != ENOENT);
+  put_u8(reply, trust_is_marked(c->config->server.state_dir));
   return 0;
 }
 
@@ -193,7 +177,7 @@ static int job_check(struct own_drive *o, struct drive_options opt, struct drive
   /* A drive that failed under an earlier release has no number to prove that it lost nothing. */
   opt.serial_known = MAX(opt.serial_known, 1u);
   int err = cluster_check_again(o, e);
-  if (err == 0 && opt.trusted) err = trusted_record(o->cluster, e);
+  if (err == 0 && opt.trusted) err = trust_mark(o->cluster->config->server.state_dir, e);
   if (err < 0) return err;
   err = drive_index_check(&opt, e);
   if (err == -ENOENT) err = job_renew_dirs(o, &opt, e);

@@ -365,6 +365,7 @@ static int sorted_page(struct order_page *p) {
 int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
   const struct work_request *work = &req->work;
+  if (work->list == WORK_LOCAL_ASIDE) return store_count(txn, STORE_ASIDE) ? 0 : ERR_NO_CHUNK;
   if (work->list == WORK_LOCAL_ROWS) {
     struct peer_request all = *req;
     all.work.list = WORK_ALL;

@@ -41,6 +41,8 @@ struct sync {
   struct bucket_pools pools;
   unsigned self;
   bool rejoins;
+  bool loss_is_accepted;
+  bool wipes;        /* It has yet to set its chunks aside. */
   bool has_old_rows; /* which a rejoin would erase */
   int former;        /* the drive whose slots this tranche gives it, or -1 */
   bool may_scrub;    /* it stays in a drop, and has not been scrubbed lately */
@@ -387,6 +389,8 @@ static _waits_ const char *sync_rejoin(struct sync *s) {
     if (!why) why = sync_retire(s);
     if (!why) why = sync_list_buckets(s);
   }
+  if (s->wipes || s->loss_is_accepted)
+    guard_note_wipe(s->walk.local, s->has_old_rows || s->loss_is_accepted);
   if (!why) why = sync_maintain(s, 0, (struct maintain_request){.op = MAINTAIN_WIPE});
   if (why) return why;
   scrub_forget_pools(s->walk.local); /* The new index may give a scrub the same number again. */
@@ -443,7 +447,9 @@ static _waits_ struct task_result sync_run(struct task *task, const struct peer_
   s->placement = p;
   s->self = task->local->peer->drive;
   s->rejoins = sync_must_rejoin(state);
-  s->has_old_rows = state->vote_state == VOTE_STATE_LOST && state->rows;
+  s->loss_is_accepted = state->vote_state == VOTE_STATE_WRITTEN_OFF;
+  s->wipes = state->vote_state == VOTE_STATE_LOST;
+  s->has_old_rows = s->wipes && state->rows;
   s->former = -1;
   s->may_scrub = !s->rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
                  env_now_ms(o->env) >= s->kept->scrub_again_ms;

@@ -12,6 +12,7 @@
 #include "storage/maintain/purge/purge.h"
 
 #include "config/base/invariant.h"
+#include "storage/maintain/task/guard.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/protocol/upload_key.h"
 
@@ -159,9 +160,10 @@ static bool purge_is_ours(const struct task *task, const struct walk *w, const s
 static _waits_ void collect_garbage(const struct local_drive *local) {
   struct maintain_request gc = {.op = MAINTAIN_GC};
   struct peer_reply reply;
+  const bool guarded = guard_keeps_chunks(local);
   do {
     /* A former drive that has lost its index has no rows for the chunks that the tranche needs. */
-    gc.keeps_chunks = tranche_is_running(local->runner->o->placement);
+    gc.keeps_chunks = guarded || tranche_is_running(local->runner->o->placement);
     reply = local_maintain(local, 0, gc);
   } while (reply.err == 0 && reply.maintain.more);
 }

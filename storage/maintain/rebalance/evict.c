@@ -68,6 +68,7 @@ static _waits_ bool evict(struct evict *ev) {
 static bool evict_is_due(struct task *task, const struct peer_state *state) {
   const struct placement *p = task->runner->o->placement;
   const struct placed_drive *placed = &p->drives[task->local->peer->drive];
+  guard_note_poll(task->local, state);
   return state->evicted < placed->left && (!placed->arriving || state->arrived >= p->tranche);
 }
 

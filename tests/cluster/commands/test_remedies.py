@@ -396,7 +396,10 @@ def test_newer_copy_than_the_trusted_one(t):
         for host in t.c.hosts:
             pull(host.drives[0])
             (host.dir / "copy").rename(host.drives[0])
-    kofn(t.c, "drive", "check", "n1/d1", "--trust")
+    with stopped(t, t.c.hosts[1]):
+        kofn(t.c, "drive", "check", "n1/d1", "--trust")
+        with stopped(t, t.asked):  # Only the drive remembers the trust now.
+            (t.asked.dir / "state/trusted").unlink()
     t.follow("only_copy", words="n2/d1 .*may hold the only copy",
              by_hand=t.gathering() | {"let the drive": lambda: t.read("only_copy")})
     t.has_rescued()
@@ -435,6 +438,24 @@ def test_destroyed_drive_is_added_again(t):
     t.follow("only_copy", words="n1/d1 may hold the only copy")
     t.has_rescued()
     t.store.bodies |= dict.fromkeys(lost)
+
+
+@case("only_copy", hosts=1, drives_per_host=2, pool="1+1", repair="check_after: 1s")
+def test_lost_index_beside_a_trusted_drive(t):
+    """The chunk that the trusted drive does not know can still be rescued after the rejoin"""
+    first, second = t.asked.drives
+    with stopped(t, t.asked):
+        subprocess.run(["cp", "-a", first, t.c.dir / "copy"], check=True)
+    whole(t.c)
+    newer = t.store.put("newer", 1 << 17)  # A leftover of this size has no padding.
+    with stopped(t, t.asked):
+        pull(first)
+        (t.c.dir / "copy").rename(first)
+        (second / "index/data.mdb").write_bytes(bytes(65536))
+    kofn(t.c, "drive", "check", "n1/d1", "--trust")
+    t.follow("only_copy", words="n1/d2 may hold the only copy")
+    t.has_rescued()
+    t.store.bodies[newer] = None
 
 
 @case(hosts=1, drives_per_host=4)

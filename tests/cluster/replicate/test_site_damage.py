@@ -1,4 +1,5 @@
 """test_site_damage.py: what the first site loses by damage is no deletion, so its backup keeps it and gives it back."""
+import shutil
 import time
 
 import pytest
@@ -86,6 +87,36 @@ def test_at_another_store(work):
         copied(c)
         d.restore(c, "--bucket", "plain", "--bucket", "photos", "--yes")
         assert [current(c, bucket) for bucket in BUCKETS] == objects
+
+
+def test_write_that_a_trust_undoes(d):
+    c = d.cluster()
+    drives = c.hosts[0].drives
+    c.make_bucket("plain")
+    kofn(c, "replicate", "add", "--all", "backup")
+    copied(c)
+    c.stop()
+    for drive in drives:
+        shutil.copytree(drive, drive.with_suffix(".copy"))
+    c.start()
+    expect(c.put("plain", "undone", "x"), 200)
+    copied(c)
+    c.stop()
+    for drive in drives:
+        shutil.rmtree(drive)
+        drive.with_suffix(".copy").rename(drive)
+    starts = c.hosts[0].log_text().count("serving S3")
+    c.hosts[0].start()
+    eventually("the host runs", lambda: c.hosts[0].log_text().count("serving S3") > starts)
+    for drive in drives:
+        kofn(c, "drive", "check", f"n1/{drive.name}", "--trust", "--yes")
+    c.wait_ready()
+    expect(c.get("plain", "undone"), 404)
+    kofn(c, "replicate", "resync", "plain")
+    copied(c)
+    new = d.cluster(connected=False)
+    d.restore(new)
+    expect(new.get("plain", "undone"), 200)
 
 
 def test_a_time_that_has_expired(d):
