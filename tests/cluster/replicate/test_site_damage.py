@@ -92,14 +92,15 @@ def test_at_another_store(work):
 def test_write_that_a_trust_undoes(d):
     c = d.cluster()
     drives = c.hosts[0].drives
-    c.make_bucket("plain")
+    c.make_bucket("photos")
+    sites.client_of(c).put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
     kofn(c, "replicate", "add", "--all", "backup")
     copied(c)
     c.stop()
     for drive in drives:
         shutil.copytree(drive, drive.with_suffix(".copy"))
     c.start()
-    expect(c.put("plain", "undone", "x"), 200)
+    expect(c.put("photos", "undone", "x"), 200)
     copied(c)
     c.stop()
     for drive in drives:
@@ -111,12 +112,13 @@ def test_write_that_a_trust_undoes(d):
     for drive in drives:
         kofn(c, "drive", "check", f"n1/{drive.name}", "--trust", "--yes")
     c.wait_ready()
-    expect(c.get("plain", "undone"), 404)
-    kofn(c, "replicate", "resync", "plain")
+    expect(c.get("photos", "undone"), 404)
+    kofn(c, "replicate", "resync", "photos")
     copied(c)
     new = d.cluster(connected=False)
     d.restore(new)
-    expect(new.get("plain", "undone"), 200)
+    expect(new.get("photos", "undone"), 200)
+    assert "lost by damage" in kofn(c, "replicate", "verify")
 
 
 def test_a_time_that_has_expired(d):
