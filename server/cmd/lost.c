@@ -9,7 +9,7 @@
 struct tally {
   long long lost, waiting, forgotten, outdated, mended, not_heard;
   long long undecided, no_record_lost; /* These are among the lost and waiting. */
-  long long lost_bytes, closed;
+  long long lost_bytes, reset, closed;
   long long partitions, records_unread;
 };
 
@@ -70,7 +70,8 @@ static void tally_add(struct tally *t, const json_t *e) {
   if (strcmp(state, "lost") == 0) t->lost_bytes += number_of(e, "size");
   t->waiting += strcmp(state, "waiting") == 0;
   t->forgotten += strcmp(state, "forgotten") == 0;
-  t->closed += flag_of(e, "settings") && strcmp(state, "forgotten") == 0;
+  t->closed += flag_of(e, "closed");
+  t->reset += flag_of(e, "settings") && strcmp(state, "forgotten") == 0;
   t->outdated += strcmp(state, "outdated") == 0;
   t->mended += strcmp(state, "mended") == 0;
   t->undecided += flag_of(e, "undecided");
@@ -78,7 +79,11 @@ static void tally_add(struct tally *t, const json_t *e) {
 }
 
 static void tally_print(const struct tally *t, bool json) {
-  if (t->closed)
+  if (t->reset > t->closed)
+    printf(
+        "WARNING: a bucket that has lost its settings is now open without them, because a host\n"
+        "has an older release. Set its policy, object lock and encryption again at once.\n");
+  else if (t->closed)
     printf(
         "Only root can use the objects of a bucket that has lost its settings. Set its object\n"
         "lock, encryption and public access block again, and then set or delete its policy.\n");

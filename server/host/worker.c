@@ -11,6 +11,7 @@
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
 #include "server/notify/message.h"
+#include "server/replicate/damage.h"
 #include "server/replicate/replicate.h"
 #include "server/s3/dispatch.h"
 #include "server/s3/format/sse_seal.h"
@@ -166,6 +167,7 @@ static int worker_open_servers(struct worker *w) {
       .tranche_rows = TRANCHE_ROWS,
       .guard = w->erase_guard,
       .first_sizes = cluster_first_sizes(w->host->cluster)};
+  if (err == 0) err = damage_watch_start(&w->s3);
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   if (err == 0) err = services_start(w);

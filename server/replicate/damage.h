@@ -12,7 +12,9 @@
 /* The second keeps trying in the background, for a cluster that cannot write yet. A cluster without
  * remotes needs the record too, for storage/maintain/task/guard.h. */
 _must_check_ _waits_ int damage_record(struct s3 *s3);
-_must_check_ int damage_record_soon(struct s3 *s3);
+_must_check_ _waits_ int damage_record_soon(struct s3 *s3);
+/* One loop does that background work, also for orders from before the host's start. */
+_must_check_ int damage_watch_start(struct s3 *s3);
 /* Returns 1 if data has been given up since that date, 0 if not, or an error. */
 _must_check_ _waits_ int damage_since(struct object_layer *o, uint64_t time_ms);
 

@@ -37,6 +37,13 @@ void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
 
 /* ---- trust, and the consent to erase ---- */
 
+/* The host that took the order may be gone by the time that the cluster can write. */
+static int trusted_record(const struct cluster *c, struct drive_error *e) {
+  const char *dir = c->config->server.state_dir;
+  const int err = trust_mark(dir, e);
+  return err < 0 ? err : pending_damage_add(dir, __atomic_load_n(&c->level, __ATOMIC_RELAXED), e);
+}
+
 int trusted_answer(const struct cluster *c, struct byte_writer *reply) {
   put_u8(reply, trust_is_marked(c->config->server.state_dir));
   return 0;
@@ -177,7 +184,7 @@ static int job_check(struct own_drive *o, struct drive_options opt, struct drive
   /* A drive that failed under an earlier release has no number to prove that it lost nothing. */
   opt.serial_known = MAX(opt.serial_known, 1u);
   int err = cluster_check_again(o, e);
-  if (err == 0 && opt.trusted) err = trust_mark(o->cluster->config->server.state_dir, e);
+  if (err == 0 && opt.trusted) err = trusted_record(o->cluster, e);
   if (err < 0) return err;
   err = drive_index_check(&opt, e);
   if (err == -ENOENT) err = job_renew_dirs(o, &opt, e);

@@ -100,7 +100,7 @@ USES = {
     "server/catalog": ["server/s3/meta", "storage/object/quota"],
     "server/catalog/cluster": ["server/catalog", "server/identity/directory", "server/s3/report"],
     "server/import": ["server/catalog", "codec/zip"],
-    "server/replicate": ["server/catalog/cluster", "server/copy", "server/s3"],
+    "server/replicate": ["server/catalog/cluster", "server/copy", "server/s3", "storage/cluster/trust"],
     "server/host": ["storage/maintain", "server/replicate", "server/keys",
                     "server/tls", "server/s3", "server/lifecycle", "storage/cluster/moved"],
     "server/admin/lost": ["server/admin/request", "storage/maintain/lost"],

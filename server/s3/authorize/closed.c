@@ -27,10 +27,12 @@ static bool may_end_versions(struct slice action) {
   return false;
 }
 
-bool s3_closed_denies(const struct s3_may *m, struct slice action) {
+bool s3_closed_denies(const struct s3_may *m, const struct policy_request *r) {
   const struct slice policy = m->settings->text[S3_SECTION_POLICY];
   const struct s3_identity *i = m->op->identity;
   if (policy.len < strlen(MARK) || memcmp(policy.data, MARK, strlen(MARK)) != 0) return false;
-  if (!i || (m->bucket.versioning == VERSIONING_ENABLED && may_end_versions(action))) return true;
-  return !i->principal->is_root && (m->key.len > 0 || !s3_identity_owns(i, &m->bucket));
+  if (!i || (m->bucket.versioning == VERSIONING_ENABLED && may_end_versions(r->action)))
+    return true;
+  const bool of_object = memchr(r->resource.data, '/', r->resource.len) != NULL;
+  return !i->principal->is_root && (of_object || !s3_identity_owns(i, &m->bucket));
 }

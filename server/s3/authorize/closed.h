@@ -9,6 +9,6 @@
 
 /* Returns the settings document of a closed bucket, which the caller frees. */
 char *s3_closed_settings(const char *bucket);
-bool s3_closed_denies(const struct s3_may *m, struct slice action);
+bool s3_closed_denies(const struct s3_may *m, const struct policy_request *r);
 
 #endif

@@ -204,7 +204,7 @@ static enum policy_verdict bucket_verdict(struct s3_may *m, const struct policy_
   struct policy_request asked = *r;
   asked.by_name |= s3_identity_follows_minio(m->op->identity);
   enum policy_verdict verdict =
-      s3_closed_denies(m, r->action) ? POLICY_DENY : policy_judge(c->policy, &asked, &statement);
+      s3_closed_denies(m, r) ? POLICY_DENY : policy_judge(c->policy, &asked, &statement);
   if (verdict == POLICY_NOTHING || (verdict == POLICY_ALLOW && m->why.allowed)) return verdict;
   /* Under RestrictPublicBuckets a public policy admits only the owner. */
   if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&

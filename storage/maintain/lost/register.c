@@ -123,14 +123,16 @@ _waits_ struct register_fault register_check_move(struct object_layer *o,
  * lost if it is absent and the register names it afterwards. */
 _waits_ struct register_fault register_check_settings(struct object_layer *o,
                                                       const struct bucket_info *bucket,
-                                                      const char *substitute) {
+                                                      bool forgets, const char *substitute) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct bucket_row row;
   const bool lost = !id128_is_zero(&bucket->settings) &&
                     await_bucket_settings_read(o, &bucket->settings, &doc) == ERR_NO_SUCH_KEY &&
                     register_read(o, bucket->name, &row) &&
                     id128_eq(&row.info.settings, &bucket->settings);
-  if (!lost || !substitute) return (struct register_fault){lost};
-  const int err = bucket_settings_store(o, slice_str(substitute), &row.info.settings);
+  if (!lost || !forgets) return (struct register_fault){lost};
+  row.info.settings = (struct id128){{0}};
+  const int err =
+      substitute ? bucket_settings_store(o, slice_str(substitute), &row.info.settings) : 0;
   return (struct register_fault){true, err < 0 ? err : register_replace(o, &row)};
 }

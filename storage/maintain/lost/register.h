@@ -26,10 +26,10 @@ struct register_fault {
 /* A repair fails with ERR_PEER_DOWN unless every drive in use has answered. */
 _waits_ struct register_fault register_check_move(struct object_layer *o,
                                                   const struct bucket_info *bucket, bool repairs);
-/* A bucket with lost settings serves no request, because its policy is not known. If `substitute`
- * is not NULL, it goes on with that document. */
+/* A bucket with lost settings serves no request, because its policy is not known. With `forgets`
+ * it goes on with the document `substitute`, or without settings if that is NULL. */
 _waits_ struct register_fault register_check_settings(struct object_layer *o,
                                                       const struct bucket_info *bucket,
-                                                      const char *substitute);
+                                                      bool forgets, const char *substitute);
 
 #endif

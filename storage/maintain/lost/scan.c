@@ -255,8 +255,9 @@ static _waits_ void bucket_check_move(struct lost_scan *s, const struct bucket_i
 }
 
 static _waits_ void bucket_check_settings(struct lost_scan *s, const struct bucket_info *b) {
-  _cleanup_free_ char *substitute = s->action == SCAN_FORGET ? s->substitute(b->name) : NULL;
-  const struct register_fault f = register_check_settings(s->poll->o, b, substitute);
+  _cleanup_free_ char *substitute = s->substitute ? s->substitute(b->name) : NULL;
+  const struct register_fault f =
+      register_check_settings(s->poll->o, b, s->action == SCAN_FORGET, substitute);
   if (!f.found) return;
   const bool forgotten = s->action == SCAN_FORGET && f.err == 0;
   if (forgotten)

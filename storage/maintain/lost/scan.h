@@ -55,7 +55,7 @@ struct lost_scan {
   /* Appends the feed's note for giving up a version of this key, if there is one. It may wait. */
   int (*note)(struct lost_scan *s, const struct bucket_info *bucket, struct slice key,
               struct byte_writer *ret);
-  /* Returns the document that replaces lost settings. The scan frees it. */
+  /* If set, it returns the document that replaces lost settings. The scan frees it. */
   char *(*substitute)(const char *bucket);
   struct scan_position at;
 

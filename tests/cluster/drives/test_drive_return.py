@@ -175,6 +175,21 @@ def test_snapshots():
             assert c.list_keys(B, host=host) == [f"new{i}" for i in range(5)]
 
 
+def test_trust_is_recorded_after_a_restart():
+    """Replication needs the record of a trust, even if the host stops before it has a write quorum"""
+    with stored() as (c, _):
+        n1, n2, n3 = c.hosts
+        whole(c)
+        n2.kill()
+        n3.kill()
+        kofn(c, "drive", "check", "n1/d1", "--trust", ends=None)
+        n1.kill()
+        c.wait_ready([n1.start(), n2.start()])
+        eventually("nothing is pending", lambda: not (n1.dir / "state/damage.pending").exists())
+        c.stop()
+        assert any(b"damage" in key for key in remains.index_of(n2.drives[0])["row"])
+
+
 def test_trust():
     """Two restored drives of three keep their data and wait, until --trust lets one of them vote"""
     with stored() as (c, store):
