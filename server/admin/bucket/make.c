@@ -178,7 +178,8 @@ _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_reques
   int err = await_bucket_lookup_anew(o, slice_of(name, name_len), &b);
   if (err < 0) return admin_bucket_failure(err);
   struct fiber_wait wait = FIBER_WAIT(NULL);
-  err = fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, await_bucket_done, &wait));
+  err =
+      fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, false, await_bucket_done, &wait));
   if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
   if (err == ERR_INVALID)
     return admin_message(409,

@@ -455,8 +455,8 @@ bool policy_is_public(const struct policy *p) {
 }
 
 bool policy_concerns_users(const struct policy *p) {
-  for (unsigned i = 0; i < p->count; i++)
-    if (!p->statements[i].allow || !principal_is_all(p->statements[i].principal)) return true;
+  for (const struct statement *s = p->statements; s < p->statements + p->count; s++)
+    if (!s->allow || !(s->minio.for_anonymous || principal_is_all(s->principal))) return true;
   return false;
 }
 

@@ -76,10 +76,8 @@ static void bucket_put_repaired(void *arg, int err, const struct bucket_info *in
 
 /* Applications send CreateBucket at every start too, so it must never lift a Deny. */
 static void bucket_put_repair(struct s3_op *op) {
-  if (op->settings->policy && policy_concerns_users(op->settings->policy))
-    bucket_put_repaired(op, ERR_INVALID, NULL);
-  else if (s3_bucket_dialect_change(op->s3->objects, &op->bucket, DIALECT_MINIO,
-                                    bucket_put_repaired, op) < 0)
+  if (s3_bucket_dialect_change(op->s3->objects, &op->bucket, DIALECT_MINIO, true,
+                               bucket_put_repaired, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 

@@ -47,7 +47,7 @@ static void check_body(struct s3_op *op, struct slice body) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
-  int err = policy_parse(body, s3_bucket_dialect_repaired(op), &c->policy, &why);
+  int err = policy_parse(body, s3_bucket_dialect_with_policy(op, body), &c->policy, &why);
   if (err == -ENOMEM)
     check_end(op, ERR_SLOW_DOWN);
   else if (err < 0 || !op->s3->users || policy_flaw_find(c->policy, c->denied.words))

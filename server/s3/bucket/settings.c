@@ -71,7 +71,7 @@ static void setting_store(struct s3_op *op, struct slice text, int status) {
     change->text = slice_of(change->bytes, text.len);
   }
   const enum dialect dialect = setting_section(op) == S3_SECTION_POLICY
-                                   ? s3_bucket_dialect_repaired(op)
+                                   ? s3_bucket_dialect_with_policy(op, text)
                                    : op->bucket.dialect;
   bucket_settings_change_dialect(op->s3->objects, &op->bucket, dialect, setting_edit,
                                  setting_stored, op);

@@ -15,6 +15,7 @@
 struct dialect_change {
   struct bucket_info bucket;
   enum dialect dialect;
+  bool automatic;
   bucket_cb cb;
   void *arg;
 };
@@ -37,6 +38,26 @@ enum dialect s3_bucket_dialect_repaired(const struct s3_op *op) {
   return repairs ? s3_identity_dialect(i, op->s3->config) : DIALECT_UNSET;
 }
 
+/* A text that only MinIO accepts counts too, so it is refused and not stored without effect. */
+static bool text_concerns_users(struct slice text) {
+  struct policy *p = NULL;
+  const char *why;
+  if (policy_parse(text, DIALECT_AWS, &p, &why) < 0 &&
+      policy_parse(text, DIALECT_MINIO, &p, &why) < 0)
+    return true;
+  const bool concerns = policy_concerns_users(p);
+  policy_free(p);
+  return concerns;
+}
+
+enum dialect s3_bucket_dialect_with_policy(const struct s3_op *op, struct slice text) {
+  const enum dialect repaired = s3_bucket_dialect_repaired(op);
+  if (repaired == op->bucket.dialect) return repaired;
+  const struct policy *old = op->settings->policy;
+  const bool stays = (old && policy_concerns_users(old)) || (text.len && text_concerns_users(text));
+  return stays ? op->bucket.dialect : repaired;
+}
+
 int s3_slashes_carry_over(struct slice document, enum dialect previous, struct byte_writer *ret) {
   if (!s3_behaviour(previous)->drops_leading_slashes)
     return s3_settings_edit(document, S3_SECTION_SLASHES_FOUND, (struct slice){NULL, 0}, ret);
@@ -55,6 +76,8 @@ static int change_check(void *arg, struct slice document, struct byte_writer *re
   const struct policy *p = err == 0 && differs ? settings->policy : NULL;
   if (p && (policy_flaw_find(p, flaw) || !policy_within(p, slice_str(c->bucket.name))))
     err = ERR_INVALID;
+  if (p && c->automatic && text_concerns_users(settings->text[S3_SECTION_POLICY]))
+    err = ERR_INVALID;
   s3_settings_unref(settings);
   if (err == 0) err = s3_slashes_carry_over(document, c->bucket.dialect, ret);
   return err == ERR_CORRUPT ? ERR_INVALID : err;
@@ -67,10 +90,10 @@ static void change_done(void *arg, int err, const struct bucket_info *info) {
 }
 
 int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
-                             enum dialect dialect, bucket_cb cb, void *arg) {
+                             enum dialect dialect, bool automatic, bucket_cb cb, void *arg) {
   struct dialect_change *c = malloc(sizeof *c);
   if (!c) return -ENOMEM;
-  *c = (struct dialect_change){*bucket, dialect, cb, arg};
+  *c = (struct dialect_change){*bucket, dialect, automatic, cb, arg};
   bucket_settings_change_dialect(o, bucket, dialect, change_check, change_done, c);
   return 0;
 }

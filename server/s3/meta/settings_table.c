@@ -156,7 +156,7 @@ static void ownership_write(const struct s3_op *op, struct slice text, struct by
 static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
   struct policy *policy;
   const char *why = NULL;
-  int err = policy_parse(body, s3_bucket_dialect_repaired(op), &policy, &why);
+  int err = policy_parse(body, s3_bucket_dialect_with_policy(op, body), &policy, &why);
   op->refusal = why;
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_POLICY);
   bool within = policy_within(policy, slice_str(op->bucket_name));
