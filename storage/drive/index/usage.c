@@ -28,6 +28,7 @@
 #define WALK_KEY SLICE_LIT("walk")
 #define WALK_ROWS_BUSY 128 /* in a transaction that requests wait for */
 #define WALK_ROWS_IDLE 4096
+#define REPORT_PARTS_MAX (2 * PART_NUMBER_MAX) /* Further parts count until they are dropped. */
 
 /* ---- one row ---- */
 
@@ -226,6 +227,7 @@ struct report {
   struct store_txn *txn;
   const struct peer_request *req;
   size_t count;
+  unsigned parts_read;
   struct peer_usage buckets[USAGE_BUCKETS_MAX];
 };
 
@@ -269,6 +271,46 @@ static void report_undecided(struct report *r, struct slice k, struct slice v) {
   usage_add(&to->undecided, &u);
 }
 
+static void report_parts_gone(struct report *r, const struct key_ref *parts,
+                              struct usage *counted) {
+  struct key_walk walk;
+  struct key_row at;
+  struct row row;
+  int err = key_walk_open(r->txn, &parts->bucket, &walk);
+  if (err == 0) err = key_walk_seek(&walk, parts->key, false);
+  while (err == 0 && r->parts_read < REPORT_PARTS_MAX && key_walk_next(&walk, &at) > 0 &&
+         slice_starts_with(walk.key, parts->key)) {
+    r->parts_read++;
+    if (!at.chosen || row_decode(at.value, &parts->bucket, walk.key, &row) < 0 || !row_counts(&row))
+      continue;
+    const struct usage u = usage_negated(usage_of(&parts->bucket, &row));
+    usage_add(counted, &u);
+  }
+  key_walk_close(&walk);
+}
+
+static bool row_has_upload(const struct row *row, const struct id128 *upload) {
+  const struct id128 its = upload_of_data(&row->data_id);
+  return row->manifest_len && id128_eq(&its, upload);
+}
+
+/* The parts of a replaced row stay if another row names them, as after a change of tags. */
+static void report_upload_replaced(struct report *r, const struct index_key *prefix,
+                                   const struct key_ref *ref, const struct row *row,
+                                   struct usage *counted) {
+  const struct id128 upload = upload_of_data(&row->data_id);
+  uint8_t key[PARTS_PREFIX_LEN];
+  bool named = false;
+  if (key_rows_name(r->txn, prefix, ref, &row->ver, row_has_upload, &upload, &named) < 0 || named)
+    return;
+  const struct key_ref parts = parts_ref(ref, &upload, key);
+  struct index_key queued;
+  struct slice unused;
+  int err = keys_find(r->txn, &parts.bucket, parts.key, &queued);
+  if (err == 0) err = store_get(r->txn, STORE_DROP, index_key_slice(&queued), &unused);
+  if (err == ERR_NOT_FOUND) report_parts_gone(r, &parts, counted); /* else their own entry does */
+}
+
 /* Takes an entry of STORE_DROP, and subtracts the key's replaced rows, which the counters include
  * until they are dropped. A key that is overwritten all the time nearly always has some. */
 static void report_replaced(struct report *r, struct slice k, struct slice v) {
@@ -278,10 +320,12 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
   struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? NULL : report_find(r, &ref.bucket);
   if (!to) return;
   to->changing = true;
-  if (!slots.len || space_of(&ref.bucket) == SPACE_PARTS ||
-      slots.data[placement_partition(&ref.bucket, ref.key)] == WORK_NO_SLOT ||
-      keys_find(r->txn, &ref.bucket, ref.key, &prefix) < 0)
+  if (!slots.len || slots.data[placement_partition(&ref.bucket, ref.key)] == WORK_NO_SLOT) return;
+  if (space_of(&ref.bucket) == SPACE_PARTS) {
+    if (ref.key.len == PARTS_PREFIX_LEN) report_parts_gone(r, &ref, &to->counted);
     return;
+  }
+  if (keys_find(r->txn, &ref.bucket, ref.key, &prefix) < 0) return;
   struct named_rows it;
   struct key_row at;
   struct row row;
@@ -291,6 +335,7 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
     if (!at.chosen || row_decode(at.value, &ref.bucket, ref.key, &row) < 0 || row.keep) continue;
     const struct usage u = usage_negated(usage_of(&ref.bucket, &row));
     if (replaced) usage_add(&to->counted, &u);
+    if (replaced && row.manifest_len) report_upload_replaced(r, &prefix, &ref, &row, &to->counted);
     replaced = true;
   }
   named_rows_close(&it);

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/protocol/maintain.h"
 #include "storage/protocol/upload_key.h"
+#include "storage/protocol/usage.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define SIZE 3000
@@ -181,7 +183,44 @@ static struct peer_reply object_request(enum peer_verb verb, unsigned ver) {
   return reply;
 }
 
+static uint64_t bytes_counted(void) {
+  static const uint8_t all[PARTITIONS_USUAL];
+  const struct id128 bucket = bucket_of(SPACE_OBJECTS);
+  struct peer_request req = bed_request(PEER_WORK, "");
+  struct peer_reply reply;
+  req.work.list = WORK_USAGE;
+  req.work.buckets = slice_of(&bucket, sizeof bucket);
+  req.work.slots = slice_of(all, sizeof all);
+  drive_read(bed.drive, &req, &reply);
+  cr_assert_eq(reply.err, 0);
+  struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
+  cr_assert(!(get_u8(&r) & USAGE_COUNTING));
+  const uint64_t bytes = peer_usage_get(&r).counted.bytes;
+  free(reply.body);
+  return bytes;
+}
+
 /* ---- they go ---- */
+
+Test(parts, they_take_no_quota_while_they_wait_to_be_dropped) {
+  const uint64_t bytes = UINT64_C(70) * SIZE;
+  struct peer_request level = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL};
+  cr_assert_eq(bed_apply(&bed, &level).err, 0);
+  put_parts(70);
+  choose_object(ROW_PUT, 2, 2);
+  choose_object(ROW_PUT, 3, 2);
+  cr_assert_eq(bytes_counted(), bytes, "the newer row still names them");
+  bed_gc(&bed);
+  choose_object(ROW_TOMB, 4, 4);
+  cr_assert_eq(parts_left_of(&upload), 70);
+  for (unsigned step = 0; step < 5; step++) {
+    cr_assert_eq(bytes_counted(), 0, "step %u", step);
+    cr_assert_eq(drive_batch_begin(bed.drive), 0);
+    cr_assert_eq(drive_batch_commit(bed.drive), 0);
+  }
+  cr_assert_eq(parts_left(), 0);
+  cr_assert_eq(bytes_counted(), 0);
+}
 
 Test(parts, an_aborted_upload_lets_them_go) {
   struct id128 before = upload, behind = upload;
