@@ -1,10 +1,15 @@
 /* object.c: reports a version's lock, whether it is public, and what the session may do with it.
  *
- *   GET object?bucket=NAME&key=KEY[&version=ID] -> {public, may, lockable, retention, legal_hold}
+ *   GET object?bucket=NAME&key=KEY[&version=ID]
+ *     -> {public, may, lockable, retention, legal_hold, copy_headers}
  *
  * The session must be allowed to read the version. `retention` and `legal_hold` are missing if it
- * may not read those. The server's clock decides whether a retention is `active`. */
+ * may not read those. The server's clock decides whether a retention is `active`.
+ * `copy_headers` give a copy the same ACL and lock, and are missing if it may not read them. */
 #include "server/console/access.h"
+#include "server/identity/policy/grants.h"
+#include "server/s3/dialect/behaviour.h"
+#include "server/s3/meta/acl.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
@@ -39,6 +44,55 @@ static json_t *retention_json(const struct s3_lock *lock, uint64_t now_ms) {
                    (json_int_t)lock->until_ms, "active", s3_lock_keeps(&alone, now_ms, false));
 }
 
+static void grant_header_add(json_t *headers, const struct s3_grant *grant, struct slice owner) {
+  static const char *const names[] = {[S3_GRANT_READ] = "x-amz-grant-read",
+                                      [S3_GRANT_WRITE] = "x-amz-grant-write",
+                                      [S3_GRANT_READ_ACP] = "x-amz-grant-read-acp",
+                                      [S3_GRANT_WRITE_ACP] = "x-amz-grant-write-acp",
+                                      [S3_GRANT_FULL] = "x-amz-grant-full-control"};
+  const char *name = names[grant->permission];
+  const char *before = json_string_value(json_object_get(headers, name));
+  const bool all = slice_eq(grant->to, SLICE_LIT("*"));
+  const bool group = all || slice_eq(grant->to, SLICE_LIT("+"));
+  struct slice to = slice_eq(grant->to, SLICE_LIT(".")) ? owner : grant->to;
+  if (group) to = slice_str(all ? "AllUsers" : "AuthenticatedUsers");
+  json_object_set_new(headers, name,
+                      json_sprintf("%s%s%s%.*s", before ? before : "", before ? "," : "",
+                                   group ? "uri=http://acs.amazonaws.com/groups/global/" : "id=",
+                                   (int)to.len, (const char *)to.data));
+}
+
+/* Returns NULL if the version has an ACL in effect that the session may not read. */
+static json_t *acl_headers(struct s3_op *v, const struct access_target *t) {
+  const struct slice acl = row_attr_find(t->row, S3_ACL_ATTR);
+  const struct slice owner = row_attr_find(t->row, S3_OWNER_ATTR);
+  if (!acl.len || s3_behaviour(v->bucket.dialect)->ignores_acls ||
+      s3_acls_in(v->s3, t->settings->text[S3_SECTION_OWNERSHIP]) == S3_ACLS_NONE)
+    return json_object();
+  if (!access_allowed(v, t, t->version ? "s3:GetObjectVersionAcl" : "s3:GetObjectAcl")) return NULL;
+  if (s3_grants_canned(acl).data) return json_pack("{s:s%}", "x-amz-acl", acl.data, acl.len);
+  json_t *headers = json_object();
+  struct s3_grant grant;
+  for (struct slice left = acl; s3_grants_next(&left, &grant);)
+    grant_header_add(headers, &grant, owner.len ? owner : slice_str(v->bucket.owner));
+  return headers;
+}
+
+static json_t *copy_headers(struct s3_op *v, const struct access_target *t,
+                            const struct s3_lock *lock) {
+  json_t *headers = acl_headers(v, t);
+  if (lock->hold == S3_HOLD_ON)
+    json_object_set_new(headers, "x-amz-object-lock-legal-hold", json_string("ON"));
+  if (lock->mode == S3_LOCK_NONE || lock->until_ms <= env_wall_ms(v->s3->objects->env))
+    return headers;
+  char until[S3_LOCK_DATE_BYTES];
+  s3_lock_date(lock->until_ms, until);
+  json_object_set_new(headers, "x-amz-object-lock-mode",
+                      json_string(s3_lock_mode_name(lock->mode)));
+  json_object_set_new(headers, "x-amz-object-lock-retain-until-date", json_string(until));
+  return headers;
+}
+
 static struct admin_reply object_reply(struct s3_op *v, const struct access_target *t) {
   const bool lockable = t->settings->lock.on;
   struct s3_lock lock;
@@ -50,6 +104,8 @@ static struct admin_reply object_reply(struct s3_op *v, const struct access_targ
     json_object_set_new(doc, "retention", retention_json(&lock, env_wall_ms(v->s3->objects->env)));
   if (!lockable || access_allowed(v, t, "s3:GetObjectLegalHold"))
     json_object_set_new(doc, "legal_hold", json_boolean(lock.hold == S3_HOLD_ON));
+  if (json_object_get(doc, "retention") && json_object_get(doc, "legal_hold"))
+    json_object_set_new(doc, "copy_headers", copy_headers(v, t, &lock));
   return admin_json(200, doc);
 }
 

@@ -186,7 +186,7 @@ export async function tagsAndMetadata(person, page) {
     await person.press('Save', within);
   };
   await person.opens('labels', { 'a%2Bb%20c': '' });
-  await s3('PUT', '/labels/a%2Bb%20c', 'body', kept);
+  await s3('PUT', '/labels/a%2Bb%20c', 'body', { ...kept, 'x-amz-acl': 'public-read' });
   await person.follow('a+b c');
   await person.press('Add', tags);
   await save(tags, MARKUP.repeat(9), 'x');
@@ -204,7 +204,9 @@ export async function tagsAndMetadata(person, page) {
   assert.deepEqual(values, [`"山" ${MARKUP}`, MARKUP]);
   const { headers, text } = await s3('GET', '/labels/a%2Bb%20c');
   assert.deepEqual([text, ...Object.keys(kept).map(name => headers[name])], ['body', ...Object.values(kept)]);
+  assert.match((await s3('GET', '/labels/a%2Bb%20c?acl')).text, /AllUsers/);
   await person.audit('labels');
+  await s3('PUT', '/labels/a%2Bb%20c?acl', '', { 'x-amz-acl': 'private' });
   await person.press('Remove place');
   await person.press('Save', tags);
   await person.sees('Saved', tags);

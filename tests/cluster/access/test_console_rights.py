@@ -136,10 +136,25 @@ def test_shows_no_more_than_s3(c):
     guest = Visitor(c, *pair)
     assert get(guest, "buckets") == {"vault": {"may_delete": False, "may_delete_version": False}}
     assert get(guest, "buckets?bucket=one") == get(guest, "buckets?bucket=missing") == {}
-    assert not {"retention", "legal_hold"} & set(get(guest, "object?bucket=vault&key=pub/a"))
+    assert not {"retention", "legal_hold", "copy_headers"} & set(get(guest, "object?bucket=vault&key=pub/a"))
     assert get(guest, "object?bucket=vault&key=secret", 404) == get(guest, "object?bucket=missing&key=x", 404)
     keys = get(guest, f"rights?key={pair[0]}&key={c.access_key}&key=missing")["keys"]
     assert list(keys) == [pair[0]]
     assert [name for group in keys[pair[0]]["groups"] for name in group["names"]] == ["vault"]
     for path in ("object?bucket=vault", "buckets?bucket=" + "x" * 99, "rights?key=%", "rights?" + "key=a&" * 21):
         get(guest, path, 400)
+
+
+def test_a_copy_can_keep_acl_and_lock(c, root):
+    made = {"x-amz-bucket-object-lock-enabled": "true", "x-amz-object-ownership": "ObjectWriter"}
+    assert c.request("PUT", "/kept", b"", made).status == 200
+    lock = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": "2099-03-04T12:00:00.000Z",
+            "x-amz-object-lock-legal-hold": "ON"}
+    grants = {"x-amz-grant-read": f"id={'a' * 64},uri=http://acs.amazonaws.com/groups/global/AuthenticatedUsers"}
+    for headers in {}, lock, {"x-amz-acl": "public-read"}, grants:
+        assert c.request("PUT", "/kept/a", b"", headers | {"x-amz-checksum-crc32": "AAAAAA=="}).status == 200
+        assert get(root, "object?bucket=kept&key=a")["copy_headers"] == headers
+        assert root.send("PUT", "s3/kept/b!", headers=headers | {"x-amz-copy-source": "/kept/a"}).status == 200
+        assert get(root, "object?bucket=kept&key=b")["copy_headers"] == headers
+    blind = Visitor(c, *key_with(c, "blind", [allow(), deny("s3:GetObjectAcl")]))
+    assert "copy_headers" not in get(blind, "object?bucket=kept&key=a")

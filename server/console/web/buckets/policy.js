@@ -30,7 +30,7 @@ async function showDialect(bucket, element) {
 }
 
 export async function policy(bucket) {
-  const stored = await readSetting(bucket, 'policy');
+  let stored = await readSetting(bucket, 'policy');
   const editor = h('textarea', { spellcheck: 'false', placeholder: words.none },
     stored && indent(JSON.parse(stored.responseText)));
   const notes = h('div.stack');
@@ -43,7 +43,9 @@ export async function policy(bucket) {
     });
   });
   return form([field(say.label, editor, say.editorHint), notes], words.save, async () => {
+    if ((await readSetting(bucket, 'policy'))?.responseText !== stored?.responseText) throw new Error(say.conflict);
     const saved = await writeSetting(bucket, 'policy', editor.value.trim());
+    stored = await readSetting(bucket, 'policy').catch(() => null); // The new policy may deny this read.
     await showDialect(bucket, notes);
     return saved;
   }, { beside });

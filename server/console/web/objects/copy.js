@@ -2,7 +2,7 @@
 //
 // No step can lose an object. A copy never replaces one. A move deletes its source only after the server has confirmed
 // the copy, and only if the source is still what was copied.
-import { all, head, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
+import { all, head, inspect, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
 import { bytes, decode, encode, rawOf, shown } from '../format.js';
 import { ask, field, fill, h, input, nameList, notify } from '../ui.js';
 import { words } from '../words.js';
@@ -54,14 +54,21 @@ async function copyInParts(target, size, { from, described, condition, signal, m
   }
 }
 
+// Returns the headers that give a copy the ACL and the lock of the object.
+export async function protectionOf({ bucket, key }) {
+  const { copy_headers: headers } = await inspect(`object${queryOf({ bucket, key })}`);
+  if (!headers) throw new Error(say.protectionHidden(shown(key)));
+  return headers;
+}
+
 // Copies an object of any size, whose headers are `stored`. `metadata` replaces its type and its x-amz-meta-*.
-export async function copyObject(source, stored, target, { metadata, condition, signal, moved } = {}) {
+export async function copyObject(source, stored, target, { metadata, protection, condition, signal, moved } = {}) {
   const size = Number(stored['content-length']);
   const from = {
     'x-amz-copy-source': `/${source.bucket}/${source.key}${queryOf({ versionId: source.version })}`,
     'x-amz-copy-source-if-match': stored.etag,
   };
-  const storage = pick(stored, STORAGE_HEADERS);
+  const storage = { ...pick(stored, STORAGE_HEADERS), ...protection };
   const content = { ...pick(stored, CONTENT_HEADERS), ...metadata ?? pick(stored, METADATA_HEADERS) };
   if (size > PART_BYTES) {
     const described = { ...storage, ...content, ...await tagsOf(source, stored) };
@@ -81,7 +88,8 @@ async function carry(source, target, { move, signal, moved }) {
   if (stored['content-length'] > PART_BYTES && await exists(target)) return say.taken;
   let copied = false;
   try {
-    await copyObject(source, stored, target, { condition: { 'If-None-Match': '*' }, signal, moved });
+    const protection = move && source.bucket === target.bucket ? await protectionOf(source) : {};
+    await copyObject(source, stored, target, { protection, condition: { 'If-None-Match': '*' }, signal, moved });
     copied = true;
     const headers = { 'If-Match': stored.etag, 'x-amz-if-match-last-modified-time': stored['last-modified'] };
     if (move) await s3('DELETE', source, {}, { headers });
@@ -154,7 +162,7 @@ export function askTransfer(kind, entries, prefix, ended) {
     nameList(entries.map(({ key }) => shown(key))),
     kind !== 'rename' && [field(say.bucket, bucket), field(say.folder, folder, say.folderHint)],
     single && field(kind === 'rename' ? say.newName : words.name, name),
-    h('small', say.hint, kind !== 'copy' && ` ${say.moveHint}`),
+    h('small', say.hint, ` ${kind === 'copy' ? say.copyHint : say.moveHint}`),
     status,
   ];
   ask(say.titles[kind](entries.length), content, say.now[kind], async signal => {

@@ -1,7 +1,7 @@
 // object.js: one object or version, with its link, tags, metadata and history.
 import { all, head, leaf, list, s3, s3Xml, session, shareLink, tag, text, urlOf } from '../api.js';
 import { readState } from '../buckets/badges.js';
-import { askTransfer, copyObject } from './copy.js';
+import { askTransfer, copyObject, protectionOf } from './copy.js';
 import { bytes, date, decode, encode, folderOf, fromHeader, nameOf, shown, toHeader } from '../format.js';
 import { neighbours } from './pictures.js';
 import { linkTo, pager, trail } from '../places.js';
@@ -74,7 +74,7 @@ function metadata(place, stored, may) {
       if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || header in changes) throw new Error(say.badName(name));
       changes[header] = fromHeader(stored[header] ?? '') === value ? stored[header] ?? '' : toHeader(value);
     }
-    await copyObject(place, stored, place, { metadata: changes });
+    await copyObject(place, stored, place, { metadata: changes, protection: await protectionOf(place) });
     notify(words.saved);
     refresh();
   }, [h('small', say.metadataHint), field(say.type, type)]);

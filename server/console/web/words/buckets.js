@@ -150,6 +150,7 @@ export const bucketsWords = {
       aws: 'AWS dialect: the policy applies to all callers.',
       minio: 'MinIO dialect: the policy applies only to anonymous callers, and ACLs have no effect.',
     },
+    conflict: 'The policy has changed since you opened it. Copy your text, and reload the page.',
     wildcard: 'In the MinIO dialect, a policy cannot name a prefix that contains *, ? or ${.',
     warning: 'Anyone who can reach the server will be able to download these objects without credentials.',
     editorHint: 'Changes take effect when you save. Save an empty text to remove the policy.',
