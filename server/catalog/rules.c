@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/config.h"
+#include "config/trim.h"
 #include "server/catalog/entry.h"
 #include "server/catalog/settings.h"
 #include "server/identity/builtin.h"
@@ -228,6 +229,9 @@ static void key_check(const struct catalog_case *c) {
   policy_field_check(c);
   if (catalog_is_variable(catalog_text(c->to, "secret_key")))
     warning(c, "secret_key", "kofn does not expand variables, so this very text is the secret");
+  const struct slice secret = slice_str(catalog_text(c->to, "secret_key"));
+  if (trim(secret).len != secret.len)
+    warning(c, "secret_key", "it begins or ends with white space, which counts as part of it");
   level_check(c, "expires", LEVEL_HOLDERS);
 }
 

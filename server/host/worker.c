@@ -7,6 +7,7 @@
 #include "server/host/secrets.h"
 #include "server/host/services.h"
 #include "server/host/worker_run.h"
+#include "server/identity/directory/tombstones.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
@@ -148,6 +149,7 @@ static int worker_open_servers(struct worker *w) {
   }
   err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
   if (err == 0) err = fiber_start(w->objects.env, NULL, "secrets", secrets_watch, w);
+  if (err == 0) err = fiber_start(w->objects.env, NULL, "old grants", tombstones_survey, w->users);
   if (err == 0 && w->host->fronts.space_watch)
     err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;

@@ -56,7 +56,7 @@ const struct cmd cmd_rows_access[] = {
           {AT(key_name), AT(expires), AT(policy), AT(dialect), AT(secret_file), AT(json)}},
          {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
-         {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}}),
+         {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}, "also revokes a temporary key."}),
    account_options,
    "A disabled or removed access key stops working on every host within about a second.",
    .admin = OWN_HOST, .any_values = true, .lenient = true},

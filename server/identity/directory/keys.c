@@ -11,6 +11,7 @@
 #include "config/util/format.h"
 #include "server/identity/cipher_keys.h"
 #include "server/identity/directory/txn.h"
+#include "server/identity/sts/revoked.h"
 #include "server/identity/users_root.h"
 #include "server/xml/read.h"
 
@@ -326,6 +327,8 @@ _waits_ bool keys_create(struct txn *t) {
   _cleanup_(key_record_wipe) struct key_record k = {.policy = "readwrite", .enabled = true};
   k.created_ms = env_wall_ms(t->o->env);
   if (!key_new(t, &k)) return false;
+  const bool brings_name = txn_has(t, "access_key") && strcmp(k.access_key, k.user) != 0;
+  if (brings_name && !tombstone_check_name(t, k.access_key, k.canonical_id)) return false;
   INVARIANT(!t->r.caller || !s3_identity_is_limited(t->r.caller));
   json_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "access_key", k.access_key,
                              "secret_key", k.secret_key, "user", k.user, "policy", k.policy, "name",
@@ -390,11 +393,42 @@ _waits_ bool keys_change(struct txn *t) {
   return key_write(t, t->r.name, &k, operation, done, answer);
 }
 
+static _waits_ bool temporary_revoke(struct txn *t) {
+  _cleanup_free_ char *changed = NULL;
+  struct slice text;
+  if (object_layer_level(t->o) < LEVEL_SECRETS)
+    return txn_refuse(t, DIRECTORY_NEEDS_UPGRADE,
+                      "revoking a temporary key must wait until every host runs this release");
+  if (!txn_read(t, "", REVOKED_DOCUMENT, &text)) return false;
+  const int err = revoked_add(text, t->r.name, env_wall_ms(t->o->env), &changed);
+  if (err == ERR_TOO_LARGE)
+    return txn_refuse(
+        t, DIRECTORY_NOT_ALLOWED,
+        "%d temporary keys are revoked already; disable the access key that issues them",
+        REVOKED_KEYS_MAX);
+  if (err < 0) return txn_fail(t, err);
+  if (!txn_write_ahead(t, "", REVOKED_DOCUMENT, slice_str(changed))) return false;
+  if (t->too_full) return txn_fail(t, ERR_NO_SPACE);
+  txn_audit(t, "RemoveKey", t->r.name, NULL, NULL);
+  t->result->doc = alloc_checked(json_pack(
+      "{s:s, s:[s]}", "status", "removed", "warnings",
+      "temporary keys are not stored, so kofn cannot tell whether this one was ever issued"));
+  return !t->result->error;
+}
+
+/* Only root revokes a temporary key, because its access key does not tell whose it is. */
 _waits_ bool keys_remove(struct txn *t) {
+  if (t->r.name && revoked_may_name(t->r.name) && txn_is_root(t) &&
+      !users_configured_key(t->users, slice_str(t->r.name))) {
+    struct slice stored;
+    t->authorized = true;
+    if (!txn_read(t, ACCESS_KEY_PREFIX, t->r.name, &stored)) return false;
+    if (!stored.data) return temporary_revoke(t);
+  }
   _cleanup_(key_record_wipe) struct key_record k = {0};
   if (!key_existing(t, "admin:RemoveServiceAccount", &k)) return false;
   secret_try_open(t, &k);
-  if (!tombstone_write_secret(t, &k)) return false;
+  if (!tombstone_write_key(t, &k)) return false;
   txn_audit(t, "RemoveKey", t->r.name, k.user, k.policy);
   json_t *answer = json_pack("{s:s}", "status", "removed");
   if (!tombstones_are_kept(t) && users_config(t->users)->server.catalog_file)

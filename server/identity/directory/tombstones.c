@@ -1,6 +1,7 @@
 /* tombstones.c: what the directory remembers of removed users and revoked secrets. See txn.h.
  *
  *   removed/NAME             the canonical id of the last removed user of that name
+ *   retired/NAME             that of the user who had this access key, or "unknown" from the survey
  *   revoked/ACCESS_KEY/TAG   exists once that secret of the access key was removed or replaced
  *   term/ACCESS_KEY/TAG      exists once that expiry, or the inline policy readwrite, was replaced
  *
@@ -9,12 +10,18 @@
 #include "server/identity/directory/tombstones.h"
 
 #include "codec/sum/digest.h"
+#include "config/base/log.h"
+#include "config/util/backoff.h"
 #include "config/util/format.h"
 #include "server/identity/directory/txn.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "storage/await/iter.h"
 
 #define REMOVED_PREFIX "removed/"
+#define RETIRED_PREFIX "retired/"
+#define UNKNOWN_ID "unknown"
+#define SURVEY_RETRY_MS 1000
+#define SURVEY_RETRY_MS_MAX 600000
 #define REVOKED_PREFIX "revoked/"
 #define TERM_PREFIX "term/"
 #define PAIR_NAME_BYTES (CONFIG_ACCESS_KEY_BYTES_MAX + sizeof "/123456")
@@ -55,13 +62,17 @@ static _waits_ int pair_exists(struct users *users, const char *prefix, const ch
   return tombstone_exists(users, prefix, name);
 }
 
-_waits_ bool tombstone_write_secret(struct txn *t, const struct key_record *k) {
-  return pair_write(t, REVOKED_PREFIX, k->secret_key);
+_waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k) {
+  const char *id = k->canonical_id[0] ? k->canonical_id : UNKNOWN_ID;
+  return pair_write(t, REVOKED_PREFIX, k->secret_key) &&
+         (!tombstones_are_kept(t) || txn_write_ahead(t, RETIRED_PREFIX, t->r.name, slice_str(id)));
 }
 
 _waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
                                     const struct key_record *k) {
-  if (strcmp(old->secret_key, k->secret_key) != 0 && !tombstone_write_secret(t, old)) return false;
+  if (strcmp(old->secret_key, k->secret_key) != 0 &&
+      !pair_write(t, REVOKED_PREFIX, old->secret_key))
+    return false;
   if (old->expires_ms && old->expires_ms != k->expires_ms &&
       !pair_write(t, TERM_PREFIX, time_iso(old->expires_ms).text))
     return false;
@@ -89,45 +100,137 @@ _waits_ int tombstone_has_user(struct users *users, const char *name) {
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
   struct user_record u;
   if (!tombstones_are_kept(t)) return true;
-  const char *id = user_record_parse(record, &u) == 0 ? u.canonical_id : "unknown";
+  const char *id = user_record_parse(record, &u) == 0 ? u.canonical_id : UNKNOWN_ID;
   return txn_write_ahead(t, REMOVED_PREFIX, t->r.name, slice_str(id));
 }
 
-/* Returns 1 or 0, or an error. In the dialect minio, a bucket's policy gives users nothing. */
-static _waits_ int bucket_grants(struct txn *t, const struct bucket_info *b, const char *user) {
+/* ---- grants to a name that has lost its holder ---- */
+
+/* The survey has yet to visit the buckets that were created before this time. 0 means none. */
+static _Atomic uint64_t unsurveyed_before_ms;
+
+/* Returns no policy in the dialect minio, where it gives users nothing. */
+static _waits_ int policy_read(struct object_layer *o, const struct bucket_info *b,
+                               struct policy **ret_policy) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   if (id128_is_zero(&b->settings) || b->dialect == DIALECT_MINIO) return 0;
-  int err = await_bucket_settings_read(t->o, &b->settings, &doc);
+  const int err = await_bucket_settings_read(o, &b->settings, &doc);
   if (err < 0) return err;
   json_auto_t *settings = json_loadb((const char *)doc.text.data, doc.text.len, 0, NULL);
   const char *text = json_string_value(json_object_get(settings, "policy")), *why;
   if (!text) return settings ? 0 : ERR_CORRUPT;
-  struct policy *policy = NULL;
-  err = policy_parse(slice_str(text), b->dialect, &policy, &why);
-  if (err < 0) return err;
-  const bool grants = policy_grants_to_name(policy, slice_str(user));
-  policy_free(policy);
-  return grants;
+  return policy_parse(slice_str(text), b->dialect, ret_policy, &why);
 }
 
-_waits_ bool tombstone_check_user(struct txn *t, const struct user_record *u) {
-  struct slice id;
-  if (!txn_read(t, REMOVED_PREFIX, u->name, &id)) return false;
-  if (!id.data || slice_eq(id, slice_str(u->canonical_id))) return true;
+/* `holder` is the canonical id that had the name, or empty. */
+static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, const char *name,
+                                 struct slice holder) {
+  const bool of_key = t->r.kind == DIRECTORY_KEYS;
+  struct policy *policy = NULL;
+  const int err = policy_read(t->o, b, &policy);
+  const bool grants = policy_grants_to_name(policy, slice_str(name), of_key);
+  policy_free(policy);
+  t->retryable = err == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
+  if (err < 0)
+    return txn_refuse(t, DIRECTORY_UNAVAILABLE,
+                      "cannot check the bucket %s for grants to this name: %s", b->name,
+                      err_words(err));
+  if (!grants) return true;
+  if (holder.len && !of_key)
+    return txn_refuse(t, DIRECTORY_NAME_GRANTED,
+                      "the policy of the bucket %s grants access to a removed user of this name; "
+                      "take the name out of it, or restore that user with the canonical id %.*s",
+                      b->name, (int)holder.len, (const char *)holder.data);
+  return txn_refuse(
+      t, DIRECTORY_NAME_GRANTED,
+      "the policy of the bucket %s grants access to this name, which another user may "
+      "have had; take the name out of it until you have created the %s",
+      b->name, of_key ? "access key" : "user");
+}
+
+_waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id) {
+  const bool of_key = t->r.kind == DIRECTORY_KEYS;
+  uint64_t before_ms = tombstones_are_kept(t) ? unsurveyed_before_ms : 0;
+  txn_want(t, REMOVED_PREFIX, name);
+  txn_want(t, RETIRED_PREFIX, name);
+  if (!txn_fetch(t)) return false;
+  const struct slice user = txn_doc(t, REMOVED_PREFIX, name),
+                     key = txn_doc(t, RETIRED_PREFIX, name);
+  const struct slice id = user.data && !(of_key && key.data) ? user : key;
+  if (slice_eq(id, slice_str(canonical_id))) return true;
+  const bool known = id.len == CONFIG_CANONICAL_ID_LEN;
+  /* Root restores a user by stating its id. A catalog also sends ids that it has generated. */
+  const char *stated = json_string_value(json_object_get(t->r.in, "canonical_id"));
+  if (!known && !of_key && stated && stated[0] && !t->r.declared_buckets) return true;
+  if (id.data) before_ms = UINT64_MAX;
+  if (!before_ms) return true;
   _cleanup_(iter_free) struct iter it = {t->o};
-  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
-    if (json_object_get(t->r.declared_buckets, b->name)) continue;
-    const int grants = bucket_grants(t, b, u->name);
-    t->retryable = grants == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
-    if (grants < 0)
-      return txn_refuse(t, DIRECTORY_UNAVAILABLE,
-                        "cannot check the bucket %s for grants to a removed user of this name: %s",
-                        b->name, err_words(grants));
-    if (grants)
-      return txn_refuse(t, DIRECTORY_NAME_GRANTED,
-                        "the policy of the bucket %s grants access to a removed user of this name; "
-                        "take the name out of it, or restore that user with the canonical id %.*s",
-                        b->name, (int)id.len, (const char *)id.data);
-  }
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));)
+    if (b->created_ms < before_ms && !json_object_get(t->r.declared_buckets, b->name) &&
+        !bucket_check(t, b, name, known ? user : (struct slice){0}))
+      return false;
   return it.err == 0 || txn_fail(t, it.err);
+}
+
+static _waits_ int survey_name(struct users *users, const char *bucket, const char *name) {
+  struct object_layer *o = users_layer(users);
+  _cleanup_(doc_copy_free) struct doc_copy removed = {0};
+  char key[USERS_KEY_BYTES_MAX];
+  if ((!user_name_valid(name) && !access_key_valid(slice_str(name))) || canonical_id_valid(name))
+    return 0;
+  users_key(REMOVED_PREFIX, name, key);
+  int err = await_doc_read(o, &users_set, slice_str(key), &removed);
+  const struct principal *configured = users_configured(users, name);
+  if (err == 0 && configured && !slice_eq(removed.text, slice_str(configured->canonical_id)))
+    log_warn("server",
+             "the configured user %s has the name of a removed user; check that the policy of the "
+             "bucket %s is meant to grant it access",
+             name, bucket);
+  if (err != ERR_NO_SUCH_KEY) return err;
+  int exists = configured ? 1 : tombstone_exists(users, USER_KEY_PREFIX, name);
+  if (!exists) exists = tombstone_exists(users, RETIRED_PREFIX, name);
+  if (exists) return MIN(exists, 0);
+  users_key(RETIRED_PREFIX, name, key);
+  err = await_doc_write(o, &users_set, slice_str(key), SLICE_LIT(UNKNOWN_ID), NULL);
+  return err == ERR_PRECONDITION ? 0 : err;
+}
+
+static _waits_ int survey_bucket(struct users *users, const struct bucket_info *b) {
+  struct policy *policy = NULL;
+  const char *name;
+  int err = policy_read(users_layer(users), b, &policy);
+  json_auto_t *names = policy_grantees(policy);
+  policy_free(policy);
+  NAMES_FOREACH(name, names) {
+    if (err == 0) err = survey_name(users, b->name, name);
+  }
+  return names ? err : -ENOMEM;
+}
+
+/* After the first complete pass, only the buckets that have failed are visited again. One damaged
+ * bucket must not keep all users from being created. */
+_waits_ void tombstones_survey(void *users) {
+  struct object_layer *o = users_layer(users);
+  json_auto_t *due = NULL;
+  uint64_t before_ms = unsurveyed_before_ms = env_wall_ms(o->env);
+  while (object_layer_level(o) < LEVEL_SECRETS) {
+    before_ms = unsurveyed_before_ms = env_wall_ms(o->env);
+    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return;
+  }
+  for (unsigned passes = 0;;) {
+    _cleanup_(iter_free) struct iter it = {o};
+    json_auto_t *failed = alloc_checked(json_object());
+    for (const struct bucket_info *b; (b = iter_next_bucket(&it));)
+      if (b->created_ms < before_ms && (!due || json_object_get(due, b->name)) &&
+          survey_bucket(users, b) < 0)
+        json_object_set(failed, b->name, json_true());
+    if (it.err == 0) {
+      unsurveyed_before_ms = 0;
+      if (json_object_size(failed) == 0) return;
+      json_decref(due);
+      due = TAKE(failed);
+      passes++;
+    }
+    if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, passes)) < 0) return;
+  }
 }

@@ -80,12 +80,12 @@ _waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name
 /* ---- tombstones.c ---- */
 
 bool tombstones_are_kept(const struct txn *t);
-_waits_ bool tombstone_write_secret(struct txn *t, const struct key_record *k);
+_waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k);
 _waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
                                     const struct key_record *k);
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record);
-/* Refuses a new user who would get what a bucket's policy grants to a removed one. */
-_waits_ bool tombstone_check_user(struct txn *t, const struct user_record *u);
+/* Refuses a new user or access key that would inherit what a bucket's policy grants to its name. */
+_waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id);
 
 /* ---- rules.c ---- */
 

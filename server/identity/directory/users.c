@@ -2,6 +2,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
 #include "config/config.h"
+#include "server/identity/builtin.h"
 #include "server/identity/directory/txn.h"
 
 #define NAME_RULE "name: 1 to 63 of A-Z a-z 0-9 . _ - @ +"
@@ -188,19 +189,41 @@ static bool take_dialect(struct txn *t, struct user_record *u) {
                     "create_buckets: a user of the dialect minio needs a policy for that");
 }
 
+/* The built-in policy may allow more than the override that lists show. Returns `answer`. */
+static _waits_ json_t *warn_of_overrides(struct txn *t, const struct user_record *u,
+                                         json_t *answer) {
+  json_auto_t *warnings = json_array();
+  if (u->dialect == DIALECT_MINIO ||
+      !(txn_has(t, "policies") || txn_has(t, "add_policies") || txn_has(t, "dialect")))
+    return answer;
+  for (unsigned i = 0; i < u->policies.count; i++) {
+    const char *name = u->policies.items[i].name;
+    struct slice stored = {0};
+    if (builtin_policy_find(name) >= 0 && txn_read(t, POLICY_KEY_PREFIX, name, &stored) &&
+        stored.data)
+      txn_append(
+          t, warnings,
+          json_sprintf(
+              "%s has the dialect aws, so it gets the built-in policy %s and not its override",
+              u->name, name));
+  }
+  if (json_array_size(warnings)) json_object_set(answer, "warnings", warnings);
+  return answer;
+}
+
 _waits_ bool users_create(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights, idle;
   if (!user_new(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u) || !tombstone_check_user(t, &u))
+      !take_dialect(t, &u) || !tombstone_check_name(t, u.name, u.canonical_id))
     return false;
   INVARIANT(!is_root(u.name) || txn_is_root(t));
   user_record_write(&u, &t->text);
   txn_audit_fields(t, "CreateUser", u.name);
-  return txn_write(t, USER_KEY_PREFIX, u.name, "created",
-                   json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id",
+  json_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id",
                              u.canonical_id, "display_name", u.display_name, "email", u.email,
-                             "dialect", dialect_name(u.dialect)));
+                             "dialect", dialect_name(u.dialect));
+  return txn_write(t, USER_KEY_PREFIX, u.name, "created", warn_of_overrides(t, &u, answer));
 }
 
 _waits_ bool users_change(struct txn *t) {
@@ -219,9 +242,9 @@ _waits_ bool users_change(struct txn *t) {
   user_record_write(&u, &t->text);
   txn_audit_fields(t, more ? "ChangeUser" : u.enabled ? "EnableUser" : "DisableUser", u.name);
   const char *done = more ? "changed" : u.enabled ? "enabled" : "disabled";
-  return txn_write(t, USER_KEY_PREFIX, t->r.name, done,
-                   json_pack("{s:s, s:s*}", "status", idle ? "unchanged" : "changed", "dialect",
-                             txn_has(t, "dialect") ? dialect_name(u.dialect) : NULL));
+  json_t *answer = json_pack("{s:s, s:s*}", "status", idle ? "unchanged" : "changed", "dialect",
+                             txn_has(t, "dialect") ? dialect_name(u.dialect) : NULL);
+  return txn_write(t, USER_KEY_PREFIX, t->r.name, done, warn_of_overrides(t, &u, answer));
 }
 
 _waits_ bool users_remove(struct txn *t) {

@@ -4,7 +4,7 @@
  *   access key = SIGV4_TEMPORARY_PREFIX and another HMAC of the same bytes
  *   secret key = a third HMAC of them
  *
- * Nothing is stored for a token, so it cannot be revoked by itself. It pledges instead that its
+ * Nothing is stored for a token, except when it is revoked (revoked.h). It pledges that its
  * source is still as it was: the parent key with its secret and life, or the provider's issuer.
  * A token is not encrypted, and holds no secret. */
 #ifndef KOFN_SERVER_IDENTITY_STS_TOKEN_H

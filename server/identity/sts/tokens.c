@@ -1,21 +1,28 @@
 /* tokens.c: see tokens.h.
  *
  * Lookups are on the path of S3 requests, so they have no fiber of their own. Those that need the
- * keyring or a principal wait in a list, while one fiber loads that for all of them. */
+ * keyring, the revoked keys or a principal wait in a list, while one fiber loads that for all. */
 #include "server/identity/sts/tokens.h"
 
 #include "config/base/cache.h"
 #include "config/base/invariant.h"
 #include "config/config.h"
 #include "server/identity/sts/keyring.h"
+#include "server/identity/sts/revoked.h"
 #include "server/identity/sts/source.h"
 #include "server/identity/users_cache.h"
+#include "server/identity/users_record.h"
 
 struct tokens {
   struct users *users;
   struct keyring keyring;
   struct list waits;   /* of lookups, for the keyring */
   struct cache *cache; /* from access keys to struct opened; NULL until the first token */
+  struct {
+    json_t *keys; /* NULL before the first read */
+    uint64_t read_ms;
+    struct list waits;
+  } revoked;
 };
 
 /* A token as one loop knows it. The cache and each look-up hold a reference. */
@@ -198,6 +205,8 @@ static void lookup_source(struct lookup *l) {
     lookup_end(l, ERR_NOT_FOUND);
   } else if (env_wall_ms(env_of(o->tokens)) >= o->token.expires_ms) {
     lookup_end(l, TOKENS_EXPIRED);
+  } else if (json_object_get(o->tokens->revoked.keys, o->pair.access_key)) {
+    lookup_end(l, ERR_NOT_FOUND);
   } else if (!o->provider) {
     l->parent = (struct users_wait){.found = lookup_parent_found, .stale_ok = l->caller->stale_ok};
     users_find(o->tokens->users, slice_str(o->token.fields[TOKEN_PARENT]), &l->parent);
@@ -208,6 +217,41 @@ static void lookup_source(struct lookup *l) {
   }
 }
 
+static bool revoked_is_younger(const struct tokens *t, uint64_t age_ms) {
+  return t->revoked.keys && env_now_ms(env_of(t)) - t->revoked.read_ms <= age_ms;
+}
+
+static _waits_ void revoked_main(void *arg) {
+  struct tokens *t = arg;
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const uint64_t began_ms = env_now_ms(env_of(t));
+  const int err = await_doc_read(t->keyring.o, &users_set, SLICE_LIT(REVOKED_DOCUMENT), &doc);
+  json_t *keys = err == 0 || err == ERR_NO_SUCH_KEY ? revoked_parse(doc.text) : NULL;
+  if (keys) {
+    json_decref(t->revoked.keys);
+    t->revoked.keys = keys;
+    t->revoked.read_ms = began_ms;
+  }
+  struct list ended; /* A callback may begin the next load. */
+  list_init(&ended);
+  list_splice_back(&ended, &t->revoked.waits);
+  for (struct list *it; (it = list_pop_front(&ended));) {
+    struct lookup *l = container_of(it, struct lookup, link);
+    if (keys || (l->caller->stale_ok && revoked_is_younger(t, USERS_CACHE_STALE_MS)))
+      lookup_source(l);
+    else
+      lookup_end(l, ERR_UNAVAILABLE);
+  }
+}
+
+static void lookup_revoked(struct lookup *l) {
+  struct tokens *t = l->opened->tokens;
+  if (revoked_is_younger(t, USERS_CACHE_FRESH_MS))
+    lookup_source(l);
+  else
+    lookup_queue(l, &t->revoked.waits, revoked_main, t);
+}
+
 static void lookup_open(struct lookup *l, int err) {
   if (err == 0) err = opened_open(l->opened, l->access_key);
   if (err < 0) {
@@ -215,7 +259,7 @@ static void lookup_open(struct lookup *l, int err) {
     return;
   }
   opened_keep(l->opened);
-  lookup_source(l);
+  lookup_revoked(l);
 }
 
 static _waits_ void keyring_main(void *arg) {
@@ -243,7 +287,7 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
   if (known && slice_eq(text, slice_of(known->text, known->text_len))) {
     l->opened = known;
     l->opened->refs++;
-    lookup_source(l);
+    lookup_revoked(l);
     return;
   }
   l->opened = malloc(sizeof *l->opened + text.len);
@@ -402,6 +446,7 @@ struct tokens *tokens_new(struct object_layer *o, const struct config *config,
   struct tokens *t = xcalloc(1, sizeof *t);
   *t = (struct tokens){users, {o, config}};
   list_init(&t->waits);
+  list_init(&t->revoked.waits);
   return t;
 }
 
@@ -416,6 +461,7 @@ void tokens_reload_seed(struct tokens *t) {
 void tokens_free(struct tokens *t) {
   if (!t) return;
   if (t->cache) cache_free(t->cache);
+  json_decref(t->revoked.keys);
   explicit_bzero(t, sizeof *t);
   free(t);
 }

@@ -43,6 +43,7 @@ def test_an_override_applies_to_the_dialect_minio(c):
         explained = kofn(c, "policy", "explain", name, "s3:ListBucket", "arn:aws:s3:::other")
         shown = root.ask("GET", "info-service-account", accessKey=key[0])["policy"]
         assert explained.startswith("denied") == ("box/*" in shown) == (name != "native")
+        assert ("not its override" in kofn(c, "policy", "attach", "readwrite", "--user", name)) == (name == "native")
 
     assert root.ask("DELETE", "remove-canned-policy", name="readwrite") == "XMinioIAMPolicyInUse"
     assert "--force to restore the built-in policy" in kofn(c, "policy", "rm", "readwrite", ends=1)

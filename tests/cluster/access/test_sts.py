@@ -161,6 +161,17 @@ def test_refusals(c):
     expect(c.request("GET", "/box/a/k", None, for_sts.sign().headers, auth=False), 400, "AuthorizationHeaderMalformed")
 
 
+def test_revoke_one(c):
+    first, second, kept = (assume(c) for _ in range(3))
+    for t in first, second:
+        expect(t.ask("GET", "/box/a/k", host=2), 200)
+        assert "ever issued" in kofn(c, "key", "rm", t.key)
+    for t in first, second:
+        eventually("it is refused", lambda t=t: t.ask("GET", "/box/a/k", host=2).status == 403)
+    expect(kept.ask("GET", "/box/a/k", host=2), 200)
+    assert "no such key" in kofn(c, "key", "rm", kept.key[:-1], ends=1)
+
+
 def test_ends(c):
     """A token ends at its time, and for good once its parent key or user has been disabled"""
     short = assume(c, DurationSeconds=1)

@@ -161,6 +161,7 @@ def test_a_variable_is_no_secret(c):
     assert "does not expand" in apply(c, text.format("${SECRET}"), ends=2)
     assert "this very text is the secret" in apply(c, text.format("'${SECRET}'"))
     assert 'secret_key: "${SECRET}"' in export(c)
+    assert "ends with white space" in apply(c, text.format("'open-sesame '"))
     kofn(c, "key", "rm", "unset")
 
 
@@ -184,6 +185,33 @@ def test_a_new_user_inherits_no_grant(c):
     apply(c, {"users": {"tested": {}}, "buckets": buckets})
     expect(c.request("DELETE", "/granted?policy"), 204)
     kofn(c, "user", "add", "named")
+
+
+def test_no_grant_outlives_a_key_or_a_configured_user(work):
+    def create_key(name, user, status):
+        admin(c, "POST", "keys", {"user": user, "access_key": name, "secret_key": "some-secret"}, status=status)
+
+    with Cluster(work, hosts=1, drives_per_host=3, users=["filed"]) as c:
+        filed_key, filed = c.key_of("filed")[0], admin(c.start(), "GET", "users?name=filed")["users"][0]
+        names = ["reused", "arn:aws:iam:::user/filed", filed_key, "moved"]
+        document = policy(allow(Principal={"AWS": names}, Resource="arn:aws:s3:::granted/*"))
+        apply(c, {"users": {"anna": {}, "ben": {}, "moved": {}}, "buckets": {"granted": {"policy": document}}})
+        create_key("reused", "anna", 200)
+        kofn(c, "key", "rm", "reused")
+        create_key("reused", "ben", 409)
+        kofn(c, "user", "add", "reused", ends=1)
+        create_key("reused", "anna", 200)
+        kofn(c, "user", "rm", "moved")
+        c.stop()
+        c.users = ["moved"]
+        c.write_config(c.hosts[0])
+        c.start()
+        assert "bucket granted grants access to this name" in kofn(c, "user", "add", "filed", ends=1)
+        eventually("the policies are read", lambda: "user moved has the name of a removed" in c.hosts[0].log_text())
+        apply(c, {"users": {"filed": {}}}, ends=1)
+        create_key(filed_key, "ben", 409)
+        create_key("filed", "ben", 200)  # An ARN never means an access key.
+        kofn(c, "user", "add", "filed", "--canonical-id", filed["canonical_id"])
 
 
 def test_a_restart_revives_no_key(work):

@@ -1,0 +1,27 @@
+"""test_upgrade_grants.py: a new user does not inherit the grants of one that a release removed without a tombstone."""
+import release
+from directory import admin
+from policies import allow, policy
+from program import kofn
+from upgrading import install, start, wait_for_todays_level
+from wire import expect, running
+
+
+def main():
+    release.build()
+    with running("1 host", binary=release.BINARY) as c:
+        c.make_bucket("box")
+        admin(c, "POST", "users", {"name": "app"})
+        grant = policy(allow(Principal={"AWS": "arn:aws:iam:::user/app"}, Resource="arn:aws:s3:::box/*"))
+        expect(c.request("PUT", "/box?policy", grant.encode()), 204)
+        admin(c, "DELETE", "users?name=app")
+        install(c, c.hosts[0], release.TODAY)
+        start(c, c.hosts[0])
+        wait_for_todays_level(c)
+        assert "the bucket box grants access" in kofn(c.hosts[0], "user", "add", "app", ends=1)
+        expect(c.request("DELETE", "/box?policy"), 204)
+        kofn(c.hosts[0], "user", "add", "app")
+
+
+if __name__ == "__main__":
+    main()
