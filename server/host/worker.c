@@ -109,6 +109,12 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
   return err;
 }
 
+static _waits_ void grants_protect(void *worker) {
+  struct worker *w = worker;
+  if (cluster_upgrade_is_pending(w->host->cluster) && tombstones_survey(w->users))
+    cluster_upgrade_done(w->host->cluster);
+}
+
 static int worker_open_servers(struct worker *w) {
   const struct config *s = w->config;
   struct http_limits limits = worker_limits(s, w->host);
@@ -149,7 +155,8 @@ static int worker_open_servers(struct worker *w) {
   }
   err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
   if (err == 0) err = fiber_start(w->objects.env, NULL, "secrets", secrets_watch, w);
-  if (err == 0) err = fiber_start(w->objects.env, NULL, "old grants", tombstones_survey, w->users);
+  if (err == 0) err = fiber_start(w->objects.env, NULL, "old grants", grants_protect, w);
+  if (err == 0) err = fiber_start(w->objects.env, NULL, "names", tombstones_prepare, w->users);
   if (err == 0 && w->host->fronts.space_watch)
     err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;

@@ -471,6 +471,18 @@ const unsigned *cluster_level(const struct cluster *c) {
   return &c->level;
 }
 
+bool cluster_upgrade_is_pending(struct cluster *c) {
+  const bool pending = state_lock(c->dir)->upgrade_pending || c->level < LEVEL_SECRETS;
+  state_unlock(c->dir);
+  return pending;
+}
+
+void cluster_upgrade_done(struct cluster *c) {
+  state_lock(c->dir)->upgrade_pending = false;
+  state_touch(c->dir);
+  state_unlock(c->dir);
+}
+
 const struct id128 *cluster_id(const struct cluster *c) {
   return &c->id;
 }

@@ -58,6 +58,10 @@ struct hello_policy *cluster_policy(struct cluster *c);
 bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map, bool or_unknown);
 /* Points at the cluster's level, which any thread may read atomically. */
 const unsigned *cluster_level(const struct cluster *c);
+/* True below LEVEL_SECRETS, and then, across restarts, until this host calls cluster_upgrade_done.
+ * A host that joins at that level has nothing pending. */
+bool cluster_upgrade_is_pending(struct cluster *c);
+void cluster_upgrade_done(struct cluster *c);
 /* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A
  * drive that is opened again gets new ones. The old ones stay valid, as those of a failed drive. */
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);

@@ -197,6 +197,7 @@ static char *state_to_json(const struct state *s) {
                         json_pack("{s:I, s:I}", "ordered", (json_int_t)s->bandwidth.ordered,
                                   "configured", (json_int_t)s->bandwidth.configured));
   json_object_set_new(root, "address", json_text(s->address));
+  if (s->upgrade_pending) json_object_set_new(root, "upgrade_pending", json_true());
   if (s->level) json_object_set_new(root, "level", json_integer(s->level));
   if (s->canonical) {
     uint8_t digest[SHA256_LEN];
@@ -271,6 +272,7 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   if (json_unpack(json_object_get(root, "repair_bandwidth"), "{s:I, s:I}", "ordered", &ordered,
                   "configured", &configured) == 0)
     s->bandwidth = (struct state_bandwidth){(uint64_t)ordered, (uint64_t)configured};
+  s->upgrade_pending = json_is_true(json_object_get(root, "upgrade_pending"));
   s->level = (unsigned)json_integer_value(json_object_get(root, "level"));
   const char *address = json_string_value(json_object_get(root, "address"));
   snprintf(s->address, sizeof s->address, "%s", address ? address : "");

@@ -1,10 +1,16 @@
 """test_upgrade_grants.py: a new user does not inherit the grants of one that a release removed without a tombstone."""
+import json
+
 import release
 from directory import admin
 from policies import allow, policy
 from program import kofn
 from upgrading import install, start, wait_for_todays_level
-from wire import expect, running
+from wire import eventually, expect, running
+
+
+def is_upgraded(state):
+    return state["level"] >= 5 and "upgrade_pending" not in state
 
 
 def main():
@@ -19,7 +25,13 @@ def main():
         start(c, c.hosts[0])
         wait_for_todays_level(c)
         assert "the bucket box grants access" in kofn(c.hosts[0], "user", "add", "app", ends=1)
-        expect(c.request("DELETE", "/box?policy"), 204)
+        state = c.hosts[0].dir / "state" / "state.json"
+        eventually("the policies are read", lambda: is_upgraded(json.loads(state.read_text())))
+        kofn(c.hosts[0], "user", "add", "app", ends=1)
+        expect(c.request("PUT", "/box?policy", grant.replace("/app", "/later").encode()), 204)
+        install(c, c.hosts[0], release.TODAY)
+        start(c, c.hosts[0])
+        kofn(c.hosts[0], "user", "add", "later")
         kofn(c.hosts[0], "user", "add", "app")
 
 

@@ -207,6 +207,10 @@ REPLACE(const unsigned *, cluster_level, const struct cluster *c) {
   return &process_of_cluster(c)->gw->host->level;
 }
 
+REPLACE(bool, cluster_upgrade_is_pending, struct cluster *c) {
+  return false;
+}
+
 REPLACE(void, cluster_set_work, struct cluster *c, const struct work_report *work) {}
 
 REPLACE(const uint64_t *, cluster_first_sizes, const struct cluster *c) {

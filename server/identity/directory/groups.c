@@ -87,7 +87,9 @@ _waits_ bool groups_change(struct txn *t) {
   const char *status = text.data && txn_is_idle(t, policies) ? "unchanged" : done;
   group_record_write(&g, &t->text);
   txn_audit_fields(t, text.data ? operation : "CreateGroup", t->r.name);
-  return txn_write(t, GROUP_KEY_PREFIX, t->r.name, done, json_pack("{s:s}", "status", status));
+  json_t *answer = json_pack("{s:s}", "status", status);
+  if (policies.adds) txn_warn_of_overrides(t, &g.policies, "a member", answer);
+  return txn_write(t, GROUP_KEY_PREFIX, t->r.name, done, answer);
 }
 
 _waits_ bool groups_remove(struct txn *t) {

@@ -1,7 +1,7 @@
 /* tombstones.c: what the directory remembers of removed users and revoked secrets. See txn.h.
  *
  *   removed/NAME             the canonical id of the last removed user of that name
- *   retired/NAME             that of the user who had this access key, or "unknown" from the survey
+ *   retired/NAME             that of the holder of this access key or configured name, or "unknown"
  *   revoked/ACCESS_KEY/TAG   exists once that secret of the access key was removed or replaced
  *   term/ACCESS_KEY/TAG      exists once that expiry, or the inline policy readwrite, was replaced
  *
@@ -11,6 +11,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
+#include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/format.h"
 #include "server/identity/directory/txn.h"
@@ -172,26 +173,71 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
   return it.err == 0 || txn_fail(t, it.err);
 }
 
-static _waits_ int survey_name(struct users *users, const char *bucket, const char *name) {
-  struct object_layer *o = users_layer(users);
+/* ---- users of the configuration ---- */
+
+static _waits_ int holder_write(struct object_layer *o, const char *name, struct slice id) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(RETIRED_PREFIX, name, key);
+  const int err = await_doc_read(o, &users_set, slice_str(key), &doc);
+  if (err < 0 ? err != ERR_NO_SUCH_KEY : slice_eq(doc.text, id)) return err;
+  return await_doc_write(o, &users_set, slice_str(key), id, err == 0 ? doc.etag : NULL);
+}
+
+/* A start must not fail, so a configured user who inherits a grant only causes a warning. */
+static _waits_ int configured_warn(struct object_layer *o, const char *name, struct slice id) {
   _cleanup_(doc_copy_free) struct doc_copy removed = {0};
+  _cleanup_(iter_free) struct iter it = {o};
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(REMOVED_PREFIX, name, key);
+  const int err = await_doc_read(o, &users_set, slice_str(key), &removed);
+  if (err < 0 || slice_eq(removed.text, id)) return err == ERR_NO_SUCH_KEY ? 0 : err;
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
+    struct policy *policy = NULL;
+    if (policy_read(o, b, &policy) < 0 || policy_grants_to_name(policy, slice_str(name), false))
+      log_warn("server",
+               "the configured user %s has the name of a removed user; check that the policy of "
+               "the bucket %s is meant to grant it access",
+               name, b->name);
+    policy_free(policy);
+  }
+  return it.err;
+}
+
+static _waits_ int configured_prepare(struct users *users, const struct config_user *u) {
+  struct object_layer *o = users_layer(users);
+  const struct principal *p = users_configured(users, u->name);
+  if (!p || p->is_root) return 0; /* Root needs no grants. */
+  const struct slice id = slice_str(p->canonical_id);
+  int err = holder_write(o, u->name, id);
+  for (unsigned k = 0; err == 0 && k <= u->key_count; k++)
+    err = holder_write(o, k == 0 ? u->access_key : u->keys[k - 1].access_key, id);
+  if (err == 0) log_info("server", "recorded the names of the configured user %s", u->name);
+  return err < 0 ? err : configured_warn(o, u->name, id);
+}
+
+_waits_ void tombstones_prepare(void *users) {
+  const struct config *config = users_config(users);
+  while (object_layer_level(users_layer(users)) < LEVEL_SECRETS)
+    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return;
+  for (unsigned i = 0; i < config->user_count; i++)
+    for (unsigned retries = 0; configured_prepare(users, &config->users[i]) < 0; retries++)
+      if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, retries)) < 0) return;
+}
+
+/* ---- users that an earlier release has removed ---- */
+
+static _waits_ int survey_name(struct users *users, const char *name) {
+  struct object_layer *o = users_layer(users);
   char key[USERS_KEY_BYTES_MAX];
   if ((!user_name_valid(name) && !access_key_valid(slice_str(name))) || canonical_id_valid(name))
     return 0;
-  users_key(REMOVED_PREFIX, name, key);
-  int err = await_doc_read(o, &users_set, slice_str(key), &removed);
-  const struct principal *configured = users_configured(users, name);
-  if (err == 0 && configured && !slice_eq(removed.text, slice_str(configured->canonical_id)))
-    log_warn("server",
-             "the configured user %s has the name of a removed user; check that the policy of the "
-             "bucket %s is meant to grant it access",
-             name, bucket);
-  if (err != ERR_NO_SUCH_KEY) return err;
-  int exists = configured ? 1 : tombstone_exists(users, USER_KEY_PREFIX, name);
+  int exists = users_configured(users, name) ? 1 : tombstone_exists(users, USER_KEY_PREFIX, name);
+  if (!exists) exists = tombstone_exists(users, REMOVED_PREFIX, name);
   if (!exists) exists = tombstone_exists(users, RETIRED_PREFIX, name);
   if (exists) return MIN(exists, 0);
   users_key(RETIRED_PREFIX, name, key);
-  err = await_doc_write(o, &users_set, slice_str(key), SLICE_LIT(UNKNOWN_ID), NULL);
+  const int err = await_doc_write(o, &users_set, slice_str(key), SLICE_LIT(UNKNOWN_ID), NULL);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
@@ -202,20 +248,20 @@ static _waits_ int survey_bucket(struct users *users, const struct bucket_info *
   json_auto_t *names = policy_grantees(policy);
   policy_free(policy);
   NAMES_FOREACH(name, names) {
-    if (err == 0) err = survey_name(users, b->name, name);
+    if (err == 0) err = survey_name(users, name);
   }
   return names ? err : -ENOMEM;
 }
 
 /* After the first complete pass, only the buckets that have failed are visited again. One damaged
  * bucket must not keep all users from being created. */
-_waits_ void tombstones_survey(void *users) {
+_waits_ bool tombstones_survey(struct users *users) {
   struct object_layer *o = users_layer(users);
   json_auto_t *due = NULL;
   uint64_t before_ms = unsurveyed_before_ms = env_wall_ms(o->env);
   while (object_layer_level(o) < LEVEL_SECRETS) {
     before_ms = unsurveyed_before_ms = env_wall_ms(o->env);
-    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return;
+    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return false;
   }
   for (unsigned passes = 0;;) {
     _cleanup_(iter_free) struct iter it = {o};
@@ -226,11 +272,11 @@ _waits_ void tombstones_survey(void *users) {
         json_object_set(failed, b->name, json_true());
     if (it.err == 0) {
       unsurveyed_before_ms = 0;
-      if (json_object_size(failed) == 0) return;
+      if (json_object_size(failed) == 0) return true;
       json_decref(due);
       due = TAKE(failed);
       passes++;
     }
-    if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, passes)) < 0) return;
+    if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, passes)) < 0) return false;
   }
 }

@@ -9,9 +9,12 @@ _waits_ int tombstone_has_secret(struct users *users, const char *access_key, co
 /* `term` is an expiry in the form of time_iso, or the inline policy "readwrite". */
 _waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term);
 
-/* A fiber of each start, which takes a struct users. An edit of the configuration or an earlier
- * release removes a user without a tombstone, and a start follows both. This writes a tombstone for
- * each name to which a bucket's policy grants access, but which no user has. */
-_waits_ void tombstones_survey(void *users);
+/* A fiber of each start, which takes a struct users. It writes the tombstones of configured users
+ * and their access keys in advance, because an edit of the file removes them without a request. */
+_waits_ void tombstones_prepare(void *users);
+/* Earlier releases left no tombstones. This waits for LEVEL_SECRETS, and writes one for each name
+ * that a bucket's policy grants access to but no user has. It is only for the upgrade, because a
+ * policy may also name a user before that is created. Returns false if it is cancelled. */
+_waits_ bool tombstones_survey(struct users *users);
 
 #endif

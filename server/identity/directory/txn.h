@@ -77,6 +77,12 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
 _waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name,
                              struct slice text);
 
+/* ---- users.c ---- */
+
+/* Adds a warning to `answer` for each built-in policy with an override, which may allow less. */
+_waits_ void txn_warn_of_overrides(struct txn *t, const struct users_links *policies,
+                                   const char *who, json_t *answer);
+
 /* ---- tombstones.c ---- */
 
 bool tombstones_are_kept(const struct txn *t);

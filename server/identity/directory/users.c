@@ -189,25 +189,36 @@ static bool take_dialect(struct txn *t, struct user_record *u) {
                     "create_buckets: a user of the dialect minio needs a policy for that");
 }
 
-/* The built-in policy may allow more than the override that lists show. Returns `answer`. */
+_waits_ void txn_warn_of_overrides(struct txn *t, const struct users_links *policies,
+                                   const char *who, json_t *answer) {
+  for (unsigned i = 0; i < policies->count; i++) {
+    const char *name = policies->items[i].name;
+    struct slice stored = {0};
+    if (builtin_policy_find(name) < 0 || !txn_read(t, POLICY_KEY_PREFIX, name, &stored) ||
+        !stored.data)
+      continue;
+    if (!json_object_get(answer, "warnings")) json_object_set_new(answer, "warnings", json_array());
+    txn_append(
+        t, json_object_get(answer, "warnings"),
+        json_sprintf("with the dialect aws, %s gets the built-in policy %s and not its override",
+                     who, name));
+  }
+}
+
+/* Returns `answer`. */
 static _waits_ json_t *warn_of_overrides(struct txn *t, const struct user_record *u,
                                          json_t *answer) {
-  json_auto_t *warnings = json_array();
-  if (u->dialect == DIALECT_MINIO ||
-      !(txn_has(t, "policies") || txn_has(t, "add_policies") || txn_has(t, "dialect")))
-    return answer;
-  for (unsigned i = 0; i < u->policies.count; i++) {
-    const char *name = u->policies.items[i].name;
-    struct slice stored = {0};
-    if (builtin_policy_find(name) >= 0 && txn_read(t, POLICY_KEY_PREFIX, name, &stored) &&
-        stored.data)
-      txn_append(
-          t, warnings,
-          json_sprintf(
-              "%s has the dialect aws, so it gets the built-in policy %s and not its override",
-              u->name, name));
+  if (u->dialect == DIALECT_MINIO) return answer;
+  if (txn_has(t, "policies") || txn_has(t, "add_policies") || txn_has(t, "dialect"))
+    txn_warn_of_overrides(t, &u->policies, u->name, answer);
+  if (!txn_has(t, "groups") && !txn_has(t, "add_groups") && !txn_has(t, "dialect")) return answer;
+  for (unsigned i = 0; i < u->groups.count; i++) {
+    struct group_record g;
+    struct slice text = {0};
+    if (txn_read(t, GROUP_KEY_PREFIX, u->groups.items[i].name, &text) && text.data &&
+        group_record_parse(text, &g) == 0)
+      txn_warn_of_overrides(t, &g.policies, u->name, answer);
   }
-  if (json_array_size(warnings)) json_object_set(answer, "warnings", warnings);
   return answer;
 }
 

@@ -44,6 +44,10 @@ def test_an_override_applies_to_the_dialect_minio(c):
         shown = root.ask("GET", "info-service-account", accessKey=key[0])["policy"]
         assert explained.startswith("denied") == ("box/*" in shown) == (name != "native")
         assert ("not its override" in kofn(c, "policy", "attach", "readwrite", "--user", name)) == (name == "native")
+    kofn(c, "group", "add", "warned")
+    assert "not its override" in kofn(c, "policy", "attach", "readwrite", "--group", "warned")
+    assert "not its override" in kofn(c, "group", "add", "warned", "native")
+    kofn(c, "group", "rm", "warned")
 
     assert root.ask("DELETE", "remove-canned-policy", name="readwrite") == "XMinioIAMPolicyInUse"
     assert "--force to restore the built-in policy" in kofn(c, "policy", "rm", "readwrite", ends=1)

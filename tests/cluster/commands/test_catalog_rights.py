@@ -193,7 +193,7 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
 
     with Cluster(work, hosts=1, drives_per_host=3, users=["filed"]) as c:
         filed_key, filed = c.key_of("filed")[0], admin(c.start(), "GET", "users?name=filed")["users"][0]
-        names = ["reused", "arn:aws:iam:::user/filed", filed_key, "moved"]
+        names = ["reused", "arn:aws:iam:::user/filed", filed_key, "moved", "later", "listed", "later-key"]
         document = policy(allow(Principal={"AWS": names}, Resource="arn:aws:s3:::granted/*"))
         apply(c, {"users": {"anna": {}, "ben": {}, "moved": {}}, "buckets": {"granted": {"policy": document}}})
         create_key("reused", "anna", 200)
@@ -202,6 +202,7 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
         kofn(c, "user", "add", "reused", ends=1)
         create_key("reused", "anna", 200)
         kofn(c, "user", "rm", "moved")
+        eventually("it is recorded", lambda: "names of the configured user filed" in c.hosts[0].log_text())
         c.stop()
         c.users = ["moved"]
         c.write_config(c.hosts[0])
@@ -212,6 +213,9 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
         create_key(filed_key, "ben", 409)
         create_key("filed", "ben", 200)  # An ARN never means an access key.
         kofn(c, "user", "add", "filed", "--canonical-id", filed["canonical_id"])
+        kofn(c, "user", "add", "later")  # A policy may come before its user, with a start in between.
+        apply(c, {"users": {"listed": {}}})
+        create_key("later-key", "ben", 200)
 
 
 def test_a_restart_revives_no_key(work):
