@@ -379,6 +379,7 @@ static _waits_ enum outcome object_check(struct transfer *t) {
   if (stamp_contradicts(t))
     return explain(OUTCOME_NOT_A_COPY, t->why, "the target has another version in its place");
   if (!exact && target_may_lack_something(t)) outcome = quirks_learn(t, t->why);
+  if (!outcome) outcome = deletions_revive(t);
   if (outcome) return outcome;
   if (writes) return copy_amend(t);
   outcome = metadata_compare(t);

@@ -12,6 +12,7 @@
 #include "server/copy/store/history.h"
 
 #define COPY_KEYS_DEFAULT 64
+#define FALSE_ETAGS_FEW 10 /* So many may be damaged objects, even if no ETag is true. */
 
 struct s3;
 
@@ -154,6 +155,10 @@ struct copy {
    * lost if it has come from the bucket with this identity, or if the source is `complete`. */
   struct id128 sender;
   bool complete;
+  /* For a backup at another store: where deletions.c keeps its records, or NULL, and when the
+   * source's bucket was created. */
+  const char *catalog_bucket;
+  uint64_t created_ms;
 
   /* Each hook may be NULL, and only the first three may wait.
    * A version for which it returns false is neither copied nor missed. */
@@ -163,12 +168,16 @@ struct copy {
   int (*damaged_since)(struct copy *copy, uint64_t time_ms);
   /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
+  /* Runs right before that if a written version matches its ETag, or if nothing confirms it. */
+  void (*etag_checked)(struct copy *copy, const struct copy_candidate *version, bool matches);
   /* Runs after each request that changes a key at the target, also in a cancelled fiber. One that
    * is `in_doubt` may still take effect, even after later ones. */
   void (*wrote)(struct copy *copy, struct slice key, bool in_doubt);
   /* Returns whether a version that the target lacks has `arrived` in an earlier run.
    * It is then a conflict, and is not copied again. */
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
+  /* Returns whether such a version has surely never arrived. It then goes beneath newer ones. */
+  bool (*was_skipped)(struct copy *copy, const struct copy_candidate *version);
   /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
   void (*key_used)(struct copy *copy, struct slice name);
   /* Returns whether the permanent deletions of a key are to be recorded. */
@@ -177,7 +186,8 @@ struct copy {
   bool (*follows_current)(struct copy *copy);
   /* While it returns false, copies at another store get no stamp (format/align.h). */
   bool (*may_stamp)(const struct copy *copy);
-  /* While it returns true, a stamp also says how the original is encrypted. */
+  /* While it returns true, a stamp also says how the original is encrypted, and deletions get
+   * tombstones. */
   bool (*stamps_encryption)(const struct copy *copy);
 
   struct copy_progress progress;

@@ -204,6 +204,12 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
  * A kofn can put a version directly beneath one that it has. So the gaps are filled from the newest
  * version down, and `above` is the target's id of the last version that is known to be there. */
 
+/* An import must not put back what was deleted at the target. */
+static bool was_skipped(const struct transfer *t) {
+  const struct copy_candidate version = transfer_candidate(t);
+  return t->copy->was_skipped && keeps_ids(t->rules) && t->copy->was_skipped(t->copy, &version);
+}
+
 /* Returns OUTCOME_OK with the id of the version's copy, if there is one in the end. */
 static _waits_ enum outcome gap_fill(struct key *k, struct transfer *t, char room[PLAN_ID_BYTES],
                                      struct slice *id) {
@@ -225,6 +231,7 @@ static _waits_ enum outcome gap_fill(struct key *k, struct transfer *t, char roo
   *id = plan_id_at_target(p, v, room);
   if (may_be_deeper && !slice_eq(*id, v->id)) outcome = check_id(t, *id);
   if (outcome != OUTCOME_MISSING) return outcome;
+  if (!k->copy->replica && !was_skipped(t)) return OUTCOME_UNWANTED;
   return !k->changed_id.len || slice_eq(v->id, k->changed_id) ? send_version(t) : OUTCOME_UNWANTED;
 }
 
@@ -267,13 +274,15 @@ static bool may_lie_deeper(const struct transfer *t) {
   return t->rules->target.history && t->plan->target->has_older && !t->plan->align.reached;
 }
 
-static _waits_ enum outcome action_run(struct transfer *t, const struct action *a) {
+static _waits_ enum outcome action_run(struct transfer *t, struct action *a) {
   static const enum outcome reported[] = {
       [ACTION_MISSING] = OUTCOME_MISSING, [ACTION_UNSUPPORTED] = OUTCOME_UNSUPPORTED,
       [ACTION_DIFFERS] = OUTCOME_DIFFERS, [ACTION_CONFLICT] = OUTCOME_CLIENT_CHANGE,
       [ACTION_EXTRA] = OUTCOME_EXTRA,     [ACTION_NOTE] = OUTCOME_NOTE};
   enum outcome outcome = a->may_be_unlisted ? check_unlisted(t) : OUTCOME_OK;
   if (outcome || (a->if_no_finding && t->report->has_finding)) return outcome;
+  if (a->kind == ACTION_MISSING && was_skipped(t))
+    *a = (struct action){ACTION_FILL_GAPS, a->source};
   switch (a->kind) {
     case ACTION_SEND:
       if (may_lie_deeper(t) && (outcome = check_copy(t)) != OUTCOME_MISSING) return outcome;
@@ -384,6 +393,11 @@ static _waits_ enum step losses_run(struct key *k) {
   return outcome_handle(k, &t, losses_record(&t, k->only_loss));
 }
 
+static _waits_ enum step deletions_run(struct key *k) {
+  TRANSFER t = transfer_of(k, NULL, NULL);
+  return outcome_handle(k, &t, deletions_record(&t, k->only_loss));
+}
+
 /* Answers the plan's questions about the target's current version, until it has decided. */
 static _waits_ enum outcome step_decide(struct key *k, struct transfer *t,
                                         __typeof__(plan_current) *decide, enum plan_step *step) {
@@ -435,6 +449,13 @@ static _waits_ enum step recheck_admit(struct key *k) {
   return step == PLAN_PROCEED ? STEP_NEXT : STEP_STOP;
 }
 
+/* The expiry of a noncurrent version must not cost a list of the target's whole history. */
+static _waits_ bool loss_needs_no_lists(struct key *k) {
+  const struct transfer whole_key = transfer_of(k, NULL, NULL);
+  return !k->target.versions.count && !key_is_unfit(&k->plan.rules) &&
+         proof_current_is_copied(&whole_key);
+}
+
 static _waits_ enum step key_attempt(struct key *k) {
   char why[WHY_BYTES];
   plan_free(&k->plan);
@@ -444,7 +465,8 @@ static _waits_ enum step key_attempt(struct key *k) {
   k->copy->state->source.traits.versioned |= k->only_loss; /* The survey may be older. */
   rules_set(k);
   const struct plan_attempt attempt = attempt_of(k);
-  if (k->only_loss && !plan_follows_current(&k->plan, &attempt)) return STEP_NEXT;
+  if (k->only_loss && (!plan_follows_current(&k->plan, &attempt) || loss_needs_no_lists(k)))
+    return STEP_NEXT;
   const enum outcome outcome = key_list(k, why);
   if (outcome) return list_outcome_handle(k, outcome, why);
   const enum step admitted = recheck_admit(k);
@@ -483,6 +505,7 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
     step = key_attempt(k);
     if (step == STEP_NEXT) step = losses_run(k);
     if (step == STEP_NEXT) step = current_run(k);
+    if (step == STEP_NEXT) step = deletions_run(k);
   }
   if (ready && !k->report.failed && !k->only_loss && !k->rechecks) {
     struct transfer whole_key = transfer_of(k, NULL, NULL);
@@ -533,7 +556,7 @@ _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version,
 
 _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,
                             struct key_versions *target) {
-  struct key k = {copy, key, .of_walk = true};
+  struct key k = {copy, key, .of_walk = true, .report = {.of_walk = true}};
   if (!source->has_older && !target->has_older) k.lists = LISTS_FROM_WALK;
   total_set(&k, source);
   return key_run(&k, &source->newest, &target->newest);

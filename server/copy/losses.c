@@ -75,7 +75,7 @@ bool losses_are_settled(const struct transfer *key) {
 
 /* ---- the records ---- */
 
-static _waits_ enum outcome source_has(struct transfer *key, struct slice id, bool *ret_has) {
+_waits_ enum outcome losses_source_has(struct transfer *key, struct slice id, bool *ret_has) {
   const struct copy_object o = {key->source.store, key->source.key, id};
   const enum outcome outcome =
       o.store->traits.versioned ? o.store->ops->exists(&o, key->why) : OUTCOME_GONE;
@@ -180,7 +180,7 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   p->null_settled |= held;
   if (!outcome && !held && is_null && p->null && !p->null->marker && p->null->time_ms == v->time_ms)
     outcome = null_confirm_etag(p);
-  if (!outcome && !held && !version_is_null(v)) outcome = source_has(p->key, v->id, &held);
+  if (!outcome && !held && !version_is_null(v)) outcome = losses_source_has(p->key, v->id, &held);
   if (outcome) return outcome;
   if (!held) return absent_visit(p, v);
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
@@ -262,7 +262,7 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
     outcome = versions_visit(key, &target, of_deletion);
   } else {
     bool held, damaged = false;
-    outcome = source_has(key, id, &held);
+    outcome = losses_source_has(key, id, &held);
     if (!outcome && !held && !of_deletion) outcome = damage_ask(key, 0, &damaged);
     if (!outcome && !damaged) outcome = record(key, id, !held);
     /* A copy that was listed has expired since. Any other was not to be sent. */

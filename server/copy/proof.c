@@ -120,6 +120,19 @@ _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history 
   return OUTCOME_OK;
 }
 
+_waits_ bool proof_current_is_copied(const struct transfer *key) {
+  _cleanup_(lister_free) struct lister l = {key->source.store, key->source.key, .one_key = true};
+  _cleanup_(versions_free) struct list newest;
+  REQUEST call = {.key = key->target.key};
+  char why[WHY_BYTES];
+  list_init(&newest);
+  if (lister_fetch(&l, 1, &newest, why) || !l.count || version_of(newest.next)->marker)
+    return false;
+  return request_send(key->target.store, REMOTE_HEAD, &call) &&
+         slice_eq(stamp_bare(remote_call_answer(&call, FACT_STAMP)),
+                  slice_str(align_stamp(version_of(newest.next)).text));
+}
+
 /* Where a copy could have no stamp, only its date is known, and that is by the target's clock. */
 _waits_ enum outcome proof_read_origin(struct transfer *t, struct copy_candidate *marker) {
   if (t->rules->target.exact || SITE_MUTANT(date_tells_origin)) return OUTCOME_OK;

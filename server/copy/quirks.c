@@ -9,7 +9,6 @@
 #include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 
-#define FALSE_ETAGS_FEW 10 /* So many may be damaged objects, even if no ETag is true. */
 #define TAGS_DENIED "probe-without-tags" /* its stamp, if the access key may not write tags */
 
 _waits_ void quirks_note(struct copy *copy) {
@@ -71,13 +70,17 @@ void quirks_forget(struct copy_state *s) {
 _waits_ void quirks_count_etag(struct transfer *t) {
   struct quirks *q = &t->copy->state->quirks;
   uint8_t md5[MD5_LEN];
-  if (!t->etag_is_false) {
-    q->true_etags += t->source.size && !t->etag_is_unused && send_etag_digest(t, md5);
-    return;
-  }
+  const struct copy_candidate version = transfer_candidate(t);
+  const bool matches =
+      !t->etag_is_false && t->source.size && !t->etag_is_unused && send_etag_digest(t, md5);
   /* A kofn checks what it reads, and has such ETags only from an earlier import. */
-  q->unchecked += !t->copy->replica && !t->rules->source.kofn && !t->rules->source.confirms &&
-                  !send_checksum(t).value.data;
+  const bool unchecked = t->etag_is_false && !t->copy->replica && !t->rules->source.kofn &&
+                         !t->rules->source.confirms && !send_checksum(t).value.data;
+  if (t->copy->etag_checked && (matches || unchecked))
+    t->copy->etag_checked(t->copy, &version, matches);
+  q->true_etags += matches;
+  q->unchecked += unchecked;
+  if (!t->etag_is_false) return;
   q->false_etags++;
   if (q->false_etags > MAX(FALSE_ETAGS_FEW, q->true_etags))
     t->source.store->lacks |= LACKS_TRUE_ETAGS;
@@ -99,9 +102,7 @@ _waits_ void quirks_judge_etags(struct copy *copy) {
   if (!q->unchecked || (q->false_etags > FALSE_ETAGS_FEW && !q->true_etags)) return;
   snprintf(words, sizeof words,
            "the source may have damaged objects: the ETag does not match the bytes in %" PRIu64
-           " of %" PRIu64
-           " copied versions; check those that the notes name, because a later run "
-           "does not report them again",
+           " of %" PRIu64 " copied versions; check those that the notes name",
            q->false_etags, q->false_etags + q->true_etags);
   copy_report_once(copy, COPY_DIFFERS, words);
 }

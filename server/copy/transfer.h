@@ -4,7 +4,7 @@
 
 #include "server/copy/copy.h"
 #include "server/copy/history.h"
-#include "server/copy/store/request.h"
+#include "server/copy/tombstone.h"
 
 /* What has been learned of the stores, besides their `lacks`. */
 struct quirks {
@@ -29,16 +29,18 @@ struct copy_state {
     struct fiber_cond ended;
   } survey;
   struct quirks quirks;
-  bool overwrites;           /* The last changed key had an object at the target. */
-  bool target_encrypts;      /* A trial has shown that. */
-  char unknown_kms_key[256]; /* a key id of SSE-KMS that the target lacks */
-  struct list keys;          /* that are being copied, or wait for their turn */
+  struct tombstones tombstones; /* loaded during a walk */
+  bool overwrites;              /* The last changed key had an object at the target. */
+  bool target_encrypts;         /* A trial has shown that. */
+  char unknown_kms_key[256];    /* a key id of SSE-KMS that the target lacks */
+  struct list keys;             /* that are being copied, or wait for their turn */
   unsigned streams;
   struct list stream_queue;
 };
 
 /* What has been reported of one key. It outlasts a restart of the key. */
 struct key_report {
+  bool of_walk;
   bool has_finding, failed, unreachable;
   bool key_fits;        /* quirks_check_key has accepted it. */
   bool hiding_checked;  /* by hidden_check */
@@ -136,6 +138,15 @@ bool losses_are_settled(const struct transfer *key);
 _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion);
 /* Asks whether the source may have lost a version of that date by damage. */
 _waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged);
+_waits_ enum outcome losses_source_has(struct transfer *key, struct slice id, bool *ret_has);
+
+/* ---- deletions.c ---- */
+
+bool deletions_are_recorded(const struct copy *copy);
+/* Is losses_record for a backup at another store. */
+_waits_ enum outcome deletions_record(struct transfer *key, bool of_deletion);
+/* Removes the tombstones of a described copy whose original exists. */
+_waits_ enum outcome deletions_revive(struct transfer *t);
 
 /* ---- original.c ---- */
 
@@ -175,6 +186,8 @@ _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history 
 /* Gives the source's versions the ETags that a read shows, where its list may have others. */
 _waits_ enum outcome proofs_correct_etags(const struct transfer *key, struct key_history *source,
                                           bool after_mismatch, char *why);
+/* Returns true if the stamp shows that another store serves the source's current version. */
+_waits_ bool proof_current_is_copied(const struct transfer *key);
 /* Corrects `hides` for a target that is no kofn, by the stamp of the object there. */
 _waits_ enum outcome proof_read_origin(struct transfer *t, struct copy_candidate *marker);
 

@@ -106,6 +106,9 @@ _waits_ int copy_walk(struct copy *copy) {
   s->survey.in_doubt |= copy->replica; /* The target may have begun to keep history. */
   if (!copy_survey(copy)) return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
   quirks_forget(s);
+  /* After a failure the keys are still copied, and each searches for its own tombstones. */
+  s->tombstones.bucket = slice_str(copy->catalog_bucket);
+  if (deletions_are_recorded(copy)) tombstones_load(&s->tombstones, &s->target, w.target.why);
   /* Replication has uploads of its own open beside a walk. */
   if (copy->mode == COPY_WRITE && !copy->replica)
     multipart_abort_old(&s->target, copy->prefix, true);
@@ -127,6 +130,7 @@ _waits_ int copy_walk(struct copy *copy) {
     fiber_spawn(&keys, s->source.keys_max ? MIN(s->source.keys_max, width) : width, walk_key, &w);
   }
   fiber_join(&keys);
+  tombstones_unload(&s->tombstones);
   quirks_judge_etags(copy);
   place_free(&w.highest);
   side_close(&w.source);

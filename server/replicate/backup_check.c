@@ -200,12 +200,11 @@ static _waits_ bool trial_use(struct check *c, const char *bucket) {
     return fail(c, "read", bucket, "s3:Get*");
   json_array_append_new(
       c->found->notes,
-      catalog_words(
-          versioned ? "kofn sets no expiry for old versions at %s, and the remote's key "
-                      "may be able to delete them"
-                    : "%s keeps no versions, so what is overwritten here is lost there, "
-                      "and a restore brings back what was deleted from a bucket without versioning",
-          remote));
+      catalog_words(versioned ? "kofn sets no expiry for old versions at %s, and the remote's key "
+                                "may be able to delete them"
+                              : "%s keeps no versions, so what is overwritten here is lost there, "
+                                "and a restore brings back only the latest state",
+                    remote));
   if (c->locked[0] && site_lacks_lock(c->site, bucket))
     json_array_append_new(
         c->found->problems,

@@ -46,6 +46,7 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .mode = mode,
                        .keys_max = DIV_UP(site->config->connections, 2),
                        .replica = true,
+                       .catalog_bucket = site->config->catalog_bucket,
                        .may_stamp = hosts_know_stamps,
                        .stamps_encryption = hosts_know_long_stamps};
 }

@@ -644,6 +644,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy = site_copier(site, t->bucket.name, t->to.bucket, COPY_WRITE);
   t->copy.wanted = version_wanted;
   t->copy.sender = bucket_identity(&bucket->uuid);
+  t->copy.created_ms = bucket->created_ms;
   t->copy.follows_losses = loss_wanted;
   t->copy.follows_current = has_backup_rule;
   t->copy.damaged_since = damaged_since;

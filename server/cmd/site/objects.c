@@ -8,13 +8,13 @@
  * --at. Replication passes that on like any other change. */
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
+#include "server/copy/stamped.h"
 #include "server/copy/store/history.h"
-#include "server/copy/store/request.h"
 #include "server/s3/format/lifecycle.h"
 
 /* One copy at the second site. It must not move while it is read. */
 struct view {
-  struct copy_store_ops ops; /* for another store */
+  struct copy_stamped stamped; /* for another store */
   struct copy_history history;
   bool of_kofn, versioned;
   struct copy_restore defaults;
@@ -46,7 +46,7 @@ static struct copy_restore defaults_of(const json_t *entry) {
 static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
                                       const struct place *from, unsigned count_max,
                                       struct page *ret_page, char *why) {
-  const uint64_t at_ms = container_of(s->ops, struct view, ops)->history.at_ms;
+  const uint64_t at_ms = container_of(s->ops, struct view, stamped.ops)->history.at_ms;
   const enum outcome outcome = copy_store_s3.list(s, prefix, from, count_max, ret_page, why);
   _cleanup_(versions_free) struct list later;
   list_init(&later);
@@ -57,6 +57,10 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
     list_push_back(&later, it);
   }
   return OUTCOME_OK;
+}
+
+static void view_close(struct view *v) {
+  tombstones_unload(&v->stamped.tombstones);
 }
 
 /* Returns false after a finding. */
@@ -76,28 +80,37 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                    catalog_words("%s has no versioning, so it has no state for --at", target));
     return false;
   }
-  *v = (struct view){copy_store_s3,
+  *v = (struct view){{copy_stamped_ops(), view_list},
                      {r->run.source, r->at_ms, store.traits.history},
                      store.traits.kofn && store.traits.versioned,
                      store.traits.versioned,
                      defaults_of(entry_of(r, source))};
   v->defaults.rights = flag_of(source, "complete");
-  v->ops.list = view_list;
+  const char *catalog =
+      r->copy ? text_of(r->copy, "name")
+              : text_of(json_object_get(restore_remote_find(r, target), "catalog"), "bucket");
+  if (!store.traits.kofn) v->stamped.tombstones.bucket = slice_of(catalog, strcspn(catalog, "/"));
+  if (tombstones_load(&v->stamped.tombstones, &store, why)) {
+    restore_report(r, "failed", bucket, catalog_words("cannot list its deletions: %s", why));
+    return false;
+  }
   r->has_history |= store.traits.history;
-  copy->source =
-      v->of_kofn ? copy_source_history(&v->history) : (struct copy_source){&v->ops, r->run.source};
+  copy->source = v->of_kofn ? copy_source_history(&v->history)
+                            : (struct copy_source){&v->stamped.ops, r->run.source};
   copy->source_bucket = store.bucket;
   copy->target = r->run.target;
   copy->target_bucket = slice_str(bucket);
   copy->fits_target = true;
   copy->restore = &v->defaults;
+  v->stamped.deleted_until_ms = v->history.at_ms;
   return true;
 }
 
 static void view_report(struct restore *r, const json_t *source, const struct view *v) {
   const char *bucket = text_of(source, "bucket");
   const json_t *entry = entry_of(r, source);
-  if (!v->history.recorded && json_object_get(entry, "versioning"))
+  const bool has_tombstones = v->stamped.tombstones.filter != NULL;
+  if (!v->history.recorded && !has_tombstones && json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has not recorded permanent deletions, so these are undone%s",
                                  text_of(source, "target"),
@@ -112,9 +125,9 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
                       "private and belong to the bucket's owner",
                       v->history.recorded && v->defaults.rights ? " if they date from 0.4.0; such"
                                                                 : ", so restored"));
-  if (!v->versioned && !json_object_get(entry, "versioning"))
+  if (!v->versioned && !has_tombstones && !json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
-                   catalog_words("%s has no versioning and therefore got no deletions, so deleted "
+                   catalog_words("%s has no versioning and no record of a deletion, so any deleted "
                                  "objects come back",
                                  text_of(source, "target")));
   if (v->history.late_ms)
@@ -126,7 +139,7 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
 
 static _waits_ int source_walk(struct restore *r, const json_t *source, struct copy copy) {
   const char *bucket = text_of(source, "bucket");
-  struct view v;
+  _cleanup_(view_close) struct view v = {0};
   if (!view_open(r, source, &v, &copy)) {
     r->has_failures = true;
     return CMD_OK;

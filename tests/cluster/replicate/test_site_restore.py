@@ -3,6 +3,7 @@ import base64
 import contextlib
 import http.client
 import re
+import urllib.parse
 
 import pytest
 
@@ -264,6 +265,7 @@ def test_acls_and_owners(work):
 def test_from_a_cloud(work):
     """The store encrypts everything like Amazon, lists versions like Google, and refuses short names like B2."""
     def reply(method, target, headers, body):
+        targets.append(target)
         name, _, key = target[1:].partition("?")[0].partition("/")
         if method == "PUT" and not key and len(name) < 6:
             return error(400, "InvalidBucketName")
@@ -273,19 +275,18 @@ def test_from_a_cloud(work):
         if "list-type" in target:
             (view := Bucket(versioned=False)).versions = odd.buckets[name].versions
             view.page_sizes = iter([1000])
-            return view.page({})
+            return view.page(dict(urllib.parse.parse_qsl(target.partition("?")[2])))
         status, answer, data = OddStore.reply(odd, method, target, headers | {SSE: "AES256"}, body)
         if "x-goog-interop-list-objects-format" not in headers:
             data = data.replace(b"ListVersionsResult", b"ListBucketResult")
         return status, answer, data
 
     with odd_store() as odd, Drill(work) as d:
-        odd.reply = reply
+        odd.reply, targets = reply, []
         d.connect(odd.url, "odd", "12345678")
         c = d.cluster(keys=["one", "tenant"])
         kofn(c, "catalog", "apply", "-", text="buckets: {data: {versioning: enabled}, secrets: {}}")
-        for body in "old", "new":
-            expect(c.put("data", "k", body), 200)
+        written = [expect(c.put("data", "k", body), 200) for body in ("expired", "old", "new")]
         expect(c.put("secrets", "s3", "x", headers={SSE: "AES256", "x-amz-meta-kofn-source": "1/null/0 none"}), 200)
         expect(c.put("secrets", "kms", "x", headers=TENANT), 200)
         s3, place = sites.client_of(c), {"Bucket": "secrets", "Key": "parts"}
@@ -295,6 +296,10 @@ def test_from_a_cloud(work):
         s3.complete_multipart_upload(**place, MultipartUpload={"Parts": parts})
         kofn(c, "replicate", "add", "--all", "backup")
         copied(c)
+        targets.clear()
+        erase(c, "data", "k", written[0])
+        copied(c)
+        assert not [target for target in targets if "prefix=k" in target], "an expiry lists no history"
         kofn(c, "replicate", "verify")
         lost = {key: encryption(c, "secrets", key) for key in ("s3", "kms", "parts")}
         c.stop()
@@ -341,3 +346,89 @@ def test_from_minio(work):
             assert state(c) == expected
             copied(c)
             kofn(c, "replicate", "verify", "--deep")
+
+
+def erase(c, bucket, key, written):
+    expect(c.request("DELETE", f"/{bucket}/{key}?versionId={written.headers['x-amz-version-id']}"), 204)
+
+
+def identities(c):
+    s3 = sites.client_of(c)
+    return [(bucket, v["Key"], v["VersionId"], v["LastModified"], v["IsLatest"]) for bucket in ("plain", "photos")
+            for v in s3.list_object_versions(Bucket=bucket).get("Versions", [])
+            if v["IsLatest"] or not v["Key"].endswith("/")]
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_deletions_ids_and_dates_from_minio(work):
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        c = d.cluster()
+        kofn(c, "catalog", "apply", "-", text="buckets: {plain: {}, photos: {versioning: enabled}}")
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        written = [expect(c.put("photos", "k", str(n)), 200) for n in range(4)]
+        folders = [(bucket, key) for bucket in ("plain", "photos") for key in ("gone/", "back/")]
+        for folder in folders:
+            expect(c.put(*folder, ""), 200)
+        expect(c.put("photos", "undeleted", "x"), 200)
+        marker = expect(c.delete("photos", "undeleted"), 204)
+        then = copied(c)
+        markers = [expect(c.delete(*folder), 204) for folder in folders]
+        erase(c, "photos", "k", written[3])
+        erase(c, "photos", "undeleted", marker)
+        copied(c)
+        expect(c.put("plain", "back/", ""), 200)
+        erase(c, "photos", "back/", markers[-1])
+        copied(c)
+        kofn(c, "replicate", "rm", "--all", "backup")
+        erase(c, "photos", "k", written[0])  # Only the scan finds this one.
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        copied(c)
+
+        def restored(*words):
+            c.stop()
+            d.restore(new := d.cluster(), *words)
+            copied(new)
+            return new
+
+        last, stored = identities(c), minio.ask("GET", "/photos?versions=")
+        assert identities(c := restored()) == last
+        assert minio.ask("GET", "/photos?versions=") == stored, "nothing is sent back"
+        kofn(c, "replicate", "verify")
+        c = restored("--at", then)
+        assert written[0].headers["x-amz-version-id"] in [v[2] for v in identities(c)]
+        last = contents(c)["photos"]["k"]
+        assert len(contents(c := restored())["photos"]["k"]) == len(last), "the scan has removed their tombstones"
+        assert c.get("photos", "k").body == b"3"
+
+
+def test_deletions_at_a_store_without_versions(work):
+    def reply(method, target, headers, body):
+        name, _, key = target[1:].partition("?")[0].partition("/")
+        if method != "PUT" or key:
+            return OddStore.reply(odd, method, target, headers, body)
+        odd.buckets.setdefault(name, Bucket(versioned=False))
+        return error(501, "NotImplemented") if "versioning" in target else (200, {}, b"")
+
+    with odd_store() as odd, Drill(work) as d:
+        odd.reply = reply
+        d.connect(odd.url, "odd", "12345678")
+        c = d.cluster()
+        kofn(c, "catalog", "apply", "-", text="buckets: {plain: {}, photos: {versioning: enabled}}")
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        for key in ("gone", "same", "other"):
+            expect(c.put("plain", key, "x"), 200)
+        written = expect(c.put("photos", "gone", "x"), 200)
+        copied(c)
+        for key in ("gone", "same", "other"):
+            expect(c.delete("plain", key), 204)
+        erase(c, "photos", "gone", written)
+        copied(c)
+        expect(c.put("plain", "same", "x"), 200)
+        expect(c.put("plain", "other", "y"), 200)
+        copied(c)
+        c.stop()
+        d.restore(c := d.cluster())
+        assert (c.list_keys("plain"), c.list_keys("photos")) == (["other", "same"], [])
+        assert odd.buckets["plain"].of("gone"), "the only copy is not destroyed"
