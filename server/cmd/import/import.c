@@ -54,6 +54,8 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
   import_report_found(r, totals);
   if (r->found.err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   if (r->watch) return CMD_OK;
+  if (r->of_minio && !r->volume && !r->a->json)
+    puts("not checked: MinIO lists no key a/b beside a key a; only --from-drives finds such keys.");
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
@@ -183,7 +185,7 @@ static _waits_ int run_watched_plan(struct import_run *r, const json_t *changes,
 
 /* ---- the import ---- */
 
-static _waits_ int run_import(struct import_run *r, json_t *totals) {
+static _waits_ int run_import(struct import_run *r, const json_t *changes, json_t *totals) {
   const bool may_refuse = lacks_keys(r) && !import_minio_lacks_kms(r);
   const bool counts = may_refuse || (!r->watch && isatty(STDERR_FILENO));
   struct copy_progress whole = {0}, sum;
@@ -195,6 +197,7 @@ static _waits_ int run_import(struct import_run *r, json_t *totals) {
     status = import_report_error(r, CMD_FAILED,
                                  "nothing is copied, because the unreadable data may be encrypted");
   if (status == CMD_OK) status = import_target_open(r);
+  if (status == CMD_OK) status = import_base_check(r, changes);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
   if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : NULL, &sum);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
@@ -255,7 +258,7 @@ static _waits_ void run_steps(void *arg) {
     status = r->watch && r->watch->scope          ? run_watched_plan(r, changes, totals)
              : r->a->plan                         ? run_plan(r, changes, totals)
              : r->a->verify || r->a->verify_bytes ? run_verify(r, changes, totals)
-                                                  : run_import(r, totals);
+                                                  : run_import(r, changes, totals);
   import_target_close(r);
   remote_close(TAKE(r->source));
   r->exit_status = import_report_end(r, status, totals);

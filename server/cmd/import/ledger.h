@@ -28,7 +28,11 @@ enum ledger_mark {
   /* These belong to `kofn minio remove`, and have a path in place of the key. */
   LEDGER_REMOVABLE,
   LEDGER_KEPT,
-  LEDGER_REJECTED, /* Only a key: kofn's side has won a conflict about it. */
+  LEDGER_REJECTED,   /* Only a key: kofn's side has won a conflict about it. */
+  LEDGER_FALSE_ETAG, /* Its bytes did not match its ETag, and nothing else has confirmed them. */
+  LEDGER_ACCEPTED,   /* The operator has accepted those bytes. */
+  LEDGER_TRUE_ETAGS, /* Without a key: some version of the bucket has matched its ETag. */
+  LEDGER_COMPLETE,   /* Without a key: the ledger is as old as the first import of the bucket. */
 };
 bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
                       const struct copy_candidate *version);

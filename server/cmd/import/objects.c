@@ -5,6 +5,7 @@
 
 #include "config/base/err.h"
 #include "server/cmd/import/run.h"
+#include "server/copy/history.h"
 #include "server/minio/drives/source.h"
 
 #define TICK_MS 250
@@ -12,11 +13,18 @@
 #define LINE_EVERY_MS 60000 /* without a terminal */
 #define BAR_COLUMNS 20
 
+static const struct copy_candidate whole_bucket; /* for the ledger */
+
 struct walk {
   struct import_run *r;
   struct copy copy;
   const char *bucket;
   struct ledger ledger;
+  struct etags {
+    bool any_true;
+    bool just_checked;       /* The next version to arrive has been written by this run. */
+    uint64_t fresh, earlier; /* versions with a false ETag, by the run that has copied them */
+  } etags;
   bool quiet;
   int err;
   const struct copy_progress *whole; /* may be NULL */
@@ -133,18 +141,71 @@ static void walk_key_used(struct copy *copy, struct slice name) {
   import_use(f, f->kms_keys, name);
 }
 
+static void walk_etag_checked(struct copy *copy, const struct copy_candidate *version,
+                              bool matches) {
+  struct walk *w = container_of(copy, struct walk, copy);
+  if (!matches) ledger_mark(&w->ledger, LEDGER_FALSE_ETAG, version);
+  if (matches && !w->etags.any_true) ledger_mark(&w->ledger, LEDGER_TRUE_ETAGS, &whole_bucket);
+  w->etags.any_true |= matches;
+  w->etags.fresh += !matches;
+  w->etags.just_checked = true;
+}
+
+/* Both sides now have the same bytes, so only the ledger knows that these may be damaged. */
+static void false_etag_recall(struct walk *w, const struct copy_candidate *version) {
+  if (!ledger_is_marked(&w->ledger, LEDGER_FALSE_ETAG, version)) return;
+  if (w->r->a->force) ledger_mark(&w->ledger, LEDGER_ACCEPTED, version);
+  if (ledger_is_marked(&w->ledger, LEDGER_ACCEPTED, version)) return;
+  if (++w->etags.earlier <= FALSE_ETAGS_FEW || w->etags.any_true)
+    walk_found(&w->copy, &(struct copy_finding){COPY_NOTE, version->key, version->version_id,
+                                                "its ETag is not the MD5 of its bytes"});
+}
+
+static void false_etags_judge(struct walk *w) {
+  const struct etags *e = &w->etags;
+  if (!e->earlier || (!e->any_true && e->earlier + e->fresh > FALSE_ETAGS_FEW)) return;
+  walk_found(&w->copy, &(struct copy_finding){
+                           COPY_DIFFERS,
+                           .words = "an earlier run has copied objects that may be damaged; check "
+                                    "those that the notes name, and accept them with "
+                                    "--objects-only --force"});
+}
+
 static void walk_arrived(struct copy *copy, const struct copy_candidate *version) {
-  ledger_add(&container_of(copy, struct walk, copy)->ledger, version);
+  struct walk *w = container_of(copy, struct walk, copy);
+  if (copy->mode == COPY_WRITE) ledger_add(&w->ledger, version);
+  if (!w->etags.just_checked) false_etag_recall(w, version);
+  w->etags.just_checked = false;
 }
 
 static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *version) {
   return ledger_has(&container_of(copy, struct walk, copy)->ledger, version);
 }
 
-static void walk_ledger_open(struct walk *w) {
+static bool walk_was_skipped(struct copy *copy, const struct copy_candidate *version) {
+  struct ledger *l = &container_of(copy, struct walk, copy)->ledger;
+  return !ledger_has(l, version) && ledger_is_marked(l, LEDGER_COMPLETE, &whole_bucket);
+}
+
+/* Only a ledger that begins with an empty bucket knows all that has ever been copied. */
+static _waits_ bool bucket_is_empty(const struct walk *w) {
+  struct copy_store store = import_target_store(w->r, w->bucket);
+  _cleanup_(lister_free) struct lister l = {&store};
+  _cleanup_(versions_free) struct list page;
+  char why[WHY_BYTES];
+  list_init(&page);
+  return !lister_fetch(&l, 1, &page, why) && l.ended && !l.count;
+}
+
+static _waits_ void walk_ledger_open(struct walk *w) {
   import_ledger_open(w->r, w->bucket, &w->ledger);
   w->copy.arrived = walk_arrived;
+  w->copy.etag_checked = walk_etag_checked;
+  w->etags = (struct etags){ledger_is_marked(&w->ledger, LEDGER_TRUE_ETAGS, &whole_bucket)};
+  if (w->copy.mode != COPY_WRITE) return;
   w->copy.had_arrived = walk_had_arrived;
+  w->copy.was_skipped = walk_was_skipped;
+  if (bucket_is_empty(w)) ledger_mark(&w->ledger, LEDGER_COMPLETE, &whole_bucket);
 }
 
 static void watch_arrived(struct copy *copy, const struct copy_candidate *version) {
@@ -173,8 +234,9 @@ static void walk_watch_attach(struct walk *w, struct import_watch *watch) {
 }
 
 static void walk_ledger_close(struct walk *w) {
+  false_etags_judge(w);
   ledger_close(&w->ledger);
-  if (w->ledger.err < 0)
+  if (w->ledger.err < 0 && w->copy.mode == COPY_WRITE)
     import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
                 "objects that clients delete in kofn may be imported again, because the record of "
                 "imported versions cannot be saved: %s",
@@ -217,9 +279,9 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
                     .found = walk_found,
                     .key_used = walk_key_used};
   if (r->watch) walk_watch_attach(w, r->watch);
-  if (mode == COPY_WRITE && !r->watch) walk_ledger_open(w);
+  if (mode != COPY_COUNT && !r->watch) walk_ledger_open(w);
   const int err = walk_watch(w);
-  if (mode == COPY_WRITE && !r->watch) walk_ledger_close(w);
+  if (mode != COPY_COUNT && !r->watch) walk_ledger_close(w);
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (import_stopped)

@@ -36,6 +36,7 @@ struct import_run {
   json_t *own_key;     /* the key that this run has made for itself, or NULL */
   json_t *cluster;     /* kofn's catalog when it was last read */
   json_t *base;        /* see import/merge.h */
+  bool has_base_file, discards_base;
 
   struct import_found found;
   json_t *offered; /* found.catalog before the plan has left anything out */
@@ -117,6 +118,8 @@ _must_check_ int import_target_ask(struct import_run *r);
 /* Opens r->target with a key of root. */
 _must_check_ _waits_ int import_target_open(struct import_run *r);
 void import_target_close(struct import_run *r);
+/* Returns one of kofn's buckets, for listing. */
+struct copy_store import_target_store(const struct import_run *r, const char *bucket);
 /* Returns whether a catalog's access key is one that a run has made for itself. */
 bool import_key_is_temporary(const json_t *key);
 /* Returns whether kofn's S3 service accepts the source's key pair. */
@@ -128,6 +131,9 @@ _must_check_ int import_cluster_read(struct import_run *r); /* only r->cluster *
 /* Changes nothing. It leaves out what kofn would refuse, and returns the changes that remain. The
  * caller owns them. If no import can do without what is left out, it sets r->refusal. */
 _must_check_ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
+/* Fails if the planned changes may undo what was revoked after an import whose base is missing.
+ * r->target must be open. */
+_must_check_ _waits_ int import_base_check(struct import_run *r, const json_t *changes);
 _must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
 /* Opens the ledger of a bucket, which lies beside the base. A failure stands in l->err. */
 void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l);

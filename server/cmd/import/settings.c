@@ -3,7 +3,8 @@
  *   export kofn's catalog -> merge (import/merge.h) -> plan or apply -> keep the new base
  *
  * The base is a file in the home of the user who runs the command, one for each pair of source and
- * cluster. Without it, a run takes every value that kofn has for an operator's. */
+ * cluster. Without it, a run takes every value that kofn has for an operator's, and adds
+ * no rights if it finds the traces of an earlier import. */
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -18,9 +19,12 @@
 #include "server/catalog/write.h"
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/import/run.h"
+#include "server/copy/history.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 #include "storage/protocol/level.h"
+
+#define TRACE_VERSIONS 1000 /* So many of a bucket are searched for an imported one. */
 
 /* ---- the base ---- */
 
@@ -36,11 +40,12 @@ static bool state_path(const struct import_run *r, const char *end, char out[PAT
                                      state ? "" : "/.local/state", hex, end) < PATH_MAX - 8;
 }
 
-static json_t *base_load(const struct import_run *r) {
+static json_t *base_load(struct import_run *r) {
   char path[PATH_MAX];
   json_t *base = state_path(r, ".json", path) ? json_load_file(path, 0, NULL) : NULL;
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
     if (!json_is_object(catalog_entries(base, (enum catalog_section)s))) json_decref(TAKE(base));
+  r->has_base_file = base != NULL;
   return base ? base : catalog_new();
 }
 
@@ -71,6 +76,7 @@ static int base_keep(struct import_run *r, json_t *next) {
   if (json_equal(r->base, next)) return CMD_OK;
   json_decref(r->base);
   r->base = json_incref(next);
+  if (r->discards_base) return CMD_OK;
   const bool has_path = state_path(r, ".json", path);
   const int err = has_path ? base_write(next, path) : -ENOENT;
   if (err < 0 && r->watch)
@@ -258,6 +264,84 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
     if (!problems) return report_failed(r, report);
     if (!problems_drop(r, problems)) return CMD_OK;
   }
+}
+
+/* ---- a run without the base ---- */
+
+static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, bool *found) {
+  struct copy_store store = import_target_store(r, bucket);
+  _cleanup_(lister_free) struct lister l = {&store};
+  _cleanup_(versions_free) struct list page;
+  char why[WHY_BYTES];
+  list_init(&page);
+  while (!l.ended && l.count < TRACE_VERSIONS)
+    if (lister_fetch(&l, TRACE_VERSIONS, &page, why))
+      return import_report_error(r, CMD_FAILED, "cannot list %s: %s", bucket, why);
+  list_foreach(it, &page) {
+    *found |= version_of(it)->imported && !version_of(it)->replica;
+  }
+  return CMD_OK;
+}
+
+/* The key pair of the source's root is no trace by itself, because two sources may share it. */
+static _waits_ int traces_find(struct import_run *r, bool *found) {
+  const json_t *key = catalog_entry(r->cluster, CATALOG_KEYS, text_of(r->profile, "access_key"));
+  const bool has_pair = r->knows_users && strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0;
+  json_auto_t *names = json_object();
+  const char *name;
+  json_t *unused;
+  int status = CMD_OK;
+  json_object_update(names, catalog_entries(r->found.catalog, CATALOG_BUCKETS));
+  if (r->a->bucket && r->knows_users)
+    status = r->volume ? import_drives_buckets_list(r, names) : import_buckets_list(r, names);
+  json_object_foreach(names, name, unused) {
+    if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
+    *found |= has_pair;
+    if (!*found) status = bucket_has_imports(r, name, found);
+  }
+  return status;
+}
+
+static bool may_grant_or_expire(const json_t *change) {
+  static const char *const risky[] = {"policy", "acl", "grants", "cors", "lifecycle"};
+  const json_t *field;
+  size_t i;
+  json_array_foreach(json_object_get(change, "fields"), i, field) {
+    for (size_t j = 0; j < ARRAY_LEN(risky); j++)
+      if (strcmp(text_of(field, "field"), risky[j]) == 0) return true;
+  }
+  return catalog_change_section(change) != CATALOG_BUCKETS;
+}
+
+_waits_ int import_base_check(struct import_run *r, const json_t *changes) {
+  const uint64_t findings = r->report.findings;
+  const json_t *change;
+  char path[PATH_MAX];
+  bool has_traces = false;
+  size_t i;
+  if (r->has_base_file || r->watch || r->a->force) return CMD_OK;
+  if (traces_find(r, &has_traces) != CMD_OK) return CMD_FAILED;
+  const bool has_path = state_path(r, ".json", path);
+  if (!has_traces) {
+    /* The file lets a killed first run resume. base_keep reports if it cannot be written. */
+    if (has_path) (void)base_write(r->base, path);
+    return CMD_OK;
+  }
+  r->discards_base = r->a->bucket != NULL; /* The other buckets have not been checked. */
+  json_array_foreach(changes, i, change) {
+    if (may_grant_or_expire(change))
+      import_report_finding(r, "left",
+                            json_pack("{s:s, s:s, s:s}", "kind", text_of(change, "kind"), "name",
+                                      text_of(change, "name"), "why",
+                                      "it may have been removed or restricted in kofn on purpose"));
+  }
+  if (r->report.findings == findings) return CMD_OK;
+  json_auto_t *totals = json_object();
+  lost_base_note(r);
+  import_report_found(r, totals);
+  return import_report_error(r, CMD_FAILED,
+                             "nothing is changed, because the state file of an earlier import is "
+                             "missing; --objects-only works without it");
 }
 
 /* ---- the change ---- */

@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/trim.h"
 #include "server/cmd/import/run.h"
+#include "server/copy/store/store.h"
 #include "server/identity/principal.h"
 
 #define KEYS "/admin/v1/keys"
@@ -125,6 +126,12 @@ _waits_ int import_target_open(struct import_run *r) {
                              "cannot use kofn's S3 service at %s: %s (--endpoint names another "
                              "address, and AWS_CA_BUNDLE its certificates)",
                              endpoint_of(r), words);
+}
+
+struct copy_store import_target_store(const struct import_run *r, const char *bucket) {
+  return (struct copy_store){
+      &copy_store_s3,    remote_of(r->target),  .bucket = slice_str(bucket),
+      .is_target = true, .marks_imports = true, .traits = {LIST_VERSIONS, .kofn = true}};
 }
 
 void import_target_close(struct import_run *r) {

@@ -180,3 +180,16 @@ def test_what_clients_have_deleted_stays_so(c, source, run):
     expect(c.request("DELETE", "/gone"), 204)
     c.make_bucket("gone")
     assert findings(1) == [("missing", "older")] and c.get("gone", "k").body == b"1"
+
+
+@pytest.mark.after("test_import")
+def test_another_home_publishes_nothing_again(c, source, env, run):
+    public = policy(allow("s3:GetObject", Resource="arn:aws:s3:::site/*", Principal="*"))
+    kofn(source, "catalog", "apply", "-", text=f"buckets: {{site: {{policy: {public}}}}}")
+    source.put_whole("site", "k", b"1")
+    run("--bucket", "site")
+    expect(c.request("DELETE", "/site?policy"), 204)
+    for words, ends, status in ((["--objects-only"], 0, 404), ([], 1, 404), ([], 1, 404), (["--force"], 0, 200)):
+        kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", *words, ends=ends,
+             env=env | {"HOME": env["HOME"] / "other"})
+        expect(c.request("GET", "/site?policy"), status)

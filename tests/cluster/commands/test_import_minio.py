@@ -393,7 +393,11 @@ def test_what_minio_withholds(work):
         assert "created user anna" in said and "MinIO has counted 4 keys, but lists 3" in said
         (search,) = re.findall(r"^find /mnt/drive.*\n.*$", PAGE.read_text(), re.M)
         found = subprocess.check_output(search.replace("/mnt/drive", "data"), shell=True, cwd=work)
-        assert found == b"data/docs/a/b/\n"
+        assert found == b"data/docs/a/b/\n" and "not checked: MinIO lists no key" in said
+
+        kofn(c, "user", "rm", "anna")
+        importer.env["HOME"] = str(work / "another")
+        assert "left: user anna" in importer.run(words, ends=1) and "anna" not in kofn(c, "user", "list")
 
 
 class OldExport(http.server.BaseHTTPRequestHandler):

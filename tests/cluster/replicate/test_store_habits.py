@@ -186,7 +186,28 @@ def test_damaged_objects_are_no_success(p, sound, damaged):
         p.far.add(Version(f"k{n}", [b"bytes" if n < sound else b"bytez"], etag=hashlib.md5(b"bytes").hexdigest()))
     said = kofn(p.c, "import", "--from", p.odd.url, env=PAIR | {"HOME": p.c.dir}, ends=1)
     assert f"in {damaged} of {sound + damaged} copied" in said and "its ETag is not the MD5" in said, said
+    for words, ends in (([], 1), (["--verify"], 1), (["--objects-only", "--force"], 0), ([], 0)):
+        said = kofn(p.c, "import", "--from", p.odd.url, "--bucket", p.name, *words, env=PAIR | {"HOME": p.c.dir},
+                    ends=ends)
+        assert said.count("its ETag is not the MD5") == damaged * ends, said
     p.imports()
+
+
+def test_skipped_version_is_inserted_later(p):
+    """One that was deleted in kofn stays so. With the import's header, the cluster keeps no record of that."""
+    def run(ends):
+        kofn(p.c, "import", "--from", p.odd.url, "--bucket", p.name, env=PAIR | {"HOME": p.c.dir}, ends=ends)
+
+    p.use_versions()
+    oldest, deleted, skipped, newest = every = [p.far.add(Version("k", [b"%d" % n])) for n in range(4)]
+    p.far.versions = [deleted, newest]
+    run(0)
+    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={urllib.parse.quote(deleted.id, '')}",
+                       headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+    p.far.versions = every
+    run(1)
+    listed = sites.client_of(p.c).list_object_versions(Bucket=p.name)["Versions"]
+    assert [v["VersionId"] for v in listed] == [newest.id, skipped.id, oldest.id]
 
 
 def test_empty_ownership(p):
