@@ -107,6 +107,9 @@ int import_ledger_path(const struct import_run *r, const char *bucket, char out[
 void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l) {
   char path[PATH_MAX];
   *l = (struct ledger){.fd = -1, .err = import_ledger_path(r, bucket, path)};
+  /* --repair would take an empty ledger for proof that nothing was copied. */
+  if (l->err == 0 && (r->a->verify || r->a->verify_bytes) && access(path, F_OK) < 0)
+    l->err = -errno;
   if (l->err == 0) ledger_open(l, path);
 }
 

@@ -188,8 +188,10 @@ def test_another_home_publishes_nothing_again(c, source, env, run):
     kofn(source, "catalog", "apply", "-", text=f"buckets: {{site: {{policy: {public}}}}}")
     source.put_whole("site", "k", b"1")
     run("--bucket", "site")
+    other = env | {"HOME": env["HOME"] / "other"}
+    kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", "--verify", env=other)
+    assert not list(other["HOME"].rglob("import-*")), "a comparison leaves no state"
     expect(c.request("DELETE", "/site?policy"), 204)
     for words, ends, status in ((["--objects-only"], 0, 404), ([], 1, 404), ([], 1, 404), (["--force"], 0, 200)):
-        kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", *words, ends=ends,
-             env=env | {"HOME": env["HOME"] / "other"})
+        kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", *words, ends=ends, env=other)
         expect(c.request("GET", "/site?policy"), status)
