@@ -154,7 +154,7 @@ static void walk_etag_checked(struct copy *copy, const struct copy_candidate *ve
 /* Both sides now have the same bytes, so only the ledger knows that these may be damaged. */
 static void false_etag_recall(struct walk *w, const struct copy_candidate *version) {
   if (!ledger_is_marked(&w->ledger, LEDGER_FALSE_ETAG, version)) return;
-  if (w->r->a->force) ledger_mark(&w->ledger, LEDGER_ACCEPTED, version);
+  if (w->r->a->force && w->r->a->objects_only) ledger_mark(&w->ledger, LEDGER_ACCEPTED, version);
   if (ledger_is_marked(&w->ledger, LEDGER_ACCEPTED, version)) return;
   if (++w->etags.earlier <= FALSE_ETAGS_FEW || w->etags.any_true)
     walk_found(&w->copy, &(struct copy_finding){COPY_NOTE, version->key, version->version_id,

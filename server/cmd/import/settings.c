@@ -287,7 +287,7 @@ static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, 
 }
 
 /* The key pair of the source's root is no trace by itself, because two sources may share it. */
-static _waits_ int traces_find(struct import_run *r, bool *found) {
+static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *found) {
   const json_t *key = catalog_entry(r->cluster, CATALOG_KEYS, text_of(r->profile, "access_key"));
   const bool has_pair = r->knows_users && strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0;
   json_auto_t *names = json_object();
@@ -295,7 +295,7 @@ static _waits_ int traces_find(struct import_run *r, bool *found) {
   json_t *unused;
   int status = CMD_OK;
   json_object_update(names, catalog_entries(r->found.catalog, CATALOG_BUCKETS));
-  if (r->a->bucket && r->knows_users)
+  if (r->a->bucket && everywhere)
     status = r->volume ? import_drives_buckets_list(r, names) : import_buckets_list(r, names);
   json_object_foreach(names, name, unused) {
     if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
@@ -322,8 +322,8 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
   char path[PATH_MAX];
   bool has_traces = false;
   size_t i;
-  if (r->has_base_file || r->watch || r->a->force) return CMD_OK;
-  if (traces_find(r, &has_traces) != CMD_OK) return CMD_FAILED;
+  if (r->has_base_file || r->watch || (r->a->force && !r->a->bucket)) return CMD_OK;
+  if (traces_find(r, true, &has_traces) != CMD_OK) return CMD_FAILED;
   const bool has_path = state_path(r, ".json", path);
   if (!has_traces) {
     /* The file lets a killed first run resume. base_keep reports if it cannot be written. */
@@ -331,6 +331,12 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
     return CMD_OK;
   }
   r->discards_base = r->a->bucket != NULL; /* The other buckets have not been checked. */
+  if (r->a->force) return CMD_OK;
+  if (r->a->bucket && !r->knows_users) { /* Only this bucket's settings can come back. */
+    has_traces = false;
+    if (traces_find(r, false, &has_traces) != CMD_OK) return CMD_FAILED;
+    if (!has_traces) return CMD_OK;
+  }
   json_array_foreach(changes, i, change) {
     if (may_grant_or_expire(change))
       import_report_finding(r, "left",

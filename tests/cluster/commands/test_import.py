@@ -192,6 +192,9 @@ def test_another_home_publishes_nothing_again(c, source, env, run):
     kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", "--verify", env=other)
     assert not list(other["HOME"].rglob("import-*")), "a comparison leaves no state"
     expect(c.request("DELETE", "/site?policy"), 204)
+    source.make_bucket("fresh")
+    for words in [], ["--force"]:  # A run for one bucket says nothing about the others.
+        kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "fresh", *words, env=other)
     for words, ends, status in ((["--objects-only"], 0, 404), ([], 1, 404), ([], 1, 404), (["--force"], 0, 200)):
         kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", *words, ends=ends, env=other)
         expect(c.request("GET", "/site?policy"), status)

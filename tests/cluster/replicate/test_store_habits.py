@@ -186,7 +186,7 @@ def test_damaged_objects_are_no_success(p, sound, damaged):
         p.far.add(Version(f"k{n}", [b"bytes" if n < sound else b"bytez"], etag=hashlib.md5(b"bytes").hexdigest()))
     said = kofn(p.c, "import", "--from", p.odd.url, env=PAIR | {"HOME": p.c.dir}, ends=1)
     assert f"in {damaged} of {sound + damaged} copied" in said and "its ETag is not the MD5" in said, said
-    for words, ends in (([], 1), (["--verify"], 1), (["--objects-only", "--force"], 0), ([], 0)):
+    for words, ends in (([], 1), (["--verify"], 1), (["--force"], 1), (["--objects-only", "--force"], 0), ([], 0)):
         said = kofn(p.c, "import", "--from", p.odd.url, "--bucket", p.name, *words, env=PAIR | {"HOME": p.c.dir},
                     ends=ends)
         assert said.count("its ETag is not the MD5") == damaged * ends, said
