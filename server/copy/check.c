@@ -209,6 +209,15 @@ static unsigned amendable_groups(const struct transfer *t) {
   return send_groups(t) & (FACTS_AMENDABLE | FACTS_RIGHTS) & ~kept;
 }
 
+/* A restore would take the date of an earlier write of the same bytes from such a stamp. An object
+ * that has the copy's own date was restored from it. */
+static bool stamp_is_outdated(const struct transfer *t) {
+  const struct copy_version *v = t->source.listed, *copy = t->target.listed;
+  const struct original o = original_parse(fact(&t->target, FACT_STAMP));
+  return deletions_are_recorded(t->copy) && v && copy && o.time_ms && o.time_ms < v->time_ms &&
+         v->time_ms != copy->time_ms && slice_eq(o.etag, v->etag);
+}
+
 static _waits_ enum outcome copy_amend(struct transfer *t) {
   bool amended = false;
   if (copy_lacks_checksum(t))
@@ -217,7 +226,7 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
   /* The same bytes may have been written again with other metadata. */
   if (may_send_again(t) &&
       ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
-       copy_is_in_clear(t) || restore_would_decrypt(t)))
+       copy_is_in_clear(t) || restore_would_decrypt(t) || stamp_is_outdated(t)))
     return send_version(t);
   for (unsigned left = differing_groups(t, amendable_groups(t)); left; left &= left - 1) {
     REQUEST call = request_for(&t->target);

@@ -101,7 +101,8 @@ static _waits_ enum outcome deletion_confirm(struct transfer *key, struct origin
     return OUTCOME_OK;
   }
   *ret_deleted = of_deletion && (has_one_copy(r) || slice_eq(o.id, r->changed_id));
-  if (*ret_deleted || !is_ours) return OUTCOME_OK;
+  /* A write leaves it to the change of the deletion, which must not overtake other writes. */
+  if (*ret_deleted || !is_ours || (r->changed_id.len && !of_deletion)) return OUTCOME_OK;
   bool damaged = false;
   const enum outcome outcome = damage_ask(key, o.time_ms, &damaged);
   *ret_deleted = !damaged;

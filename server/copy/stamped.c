@@ -60,7 +60,6 @@ static struct copy_version *version_show(struct copy_version v, bool with_id, st
   if (v.lost) return NULL;
   v.stamp = NULL;
   v.stored_id = v.id;
-  v.arrived_ms = v.time_ms;
   if (o.time_ms && o.time_ms <= v.time_ms + CLOCKS_APART_MS && slice_eq(o.etag, v.etag)) {
     const bool replaced = above->has_null && slice_eq(o.id, SLICE_LIT("null"));
     if (replaced || hash_of(v.key, o.stamp) == above->oldest) return NULL;

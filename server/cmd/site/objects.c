@@ -110,6 +110,10 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
   const char *bucket = text_of(source, "bucket");
   const json_t *entry = entry_of(r, source);
   const bool has_tombstones = v->stamped.tombstones.filter != NULL;
+  if (has_tombstones && !v->versioned)
+    restore_report(r, "note", bucket,
+                   catalog_words("deleted objects are left out; `kofn import` can get them from %s",
+                                 text_of(source, "target")));
   if (!v->history.recorded && !has_tombstones && json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has not recorded permanent deletions, so these are undone%s",

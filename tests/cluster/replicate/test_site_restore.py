@@ -428,7 +428,9 @@ def test_deletions_at_a_store_without_versions(work):
         expect(c.put("plain", "same", "x"), 200)
         expect(c.put("plain", "other", "y"), 200)
         copied(c)
+        last = identities(c)
         c.stop()
-        d.restore(c := d.cluster())
+        assert "deleted objects are left out" in d.restore(c := d.cluster())
         assert (c.list_keys("plain"), c.list_keys("photos")) == (["other", "same"], [])
+        assert identities(c) == last
         assert odd.buckets["plain"].of("gone"), "the only copy is not destroyed"
