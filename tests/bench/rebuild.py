@@ -19,6 +19,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import model_disk
+import repair
 import stores
 import subjects
 from hard_disks import KIB, PROBE, Rack, each
@@ -91,11 +92,27 @@ def command(server: Kofn, seconds: float, *words: str) -> None:
         raise RuntimeError(f"kofn {' '.join(words)}: {(done.stdout + done.stderr)[-300:]}")
 
 
-def rebuild(server: Server, drive: pathlib.Path, seconds: float) -> None:
+def follow_estimates(turn: Turn, load: str, server: Kofn, limit_s: float) -> None:
+    """Waits for the end. A missing estimate is wholly wrong, and whole seconds cannot tell the last three."""
+    began, told = time.monotonic(), []
+    while not (heal := repair.status(server)["heal"])["whole"]:
+        if time.monotonic() > began + limit_s:
+            raise RuntimeError("the heal does not end")
+        told.append((time.monotonic() - began, heal["seconds_left"] or 0))
+        time.sleep(0.5)
+    seconds = time.monotonic() - began
+    errors = [abs(left / (seconds - at) - 1) for at, left in told if seconds / 10 <= at <= seconds - 3]
+    if errors:
+        turn.record(f"{load}, part of the estimates that are right within a third",
+                    sum(error <= 1 / 3 for error in errors) / len(errors), "times", None,
+                    {"estimates": len(errors), "largest error": max(errors)})
+
+
+def rebuild(turn: Turn, load: str, server: Server, drive: pathlib.Path, seconds: float) -> None:
     start_s(server, PROBE)
     if isinstance(server, Kofn):
         command(server, seconds, "drive", "replace", f"{server.cluster.hosts[-1].id}/{drive.name}", "--force")
-        server.cluster.wait_whole(timeout=seconds)
+        follow_estimates(turn, load, server, seconds)
         return
     end = time.monotonic() + seconds
     tracker = drive / ".minio.sys/buckets/.healing.bin"
@@ -141,7 +158,8 @@ def replace_disk(rack: Rack, hosts: int, k: int, m: int) -> None:
         shutil.rmtree(drive := rack.disks[-1].path / f"{name}{k + m}")
         drive.mkdir()
         rack.remount()
-        measure(rack, f"rebuild at {k}+{m}", sizes, "write_bytes", lambda: rebuild(server, drive, seconds))
+        load = f"rebuild at {k}+{m}"
+        measure(rack, load, sizes, "write_bytes", lambda: rebuild(rack.turn, load, server, drive, seconds))
 
 
 def take(turn: Turn) -> None:
