@@ -246,17 +246,14 @@ def test_a_failed_move_cannot_be_accepted(work):
         assert "1 versions" not in host.log_text()
     with host.minio():
         put("/box/late", b"2")
-    (work / "data").rename(work / "elsewhere")
-    said = Swapped(work, "elsewhere").refusal(KOFN_MOVE_LATER="on")
-    assert "the same directories" in said and "KOFN_MOVE_" not in said
-    (work / "elsewhere").rename(work / "data")
-
     (work / "data/.minio.sys/format.json").rename(work / "aside")
     with host.serving(KOFN_MOVE_LATER="on"):
         assert contents() == {"early": b"1"}
         assert "could not migrate" in host.run("minio", "remove", "--force", ends=2)
     assert re.findall(r"KOFN_MOVE_\w+", host.refusal()) == ["KOFN_MOVE_LATER"]
     (work / "aside").rename(work / "data/.minio.sys/format.json")
+    (work / "data").rename(work / "elsewhere")
+    host = Swapped(work, "elsewhere")
     with host.serving(KOFN_MOVE_LATER="on"):
         assert contents() == {"early": b"1", "late": b"2"} and "could not" not in host.run("status")
 
