@@ -3,7 +3,7 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/advice.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 #include "storage/cluster/report.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/maintain/operator/order.h"

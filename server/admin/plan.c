@@ -11,7 +11,7 @@
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 #include "storage/await/layout.h"
 #include "storage/cluster/moved/moved.h"
 #include "storage/cluster/survey.h"

@@ -34,6 +34,9 @@ void add_moves(struct sentence *s, const json_t *moves);
 void print_advice(const json_t *advice);
 /* Names all buckets that have no copy, or prints nothing. */
 void print_uncopied(const json_t *names);
+struct sentence;
+/* Describes the last recovery point of a backup. */
+void sentence_add_point(struct sentence *s, const json_t *point);
 /* Prints what `kofn status --verbose` adds to the verdict. */
 void print_status_detail(const json_t *status);
 /* Returns whether two of the status' hosts were last seen with the same release. */

@@ -378,6 +378,18 @@ void print_uncopied(const json_t *names) {
   }
 }
 
+void sentence_add_point(struct sentence *s, const json_t *point) {
+  const long long age = number_of(point, "age_seconds");
+  if (!number_of(point, "time_ms"))
+    sentence_add(s, "no recovery point yet");
+  else if (!age)
+    sentence_add(s, "the recovery point is up to date");
+  else
+    sentence_add(s, "the recovery point is %lld %s old", age < 120 ? age : age / 60,
+                 age < 120 ? "s" : "min");
+  if (text_of(point, "error")[0]) sentence_add(s, "; failing: %s", text_of(point, "error"));
+}
+
 static void print_copies(const json_t *replication) {
   const long long lag = number_of(replication, "lag_seconds");
   struct sentence s = {""};
@@ -393,6 +405,14 @@ static void print_copies(const json_t *replication) {
   else
     sentence_add(&s, ", up to date");
   print_labelled("copies", &s);
+  const json_t *points =
+      flag_of(replication, "stale") ? NULL : json_object_get(replication, "points");
+  for (size_t i = 0; i < json_array_size(points); i++) {
+    s = (struct sentence){""};
+    sentence_add(&s, "at %s, ", text_of(json_array_get(points, i), "remote"));
+    sentence_add_point(&s, json_array_get(points, i));
+    print_labelled("backup", &s);
+  }
 }
 
 /* Without it, the advised commands would go to whichever host has the default address. */

@@ -32,6 +32,14 @@ void copy_open(struct copy *copy) {
   list_init(&s->stream_queue);
 }
 
+const struct store_traits *copy_source_traits(const struct copy *copy) {
+  return &copy->state->source.traits;
+}
+
+const struct store_traits *copy_target_traits(const struct copy *copy) {
+  return &copy->state->target.traits;
+}
+
 void copy_close(struct copy *copy) {
   INVARIANT(!copy->state || list_empty(&copy->state->keys));
   free(TAKE(copy->state));

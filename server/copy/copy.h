@@ -102,6 +102,8 @@ struct copy_repair {
   void (*changed)(struct copy *copy, enum copy_change change, const struct copy_version *source,
                   const struct copy_version *target);
   void *arg;
+  /* It may be NULL, and may wait. Returns why the target's current object must stay, or NULL. */
+  const char *(*protects)(struct copy *copy, const struct copy_version *target);
   uint64_t counts[COPY_CHANGES];
 };
 
@@ -131,6 +133,7 @@ struct copy {
   struct remote_writable *target; /* may be NULL for COPY_COUNT */
   struct slice source_bucket, target_bucket;
   struct slice prefix; /* of the keys that copy_walk visits */
+  struct slice after;  /* copy_walk skips the keys up to this one. */
   enum copy_mode mode;
   unsigned keys_max; /* that copy_walk works on at once; 0: the default */
 
@@ -178,6 +181,8 @@ struct copy {
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Returns whether such a version has surely never arrived. It then goes beneath newer ones. */
   bool (*was_skipped)(struct copy *copy, const struct copy_candidate *version);
+  /* Runs now and then in copy_walk, when it has dealt with all keys up to this one. */
+  void (*passed)(struct copy *copy, struct slice key);
   /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */
   void (*key_used)(struct copy *copy, struct slice name);
   /* Returns whether the permanent deletions of a key are to be recorded. */
@@ -197,6 +202,9 @@ struct copy {
 /* Sends nothing yet. The first call below asks both stores what they are and whether the buckets
  * have versions, and later calls ask again after a minute or a failure. */
 void copy_open(struct copy *copy);
+/* These return what the last survey has found, or all zero. */
+const struct store_traits *copy_source_traits(const struct copy *copy);
+const struct store_traits *copy_target_traits(const struct copy *copy);
 /* No call may be running. It is safe on a copy that is not open. */
 void copy_close(struct copy *copy);
 

@@ -126,7 +126,12 @@ static _waits_ void current_repair(struct repair *r) {
   TRANSFER t = transfer_of(r, wanted ? wanted : &marker, current);
   const enum outcome outcome = wanted && current ? objects_compare(&t) : OUTCOME_DIFFERS;
   t.as_new = true;
-  if (outcome == OUTCOME_DIFFERS && wanted)
+  const char *stays = outcome == OUTCOME_DIFFERS && current && r->copy->repair->protects
+                          ? r->copy->repair->protects(r->copy, current)
+                          : NULL;
+  if (stays)
+    transfer_report(&t, OUTCOME_CONFLICT, stays);
+  else if (outcome == OUTCOME_DIFFERS && wanted)
     change_make(r, &t, current ? COPY_OVERWRITE : COPY_CREATE);
   else if (outcome == OUTCOME_DIFFERS)
     change_make(r, &t, r->copy->deletes ? COPY_DELETE : COPY_KEEP);

@@ -22,6 +22,10 @@ struct walk {
   struct slice key;     /* that has been gathered; its fiber frees it */
   struct place highest; /* of the keys so far */
   bool stopped, failed;
+  /* Keys end in any order. `running` counts those up to `mark` and those after it, in turns. */
+  struct place mark;
+  unsigned running[2], turn;
+  bool unordered;
 };
 
 static _waits_ void walk_stop(struct walk *w, enum outcome outcome, const char *words) {
@@ -37,8 +41,11 @@ static _waits_ void side_fetch(void *arg) {
   s->outcome = lister_fetch(&s->lister, PAGE_VERSIONS, &s->next_page, s->why);
 }
 
-static _waits_ void side_open(struct walk_side *s, struct lister lister) {
+static _waits_ void side_open(struct walk_side *s, struct lister lister, struct slice after) {
   s->lister = lister;
+  /* Other stores may accept only their own markers, so walk_key skips their keys. */
+  if (after.len && (!lister.store->is_target || lister.store->traits.kofn))
+    place_set(&s->lister.place, after, SLICE_LIT(""));
   list_init(&s->page);
   list_init(&s->next_page);
   list_init(&s->gathered.newest);
@@ -80,10 +87,19 @@ static _waits_ void side_gather(struct walk *w, struct walk_side *s) {
 
 /* rclone lists keys in any order. If the target's list has passed a key, key.c lists it again. */
 static void order_check(struct walk *w) {
+  w->unordered |= slice_cmp(w->key, slice_str(w->highest.key)) < 0;
   if (slice_cmp(w->key, slice_str(w->highest.key)) > 0)
     place_set(&w->highest, w->key, SLICE_LIT(""));
   else if (w->source.gathered.count && w->copy->mode != COPY_COUNT)
     w->target.gathered.has_older = true;
+}
+
+static void mark_advance(struct walk *w) {
+  if (!w->copy->passed || w->running[!w->turn] || w->stopped || w->unordered || fiber_cancelled())
+    return;
+  if (w->mark.key) w->copy->passed(w->copy, slice_str(w->mark.key));
+  place_set(&w->mark, slice_str(w->highest.key), SLICE_LIT(""));
+  w->turn = !w->turn;
 }
 
 /* Takes what has been gathered before it first waits. */
@@ -92,8 +108,16 @@ static _waits_ void walk_key(void *arg) {
   const struct slice key = w->key;
   _unused_ _cleanup_free_ const void *owned = key.data;
   if (w->stopped) return; /* The versions may be incomplete. */
+  if (w->copy->after.len && slice_cmp(key, w->copy->after) <= 0) {
+    versions_free(&w->source.gathered.newest);
+    versions_free(&w->target.gathered.newest);
+    return;
+  }
+  unsigned *running = &w->running[w->turn];
+  ++*running;
   const int err = (w->copy->repair ? key_repair_listed : key_copy_listed)(
       w->copy, key, &w->source.gathered, &w->target.gathered);
+  --*running;
   w->failed |= err < 0;
   if (err == ERR_PEER_DOWN)
     walk_stop(w, OUTCOME_UNREACHABLE, "a store does not answer, so the remaining keys are skipped");
@@ -112,12 +136,14 @@ _waits_ int copy_walk(struct copy *copy) {
   /* Replication has uploads of its own open beside a walk. */
   if (copy->mode == COPY_WRITE && !copy->replica)
     multipart_abort_old(&s->target, copy->prefix, true);
-  side_open(&w.source, (struct lister){&s->source, copy->prefix});
+  side_open(&w.source, (struct lister){&s->source, copy->prefix}, copy->after);
   struct copy_store history = s->target;
   history.lists_history =
       copy->replica && history.traits.history && (s->source.traits.versioned || copy->complete);
-  side_open(&w.target, (struct lister){history.lists_history ? &history : &s->target, copy->prefix,
-                                       .ended = copy->mode == COPY_COUNT});
+  side_open(&w.target,
+            (struct lister){history.lists_history ? &history : &s->target, copy->prefix,
+                            .ended = copy->mode == COPY_COUNT},
+            copy->after);
   while (!fiber_cancelled()) {
     const struct copy_version *next = side_peek(&w, &w.source), *theirs = side_peek(&w, &w.target);
     if (!next || (theirs && slice_cmp(theirs->key, next->key) < 0)) next = theirs;
@@ -128,11 +154,13 @@ _waits_ int copy_walk(struct copy *copy) {
     order_check(&w);
     const unsigned width = copy->keys_max ? copy->keys_max : COPY_KEYS_DEFAULT;
     fiber_spawn(&keys, s->source.keys_max ? MIN(s->source.keys_max, width) : width, walk_key, &w);
+    mark_advance(&w);
   }
   fiber_join(&keys);
   tombstones_unload(&s->tombstones);
   quirks_judge_etags(copy);
   place_free(&w.highest);
+  place_free(&w.mark);
   side_close(&w.source);
   side_close(&w.target);
   return fiber_cancelled() ? ERR_CANCELLED : w.failed ? ERR_UNAVAILABLE : 0;

@@ -5,7 +5,7 @@
 #include "config/base/log_limit.h"
 #include "config/config.h"
 #include "server/host/reload.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 #include "server/s3/object/copy.h"
 #include "storage/cluster/report.h"
 #include "storage/maintain/task/guard.h"

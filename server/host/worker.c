@@ -12,7 +12,7 @@
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
 #include "server/notify/message.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 #include "server/replicate/replicate.h"
 #include "server/s3/dispatch.h"
 #include "server/s3/format/sse_seal.h"

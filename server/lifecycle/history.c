@@ -8,6 +8,7 @@
 #include "config/util/site_mutant.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/history/history.h"
+#include "server/s3/history/points.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/versions.h"
 #include "storage/await/iter.h"
@@ -21,7 +22,7 @@ struct listed {
   struct object_version id;
   uint64_t size, mtime_ms;
   char etag[ETAG_BYTES_MAX + 1];
-  bool marker, null, unnamed, stand_in;
+  bool marker, replica, null, unnamed, stand_in;
   bool may_expire;
 };
 
@@ -48,8 +49,9 @@ struct key_job {
 
 static struct listed listed_of(const struct object_version_item *item) {
   const bool unnamed = item->replica && item->keep && !item->foreign_id.len;
-  struct listed v = {s3_version_of_item(item), item->size, item->mtime_ms, .marker = item->marker,
-                     .unnamed = unnamed};
+  struct listed v = {s3_version_of_item(item), item->size,
+                     item->mtime_ms,           .marker = item->marker,
+                     .replica = item->replica, .unnamed = unnamed};
   v.null = unnamed || (item->replica && (!item->keep || copy_id_is_null(item->foreign_id)));
   v.stand_in = item->replica && copy_id_is_stand_in(item->foreign_id);
   if (item->etag.len) memcpy(v.etag, item->etag.data, MIN(item->etag.len, ETAG_BYTES_MAX));
@@ -103,11 +105,20 @@ static _waits_ bool is_replaced(struct key_pass *k, const struct listed *v) {
          version_read(k, &k->replacer, &newer) && !newer.entry.lost;
 }
 
+/* Recovery points overwrite each other in the catalog's bucket (docs/internals/points.md). */
+static bool is_point(struct slice key, const struct listed *v) {
+  return !v->replica && slice_starts_with(key, SLICE_LIT(POINTS_FOLDER));
+}
+
 /* The current version stays even if it is lost, because an older one would take its place. */
 static _waits_ void version_visit(struct key_pass *k, const struct listed *v, bool current) {
   VERSION stored = {0};
   if ((!v->may_expire && !v->null) || !version_read(k, &v->id, &stored)) return;
   const struct s3_history_entry *e = &stored.entry;
+  if (!current && is_point(k->key, v)) {
+    version_expire(k, v, &stored, k->oldest.mtime_ms);
+    return;
+  }
   const bool is_spare =
       e->lost || v->stand_in || stored.lock.deleted || SITE_MUTANT(history_expires_all);
   if (!current && (is_spare || is_replaced(k, v)) &&
@@ -181,7 +192,7 @@ static _waits_ bool may_expire(struct scan *s, struct slice prefix, struct slice
   if (!s->registers) s->registers = registers_list(s, prefix);
   const uint32_t bit = crc32c(0, name, upload_key(key, &v->id.op_id, name)) % FILTER_BITS;
   if ((s->registers[bit / 8] & 1u << bit % 8) || SITE_MUTANT(history_expires_all)) return true;
-  return (v->null || v->stand_in) &&
+  return (v->null || v->stand_in || is_point(key, v)) &&
          is_due(&k, v, v->mtime_ms > wall_clock_sure_ms() ? 0 : v->mtime_ms);
 }
 

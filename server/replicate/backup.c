@@ -4,6 +4,7 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "server/catalog/model.h"
+#include "server/replicate/owner.h"
 #include "server/replicate/report.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
@@ -200,6 +201,8 @@ static _waits_ int target_create(struct job *j, bool lock) {
   const struct pass *p = j->pass;
   const struct s3_target_key key = s3_target_key_of(&j->bucket, p->remote);
   const struct s3_replication_target unique = backup_target(p->remote, p->prefix, &j->bucket, true);
+  if (!owner_confirm(p->site, &call)) return call_failed(j, &call);
+  call.timeout_ms = BACKUP_REQUEST_MS;
   int err = await_doc_read(p->site->o, &backup_docs, slice_str(key.text), &reserved);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   const bool ours = err == 0 && s3_replication_target_parse(reserved.text, &j->to) == 0;

@@ -7,7 +7,8 @@
 #include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/format/facts.h"
-#include "server/replicate/restore_record.h"
+#include "server/replicate/owner.h"
+#include "server/replicate/state/restore_record.h"
 #include "server/replicate/watch.h"
 
 #define RETRY_MS 10000
@@ -123,7 +124,8 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   c->must_upload = true;
   env_random(fiber_env(), &content.salt, sizeof content.salt);
   const int err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);
-  if (err == 0 && content_upload(c, &call, written(&metadata.headers), written(&encrypted))) {
+  if (err == 0 && owner_confirm(c->site, &call) &&
+      content_upload(c, &call, written(&metadata.headers), written(&encrypted))) {
     *record = (struct catalog_record){content.hash, c->began_wall_ms};
     return;
   }
@@ -155,6 +157,7 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
   if (now.copied_ms != old.copied_ms || !error_repeats(old.error, now.error))
     err = await_doc_write(c->site->o, &record_docs, slice_str(key.text), slice_of(w.data, w.len),
                           doc.etag);
+  if (err == 0 && !now.error[0]) c->copied_ms = now.copied_ms;
   return err == 0 && now.error[0] ? ERR_UNAVAILABLE : err;
 }
 

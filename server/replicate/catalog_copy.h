@@ -24,6 +24,7 @@ struct catalog_copy {
   uint64_t through_ms; /* when the last successful round of this host began */
   uint64_t refused_ms; /* when the last round since then began that the remote refused, or 0 */
 
+  uint64_t copied_ms; /* of the copy that the last successful round has made or found */
   struct fiber_group round;
   uint64_t due_ms, began_wall_ms;
   uint64_t generation; /* of the drives before the last export; 0 forces the next one */

@@ -20,6 +20,26 @@ uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
   return wall_ms && wall_ms < now_ms ? (now_ms - wall_ms) / 1000 : 0;
 }
 
+const struct point_record *report_point(const struct replicator *r, unsigned remote) {
+  const struct site *site = &r->remotes[remote].site;
+  return site->has_points ? &watch_record(&r->watch, recorder_key(site->config))->point : NULL;
+}
+
+uint64_t report_point_age(const struct replicator *r, unsigned remote) {
+  const struct point_record *p = report_point(r, remote);
+  return p ? report_age(r, time_earlier(p->outdated_ms, r->watch.feeds[remote].oldest_ms)) : 0;
+}
+
+json_t *report_point_json(const struct replicator *r, unsigned remote) {
+  const struct point_record *p = report_point(r, remote);
+  if (!p) return NULL;
+  return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "remote",
+                   r->remotes[remote].site.config->name, "time_ms", (json_int_t)p->time_ms,
+                   "age_seconds", (json_int_t)report_point_age(r, remote), "outdated_ms",
+                   (json_int_t)p->outdated_ms, "buckets_behind", (json_int_t)p->behind, "answered",
+                   (json_int_t)p->answered, "error", report_text(slice_str(p->error)));
+}
+
 /* A backup gets its rule some time after the bucket was created, but owes all since then. */
 static void report_from_creation(const struct replicator *r, struct target_report *t) {
   const uint64_t created_ms = t->of->bucket.created_ms;

@@ -39,6 +39,12 @@ _waits_ int report_find(struct replicator *r, const char *bucket, const char *to
 
 /* Returns the record of a remote's catalog (catalog_copy.h). It is never NULL. */
 const struct catalog_record *report_catalog(const struct replicator *r, unsigned remote);
+/* Returns the record of a remote's last recovery point, or NULL if it gets none. */
+const struct point_record *report_point(const struct replicator *r, unsigned remote);
+/* Returns the age of the oldest change that this point lacks. So an idle site's point stays new. */
+uint64_t report_point_age(const struct replicator *r, unsigned remote);
+/* Describes it for the admin port, or returns NULL. */
+json_t *report_point_json(const struct replicator *r, unsigned remote);
 /* Returns the whole seconds since a time of the wall clock, or 0 for the time 0. */
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms);
 

@@ -91,6 +91,7 @@ static _waits_ void job_run(void *arg) {
     feed_done(job.shipper->site.feed, job.change);
   else
     feed_retry(job.shipper->site.feed, job.change, RETRY_MS);
+  cut_change_ended(&job.shipper->site);
   fiber_cond_broadcast(&job.shipper->wake);
 }
 
@@ -126,6 +127,10 @@ static void standby_follow(struct shipper *s, const struct watched_buckets *all)
 }
 
 void shipper_follow(struct shipper *s, const struct watch *w) {
+  s->site.has_points = json_object_get(w->buckets.plans, s->site.config->name) &&
+                       s->site.config->catalog_bucket &&
+                       object_layer_level(s->site.o) >= LEVEL_POINTS;
+  s->site.has_backup |= s->site.has_points;
   if (!s->serves && s->cut_off) standby_follow(s, &w->buckets);
   if (!s->serves) return;
   backup_enroll(&s->enroller, &s->site, w);
@@ -139,7 +144,9 @@ void shipper_follow(struct shipper *s, const struct watch *w) {
   }
   list_foreach(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);
-    if (t->adopted_ms < w->began_ms && !watch_has_target(w, &t->key)) target_stop(t);
+    if (t->adopted_ms >= w->began_ms || watch_has_target(w, &t->key)) continue;
+    if (t->copy.backup) draft_note_closed(s, &t->bucket, t->to.bucket);
+    target_stop(t);
   }
 }
 
@@ -155,12 +162,15 @@ static void shipper_tick(struct shipper *s, uint64_t now_ms) {
     struct target *t = container_of(it, struct target, link);
     t->probe_waits = s->cut_off && offline_count > PROBED_TARGETS_MAX &&
                      t->health == TARGET_OFFLINE && turn++ != now_ms / 1000 % offline_count;
+    /* It is opened again, and its probe then says that the backup has another owner. */
+    if (s->site.owner.other[0] && t->health == TARGET_GOOD) target_stop(t);
     if (s->serves) target_tick(t);
     if (!s->serves || t->tracker.closed) target_stop(t);
     if (t->tracker.closed && t->fibers.count == 0) target_free(t);
   }
   catalog_copy_tick(&s->catalog, s->serves);
   recheck_tick(&s->site);
+  recorder_tick(s);
   feed_yield(s->site.feed, s->cut_off);
 }
 
@@ -195,13 +205,14 @@ static _waits_ void shipper_run(void *arg) {
     if (!s->serves && feed_serves(s->site.feed)) {
       s->inherited.until_ms = env_date_ms(fiber_env());
       s->inherited.left = FEED_WINDOW;
+      cut_reset(&s->site);
     }
     if (s->serves != feed_serves(s->site.feed) || now_ms >= tick_ms) {
       s->serves = feed_serves(s->site.feed);
       tick_ms = now_ms + TICK_MS;
       shipper_tick(s, now_ms);
     }
-    struct job job = {s, shipper_may_take(s) ? feed_take(s->site.feed) : NULL};
+    struct job job = {s, shipper_may_take(s) ? cut_take(&s->site) : NULL};
     if (!job.change) {
       fiber_cond_wait(&s->wake, tick_ms - now_ms);
       continue;
@@ -211,6 +222,7 @@ static _waits_ void shipper_run(void *arg) {
     shipper_pace(s, changed_ms);
   }
   s->serves = s->cut_off = false;
+  recorder_tick(s);
   fiber_group_cancel(&s->probe.fiber);
   fiber_join(&s->probe.fiber);
   fiber_group_cancel(&s->enroller.pass);
@@ -224,6 +236,7 @@ static _waits_ void shipper_run(void *arg) {
     fiber_join(&t->fibers);
     target_free(t);
   }
+  recorder_stop(s);
   recheck_stop(&s->site);
   feed_close(TAKE(s->site.feed));
 }
@@ -236,6 +249,7 @@ int shipper_start(struct shipper *s, struct fiber_group *group) {
   const struct s3_remote_consumer name = s3_remote_consumer(s->site.config->name);
   const struct feed_args args = {name.text, TARGET_RACE_MS, shipper_wake, &s->wake, true};
   s->catalog.site = &s->site;
+  s->site.cut.wake = &s->wake;
   list_init(&s->targets);
   int err = feed_open(s->site.o, &args, &s->site.feed);
   if (err == 0) err = fiber_start(s->site.o->env, group, "replicate", shipper_run, s);

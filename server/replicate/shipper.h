@@ -9,13 +9,14 @@
 
 #include "server/replicate/backup.h"
 #include "server/replicate/catalog_copy.h"
-#include "server/replicate/watch.h"
+#include "server/replicate/recorder.h"
 
-/* The caller fills in `site`, and zeroes the rest. */
+/* The caller fills in `site` and the recorder's watch, and zeroes the rest. */
 struct shipper {
   struct site site;
   struct catalog_copy catalog;
   struct enroller enroller;
+  struct recorder recorder;
   bool serves;
   struct {
     uint64_t until_ms; /* the date when this host began to serve */

@@ -76,8 +76,8 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
 }
 
 /* Buckets with object lock demand Content-MD5. */
-_waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
-                       struct slice body) {
+_waits_ bool remote_put_checked(struct remote_writable *remote, struct remote_call *call,
+                                struct slice body) {
   struct digest md5;
   uint8_t sum[MD5_LEN];
   char text[2 * MD5_LEN];
@@ -87,9 +87,14 @@ _waits_ bool site_send(struct site *site, struct remote_call *call, const char *
     base64_encode(sum, sizeof sum, text);
     remote_call_header(call, "content-md5", slice_str(text));
   }
-  call->bucket = slice_str(bucket);
   call->body = body;
-  return await_remote_write(site->remote, REMOTE_PUT, call);
+  return await_remote_write(remote, REMOTE_PUT, call);
+}
+
+_waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
+                       struct slice body) {
+  call->bucket = slice_str(bucket);
+  return remote_put_checked(site->remote, call, body);
 }
 
 _waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,

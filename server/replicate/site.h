@@ -3,9 +3,12 @@
 #define KOFN_SERVER_REPLICATE_SITE_H
 
 #include "server/copy/copy.h"
+#include "server/replicate/cut.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
 #include "storage/object/feed/feed.h"
+
+#define LEVEL_POINTS LEVEL_SECRETS
 
 /* It belongs to recheck.c. All zero is valid. */
 struct rechecks {
@@ -23,6 +26,15 @@ struct site {
   struct remote_writable *remote;
   struct feed *feed;
   struct rechecks rechecks;
+  struct cut cut;
+  bool has_backup; /* Some bucket has or has had a backup rule for it. */
+  bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
+  struct {
+    char other[ID128_HEX_LEN + 1]; /* the cluster that owns the backup, or "" for this one */
+    uint64_t valid_ms;
+    bool reading, failing;
+    struct fiber_cond read;
+  } owner;
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */
   unsigned offline_count; /* its buckets that do not */
   unsigned bulk_jobs;     /* running scans and rounds of retries */
@@ -43,7 +55,9 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
 bool site_lacks_feature(const struct remote_call *call);
 /* Returns false in doubt. */
 _waits_ bool site_lacks_lock(struct site *site, const char *bucket);
-/* Sends `call` as a PUT with this body. */
+/* These send `call` as a PUT with this body and its MD5. */
+_waits_ bool remote_put_checked(struct remote_writable *remote, struct remote_call *call,
+                                struct slice body);
 _waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
                        struct slice body);
 

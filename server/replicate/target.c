@@ -6,72 +6,29 @@
 #include "config/base/log.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
-#include "config/util/backoff.h"
 #include "config/util/site_mutant.h"
 #include "server/copy/format/plan.h"
 #include "server/replicate/backup.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/owner.h"
+#include "server/replicate/state/damage.h"
+#include "server/replicate/task.h"
 #include "server/s3/meta/replication.h"
 #include "storage/protocol/instance.h"
 
 #define TRIES_IN_FEED 2 /* before a key gets a row */
-#define PAUSE_MS 1000   /* before the first repetition of anything */
-#define PROBE_PAUSE_MS_MAX 10000
 #define RETRY_PAUSE_MS_MAX 600000
 #define RETRY_PAUSE_MS_PER_KEY 10 /* so that many failed keys do not keep the remote busy */
-#define RETRY_STRIDE_MAX 144      /* so many rounds take a day */
-#define SCAN_PAUSE_MS_MAX 3600000
 #define SCAN_REPORT_MS 5000
-#define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
-#define FEW_KEYS 20        /* So many are retried even then. */
-#define AHEAD_WAYS 8       /* slots in which one hash may stand */
+#define BULK_KEYS_MAX 1024     /* that all scans and retries of a remote copy at a time */
+#define DELETION_TRIES_MAX 900 /* of a second each */
+#define AHEAD_WAYS 8           /* slots in which one hash may stand */
 #define AHEAD_SLOTS_MAX (1u << 17)
 #define AHEAD_IDLE_MS 60000
 #define YOUNG_MS (TARGET_RACE_MS - 100)
 
-/* One attempt to copy one key. */
-struct task {
-  struct slice key;
-  const struct feed_change *change; /* NULL: it retries a failed key */
-  char version_id[VERSION_ID_BYTES_MAX + 1];
-  struct list link;
-  bool failed, failed_before;
-  bool rechecks; /* It only undoes a late write, and replaces no object of a client. */
-  struct failure failure;
-  bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
-};
-
-static uint64_t now_of(const struct target *t) {
-  return env_now_ms(t->site->o->env);
-}
-
-static uint64_t date_of(const struct target *t) {
-  return env_date_ms(t->site->o->env);
-}
-
-static bool target_has_gap(const struct target *t) {
-  const struct id128 identity = bucket_identity(&t->bucket.uuid);
-  return feed_has_gap(t->site->feed, &identity);
-}
-
-static bool schedule_is_due(const struct schedule *s, uint64_t now_ms, uint64_t min_ms,
-                            uint64_t max_ms) {
-  const uint64_t pause_ms = s->attempts ? backoff_ms(PAUSE_MS, max_ms, s->attempts - 1) : 0;
-  return !s->running && (s->at_once || now_ms >= s->ended_ms + MAX(pause_ms, MIN(min_ms, max_ms)));
-}
-
-static void schedule_begin(struct schedule *s) {
-  *s = (struct schedule){.attempts = s->at_once ? 1 : s->attempts + 1, .running = true};
-}
-
-static void schedule_end(struct schedule *s) {
-  s->ended_ms = env_now_ms(fiber_env());
-  s->running = false;
-}
-
 /* ---- the copier's hooks, for tasks and for scans ---- */
 
-static struct task *task_find(struct target *t, struct slice key) {
+struct task *task_find(struct target *t, struct slice key) {
   list_foreach(it, &t->copying) {
     struct task *task = container_of(it, struct task, link);
     if (slice_eq(task->key, key)) return task;
@@ -130,6 +87,16 @@ static _waits_ bool may_be_damage(struct target *t, const struct copy_candidate 
   return true;
 }
 
+/* A restore cannot undo a deletion there, so none may overtake a write. */
+static bool orders_deletions(const struct target *t) {
+  return t->site->has_points && t->copy.backup && !point_can_cut(copy_target_traits(&t->copy)) &&
+         !SITE_MUTANT(deletion_overtakes);
+}
+
+static bool is_deletion(const struct feed_change *c) {
+  return c->kind == FEED_DELETED || c->kind == FEED_MARKER || c->kind == FEED_KILLED;
+}
+
 static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidate *version) {
   static const enum hides needed[] = {[HIDDEN_NEW_COPY] = HIDES_NEW_COPY,
                                       [HIDDEN_OLD_COPY] = HIDES_OLD_COPY,
@@ -139,6 +106,10 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   const struct feed_change *change = task ? task->change : NULL;
   /* The deletion may have come from the target, where a client has written the key again. */
   if (is_of_replica(change) && version->hides.exact && !version->hides.imported) return false;
+  /* The deletion's own change follows. */
+  if (version->marker && change && change->kind == FEED_CREATED && !t->versioned &&
+      orders_deletions(t))
+    return false;
   const struct plan_checks checks = checks_of(t, task, version);
   if (checks.refused || (task && checks.age && task_skips(t, task, version))) return false;
   /* An imported version may be of any age, and is new all the same. */
@@ -298,6 +269,7 @@ static bool backup_needs_lock(const struct target *t) {
 
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
+  if (!owner_confirm(t->site, call)) return false;
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
   t->missing |= strcmp(call->code, "NoSuchBucket") == 0;
   if (t->missing && is_backup(t)) {
@@ -317,7 +289,7 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
 }
 
 /* Finds out whether the bucket works. Callers share one request. */
-static _waits_ void target_probe(void *arg) {
+_waits_ void target_probe(void *arg) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   struct target *t = arg;
   if (t->probe.running) {
@@ -379,7 +351,7 @@ static bool change_leave_to_scan(struct target *t, const struct feed_change *c) 
 }
 
 /* Returns whether the key is copied, or the tracker has taken it over. */
-static _waits_ bool task_run(struct target *t, struct task *task) {
+_waits_ bool task_run(struct target *t, struct task *task) {
   const struct feed_change *c = task->change;
   struct tracker *tr = &t->tracker;
   while (task_find(t, task->key))
@@ -392,6 +364,7 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
   const bool left_to_retry = row.found && change_is_recheck(c);
   const int err = left_to_retry ? 0 : task_copy(t, task);
   list_remove(&task->link);
+  if (c || (err == 0 && !task->failed)) cut_note_read(t->site, &t->bucket, task->key);
   fiber_cond_broadcast(&t->key_released);
   if (fiber_cancelled() || left_to_retry) return !fiber_cancelled();
   if (err < 0 && !(task->failed && task->failure.kind == FAILURE_DENIED))
@@ -413,6 +386,15 @@ static _waits_ bool task_run(struct target *t, struct task *task) {
   return true;
 }
 
+/* An earlier write may also have left the feed, for a retry or a scan. Those can last for ever, and
+ * waiting deletions would then fill the feed's window. */
+static _waits_ bool deletion_waits(struct target *t, const struct feed_change *c) {
+  const struct record *r = &t->tracker.record;
+  if (!cut_earlier_writes_done(t->site, c)) return true;
+  const uint64_t pending_ms = time_earlier(r->scan.due_ms, r->failed.totals.transient_ms);
+  return pending_ms && pending_ms <= c->time_ms && c->failures < DELETION_TRIES_MAX;
+}
+
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
   struct task task = {c->key, c};
   if (is_of_replica(c) && !is_backup(t)) return true;
@@ -420,6 +402,7 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
   if (t->health == TARGET_OFFLINE) return false;
+  if (is_deletion(c) && orders_deletions(t) && deletion_waits(t, c)) return false;
   if (c->version.id[0] || c->version.is_null)
     snprintf(task.version_id, sizeof task.version_id, "%s",
              c->version.id[0] ? c->version.id : "null");
@@ -452,100 +435,6 @@ _waits_ bool target_apply(struct target *t, const struct feed_change *change) {
 }
 
 /* ---- background work ---- */
-
-struct retries {
-  struct target *target;
-  struct slice next_key;
-  uint64_t stride; /* One in so many refused keys has its turn. 0: all are tried. */
-  uint64_t place;  /* of the next key, plus the number of the round */
-  bool aborted;
-};
-
-/* Requests cost money at many stores, so a key that the target has refused waits for its turn. */
-static _waits_ bool retry_skips(struct target *t, struct slice key, bool has_turn) {
-  const struct failure_row row = tracker_find(&t->tracker, key);
-  if (!row.found || row.failure.kind == FAILURE_TRANSIENT) return false;
-  if (has_turn && (row.failure.kind == FAILURE_DENIED || !copy_key_is_unreadable(&t->copy, key)))
-    return false;
-  failure_totals_add(&t->tracker.retried, &row.failure);
-  return true;
-}
-
-static _waits_ void key_retry(void *arg) {
-  struct retries *r = arg;
-  _cleanup_free_ void *name = xmemdup(r->next_key.data, r->next_key.len);
-  const struct slice key = slice_of(name, r->next_key.len);
-  if (r->stride && retry_skips(r->target, key, r->place++ % r->stride == 0)) return;
-  if (!task_run(r->target, &(struct task){key})) r->aborted = true;
-}
-
-/* Tries the failed keys once: all of them if something has happened that may help. */
-static _waits_ void target_retry(void *arg) {
-  struct target *t = arg;
-  struct tracker *tr = &t->tracker;
-  _cleanup_(rows_iter_free) struct rows_iter it = {tr->o, tr->record.failed.rows};
-  struct fiber_group keys = {0};
-  struct retries r = {t, .place = t->retry_rounds++};
-  if (!tr->retry.at_once)
-    r.stride = MIN(DIV_UP(tr->record.failed.count, FEW_KEYS), RETRY_STRIDE_MAX);
-  schedule_begin(&tr->retry);
-  tr->retried = (struct failure_totals){0};
-  t->site->bulk_jobs++;
-  while (!r.aborted && rows_next(&it, &r.next_key))
-    fiber_spawn(&keys, t->copy.keys_max, key_retry, &r);
-  fiber_join(&keys);
-  t->site->bulk_jobs--;
-  tracker_recount(tr);
-  if (!r.aborted && it.list.err == 0 && !tr->retry.at_once) tr->record.failed.totals = tr->retried;
-  tr->dirty = true;
-  schedule_end(&tr->retry);
-}
-
-/* The key of an interrupted upload may be in neither list. Copying it aborts the upload. */
-static _waits_ void interrupted_keys_scan(struct target *t) {
-  _cleanup_(rows_iter_free) struct rows_iter it = {t->site->o, upload_notes_set(t->uploads.record)};
-  for (struct slice key; !t->scan.aborted && !fiber_cancelled() && rows_next(&it, &key);) {
-    key_filter_add(&t->uploads.filter, key);
-    if (!tracker_find(&t->tracker, key).found && !task_find(t, key))
-      copy_key(&t->copy, key, SLICE_LIT(""));
-  }
-}
-
-/* Lists the bucket on both sides, and copies what is missing. */
-static _waits_ void target_scan(void *arg) {
-  struct target *t = arg;
-  struct tracker *tr = &t->tracker;
-  const struct slice rules_prefix = t->settings->replication->targets[t->index].prefix;
-  _cleanup_free_ void *prefix = xmemdup(rules_prefix.data, rules_prefix.len);
-  t->copy.prefix = slice_of(prefix, rules_prefix.len);
-  t->scan.aborted = t->scan.denied = false;
-  t->scan.versions_before = t->copy.progress.versions_done;
-  t->scan.reported_ms = now_of(t);
-  schedule_begin(&tr->scan);
-  tracker_begin_scan(tr, t->copy.prefix, t->copy.deletes);
-  t->site->bulk_jobs++;
-  if (tracker_sync(tr)) copy_walk(&t->copy); /* finding_record has seen every failure. */
-  if (!tr->closed) interrupted_keys_scan(t);
-  t->site->bulk_jobs--;
-  t->copy.prefix = (struct slice){0};
-  schedule_end(&tr->scan);
-  if (fiber_cancelled() || tr->closed) return;
-
-  tr->record.compared = 0;
-  tr->dirty = true;
-  if (t->health == TARGET_GOOD) {
-    tracker_set_refused(tr, t->scan.denied);
-    if (!t->scan.aborted) tracker_set_error(tr, "");
-  }
-  /* A scan that is refused at once costs no more than a probe. */
-  const bool cheap = t->scan.denied && t->copy.progress.versions_done == t->scan.versions_before;
-  t->scan.pause_ms_max = cheap ? PROBE_PAUSE_MS_MAX : SCAN_PAUSE_MS_MAX;
-  if (!t->scan.aborted && !tr->scan_outdated) {
-    tracker_end_scan(tr, target_has_gap(t));
-    tr->scan.attempts = 0;
-  }
-  if (tracker_sync(tr) && t->scan.aborted && t->health == TARGET_GOOD) target_probe(t);
-}
 
 static _waits_ void target_sync(void *arg) {
   struct target *t = arg;
@@ -626,6 +515,7 @@ void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_
   t->settings = settings;
   t->index = index;
   t->copy.backup = is_backup(t);
+  t->site->has_backup |= t->copy.backup;
   t->copy.passes_replicas = s3_replication_passes_replicas(settings->replication, index);
   t->bucket = *bucket;
   target_tick(t);

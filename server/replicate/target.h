@@ -12,7 +12,7 @@
 #define KOFN_SERVER_REPLICATE_TARGET_H
 
 #include "server/replicate/site.h"
-#include "server/replicate/tracker.h"
+#include "server/replicate/state/tracker.h"
 #include "storage/object/feed/feed.h"
 
 /* Of racing writes, the older version may become visible last. Only a kofn with all its drives can
@@ -34,6 +34,7 @@ struct target {
   struct fiber_group fibers;
   bool opening, syncing;
   uint64_t retry_rounds;
+  uint64_t refills, refill_store; /* These belong to audit_refill. */
 
   struct copy copy;
   struct upload_notes uploads;
@@ -52,6 +53,7 @@ struct target {
   enum target_health health;
   bool probe_waits; /* The owner sets this while it is the turn of another target. */
   bool versioned;
+
   bool missing;        /* A backup's bucket has gone, and is not completely set up again. */
   bool lock_passed_on; /* A backup has been asked to enable object lock, like its source. */
   uint64_t silent_since_ms;

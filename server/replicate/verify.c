@@ -2,7 +2,7 @@
 #include "server/replicate/verify.h"
 
 #include "config/util/site_mutant.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 #include "server/s3/meta/replication.h"
 #include "storage/object/origin.h"
 #include "storage/protocol/instance.h"

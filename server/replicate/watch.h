@@ -9,10 +9,11 @@
 #ifndef KOFN_SERVER_REPLICATE_WATCH_H
 #define KOFN_SERVER_REPLICATE_WATCH_H
 
-#include "server/replicate/rows.h"
+#include "server/replicate/state/rows.h"
 #include "server/s3/request/front.h"
 
 #define CATALOG_RECORD_PREFIX "catalog:" /* The name of the remote follows. */
+#define POINT_RECORD_PREFIX "point:"
 
 /* The buckets that have rules, in the order of their names. */
 struct watched_buckets {
@@ -49,6 +50,7 @@ struct watched_record {
   struct s3_target_key key;
   char etag[ETAG_BYTES_MAX + 1];
   struct catalog_record catalog; /* A catalog's record has only this. */
+  struct point_record point;     /* and a recovery point's only this */
   struct record record;
   struct watched_failures *failures;
 };

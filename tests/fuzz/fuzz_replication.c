@@ -1,6 +1,6 @@
 /* fuzz_replication.c: accepted rules of replication mean the same once they are stored, and can be
  * edited. The same bytes also go to the parser of a target's record. */
-#include "server/replicate/record.h"
+#include "server/replicate/state/record.h"
 #include "server/s3/replication/rules.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -239,7 +239,8 @@ def second_site(new_machine, backup, backup_address):
                 {PUT}; {OBJECTS}/second -T /etc/hosts""")
     backup.sh("apt install -y ./kofn.deb curl; sed -i s/127.0.0.1:9000/0.0.0.0:9000/ /etc/kofn/kofn.yaml\n"
               "systemctl start kofn")
-    prepare, start, rebuild, after_theft, failover, failback = take("recover/site.md")
+    prepare, start = take("use/backup.md")
+    rebuild, after_theft, failover, failback = take("recover/site.md")
     backup.sh(prepare)
     main.sh(start)
     assert "2 versions" in main.sh("kofn replicate wait; kofn replicate verify --deep")

@@ -1,7 +1,8 @@
 # kofn-sites links the product's libraries as they are. Only the files that have a SITE_MUTANT are compiled again, and
 # the linker takes them in the place of the libraries' own.
 set(mutated
-  copy/check.c
+  cmd/site/point.c
+    copy/check.c
   copy/condition.c
   copy/format/align.c
   copy/format/page.c
@@ -16,7 +17,10 @@ set(mutated
   lifecycle/history.c
   lifecycle/lifecycle.c
   lifecycle/scan.c
-  replicate/recheck.c
+  replicate/audit.c
+    replicate/cut.c
+    replicate/draft.c
+    replicate/recheck.c
   replicate/report.c
   replicate/shipper.c
   replicate/target.c
@@ -37,18 +41,20 @@ target_link_libraries(kofn-sites PRIVATE kofn_server)
 foreach(source curl.c faults.c process.c wire.c)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
   file(STRINGS ${source} replaced REGEX "^REPLACE\\(")
-  list(TRANSFORM replaced REPLACE "^[^,]*, ([a-z_]+),.*" "LINKER:--wrap=\\1")
+  list(TRANSFORM replaced REPLACE "^[^,]*, ([A-Za-z0-9_]+),.*" "LINKER:--wrap=\\1")
   target_link_options(kofn-sites PRIVATE ${replaced})
 endforeach()
 
 add_test(NAME sim.sites COMMAND kofn-sites --seeds 4)
 add_test(NAME sim.sites_more COMMAND kofn-sites --seeds 20 --from 5)
+add_test(NAME sim.sites_fire COMMAND kofn-sites --seeds 8 --bias fire)
+add_test(NAME sim.sites_audit COMMAND kofn-sites --seeds 1 --bias "fire calm audit")
 add_test(NAME sim.sites_twice COMMAND kofn-sites --seed 4711 --twice)
 add_test(NAME sim.sites_mutant COMMAND kofn-sites --mutants --mutant rules_not_refreshed)
 # The limit on file sizes kills the seed's process at its first write.
 add_test(NAME sim.sites_mutant_death COMMAND sh -c "ulimit -c 0; ulimit -f 0; \"$0\" \"$@\"; echo exit $?"
   $<TARGET_FILE:kofn-sites> --mutants --mutant extras_unseen --seeds 1)
 set_tests_properties(sim.sites_mutant_death PROPERTIES PASS_REGULAR_EXPRESSION "DIED.*exit 1\n")
-set_tests_properties(sim.sites sim.sites_more sim.sites_twice sim.sites_mutant sim.sites_mutant_death
-  PROPERTIES LABELS sim TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
+set_tests_properties(sim.sites sim.sites_more sim.sites_twice sim.sites_mutant sim.sites_mutant_death sim.sites_fire
+                     sim.sites_audit PROPERTIES LABELS sim TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 set_property(TEST sim.sites_more APPEND PROPERTY LABELS slow)

@@ -81,6 +81,16 @@ static const struct mutant {
     {"history_since_written", "history", "before the theft"},
     {"copies_unchecked", "import", "other tags"},
     {"extras_unseen", "import", "is not erased"},
+    {"restore_takes_latest", "fire calm", "at the reported time"},
+    {"cut_never_moves", "fire calm narrow", "at the reported time"},
+    {"cut_holds_nothing", "fire calm whole_seconds", "at the reported time"},
+    {"cut_ignores_feed", "fire narrow", "at the reported time"},
+    {"clock_not_awaited", "fire calm whole_seconds", "at the reported time"},
+    {"point_ignores_scan", "fire overflow", "the restore fails"},
+    {"point_ignores_gap", "fire calm overflow narrow", "at the reported time"},
+    {"summary_unchecked", "fire calm damage", "at the reported time"},
+    {"deletion_overtakes", "fire calm narrow no_versioning", "has overtaken"},
+    {"copies_not_audited", "fire calm audit", "a single loss"},
     {"generation_frozen", "idle calm", "not copied after a rest"},
     {"generation_unknown", "idle calm", "grow with the buckets"},
     {"buckets_always_read", "idle calm", "has the buckets read again"},
@@ -134,7 +144,7 @@ static const char *bias_of(const struct mutant *mutant) {
 /* Returns false if the campaign should have counted some. */
 static bool count_print(uint64_t count, const char *story, const char *words) {
   const char *bias = bias_of(opts.mutant);
-  if (!story_is_chosen(bias, story)) return true;
+  if (!story_is_chosen(bias, story) || (!bias[0] && strcmp(story, "fire") == 0)) return true;
   const bool missing = !count && !bias[0] && opts.seeds >= COUNTED_SEEDS_MIN;
   printf("%9llu %s%s\n", (unsigned long long)count, words, missing ? ": FAILED" : "");
   return !missing;

@@ -4,6 +4,7 @@
  * process loses its drives and its network at once, and then stops in the usual way. Membership
  * (storage/cluster) is not simulated, so the layout is fixed. */
 #include <fcntl.h>
+#include <openssl/evp.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -75,6 +76,9 @@ static ssize_t output_write(void *cookie, const char *bytes, size_t len) {
     TRACE("  %s-%u: %s", site_names[p->site], p->gw->host->index, line);
   else
     TRACE("  | %s", line);
+  const size_t used = strlen(world.said);
+  if (p && !p->server && used + len < sizeof world.said)
+    *(char *)mempcpy(world.said + used, bytes, len) = 0;
   return (ssize_t)len;
 }
 
@@ -86,6 +90,13 @@ void output_capture(void) {
 __typeof__(write) __real_write;
 REPLACE(ssize_t, write, int fd, const void *bytes, size_t len) {
   return fd == STDERR_FILENO ? output_write(NULL, bytes, len) : __real_write(fd, bytes, len);
+}
+
+/* The rounds would take most of a seed's time. */
+__typeof__(PKCS5_PBKDF2_HMAC) __real_PKCS5_PBKDF2_HMAC;
+REPLACE(int, PKCS5_PBKDF2_HMAC, const char *secret, int len, const unsigned char *salt,
+        int salt_len, int rounds, const EVP_MD *digest, int key_len, unsigned char *key) {
+  return __real_PKCS5_PBKDF2_HMAC(secret, len, salt, salt_len, 1, digest, key_len, key);
 }
 
 REPLACE(int, isatty, int fd) {
@@ -290,7 +301,8 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
   SIM_CHECK(f);
   fprintf(f, "cluster: {name: %s, secret: %s}\n", site_names[site], SECRET SECRET);
   fprintf(f, "server: {host: n%02u, lifecycle_day: %llums}\n", host,
-          biased("idle") && site == SITE_MAIN ? 86400 * SECOND_MS : LIFECYCLE_DAY_MS);
+          biased("fire") || (biased("idle") && site == SITE_MAIN) ? 86400 * SECOND_MS
+                                                                  : LIFECYCLE_DAY_MS);
   fputs("encryption: {keys: [{name: k1, file: /proc/self/cwd/key}]}\n", f);
   fprintf(f, "pools: [{name: default, k: %u, m: %u}]\n", layout->k, layout->m);
   fprintf(f, "users: [{name: root, access_key: %s, secret_key: %s}]\nhosts:\n", ROOT_KEY, SECRET);
@@ -303,6 +315,14 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
       fprintf(f, "- {name: %s, url: 'http://%s.invalid:%d', access_key: %s, secret_key: %s, %s}\n",
               site_names[to], site_names[to], S3_PORT, ROOT_KEY, SECRET, remote_fields);
   }
+  if (site == SITE_MAIN && biased("fire")) {
+    fputs("remotes:\n", f);
+    const enum site to = world.sites[SITE_BACKUP].host_count ? SITE_BACKUP : SITE_OUTSIDE;
+    fprintf(f,
+            "- {name: %s, url: 'http://%s.invalid:%d', access_key: " SITE_KEY
+            ", secret_key: %s, catalog_bucket: catalogs, catalog_key: %s, %s}\n",
+            site_names[to], site_names[to], S3_PORT, SECRET, SECRET, remote_fields);
+  }
   fclose(f);
   if (config_load("kofn.yaml", &config, &error) < 0) run_fail("%s", error.text);
   return config;
@@ -313,9 +333,10 @@ void cluster_open_site(enum site site) {
                                               "bandwidth: 1MiB"};
   const char *fields = biased("overflow")  ? remote_fields[1]
                        : biased("backlog") ? ""
+                       : biased("audit")   ? "catalog_every: 1s"
                                            : PICK(remote_fields);
   struct sim *s = &world.sites[site];
-  s->layout = sim_layout_at(below(3));
+  s->layout = sim_layout_at(biased("fire") ? 1 : below(3));
   s->delay_us = 500;
   s->trash_delay_ms = 60 * SECOND_MS;
   s->purge_after_ms = (biased("idle") ? 60 : 600) * SECOND_MS;
@@ -331,6 +352,21 @@ void cluster_open_site(enum site site) {
   }
 }
 
+_waits_ void cluster_lose(enum site site) {
+  struct sim *s = &world.sites[site];
+  for (unsigned i = 0; i < s->host_count; i++) host_crash(&s->hosts[i], true, UINT64_MAX);
+  for (unsigned i = 0; i < s->drive_count; i++) {
+    disk_free(s->drives[i].disk);
+    s->drives[i].disk = disk_new(s);
+    s->drives[i].serial = (struct drive_serial){0};
+    drive_format_in(&s->drives[i], false);
+  }
+  s->bucket.uuid.bytes[0]++; /* the cluster's id */
+  fiber_sleep(2 * SECOND_MS);
+  for (unsigned i = 0; i < s->host_count; i++) host_start(&s->hosts[i]);
+  fiber_sleep(SECOND_MS);
+}
+
 _waits_ void clusters_close(void) {
   for (struct sim *s = world.sites; s < OUTSIDE; s++)
     for (unsigned i = 0; i < s->host_count; i++) host_crash(&s->hosts[i], false, UINT64_MAX);
@@ -343,8 +379,10 @@ _waits_ void clusters_close(void) {
 static _waits_ int admin_ask(const char *address, const char *method, const char *path,
                              const char *body, json_t **ret_doc) {
   if (strcmp(path, "/admin/v1/status") == 0 || strcmp(path, "/admin/v1/cluster") == 0) {
+    char id[ID128_HEX_LEN + 1];
+    id128_hex(&world.sites[SITE_MAIN].bucket.uuid, id);
     *ret_doc =
-        json_pack("{s:s, s:i, s:{s:s, s:[s]}}", "cluster_id", "main", "level", LEVEL_NEWEST, "s3",
+        json_pack("{s:s, s:i, s:{s:s, s:[s]}}", "cluster_id", id, "level", LEVEL_NEWEST, "s3",
                   "own_url", text("http://main.invalid:%d", S3_PORT).s, "encryption_keys", "k1");
     return 200;
   }
@@ -386,6 +424,7 @@ _waits_ int command_run(uint64_t life_ms, const char *line) {
   struct command c = {text("%s main-%u.invalid:%d", line, host, ADMIN_PORT)};
   struct process *p = process_open_outside();
   struct fiber_group group = {0};
+  world.said[0] = 0;
   TRACE("$ kofn %s", c.line.s);
   SIM_CHECK(fiber_start(&p->gw->env.env, &group, "command", command_main, &c) == 0);
   if (fiber_cond_wait(&group.member_ended, life_ms) == ERR_TIMEOUT) {

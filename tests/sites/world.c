@@ -13,7 +13,7 @@ const char *const site_names[SITES] = {"main", "backup", "foreign"};
 
 static const struct story *const stories[] = {&story_replicate, &story_import,  &story_lifecycle,
                                               &story_users,     &story_history, &story_undelete,
-                                              &story_late,      &story_idle};
+                                              &story_late,      &story_idle,    &story_fire};
 
 struct text text(const char *format, ...) {
   struct text t;
@@ -51,6 +51,7 @@ static _waits_ int story_prepare(void *arg, size_t i) {
 
 static _waits_ void world_main(void *arg) {
   struct fiber_group clocks = {0}, playing = {0};
+  if (biased("fire") && !biased("no_versioning") && chance(0.5)) cluster_open_site(SITE_BACKUP);
   cluster_open_site(SITE_MAIN);
   if (story_is_chosen(world.bias, "replicate") || story_is_chosen(world.bias, "import") ||
       biased("history") || biased("delayed") || biased("idle"))
@@ -115,7 +116,9 @@ void world_run(uint64_t seed, const char *bias, bool trace, struct outcome *outc
     world.lines[i] = line_sound;
   }
   output_capture();
-  world.skew_max_ms = biased("calm") ? 0 : biased("skew") ? 20000 : PICK(skews_ms);
+  world.skew_max_ms = biased("calm") || biased("fire") ? 0
+                      : biased("skew")                 ? 20000
+                                                       : PICK(skews_ms);
   world.story = process_open_outside();
   SIM_CHECK(fiber_start(&world.story->gw->env.env, &main_fiber, "story", world_main, NULL) == 0);
   while (main_fiber.count) world_step();

@@ -18,6 +18,7 @@
 #define S3_PORT 9000
 #define ADMIN_PORT 9002
 #define ROOT_KEY "ROOTKEY"
+#define SITE_KEY "SITEKEY" /* of a prepared second site */
 #define SECRET "the-secret-of-all-keys"
 
 /* Begins a definition that the linker puts in the place of `name`. CMake looks for this macro. */
@@ -44,6 +45,7 @@ extern const char *const site_names[SITES];
   X(copies, "replicate", "copies found at their target")     \
   X(late_writes, "delayed", "late writes undone or refused") \
   X(restores, "history", "restores compared")                \
+  X(exact_restores, "fire", "buckets restored exactly")      \
   X(expiries, "lifecycle", "expired objects justified")      \
   X(noncurrent, "lifecycle", "noncurrent ones justified")    \
   X(aborts, "lifecycle", "aborted uploads justified")        \
@@ -85,6 +87,7 @@ struct world {
   uint64_t skew_max_ms;  /* how wrong a clock can be that its cluster believes */
   struct process *story; /* runs the stories */
   struct outcome *outcome;
+  char said[8192]; /* the output of commands since the last one began */
 };
 extern struct world world;
 #define OUTSIDE (&world.sites[SITE_OUTSIDE])
@@ -134,6 +137,8 @@ struct process *process_current(void);
 struct env_uv *process_loop(struct process *p);
 struct process *process_of_loop(struct env_uv *loop);
 void cluster_open_site(enum site site);
+/* Starts a new cluster with the same configuration and empty drives. */
+_waits_ void cluster_lose(enum site site);
 /* Kills all hosts, and checks that every worker ends and leaves nothing behind. */
 _waits_ void clusters_close(void);
 /* Runs `kofn LINE` against a host of the main site, and returns its exit status. The command loses

@@ -8,7 +8,7 @@
 #include "config/base/hex.h"
 #include "server/admin/lost/handlers.h"
 #include "server/admin/lost/search.h"
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 #include "server/s3/authorize/closed.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/settings_document.h"

@@ -3,13 +3,15 @@
 #include "server/admin/metrics/metrics.h"
 #include "server/replicate/report.h"
 
-enum { LAG, WAITING, REFUSED, VERSIONS, BYTES, FAILURES, ROWS };
+enum { LAG, WAITING, REFUSED, POINT_AGE, VERSIONS, BYTES, FAILURES, ROWS };
 
 static const char *const rows[ROWS][3] = {
     {"kofn_replication_lag_seconds", "gauge",
      "Age of the oldest change that is not replicated yet"},
     {"kofn_replication_waiting_changes", "gauge", "Changes waiting to be replicated to the remote"},
     {"kofn_replication_refused_objects", "gauge", "Objects that could not be replicated"},
+    {"kofn_replication_point_age_seconds", "gauge",
+     "Age of the oldest change that the last recovery point lacks"},
     {"kofn_replication_versions_total", "counter", "Versions that this host has replicated"},
     {"kofn_replication_bytes_total", "counter", "Bytes that this host has replicated"},
     {"kofn_replication_failures_total", "counter", "Failed replication attempts of this host"},
@@ -42,6 +44,8 @@ void admin_replication_metrics(struct worker *w, struct byte_writer *out) {
       values[i][LAG] = report_age(r, report_catalog(r, i)->failing_since_ms);
     /* A change may have waited for as long as this host has been unable to look. */
     values[i][LAG] = MAX(values[i][LAG], watch_stale_ms(&r->watch) / 1000);
+    if (site->has_points)
+      values[i][POINT_AGE] = MAX(report_point_age(r, i), watch_stale_ms(&r->watch) / 1000);
     values[i][WAITING] = r->watch.feeds[i].waiting;
     values[i][VERSIONS] = site->stats.versions;
     values[i][BYTES] = site->stats.bytes;

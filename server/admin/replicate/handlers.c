@@ -178,15 +178,24 @@ static _waits_ void hosts_check(struct worker *w, const char *remote, json_t *pr
                             map->hosts[host].id, remote, map->hosts[map->self].id));
 }
 
+static _waits_ struct admin_reply owner_check(struct site *site, bool take_over) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  if ((!take_over || owner_take_over(site, &call)) && owner_confirm(site, &call))
+    return ADMIN_CONTINUE;
+  return admin_message(call.status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
+                       call.words);
+}
+
 _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_request *req) {
   struct s3_replication_target to = {0};
   char prefix[BACKUP_PREFIX_BYTES_MAX + 1];
-  bool force = false, dry_run = false;
+  bool force = false, take_over = false, dry_run = false;
   struct admin_reply reply = remote_read(req, to.remote);
   if (!reply.status) reply = prefix_read(w, req, to.remote, prefix);
   if (reply.status) return reply;
-  if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run))
-    return admin_message(400, "the parameters force and dry_run are true or false");
+  if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run) ||
+      !flag_read(req, "take_over", &take_over))
+    return admin_message(400, "the parameters force, dry_run and take_over are true or false");
   if (!s3_remote_find(w->s3.config, to.remote)) return target_check(&w->s3, &to);
   struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : NULL;
   if (!site) return admin_error(503, ERR_SHUTDOWN);
@@ -202,6 +211,8 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   int err = backup_check(site, &found);
   if (err == 0) hosts_check(w, to.remote, problems);
   const bool refused = found.fatal || (json_array_size(problems) && !force);
+  if (err == 0 && !refused && !dry_run) reply = owner_check(site, take_over);
+  if (reply.status) return reply;
   if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
   if (err < 0) return admin_error(503, err);
   return admin_json(
@@ -303,14 +314,19 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
 
 static json_t *target_json(const struct target_report *t) {
   const struct s3_replication *rules = t->of->settings ? t->of->settings->replication : NULL;
+  const bool omits_replicas =
+      rules && t->to->backup &&
+      !s3_replication_passes_replicas(rules, (unsigned)(t->to - rules->targets));
   return json_pack(
-      "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o}", "bucket",
-      t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix), "state",
-      t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms", (json_int_t)t->through_ms,
-      "horizon_ms", (json_int_t)t->sure_horizon_ms, "refused_ms", (json_int_t)t->refused_ms,
-      "compared", (json_int_t)t->record->compared, "refused", (json_int_t)t->refused,
-      "refused_keys", page_json(&t->failures->first), "rules", report_rules(rules, t->to->name),
-      "backup", t->to->backup, "pending", !rules, "stuck", t->stuck, "error", admin_text(t->error));
+      "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o, s:b, s:b}",
+      "bucket", t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix),
+      "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
+      (json_int_t)t->through_ms, "horizon_ms", (json_int_t)t->sure_horizon_ms, "refused_ms",
+      (json_int_t)t->refused_ms, "compared", (json_int_t)t->record->compared, "refused",
+      (json_int_t)t->refused, "refused_keys", page_json(&t->failures->first), "rules",
+      report_rules(rules, t->to->name), "backup", t->to->backup, "pending", !rules, "stuck",
+      t->stuck, "error", admin_text(t->error), "omits_replicas", omits_replicas, "complete",
+      strcmp(t->state, "current") == 0 && !t->refused && !omits_replicas);
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i) {
@@ -325,8 +341,9 @@ static json_t *remote_json(const struct replicator *r, unsigned i) {
                       "through_ms", (json_int_t)own->through_ms, "refused_ms",
                       (json_int_t)own->refused_ms, "error", admin_text(p->error))
           : json_null();
-  return json_pack("{s:s, s:s, s:I, s:o}", "name", remote->name, "url", remote->url, "waiting",
-                   (json_int_t)r->watch.feeds[i].waiting, "catalog", catalog);
+  return json_pack("{s:s, s:s, s:I, s:o, s:o*}", "name", remote->name, "url", remote->url,
+                   "waiting", (json_int_t)r->watch.feeds[i].waiting, "catalog", catalog, "point",
+                   report_point_json(r, i));
 }
 
 /* Heeds the parameter catalog_since, and returns false if it is no number. */
@@ -353,12 +370,27 @@ static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info
   return count;
 }
 
+/* Asks each backup for a recovery point, and adds the "ticket" to its description. */
+static _waits_ int points_hurry(struct replicator *r, json_t *remotes) {
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < json_array_size(remotes); i++) {
+    json_t *point = json_object_get(json_array_get(remotes, i), "point");
+    uint64_t ticket = 0;
+    if (!point) continue;
+    err = recorder_ask(&r->remotes[i], &ticket);
+    point_set(point, "ticket", ticket);
+  }
+  return err;
+}
+
 _waits_ struct admin_reply admin_replication_status(struct worker *w, struct http_request *req) {
   struct replicator *r = w->replicator;
   struct bucket_info bucket;
   char name[NAME_BYTES] = ""; /* "": all buckets */
   size_t len = 0;
-  bool rechecks = false;
+  bool rechecks = false, points = false;
+  if (!flag_read(req, "point", &points))
+    return admin_message(400, "the parameter point is true or false");
   if (!flag_read(req, "recheck", &rechecks))
     return admin_message(400, "the parameter recheck is true or false");
   if (!catalogs_hurry(r, req))
@@ -374,7 +406,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);
 
-  json_t *targets = json_array(), *remotes = json_array();
+  json_auto_t *targets = json_array(), *remotes = json_array();
   struct report_cursor at = {0};
   for (struct target_report t; r && report_next(r, &at, &t);) {
     if (name[0] && strcmp(name, t.of->bucket.name) != 0) continue;
@@ -383,9 +415,11 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   }
   for (unsigned i = 0; r && i < r->remote_count; i++)
     json_array_append_new(remotes, remote_json(r, i));
+  err = points && r ? points_hurry(r, remotes) : 0;
+  if (err < 0) return admin_error(503, err);
   return admin_json(
       200,
-      json_pack("{s:I, s:I, s:O*, s:O*, s:o, s:o, s:o*}", "asked_ms", (json_int_t)asked_ms,
+      json_pack("{s:I, s:I, s:O*, s:O*, s:O, s:O, s:o*}", "asked_ms", (json_int_t)asked_ms,
                 "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
                 r ? r->watch.buckets.plans : NULL, "uncopied",
                 r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes, "targets",

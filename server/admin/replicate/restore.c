@@ -1,6 +1,6 @@
 /* restore.c: /admin/v1/site/restore, the record of `kofn site restore`. */
 #include "server/admin/replicate/handlers.h"
-#include "server/replicate/restore_record.h"
+#include "server/replicate/state/restore_record.h"
 
 _waits_ struct admin_reply admin_restore_record_get(struct worker *w, struct http_request *req) {
   json_t *record;

@@ -8,7 +8,7 @@
 #include "server/catalog/model.h"
 #include "server/notify/message.h"
 #include "server/replicate/report.h"
-#include "server/replicate/restore_record.h"
+#include "server/replicate/state/restore_record.h"
 
 #define COPY_LAG_S 900
 #define WEBHOOK_LAG_S 300
@@ -92,6 +92,24 @@ static bool has_same_cause(const struct target_report *a, const struct target_re
          strcmp(a->to->remote, b->to->remote) == 0;
 }
 
+/* A failing target or catalog has its own warning, which names the cause. */
+static json_t *points_json(const struct replicator *r, json_t *summary, json_t *warnings) {
+  json_t *points = json_array();
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    const struct point_record *p = report_point(r, i);
+    const char *remote = r->s3->config->remotes[i].name;
+    const unsigned long long age_s = report_point_age(r, i);
+    if (p) json_array_append_new(points, report_point_json(r, i));
+    if (!p || json_array_size(warnings) || (!p->error[0] && age_s < COPY_LAG_S)) continue;
+    json_t *warning =
+        p->error[0] ? admin_words("%s gets no recovery point: %s", remote, p->error)
+                    : admin_words("the recovery point at %s is %llu min old", remote, age_s / 60);
+    json_array_append_new(warnings,
+                          degrade(summary, p->error[0] ? &copy_failing : &copy_lagging, warning));
+  }
+  return points;
+}
+
 static json_t *copies_json(const struct replicator *r, json_t *summary) {
   struct report_cursor at = {0};
   json_int_t count = 0, unfinished = 0, lag_seconds = 0;
@@ -129,9 +147,10 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
       r->watch.err < 0 || !r->watch.rounds_ended || watch_stale_ms(&r->watch) / 1000 >= COPY_LAG_S;
   if (unknown && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
     degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
-  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*}", "targets", count, "unfinished", unfinished,
-                   "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings, "uncopied",
-                   r->watch.buckets.uncopied);
+  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*, s:o}", "targets", count, "unfinished",
+                   unfinished, "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings,
+                   "uncopied", r->watch.buckets.uncopied, "points",
+                   points_json(r, summary, warnings));
 }
 
 static _waits_ void restore_judge(struct worker *w, json_t *summary) {

@@ -12,12 +12,12 @@
 #define TEXT_AT (SALT_AT + sizeof(struct id128))
 #define KEY_ROUNDS 200000
 
-static int sealer_begin(struct seal *s, struct slice secret, const uint8_t *salt) {
+static int sealer_begin(struct seal *s, struct slice secret, int rounds, const uint8_t *salt) {
   uint8_t key[CIPHER_KEY_LEN];
   struct seal_blob blob = {.k = 1};
   memcpy(blob.id.bytes, salt, sizeof blob.id);
-  if (!PKCS5_PBKDF2_HMAC((const char *)secret.data, (int)secret.len, salt, sizeof blob.id,
-                         KEY_ROUNDS, EVP_sha256(), sizeof key, key))
+  if (!PKCS5_PBKDF2_HMAC((const char *)secret.data, (int)secret.len, salt, sizeof blob.id, rounds,
+                         EVP_sha256(), sizeof key, key))
     return -ENOMEM;
   const int err = seal_begin(s, key, &blob);
   explicit_bzero(key, sizeof key);
@@ -33,10 +33,10 @@ bool catalog_is_sealed(struct slice file) {
   return slice_starts_with(file, SLICE_LIT(FIRST_LINE));
 }
 
-int catalog_seal(struct slice text, struct slice secret, const struct id128 *salt,
-                 struct byte_writer *w) {
+static int file_seal(struct slice text, struct slice secret, int rounds, const struct id128 *salt,
+                     struct byte_writer *w) {
   _cleanup_(seal_end) struct seal s = {NULL};
-  const int err = sealer_begin(&s, secret, salt->bytes);
+  const int err = sealer_begin(&s, secret, rounds, salt->bytes);
   uint8_t *file = err == 0 ? put_space(w, TEXT_AT + text.len + SEAL_TAG_LEN) : NULL;
   if (!file) return err < 0 ? err : -ENOMEM;
   memcpy(file, FIRST_LINE, SALT_AT);
@@ -47,13 +47,40 @@ int catalog_seal(struct slice text, struct slice secret, const struct id128 *sal
   return 0;
 }
 
-int catalog_unseal(uint8_t *file, size_t len, struct slice secret, struct slice *ret_text) {
+static int file_unseal(uint8_t *file, size_t len, struct slice secret, int rounds,
+                       struct slice *ret_text) {
   _cleanup_(seal_end) struct seal s = {NULL};
   if (len < TEXT_AT + SEAL_TAG_LEN) return ERR_CORRUPT;
-  const int err = sealer_begin(&s, secret, file + SALT_AT);
+  const int err = sealer_begin(&s, secret, rounds, file + SALT_AT);
   if (err < 0) return err;
   const struct seal_unit unit = unit_of(file, len - TEXT_AT - SEAL_TAG_LEN);
   if (!seal_open(&s, &unit)) return ERR_CORRUPT;
   *ret_text = slice_of(unit.data, unit.stripe_bytes);
   return 0;
+}
+
+int catalog_seal(struct slice text, struct slice secret, const struct id128 *salt,
+                 struct byte_writer *w) {
+  return file_seal(text, secret, KEY_ROUNDS, salt, w);
+}
+
+int catalog_unseal(uint8_t *file, size_t len, struct slice secret, struct slice *ret_text) {
+  return file_unseal(file, len, secret, KEY_ROUNDS, ret_text);
+}
+
+int catalog_key_derive(struct slice secret, struct slice salt, struct catalog_key *ret) {
+  const bool ok =
+      PKCS5_PBKDF2_HMAC((const char *)secret.data, (int)secret.len, salt.data, (int)salt.len,
+                        KEY_ROUNDS, EVP_sha256(), sizeof ret->bytes, ret->bytes);
+  return ok ? 0 : -ENOMEM;
+}
+
+int catalog_key_seal(struct slice text, const struct catalog_key *key, const struct id128 *salt,
+                     struct byte_writer *w) {
+  return file_seal(text, slice_of(key->bytes, sizeof key->bytes), 1, salt, w);
+}
+
+int catalog_key_unseal(uint8_t *file, size_t len, const struct catalog_key *key,
+                       struct slice *ret_text) {
+  return file_unseal(file, len, slice_of(key->bytes, sizeof key->bytes), 1, ret_text);
 }

@@ -26,4 +26,15 @@ _must_check_ int catalog_seal(struct slice text, struct slice secret, const stru
 _must_check_ int catalog_unseal(uint8_t *file, size_t len, struct slice secret,
                                 struct slice *ret_text);
 
+/* For many files with one secret. Only the first of these functions is slow. */
+struct catalog_key {
+  uint8_t bytes[32];
+};
+_must_check_ int catalog_key_derive(struct slice secret, struct slice salt,
+                                    struct catalog_key *ret);
+_must_check_ int catalog_key_seal(struct slice text, const struct catalog_key *key,
+                                  const struct id128 *salt, struct byte_writer *w);
+_must_check_ int catalog_key_unseal(uint8_t *file, size_t len, const struct catalog_key *key,
+                                    struct slice *ret_text);
+
 #endif

@@ -197,7 +197,7 @@ const struct cmd cmd_rows_data[] = {
           "now on. It replaces the rules that BUCKET has for this target, and refuses a target to "
           "which another bucket may replicate the same keys."},
          {"add", cmd_replicate_add_all, {{"REMOTE", WORD_NO_COLON}},
-          {AT(bucket_prefix), AT(force), AT(dry_run), AT(json)},
+          {AT(bucket_prefix), AT(force), AT(take_over), AT(dry_run), AT(json)},
           "checks that REMOTE supports what this cluster uses, and then replicates the catalog "
           "(users and settings) and every bucket, present and future. It creates the buckets "
           "there.", NEEDS(AT(all))},
@@ -223,6 +223,7 @@ const struct cmd cmd_rows_data[] = {
    OPTIONS({AT(all), "--all", NULL, "the whole site in place of one bucket"},
            {AT(bucket_prefix), "--bucket-prefix", "TEXT",
             "a prefix for the name of each bucket at the remote, such as acme-"},
+           {AT(take_over), "--take-over", NULL, "takes the backup from the cluster that owns it."},
            {AT(force), "--force", NULL, "accepts a remote without encryption or object lock."},
            {AT(dry_run), "--dry-run", NULL, "only checks the remote."},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
@@ -247,7 +248,7 @@ const struct cmd cmd_rows_data[] = {
           "configuration as REMOTE."},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
-          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config)},
+          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest), AT(take_over)},
           "restores users, access keys, settings and objects into an empty cluster. With --bucket "
           "it repairs a bucket of a cluster that is in use. It uses the keys of the configured "
           "remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, KOFN_IMPORT_SECRET_KEY and "
@@ -266,6 +267,8 @@ const struct cmd cmd_rows_data[] = {
            {AT(bucket), "--bucket", "NAME", "only this bucket; may be repeated", true},
            {AT(at), "--at", "TIME", "restores the state at this time, such as \"2h ago\" or 14:30"},
            {AT(plan), "--plan", NULL, "only shows what would be restored."},
+           {AT(latest), "--latest", NULL, "also takes what arrived after the recovery point."},
+           {AT(take_over), "--take-over", NULL, "takes the backup even from a running cluster."},
            {AT(new_secrets), "--new-secrets", "FILE",
             "replaces every restored secret key and password, and writes the new ones to FILE."},
            {AT(catalog), "--catalog", "NAME", "BUCKET[/CLUSTER[/COPY]] of the catalog to restore"},

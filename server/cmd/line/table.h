@@ -17,7 +17,7 @@
 
 #define CMD_FORMS_MAX 15
 #define CMD_FORM_WORDS_MAX 3
-#define CMD_FORM_OPTIONS_MAX 16
+#define CMD_FORM_OPTIONS_MAX 20
 #define CMD_NOTES_MAX 3
 
 struct cmd_option {

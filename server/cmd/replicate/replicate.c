@@ -1,25 +1,16 @@
-/* replicate.c: `kofn replicate add`, `rm`, `resync`, `status`, `failed`, `wait` and `verify`. */
+/* replicate.c: `kofn replicate add`, `rm`, `resync`, `status`, `failed` and `verify`. */
 #include <stdio.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "config/config.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
-#include "server/cmd/replicate/commands.h"
+#include "server/cmd/replicate/shared.h"
 
-#define CHECK_MS 600000 /* The check of a backup makes up to 30 requests to the remote. */
-#define ROUTE "/admin/v1/replication"
 #define NO_REMOTES "this host's configuration has no remotes, so it cannot replicate"
-#define LINE_EVERY_MS 10000
-#define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
-
-struct path {
-  char text[ADMIN_PATH_BYTES_MAX];
-};
 
 /* A text that does not fit is cut, and the host then refuses it. */
-static void path_add(struct path *p, const char *name, const char *value) {
+void path_add(struct path *p, const char *name, const char *value) {
   const size_t len = strlen(p->text);
   if (!value) return;
   snprintf(p->text + len, sizeof p->text - len, "%c%s=", strchr(p->text, '?') ? '&' : '?', name);
@@ -27,8 +18,8 @@ static void path_add(struct path *p, const char *name, const char *value) {
 }
 
 /* Returns the exit status, and has printed the reason unless that is CMD_OK. */
-static int ask(const struct cmd_args *a, const char *method, const struct path *p,
-               json_t **ret_doc) {
+int replicate_ask(const struct cmd_args *a, const char *method, const struct path *p,
+                  json_t **ret_doc) {
   json_decref(TAKE(*ret_doc));
   const int status = cmd_ask(a->address, method, p->text, NULL, ret_doc);
   const char *error = text_of(*ret_doc, "error");
@@ -85,7 +76,7 @@ int cmd_replicate_add(const struct cmd_args *a) {
   path_add(&p, "delete_markers", a->no_deletes ? "false" : NULL);
   path_add(&p, "existing_objects", a->new_only ? "false" : NULL);
   path_add(&p, "prefix", a->prefix);
-  const int result = ask(a, "POST", &p, &doc);
+  const int result = replicate_ask(a, "POST", &p, &doc);
   if (result != CMD_OK || a->json) {
     if (result == CMD_OK) print_json(doc);
     return result;
@@ -115,7 +106,7 @@ int cmd_replicate_add(const struct cmd_args *a) {
 int cmd_replicate_remove(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   const struct path p = target_path("", a->words[0], a->words[1]);
-  const int result = ask(a, "DELETE", &p, &doc);
+  const int result = replicate_ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json)
     printf(
@@ -129,7 +120,7 @@ int cmd_replicate_resync(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   struct path p = {ROUTE "/resync"};
   path_add(&p, "bucket", a->words[0]);
-  const int result = ask(a, "POST", &p, &doc);
+  const int result = replicate_ask(a, "POST", &p, &doc);
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json)
     printf(
@@ -156,12 +147,13 @@ static void backup_print(const char *remote, const json_t *plan) {
 int cmd_replicate_add_all(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   struct path p = {ROUTE "/all"};
+  path_add(&p, "take_over", a->take_over ? "true" : NULL);
   path_add(&p, "force", a->force ? "true" : NULL);
   path_add(&p, "dry_run", a->dry_run ? "true" : NULL);
   path_add(&p, "bucket_prefix", a->bucket_prefix);
   path_add(&p, "remote", a->words[0]);
   cmd_set_timeout(CHECK_MS);
-  const int result = ask(a, "POST", &p, &doc);
+  const int result = replicate_ask(a, "POST", &p, &doc);
   const json_t *problems = json_object_get(doc, "problems");
   if (a->json && problems) print_json(doc);
   if (a->json || !problems) return result;
@@ -187,13 +179,14 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   struct path p = {ROUTE "/all"};
   path_add(&p, "remote", a->words[0]);
-  int result = ask(a, "DELETE", &p, &doc);
+  int result = replicate_ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK && !flag_of(doc, "found")) {
     advice_print("`kofn replicate status` lists the targets", "kofn: no backup goes to %s",
                  a->words[0]);
     return CMD_REFUSED;
   }
-  while (result == CMD_OK && number_of(doc, "removed")) result = ask(a, "DELETE", &p, &doc);
+  while (result == CMD_OK && number_of(doc, "removed"))
+    result = replicate_ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK)
     printf(
         "The backup to %s has stopped. Existing replicas and the buckets' own rules are kept, and\n"
@@ -202,7 +195,7 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
   return result;
 }
 
-/* ---- status and wait ---- */
+/* ---- status ---- */
 
 /* Without a bucket, a time other than 0 has the host copy the catalog unless it has since. */
 static int status_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
@@ -210,11 +203,11 @@ static int status_ask(const struct cmd_args *a, long long since_ms, json_t **ret
   if (since_ms && !a->word_count)
     snprintf(p.text, sizeof p.text, ROUTE "?catalog_since=%lld", since_ms);
   path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
-  return ask(a, "GET", &p, ret_doc);
+  return replicate_ask(a, "GET", &p, ret_doc);
 }
 
 /* Like status_ask, but refuses if there is no target. */
-static int targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
+int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
   const int result = status_ask(a, since_ms, ret_doc);
   const json_t *target;
   size_t i;
@@ -241,7 +234,7 @@ static void key_print(const json_t *key) {
   putchar('\n');
 }
 
-static void target_print(const json_t *t) {
+void replicate_target_print(const json_t *t) {
   const long long lag = number_of(t, "lag_seconds"), refused = number_of(t, "refused");
   const json_t *keys = json_object_get(t, "refused_keys"), *key;
   struct sentence s = {""};
@@ -258,6 +251,8 @@ static void target_print(const json_t *t) {
   if (text_of(t, "error")[0]) sentence_add(&s, ": %s", text_of(t, "error"));
   puts(s.text);
   rules_print("copies", json_object_get(t, "rules"));
+  if (flag_of(t, "omits_replicas"))
+    puts("  but no received replicas, because another rule names this target");
   json_array_foreach(keys, i, key) key_print(key);
   if (refused > (long long)json_array_size(keys))
     printf("  and %lld more; `kofn replicate failed %s` names all\n",
@@ -276,7 +271,7 @@ static long long remote_failing_count(const char *name, const json_t *targets) {
   return count;
 }
 
-static void remote_print(const json_t *remote, const json_t *targets) {
+void replicate_remote_print(const json_t *remote, const json_t *targets) {
   const long long failing = remote_failing_count(text_of(remote, "name"), targets);
   const json_t *catalog = json_object_get(remote, "catalog");
   struct sentence s = {""};
@@ -294,141 +289,33 @@ static void remote_print(const json_t *remote, const json_t *targets) {
     sentence_add(&s, "no copy yet");
   if (text_of(catalog, "error")[0]) sentence_add(&s, "; failing: %s", text_of(catalog, "error"));
   printf("  catalog: %s\n", s.text);
+  if (!json_object_get(remote, "point")) return;
+  s = (struct sentence){""};
+  sentence_add_point(&s, json_object_get(remote, "point"));
+  printf("  %s\n", s.text);
 }
 
 int cmd_replicate_status(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
-  const int result = a->word_count ? targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
+  const int result = a->word_count ? replicate_targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
   const json_t *targets = json_object_get(doc, "targets"), *item;
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
   if (result != CMD_OK || a->json) return result;
   if (json_array_size(json_object_get(doc, "remotes")) == 0) {
-    json_array_foreach(targets, i, item) target_print(item);
+    json_array_foreach(targets, i, item) replicate_target_print(item);
     puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");
     return CMD_OK;
   }
-  json_array_foreach(targets, i, item) target_print(item);
+  json_array_foreach(targets, i, item) replicate_target_print(item);
   if (i == 0)
     printf("No bucket has a replication target. `kofn help replicate` shows how to add one.\n");
-  json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item, targets);
+  json_array_foreach(json_object_get(doc, "remotes"), i, item)
+      replicate_remote_print(item, targets);
   const char *remote;
   json_object_foreach(json_object_get(doc, "backups"), remote, item) backup_print(remote, item);
   print_uncopied(json_object_get(doc, "uncopied"));
   return CMD_OK;
-}
-
-/* How far the copies are that `wait` waits for. */
-struct state {
-  bool behind, failing;
-  const char *bucket;   /* the first of which something will not arrive, or NULL */
-  const char *hopeless; /* why some will not arrive, or NULL */
-  const char *cause;    /* what a target says that refuses many objects, or NULL */
-};
-
-/* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
-static void standing_add(struct state *s, const json_t *copy, long long began_ms,
-                         long long goal_ms) {
-  const long long refused_ms = number_of(copy, "refused_ms");
-  if (!json_is_object(copy) || strcmp(text_of(copy, "state"), "disabled") == 0) return;
-  if (refused_ms >= began_ms)
-    s->hopeless = "the remote refuses a bucket";
-  else if (refused_ms || (number_of(copy, "through_ms") < goal_ms && !flag_of(copy, "stuck")))
-    s->behind = true;
-  if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be replicated";
-  if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
-  if (!s->bucket && text_of(copy, "to")[0] && !flag_of(copy, "pending") &&
-      (refused_ms || number_of(copy, "refused")))
-    s->bucket = text_of(copy, "bucket");
-  s->failing |= text_of(copy, "error")[0] != 0;
-}
-
-static int standing_tell(const struct state *s) {
-  struct sentence next = {""};
-  if (!s->behind && !s->hopeless) {
-    if (s->failing) puts("All earlier writes are replicated. Later changes may still be pending.");
-    return CMD_OK;
-  }
-  if (s->behind)
-    sentence_add(&next, "`kofn replicate status` shows the progress");
-  else if (s->bucket)
-    sentence_add(&next, "once the cause is fixed, `kofn replicate resync %s` tries again at once",
-                 s->bucket);
-  else
-    sentence_add(&next, "once the cause is fixed, run `kofn replicate wait` again");
-  const char *cause = s->cause ? s->cause : "";
-  int len = (int)strlen(cause);
-  if (len && cause[len - 1] == '.') len--; /* The sentence goes on. */
-  advice_print(next.text, "kofn: %s%s%.*s",
-               s->behind ? "not everything is replicated yet" : s->hopeless, s->cause ? ": " : "",
-               len, cause);
-  return CMD_FAILED;
-}
-
-/* Has the keys compared again whose writes may have reached a target late. Returns the exit status,
- * and sets *ret_count, which is -1 if the host is still busy with an earlier request. */
-static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
-  json_auto_t *doc = NULL;
-  struct path p = {ROUTE "?recheck=true"};
-  path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
-  cmd_set_timeout(CHECK_MS);
-  const int result = ask(a, "GET", &p, &doc);
-  cmd_set_timeout(0);
-  *ret_count = number_of(doc, "rechecked");
-  return result;
-}
-
-int cmd_replicate_wait(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
-  const uint64_t began_ns = uv_hrtime();
-  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
-  long long rechecks = -1;
-  if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
-    return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
-                       a->timeout);
-  for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
-    const int result = targets_ask(a, catalog_ms, &doc);
-    if (result != CMD_OK) return result;
-    const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
-    const json_t *targets = json_object_get(doc, "targets"), *item;
-    const json_t *remotes = a->word_count ? NULL : json_object_get(doc, "remotes");
-    struct state s = {false};
-    size_t i;
-    if (!began_ms) began_ms = number_of(doc, "asked_ms");
-    /* Each answer covers all that waits, and does so more closely once the queue is short. */
-    long long horizon_ms = number_of(doc, "asked_ms");
-    json_array_foreach(targets, i, item) {
-      horizon_ms = MAX(horizon_ms, number_of(item, "horizon_ms"));
-    }
-    goal_ms = MAX(began_ms, MIN(goal_ms, horizon_ms));
-    json_array_foreach(targets, i, item) standing_add(&s, item, began_ms, goal_ms);
-    /* The catalog says where each bucket's backup is, so it is copied after the buckets. */
-    if (!catalog_ms && !(s.behind && json_object_size(json_object_get(doc, "backups"))))
-      catalog_ms = MAX(began_ms, number_of(doc, "answered_ms"));
-    json_array_foreach(remotes, i, item) {
-      const long long since_ms = MAX(began_ms, catalog_ms);
-      standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
-    }
-    if (!s.behind && !s.hopeless && rechecks < 0) {
-      const int started = rechecks_start(a, &rechecks);
-      if (started != CMD_OK) return started;
-      if (rechecks > 0) { /* The wait begins again, and now covers them. */
-        began_ms = catalog_ms = 0;
-        goal_ms = INT64_MAX;
-        timeout_ms = MAX(timeout_ms, ms + RECHECK_GRACE_MS);
-        continue;
-      }
-      s.behind = rechecks < 0;
-    }
-    const bool over = !s.behind || ms >= timeout_ms;
-    if (!over && ms < line_ms) continue;
-    json_array_foreach(targets, i, item) target_print(item);
-    json_array_foreach(remotes, i, item) remote_print(item, targets);
-    print_uncopied(json_object_get(doc, "uncopied"));
-    fflush(stdout);
-    line_ms = ms + LINE_EVERY_MS;
-    if (over) return standing_tell(&s);
-  }
 }
 
 /* ---- verify ---- */
@@ -485,8 +372,8 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
   struct path p = target_path("/verify", bucket, to);
   long long shown = 0;
   path_add(&p, "bytes", a->deep ? "true" : NULL);
-  int result = ask(a, "POST", &p, &doc);
-  for (; result == CMD_OK; result = ask(a, "GET", &p, &doc)) {
+  int result = replicate_ask(a, "POST", &p, &doc);
+  for (; result == CMD_OK; result = replicate_ask(a, "GET", &p, &doc)) {
     const json_t *finding;
     size_t i;
     json_array_foreach(json_object_get(doc, "findings"), i, finding) {
@@ -536,7 +423,7 @@ static int target_print_failed(const struct cmd_args *a, const json_t *target) {
   do {
     struct path p = target_path("/failed", bucket, to);
     path_add(&p, "after", page ? text_of(page, "next") : NULL);
-    if (ask(a, "GET", &p, &page) != CMD_OK) return CMD_FAILED;
+    if (replicate_ask(a, "GET", &p, &page) != CMD_OK) return CMD_FAILED;
     json_array_foreach(json_object_get(page, "keys"), i, key) {
       json_object_update_new(key, json_pack("{s:s, s:s}", "bucket", bucket, "to", to));
       if (!a->json)
@@ -558,7 +445,7 @@ static int targets_each(const struct cmd_args *a,
   json_auto_t *doc = NULL;
   const json_t *t;
   size_t i;
-  int result = targets_ask(a, 0, &doc);
+  int result = replicate_targets_ask(a, 0, &doc);
   if (result != CMD_OK) return result;
   json_array_foreach(json_object_get(doc, "targets"), i, t) {
     if (strcmp(text_of(t, "state"), "disabled") == 0) continue;

@@ -11,6 +11,7 @@
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
+#include "server/replicate/state/point.h"
 
 #define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
@@ -78,6 +79,9 @@ static _waits_ int place_list(struct search *s, const char *place) {
     list_init(&page);
     outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
     list_foreach(it, &page) copy_add(s, &store, version_of(it), at_ms);
+    if (l.count >= PAGE_VERSIONS && store.traits.form != LIST_OBJECTS &&
+        slice_starts_with(slice_str(l.place.key), SLICE_LIT(POINTS_FOLDER)))
+      place_set(&l.place, SLICE_LIT(POINTS_FOLDER_END), SLICE_LIT(""));
   }
   return outcome ? FAIL(s->r, "cannot list the copies of the catalog in %s: %s", place, why)
                  : CMD_OK;

@@ -10,6 +10,8 @@
 #include "server/copy/history.h"
 #include "server/copy/stamped.h"
 #include "server/copy/store/history.h"
+#include "server/copy/store/request.h"
+#include "server/replicate/state/point.h"
 #include "server/s3/format/lifecycle.h"
 
 /* One copy at the second site. It must not move while it is read. */
@@ -43,16 +45,33 @@ static struct copy_restore defaults_of(const json_t *entry) {
 
 /* ---- the copy as of a time ---- */
 
+/* Only the stamp tells a replica from what a client has written after a failover. */
+static _waits_ enum outcome stamp_find(struct copy_store *s, const struct copy_version *v,
+                                       bool *ret_stamped, char *why) {
+  _cleanup_(copy_object_clear) struct copy_object o = {s, v->key, v->id, v->size, v};
+  const enum outcome outcome = copy_store_s3.describe(&o, DESCRIBE_HEAD, why);
+  *ret_stamped = fact(&o, FACT_STAMP).len;
+  return outcome == OUTCOME_UNSUPPORTED ? OUTCOME_OK : outcome;
+}
+
 static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
                                       const struct place *from, unsigned count_max,
                                       struct page *ret_page, char *why) {
   const uint64_t at_ms = container_of(s->ops, struct view, stamped.ops)->history.at_ms;
+  const uint64_t clients_ms = container_of(s->ops, struct view, stamped.ops)->history.clients_ms;
   const enum outcome outcome = copy_store_s3.list(s, prefix, from, count_max, ret_page, why);
   _cleanup_(versions_free) struct list later;
   list_init(&later);
   if (outcome || !at_ms) return outcome;
   list_foreach_safe(it, &ret_page->versions) {
-    if (version_of(it)->time_ms <= at_ms) continue;
+    const struct copy_version *v = version_of(it);
+    bool is_replica = true;
+    if (v->time_ms <= at_ms) continue;
+    if (!v->marker && v->time_ms <= clients_ms && stamp_find(s, v, &is_replica, why)) {
+      page_free(ret_page);
+      return OUTCOME_FAILED;
+    }
+    if (!is_replica) continue;
     list_remove(it);
     list_push_back(&later, it);
   }
@@ -86,6 +105,13 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      store.traits.versioned,
                      defaults_of(entry_of(r, source))};
   v->defaults.rights = flag_of(source, "complete");
+  const uint64_t cut_ms = point_can_cut(&store.traits) ? restore_point_cut(r, source) : 0;
+  if (cut_ms && is_filled(r, source)) {
+    v->history.at_ms = cut_ms;
+    v->history.clients_ms = r->at_ms ? r->at_ms : UINT64_MAX;
+  } else if (r->at_ms) {
+    v->history.at_ms = MAX(r->at_ms, cut_ms); /* Earlier changes may have arrived after --at. */
+  }
   const char *catalog =
       r->copy ? text_of(r->copy, "name")
               : text_of(json_object_get(restore_remote_find(r, target), "catalog"), "bucket");
@@ -134,31 +160,34 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
                    catalog_words("%s has no versioning and no record of a deletion, so any deleted "
                                  "objects come back",
                                  text_of(source, "target")));
-  if (v->history.late_ms)
+  if (v->history.late_ms && !v->history.clients_ms)
     restore_report(r, "note", bucket,
                    catalog_words("versions with a date before --at are left out, because they "
                                  "arrived after it, the last one at %s",
                                  moment_utc((int64_t)v->history.late_ms).text));
 }
 
-static _waits_ int source_walk(struct restore *r, const json_t *source, struct copy copy) {
+static _waits_ int source_walk(struct restore *r, json_t *source, struct copy copy) {
   const char *bucket = text_of(source, "bucket");
   _cleanup_(view_close) struct view v = {0};
-  if (!view_open(r, source, &v, &copy)) {
+  if (!view_open(r, source, &v, &copy) || (!copy.repair && !restore_point_check(r, source))) {
     r->has_failures = true;
     return CMD_OK;
   }
   struct copy back = copy;
   const uint64_t deletions = copy.repair ? copy.repair->counts[COPY_DELETE] : 0;
-  const bool goes_back = r->at_ms && !v.history.recorded && !copy.repair;
+  const uint64_t at_ms = v.history.at_ms, findings = r->run.report.findings;
+  const bool has_later = r->at_ms || flag_of(source, "has_later");
+  const bool goes_back = has_later && !v.history.recorded && !copy.repair;
   if (goes_back) v.history.at_ms = 0;
   int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &r->has_failures);
   if (status == CMD_OK && goes_back && copy.mode == COPY_WRITE) {
-    v.history.at_ms = r->at_ms;
+    v.history.at_ms = at_ms;
     back.repair = &(struct copy_repair){UINT64_MAX};
     status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &r->has_failures);
   }
   if (status != CMD_OK) return status;
+  json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
   if (!copy.repair || copy.mode != COPY_WRITE) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
@@ -272,7 +301,7 @@ static _waits_ int strays_report(struct restore *r) {
 /* A repeated run deletes what clients have deleted at the second site since the last one. */
 _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   int status = CMD_OK;
-  const json_t *source;
+  json_t *source;
   size_t i;
   r->sum = (struct copy_progress){0};
   json_array_foreach(r->sources, i, source) {
@@ -297,11 +326,12 @@ _waits_ int restore_backup_rewind(struct restore *r) {
   if (remote_open_writable(fiber_env(), &config, words, &backup) < 0) return FAIL(r, "%s", words);
   json_array_foreach(r->sources, i, source) {
     const json_t *remote = restore_remote_find(r, text_of(source, "target"));
-    if (status != CMD_OK || !is_filled(r, source) || !flag_of(source, "complete") || !remote)
+    if (status != CMD_OK || !is_filled(r, source) || !flag_of(source, "complete") ||
+        !flag_of(source, "rewinds") || !remote)
       continue;
     if (!restore_is_source(r, remote)) {
       restore_report(r, "note", text_of(source, "bucket"),
-                     catalog_words("its replica keeps the changes after --at, because the remote "
+                     catalog_words("its replica keeps the later changes, because the remote "
                                    "%s has another url than --from",
                                    text_of(remote, "name")));
       continue;
@@ -344,11 +374,39 @@ static void change_print(struct copy *copy, enum copy_change change,
   putchar('\n');
 }
 
+static _waits_ bool is_copy_of(struct copy_store *s, const struct copy_version *v,
+                               const struct copy_version *original) {
+  _cleanup_(copy_object_clear) struct copy_object o = {s, v->key, v->id, v->size, v};
+  char why[WHY_BYTES];
+  if (v->marker || v->size != original->size) return false;
+  if (slice_eq(v->etag, original->etag)) return true;
+  return !copy_store_s3.describe(&o, DESCRIBE_HEAD, why) &&
+         slice_starts_with(fact(&o, FACT_STAMP), slice_str(align_stamp(original).text));
+}
+
+/* A failback deletes or replaces an object only if the backup has it as an older version. */
+static _waits_ const char *unreplicated_protect(struct copy *copy, const struct copy_version *own) {
+  const struct import_run *run = copy->repair->arg;
+  struct copy_store store = {&copy_store_s3, run->source, .bucket = copy->source_bucket,
+                             .traits = *copy_source_traits(copy)};
+  _cleanup_(lister_free) struct lister l = {&store, own->key, .one_key = true};
+  char why[WHY_BYTES];
+  while (!l.ended) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    if (lister_fetch(&l, PLAN_WINDOW, &page, why))
+      return "it stays, because its versions in the backup cannot be listed";
+    list_foreach(it, &page) if (is_copy_of(&store, version_of(it), own)) return NULL;
+  }
+  return "it stays, because the backup has no copy of it; --force discards it";
+}
+
 _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_repair *repair) {
   int status = CMD_OK;
-  const json_t *source;
+  json_t *source;
   size_t i;
   *repair = (struct copy_repair){r->began_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
+  if (r->run.a->deletes && !r->at_ms && !r->run.a->force) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {
     if (status != CMD_OK || is_filled(r, source)) continue;
     if (r->run.a->deletes && !flag_of(source, "complete"))

@@ -3,10 +3,12 @@
  *   choose the catalog -> plan -> show and confirm repairs -> record -> users and bare buckets
  *   -> objects -> access keys, other settings and replication -> record
  *
- * The cluster keeps a record (replicate/restore_record.h), so that a killed run can be repeated
+ * The cluster keeps a record (restore_record.h), so that a killed run can be repeated
  * with the same catalog and time. The top level describes the rebuild of the site:
  *
  *   copy, at, at_ms, new_secrets   what was chosen
+ *   point, latest                  the number of the recovery point or 0, and --latest
+ *   owner                          in a trial, the cluster that owns the backup
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
@@ -62,8 +64,10 @@ static void names_add(json_t *object, const char *member, json_t *entries) {
 
 static int record_begin(struct restore *r) {
   const struct cmd_args *a = r->run.a;
-  json_auto_t *choice = json_pack("{s:s, s:s, s:I}", "copy", text_of(r->copy, "name"), "at",
-                                  a->at ? a->at : "", "at_ms", (json_int_t)r->at_ms);
+  json_auto_t *choice =
+      json_pack("{s:s, s:s, s:I, s:I, s:b}", "copy", text_of(r->copy, "name"), "at",
+                a->at ? a->at : "", "at_ms", (json_int_t)r->at_ms, "point",
+                (json_int_t)number_of(r->point, "number"), "latest", a->latest != NULL);
   if (r->rebuilds) {
     json_object_update(r->record, choice);
     json_object_set(r->record, "unfinished", json_true());
@@ -94,7 +98,7 @@ static int record_end(struct restore *r) {
         "and new buckets are not replicated to the second site.\n",
         left);
   } else {
-    if (restore_backup_resume(r) != CMD_OK) return CMD_FAILED;
+    if (!r->is_trial && restore_backup_resume(r) != CMD_OK) return CMD_FAILED;
     if (left)
       restore_report(r, "missing", "*", catalog_words("buckets that are given up: %zu", left));
     if (earlier)
@@ -112,6 +116,7 @@ static int record_end(struct restore *r) {
 static bool choice_is_repeated(const struct restore *r, const json_t *choice) {
   const struct cmd_args *a = r->run.a;
   return slice_starts_with(slice_str(text_of(choice, "copy")), slice_str(a->catalog)) &&
+         flag_of(choice, "latest") == (a->latest != NULL) &&
          (r->at_ms == (uint64_t)number_of(choice, "at_ms") ||
           (a->at && strcmp(a->at, text_of(choice, "at")) == 0));
 }
@@ -131,16 +136,22 @@ static int names_read(struct restore *r, json_t *names) {
   return CMD_OK;
 }
 
-static _waits_ int catalog_find(struct restore *r, const char *place) {
+static _waits_ int catalog_open(struct restore *r, const json_t *choice, struct slice secret) {
+  const int status =
+      restore_catalog_find(r, choice ? text_of(choice, "copy") : r->run.a->catalog, secret);
+  return status == CMD_OK ? restore_point_find(r, choice, secret) : status;
+}
+
+static _waits_ int catalog_find(struct restore *r, const json_t *choice) {
   uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   const char *key_file = r->run.a->key_file;
   if (!key_file && r->run.configured && r->run.configured->catalog_key)
-    return restore_catalog_find(r, place, slice_str(r->run.configured->catalog_key));
+    return catalog_open(r, choice, slice_str(r->run.configured->catalog_key));
   if (!key_file)
     return REFUSE(r, "the catalog is encrypted; --key-file names the file with its catalog_key");
   const int len = value_read_secret(key_file, secret);
   if (len < 0) return REFUSE(r, "cannot read the key in %s: %s", key_file, err_words(len));
-  const int status = restore_catalog_find(r, place, slice_of(secret, (size_t)len));
+  const int status = catalog_open(r, choice, slice_of(secret, (size_t)len));
   explicit_bzero(secret, sizeof secret);
   return status;
 }
@@ -179,9 +190,11 @@ static _waits_ int choice_continue(struct restore *r, const json_t *choice, json
   if (choice_is_repeated(r, choice) && set_has_all(names, pending) &&
       (r->run.a->new_secrets || !needs_secrets)) {
     r->at_ms = (uint64_t)at_ms;
-    return catalog_find(r, text_of(choice, "copy"));
+    return catalog_find(r, choice);
   }
   sentence_add(&s, at_ms ? "--at %s" : "no --at", moment_utc(at_ms).text);
+  if (flag_of(choice, "latest") || r->run.a->latest)
+    sentence_add(&s, flag_of(choice, "latest") ? " --latest" : ", no --latest");
   json_object_foreach(pending, name, unused) sentence_add(&s, " --bucket %s", name);
   return REFUSE(r, "a restore from %s is unfinished; continue it with %s%s, or begin again %s",
                 text_of(choice, "copy"), s.text, needs_secrets ? " and --new-secrets" : "",
@@ -199,10 +212,12 @@ static _waits_ int catalog_choose(struct restore *r, json_t *names) {
   const struct cmd_args *a = r->run.a;
   const json_t *choice = choice_find(r, names);
   if (choice) return choice_continue(r, choice, names);
-  if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names))
-    return CMD_OK;
+  if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names)) {
+    const char *secret = r->run.configured ? r->run.configured->catalog_key : NULL;
+    return r->at_ms && secret ? restore_point_find(r, NULL, slice_str(secret)) : CMD_OK;
+  }
   int status = a->bucket ? CMD_OK : restore_empty_check(r);
-  if (status == CMD_OK) status = catalog_find(r, a->catalog);
+  if (status == CMD_OK) status = catalog_find(r, NULL);
   r->rebuilds = !a->bucket || cluster_is_new(r);
   return status;
 }
@@ -337,10 +352,9 @@ static _waits_ int fill_plan(struct restore *r) {
 
 static _waits_ int fill_steps(struct restore *r) {
   int status = restore_settings_send(r, RESTORE_BEFORE_OBJECTS);
-  const uint64_t findings = r->run.report.findings;
+
   if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);
-  if (status == CMD_OK && r->at_ms && r->run.report.findings == findings)
-    status = restore_backup_rewind(r);
+  if (status == CMD_OK && !r->is_trial && !r->has_failures) status = restore_backup_rewind(r);
   if (status != CMD_OK) return status;
   if (r->has_failures && !r->run.a->force)
     return FAIL(r, "the settings wait for a run without failures, or for --force");
@@ -352,6 +366,7 @@ static _waits_ int fill_steps(struct restore *r) {
 static _waits_ int fill_run(struct restore *r) {
   const bool replaces = r->run.a->new_secrets && !json_object_get(r->record, "done");
   int status = replaces ? restore_secrets_replace(r) : CMD_OK;
+  if (status == CMD_OK) status = restore_owner_settle(r);
   if (status == CMD_OK) status = record_begin(r);
   if (status != CMD_OK) return status;
   if (fill_steps(r) != CMD_OK) {
@@ -397,6 +412,7 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
+  if (status == CMD_OK && fills) restore_point_print(r);
   if (status == CMD_OK && fills) status = restore_settings_send(r, RESTORE_PLAN);
   if (status == CMD_OK && !r->rebuilds && json_array_size(r->sources) &&
       !set_has_all(buckets_of(r->wanted), names))
@@ -435,7 +451,7 @@ int cmd_site_restore(const struct cmd_args *a) {
       {a, .command = "site"}, (uint64_t)at_ms, .wanted = catalog_new(), .sources = json_array()};
   if (f.config) r.run.configured = restore_remote_configured(f.config, a->from);
   const int status = import_run_steps(&r.run, restore_main);
-  json_t *all[] = {r.remotes, r.record, r.copy, r.wanted, r.sources};
+  json_t *all[] = {r.remotes, r.record, r.copy, r.point, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   return status;
 }

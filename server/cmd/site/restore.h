@@ -20,6 +20,9 @@ struct restore {
 
   json_t *copy;    /* the chosen copy of the catalog, or NULL; see catalogs.c */
   json_t *catalog; /* borrowed from `copy` */
+  json_t *point;   /* the recovery point, or NULL */
+  bool has_claim;  /* The lost cluster has written recovery points, or was about to. */
+  bool is_trial;   /* Another cluster owns the backup. */
   bool rebuilds;   /* The cluster is new, and takes the place of the lost one. */
   json_t *wanted;  /* a catalog of the entries that this run brings back */
   /* The copies to read. Each is {"bucket", "target", "prefix", "complete"}. A bucket that
@@ -33,6 +36,18 @@ struct restore {
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
+
+/* point.c: sets r->point, and replaces r->copy with its catalog. `choice` is that of an unfinished
+ * run, or NULL. */
+_must_check_ _waits_ int restore_point_find(struct restore *r, const json_t *choice,
+                                            struct slice secret);
+void restore_point_print(struct restore *r);
+/* Returns when a copy was at the point, by its store's clock, or 0. */
+uint64_t restore_point_cut(const struct restore *r, const json_t *source);
+/* Reports how a copy differs from the point, and sets its "has_later". False is a failure. */
+_waits_ bool restore_point_check(struct restore *r, json_t *source);
+/* Takes the backup over unless its owner is running. It sets r->is_trial, and changes r->record. */
+_must_check_ _waits_ int restore_owner_settle(struct restore *r);
 
 /* sources.c: returns whether one of r->remotes has the address of --from. */
 bool restore_is_source(const struct restore *r, const json_t *remote);
@@ -60,7 +75,7 @@ _must_check_ _waits_ int restore_fill(struct restore *r, enum copy_mode mode);
 /* Shows (COPY_COMPARE) or makes the changes of the other buckets, and counts them in `repair`. */
 _must_check_ _waits_ int restore_repair(struct restore *r, enum copy_mode mode,
                                         struct copy_repair *repair);
-/* Tells the second site that the filled buckets lack what came after --at. */
+/* Tells the second site that the filled buckets lack what came after their point or --at. */
 _must_check_ _waits_ int restore_backup_rewind(struct restore *r);
 
 /* Reports a finding about a bucket, or about the whole cluster if that is "*". It takes `why`. */

@@ -91,12 +91,32 @@ static void stale_key_drop(struct restore *r, const char *bucket, json_t *entry)
   json_t *rule = json_object_get(entry, "encryption");
   const json_t *keys = json_object_get(r->run.s3, "encryption_keys");
   const char *id = text_of(rule, "key");
+  if (rule && !json_array_size(keys) && r->run.a->force) {
+    restore_report(
+        r, "missing", bucket,
+        json_string("its default encryption is left out, because encryption.keys is empty"));
+    json_object_del(entry, "encryption");
+    return;
+  }
   if (!id[0] || !json_array_size(keys) || import_list_has(keys, s3_sse_key_name(slice_str(id))))
     return;
   restore_report(
       r, "note", bucket,
       catalog_words("it encrypts with the current key, because the key %s is not configured", id));
   json_object_del(rule, "key");
+}
+
+static void stale_pool_drop(struct restore *r, const char *bucket, json_t *entry) {
+  const char *name = text_of(entry, "pool");
+  const json_t *pool;
+  size_t i;
+  json_array_foreach(json_object_get(r->run.status, "pools"), i, pool) {
+    if (strcmp(text_of(pool, "name"), name) == 0) return;
+  }
+  if (!name[0] || i == 0) return;
+  restore_report(r, "note", bucket,
+                 catalog_words("it goes to the default pool, because there is no pool %s", name));
+  json_object_del(entry, "pool");
 }
 
 /* A cluster without the remote, such as that of a drill, must not write to the second site. */
@@ -117,6 +137,7 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   stale_logging_drop(r, bucket, entry);
   if (catalog_dialect(entry) != DIALECT_MINIO) stale_denials_rename(r, bucket, entry);
   stale_key_drop(r, bucket, entry);
+  stale_pool_drop(r, bucket, entry);
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
 }
 

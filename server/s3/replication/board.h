@@ -34,7 +34,7 @@ struct s3_pending_scan {
 uint64_t s3_key_hash(struct slice key);
 int s3_key_hash_cmp(const void *a, const void *b);
 
-/* The part of a target's record (server/replicate/record.h) that a status depends on. */
+/* The part of a target's record (server/replicate/state/record.h) that a status depends on. */
 struct s3_board_record {
   struct s3_target_key key;
   uint64_t rules_ms, since_ms;

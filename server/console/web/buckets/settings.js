@@ -47,7 +47,8 @@ async function encryption(bucket) {
   });
 }
 
-function targetOf(target, remove) {
+function targetOf(target, remove, remotes) {
+  const point = target.backup && remotes.find(({ name }) => target.to.startsWith(`${name}/`))?.point;
   const say = words.replication;
   const state = target.state === 'current' && target.refused ? 'incomplete' : target.state;
   const tone = target.state === 'failing' || target.refused ? 'warn' : target.state === 'current' ? 'good' : 'plain';
@@ -56,6 +57,7 @@ function targetOf(target, remove) {
       target.lag_seconds > 0 && h('small', say.behind(duration(target.lag_seconds))),
       may('SetBucketTarget') && !target.backup && button(say.stop, () => remove(target.to))),
     target.rules.map(rule => h('small', say.copies(say.rule(rule)))),
+    point && h('small', point.time_ms ? say.point(point.age_seconds && duration(point.age_seconds)) : say.noPoint),
     target.error && h('p.fault', sentence(target.error)),
     target.refused > 0 && [h('p', say.refused(target.refused)),
       nameList(target.refused_keys.map(({ key, why }) => `${key}: ${why}`))]);
@@ -72,10 +74,11 @@ async function replication(bucket) {
   const later = () => timer = setTimeout(() => shown.isConnected && show().catch(later), REFRESH_MS);
   async function show() {
     const { remotes, targets } = await request('GET');
-    fill(shown, targets.map(target => targetOf(target, remove)));
+    fill(shown, targets.map(target => targetOf(target, remove, remotes)));
     if (shown.isConnected) dispatchEvent(new Event('setting-saved'));
     clearTimeout(timer);
-    if (targets.some(target => !['current', 'disabled'].includes(target.state))) later();
+    if (targets.some(target => !['current', 'disabled'].includes(target.state)) ||
+      remotes.some(({ point }) => point && (point.age_seconds || !point.time_ms))) later();
     return remotes;
   }
   const remotes = await show();

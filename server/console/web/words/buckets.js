@@ -259,6 +259,8 @@ export const bucketsWords = {
     copies: rule => `Replicates ${rule}`,
     replaced: (saved, rules) => `${saved}. This replaces: ${rules.join('; ')}`,
     behind: time => `${time} behind`,
+    point: age => `The recovery point is ${age ? `${age} old` : 'up to date'}.`,
+    noPoint: 'The backup has no recovery point yet.',
     refused: count => `${count} ${count === 1 ? 'object is' : 'objects are'} not replicated:`,
     stop: 'Stop replication',
     stopNamed: to => `Stop replication to ${to}?`,

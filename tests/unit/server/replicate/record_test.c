@@ -1,5 +1,5 @@
 /* record_test.c: a target's record in today's form, and as release 0.3.0 reads and writes it. */
-#include "server/replicate/record.h"
+#include "server/replicate/state/record.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* tracker_main_test.c: no crash, race or second host loses a failed key or hides a spared one. */
 #include "config/config.h"
-#include "server/replicate/tracker.h"
+#include "server/replicate/state/tracker.h"
 #include "server/replicate/watch.h"
 #include "tests/unit/storage/object/fake_peer.h"
 

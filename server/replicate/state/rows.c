@@ -1,5 +1,5 @@
 /* rows.c: see rows.h. */
-#include "server/replicate/rows.h"
+#include "server/replicate/state/rows.h"
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"

@@ -1,5 +1,5 @@
 /* tracker.c: see tracker.h. */
-#include "server/replicate/tracker.h"
+#include "server/replicate/state/tracker.h"
 
 #include "codec/sum/crc32c.h"
 #include "config/base/invariant.h"
@@ -127,15 +127,25 @@ bool tracker_follow(struct tracker *tr, const struct s3_replication *rules, unsi
 }
 
 void tracker_begin_scan(struct tracker *tr, struct slice prefix, bool deletes) {
-  env_random(tr->o->env, &tr->record.scan_id, sizeof tr->record.scan_id);
+  if (tr->record.resume.deletes != deletes) tr->record.resume.len = 0;
+  tr->record.resume.deletes = deletes;
+  if (!tr->record.resume.len)
+    env_random(tr->o->env, &tr->record.scan_id, sizeof tr->record.scan_id);
   tr->scan_spared =
       (struct spared_keys){true, (uint16_t)prefix.len, crc32c(0, prefix.data, prefix.len)};
-  if (deletes)
-    tr->scan_spared.rows = tr->record.scan_id;
-  else
+  if (deletes) tr->scan_spared.rows = tr->record.scan_id;
+  if (!deletes || tr->record.resume.len)
     memset(&tr->scan_spared.filter, 0xff, sizeof tr->scan_spared.filter);
   tr->scan_outdated = false;
   tr->dirty = true;
+}
+
+void tracker_advance_scan(struct tracker *tr, struct slice key) {
+  size_t len = MIN(key.len, sizeof tr->record.resume.key);
+  while (len && len < key.len && (key.data[len] & 0xc0) == 0x80) len--; /* It must stay UTF-8. */
+  if (tr->scan_outdated) return;
+  memcpy(tr->record.resume.key, key.data, len);
+  tr->record.resume.len = len;
 }
 
 void tracker_end_scan(struct tracker *tr, bool has_gap) {
@@ -147,6 +157,7 @@ void tracker_end_scan(struct tracker *tr, bool has_gap) {
   if (r->failed.count) failure_totals_add(&r->failed.totals, &(struct failure){r->scan.due_ms});
   r->scan = (struct s3_pending_scan){0};
   r->scan_deletes = false;
+  r->resume.len = 0;
   tr->dirty = tr->retry.at_once = true;
 }
 

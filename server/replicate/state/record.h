@@ -11,6 +11,7 @@
 
 #define RECORD_ERROR_BYTES 400
 #define RECORD_NAMES_MAX 20
+#define RECORD_RESUME_BYTES 256 /* The beginning of a longer key sorts before it, which is safe. */
 
 /* Ordered from transient to permanent. Only transient failures count in the lag. */
 enum failure_kind {
@@ -80,6 +81,12 @@ struct record {
   uint64_t repeat_ms;   /* when to scan once more, or 0 */
   uint64_t refused_ms;  /* when the remote last refused the bucket, or 0 if it no longer does */
   char error[RECORD_ERROR_BYTES]; /* why nothing arrives, or "" */
+  /* The pending scan has dealt with all keys up to this one. */
+  struct {
+    uint8_t key[RECORD_RESUME_BYTES];
+    size_t len;
+    bool deletes; /* as for tracker_begin_scan */
+  } resume;
   struct spared_keys spared;
   struct {
     struct id128 rows;
@@ -105,6 +112,17 @@ struct catalog_record {
   char error[RECORD_ERROR_BYTES];
 };
 
+/* A remote's last recovery point (recorder.h). */
+struct point_record {
+  uint64_t number, time_ms; /* The time is 0 if the remote has no point. */
+  uint64_t catalog_ms, etag_hash;
+  uint64_t behind;          /* buckets that have only an earlier point, or none */
+  uint64_t outdated_ms;     /* the date of the first change that it lacks, or 0 */
+  uint64_t drafts;          /* the last number that has been used */
+  uint64_t asked, answered; /* These count the requests for a new point. */
+  char error[RECORD_ERROR_BYTES];
+};
+
 /* Returns the earlier of two times, of which 0 means none. */
 static inline uint64_t time_earlier(uint64_t a_ms, uint64_t b_ms) {
   return a_ms && b_ms ? MIN(a_ms, b_ms) : a_ms | b_ms;
@@ -119,9 +137,11 @@ bool record_add_scan(struct record *r, struct s3_pending_scan span);
 /* Moves the dates that are ahead back to the present. Returns whether the record has changed. */
 bool record_rewind(struct record *r, uint64_t now_ms);
 
-/* These two return all zero for damaged bytes, which leads to a new attempt. */
+/* These three return all zero for damaged bytes, which leads to a new attempt. */
 struct catalog_record catalog_record_decode(struct slice bytes);
 struct failure failure_decode(struct slice bytes);
+struct point_record point_record_decode(struct slice bytes);
+void point_record_encode(const struct point_record *p, struct byte_writer *w);
 void catalog_record_encode(const struct catalog_record *c, struct byte_writer *w);
 void failure_encode(const struct failure *f, struct byte_writer *w);
 

@@ -1,5 +1,5 @@
 /* restore_record.c: see restore_record.h. */
-#include "server/replicate/restore_record.h"
+#include "server/replicate/state/restore_record.h"
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"

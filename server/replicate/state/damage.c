@@ -1,5 +1,5 @@
 /* damage.c: see damage.h. The record's own date is that of the damage. */
-#include "server/replicate/damage.h"
+#include "server/replicate/state/damage.h"
 
 #include "config/base/log.h"
 #include "config/config.h"

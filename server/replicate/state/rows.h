@@ -6,7 +6,7 @@
 #define KOFN_SERVER_REPLICATE_ROWS_H
 
 #include "server/copy/copy.h"
-#include "server/replicate/record.h"
+#include "server/replicate/state/record.h"
 #include "storage/await/iter.h"
 
 #define ROWS_PREFIX_BYTES (ID128_HEX_LEN + 1)

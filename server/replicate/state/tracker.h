@@ -7,7 +7,7 @@
 #ifndef KOFN_SERVER_REPLICATE_TRACKER_H
 #define KOFN_SERVER_REPLICATE_TRACKER_H
 
-#include "server/replicate/rows.h"
+#include "server/replicate/state/rows.h"
 
 #define RULES_SPREAD_MS 1500 /* until every gateway notes its writes for new rules */
 
@@ -77,6 +77,8 @@ _waits_ bool tracker_may_hide(struct tracker *tr, struct slice key, enum hides n
 
 /* A scan that does not delete learns nothing about the keys that only the target has. */
 void tracker_begin_scan(struct tracker *tr, struct slice prefix, bool deletes);
+/* A scan that is interrupted resumes after this key, once the record has been stored. */
+void tracker_advance_scan(struct tracker *tr, struct slice key);
 /* The scan has copied every key or given it a row, and is not outdated. */
 void tracker_end_scan(struct tracker *tr, bool has_gap);
 

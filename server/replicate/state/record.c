@@ -1,5 +1,5 @@
 /* record.c: see record.h. */
-#include "server/replicate/record.h"
+#include "server/replicate/state/record.h"
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
@@ -184,6 +184,10 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
   r.failed.totals = (struct failure_totals){.transient_ms = get_u64(&in)};
   r.failed.totals.denied = get_u64(&in);
   text_get(&in, r.failed.totals.denial, RECORD_ERROR_BYTES - 1);
+  if (!in.failed && byte_reader_left(&in)) {
+    r.resume.len = text_get(&in, r.resume.key, sizeof r.resume.key);
+    r.resume.deletes = get_u8(&in);
+  }
   if (!valid || in.failed) return ERR_CORRUPT;
   *ret = r;
   *ret_legacy = (struct legacy_failures){0};
@@ -204,6 +208,9 @@ void record_encode(const struct record *r, const struct failure_page *named,
   put_u64(w, r->failed.totals.transient_ms);
   put_u64(w, r->failed.totals.denied);
   put_str16(w, slice_str(r->failed.totals.denial));
+  if (!r->resume.len) return;
+  put_str16(w, slice_of(r->resume.key, r->resume.len));
+  put_u8(w, r->resume.deletes);
 }
 
 bool record_add_scan(struct record *r, struct s3_pending_scan span) {
@@ -211,7 +218,9 @@ bool record_add_scan(struct record *r, struct s3_pending_scan span) {
   r->scan.due_ms = time_earlier(old.due_ms, MAX(span.due_ms, 1));
   r->scan.from_ms = old.due_ms ? MIN(old.from_ms, span.from_ms) : span.from_ms;
   r->scan.until_ms = MAX(old.until_ms, span.until_ms);
-  return memcmp(&old, &r->scan, sizeof old) != 0;
+  const bool had_begun = r->resume.len;
+  r->resume.len = 0;
+  return had_begun || memcmp(&old, &r->scan, sizeof old) != 0;
 }
 
 /* A span must include what other hosts have written since their clocks came back. */
@@ -249,4 +258,25 @@ void catalog_record_encode(const struct catalog_record *c, struct byte_writer *w
   for (unsigned i = 0; i < CATALOG_UNUSED_BYTES; i++) put_u8(w, 0);
   put_str16(w, slice_str(c->error));
   put_u8(w, 0); /* no names */
+}
+
+/* ---- a recovery point's record ---- */
+
+struct point_record point_record_decode(struct slice bytes) {
+  struct byte_reader r = byte_reader_of(bytes);
+  struct point_record p = {0};
+  uint64_t *const numbers[] = {&p.number,      &p.time_ms, &p.catalog_ms, &p.etag_hash, &p.behind,
+                               &p.outdated_ms, &p.drafts,  &p.asked,      &p.answered};
+  if (get_u8(&r) != FORMAT) return p;
+  for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(&r);
+  text_get(&r, p.error, sizeof p.error - 1);
+  return r.failed ? (struct point_record){0} : p;
+}
+
+void point_record_encode(const struct point_record *p, struct byte_writer *w) {
+  const uint64_t numbers[] = {p->number,      p->time_ms, p->catalog_ms, p->etag_hash, p->behind,
+                              p->outdated_ms, p->drafts,  p->asked,      p->answered};
+  put_u8(w, FORMAT);
+  for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
+  put_str16(w, slice_str(p->error));
 }

@@ -1,0 +1,169 @@
+/* wait.c: `kofn replicate wait`.
+ *
+ *   the targets -> the catalog -> rechecks of late writes -> a recovery point of each backup */
+#include <stdio.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "config/config.h"
+#include "server/cmd/advice.h"
+#include "server/cmd/replicate/shared.h"
+
+#define POINT_GRACE_MS 30000
+#define LINE_EVERY_MS 10000
+#define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
+
+/* How far the copies are that `wait` waits for. */
+struct state {
+  bool behind, failing;
+  const char *bucket;   /* the first of which something will not arrive, or NULL */
+  const char *hopeless; /* why some will not arrive, or NULL */
+  const char *cause;    /* what a target says that refuses many objects, or NULL */
+};
+
+/* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
+static void standing_add(struct state *s, const json_t *copy, long long began_ms,
+                         long long goal_ms) {
+  const long long refused_ms = number_of(copy, "refused_ms");
+  if (!json_is_object(copy) || strcmp(text_of(copy, "state"), "disabled") == 0) return;
+  if (refused_ms >= began_ms)
+    s->hopeless = "the remote refuses a bucket";
+  else if (refused_ms || (number_of(copy, "through_ms") < goal_ms && !flag_of(copy, "stuck")))
+    s->behind = true;
+  if (!s->hopeless && number_of(copy, "refused")) s->hopeless = "some objects cannot be replicated";
+  if (flag_of(copy, "stuck")) s->cause = text_of(copy, "error");
+  if (!s->bucket && text_of(copy, "to")[0] && !flag_of(copy, "pending") &&
+      (refused_ms || number_of(copy, "refused")))
+    s->bucket = text_of(copy, "bucket");
+  s->failing |= text_of(copy, "error")[0] != 0;
+}
+
+static int standing_tell(const struct state *s) {
+  struct sentence next = {""};
+  if (!s->behind && !s->hopeless) {
+    if (s->failing) puts("All earlier writes are replicated. Later changes may still be pending.");
+    return CMD_OK;
+  }
+  if (s->behind)
+    sentence_add(&next, "`kofn replicate status` shows the progress");
+  else if (s->bucket)
+    sentence_add(&next, "once the cause is fixed, `kofn replicate resync %s` tries again at once",
+                 s->bucket);
+  else
+    sentence_add(&next, "once the cause is fixed, run `kofn replicate wait` again");
+  const char *cause = s->cause ? s->cause : "";
+  int len = (int)strlen(cause);
+  if (len && cause[len - 1] == '.') len--; /* The sentence goes on. */
+  advice_print(next.text, "kofn: %s%s%.*s",
+               s->behind ? "not everything is replicated yet" : s->hopeless, s->cause ? ": " : "",
+               len, cause);
+  return CMD_FAILED;
+}
+
+/* Has the keys compared again whose writes may have reached a target late. Returns the exit status,
+ * and sets *ret_count, which is -1 if the host is still busy with an earlier request. */
+static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
+  json_auto_t *doc = NULL;
+  struct path p = {ROUTE "?recheck=true"};
+  path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
+  cmd_set_timeout(CHECK_MS);
+  const int result = replicate_ask(a, "GET", &p, &doc);
+  cmd_set_timeout(0);
+  *ret_count = number_of(doc, "rechecked");
+  return result;
+}
+
+/* The request for recovery points. */
+struct points {
+  json_t *answer;    /* It has a ticket for each remote. */
+  uint64_t until_ms; /* A short --timeout must not fail because of this request. */
+};
+
+static void points_free(struct points *p) {
+  json_decref(TAKE(p->answer));
+}
+
+/* A restore goes to the last recovery point, so that must have all that was waited for. The point
+ * also proves that the remote still has the backup. If not, the targets fall behind again. */
+static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t ms, struct points *p,
+                         struct state *s) {
+  const json_t *asked = json_object_get(p->answer, "remotes"), *remote;
+  struct path path = {ROUTE "?point=true"};
+  size_t i;
+  if (s->behind) {
+    points_free(p);
+    return CMD_OK;
+  }
+  json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
+    const json_t *point = json_object_get(remote, "point");
+    if (!point) continue;
+    if (!asked || number_of(point, "answered") <
+                      number_of(json_object_get(json_array_get(asked, i), "point"), "ticket")) {
+      s->behind = true;
+    } else if (text_of(point, "error")[0] && !s->hopeless) {
+      s->hopeless = "the backup gets no recovery point";
+      s->cause = text_of(point, "error");
+    } else if (number_of(point, "buckets_behind") && !a->word_count && !s->hopeless) {
+      s->behind |= number_of(point, "outdated_ms") < number_of(p->answer, "asked_ms");
+    }
+  }
+  if (asked || !s->behind) return CMD_OK;
+  if (!p->until_ms) p->until_ms = ms + POINT_GRACE_MS;
+  path_add(&path, "bucket", a->word_count ? a->words[0] : NULL);
+  return replicate_ask(a, "GET", &path, &p->answer);
+}
+
+int cmd_replicate_wait(const struct cmd_args *a) {
+  json_auto_t *doc = NULL;
+  const uint64_t began_ns = uv_hrtime();
+  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
+  long long rechecks = -1;
+  _cleanup_(points_free) struct points points = {0};
+  if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
+    return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
+                       a->timeout);
+  for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
+    const int result = replicate_targets_ask(a, catalog_ms, &doc);
+    if (result != CMD_OK) return result;
+    const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
+    const json_t *targets = json_object_get(doc, "targets"), *item;
+    const json_t *remotes = a->word_count ? NULL : json_object_get(doc, "remotes");
+    struct state s = {false};
+    size_t i;
+    if (!began_ms) began_ms = number_of(doc, "asked_ms");
+    /* Each answer covers all that waits, and does so more closely once the queue is short. */
+    long long horizon_ms = number_of(doc, "asked_ms");
+    json_array_foreach(targets, i, item) {
+      horizon_ms = MAX(horizon_ms, number_of(item, "horizon_ms"));
+    }
+    goal_ms = MAX(began_ms, MIN(goal_ms, horizon_ms));
+    json_array_foreach(targets, i, item) standing_add(&s, item, began_ms, goal_ms);
+    /* The catalog says where each bucket's backup is, so it is copied after the buckets. */
+    if (!catalog_ms && !(s.behind && json_object_size(json_object_get(doc, "backups"))))
+      catalog_ms = MAX(began_ms, number_of(doc, "answered_ms"));
+    json_array_foreach(remotes, i, item) {
+      const long long since_ms = MAX(began_ms, catalog_ms);
+      standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
+    }
+    if (!s.behind && !s.hopeless && rechecks < 0) {
+      const int started = rechecks_start(a, &rechecks);
+      if (started != CMD_OK) return started;
+      if (rechecks > 0) { /* The wait begins again, and now covers them. */
+        began_ms = catalog_ms = 0;
+        goal_ms = INT64_MAX;
+        timeout_ms = MAX(timeout_ms, ms + RECHECK_GRACE_MS);
+        continue;
+      }
+      s.behind = rechecks < 0;
+    }
+    if (points_follow(a, doc, ms, &points, &s) != CMD_OK) return CMD_FAILED;
+    const bool over = !s.behind || ms >= MAX(timeout_ms, points.until_ms);
+    if (!over && ms < line_ms) continue;
+    json_array_foreach(targets, i, item) replicate_target_print(item);
+    json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
+    print_uncopied(json_object_get(doc, "uncopied"));
+    fflush(stdout);
+    line_ms = ms + LINE_EVERY_MS;
+    if (over) return standing_tell(&s);
+  }
+}

@@ -1,0 +1,303 @@
+/* cut.c: see cut.h. */
+#include "server/replicate/cut.h"
+
+#include "config/base/alloc.h"
+#include "config/config.h"
+#include "config/util/backoff.h"
+#include "config/util/site_mutant.h"
+#include "server/replicate/report.h"
+#include "server/replicate/state/point.h"
+#include "server/s3/meta/replication.h"
+#include "storage/object/feed/change.h"
+#include "storage/object/feed/scan.h"
+#include "storage/protocol/instance.h"
+
+#define READ_SLOTS (1u << 18)
+#define CLOCK_SLACK_MS 50
+#define POLL_MS 50
+#define POLL_MS_MAX 400
+#define MOVES_MAX 6 /* A key that changes all the time would move the cut for ever. */
+#define PATIENCE_MS 15000
+#define PATIENCE_MS_MAX 3600000
+#define FIRST_WRITE_VALID_MS 500
+
+struct cut_read {
+  uint64_t hash, date_ms;
+};
+
+/* A change whose date is far ahead may have been made at any time. */
+static uint64_t change_date(const struct site *site, const struct feed_change *c) {
+  return s3_date_is_ahead(c->time_ms, env_date_ms(site->o->env)) ? 0 : c->time_ms;
+}
+
+static json_t *bucket_entry(json_t **buckets, const struct id128 *identity) {
+  char hex[ID128_HEX_LEN + 1];
+  id128_hex(identity, hex);
+  if (!*buckets) *buckets = alloc_checked(json_object());
+  if (!json_object_get(*buckets, hex)) json_object_set_new(*buckets, hex, json_object());
+  return alloc_checked(json_object_get(*buckets, hex));
+}
+
+static void count_up(json_t *entry, const char *name, uint64_t by) {
+  if (by) point_set(entry, name, point_get(entry, name) + by);
+}
+
+static json_t *change_count(json_t **buckets, const struct feed_change *c, uint64_t cut_ms) {
+  json_t *entry = bucket_entry(buckets, &c->bucket);
+  struct foreign foreign;
+  const bool old = c->kind == FEED_CREATED &&
+                   (!c->row || c->row->mtime_ms <= cut_ms || row_foreign(c->row, &foreign));
+  count_up(entry, "gap", c->kind == FEED_GAP);
+  count_up(entry, "backdated", old || c->kind == FEED_KILLED);
+  return entry;
+}
+
+/* ---- the keys that have been read ---- */
+
+static struct cut_read *read_slot(const struct cut *cut, uint64_t hash) {
+  size_t i = hash % READ_SLOTS;
+  while (cut->reads[i].date_ms && cut->reads[i].hash != hash) i = (i + 1) % READ_SLOTS;
+  return &cut->reads[i];
+}
+
+static uint64_t read_hash(const struct id128 *identity, struct slice key) {
+  return s3_key_hash(key) ^ load_be64(identity->bytes);
+}
+
+static void reads_clear(struct cut *cut, uint64_t floor_ms) {
+  free(TAKE(cut->reads));
+  cut->read_count = 0;
+  cut->floor_ms = floor_ms;
+}
+
+void cut_note_read(struct site *site, const struct bucket_info *bucket, struct slice key) {
+  struct cut *cut = &site->cut;
+  const struct id128 identity = bucket_identity(&bucket->uuid);
+  const uint64_t now_ms = env_date_ms(site->o->env), hash = read_hash(&identity, key);
+  if (site->has_points) bucket_entry(&cut->changes, &identity);
+  if (!site->has_points || !key.len || cut->read_count >= READ_SLOTS / 4 * 3) {
+    reads_clear(cut, now_ms);
+    return;
+  }
+  if (!cut->reads) cut->reads = xcalloc(READ_SLOTS, sizeof *cut->reads);
+  struct cut_read *slot = read_slot(cut, hash);
+  cut->read_count += !slot->date_ms;
+  *slot = (struct cut_read){hash, now_ms};
+}
+
+static bool may_have_been_sent(const struct cut *cut, const struct feed_change *c) {
+  const uint64_t read_ms = cut->reads ? read_slot(cut, read_hash(&c->bucket, c->key))->date_ms : 0;
+  return c->time_ms <= MAX(read_ms, cut->floor_ms) + CLOCK_SLACK_MS &&
+         !SITE_MUTANT(cut_never_moves);
+}
+
+/* ---- holding changes back ---- */
+
+static bool is_held(const struct site *site, const struct feed_change *c) {
+  const struct cut *cut = &site->cut;
+  if (SITE_MUTANT(cut_holds_nothing)) return false;
+  return cut->holds_all || (cut->hold_ms && change_date(site, c) > cut->hold_ms);
+}
+
+static const struct feed_change *change_next(struct site *site) {
+  struct cut *cut = &site->cut;
+  const struct feed_change *c;
+  for (size_t i = 0; i < cut->held_count; i++) {
+    c = cut->held[i];
+    if (is_held(site, c)) continue;
+    memmove(cut->held + i, cut->held + i + 1, (--cut->held_count - i) * sizeof(void *));
+    return c;
+  }
+  while ((c = feed_take(site->feed)) && is_held(site, c)) {
+    if (!cut->held_count) cut->held_since_ms = env_now_ms(site->o->env);
+    cut->held = alloc_checked(reallocarray(cut->held, cut->held_count + 1, sizeof(void *)));
+    cut->held[cut->held_count++] = c;
+  }
+  return c;
+}
+
+const struct feed_change *cut_take(struct site *site) {
+  struct cut *cut = &site->cut;
+  const struct feed_change *c = change_next(site);
+  if (!c) return NULL;
+  cut->running++;
+  cut->started++;
+  cut->newest_ms = MAX(cut->newest_ms, change_date(site, c));
+  if (!site->has_points) return c;
+  cut->oldest_ms = time_earlier(cut->oldest_ms, change_date(site, c));
+  change_count(&cut->changes, c, cut->time_ms);
+  return c;
+}
+
+void cut_change_ended(struct site *site) {
+  site->cut.running--;
+  site->cut.active_ms = env_now_ms(site->o->env);
+}
+
+void cut_release(struct site *site) {
+  site->cut.hold_ms = 0;
+  site->cut.holds_all = false;
+  fiber_cond_broadcast(site->cut.wake);
+}
+
+void cut_reset(struct site *site) {
+  struct cut *cut = &site->cut;
+  while (cut->held_count) feed_retry(site->feed, cut->held[--cut->held_count], 0);
+  free(TAKE(cut->held));
+  json_decref(TAKE(cut->changes));
+  cut->oldest_ms = 0;
+  reads_clear(cut, env_date_ms(site->o->env));
+}
+
+/* ---- reading the feed ---- */
+
+struct reading {
+  struct site *site;
+  bool (*visit)(struct reading *r, const struct feed_change *c); /* false ends the reading */
+  struct cut_view *view;
+  const json_t *living;
+  bool unfinished;   /* A change before the cut is still there. */
+  uint64_t ahead_ms; /* the last of the changes that have been sent already, or 0 */
+  struct id128 first_write;
+  struct feed_scan scan;
+  struct fiber_wait *wait;
+};
+
+static bool reading_found(struct feed_scan *s, const struct feed_found *found) {
+  struct reading *r = container_of(s, struct reading, scan);
+  const struct feed_entry *e = &found->entry;
+  struct feed_change change;
+  struct slice wants;
+  struct row row;
+  if (found->verdict != FEED_CHOSEN && found->verdict != FEED_WAITS) return true;
+  if (row_decode(e->row, &e->bucket, e->key, &row) < 0 ||
+      feed_change_of(e->key, &row, &change, &wants) < 0)
+    return true;
+  return r->visit(r, &change);
+}
+
+static void reading_gap(struct feed_scan *s, unsigned drive, const struct feed_gap *gap) {
+  struct reading *r = container_of(s, struct reading, scan);
+  count_up(bucket_entry(&r->view->buckets, &gap->bucket), "gap", 1);
+}
+
+static void reading_done(struct feed_scan *s, int err) {
+  fiber_done(container_of(s, struct reading, scan)->wait, s->covered ? err : ERR_UNAVAILABLE);
+}
+
+static _waits_ int feed_read(struct reading *r) {
+  const struct s3_remote_consumer consumer = s3_remote_consumer(r->site->config->name);
+  struct fiber_wait wait = FIBER_WAIT(NULL);
+  cut_view_free(r->view);
+  r->view->time_ms = env_date_ms(fiber_env());
+  r->wait = &wait;
+  r->scan = (struct feed_scan){r->site->o,         consumer.text,
+                               FEED_SCAN_PAGE_LEN, .found = reading_found,
+                               .gap = reading_gap, .done = reading_done};
+  const int err = fiber_await(&wait, feed_scan_start(&r->scan));
+  r->wait = NULL;
+  r->scan.consumer = NULL;
+  return err;
+}
+
+void cut_view_free(struct cut_view *view) {
+  json_decref(TAKE(view->buckets));
+}
+
+/* ---- the cut ---- */
+
+/* The catalog will lack a bucket that has been deleted, so the cut must follow its last change. */
+static bool cut_visit(struct reading *r, const struct feed_change *c) {
+  const struct cut *cut = &r->site->cut;
+  char hex[ID128_HEX_LEN + 1];
+  if (change_date(r->site, c) <= cut->hold_ms) {
+    r->unfinished = !SITE_MUTANT(cut_ignores_feed);
+    return !r->unfinished;
+  }
+  r->view->time_ms = MIN(r->view->time_ms, c->time_ms - 1);
+  id128_hex(&c->bucket, hex);
+  if (json_object_get(r->living, hex) && !may_have_been_sent(cut, c)) return true;
+  json_t *entry = bucket_entry(&r->view->buckets, &c->bucket);
+  count_up(entry, "ahead", 1);
+  json_object_set_new(entry, "ahead_key", report_text(c->key));
+  r->ahead_ms = MAX(r->ahead_ms, c->time_ms);
+  return true;
+}
+
+/* One slow object must not hold up all others for long, unless it keeps preventing a cut. */
+static bool patience_is_over(struct cut *cut) {
+  const uint64_t patience_ms = backoff_ms(PATIENCE_MS, PATIENCE_MS_MAX, cut->timeouts);
+  const bool over = cut->held_count && env_now_ms(fiber_env()) > cut->held_since_ms + patience_ms;
+  cut->timeouts += over;
+  return over;
+}
+
+_waits_ int cut_make(struct site *site, const json_t *living, struct cut_view *ret) {
+  struct cut *cut = &site->cut;
+  cut->hold_ms = MAX(cut->newest_ms, 1);
+  for (unsigned moves = 0, polls = 0; !fiber_cancelled() && !site->offline_count;) {
+    struct reading r = {site, cut_visit, ret, living};
+    const uint64_t started = cut->started;
+    const bool busy = cut->running > 0;
+    const int err = busy ? 0 : feed_read(&r);
+    if (err < 0) return err;
+    if (busy || r.unfinished || started != cut->started) {
+      if (patience_is_over(cut)) return ERR_TIMEOUT;
+      fiber_sleep(busy ? POLL_MS : backoff_ms(POLL_MS, POLL_MS_MAX, polls++));
+    } else if (r.ahead_ms && moves++ < MOVES_MAX) {
+      cut->hold_ms = r.ahead_ms;
+      fiber_cond_broadcast(cut->wake);
+    } else {
+      cut->holds_all = true;
+      cut->time_ms = ret->time_ms;
+      cut->oldest_ms = cut->newest_ms = cut->timeouts = 0;
+      reads_clear(cut, r.ahead_ms);
+      return 0;
+    }
+  }
+  return ERR_PEER_DOWN;
+}
+
+static bool since_visit(struct reading *r, const struct feed_change *c) {
+  change_count(&r->view->buckets, c, r->site->cut.time_ms);
+  return true;
+}
+
+_waits_ int cut_changes_since(struct site *site, struct cut_view *ret) {
+  const int err = feed_read(&(struct reading){site, since_visit, ret});
+  const char *hex;
+  json_t *started;
+  if (!ret->buckets) ret->buckets = alloc_checked(json_object());
+  json_object_foreach(site->cut.changes, hex, started) {
+    if (!json_object_get(ret->buckets, hex)) json_object_set_new(ret->buckets, hex, json_object());
+    count_up(json_object_get(ret->buckets, hex), "gap", point_get(started, "gap"));
+    count_up(json_object_get(ret->buckets, hex), "backdated", point_get(started, "backdated"));
+  }
+  return err;
+}
+
+/* ---- deletions that wait ---- */
+
+static bool write_visit(struct reading *r, const struct feed_change *c) {
+  if (c->kind == FEED_CREATED) r->first_write = c->sequencer;
+  return c->kind != FEED_CREATED;
+}
+
+/* The order is the feed's own, so no deletion waits for a write that waits for it. */
+_waits_ bool cut_earlier_writes_done(struct site *site, const struct feed_change *change) {
+  __typeof__(site->cut.first_write) *first = &site->cut.first_write;
+  while (first->reading)
+    if (fiber_sleep(POLL_MS) < 0) return false;
+  if (env_now_ms(fiber_env()) >= first->valid_ms || first->date_ms <= change_date(site, change)) {
+    _cleanup_(cut_view_free) struct cut_view view = {0};
+    struct reading r = {site, write_visit, &view};
+    memset(&r.first_write, 0xff, sizeof r.first_write);
+    first->reading = true;
+    const int err = feed_read(&r);
+    first->reading = false;
+    first->sequencer = err < 0 ? (struct id128){0} : r.first_write;
+    first->date_ms = view.time_ms;
+    first->valid_ms = env_now_ms(fiber_env()) + FIRST_WRITE_VALID_MS;
+  }
+  return memcmp(&change->sequencer, &first->sequencer, sizeof first->sequencer) < 0;
+}

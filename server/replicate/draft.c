@@ -1,0 +1,311 @@
+/* draft.c: makes a cut, and puts together the recovery point that describes it; see recorder.h. */
+#include "config/config.h"
+#include "config/util/site_mutant.h"
+#include "server/catalog/cluster/job.h"
+#include "server/copy/history.h"
+#include "server/copy/store/request.h"
+#include "server/replicate/shipper.h"
+#include "server/replicate/target.h"
+#include "storage/protocol/instance.h"
+
+#define CLOCK_MARGIN_MS 50 /* The clocks of the remote's hosts may differ by so much. */
+#define POLL_MS 20
+#define TRANSIENT_MS_MAX 900000 /* A key that fails for longer counts as refused. */
+/* A summary costs a list of the bucket, so a large one is listed at 50 versions a second at most,
+ * but twice a day. */
+#define RECOUNT_VERSIONS_FREE 1000
+#define RECOUNT_MS_PER_VERSION 20
+#define RECOUNT_MS_MAX 43200000
+#define BEHIND_RETRY_MS 600000
+#define LISTS_AT_ONCE 8
+
+struct draft {
+  struct shipper *s;
+  const json_t *last;
+  json_t *point, *buckets;
+  json_t *recounts; /* the entries that get a new summary */
+  char *why;
+};
+
+struct identity {
+  char hex[ID128_HEX_LEN + 1];
+};
+
+static struct identity identity_of(const struct bucket_info *bucket) {
+  const struct id128 id = bucket_identity(&bucket->uuid);
+  struct identity result;
+  id128_hex(&id, result.hex);
+  return result;
+}
+
+/* ---- the buckets ---- */
+
+static bool target_is_ready(const struct target *t) {
+  const struct record *r = &t->tracker.record;
+  const uint64_t failed_ms = r->failed.count ? r->failed.totals.transient_ms : 0;
+  if (SITE_MUTANT(point_ignores_scan)) return true;
+  return t->health == TARGET_GOOD && !t->tracker.closed && !r->scan.due_ms &&
+         r->rules_ms == t->settings->replication->written_ms &&
+         (!failed_ms || env_date_ms(t->site->o->env) > failed_ms + TRANSIENT_MS_MAX);
+}
+
+static void entry_add(json_t *all, const struct bucket_info *bucket, const char *target) {
+  json_object_set_new(all, identity_of(bucket).hex,
+                      json_pack("{s:s, s:s*, s:I}", "name", bucket->name, "target", target,
+                                "created_ms", (json_int_t)bucket->created_ms));
+}
+
+/* Returns an entry without a cut for each bucket that the backup must have. */
+static json_t *entries_new(const struct shipper *s) {
+  const struct watched_buckets *known = &s->recorder.watch->buckets;
+  json_t *all = alloc_checked(json_object());
+  for (size_t i = 0; i < known->count; i++) {
+    const struct s3_replication_target *to =
+        s3_replication_backup_find(known->items[i].settings->replication, s->site.config->name);
+    if (to) entry_add(all, &known->items[i].bucket, to->bucket);
+  }
+  for (size_t i = 0; i < known->pending_count; i++)
+    if (strcmp(known->pending[i].to.remote, s->site.config->name) == 0)
+      entry_add(all, &known->pending[i].of.bucket, NULL);
+  return all;
+}
+
+json_t *draft_buckets_ready(struct shipper *s) {
+  json_t *all = entries_new(s);
+  for (void *it = json_object_iter(all); it; it = json_object_iter_next(all, it))
+    json_object_iter_set(all, it, json_false());
+  list_foreach(it, &s->targets) {
+    const struct target *t = container_of(it, struct target, link);
+    if (!t->copy.backup || !target_is_ready(t)) continue;
+    json_object_set_new(
+        all, identity_of(&t->bucket).hex,
+        json_pack("{s:I, s:b}", "refused", (json_int_t)t->tracker.record.failed.count,
+                  "omits_replicas", !t->copy.passes_replicas));
+  }
+  return all;
+}
+
+/* ---- the cut ---- */
+
+/* Finds a time of the remote's clock after all earlier writes, and waits until that has passed. */
+static _waits_ int remote_clock_read(struct draft *d) {
+  struct site *site = &d->s->site;
+  const struct point_place place = site_point_place(site);
+  const struct point_key key = point_key(&place, "clock", point_get(d->point, "number"));
+  struct copy_store store = {&copy_store_s3, place.remote, .bucket = place.bucket,
+                             .traits = {LIST_OBJECTS}};
+  _cleanup_(lister_free) struct lister l = {&store, slice_str(key.text), .one_key = true};
+  _cleanup_(versions_free) struct list listed;
+  REQUEST call = {place.bucket, l.prefix, .timeout_ms = POINT_REQUEST_MS};
+  list_init(&listed);
+  if (!remote_put_checked(site->remote, &call, SLICE_LIT("-"))) {
+    explain(OUTCOME_FAILED, d->why, "%s", call.words);
+    return call.err < 0 || remote_call_may_pass(&call) ? ERR_PEER_DOWN : ERR_REFUSED;
+  }
+  while (list_empty(&listed) && !l.ended) {
+    const enum outcome outcome = lister_fetch(&l, 1, &listed, d->why);
+    if (outcome) return outcome == OUTCOME_UNREACHABLE ? ERR_PEER_DOWN : ERR_REFUSED;
+  }
+  if (list_empty(&listed)) return ERR_UNAVAILABLE;
+  const uint64_t listed_ms = version_of(listed.next)->time_ms;
+  const uint64_t tick_ms = listed_ms % 1000 ? CLOCK_MARGIN_MS : 999;
+  point_set(d->point, "cut_ms", listed_ms + tick_ms);
+  return SITE_MUTANT(clock_not_awaited) ? 0 : fiber_sleep(tick_ms + CLOCK_MARGIN_MS);
+}
+
+/* Fills `ready` with the buckets whose copies were at the cut while the clock was read. */
+static _waits_ int cut_describe(struct draft *d, json_t *ready) {
+  _cleanup_(cut_view_free) struct cut_view view = {0};
+  struct site *site = &d->s->site;
+  json_auto_t *before = draft_buckets_ready(d->s);
+  int err = cut_make(site, before, &view);
+  if (err < 0) return err;
+  json_auto_t *changes = TAKE(site->cut.changes), *during = draft_buckets_ready(d->s);
+  json_object_update(d->s->recorder.changed, changes);
+  point_set(d->point, "time_ms", view.time_ms);
+  err = remote_clock_read(d);
+  if (err == 0 && !feed_serves(site->feed)) err = ERR_CANCELLED;
+
+  json_auto_t *after = draft_buckets_ready(d->s);
+  const char *hex;
+  json_t *entry;
+  json_object_foreach(during, hex, entry) {
+    json_t *waiting = json_object_get(view.buckets, hex);
+    if (!json_is_object(entry) || !json_is_object(json_object_get(after, hex))) continue;
+    if (point_get(waiting, "gap") && !SITE_MUTANT(point_ignores_gap)) continue;
+    json_object_update(entry, waiting);
+    json_object_set(ready, hex, entry);
+  }
+  return err;
+}
+
+/* ---- the catalog ---- */
+
+static _waits_ int catalog_add(struct draft *d) {
+  struct catalog_copy *c = &d->s->catalog;
+  const uint64_t since_ms = env_date_ms(fiber_env());
+  char name[CATALOG_COPY_NAME_BYTES];
+  for (unsigned i = 0; i < 2; i++) { /* A round that is running may have begun too early. */
+    catalog_copy_hurry(c, since_ms);
+    while (c->round.count)
+      if (fiber_sleep(POLL_MS) < 0) return ERR_CANCELLED;
+  }
+  explain(OUTCOME_FAILED, d->why, "the catalog is not replicated");
+  if (c->through_ms < since_ms) return c->refused_ms >= since_ms ? ERR_REFUSED : ERR_UNAVAILABLE;
+  catalog_copy_name(c->site->o, c->copied_ms, name);
+  json_object_set_new(d->point, "catalog", json_string(name));
+  point_set(d->point, "catalog_ms", c->copied_ms);
+  return c->copied_ms == point_get(d->last, "catalog_ms") ? 0 : watch_refresh(d->s->recorder.watch);
+}
+
+/* The catalog's copy creates the bucket. If the store refuses versioning, --at finds no point. */
+static _waits_ int bucket_prepare(struct draft *d) {
+  struct site *site = &d->s->site;
+  REQUEST call = {.timeout_ms = POINT_REQUEST_MS};
+  bool versioned;
+  const int err = catalog_add(d);
+  if (err < 0) return err;
+  if (site_probe(site, &call, site->config->catalog_bucket, NULL, &versioned) && !versioned)
+    site_enable_versioning(site, &call, site->config->catalog_bucket);
+  return call.err < 0 || remote_call_may_pass(&call) ? ERR_PEER_DOWN : 0;
+}
+
+/* ---- summaries ---- */
+
+static void recount_schedule(struct draft *d, uint64_t after_ms) {
+  struct recorder *r = &d->s->recorder;
+  r->recount_ms = MIN(r->recount_ms, env_now_ms(fiber_env()) + after_ms);
+}
+
+/* Returns false if the bucket is to be listed. A summary names the cut that it describes, so an old
+ * one can still be checked. */
+static bool summary_reuse(struct draft *d, const char *hex, json_t *entry, const json_t *old) {
+  const json_t *changed = d->s->recorder.changed;
+  json_auto_t *summary = json_deep_copy(json_object_get(old, "summary"));
+  const uint64_t count = point_get(summary, "listed"), now_ms = env_date_ms(fiber_env());
+  const uint64_t age_ms = now_ms - MIN(now_ms, point_get(summary, "listed_ms"));
+  const uint64_t pause_ms = MIN(count * RECOUNT_MS_PER_VERSION, RECOUNT_MS_MAX);
+  if (!summary) return false;
+  if (changed && !json_object_get(changed, hex) &&
+      point_get(summary, "cut_ms") == point_get(old, "cut_ms")) {
+    point_set(summary, "cut_ms", point_get(entry, "cut_ms"));
+    point_set(summary, "time_ms", point_get(entry, "time_ms"));
+  } else if (count > RECOUNT_VERSIONS_FREE && age_ms < pause_ms) {
+    recount_schedule(d, pause_ms - age_ms);
+  } else {
+    return false;
+  }
+  json_object_set(entry, "summary", summary);
+  return true;
+}
+
+/* A bucket that cannot be listed has no summary, and must not prevent the point. */
+static _waits_ int summary_count(void *arg, size_t i) {
+  struct draft *d = arg;
+  json_t *entry = json_object_get(d->buckets, json_string_value(json_array_get(d->recounts, i)));
+  const uint64_t time_ms = point_get(entry, "time_ms");
+  char why[WHY_BYTES];
+  struct tally t;
+  if (!tally_source(d->s->site.s3, catalog_text(entry, "name"), time_ms, &t, why)) return 0;
+  json_t *summary = alloc_checked(json_object());
+  point_set(summary, "time_ms", time_ms);
+  point_set(summary, "cut_ms", point_get(entry, "cut_ms"));
+  point_set(summary, "listed", t.listed);
+  point_set(summary, "listed_ms", env_date_ms(fiber_env()));
+  point_set(summary, "objects", t.objects);
+  point_set(summary, "versions", t.versions);
+  if (!t.later) point_set(summary, "sizes", t.sizes);
+  point_set(summary, "dates", t.dates);
+  json_object_set_new(entry, "summary", summary);
+  return 0;
+}
+
+/* The list has come after the cut. If the bucket has changed meanwhile, only lower bounds hold. */
+static void summary_weaken(json_t *entry, const json_t *since) {
+  json_t *summary = json_object_get(entry, "summary");
+  const uint64_t refused = point_get(entry, "refused");
+  const uint64_t doubtful = point_get(since, "backdated") + refused;
+  const uint64_t objects = point_get(summary, "objects"), versions = point_get(summary, "versions");
+  if (!summary || (!since && !refused)) return;
+  json_object_del(summary, "sizes");
+  point_set(summary, "objects", objects - MIN(objects, doubtful));
+  point_set(summary, "versions", refused ? 0 : versions - MIN(versions, doubtful));
+  if (point_get(since, "gap")) json_object_del(entry, "summary");
+}
+
+static _waits_ int summaries_add(struct draft *d) {
+  _cleanup_(cut_view_free) struct cut_view since = {0};
+  const size_t count = json_array_size(d->recounts);
+  int err = fiber_for_each(count, LISTS_AT_ONCE, summary_count, d);
+  if (err == 0 && count) err = cut_changes_since(&d->s->site, &since);
+  for (size_t i = 0; i < count; i++) {
+    const char *hex = json_string_value(json_array_get(d->recounts, i));
+    summary_weaken(json_object_get(d->buckets, hex), json_object_get(since.buckets, hex));
+  }
+  return err;
+}
+
+/* ---- the point ---- */
+
+/* A bucket that is not ready keeps the cut that it had, so that it holds up no other bucket. */
+static void entry_fill(struct draft *d, const char *hex, json_t *entry, json_t *ready) {
+  json_t *old = json_object_get(json_object_get(d->last, "buckets"), hex);
+  if (strcmp(catalog_text(old, "target"), catalog_text(entry, "target")) != 0) old = NULL;
+  if (!ready) {
+    json_object_update(entry, old);
+    point_set(d->point, "behind", point_get(d->point, "behind") + 1);
+    const uint64_t since_ms = MAX(point_get(entry, "time_ms"), point_get(entry, "created_ms"));
+    point_set(d->point, "behind_ms", time_earlier(point_get(d->point, "behind_ms"), since_ms));
+    recount_schedule(d, BEHIND_RETRY_MS);
+    return;
+  }
+  json_object_update(entry, ready);
+  point_set(entry, "time_ms", point_get(d->point, "time_ms"));
+  point_set(entry, "cut_ms", point_get(d->point, "cut_ms"));
+  if (point_get(old, "cut_ms") != point_get(d->last, "cut_ms")) old = NULL;
+  if (!json_is_true(json_object_get(entry, "omits_replicas")) && !summary_reuse(d, hex, entry, old))
+    json_array_append_new(d->recounts, json_string(hex));
+}
+
+static void deleted_add(struct draft *d, json_t *candidates) {
+  const char *hex;
+  json_t *entry;
+  json_object_foreach(candidates, hex, entry) {
+    if (json_object_get(entry, "target") && !json_object_get(d->buckets, hex) &&
+        !json_object_get(d->s->recorder.retired, hex))
+      json_object_set(json_object_get(d->point, "deleted"), hex, entry);
+  }
+}
+
+_waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, json_t **ret_point,
+                       char *why) {
+  json_auto_t *point =
+      alloc_checked(json_pack("{s:I, s:{}}", "number", (json_int_t)number, "deleted"));
+  json_auto_t *ready = json_object(), *recounts = json_array();
+  struct draft d = {s, last, point, .recounts = recounts};
+  d.why = why;
+  int err = last ? 0 : bucket_prepare(&d);
+  if (err == 0) err = cut_describe(&d, ready);
+  cut_release(&s->site);
+  if (err == 0) err = catalog_add(&d);
+  if (err < 0) return err;
+
+  const char *hex;
+  json_t *entry;
+  d.buckets = entries_new(s);
+  json_object_set_new(point, "buckets", d.buckets);
+  s->recorder.recount_ms = UINT64_MAX;
+  json_object_foreach(d.buckets, hex, entry)
+      entry_fill(&d, hex, entry, json_object_get(ready, hex));
+  deleted_add(&d, json_object_get(last, "buckets"));
+  deleted_add(&d, json_object_get(last, "deleted"));
+  deleted_add(&d, s->recorder.closed);
+  err = summaries_add(&d);
+  if (err == 0) *ret_point = TAKE(point);
+  return err;
+}
+
+void draft_note_closed(struct shipper *s, const struct bucket_info *bucket, const char *target) {
+  if (!s->recorder.closed) s->recorder.closed = alloc_checked(json_object());
+  entry_add(s->recorder.closed, bucket, target);
+}

@@ -1,0 +1,37 @@
+/* owner.h: which cluster may write to a backup (docs/internals/points.md).
+ *
+ * Each cluster has a small object beside its recovery points, its claim. A restore writes a
+ * question there, which a living cluster answers within seconds. A cluster whose claim names a
+ * successor writes nothing to that remote. */
+#ifndef KOFN_SERVER_REPLICATE_OWNER_H
+#define KOFN_SERVER_REPLICATE_OWNER_H
+
+#include "server/replicate/state/point.h"
+
+#define OWNER_POLL_MS 4000
+#define OWNER_ANSWER_MS 10000
+#define CLAIM_ALIVE "alive"
+#define CLAIM_ASKED "asked"
+
+struct site;
+
+/* One of the two words above, the id of the successor, or "" if there is no claim. */
+struct claim {
+  char text[ID128_HEX_LEN + 1];
+};
+/* All of these return false after a failure, which `call` then describes. */
+_waits_ bool claim_read(const struct point_place *place, struct remote_call *call,
+                        struct claim *ret);
+_waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
+                         struct remote_call *call, const char *text);
+/* Moves place->cluster along the successors, to the cluster that owns the backup now. */
+_waits_ bool owner_find(struct point_place *place, struct remote_call *call);
+
+/* Fails if another cluster owns the remote's backup. It answers a pending question. */
+_waits_ bool owner_confirm(struct site *site, struct remote_call *call);
+_waits_ bool owner_take_over(struct site *site, struct remote_call *call);
+
+/* The remote must have a catalog_bucket. */
+struct point_place site_point_place(const struct site *site);
+
+#endif

@@ -1,0 +1,61 @@
+/* recorder.h: writes the recovery points of one backup (docs/internals/points.md).
+ *
+ *   is the last point still there? -> cut (cut.h) -> read the remote's clock -> release the cut
+ *   -> the catalog -> summaries -> PUT the point -> the record
+ *
+ * The host that serves the remote does this. A record in the system pool tells the other hosts
+ * about the last point, and carries their requests for a new one. */
+#ifndef KOFN_SERVER_REPLICATE_RECORDER_H
+#define KOFN_SERVER_REPLICATE_RECORDER_H
+
+#include "server/replicate/owner.h"
+#include "server/replicate/watch.h"
+
+struct shipper;
+
+/* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
+struct recorder {
+  struct watch *watch;
+  struct fiber_group round, poll, audit;
+  struct catalog_key key;
+  bool has_key;
+  struct point_record record; /* as this host has last read it */
+  json_t *changed; /* the buckets that have changed since the last point; NULL if that is unknown */
+  uint64_t retry_ms, check_ms, poll_ms, audit_ms, recount_ms; /* when these are due */
+  uint64_t outdated_ms, behind_ms; /* since when a point is needed, and a bucket is not ready */
+  uint64_t spent_ms;               /* Each point moves it forward, which limits their rate. */
+  uint64_t refills;
+  uint32_t audit_turn;
+  json_t *closed;  /* buckets whose targets have gone, and which may be in no point */
+  json_t *retired; /* the deleted buckets whose copies now expire */
+};
+
+/* Starts the work that is due, or cancels it. The shipper calls it several times a second. */
+void recorder_tick(struct shipper *s);
+_waits_ void recorder_stop(struct shipper *s);
+/* Asks for a point with all that has been copied so far. Any host may call it. The request is done
+ * when the record's `answered` has reached *ret_ticket. */
+_waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket);
+struct s3_target_key recorder_key(const struct config_remote *remote);
+
+/* ---- draft.c ---- */
+
+/* Returns the identities of the backup's buckets. Each is false unless its copy lacks only
+ * changes that are in the feed, and keys that it refuses. */
+json_t *draft_buckets_ready(struct shipper *s);
+/* Makes a cut and describes it. `last` may be NULL. A refusal by the remote is ERR_REFUSED, with
+ * the reason in `why`. */
+_waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, json_t **ret_point,
+                       char *why);
+
+void draft_note_closed(struct shipper *s, const struct bucket_info *bucket, const char *target);
+
+/* ---- audit.c ---- */
+
+/* Has every bucket of the backup compared and filled again. Returns whether that is stored. */
+_waits_ bool audit_refill(struct shipper *s);
+/* In the background, lets the copies of the point's deleted buckets expire, and compares one copy
+ * with its summary if that is due. */
+void audit_start(struct shipper *s, json_t *point);
+
+#endif

@@ -1,0 +1,108 @@
+/* scan.c: a target's work on many keys: full scans, and retries of the keys that have failed. */
+#include "server/replicate/task.h"
+
+#define RETRY_STRIDE_MAX 144 /* so many rounds take a day */
+#define SCAN_PAUSE_MS_MAX 3600000
+
+struct retries {
+  struct target *target;
+  struct slice next_key;
+  uint64_t stride; /* One in so many refused keys has its turn. 0: all are tried. */
+  uint64_t place;  /* of the next key, plus the number of the round */
+  bool aborted;
+};
+
+/* Requests cost money at many stores, so a key that the target has refused waits for its turn. */
+static _waits_ bool retry_skips(struct target *t, struct slice key, bool has_turn) {
+  const struct failure_row row = tracker_find(&t->tracker, key);
+  if (!row.found || row.failure.kind == FAILURE_TRANSIENT) return false;
+  if (has_turn && (row.failure.kind == FAILURE_DENIED || !copy_key_is_unreadable(&t->copy, key)))
+    return false;
+  failure_totals_add(&t->tracker.retried, &row.failure);
+  return true;
+}
+
+static _waits_ void key_retry(void *arg) {
+  struct retries *r = arg;
+  _cleanup_free_ void *name = xmemdup(r->next_key.data, r->next_key.len);
+  const struct slice key = slice_of(name, r->next_key.len);
+  if (r->stride && retry_skips(r->target, key, r->place++ % r->stride == 0)) return;
+  if (!task_run(r->target, &(struct task){key})) r->aborted = true;
+}
+
+/* Tries the failed keys once: all of them if something has happened that may help. */
+_waits_ void target_retry(void *arg) {
+  struct target *t = arg;
+  struct tracker *tr = &t->tracker;
+  _cleanup_(rows_iter_free) struct rows_iter it = {tr->o, tr->record.failed.rows};
+  struct fiber_group keys = {0};
+  struct retries r = {t, .place = t->retry_rounds++};
+  if (!tr->retry.at_once)
+    r.stride = MIN(DIV_UP(tr->record.failed.count, FEW_KEYS), RETRY_STRIDE_MAX);
+  schedule_begin(&tr->retry);
+  tr->retried = (struct failure_totals){0};
+  t->site->bulk_jobs++;
+  while (!r.aborted && rows_next(&it, &r.next_key))
+    fiber_spawn(&keys, t->copy.keys_max, key_retry, &r);
+  fiber_join(&keys);
+  t->site->bulk_jobs--;
+  tracker_recount(tr);
+  if (!r.aborted && it.list.err == 0 && !tr->retry.at_once) tr->record.failed.totals = tr->retried;
+  tr->dirty = true;
+  schedule_end(&tr->retry);
+}
+
+/* The key of an interrupted upload may be in neither list. Copying it aborts the upload. */
+static _waits_ void interrupted_keys_scan(struct target *t) {
+  _cleanup_(rows_iter_free) struct rows_iter it = {t->site->o, upload_notes_set(t->uploads.record)};
+  for (struct slice key; !t->scan.aborted && !fiber_cancelled() && rows_next(&it, &key);) {
+    key_filter_add(&t->uploads.filter, key);
+    if (!tracker_find(&t->tracker, key).found && !task_find(t, key))
+      copy_key(&t->copy, key, SLICE_LIT(""));
+  }
+}
+
+static void scan_passed(struct copy *copy, struct slice key) {
+  struct target *t = container_of(copy, struct target, copy);
+  if (!t->scan.aborted && slice_cmp(key, copy->after) > 0) tracker_advance_scan(&t->tracker, key);
+}
+
+/* Lists the bucket on both sides, and copies what is missing. */
+_waits_ void target_scan(void *arg) {
+  struct target *t = arg;
+  struct tracker *tr = &t->tracker;
+  const struct slice rules_prefix = t->settings->replication->targets[t->index].prefix;
+  _cleanup_free_ void *prefix = xmemdup(rules_prefix.data, rules_prefix.len);
+  t->copy.prefix = slice_of(prefix, rules_prefix.len);
+  t->scan.aborted = t->scan.denied = false;
+  t->scan.versions_before = t->copy.progress.versions_done;
+  t->scan.reported_ms = now_of(t);
+  schedule_begin(&tr->scan);
+  tracker_begin_scan(tr, t->copy.prefix, t->copy.deletes);
+  _cleanup_free_ void *after = xmemdup(tr->record.resume.key, tr->record.resume.len);
+  t->copy.passed = scan_passed;
+  t->copy.after = slice_of(after, tr->record.resume.len);
+  t->site->bulk_jobs++;
+  if (tracker_sync(tr)) copy_walk(&t->copy); /* finding_record has seen every failure. */
+  if (!tr->closed) interrupted_keys_scan(t);
+  t->site->bulk_jobs--;
+  t->copy.prefix = t->copy.after = (struct slice){0};
+  schedule_end(&tr->scan);
+  if (fiber_cancelled() || tr->closed) return;
+
+  tr->record.compared = 0;
+  tr->dirty = true;
+  if (t->health == TARGET_GOOD) {
+    tracker_set_refused(tr, t->scan.denied);
+    if (!t->scan.aborted) tracker_set_error(tr, "");
+  }
+  /* A scan that is refused at once costs no more than a probe. */
+  const bool cheap = t->scan.denied && t->copy.progress.versions_done == t->scan.versions_before;
+  t->scan.pause_ms_max = cheap ? PROBE_PAUSE_MS_MAX : SCAN_PAUSE_MS_MAX;
+  if (!t->scan.aborted && !tr->scan_outdated) {
+    tracker_end_scan(tr, target_has_gap(t));
+    cut_note_read(t->site, &t->bucket, SLICE_LIT(""));
+    tr->scan.attempts = 0;
+  }
+  if (tracker_sync(tr) && t->scan.aborted && t->health == TARGET_GOOD) target_probe(t);
+}

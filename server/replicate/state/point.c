@@ -1,0 +1,176 @@
+/* point.c: see point.h. */
+#include "server/replicate/state/point.h"
+
+#include "server/catalog/cluster/sealed.h"
+#include "server/copy/copy.h"
+#include "server/copy/history.h"
+#include "server/copy/store/request.h"
+#include "server/s3/replication/board.h"
+
+#define POINTS_PER_KEY 100 /* MinIO limits the versions of a key. */
+#define KEYS_MAX 9999999999ULL
+#define PAGE_VERSIONS 1000
+#define VERSIONS _cleanup_(versions_free) struct list
+
+/* ---- finding a point ---- */
+
+struct point_key point_key(const struct point_place *place, const char *folder, uint64_t number) {
+  struct point_key key;
+  snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/%.8s/%010llu", place->cluster, folder,
+           KEYS_MAX - number / POINTS_PER_KEY);
+  return key;
+}
+
+/* *ret_point stays NULL unless the version is a point that belongs under its key. */
+static _waits_ bool point_read(const struct point_place *place, const struct copy_store *store,
+                               const struct copy_version *v, json_t **ret_point, char *why) {
+  REQUEST call = {place->bucket, v->key, .answer_bytes_max = POINT_BYTES_MAX};
+  struct slice text;
+  if (store->traits.versioned) remote_call_param(&call, "versionId", v->id);
+  if (!await_remote_read(place->remote, &call)) {
+    explain(OUTCOME_FAILED, why, "%s", call.words);
+    return false;
+  }
+  if (catalog_key_unseal(call.answer.data, call.answer.len, place->key, &text) < 0) return true;
+  json_auto_t *point = json_loadb((const char *)text.data, text.len, 0, NULL);
+  const char *key = json_string_value(json_object_get(point, "key"));
+  if (!key || !slice_eq(slice_str(key), v->key)) return true;
+  point_set(point, "stored_ms", v->time_ms);
+  *ret_point = TAKE(point);
+  return true;
+}
+
+struct search {
+  const struct point_place *place;
+  struct copy_store store;
+  struct point_query query;
+  json_t *best;
+  bool has_later;
+  char *why;
+};
+
+static bool point_fits(const struct point_query *q, const json_t *point) {
+  return (!q->number || point_get(point, "number") <= q->number) &&
+         (!q->time_ms || point_get(point, "time_ms") <= q->time_ms);
+}
+
+/* Reads the versions of one key from the oldest up, so a key that is too new costs one request. A
+ * delayed or replayed write may lie above a later point. */
+static _waits_ bool key_search(struct search *s, const struct list *versions) {
+  for (const struct list *it = versions->prev; it != versions; it = it->prev) {
+    const struct copy_version *v = version_of(it);
+    json_auto_t *point = NULL;
+    if (v->marker || v->size > POINT_BYTES_MAX) continue;
+    const bool late = s->query.stored_ms && v->time_ms > s->query.stored_ms;
+    s->has_later |= late;
+    if (late) continue;
+    if (!point_read(s->place, &s->store, v, &point, s->why)) return false;
+    if (point && !point_fits(&s->query, point)) {
+      s->has_later = true;
+      break;
+    }
+    if (point_get(point, "number") <= point_get(s->best, "number")) continue;
+    json_decref(s->best);
+    s->best = TAKE(point);
+  }
+  return true;
+}
+
+_waits_ bool point_find(const struct point_place *place, struct point_query query,
+                        json_t **ret_point, char *why) {
+  struct search s = {place, {&copy_store_s3, place->remote, .bucket = place->bucket}, query};
+  struct point_key folder = point_key(place, "points", 0);
+  strrchr(folder.text, '/')[1] = 0;
+  _cleanup_(lister_free) struct lister l = {&s.store, slice_str(folder.text)};
+  VERSIONS listed;
+  list_init(&listed);
+  s.why = why;
+  bool ok = !s.store.ops->survey(&s.store, l.prefix, &s.store.traits, why);
+  while (ok && !s.best && !(l.ended && list_empty(&listed))) {
+    const struct list *last = listed.next;
+    while (last->next != &listed && slice_eq(version_of(last)->key, version_of(last->next)->key))
+      last = last->next;
+    if (last->next == &listed && !l.ended) {
+      ok = !lister_fetch(&l, PAGE_VERSIONS, &listed, why);
+      continue;
+    }
+    VERSIONS of_key;
+    list_init(&of_key);
+    versions_move(&listed, last, &of_key);
+    ok = key_search(&s, &of_key);
+  }
+  /* Without versions, a later point may have overwritten the one that fits best. */
+  if (!ok || (s.has_later && !s.store.traits.versioned)) json_decref(TAKE(s.best));
+  *ret_point = s.best;
+  return ok;
+}
+
+/* ---- summaries ---- */
+
+static void tally_add(struct tally *t, const struct copy_version *v, bool current, bool by_client) {
+  t->versions += !v->marker;
+  if (!current || (v->marker && !by_client)) return;
+  const uint64_t hash = s3_key_hash(v->key) | 1;
+  t->has_client_writes |= by_client;
+  t->objects++;
+  t->sizes += hash * (v->size + 1);
+  t->dates += hash * v->time_ms;
+}
+
+/* At the source, a later version may have replaced the one that was current. So the one beneath it
+ * counts as current only in a copy. */
+static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms, struct tally *t,
+                               char *why) {
+  _cleanup_(lister_free) struct lister l = {store, SLICE_LIT("")};
+  _cleanup_(place_free) struct place last = {0};
+  const bool of_copy = store->ops != &copy_store_local;
+  *t = (struct tally){.traits = store->traits};
+  while (!l.ended) {
+    VERSIONS page;
+    list_init(&page);
+    if (lister_fetch(&l, PAGE_VERSIONS, &page, why)) return false;
+    list_foreach(it, &page) {
+      const struct copy_version *v = version_of(it);
+      const bool first = !slice_eq(v->key, slice_str(last.key)), later = v->time_ms > until_ms;
+      t->listed++;
+      t->later += later;
+      if (!later) tally_add(t, v, first, of_copy && store->traits.exact && !v->replica);
+      if (first && !(later && of_copy)) place_set(&last, v->key, SLICE_LIT(""));
+    }
+  }
+  return true;
+}
+
+_waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, struct tally *ret,
+                          char *why) {
+  struct copy_store store = {&copy_store_local, s3, .bucket = slice_str(bucket)};
+  return !store.ops->survey(&store, SLICE_LIT(""), &store.traits, why) &&
+         tally_list(&store, time_ms, ret, why);
+}
+
+_waits_ bool tally_copy(struct remote *remote, struct slice bucket, uint64_t cut_ms,
+                        struct tally *ret, char *why) {
+  struct copy_store store = {&copy_store_s3, remote, .bucket = bucket, .marks_imports = true};
+  struct copy_history history = {remote, cut_ms};
+  if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
+  if (!store.traits.history)
+    return tally_list(&store, point_can_cut(&store.traits) ? cut_ms : UINT64_MAX, ret, why);
+  store.ops = &copy_store_history;
+  store.arg = &history;
+  const bool ok = tally_list(&store, UINT64_MAX, ret, why);
+  ret->later = history.later_replicas;
+  return ok;
+}
+
+/* A copy may rightly have more, such as objects that the source has lost by damage. */
+uint64_t tally_missing(const struct tally *copy, const json_t *summary) {
+  const uint64_t objects = point_get(summary, "objects"), versions = point_get(summary, "versions");
+  if (copy->traits.history && copy->versions < versions) return versions - copy->versions;
+  if (copy->objects < objects) return objects - copy->objects;
+  if (copy->traits.history && copy->versions > versions) return 0;
+  if (copy->objects > objects || copy->has_client_writes || !json_object_get(summary, "sizes") ||
+      !point_can_cut(&copy->traits))
+    return 0;
+  return copy->sizes != point_get(summary, "sizes") ||
+         (copy->traits.history && copy->dates != point_get(summary, "dates"));
+}

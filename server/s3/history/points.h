@@ -1,0 +1,8 @@
+/* points.h: where a catalog's bucket has the recovery points, which both sites must know. */
+#ifndef KOFN_SERVER_S3_HISTORY_POINTS_H
+#define KOFN_SERVER_S3_HISTORY_POINTS_H
+
+#define POINTS_FOLDER ".points/"
+#define POINTS_FOLDER_END ".points0" /* sorts after its keys */
+
+#endif

@@ -1,0 +1,211 @@
+/* story_fire.c: the main site is lost at a random moment, and `kofn site restore` rebuilds it.
+ *
+ *   add --all -> changes under faults -> the line is cut -> empty drives -> restore -> compare
+ *
+ * There is no `wait`. Every key must come back as it was at the time that the restore prints. The
+ * story backs up and destroys the whole site, so it runs alone, with the bias "fire". */
+#include "server/s3/history/history.h"
+#include "tests/sites/foreign.h"
+#include "tests/sites/story.h"
+#include "tests/sites/wire.h"
+
+#define CALM_AGE_MS_MAX (60 * SECOND_MS)
+#define LISTING(name) _cleanup_free_ struct listing *name = xcalloc(1, sizeof *name)
+
+static struct bucket buckets[] = {{SITE_MAIN, "plain"}, {SITE_MAIN, "kept", .versioned = true}};
+static enum site far;
+static uint64_t began_ms, fire_ms;
+static bool narrow, damaged;
+
+static bool has_no_history(void) {
+  return far == SITE_OUTSIDE && foreign_habits[HABIT_NO_VERSIONING];
+}
+
+/* ---- before the fire ---- */
+
+static _waits_ bool change_make(struct bucket *b, const char *key, size_t size) {
+  struct write *w = write_new(b, key, size);
+  w->is_delete = !size;
+  write_send(b, w);
+  return w->timing.acked_ms != NEVER;
+}
+
+static _waits_ void backup_damage(void) {
+  const struct bucket copy = {far, buckets[0].name, .versioned = true};
+  LISTING(l);
+  if (request_repeat(&(struct request){far, "GET", "/plain/old"}, NULL) != 200) return;
+  listing_read(&copy, "versions", l);
+  FOR_ENTRIES(e, l) {
+    if (strcmp(e->key, "old") == 0)
+      request_must(far, "DELETE", object_target(&copy, e->key, e->id).s, "");
+  }
+  damaged = true;
+}
+
+static _waits_ void audit_check(void) {
+  fiber_sleep(15 * SECOND_MS);
+  backup_damage();
+  SIM_CHECK(damaged);
+  for (uint64_t waited_ms = 0;
+       request_repeat(&(struct request){far, "GET", "/plain/old"}, NULL) != 200;)
+    retry_pause(&waited_ms, "the repair of a single loss");
+  damaged = false;
+}
+
+static _waits_ void fire_prepare(void) {
+  if (!biased("fire")) return;
+  far = world.sites[SITE_BACKUP].host_count ? SITE_BACKUP : SITE_OUTSIDE;
+  if (far == SITE_BACKUP)
+    request_must(far, "POST", "/admin/v1/catalog/apply",
+                 text("{users: {site: {canonical_id: %s%042d, policies: [all]}}, "
+                      "policies: {all: {Statement: [{Effect: Allow, Resource: '*', "
+                      "Action: ['s3:*', 'kofn:ImportObject']}]}}, "
+                      "keys: {" SITE_KEY ": {user: site, secret_key: " SECRET "}}, "
+                      "buckets: {catalogs: {owner: site, object_lock: true}}}",
+                      S3_BACKUP_ID_PREFIX, 0)
+                     .s);
+  for (size_t i = 0; i < ARRAY_LEN(buckets); i++) {
+    bucket_make(&buckets[i]);
+    SIM_CHECK(change_make(&buckets[i], "old", 9) && change_make(&buckets[i], "pack0", 9));
+  }
+  const struct text line = text("replicate add --all %s --force", site_names[far]);
+  for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, line.s) != 0;)
+    retry_pause(&waited_ms, line.s);
+  if (biased("audit") && !has_no_history()) audit_check();
+  if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
+  began_ms = now_ms();
+  fire_ms = began_ms + below(70 * SECOND_MS);
+}
+
+/* Like a compaction, it deletes a pack only after it has written the next one. A pack that is
+ * deleted before it is sent never arrives, so a store without versions gets one compaction. */
+static _waits_ void changes_make(void *arg) {
+  static const char *const keys[] = {"a", "b", "c", "d"};
+  struct bucket *b = arg;
+  const unsigned pause_ms = chance(0.5) ? 1500 : 7000;
+  for (unsigned pack = 0; now_ms() < fire_ms && b->count + 2 < WRITES_MAX;) {
+    if (has_no_history() ? pack || now_ms() + 3 * SECOND_MS < fire_ms : chance(0.7))
+      change_make(b, PICK(keys), chance(0.3) ? 0 : 9);
+    else if (change_make(b, text("pack%u", pack + 1).s, 30000))
+      change_make(b, text("pack%u", pack++).s, 0);
+    fiber_sleep(below(chance(0.3) ? 50 : pause_ms));
+  }
+}
+
+/* Without this, most points would fall into a pause of the changes. */
+static _waits_ void points_ask(void *arg) {
+  while (fiber_sleep(below(8 * SECOND_MS)) == 0 && now_ms() < fire_ms)
+    request_once(&(struct request){SITE_MAIN, "GET", "/admin/v1/replication?point=true"}, NULL);
+}
+
+static _waits_ void fire_play(void *arg) {
+  struct fiber_group writers = {0};
+  if (!biased("fire")) return;
+  narrow = biased("narrow") || chance(0.3);
+  if (narrow) {
+    world.lines[far].delay_ms = 100;
+    world.lines[far].segment_bytes = 2048;
+  }
+  for (size_t i = 0; i < ARRAY_LEN(buckets); i++)
+    fiber_spawn(&writers, ARRAY_LEN(buckets), changes_make, &buckets[i]);
+  if (chance(0.6)) fiber_spawn(&writers, ARRAY_LEN(buckets) + 1, points_ask, NULL);
+  fiber_sleep(fire_ms - MIN(fire_ms, now_ms()));
+  TRACE("the fire cuts the main site off");
+  world.lines[far].cuts++;
+  fiber_join(&writers);
+}
+
+/* ---- afterwards ---- */
+
+static const char *said(const char *words) {
+  return strstr(world.said, words);
+}
+
+/* Returns the time in the line of the restore's output that has these words, or 0. */
+static uint64_t time_said(const char *words) {
+  const char *line = said(words), *at = line ? strchr(line, '@') : NULL;
+  char *dot;
+  if (!at) return 0;
+  const uint64_t seconds = strtoull(at + 1, &dot, 10);
+  return seconds * SECOND_MS + strtoull(dot + 1, NULL, 10);
+}
+
+/* `w` is NULL for the time before the key's first write. */
+static bool was_replaced(struct bucket *b, const char *key, const struct write *w, uint64_t ms) {
+  FOR_WRITES(next, b) {
+    if (strcmp(next->key, key) == 0 && next->timing.acked_ms < ms &&
+        (!w || write_precedes(w, next)))
+      return true;
+  }
+  return false;
+}
+
+/* Fails unless the key has a state that it may have had in this span. Returns whether it exists. */
+static _waits_ bool key_check(struct bucket *b, const char *key, uint64_t from_ms, uint64_t to_ms) {
+  ANSWER a = {0};
+  const bool exists =
+      request_repeat(&(struct request){SITE_MAIN, "GET", object_target(b, key, "").s}, &a) == 200;
+  bool right = !exists && !was_replaced(b, key, NULL, from_ms);
+  FOR_WRITES(w, b) {
+    if (strcmp(w->key, key) != 0 || w->timing.began_ms > to_ms || w->is_delete == exists) continue;
+    right |= (!exists || write_has_bytes(w, a.body)) && !was_replaced(b, key, w, from_ms);
+  }
+  if (!right)
+    run_fail("%s/%s %s, and is not as it was at the reported time, %llu ms", b->name, key,
+             exists ? "exists" : "is missing", (unsigned long long)(from_ms - SIM_WALL_START_MS));
+  return exists;
+}
+
+static _waits_ void keys_check(struct bucket *b, uint64_t point_ms) {
+  const uint64_t time_ms = time_said(text("%s: it was behind", b->name).s) ?: point_ms;
+  const bool exact = !has_no_history() && !said(text("%s: keys that kept", b->name).s);
+  bool has_pack = false;
+  if (has_no_history() && !b->versioned) return;
+  FOR_WRITES(w, b) {
+    const struct write *first = b->writes;
+    while (strcmp(first->key, w->key) != 0) first++;
+    if (first == w)
+      has_pack |= key_check(b, w->key, time_ms, exact ? time_ms : NEVER) && w->key[0] == 'p';
+  }
+  if (exact) COUNT(exact_restores);
+  if (!has_pack && exact) run_fail("%s has no pack", b->name);
+}
+
+static _waits_ void order_check(void) {
+  LISTING(l);
+  listing_read(&buckets[1], "versions", l);
+  FOR_ENTRIES(e, l) if (e->key[0] == 'p' && e->latest && !e->marker) return;
+  run_fail("a deletion has overtaken a write, and no pack is left");
+}
+
+static _waits_ void fire_finish(void) {
+  if (!biased("fire")) return;
+  cluster_lose(SITE_MAIN);
+  world.lines[far] = line_sound;
+  /* The name of a key that the command makes for itself would have the id of the process. */
+  setenv("KOFN_ROOT_ACCESS_KEY", ROOT_KEY, 1);
+  setenv("KOFN_ROOT_SECRET_KEY", SECRET, 1);
+  request_must(SITE_MAIN, "GET", "/", "");
+  if (biased("damage") && !has_no_history()) backup_damage();
+  const struct text line =
+      text("site restore --from http://%s.invalid:%d --config kofn.yaml --take-over",
+           site_names[far], S3_PORT);
+  const int status = command_run(PROGRESS_MS, line.s);
+  const uint64_t point_ms = time_said("The recovery point is");
+  const bool unfinished = said("has not reached") || said("no copy of a catalog") ||
+                          said("was unfinished") || said("it has no replica");
+  if (biased("calm") && fire_ms > MAX(point_ms, began_ms) + CALM_AGE_MS_MAX && !narrow)
+    run_fail("the last recovery point is more than a minute old");
+  if (status == 0 && unfinished) run_fail("an unfinished backup restores with exit 0");
+  if (has_no_history() && point_ms && !unfinished && !said("could not be replicated"))
+    order_check();
+  if (damaged && (said("plain: it was changing") || said("plain: it has no summary"))) return;
+  if (status != 0) {
+    if (unfinished || said("could not be replicated")) return;
+    if (said("lacks at least") && (damaged || has_no_history())) return;
+    run_fail("the restore fails: %.1500s", world.said);
+  }
+  for (size_t i = 0; i < ARRAY_LEN(buckets); i++) keys_check(&buckets[i], point_ms ?: fire_ms);
+}
+
+const struct story story_fire = {"fire", fire_prepare, fire_play, fire_finish};
