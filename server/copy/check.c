@@ -228,7 +228,11 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
       ((differing_groups(t, send_groups(t) & FACTS_HEADERS) && !has_own_stamp(t)) ||
        copy_is_in_clear(t) || restore_would_decrypt(t) || stamp_is_outdated(t)))
     return send_version(t);
-  for (unsigned left = differing_groups(t, amendable_groups(t)); left; left &= left - 1) {
+  const unsigned groups = differing_groups(t, amendable_groups(t));
+  enum outcome outcome = records_check_rights(t);
+  if (!outcome) outcome = records_add_undo(t, groups);
+  if (outcome) return outcome;
+  for (unsigned left = groups; left; left &= left - 1) {
     REQUEST call = request_for(&t->target);
     const unsigned group = left & -left;
     send_mark_import(t, &call);
@@ -392,6 +396,7 @@ static _waits_ enum outcome object_check(struct transfer *t) {
   if (outcome) return outcome;
   if (writes) return copy_amend(t);
   outcome = metadata_compare(t);
+  if (!outcome) outcome = records_check_rights(t);
   if (!outcome && exact) outcome = parts_compare(t);
   if (!outcome && copy_lacks_checksum(t)) outcome = missing_checksum_check(t);
   if (t->copy->mode != COPY_COMPARE_BYTES && !t->source.may_be_misread) return outcome;

@@ -177,6 +177,7 @@ _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o
     facts_put(listed, ~0u, &o->facts);
   else
     outcome = o->store->ops->describe(o, flags, t->why);
+  if (!outcome && o == &t->source && flags & DESCRIBE_TAGS) outcome = records_restore(t);
   if (outcome) return outcome;
   if (o == &t->source) copy->progress.bytes_moved += o->bytes.len;
   if (o == &t->source) original_retain(t);

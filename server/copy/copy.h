@@ -112,6 +112,9 @@ struct copy_restore {
   struct slice sse, kms_key, lock_mode; /* the bucket's defaults; each may be empty */
   uint64_t retention_ms;
   bool rights; /* The rule has followed every change, so no recorded ACL has been revoked unseen. */
+  /* At another store: where records.c reads, and as of which time by that store's clock, or 0. */
+  struct slice catalog_bucket;
+  uint64_t at_ms;
 };
 
 /* Stores one note of up to UPLOAD_NOTE_BYTES_MAX for each key whose upload was interrupted, so that

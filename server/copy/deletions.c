@@ -69,7 +69,7 @@ _waits_ enum outcome deletions_revive(struct transfer *t) {
   return copy_revive(t, t->target.listed, original_parse(fact(&t->target, FACT_STAMP)));
 }
 
-enum presence { PRESENT, ABSENT, BEHIND_MARKER };
+enum presence { PRESENT, ABSENT, BEHIND_MARKER, REPLACED };
 
 /* The plan's lists may be old, so this asks the source again. */
 static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy_version *v,
@@ -77,8 +77,12 @@ static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy
   if (!has_one_copy(key->rules)) {
     bool held = false;
     enum outcome outcome = losses_source_has(key, o.id, &held);
-    if (!outcome && !held) outcome = losses_source_has(key, v->id, &held);
-    *ret = held ? PRESENT : ABSENT;
+    /* A later "null" version does not bring back an earlier one. */
+    const struct copy_version *same_id = versions_find(key->plan->source, o.id);
+    const bool replaced =
+        held && same_id && version_is_null(same_id) && !plan_is_copy(key->plan, same_id, v);
+    if (!outcome && (!held || replaced)) outcome = losses_source_has(key, v->id, &held);
+    *ret = held ? PRESENT : replaced ? REPLACED : ABSENT;
     return outcome;
   }
   _cleanup_(history_clear) struct key_history h = {0};
@@ -116,7 +120,8 @@ static _waits_ enum outcome copy_visit(struct transfer *key, struct copy_version
   enum presence presence = PRESENT;
   if (outcome || !o.time_ms) return outcome; /* Without a stamp, it may be a client's object. */
   outcome = presence_ask(key, v, o, &presence);
-  if (outcome || presence == PRESENT) return outcome ? outcome : copy_revive(key, v, o);
+  if (outcome || presence == REPLACED) return outcome;
+  if (presence == PRESENT) return copy_revive(key, v, o);
 
   struct tombstone tombstone;
   uint64_t deleted_ms = 0;

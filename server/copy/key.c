@@ -296,7 +296,8 @@ static _waits_ enum outcome action_run(struct transfer *t, struct action *a) {
     case ACTION_COUNT:
       return check_count(t);
     case ACTION_LEAVE_OUT:
-      return OUTCOME_UNWANTED;
+      outcome = records_check_rights(t);
+      return outcome ? outcome : OUTCOME_UNWANTED;
     case ACTION_MISSING:
     case ACTION_UNSUPPORTED:
       outcome = transfer_select(t, t->copy->wanted ? DESCRIBE_TAGS : 0);

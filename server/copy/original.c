@@ -71,6 +71,8 @@ void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_
 
 bool original_keeps_rights(const struct transfer *t) {
   const struct plan_rules *r = t->rules;
+  if (t->copy->restore && t->copy->state->records.filter)
+    return t->copy->restore->rights && r->target.rights;
   return r->source.rights && r->target.rights &&
          (t->copy->replica ? r->target.history
                            : t->copy->restore && t->copy->restore->rights && r->source.history);

@@ -4,6 +4,7 @@
  *
  * The first step needs a kofn with versions on both sides. No version is deleted by its id. Both
  * histories of the key are in memory. */
+#include <inttypes.h>
 #include <jansson.h>
 
 #include "server/copy/transfer.h"
@@ -46,6 +47,28 @@ static const struct copy_version *object_or_null(const struct copy_version *v) {
   return v && !v->marker ? v : NULL;
 }
 
+static struct copy_version null_renamed(struct copy_version v, char id[PLAN_ID_BYTES]) {
+  snprintf(id, PLAN_ID_BYTES, "was-null-%" PRIu64, v.time_ms);
+  if (!v.stored_id.len) v.stored_id = v.id;
+  v.id = slice_str(id);
+  return v;
+}
+
+/* A "null" version cannot go beneath the place of a later one, even if that has been deleted. */
+static _waits_ enum outcome version_write(struct repair *r, struct transfer *t) {
+  char id[PLAN_ID_BYTES];
+  enum outcome outcome = send_version(t);
+  if (!t->has_no_place || !version_is_null(t->source.listed)) return outcome;
+  const struct copy_version v = null_renamed(*t->source.listed, id);
+  TRANSFER renamed = transfer_of(r, &v, NULL);
+  renamed.beneath = t->beneath;
+  outcome = send_version(&renamed);
+  if (outcome) return explain(outcome, t->why, "%s", renamed.why);
+  transfer_report(&renamed, OUTCOME_NOTE,
+                  "it has this new id, because a later version had the id null");
+  return OUTCOME_OK;
+}
+
 /* Makes a change, unless the copy only compares, and counts it. Returns false after a finding. */
 static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_change change) {
   struct copy_repair *options = r->copy->repair;
@@ -56,7 +79,7 @@ static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_
     return false;
   }
   for (unsigned i = 0; change != COPY_KEEP && r->copy->mode == COPY_WRITE && i < ATTEMPTS_MAX; i++)
-    if ((outcome = send_version(t)) != OUTCOME_STALE) break;
+    if ((outcome = version_write(r, t)) != OUTCOME_STALE) break;
   if (outcome) {
     transfer_report(t, outcome, t->why);
     return false;
@@ -79,7 +102,10 @@ static json_t *ids_of(const struct key_versions *side) {
 }
 
 static bool ids_have(const json_t *ids, const struct copy_version *v) {
-  return json_object_getn(ids, (const char *)v->id.data, v->id.len);
+  char id[PLAN_ID_BYTES];
+  const struct slice other = version_is_null(v) ? null_renamed(*v, id).id : v->id;
+  return json_object_getn(ids, (const char *)v->id.data, v->id.len) ||
+         json_object_getn(ids, (const char *)other.data, other.len);
 }
 
 /* Both sides are walked from the oldest version up. A missing version goes beneath the first one of
@@ -112,8 +138,10 @@ static _waits_ enum outcome objects_compare(struct transfer *t) {
   if (!same_etag) return OUTCOME_DIFFERS;
   outcome = transfer_describe(t, &t->target, DESCRIBE_HEAD | DESCRIBE_TAGS);
   if (outcome) return outcome;
+  /* A bucket in use keeps its ACLs. One that is being filled has no clients to wait for. */
+  const unsigned rights = t->copy->repair->began_ms == UINT64_MAX ? FACTS_RIGHTS : 0;
   return facts_differ(written(&t->source.facts), written(&t->target.facts),
-                      FACTS_HEADERS | FACTS_TAGS)
+                      FACTS_HEADERS | FACTS_TAGS | (send_groups(t) & rights))
              ? OUTCOME_DIFFERS
              : OUTCOME_OK;
 }

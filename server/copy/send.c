@@ -62,6 +62,12 @@ void send_mark_import(const struct transfer *t, struct remote_call *call) {
   }
 }
 
+/* Its replica stays as it is, so the version must not get a newer default encryption. A target
+ * that knows rights also knows the header for that. */
+static bool is_put_back(const struct transfer *t) {
+  return t->copy->repair && !t->as_new && t->source.listed->replica && t->rules->target.rights;
+}
+
 void send_add_metadata(const struct transfer *t, struct remote_call *call) {
   const struct copy_state *s = t->copy->state;
   const bool exact = t->rules->target.exact;
@@ -72,6 +78,7 @@ void send_add_metadata(const struct transfer *t, struct remote_call *call) {
   facts_put(written(&t->source.facts), send_groups(t), &call->headers);
   original_stamp(t, names_key, call);
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
+  if (!e.kind && is_put_back(t)) remote_call_header(call, "x-kofn-import-plain", SLICE_LIT("true"));
   if (!e.kind) return;
   INVARIANT(exact || s->target_encrypts);
   remote_call_header(call, FACT_SSE,
@@ -139,6 +146,7 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
 }
 
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
+  t->has_no_place = t->beneath.len && code_is(call, "ImportConflict");
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
   t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
   if (t->result == SENT) {
@@ -156,6 +164,8 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
   if (t->without_tags && !(t->target.store->lacks & LACKS_TAGS))
     transfer_report(t, OUTCOME_UNSUPPORTED, "the target refuses its tags, so the copy has none");
   quirks_learn_from_copy(t, call);
+  const enum outcome unrecorded = records_add_rights(t);
+  if (unrecorded) return unrecorded;
   transfer_arrived(t);
   return hidden_check(t);
 }

@@ -55,11 +55,13 @@ static struct copy_version *version_show(struct copy_version v, bool with_id, st
   const struct original o = original_parse(slice_str(v.stamp));
   const uint64_t key = hash_of(v.key, SLICE_LIT("key"));
   char id[PLAN_ID_BYTES];
-  if (key != above->key) *above = (struct above){key, .oldest_ms = UINT64_MAX};
+  v.latest = key != above->key;
+  if (v.latest) *above = (struct above){key, .oldest_ms = UINT64_MAX};
   above->last = hash_of(v.key, v.id);
   if (v.lost) return NULL;
   v.stamp = NULL;
   v.stored_id = v.id;
+  v.arrived_ms = v.time_ms;
   if (o.time_ms && o.time_ms <= v.time_ms + CLOCKS_APART_MS && slice_eq(o.etag, v.etag)) {
     const bool replaced = above->has_null && slice_eq(o.id, SLICE_LIT("null"));
     if (replaced || hash_of(v.key, o.stamp) == above->oldest) return NULL;

@@ -41,20 +41,29 @@ static uint32_t bit_of(struct slice key) {
   return crc32c(0, key.data, key.len) % FILTER_BITS;
 }
 
-static struct tombstone name_of(const struct copy_store *s, const char *hash) {
+static struct tombstone name_of(const char *folder, const struct copy_store *s, const char *hash) {
   struct tombstone t;
-  snprintf(t.key, sizeof t.key, TOMBSTONE_FOLDER "%.*s/%.32s", (int)MIN(s->bucket.len, 255),
+  snprintf(t.key, sizeof t.key, "%.20s%.*s/%.32s", folder, (int)MIN(s->bucket.len, 255),
            (const char *)s->bucket.data, hash);
   t.bit = bit_of(slice_str(t.key));
   return t;
 }
 
-struct tombstone tombstone_of(const struct copy_store *s, struct slice key, struct original o) {
+struct tombstone tombstone_in(const char *folder, const struct copy_store *s, struct slice key,
+                              struct original o) {
   uint8_t sum[SHA256_LEN];
   char hash[2 * HASH_BYTES + 1];
   hmac_sha256(slice_eq(o.id, SLICE_LIT("null")) ? o.stamp : o.id, key, sum);
   hex_encode(sum, HASH_BYTES, hash);
-  return name_of(s, hash);
+  return name_of(folder, s, hash);
+}
+
+struct tombstone tombstone_of(const struct copy_store *s, struct slice key, struct original o) {
+  return tombstone_in(TOMBSTONE_FOLDER, s, key, o);
+}
+
+bool tombstones_lack(const struct tombstones *all, const struct tombstone *t) {
+  return all->loaded && !(all->filter && all->filter[t->bit / 8] >> t->bit % 8 & 1);
 }
 
 static struct copy_store store_of(const struct tombstones *all, const struct copy_store *s) {
@@ -65,7 +74,7 @@ static struct copy_store store_of(const struct tombstones *all, const struct cop
 _waits_ enum outcome tombstones_load(struct tombstones *all, const struct copy_store *s,
                                      char *why) {
   struct copy_store store = store_of(all, s);
-  const struct tombstone folder = name_of(s, "");
+  const struct tombstone folder = name_of(all->folder ? all->folder : TOMBSTONE_FOLDER, s, "");
   _cleanup_(lister_free) struct lister l = {&store, slice_str(folder.key)};
   enum outcome outcome = OUTCOME_OK;
   while (all->bucket.len && !outcome && !l.ended) {
@@ -95,7 +104,7 @@ static _waits_ enum outcome time_read(const struct tombstones *all, const struct
   _cleanup_(versions_free) struct list page;
   enum outcome outcome = OUTCOME_OK;
   list_init(&page);
-  l.ended = all->loaded && !(all->filter && all->filter[t->bit / 8] >> t->bit % 8 & 1);
+  l.ended = tombstones_lack(all, t);
   while (!outcome && !l.ended && !l.count) outcome = lister_fetch(&l, 1, &page, why);
   *ret_ms = l.count ? version_of(page.next)->time_ms : 0;
   return outcome;

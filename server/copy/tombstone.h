@@ -16,6 +16,7 @@
 
 struct tombstones {
   struct slice bucket; /* the catalog bucket; empty: there are none */
+  const char *folder;  /* NULL, except for the records of records.c */
   bool loaded;
   uint8_t *filter; /* once loaded, a bit for each hash that may exist, or NULL if none does */
 };
@@ -36,6 +37,10 @@ _waits_ enum outcome original_read(struct copy_store *s, struct copy_version *v,
 
 /* In all calls, `s` is the bucket of the copies. */
 struct tombstone tombstone_of(const struct copy_store *s, struct slice key, struct original o);
+struct tombstone tombstone_in(const char *folder, const struct copy_store *s, struct slice key,
+                              struct original o);
+/* Returns true if the loaded list surely lacks the name. */
+bool tombstones_lack(const struct tombstones *all, const struct tombstone *t);
 /* Lists all tombstones once, so that most searches need no request. They then miss later ones. */
 _waits_ enum outcome tombstones_load(struct tombstones *all, const struct copy_store *s, char *why);
 void tombstones_unload(struct tombstones *all);

@@ -30,6 +30,7 @@ struct copy_state {
   } survey;
   struct quirks quirks;
   struct tombstones tombstones; /* loaded during a walk */
+  struct tombstones records;    /* likewise */
   bool overwrites;              /* The last changed key had an object at the target. */
   bool target_encrypts;         /* A trial has shown that. */
   char unknown_kms_key[256];    /* a key id of SSE-KMS that the target lacks */
@@ -81,6 +82,7 @@ struct transfer {
   bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
   bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
   bool bytes_differ;   /* A comparison has found that. */
+  bool has_no_place;   /* The target has refused to put it beneath the other version. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };
@@ -148,6 +150,19 @@ _waits_ enum outcome deletions_record(struct transfer *key, bool of_deletion);
 /* Removes the tombstones of a described copy whose original exists. */
 _waits_ enum outcome deletions_revive(struct transfer *t);
 
+/* ---- records.c: these do nothing except for a backup at another store ---- */
+
+/* Lists the names of all records, at the start of a walk. */
+_waits_ enum outcome records_load(struct copy *copy, char *why);
+/* Records the owner and the ACL of a version that has just been sent. */
+_waits_ enum outcome records_add_rights(struct transfer *t);
+/* Updates or compares that record. The copy has been described, unless it was not found. */
+_waits_ enum outcome records_check_rights(struct transfer *t);
+/* Records what the described copy has, before these groups of its facts are changed. */
+_waits_ enum outcome records_add_undo(struct transfer *t, unsigned groups);
+/* Applies the records to the facts of a restore's source. */
+_waits_ enum outcome records_restore(struct transfer *t);
+
 /* ---- original.c ---- */
 
 struct encryption {
@@ -158,7 +173,7 @@ struct encryption {
 struct encryption original_encryption(const struct transfer *t);
 /* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call);
-/* Returns whether the owner and the ACL go to a bucket that keeps history, or come from one. */
+/* Returns whether the owner and the ACL go to a bucket that keeps history, or come from a backup. */
 bool original_keeps_rights(const struct transfer *t);
 /* Adds the default retention to the facts of a version that was written during a failover. */
 void original_retain(struct transfer *t);

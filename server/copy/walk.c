@@ -130,6 +130,12 @@ _waits_ int copy_walk(struct copy *copy) {
   s->survey.in_doubt |= copy->replica; /* The target may have begun to keep history. */
   if (!copy_survey(copy)) return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
   quirks_forget(s);
+  const enum outcome unlisted = records_load(copy, w.source.why);
+  if (unlisted && copy->restore) {
+    tombstones_unload(&s->records);
+    copy_report_bucket(copy, unlisted, w.source.why);
+    return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
+  }
   /* After a failure the keys are still copied, and each searches for its own tombstones. */
   s->tombstones.bucket = slice_str(copy->catalog_bucket);
   if (deletions_are_recorded(copy)) tombstones_load(&s->tombstones, &s->target, w.target.why);
@@ -158,6 +164,7 @@ _waits_ int copy_walk(struct copy *copy) {
   }
   fiber_join(&keys);
   tombstones_unload(&s->tombstones);
+  tombstones_unload(&s->records);
   quirks_judge_etags(copy);
   place_free(&w.highest);
   place_free(&w.mark);

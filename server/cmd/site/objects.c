@@ -127,6 +127,10 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   copy->target = r->run.target;
   copy->target_bucket = slice_str(bucket);
   copy->fits_target = true;
+  /* At another store, a plain rule does not record that an ACL has been revoked. */
+  v->defaults.rights &= store.traits.kofn ? store.traits.history : flag_of(source, "only_backup");
+  v->defaults.catalog_bucket = v->stamped.tombstones.bucket;
+  v->defaults.at_ms = v->history.at_ms;
   copy->restore = &v->defaults;
   v->stamped.deleted_until_ms = v->history.at_ms;
   return true;
@@ -153,8 +157,7 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
         r, "note", bucket,
         catalog_words("replicas have no object ACLs or owners%s objects are "
                       "private and belong to the bucket's owner",
-                      v->history.recorded && v->defaults.rights ? " if they date from 0.4.0; such"
-                                                                : ", so restored"));
+                      v->defaults.rights ? " if they date from 0.4.0; such" : ", so restored"));
   if (!v->versioned && !has_tombstones && !json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has no versioning and no record of a deletion, so any deleted "
@@ -336,6 +339,7 @@ _waits_ int restore_backup_rewind(struct restore *r) {
                                    text_of(remote, "name")));
       continue;
     }
+    const char *catalog = text_of(json_object_get(remote, "catalog"), "bucket");
     struct copy copy = {.source = copy_source_s3(remote_of(r->run.target)),
                         .target = backup,
                         .source_bucket = slice_str(text_of(source, "bucket")),
@@ -344,7 +348,8 @@ _waits_ int restore_backup_rewind(struct restore *r) {
                         .mode = COPY_WRITE,
                         .replica = true,
                         .deletes = true,
-                        .complete = true};
+                        .complete = true,
+                        .catalog_bucket = catalog[0] ? catalog : NULL};
     status = import_walk_one(&r->run, text_of(source, "bucket"), &copy, &sum, &r->has_failures);
   }
   remote_close(remote_of(backup));

@@ -108,7 +108,7 @@ static bool is_covered(const json_t *rules, size_t index) {
   return false;
 }
 
-static void source_add(struct restore *r, const char *bucket, json_t *rule) {
+static void source_add(struct restore *r, const char *bucket, json_t *rule, bool only_backup) {
   static const char *const words[] = {
       [FLAW_DISABLED] = "was disabled, so the replica may be out of date",
       [FLAW_TAGS] = "replicated only objects with certain tags",
@@ -122,9 +122,9 @@ static void source_add(struct restore *r, const char *bucket, json_t *rule) {
     restore_report(r, flaw <= FLAW_TAGS ? "missing" : "note", bucket,
                    catalog_words("its rule for %s %s", to, words[flaw]));
   json_array_append_new(
-      r->sources,
-      json_pack("{s:s, s:s, s:s, s:b}", "bucket", bucket, "target", to, "prefix",
-                strlen(chosen) > strlen(prefix) ? chosen : prefix, "complete", flaw == FLAW_NONE));
+      r->sources, json_pack("{s:s, s:s, s:s, s:b, s:b}", "bucket", bucket, "target", to, "prefix",
+                            strlen(chosen) > strlen(prefix) ? chosen : prefix, "complete",
+                            flaw == FLAW_NONE, "only_backup", only_backup));
 }
 
 int restore_sources_add(struct restore *r, const char *bucket, const json_t *entry) {
@@ -146,7 +146,7 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     if (is_covered(rules, i)) continue;
     whole |= slice_starts_with(slice_str(r->run.a->prefix), slice_str(text_of(rule, "prefix")));
     sentence_add(&prefixes, "%s\"%s\"", prefixes.text[0] ? " or " : "", text_of(rule, "prefix"));
-    source_add(r, bucket, rule);
+    source_add(r, bucket, rule, !has_plain_rule(rules, text_of(rule, "to")));
     if (is_backup(rule) && has_plain_rule(rules, text_of(rule, "to")))
       restore_report(r, "note", bucket,
                      catalog_words("another rule also names %s, so replicas that the bucket had "

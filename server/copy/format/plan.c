@@ -66,10 +66,29 @@ static bool has_younger_twin(const struct plan *p, const struct copy_version *co
   return false;
 }
 
+/* The ETag of a version with SSE-KMS is no MD5, but that of its copy may be. The copy then looks
+ * like that of another version with the same bytes. */
+static bool may_copy_another(const struct plan *p, const struct copy_version *object) {
+  unsigned alike = 0;
+  bool is_older = false; /* than a version that has the object's ETag */
+  list_foreach(it, &p->target->newest) alike += slice_eq(version_of(it)->etag, object->etag);
+  list_foreach(it, &p->source->newest) {
+    const struct copy_version *v = version_of(it);
+    if (slice_eq(v->etag, object->etag))
+      is_older = true;
+    else if (!v->marker && v->size == object->size &&
+             (alike > 1 || (is_older && slice_eq(v->id, p->rules.changed_id))) &&
+             !plan_find_copy(p, v))
+      return true;
+  }
+  return false;
+}
+
 bool plan_needs_stamp(const struct plan *p, const struct copy_version *object) {
   const struct plan_rules *r = &p->rules;
   if (r->target.exact) return false;
-  if (originals_count(p, object) > 0) return has_younger_twin(p, object);
+  if (originals_count(p, object) > 0)
+    return has_younger_twin(p, object) || may_copy_another(p, object);
   list_foreach(it, &p->source->newest) {
     const struct copy_version *v = version_of(it);
     /* An ordinary overwrite is sent without a look at the copy that it replaces. */

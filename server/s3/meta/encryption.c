@@ -87,9 +87,16 @@ static struct slice sse_attr(struct s3_op *op) {
   return s3_seal_begin(&op->sse, &op->bucket.uuid, op->key, &seal_salt, op->sse.text);
 }
 
+/* A repair puts back a version that is older than the bucket's default. */
+static bool stays_plain(const struct s3_op *op) {
+  return op->import.version.repair && op->identity && op->identity->principal->is_root &&
+         !op->s3->config->encryption.automatic &&
+         http_header_find(op->req, "x-kofn-import-plain").data;
+}
+
 enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned count) {
   const char *words = NULL;
-  struct s3_sse_rule rule = op->settings->sse;
+  struct s3_sse_rule rule = stays_plain(op) ? (struct s3_sse_rule){0} : op->settings->sse;
   if (rule.kind == S3_SSE_NONE && op->s3->config->encryption.automatic) rule.kind = S3_SSE_KMS;
   if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;

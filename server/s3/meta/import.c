@@ -79,6 +79,8 @@ static enum s3_error header_read(struct s3_op *op, const struct http_header *h) 
     if (strcmp(op->route->name, "DeleteObject") != 0) wanted = "sent with DeleteObject";
   } else if (slice_eq(h->name, SLICE_LIT(S3_HISTORY_SENDER))) {
     if (hex_decode(h->value, i->sender.bytes, sizeof i->sender) < 0) wanted = "32 hex digits";
+  } else if (slice_eq(h->name, SLICE_LIT(HEADER_PREFIX "plain"))) {
+    if (!http_slice_is(h->value, "true")) wanted = "true";
   } else if (!slice_eq(h->name, SLICE_LIT(S3_RIGHTS_HEADER))) {
     return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%.*s is not offered by this server.",
                      SHOWN(h->name));

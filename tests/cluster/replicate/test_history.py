@@ -6,8 +6,10 @@ import xml.etree.ElementTree as ET
 
 import pytest
 
+import real_minio
 import sites
 from backup_bed import connect, wait
+from drill import Drill, copied
 from program import kofn
 from wire import eventually, expect, running
 
@@ -141,3 +143,63 @@ def test_a_missing_encryption_key_is_no_loss():
         eventually("the scan", lambda: "finished the full scan" in
                    c.hosts[0].log_text().partition("is not among this host's encryption.keys")[2])
         assert not lost(far, "k", NOW)
+
+
+def test_a_repair_puts_versions_back_as_they_were(work):
+    with Drill(work) as d:
+        d.prepare()
+        s3 = sites.client_of(c := d.cluster())
+        c.make_bucket("docs")
+        kofn(c, "replicate", "add", "--all", "backup")
+        expect(c.put("docs", "k", "null"), 200)
+        s3.put_bucket_versioning(Bucket="docs", VersioningConfiguration={"Status": "Enabled"})
+        ids = [c.put("docs", "k", body).headers[ID] for body in ("erased", "newest")]
+        then = copied(c)
+        s3.put_bucket_versioning(Bucket="docs", VersioningConfiguration={"Status": "Suspended"})
+        expect(c.put("docs", "k", "a later null"), 200)
+        for version in ("null", ids[0]):
+            s3.delete_object(Bucket="docs", Key="k", VersionId=version)
+        s3.put_bucket_encryption(Bucket="docs", ServerSideEncryptionConfiguration={
+            "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]})
+        for is_first in (True, False):
+            assert ("this new id" in d.restore(c, "--bucket", "docs", "--at", then, "--yes")) == is_first
+        assert [s3.get_object(Bucket="docs", Key="k", VersionId=v["VersionId"])["Body"].read()
+                for v in s3.list_object_versions(Bucket="docs")["Versions"]] == [b"newest", b"erased", b"null"]
+        copied(c)
+        kofn(c, "replicate", "verify", "docs")
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_rights_and_tags_at_another_store(work):
+    def state(cluster):
+        return {(key, part): expect(cluster.request("GET", f"/docs/{key}?{part}"), 200).body
+                for key in keys for part in ("acl", "tagging")}
+
+    def restored(*words):
+        d.restore(new := d.cluster(connected=False), *words)
+        return state(new)
+
+    keys, public = ("public", "revoked", "replaced", "granted", "hers", "full"), {"x-amz-acl": "public-read"}
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        s3 = sites.client_of(c := d.cluster())
+        kofn(c, "catalog", "apply", "-", text="buckets: {docs: {ownership: ObjectWriter, versioning: suspended}}")
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        hers = {"x-kofn-import-time": "2024-05-01T12:00:00Z", "x-kofn-import-rights": "ab" * 32 + ";"}
+        full = public | {"x-amz-meta-full": "m" * 1980}
+        for key, headers in zip(keys, (public, public, public, {"x-amz-tagging": "t=0"}, hers, full)):
+            expect(c.put("docs", key, "x", headers=headers), 200)
+        first, then = state(c), copied(c)
+        for key in ("revoked", "full"):
+            s3.put_object_acl(Bucket="docs", Key=key, ACL="private")
+        s3.put_object_acl(Bucket="docs", Key="granted", ACL="public-read")
+        s3.delete_object(Bucket="docs", Key="replaced", VersionId="null")
+        for value in "12":
+            s3.put_object_tagging(Bucket="docs", Key="granted", Tagging={"TagSet": [{"Key": "t", "Value": value}]})
+            if value == "2":
+                expect(c.put("docs", "replaced", "x"), 200)
+            copied(c)
+        kofn(c, "replicate", "verify", "docs")
+        assert restored() == state(c)
+        assert restored("--at", then) == first

@@ -179,6 +179,17 @@ Test(copy_plan, equal_bytes_that_a_fast_clock_has_dated_need_the_stamp) {
   cr_assert(!plan_needs_stamp(&p, &target.at[0]));
 }
 
+Test(copy_plan, a_copy_with_the_etag_of_another_version_needs_the_stamp) {
+  for (unsigned kms = 0; kms < 2; kms++) {
+    struct side source = {{original_of(0, 1, 7), original_of(1, 2, 7)}, .count = 2};
+    struct side target = {{original_of(0, 3, 7), original_of(1, 4, 7)}, .count = 2};
+    _cleanup_(plan_free) struct plan p = planned(rules_of(0), &source, &target);
+    cr_assert(!plan_needs_stamp(&p, &target.at[kms]));
+    source.at[kms].etag = SLICE_LIT("random");
+    cr_assert(plan_needs_stamp(&p, &target.at[kms]));
+  }
+}
+
 /* The copy's original is deleted. A fast clock may have dated an older version after it. */
 Test(copy_plan, a_copy_counts_as_expired_only_beyond_the_skew_of_the_clocks) {
   struct side source = {{original_of(0, 3, 1)}, .count = 1}, target = {0};
