@@ -173,7 +173,7 @@ struct encryption {
 struct encryption original_encryption(const struct transfer *t);
 /* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call);
-/* Returns whether the owner and the ACL go to a bucket that keeps history, or come from a backup. */
+/* Returns whether owner and ACL go to a bucket that keeps history, or come from a backup. */
 bool original_keeps_rights(const struct transfer *t);
 /* Adds the default retention to the facts of a version that was written during a failover. */
 void original_retain(struct transfer *t);
