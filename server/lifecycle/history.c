@@ -107,7 +107,14 @@ static _waits_ bool is_replaced(struct key_pass *k, const struct listed *v) {
 
 /* Recovery points overwrite each other in the catalog's bucket (docs/internals/points.md). */
 static bool is_point(struct slice key, const struct listed *v) {
-  return !v->replica && slice_starts_with(key, SLICE_LIT(POINTS_FOLDER));
+  const size_t id_at = strlen(POINTS_FOLDER), rest_at = id_at + ID128_HEX_LEN;
+  struct id128 id;
+  if (v->replica || key.len < rest_at || !slice_starts_with(key, SLICE_LIT(POINTS_FOLDER)) ||
+      hex_decode(slice_of(key.data + id_at, ID128_HEX_LEN), id.bytes, sizeof id) < 0)
+    return false;
+  const struct slice rest = slice_of(key.data + rest_at, key.len - rest_at);
+  return slice_starts_with(rest, SLICE_LIT("/points/")) ||
+         slice_starts_with(rest, SLICE_LIT("/clock/")) || slice_eq(rest, SLICE_LIT("/claim"));
 }
 
 /* The current version stays even if it is lost, because an older one would take its place. */

@@ -13,6 +13,9 @@
 #define AUDIT_MS_MAX 3600000
 #define AUDIT_MS_PER_VERSION 20
 #define STORE_POLL_MS 50
+#define SAMPLE_BUCKETS 10 /* at each check */
+#define SAMPLE_KEYS 32    /* The witnesses are the oldest of a bucket's first objects. */
+#define WITNESSES 2
 
 struct audit {
   struct shipper *s;
@@ -61,27 +64,139 @@ _waits_ bool audit_refill(struct shipper *s) {
   return false;
 }
 
+static bool copy_refill(struct target *t) {
+  if (!t || t->tracker.record.scan.due_ms || !target_refill(t)) return false;
+  log_warn("replicate", "bucket %s: %s lacks objects of a recovery point; starting a full scan",
+           t->bucket.name, t->to.name);
+  return true;
+}
+
+/* ---- emptied copies ---- */
+
+struct sample {
+  struct shipper *s;
+  json_t *entries;
+  bool refills;
+};
+
+/* Appends the keys of objects that the copy must have had since `time_ms`, the oldest first. */
+static _waits_ void witnesses_find(struct object_layer *o, const struct bucket_info *bucket,
+                                   uint64_t time_ms, json_t *keys) {
+  _cleanup_(iter_free) struct iter it = {o, bucket, .page_items = SAMPLE_KEYS};
+  const struct object_list_item *item;
+  uint64_t dates_ms[SAMPLE_KEYS];
+  for (size_t i = 0; i < SAMPLE_KEYS && (item = iter_next_object(&it)); i++) {
+    size_t place = 0;
+    dates_ms[i] = item->mtime_ms;
+    if (dates_ms[i] > time_ms) continue;
+    for (size_t j = 0; j < i; j++) place += dates_ms[j] <= dates_ms[i];
+    json_array_insert_new(keys, place,
+                          json_stringn_nocheck((const char *)item->key.data, item->key.len));
+  }
+}
+
+/* A delete marker is no loss: a client may have written it during a failover. */
+static _waits_ int witness_check(struct shipper *s, const char *target, const json_t *key) {
+  REQUEST call = {slice_str(target), slice_of(json_string_value(key), json_string_length(key)),
+                  .head_only = true, .timeout_ms = POINT_REQUEST_MS};
+  if (await_remote_read(remote_of(s->site.remote), &call)) return 0;
+  if (call.err < 0 || remote_call_may_pass(&call)) return ERR_PEER_DOWN;
+  const bool marker = slice_eq(remote_call_answer(&call, "x-amz-delete-marker"), SLICE_LIT("true"));
+  return call.status == 404 && !marker ? ERR_NO_SUCH_KEY : 0;
+}
+
+/* An imported object has an old date before it is sent. */
+static _waits_ bool may_be_unsent(struct shipper *s, const struct bucket_info *bucket) {
+  _cleanup_(cut_view_free) struct cut_view since = {0};
+  const struct id128 identity = bucket_identity(&bucket->uuid);
+  char hex[ID128_HEX_LEN + 1];
+  id128_hex(&identity, hex);
+  return cut_changes_since(&s->site, &since) < 0 ||
+         point_get(json_object_get(since.buckets, hex), "backdated");
+}
+
+/* The target may be freed during each wait. */
+static _waits_ int copy_sample(void *arg, size_t i) {
+  struct sample *sample = arg;
+  struct shipper *s = sample->s;
+  const json_t *entry = json_array_get(sample->entries, i);
+  const char *target = catalog_text(entry, "target");
+  struct target *t = target_find(s, target);
+  if (!t || t->health != TARGET_GOOD || t->tracker.record.scan.due_ms) return 0;
+  const struct bucket_info bucket = t->bucket;
+  json_auto_t *known = json_incref(t->witness), *keys = alloc_checked(json_array());
+  json_t *key = NULL;
+  int err = known ? witness_check(s, target, known) : ERR_NO_SUCH_KEY;
+  if (err != ERR_NO_SUCH_KEY) return err;
+
+  witnesses_find(s->site.o, &bucket, point_get(entry, "time_ms"), keys);
+  for (size_t n = 0; err == ERR_NO_SUCH_KEY && n < MIN(json_array_size(keys), WITNESSES); n++) {
+    key = json_array_get(keys, n);
+    err = witness_check(s, target, key);
+  }
+  if (err == ERR_PEER_DOWN) return err;
+  if (!key || (err < 0 && may_be_unsent(s, &bucket))) return 0;
+  t = target_find(s, target);
+  if (!t) return 0;
+  json_decref(t->witness);
+  t->witness = err == 0 ? json_incref(key) : NULL;
+  /* The witnesses may be among the keys that the target has refused. */
+  if (err < 0 && t->tracker.record.failed.count && !known) return 0;
+  if (err < 0 && !t->seemed_empty) sample->refills |= copy_refill(t);
+  t->seemed_empty = err < 0;
+  return 0;
+}
+
+_waits_ bool audit_sample(struct shipper *s, bool all) {
+  json_auto_t *entries = alloc_checked(json_array());
+  json_t *buckets = json_object_get(s->recorder.last, "buckets"), *entry;
+  struct sample sample = {s, entries};
+  size_t place = s->recorder.sample_turn += SAMPLE_BUCKETS;
+  const char *hex;
+  json_object_foreach(buckets, hex, entry) {
+    if ((all || place++ % json_object_size(buckets) < SAMPLE_BUCKETS) &&
+        point_get(json_object_get(entry, "summary"), "objects"))
+      json_array_append(entries, entry);
+  }
+  fiber_for_each(json_array_size(entries), SAMPLE_BUCKETS, copy_sample, &sample);
+  return sample.refills;
+}
+
 /* ---- the rolling comparison ---- */
 
+/* Returns whether nothing has been sent to a copy since the cut of its summary. */
+static bool summary_is_current(const struct shipper *s, const char *hex, const json_t *summary) {
+  const struct recorder *r = &s->recorder;
+  const json_t *entry = json_object_get(json_object_get(r->last, "buckets"), hex);
+  const json_t *newest = json_object_get(entry, "summary");
+  return r->changed && !json_object_get(r->changed, hex) &&
+         !json_object_get(s->site.cut.changes, hex) &&
+         point_get(newest, "listed_ms") == point_get(summary, "listed_ms") &&
+         point_get(newest, "cut_ms") == point_get(r->last, "cut_ms");
+}
+
 /* Returns how many versions it has listed. */
-static _waits_ uint64_t copy_compare(struct shipper *s, const json_t *entry) {
+static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const json_t *entry) {
   const json_t *summary = json_object_get(entry, "summary");
   const char *bucket = catalog_text(entry, "target");
   REQUEST call = {0};
   char why[WHY_BYTES];
   struct tally t = {0};
   bool versioned, lacks;
+  struct target *target = target_find(s, bucket);
   if (!summary || SITE_MUTANT(copies_not_audited)) return 0;
+  if (!target || env_now_ms(fiber_env()) < target->audit_ms) return 0;
   if (site_probe(&s->site, &call, bucket, NULL, &versioned))
     lacks = tally_copy(remote_of(s->site.remote), slice_str(bucket), point_get(summary, "cut_ms"),
                        &t, why) &&
             tally_missing(&t, summary);
   else
     lacks = call.status == 404;
-  struct target *target = target_find(s, bucket);
-  if (lacks && target && !target->tracker.record.scan.due_ms && target_refill(target))
-    log_warn("replicate", "bucket %s: %s lacks objects of a recovery point; starting a full scan",
-             target->bucket.name, target->to.name);
+  /* A store that shows only its present state rightly lacks what has been deleted since. */
+  if (call.status != 404 && !point_can_cut(&t.traits)) lacks &= summary_is_current(s, hex, summary);
+  target = target_find(s, bucket);
+  if (target) target->audit_ms = env_now_ms(fiber_env()) + AUDIT_MS_PER_VERSION * t.listed;
+  if (lacks) copy_refill(target);
   return t.listed;
 }
 
@@ -171,8 +286,10 @@ static _waits_ void audit_run(void *arg) {
   if (!r->audit_ms) env_random(fiber_env(), &r->audit_turn, sizeof r->audit_turn);
   size_t place = r->audit_turn++;
   json_object_foreach(buckets, hex, entry) {
-    if (r->audit_ms && place++ % json_object_size(buckets) == 0)
-      pause_ms += AUDIT_MS_PER_VERSION * copy_compare(s, entry);
+    if (!r->audit_ms || place++ % json_object_size(buckets)) continue;
+    const uint64_t listed = copy_compare(s, hex, entry);
+    pause_ms =
+        pause_ms / json_object_size(buckets) + MIN(AUDIT_MS_PER_VERSION * listed, AUDIT_MS_MAX);
   }
   r->audit_ms = env_now_ms(fiber_env()) + pause_ms;
 }

@@ -119,7 +119,7 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
   if (content.hash == record->content_hash && !c->must_upload &&
-      !last_copy_is_gone(c->site, record->copied_ms))
+      (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms)))
     return;
   c->must_upload = true;
   env_random(fiber_env(), &content.salt, sizeof content.salt);

@@ -29,6 +29,7 @@ struct catalog_copy {
   uint64_t due_ms, began_wall_ms;
   uint64_t generation; /* of the drives before the last export; 0 forces the next one */
   /* The record's copy is gone, or is another host's and may not be the last by its name. */
+  bool just_seen; /* The round need not ask whether the remote still has the last copy. */
   bool must_upload;
 };
 

@@ -18,7 +18,7 @@
 #define POLL_MS_MAX 400
 #define MOVES_MAX 6 /* A key that changes all the time would move the cut for ever. */
 #define PATIENCE_MS 15000
-#define PATIENCE_MS_MAX 3600000
+#define PATIENCE_MS_MAX 60000
 #define FIRST_WRITE_VALID_MS 500
 
 struct cut_read {
@@ -52,6 +52,19 @@ static json_t *change_count(json_t **buckets, const struct feed_change *c, uint6
   return entry;
 }
 
+void cut_changes_add(json_t *sums, const char *name, const json_t *changes) {
+  if (!changes) return;
+  if (!json_object_get(sums, name)) json_object_set_new(sums, name, json_object());
+  count_up(json_object_get(sums, name), "gap", point_get(changes, "gap"));
+  count_up(json_object_get(sums, name), "backdated", point_get(changes, "backdated"));
+}
+
+static const json_t *living_find(const struct cut *cut, const struct feed_change *c) {
+  char hex[ID128_HEX_LEN + 1];
+  id128_hex(&c->bucket, hex);
+  return json_object_get(cut->living, hex);
+}
+
 /* ---- the keys that have been read ---- */
 
 static struct cut_read *read_slot(const struct cut *cut, uint64_t hash) {
@@ -75,7 +88,7 @@ void cut_note_read(struct site *site, const struct bucket_info *bucket, struct s
   const struct id128 identity = bucket_identity(&bucket->uuid);
   const uint64_t now_ms = env_date_ms(site->o->env), hash = read_hash(&identity, key);
   if (site->has_points) bucket_entry(&cut->changes, &identity);
-  if (!site->has_points || !key.len || cut->read_count >= READ_SLOTS / 4 * 3) {
+  if (!site->has_points || cut->read_count >= READ_SLOTS / 4 * 3) {
     reads_clear(cut, now_ms);
     return;
   }
@@ -85,8 +98,13 @@ void cut_note_read(struct site *site, const struct bucket_info *bucket, struct s
   *slot = (struct cut_read){hash, now_ms};
 }
 
+static uint64_t read_date(const struct cut *cut, const struct id128 *identity, struct slice key) {
+  return cut->reads ? read_slot(cut, read_hash(identity, key))->date_ms : 0;
+}
+
 static bool may_have_been_sent(const struct cut *cut, const struct feed_change *c) {
-  const uint64_t read_ms = cut->reads ? read_slot(cut, read_hash(&c->bucket, c->key))->date_ms : 0;
+  const uint64_t scan_ms = read_date(cut, &c->bucket, SLICE_LIT(""));
+  const uint64_t key_ms = read_date(cut, &c->bucket, c->key), read_ms = MAX(scan_ms, key_ms);
   return c->time_ms <= MAX(read_ms, cut->floor_ms) + CLOCK_SLACK_MS &&
          !SITE_MUTANT(cut_never_moves);
 }
@@ -96,6 +114,8 @@ static bool may_have_been_sent(const struct cut *cut, const struct feed_change *
 static bool is_held(const struct site *site, const struct feed_change *c) {
   const struct cut *cut = &site->cut;
   if (SITE_MUTANT(cut_holds_nothing)) return false;
+  /* Deletions that wait for a scan would start again and again. */
+  if (c->failures && c->kind != FEED_CREATED && json_is_false(living_find(cut, c))) return true;
   return cut->holds_all || (cut->hold_ms && change_date(site, c) > cut->hold_ms);
 }
 
@@ -109,7 +129,6 @@ static const struct feed_change *change_next(struct site *site) {
     return c;
   }
   while ((c = feed_take(site->feed)) && is_held(site, c)) {
-    if (!cut->held_count) cut->held_since_ms = env_now_ms(site->o->env);
     cut->held = alloc_checked(reallocarray(cut->held, cut->held_count + 1, sizeof(void *)));
     cut->held[cut->held_count++] = c;
   }
@@ -155,8 +174,9 @@ struct reading {
   struct site *site;
   bool (*visit)(struct reading *r, const struct feed_change *c); /* false ends the reading */
   struct cut_view *view;
-  const json_t *living;
+  bool impatient;
   bool unfinished;   /* A change before the cut is still there. */
+  bool skipped;      /* Such a change has left its bucket out of the cut. */
   uint64_t ahead_ms; /* the last of the changes that have been sent already, or 0 */
   struct id128 first_write;
   struct feed_scan scan;
@@ -209,14 +229,18 @@ void cut_view_free(struct cut_view *view) {
 /* The catalog will lack a bucket that has been deleted, so the cut must follow its last change. */
 static bool cut_visit(struct reading *r, const struct feed_change *c) {
   const struct cut *cut = &r->site->cut;
-  char hex[ID128_HEX_LEN + 1];
+  const json_t *bucket = living_find(cut, c);
   if (change_date(r->site, c) <= cut->hold_ms) {
+    if (json_is_false(bucket) || (bucket && r->impatient)) {
+      count_up(bucket_entry(&r->view->buckets, &c->bucket), "gap", 1);
+      r->skipped = true;
+      return true;
+    }
     r->unfinished = !SITE_MUTANT(cut_ignores_feed);
     return !r->unfinished;
   }
   r->view->time_ms = MIN(r->view->time_ms, c->time_ms - 1);
-  id128_hex(&c->bucket, hex);
-  if (json_object_get(r->living, hex) && !may_have_been_sent(cut, c)) return true;
+  if (bucket && !may_have_been_sent(cut, c)) return true;
   json_t *entry = bucket_entry(&r->view->buckets, &c->bucket);
   count_up(entry, "ahead", 1);
   json_object_set_new(entry, "ahead_key", report_text(c->key));
@@ -224,38 +248,47 @@ static bool cut_visit(struct reading *r, const struct feed_change *c) {
   return true;
 }
 
-/* One slow object must not hold up all others for long, unless it keeps preventing a cut. */
-static bool patience_is_over(struct cut *cut) {
-  const uint64_t patience_ms = backoff_ms(PATIENCE_MS, PATIENCE_MS_MAX, cut->timeouts);
-  const bool over = cut->held_count && env_now_ms(fiber_env()) > cut->held_since_ms + patience_ms;
-  cut->timeouts += over;
-  return over;
-}
-
-_waits_ int cut_make(struct site *site, const json_t *living, struct cut_view *ret) {
+/* One slow object must not hold up all others for long. In the end, only its bucket is left out. */
+static _waits_ int cut_reach(struct site *site, struct cut_view *ret) {
   struct cut *cut = &site->cut;
-  cut->hold_ms = MAX(cut->newest_ms, 1);
+  const uint64_t began_ms = env_now_ms(fiber_env());
+  const uint64_t patience_ms = backoff_ms(PATIENCE_MS, PATIENCE_MS_MAX, cut->timeouts);
   for (unsigned moves = 0, polls = 0; !fiber_cancelled() && !site->offline_count;) {
-    struct reading r = {site, cut_visit, ret, living};
-    const uint64_t started = cut->started;
-    const bool busy = cut->running > 0;
+    const uint64_t started = cut->started, now_ms = env_now_ms(fiber_env());
+    struct reading r = {site, cut_visit, ret, .impatient = now_ms > began_ms + patience_ms};
+    const bool busy = cut->running > 0 && !r.impatient;
+    cut->holds_all = r.impatient;
     const int err = busy ? 0 : feed_read(&r);
+    cut->read_ms += env_now_ms(fiber_env()) - now_ms;
+    if (r.impatient && cut->held_count) cut->stalled_ms = env_now_ms(fiber_env()) - began_ms;
     if (err < 0) return err;
     if (busy || r.unfinished || started != cut->started) {
-      if (patience_is_over(cut)) return ERR_TIMEOUT;
+      if (r.impatient) return ERR_TIMEOUT;
       fiber_sleep(busy ? POLL_MS : backoff_ms(POLL_MS, POLL_MS_MAX, polls++));
-    } else if (r.ahead_ms && moves++ < MOVES_MAX) {
+    } else if (r.ahead_ms && !r.impatient && moves++ < MOVES_MAX) {
       cut->hold_ms = r.ahead_ms;
       fiber_cond_broadcast(cut->wake);
     } else {
       cut->holds_all = true;
       cut->time_ms = ret->time_ms;
-      cut->oldest_ms = cut->newest_ms = cut->timeouts = 0;
+      cut->timeouts = cut->running ? cut->timeouts + 1 : 0;
+      cut->oldest_ms = 0;
+      cut->newest_ms = r.skipped ? cut->hold_ms : 0; /* The next cut must cover those changes. */
       reads_clear(cut, r.ahead_ms);
       return 0;
     }
   }
   return ERR_PEER_DOWN;
+}
+
+_waits_ int cut_make(struct site *site, const json_t *living, struct cut_view *ret) {
+  struct cut *cut = &site->cut;
+  cut->hold_ms = MAX(cut->newest_ms, 1);
+  cut->read_ms = cut->stalled_ms = 0;
+  cut->living = living;
+  const int err = cut_reach(site, ret);
+  cut->living = NULL;
+  return err;
 }
 
 static bool since_visit(struct reading *r, const struct feed_change *c) {
@@ -268,11 +301,7 @@ _waits_ int cut_changes_since(struct site *site, struct cut_view *ret) {
   const char *hex;
   json_t *started;
   if (!ret->buckets) ret->buckets = alloc_checked(json_object());
-  json_object_foreach(site->cut.changes, hex, started) {
-    if (!json_object_get(ret->buckets, hex)) json_object_set_new(ret->buckets, hex, json_object());
-    count_up(json_object_get(ret->buckets, hex), "gap", point_get(started, "gap"));
-    count_up(json_object_get(ret->buckets, hex), "backdated", point_get(started, "backdated"));
-  }
+  json_object_foreach(site->cut.changes, hex, started) cut_changes_add(ret->buckets, hex, started);
   return err;
 }
 

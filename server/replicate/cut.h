@@ -29,8 +29,10 @@ struct cut {
   bool holds_all;
   const struct feed_change **held;
   size_t held_count;
-  uint64_t held_since_ms;
-  unsigned timeouts; /* in a row; each doubles the next cut's patience */
+  const json_t *living; /* during cut_make */
+  unsigned timeouts;    /* by slow copies, in a row; each doubles the next cut's patience */
+  uint64_t read_ms;     /* how long the last cut has read the feed */
+  uint64_t stalled_ms;  /* how long it has held changes if it has lost patience, or 0 */
 
   /* When each key was last read for a copy. Any key may have been read up to `floor_ms`. */
   struct cut_read *reads;
@@ -48,12 +50,14 @@ struct cut {
 struct cut_view {
   uint64_t time_ms; /* No change up to this date does. */
   /* Has an object for each bucket with changes, by its identity in hex. That may have:
-   *   gap       changes were dropped
+   *   gap       changes were dropped, or the cut has not waited for them
    *   backdated how many changes can make a version appear that is dated before the cut
    *   ahead     how many have been sent already, and `ahead_key`, the key of one */
   json_t *buckets;
 };
 void cut_view_free(struct cut_view *view);
+/* Adds one bucket's changes, which may be NULL, to the member `name` of `sums`. */
+void cut_changes_add(json_t *sums, const char *name, const json_t *changes);
 
 /* These take the place of feed_take, and follow feed_done or feed_retry. */
 const struct feed_change *cut_take(struct site *site);
@@ -62,7 +66,7 @@ void cut_change_ended(struct site *site);
 void cut_note_read(struct site *site, const struct bucket_info *bucket, struct slice key);
 
 /* Makes a cut, and holds all changes until cut_release, which must also follow an error. `living`
- * has the identities of the buckets that exist. */
+ * has the identities of the buckets that exist, with false for those that it need not wait for. */
 _waits_ int cut_make(struct site *site, const json_t *living, struct cut_view *ret);
 void cut_release(struct site *site);
 /* Gives all changes since the last cut, whether they have started or not. */

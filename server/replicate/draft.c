@@ -18,12 +18,18 @@
 #define RECOUNT_MS_MAX 43200000
 #define BEHIND_RETRY_MS 600000
 #define LISTS_AT_ONCE 8
+#define LIST_BATCHES_MAX 4
+#define LIST_WAIT_MS 10000 /* A slower list goes on, and its summary joins a later point. */
+#define CATALOG_SEEN_MS 5000
 
 struct draft {
   struct shipper *s;
   const json_t *last;
   json_t *point, *buckets;
-  json_t *recounts; /* the entries that get a new summary */
+  /* A count is a copy of a bucket's entry at the cut that its list describes. It gains "since" with
+   * the later changes, "done" and "summary" from the list, and the "point" that has used it. */
+  json_t *counts;
+  json_t *recounts; /* an array of those that this draft begins */
   char *why;
 };
 
@@ -77,10 +83,12 @@ json_t *draft_buckets_ready(struct shipper *s) {
   list_foreach(it, &s->targets) {
     const struct target *t = container_of(it, struct target, link);
     if (!t->copy.backup || !target_is_ready(t)) continue;
-    json_object_set_new(
-        all, identity_of(&t->bucket).hex,
-        json_pack("{s:I, s:b}", "refused", (json_int_t)t->tracker.record.failed.count,
-                  "omits_replicas", !t->copy.passes_replicas));
+    json_object_set_new(all, identity_of(&t->bucket).hex,
+                        json_pack("{s:I, s:I, s:b}", "scan",
+                                  (json_int_t)s3_key_hash(
+                                      slice_of(&t->tracker.record.scan_id, sizeof(struct id128))),
+                                  "refused", (json_int_t)t->tracker.record.failed.count,
+                                  "omits_replicas", !t->copy.passes_replicas));
   }
   return all;
 }
@@ -121,14 +129,17 @@ static _waits_ int cut_describe(struct draft *d, json_t *ready) {
   int err = cut_make(site, before, &view);
   if (err < 0) return err;
   json_auto_t *changes = TAKE(site->cut.changes), *during = draft_buckets_ready(d->s);
+  const char *hex;
+  json_t *entry;
   json_object_update(d->s->recorder.changed, changes);
+  json_object_foreach(d->counts, hex, entry) {
+    cut_changes_add(entry, "since", json_object_get(changes, hex));
+  }
   point_set(d->point, "time_ms", view.time_ms);
   err = remote_clock_read(d);
   if (err == 0 && !feed_serves(site->feed)) err = ERR_CANCELLED;
 
   json_auto_t *after = draft_buckets_ready(d->s);
-  const char *hex;
-  json_t *entry;
   json_object_foreach(during, hex, entry) {
     json_t *waiting = json_object_get(view.buckets, hex);
     if (!json_is_object(entry) || !json_is_object(json_object_get(after, hex))) continue;
@@ -145,11 +156,14 @@ static _waits_ int catalog_add(struct draft *d) {
   struct catalog_copy *c = &d->s->catalog;
   const uint64_t since_ms = env_date_ms(fiber_env());
   char name[CATALOG_COPY_NAME_BYTES];
-  for (unsigned i = 0; i < 2; i++) { /* A round that is running may have begun too early. */
+  c->just_seen = d->last && !c->round.count && since_ms < c->through_ms + CATALOG_SEEN_MS;
+  /* A round that is running may have begun too early. */
+  for (unsigned i = 0; i < 2 && !fiber_cancelled(); i++) {
     catalog_copy_hurry(c, since_ms);
-    while (c->round.count)
-      if (fiber_sleep(POLL_MS) < 0) return ERR_CANCELLED;
+    while (c->round.count && fiber_sleep(POLL_MS) == 0) continue;
   }
+  c->just_seen = false;
+  if (fiber_cancelled()) return ERR_CANCELLED;
   explain(OUTCOME_FAILED, d->why, "the catalog is not replicated");
   if (c->through_ms < since_ms) return c->refused_ms >= since_ms ? ERR_REFUSED : ERR_UNAVAILABLE;
   catalog_copy_name(c->site->o, c->copied_ms, name);
@@ -177,36 +191,83 @@ static void recount_schedule(struct draft *d, uint64_t after_ms) {
   r->recount_ms = MIN(r->recount_ms, env_now_ms(fiber_env()) + after_ms);
 }
 
-/* Returns false if the bucket is to be listed. A summary names the cut that it describes, so an old
- * one can still be checked. */
-static bool summary_reuse(struct draft *d, const char *hex, json_t *entry, const json_t *old) {
-  const json_t *changed = d->s->recorder.changed;
-  json_auto_t *summary = json_deep_copy(json_object_get(old, "summary"));
+static void summary_advance(json_t *entry) {
+  point_set(json_object_get(entry, "summary"), "cut_ms", point_get(entry, "cut_ms"));
+  point_set(json_object_get(entry, "summary"), "time_ms", point_get(entry, "time_ms"));
+}
+
+/* Returns how long an outdated summary must still serve. */
+static uint64_t summary_pause(const json_t *summary) {
   const uint64_t count = point_get(summary, "listed"), now_ms = env_date_ms(fiber_env());
   const uint64_t age_ms = now_ms - MIN(now_ms, point_get(summary, "listed_ms"));
   const uint64_t pause_ms = MIN(count * RECOUNT_MS_PER_VERSION, RECOUNT_MS_MAX);
-  if (!summary) return false;
-  if (changed && !json_object_get(changed, hex) &&
-      point_get(summary, "cut_ms") == point_get(old, "cut_ms")) {
-    point_set(summary, "cut_ms", point_get(entry, "cut_ms"));
-    point_set(summary, "time_ms", point_get(entry, "time_ms"));
-  } else if (count > RECOUNT_VERSIONS_FREE && age_ms < pause_ms) {
-    recount_schedule(d, pause_ms - age_ms);
-  } else {
-    return false;
-  }
-  json_object_set(entry, "summary", summary);
-  return true;
+  return count > RECOUNT_VERSIONS_FREE ? pause_ms - MIN(age_ms, pause_ms) : 0;
 }
 
-/* A bucket that cannot be listed has no summary, and must not prevent the point. */
+/* A full scan may have replaced losses, which the copy as of an earlier cut still lacks. */
+static bool is_same_copy(const json_t *a, const json_t *b) {
+  return a && point_get(a, "scan") == point_get(b, "scan") &&
+         strcmp(catalog_text(a, "target"), catalog_text(b, "target")) == 0;
+}
+
+/* Returns false if the bucket is to be listed. A summary names the cut that it describes, so an old
+ * one can still be checked. */
+static bool summary_reuse(struct draft *d, const char *hex, json_t *entry, const json_t *old) {
+  const json_t *changed = d->s->recorder.changed, *summary = json_object_get(old, "summary");
+  if (!summary || !is_same_copy(old, entry)) return false;
+  json_object_set_new(entry, "summary", json_deep_copy(summary));
+  if (changed && !json_object_get(changed, hex) &&
+      point_get(summary, "cut_ms") == point_get(d->last, "cut_ms")) {
+    summary_advance(entry);
+    return true;
+  }
+  const uint64_t pause_ms = summary_pause(summary);
+  if (pause_ms) recount_schedule(d, pause_ms);
+  return pause_ms > 0;
+}
+
+static void count_add(struct draft *d, const char *hex, json_t *entry) {
+  if (is_same_copy(json_object_get(d->counts, hex), entry)) return;
+  if (d->s->recorder.lists.count >= LIST_BATCHES_MAX) {
+    recount_schedule(d, BEHIND_RETRY_MS);
+    return;
+  }
+  json_auto_t *count = alloc_checked(json_copy(entry));
+  json_object_del(count, "summary");
+  json_object_set(d->counts, hex, count);
+  json_array_append(d->recounts, count);
+}
+
+/* If a point has failed, the next one lists only the small buckets again. */
+static void counts_prune(struct draft *d) {
+  const char *hex;
+  json_t *count;
+  void *next;
+  json_object_foreach_safe(d->counts, next, hex, count) {
+    const uint64_t used = point_get(count, "point");
+    if (!json_object_get(d->buckets, hex) ||
+        (used && (used <= point_get(d->last, "number") ||
+                  !summary_pause(json_object_get(count, "summary")))))
+      json_object_del(d->counts, hex);
+  }
+}
+
+struct batch {
+  struct shipper *s;
+  json_t *counts;
+};
+
+/* A bucket that cannot be listed gets no new summary, and must not prevent the point. */
 static _waits_ int summary_count(void *arg, size_t i) {
-  struct draft *d = arg;
-  json_t *entry = json_object_get(d->buckets, json_string_value(json_array_get(d->recounts, i)));
+  const struct batch *b = arg;
+  json_t *entry = json_array_get(b->counts, i);
   const uint64_t time_ms = point_get(entry, "time_ms");
   char why[WHY_BYTES];
   struct tally t;
-  if (!tally_source(d->s->site.s3, catalog_text(entry, "name"), time_ms, &t, why)) return 0;
+  const bool ok = tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &t, why);
+  point_set(entry, "done", 1);
+  if (!ok) return 0;
+  if (point_get(entry, "late")) b->s->recorder.recount_ms = 0;
   json_t *summary = alloc_checked(json_object());
   point_set(summary, "time_ms", time_ms);
   point_set(summary, "cut_ms", point_get(entry, "cut_ms"));
@@ -218,6 +279,13 @@ static _waits_ int summary_count(void *arg, size_t i) {
   point_set(summary, "dates", t.dates);
   json_object_set_new(entry, "summary", summary);
   return 0;
+}
+
+static _waits_ void batch_run(void *arg) {
+  struct batch b = *(struct batch *)arg;
+  json_incref(b.counts);
+  fiber_for_each(json_array_size(b.counts), LISTS_AT_ONCE, summary_count, &b);
+  json_decref(b.counts);
 }
 
 /* The list has come after the cut. If the bucket has changed meanwhile, only lower bounds hold. */
@@ -233,16 +301,43 @@ static void summary_weaken(json_t *entry, const json_t *since) {
   if (point_get(since, "gap")) json_object_del(entry, "summary");
 }
 
-static _waits_ int summaries_add(struct draft *d) {
+static void count_use(struct draft *d, json_t *entry, json_t *count, const json_t *changes) {
+  json_auto_t *result = alloc_checked(json_deep_copy(count));
+  point_set(count, "point", point_get(d->point, "number"));
+  cut_changes_add(result, "since", changes);
+  summary_weaken(result, json_object_get(result, "since"));
+  json_t *summary = json_object_get(result, "summary");
+  if (!summary || !is_same_copy(count, entry)) return;
+  json_object_set(entry, "summary", summary);
+  if (json_object_get(count, "since"))
+    recount_schedule(d, summary_pause(summary));
+  else
+    summary_advance(entry);
+}
+
+static _waits_ int summaries_add(struct draft *d, const json_t *ready) {
   _cleanup_(cut_view_free) struct cut_view since = {0};
-  const size_t count = json_array_size(d->recounts);
-  int err = fiber_for_each(count, LISTS_AT_ONCE, summary_count, d);
-  if (err == 0 && count) err = cut_changes_since(&d->s->site, &since);
-  for (size_t i = 0; i < count; i++) {
-    const char *hex = json_string_value(json_array_get(d->recounts, i));
-    summary_weaken(json_object_get(d->buckets, hex), json_object_get(since.buckets, hex));
+  json_auto_t *done = alloc_checked(json_object());
+  const uint64_t until_ms = env_now_ms(fiber_env()) + LIST_WAIT_MS;
+  const char *hex;
+  json_t *count;
+  size_t i;
+  fiber_spawn(&d->s->recorder.lists, LIST_BATCHES_MAX + 1, batch_run,
+              &(struct batch){d->s, d->recounts});
+  json_array_foreach(d->recounts, i, count) {
+    while (!point_get(count, "done") && env_now_ms(fiber_env()) < until_ms)
+      if (fiber_sleep(POLL_MS) < 0) return ERR_CANCELLED;
   }
-  return err;
+  json_object_foreach(d->counts, hex, count) {
+    point_set(count, "late", 1); /* A list that ends from now on needs another point. */
+    if (point_get(count, "done") && json_object_get(ready, hex)) json_object_set(done, hex, count);
+  }
+  const int err = json_object_size(done) ? cut_changes_since(&d->s->site, &since) : 0;
+  if (err < 0) return err;
+  json_object_foreach(done, hex, count) {
+    count_use(d, json_object_get(d->buckets, hex), count, json_object_get(since.buckets, hex));
+  }
+  return 0;
 }
 
 /* ---- the point ---- */
@@ -262,9 +357,8 @@ static void entry_fill(struct draft *d, const char *hex, json_t *entry, json_t *
   json_object_update(entry, ready);
   point_set(entry, "time_ms", point_get(d->point, "time_ms"));
   point_set(entry, "cut_ms", point_get(d->point, "cut_ms"));
-  if (point_get(old, "cut_ms") != point_get(d->last, "cut_ms")) old = NULL;
   if (!json_is_true(json_object_get(entry, "omits_replicas")) && !summary_reuse(d, hex, entry, old))
-    json_array_append_new(d->recounts, json_string(hex));
+    count_add(d, hex, entry);
 }
 
 static void deleted_add(struct draft *d, json_t *candidates) {
@@ -282,7 +376,10 @@ _waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, j
   json_auto_t *point =
       alloc_checked(json_pack("{s:I, s:{}}", "number", (json_int_t)number, "deleted"));
   json_auto_t *ready = json_object(), *recounts = json_array();
-  struct draft d = {s, last, point, .recounts = recounts};
+  if (fiber_cancelled()) return ERR_CANCELLED;
+  if (!s->recorder.counts) s->recorder.counts = alloc_checked(json_object());
+  json_auto_t *counts = json_incref(s->recorder.counts);
+  struct draft d = {s, last, point, .counts = counts, .recounts = recounts};
   d.why = why;
   int err = last ? 0 : bucket_prepare(&d);
   if (err == 0) err = cut_describe(&d, ready);
@@ -295,12 +392,13 @@ _waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, j
   d.buckets = entries_new(s);
   json_object_set_new(point, "buckets", d.buckets);
   s->recorder.recount_ms = UINT64_MAX;
+  counts_prune(&d);
   json_object_foreach(d.buckets, hex, entry)
       entry_fill(&d, hex, entry, json_object_get(ready, hex));
   deleted_add(&d, json_object_get(last, "buckets"));
   deleted_add(&d, json_object_get(last, "deleted"));
   deleted_add(&d, s->recorder.closed);
-  err = summaries_add(&d);
+  err = summaries_add(&d, ready);
   if (err == 0) *ret_point = TAKE(point);
   return err;
 }

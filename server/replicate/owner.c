@@ -1,12 +1,18 @@
 /* owner.c: see owner.h. */
 #include "server/replicate/owner.h"
 
+#include "config/base/log.h"
 #include "config/config.h"
+#include "config/util/backoff.h"
 #include "server/catalog/cluster/job.h"
 #include "server/replicate/site.h"
 #include "server/replicate/state/restore_record.h"
 
 #define SUCCESSORS_MAX 100 /* Forged claims may form a cycle. */
+#define QUICK_MS 2000      /* One request that hangs must not use up OWNER_ANSWER_MS. */
+#define QUICK_TRIES 4      /* The last of so many has the full timeout, for a slow line. */
+#define MISS_PAUSE_MS 250
+#define REFUSAL_PAUSE_MS_MAX 600000
 
 static struct point_key claim_key(const struct point_place *place) {
   struct point_key key;
@@ -18,11 +24,11 @@ static bool names_successor(const struct claim *claim) {
   return strspn(claim->text, "0123456789abcdef") == ID128_HEX_LEN;
 }
 
-_waits_ bool claim_read(const struct point_place *place, struct remote_call *call,
-                        struct claim *ret) {
+static _waits_ bool claim_get(const struct point_place *place, uint64_t timeout_ms,
+                              struct remote_call *call, struct claim *ret) {
   const struct point_key key = claim_key(place);
   remote_call_reset(call);
-  *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = POINT_REQUEST_MS};
+  *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = timeout_ms};
   const bool found = await_remote_read(place->remote, call);
   call->key = (struct slice){0};
   *ret = (struct claim){""};
@@ -31,14 +37,25 @@ _waits_ bool claim_read(const struct point_place *place, struct remote_call *cal
   return found || call->status == 404;
 }
 
-_waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
-                         struct remote_call *call, const char *text) {
+static _waits_ bool claim_put(const struct point_place *place, uint64_t timeout_ms,
+                              struct remote_writable *remote, struct remote_call *call,
+                              const char *text) {
   const struct point_key key = claim_key(place);
   remote_call_reset(call);
-  *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = POINT_REQUEST_MS};
+  *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = timeout_ms};
   const bool ok = remote_put_checked(remote, call, slice_str(text));
   call->key = (struct slice){0};
   return ok;
+}
+
+_waits_ bool claim_read(const struct point_place *place, struct remote_call *call,
+                        struct claim *ret) {
+  return claim_get(place, POINT_REQUEST_MS, call, ret);
+}
+
+_waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
+                         struct remote_call *call, const char *text) {
+  return claim_put(place, POINT_REQUEST_MS, remote, call, text);
 }
 
 _waits_ bool owner_find(struct point_place *place, struct remote_call *call) {
@@ -59,32 +76,101 @@ struct point_place site_point_place(const struct site *site) {
   return place;
 }
 
-/* A trial cluster has no claim yet. The record of its restore names the owner instead. */
-static _waits_ bool trial_read(struct site *site, struct remote_call *call, struct claim *ret) {
-  json_auto_t *record = NULL;
+static bool call_set_result(struct remote_call *call, int err) {
   remote_call_reset(call);
-  call->err = restore_record_read(site->o, &record);
-  if (call->err < 0) snprintf(call->words, sizeof call->words, "%s", err_words(call->err));
-  snprintf(ret->text, sizeof ret->text, "%.32s", catalog_text(record, "owner"));
-  return call->err == 0;
+  call->err = err;
+  if (err < 0) snprintf(call->words, sizeof call->words, "%s", err_words(err));
+  return err == 0;
 }
 
-static _waits_ bool owner_refresh(struct site *site, struct remote_call *call, bool has_backup) {
+static bool is_silent(const struct remote_call *call) {
+  return call->err < 0 || remote_call_may_pass(call);
+}
+
+/* A trial cluster has no claim yet. The record of its restore names the owner instead. That holds
+ * for the bucket that was restored, and wherever else the owner has a claim. */
+static _waits_ bool trial_read(struct site *site, struct remote_call *call, struct claim *ret) {
+  json_auto_t *record = NULL;
+  struct point_place owner = site_point_place(site);
+  struct claim claim;
+  *ret = (struct claim){""};
+  if (!call_set_result(call, restore_record_read(site->o, &record))) return false;
+  snprintf(owner.cluster, sizeof owner.cluster, "%.32s", catalog_text(record, "owner"));
+  if (!owner.cluster[0] || json_object_get(json_object_get(record, "taken"), site->config->name))
+    return true;
+  const char *copy = catalog_text(record, "copy");
+  if (!slice_eq(owner.bucket, slice_of(copy, strcspn(copy, "/")))) {
+    const bool known = claim_read(&owner, call, &claim);
+    if (known ? !claim.text[0] : is_silent(call)) return known;
+  }
+  memcpy(ret->text, owner.cluster, sizeof ret->text);
+  return true;
+}
+
+/* Without this, a remote that loses the claim would make the cluster a trial again. */
+static _waits_ int trial_end(struct site *site) {
+  json_auto_t *record = NULL;
+  const int err = restore_record_read(site->o, &record);
+  if (err < 0 || !json_object_get(record, "owner")) return err;
+  if (!json_object_get(record, "taken")) json_object_set_new(record, "taken", json_object());
+  json_object_set(json_object_get(record, "taken"), site->config->name, json_true());
+  _cleanup_free_ char *text = alloc_checked(json_dumps(record, JSON_COMPACT));
+  return restore_record_write(site->o, slice_str(text));
+}
+
+/* Returns false if it is worth repeating at once. A question is answered even after refusals. */
+static _waits_ bool claim_renew(struct site *site, uint64_t timeout_ms, struct remote_call *call,
+                                const struct claim *claim) {
   const struct point_place place = site_point_place(site);
+  const uint64_t now_ms = env_now_ms(site->o->env);
+  if (strcmp(claim->text, CLAIM_ALIVE) == 0 || (!claim->text[0] && now_ms < site->owner.write_ms))
+    return true;
+  if (claim_put(&place, timeout_ms, site->remote, call, CLAIM_ALIVE)) {
+    site->owner.refusals = 0;
+    return true;
+  }
+  if (is_silent(call)) return false;
+  if (call->status != 404) /* The catalog's first copy creates the bucket. */
+    site->owner.write_ms =
+        now_ms + backoff_ms(OWNER_POLL_MS, REFUSAL_PAUSE_MS_MAX, site->owner.refusals++);
+  return true;
+}
+
+static _waits_ bool owner_refresh(struct site *site, uint64_t timeout_ms,
+                                  struct remote_call *call) {
+  const struct point_place place = site_point_place(site);
+  const bool has_backup = site->has_backup;
+  const uint64_t began_ms = env_now_ms(site->o->env);
   struct claim claim, trial = {""};
   if (!has_backup && !trial_read(site, call, &trial)) return false;
   if (!has_backup && !trial.text[0] && !site->owner.other[0]) return true;
   /* A refusal of the catalog's bucket must not stop the buckets' own replication. */
-  const bool known = claim_read(&place, call, &claim);
-  if (!known && (call->err < 0 || remote_call_may_pass(call))) return false;
+  const bool known = claim_get(&place, timeout_ms, call, &claim);
+  if (!known && is_silent(call)) return false;
   if (!known) memcpy(claim.text, site->owner.other, sizeof claim.text);
   if (!claim.text[0] && !trial_read(site, call, &claim)) return false;
+  if (site->owner.poll_ms > began_ms + OWNER_POLL_MS && !site->owner.misses)
+    return true; /* A later request has overtaken this one. */
   const bool deposed = names_successor(&claim);
+  if (deposed && !site->owner.other[0])
+    log_warn("replicate",
+             "replication to %s has stopped: " OWNER_DEPOSED
+             "%s; `kofn replicate add --all %s --take-over` hands it to this one",
+             site->config->name, claim.text, site->config->name);
   snprintf(site->owner.other, sizeof site->owner.other, "%s", deposed ? claim.text : "");
   site->owner.valid_ms = env_now_ms(site->o->env) + OWNER_POLL_MS;
-  if (known && !deposed && site->has_points && strcmp(claim.text, CLAIM_ALIVE) != 0)
-    claim_write(&place, site->remote, call, CLAIM_ALIVE); /* The next poll repeats it. */
+  if (known && !deposed && site->has_points && !claim_renew(site, timeout_ms, call, &claim))
+    return true;
+  site->owner.poll_ms = began_ms + OWNER_POLL_MS;
+  site->owner.misses = 0;
   return true;
+}
+
+_waits_ void owner_poll(struct site *site) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  const unsigned misses = site->owner.misses++;
+  site->owner.poll_ms = env_now_ms(site->o->env) + backoff_ms(MISS_PAUSE_MS, OWNER_POLL_MS, misses);
+  owner_refresh(site, (misses + 1) % QUICK_TRIES ? QUICK_MS : POINT_REQUEST_MS, &call);
 }
 
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
@@ -93,7 +179,7 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   if (env_now_ms(site->o->env) >= site->owner.valid_ms) {
     /* Thousands of targets share one request, but do not queue for a remote that fails. */
     site->owner.reading = !site->owner.failing;
-    const bool ok = owner_refresh(site, call, site->has_backup);
+    const bool ok = owner_refresh(site, POINT_REQUEST_MS, call);
     site->owner.failing = !ok;
     site->owner.reading = false;
     fiber_cond_broadcast(&site->owner.read);
@@ -103,24 +189,28 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   if (!site->owner.other[0]) return true;
   call->status = 403;
   snprintf(call->words, sizeof call->words,
-           "the backup belongs to the cluster %s; `kofn replicate add --all %.63s --take-over` "
+           OWNER_DEPOSED
+           "%s; `kofn replicate add --all %.63s --take-over` "
            "hands it to this one",
            site->owner.other, site->config->name);
   return false;
 }
 
-_waits_ bool owner_take_over(struct site *site, struct remote_call *call) {
+_waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken) {
   const struct point_place own = site_point_place(site);
   struct point_place other = own;
   struct claim claim;
   if (!claim_read(&own, call, &claim)) return false;
   if (!claim.text[0] && !trial_read(site, call, &claim)) return false;
-  if (!names_successor(&claim)) return true;
-  memcpy(other.cluster, claim.text, sizeof other.cluster);
-  if (!owner_find(&other, call) || !claim_write(&other, site->remote, call, own.cluster))
-    return false;
-  fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
-  const bool ok = claim_write(&own, site->remote, call, CLAIM_ALIVE);
+  if (names_successor(&claim)) {
+    memcpy(other.cluster, claim.text, sizeof other.cluster);
+    if (!owner_find(&other, call)) return false;
+    *ret_taken = claim_write(&other, site->remote, call, own.cluster);
+    if (!*ret_taken && call->status != 404) return false; /* Without the bucket, nobody owns it. */
+    fiber_sleep(OWNER_POLL_MS);                           /* until the other cluster has stopped */
+    if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
+  }
+  const int err = trial_end(site);
   site->owner.valid_ms = 0;
-  return ok;
+  return call_set_result(call, err);
 }

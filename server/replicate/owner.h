@@ -10,6 +10,7 @@
 
 #define OWNER_POLL_MS 4000
 #define OWNER_ANSWER_MS 10000
+#define OWNER_DEPOSED "the backup belongs to the cluster " /* owner_confirm's error begins so */
 #define CLAIM_ALIVE "alive"
 #define CLAIM_ASKED "asked"
 
@@ -29,7 +30,10 @@ _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 
 /* Fails if another cluster owns the remote's backup. It answers a pending question. */
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
-_waits_ bool owner_take_over(struct site *site, struct remote_call *call);
+/* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
+_waits_ void owner_poll(struct site *site);
+/* Sets *ret_taken if the backup has had another owner. */
+_waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken);
 
 /* The remote must have a catalog_bucket. */
 struct point_place site_point_place(const struct site *site);

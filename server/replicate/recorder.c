@@ -3,6 +3,7 @@
 
 #include "config/base/log.h"
 #include "config/config.h"
+#include "config/util/backoff.h"
 #include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/store/request.h"
@@ -13,7 +14,10 @@
 #define QUIET_MS 1000 /* A pause in the changes brings a point forward, */
 #define BURST 10      /* but only so many times in a row. */
 #define RETRY_MS 5000
-#define BEHIND_MS 20000 /* A point waits this long for a bucket that is not ready. */
+#define PAUSE_MS_MAX 600000
+#define ASK_PAUSE_MS 3000 /* between requested points, after a burst of them */
+#define REST_FACTOR 20    /* times as long as a cut has read a backlog */
+#define BEHIND_MS 20000   /* A point waits this long for a bucket that is not ready. */
 #define CHECK_MS_MAX 60000
 #define RECORD_TRIES 8
 
@@ -72,29 +76,37 @@ static uint64_t etag_hash(const struct remote_call *call) {
   return s3_key_hash(remote_call_answer(call, "etag"));
 }
 
-/* A remote that lacks the last point has been emptied, replaced or rolled back. Unless the caller
- * `needs` the point, a HEAD is enough, so an idle host's traffic does not grow with its buckets. */
-static _waits_ int last_point_check(struct shipper *s, bool needs, json_t **ret_point, char *why) {
+static void last_set(struct recorder *r, json_t *point) {
+  json_decref(r->last);
+  r->last = json_incref(point);
+}
+
+/* A remote that lacks the last point has been emptied, replaced or rolled back, which is ERR_BUSY.
+ * Once the point is in memory a HEAD is enough, so the traffic does not grow with the buckets. */
+static _waits_ int last_point_check(struct shipper *s, char *why) {
   struct point_record *record = &s->recorder.record;
+  json_auto_t *point = NULL;
   const struct point_place place = site_point_place(&s->site);
   const struct point_key key = point_key(&place, "points", record->number);
   REQUEST head = {place.bucket, slice_str(key.text), .head_only = true};
   REQUEST get = {place.bucket, slice_str(key.text), .answer_bytes_max = POINT_BYTES_MAX};
   struct slice text;
   if (!record->time_ms) return 0;
-  if (!needs && await_remote_read(place.remote, &head) && etag_hash(&head) == record->etag_hash)
+  if (s->recorder.last && await_remote_read(place.remote, &head) &&
+      etag_hash(&head) == record->etag_hash)
     return 0;
   const bool found = await_remote_read(place.remote, &get);
   if (!found && get.status != 404) return call_error(&get, why);
   if (found && catalog_key_unseal(get.answer.data, get.answer.len, &s->recorder.key, &text) == 0)
-    *ret_point = json_loadb((const char *)text.data, text.len, 0, NULL);
-  if (point_get(*ret_point, "number") >= record->number) return 0;
-  json_decref(TAKE(*ret_point));
+    point = json_loadb((const char *)text.data, text.len, 0, NULL);
+  last_set(&s->recorder, point_get(point, "number") >= record->number ? point : NULL);
+  if (s->recorder.last) return 0;
   if (!audit_refill(s)) return ERR_BUSY;
   log_warn("replicate", "remote %s lacks the last recovery point; comparing all buckets with it",
            s->site.config->name);
   record->time_ms = s->recorder.behind_ms = 0;
-  return record_store(&s->site, record, false);
+  const int err = record_store(&s->site, record, false);
+  return err < 0 ? err : ERR_BUSY;
 }
 
 static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
@@ -111,6 +123,7 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   if (err < 0) return err;
   if (!remote_put_checked(s->site.remote, &call, written(&encrypted)))
     return call_error(&call, why);
+  last_set(&s->recorder, point);
   record->number = point_get(point, "number");
   record->time_ms = point_get(point, "time_ms");
   record->catalog_ms = point_get(point, "catalog_ms");
@@ -132,12 +145,20 @@ static bool is_outdated(const struct shipper *s) {
          catalog_ms > r->record.catalog_ms || env_now_ms(s->site.o->env) >= r->recount_ms;
 }
 
+static bool burst_is_spent(uint64_t spent_ms, uint64_t now_ms) {
+  return spent_ms >= now_ms + 1ULL * BURST * EVERY_MS;
+}
+
+static void burst_spend(uint64_t *spent_ms, uint64_t now_ms) {
+  *spent_ms = MIN(MAX(*spent_ms, now_ms), now_ms + 1ULL * BURST * EVERY_MS) + EVERY_MS;
+}
+
 static bool point_is_due(const struct shipper *s, uint64_t now_ms) {
   const struct recorder *r = &s->recorder;
   const struct cut *cut = &s->site.cut;
   const bool quiet = !cut->running && now_ms >= cut->active_ms + QUIET_MS;
   return r->outdated_ms && (!r->record.time_ms || now_ms >= r->outdated_ms + EVERY_MS ||
-                            (quiet && r->spent_ms < now_ms + 1ULL * BURST * EVERY_MS));
+                            (quiet && !burst_is_spent(r->spent_ms, now_ms)));
 }
 
 /* A new bucket or a short scan is worth the wait, because all buckets then have the same time. */
@@ -156,14 +177,18 @@ static bool waits_for_bucket(struct shipper *s, bool asked) {
   return behind && now_ms < r->behind_ms + (asked ? BEHIND_MS / 4 : BEHIND_MS);
 }
 
-static _waits_ int point_write(struct shipper *s, json_t **point, char *why) {
+static _waits_ int point_write(struct shipper *s, char *why) {
   struct recorder *r = &s->recorder;
-  json_auto_t *last = TAKE(*point);
+  json_auto_t *last = json_incref(r->last), *point = NULL;
   /* Even a PUT that fails may arrive, so no two drafts get the same number. */
   const uint64_t number = r->record.drafts = MAX(r->record.drafts, point_get(last, "number")) + 1;
   int err = record_store(&s->site, &r->record, false);
-  if (err == 0) err = draft_make(s, last, number, point, why);
-  if (err == 0) err = point_store(s, *point, why);
+  if (err == 0) err = draft_make(s, last, number, &point, why);
+  r->rest_ms = env_now_ms(fiber_env()) + MIN(REST_FACTOR * s->site.cut.read_ms, PAUSE_MS_MAX);
+  /* The new point would hide the loss of the last one, which may also be the cause of a refusal. */
+  const int lost = err == 0 || err == ERR_REFUSED ? last_point_check(s, why) : 0;
+  if (lost < 0) err = lost;
+  if (err == 0) err = point_store(s, point, why);
   if (err == 0) err = record_store(&s->site, &r->record, false);
   if (err < 0) {
     r->recount_ms = 0; /* The point is still needed. */
@@ -172,28 +197,66 @@ static _waits_ int point_write(struct shipper *s, json_t **point, char *why) {
   const uint64_t now_ms = env_now_ms(fiber_env());
   json_decref(r->changed);
   r->changed = alloc_checked(json_object());
-  r->spent_ms = MIN(MAX(r->spent_ms, now_ms), now_ms + 1ULL * BURST * EVERY_MS) + EVERY_MS;
+  burst_spend(&r->spent_ms, now_ms);
   r->outdated_ms = 0;
+  return 0;
+}
+
+static _waits_ int remote_visit(struct shipper *s, bool asked, bool due, char *why) {
+  struct recorder *r = &s->recorder;
+  const bool checks = asked || env_now_ms(fiber_env()) >= r->check_ms;
+  if (!r->record.time_ms || point_get(r->last, "number") < r->record.number) last_set(r, NULL);
+  int err = !r->last || (checks && !due) ? last_point_check(s, why) : 0;
+  if (err == 0 && checks && audit_sample(s, asked)) {
+    r->recount_ms = r->behind_ms = 0;
+    err = last_point_check(s, why);
+    return err < 0 ? err : ERR_BUSY;
+  }
+  if (err == 0 && due) err = point_write(s, why);
+  if (err < 0) return err;
+  if (checks)
+    r->check_ms = env_now_ms(fiber_env()) + MIN(s->site.config->catalog_every_ms, CHECK_MS_MAX);
+  if (r->last) audit_start(s, r->last);
   return 0;
 }
 
 static _waits_ int round_steps(struct shipper *s, bool asked, char *why) {
   struct recorder *r = &s->recorder;
+  REQUEST call = {0};
+  /* Another host may just have copied the catalog. */
+  if (asked && !is_outdated(s) && watch_refresh(r->watch) < 0) return ERR_BUSY;
   const uint64_t now_ms = env_now_ms(fiber_env());
   const bool due = asked ? is_outdated(s) || r->record.behind : point_is_due(s, now_ms);
-  json_auto_t *point = NULL;
-  REQUEST call = {0};
   if ((due || r->outdated_ms) && !r->record.outdated_ms)
     r->record.outdated_ms = time_earlier(s->site.cut.oldest_ms, env_date_ms(fiber_env()));
-  if (asked) s->site.owner.valid_ms = 0;
-  if (!owner_confirm(&s->site, &call)) return call_error(&call, why);
+  if (asked) s->site.owner.valid_ms = s->site.owner.write_ms = 0;
+  if (!owner_confirm(&s->site, &call)) {
+    r->failures = 0;
+    return call_error(&call, why);
+  }
   if (s->site.offline_count || (due && waits_for_bucket(s, asked))) return ERR_BUSY;
-  const bool had_point = r->record.time_ms;
-  int err = last_point_check(s, due || now_ms >= r->audit_ms, &point, why);
-  if (err == 0 && had_point && !r->record.time_ms) return ERR_BUSY;
-  if (err == 0 && due) err = point_write(s, &point, why);
-  if (err == 0 && point) audit_start(s, point);
+  if (due && now_ms < r->rest_ms && feed_backlog(s->site.feed).count >= FEED_WINDOW)
+    return ERR_BUSY;
+  const int err = remote_visit(s, asked, due, why);
+  if (err != ERR_BUSY) r->failures = err < 0 ? r->failures + 1 : 0;
   return err;
+}
+
+static void round_schedule(struct shipper *s, int err, bool asked, uint64_t began_ms) {
+  struct recorder *r = &s->recorder;
+  const uint64_t now_ms = env_now_ms(fiber_env());
+  uint64_t pause_ms = err == ERR_BUSY ? QUIET_MS : 0;
+  if (err < 0 && err != ERR_BUSY)
+    pause_ms = backoff_ms(RETRY_MS, err == ERR_REFUSED ? PAUSE_MS_MAX : EVERY_MS,
+                          r->failures ? r->failures - 1 : 0);
+  /* The changes that were held have their turn. */
+  if (s->site.cut.stalled_ms) pause_ms += MAX(s->site.cut.stalled_ms, EVERY_MS);
+  s->site.cut.stalled_ms = 0;
+  r->retry_ms = now_ms + pause_ms;
+  if (!asked || err == ERR_BUSY) return;
+  burst_spend(&r->asks_spent_ms, now_ms);
+  if (burst_is_spent(r->asks_spent_ms, now_ms))
+    r->ask_ms = now_ms + MAX(ASK_PAUSE_MS, now_ms - began_ms);
 }
 
 static int key_derive(void *arg) {
@@ -209,36 +272,34 @@ static _waits_ void round_run(void *arg) {
   struct recorder *r = &s->recorder;
   struct point_record *record = &r->record;
   char why[WHY_BYTES] = "";
-  r->retry_ms = env_now_ms(fiber_env()) + RETRY_MS;
+  const uint64_t began_ms = env_now_ms(fiber_env());
+  r->retry_ms = began_ms + RETRY_MS;
   if (!r->has_key) r->has_key = await_work(key_derive, s, POINT_BYTES_MAX) == 0;
   if (!r->has_key || record_read(&s->site, &doc, record) < 0) return;
-  const uint64_t asked = record->asked;
-  const int err = round_steps(s, asked > record->answered, why);
+  const uint64_t ticket = record->asked;
+  const bool asked = ticket > record->answered && began_ms >= r->ask_ms;
+  const int err = round_steps(s, asked, why);
   if (fiber_cancelled()) return;
   if (err == ERR_REFUSED && !record->error[0])
     log_warn("replicate", "remote %s gets no recovery point: %s", s->site.config->name, why);
   if (err == 0 || err == ERR_REFUSED) {
-    record->answered = asked;
+    if (asked) record->answered = ticket;
     error_copy(record->error, err < 0 ? why : "");
   }
   const bool stored = record_store(&s->site, record, false) == 0;
-  const uint64_t now_ms = env_now_ms(fiber_env());
-  const uint64_t every_ms = MIN(s->site.config->catalog_every_ms, CHECK_MS_MAX);
   if (!stored) record->answered = 0;
-  r->check_ms = err == 0 && stored ? now_ms + every_ms : 0;
-  r->retry_ms = now_ms + (err == 0 ? 0 : err == ERR_BUSY ? QUIET_MS : RETRY_MS);
-  if (err == ERR_TIMEOUT && s->site.cut.timeouts)
-    r->retry_ms = now_ms + EVERY_MS; /* The changes that were held have their turn. */
+  if (err < 0 || !stored) r->check_ms = 0;
+  round_schedule(s, err, asked, began_ms);
 }
 
 /* ---- for the shipper ---- */
 
-static _waits_ void owner_poll(void *arg) {
+/* A change of the owner must reach the status at once. */
+static _waits_ void poll_run(void *arg) {
   struct shipper *s = arg;
-  REQUEST call = {0};
-  s->recorder.poll_ms = env_now_ms(fiber_env()) + OWNER_POLL_MS;
-  s->site.owner.valid_ms = 0;
-  owner_confirm(&s->site, &call);
+  const bool owned = !s->site.owner.other[0];
+  owner_poll(&s->site);
+  if (owned != !s->site.owner.other[0]) s->recorder.check_ms = s->recorder.retry_ms = 0;
 }
 
 static void recorder_cancel(struct shipper *s) {
@@ -246,7 +307,10 @@ static void recorder_cancel(struct shipper *s) {
   fiber_group_cancel(&r->round);
   fiber_group_cancel(&r->poll);
   fiber_group_cancel(&r->audit);
+  fiber_group_cancel(&r->lists);
   cut_reset(&s->site);
+  json_decref(TAKE(r->last));
+  json_decref(TAKE(r->counts));
   json_decref(TAKE(r->changed));
   json_decref(TAKE(r->retired));
   json_decref(TAKE(r->closed));
@@ -260,13 +324,19 @@ void recorder_tick(struct shipper *s) {
     recorder_cancel(s);
     return;
   }
-  if (!r->poll.count && now_ms >= r->poll_ms)
-    (void)!fiber_start(env, &r->poll, "replicate owner", owner_poll, s);
-  if (r->round.count || now_ms < r->retry_ms) return;
+  if (!r->poll.count && now_ms >= s->site.owner.poll_ms)
+    (void)!fiber_start(env, &r->poll, "replicate owner", poll_run, s);
+  if (r->round.count) return;
+  const uint64_t ticket = watch_record(r->watch, recorder_key(s->site.config))->point.asked;
+  const bool asked = ticket > r->record.answered && now_ms >= r->ask_ms;
+  if (asked && ticket != r->ticket) { /* The operator may have fixed the cause of a pause. */
+    r->ticket = ticket;
+    r->retry_ms = r->failures = 0;
+  }
+  if (now_ms < r->retry_ms) return;
   r->outdated_ms = is_outdated(s) ? time_earlier(r->outdated_ms, now_ms) : 0;
-  const uint64_t asked = watch_record(r->watch, recorder_key(s->site.config))->point.asked;
   const bool unrecorded = r->outdated_ms && !r->record.outdated_ms;
-  if (asked > r->record.answered || unrecorded || now_ms >= r->check_ms || point_is_due(s, now_ms))
+  if (asked || unrecorded || now_ms >= r->check_ms || point_is_due(s, now_ms))
     (void)!fiber_start(env, &r->round, "replicate point", round_run, s);
 }
 
@@ -274,7 +344,8 @@ _waits_ void recorder_stop(struct shipper *s) {
   recorder_cancel(s);
   fiber_join(&s->recorder.round);
   fiber_join(&s->recorder.poll);
-  fiber_group_cancel(&s->recorder.audit);
+  recorder_cancel(s);
+  fiber_join(&s->recorder.lists);
   fiber_join(&s->recorder.audit);
   recorder_cancel(s);
 }

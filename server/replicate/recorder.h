@@ -1,7 +1,7 @@
 /* recorder.h: writes the recovery points of one backup (docs/internals/points.md).
  *
- *   is the last point still there? -> cut (cut.h) -> read the remote's clock -> release the cut
- *   -> the catalog -> summaries -> PUT the point -> the record
+ *   cut (cut.h) -> read the remote's clock -> release the cut -> the catalog -> summaries
+ *   -> is the last point still there? -> PUT the point -> the record
  *
  * The host that serves the remote does this. A record in the system pool tells the other hosts
  * about the last point, and carries their requests for a new one. */
@@ -16,16 +16,22 @@ struct shipper;
 /* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
 struct recorder {
   struct watch *watch;
-  struct fiber_group round, poll, audit;
+  struct fiber_group round, poll, audit, lists;
   struct catalog_key key;
   bool has_key;
   struct point_record record; /* as this host has last read it */
+  json_t *last;               /* the last point, or NULL if this host has not read it */
+  json_t *counts;             /* by bucket: the lists for summaries that no point has yet */
   json_t *changed; /* the buckets that have changed since the last point; NULL if that is unknown */
-  uint64_t retry_ms, check_ms, poll_ms, audit_ms, recount_ms; /* when these are due */
+  uint64_t retry_ms, check_ms, audit_ms, recount_ms; /* when these are due */
   uint64_t outdated_ms, behind_ms; /* since when a point is needed, and a bucket is not ready */
   uint64_t spent_ms;               /* Each point moves it forward, which limits their rate. */
+  uint64_t ticket;                 /* the last request that a round has seen */
+  uint64_t ask_ms, asks_spent_ms;  /* when the next one is heeded, and the limit of their rate */
+  uint64_t rest_ms;                /* Until then, a backlog is not read for another cut. */
+  unsigned failures;               /* of rounds that have cost requests, in a row */
   uint64_t refills;
-  uint32_t audit_turn;
+  uint32_t audit_turn, sample_turn;
   json_t *closed;  /* buckets whose targets have gone, and which may be in no point */
   json_t *retired; /* the deleted buckets whose copies now expire */
 };
@@ -54,6 +60,9 @@ void draft_note_closed(struct shipper *s, const struct bucket_info *bucket, cons
 
 /* Has every bucket of the backup compared and filled again. Returns whether that is stored. */
 _waits_ bool audit_refill(struct shipper *s);
+/* Looks for an old object in the next few copies, or in all, and has those filled again that seem
+ * to have been emptied. Returns whether there was one. */
+_waits_ bool audit_sample(struct shipper *s, bool all);
 /* In the background, lets the copies of the point's deleted buckets expire, and compares one copy
  * with its summary if that is due. */
 void audit_start(struct shipper *s, json_t *point);

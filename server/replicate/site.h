@@ -30,8 +30,9 @@ struct site {
   bool has_backup; /* Some bucket has or has had a backup rule for it. */
   bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
   struct {
-    char other[ID128_HEX_LEN + 1]; /* the cluster that owns the backup, or "" for this one */
-    uint64_t valid_ms;
+    char other[ID128_HEX_LEN + 1];        /* the cluster that owns the backup, or "" for this one */
+    uint64_t valid_ms, poll_ms, write_ms; /* by the loop's clock */
+    unsigned misses, refusals;            /* in a row: of polls, and of writes of the claim */
     bool reading, failing;
     struct fiber_cond read;
   } owner;

@@ -19,9 +19,9 @@
 #define RETRY_PAUSE_MS_MAX 600000
 #define RETRY_PAUSE_MS_PER_KEY 10 /* so that many failed keys do not keep the remote busy */
 #define SCAN_REPORT_MS 5000
-#define BULK_KEYS_MAX 1024     /* that all scans and retries of a remote copy at a time */
-#define DELETION_TRIES_MAX 900 /* of a second each */
-#define AHEAD_WAYS 8           /* slots in which one hash may stand */
+#define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
+#define DELETION_WAIT_MS_MAX 900000
+#define AHEAD_WAYS 8 /* slots in which one hash may stand */
 #define AHEAD_SLOTS_MAX (1u << 17)
 #define AHEAD_IDLE_MS 60000
 #define YOUNG_MS (TARGET_RACE_MS - 100)
@@ -269,7 +269,12 @@ static bool backup_needs_lock(const struct target *t) {
 
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
-  if (!owner_confirm(t->site, call)) return false;
+  if (!owner_confirm(t->site, call)) {
+    /* The other cluster may change the copy before this one gets it back. */
+    if (t->site->owner.other[0] && is_backup(t) && t->health != TARGET_BROKEN)
+      tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);
+    return false;
+  }
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
   t->missing |= strcmp(call->code, "NoSuchBucket") == 0;
   if (t->missing && is_backup(t)) {
@@ -392,7 +397,9 @@ static _waits_ bool deletion_waits(struct target *t, const struct feed_change *c
   const struct record *r = &t->tracker.record;
   if (!cut_earlier_writes_done(t->site, c)) return true;
   const uint64_t pending_ms = time_earlier(r->scan.due_ms, r->failed.totals.transient_ms);
-  return pending_ms && pending_ms <= c->time_ms && c->failures < DELETION_TRIES_MAX;
+  if (!pending_ms || pending_ms > c->time_ms) return false;
+  if (!t->deletions_ms) t->deletions_ms = now_of(t) + DELETION_WAIT_MS_MAX;
+  return now_of(t) < t->deletions_ms && feed_backlog(t->site->feed).count < FEED_WINDOW / 2;
 }
 
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
@@ -482,6 +489,7 @@ void target_tick(struct target *t) {
     free(TAKE(t->ahead.hashes));
     t->ahead.slots = 0;
   }
+  if (!tr->record.scan.due_ms && !tr->record.failed.totals.transient_ms) t->deletions_ms = 0;
   if (!tr->closed && !t->opening) background_start(t, "replicate open", target_open);
   if (tr->closed || t->health == TARGET_UNKNOWN) return;
   rules_follow(t);
@@ -562,5 +570,6 @@ void target_free(struct target *t) {
   copy_close(&t->copy);
   s3_settings_unref(t->settings);
   free(t->ahead.hashes);
+  json_decref(t->witness);
   free(t);
 }

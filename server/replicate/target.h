@@ -34,7 +34,12 @@ struct target {
   struct fiber_group fibers;
   bool opening, syncing;
   uint64_t retry_rounds;
-  uint64_t refills, refill_store; /* These belong to audit_refill. */
+  uint64_t deletions_ms; /* until when they wait for the present scan or retries, or 0 */
+
+  /* These belong to audit.c. */
+  uint64_t refills, refill_store, audit_ms;
+  json_t *witness;   /* the key of an old object that the copy has had, or NULL */
+  bool seemed_empty; /* If a scan does not change that, no further one will. */
 
   struct copy copy;
   struct upload_notes uploads;

@@ -178,10 +178,18 @@ static _waits_ void hosts_check(struct worker *w, const char *remote, json_t *pr
                             map->hosts[host].id, remote, map->hosts[map->self].id));
 }
 
-static _waits_ struct admin_reply owner_check(struct site *site, bool take_over) {
+static _waits_ struct admin_reply owner_check(struct site *site, bool take_over, json_t *notes) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
-  if ((!take_over || owner_take_over(site, &call)) && owner_confirm(site, &call))
-    return ADMIN_CONTINUE;
+  bool taken = false;
+  const bool ok =
+      (!take_over || owner_take_over(site, &call, &taken)) && owner_confirm(site, &call);
+  if (taken)
+    json_array_append_new(notes,
+                          json_string("the backup keeps the previous owner's objects that this "
+                                      "cluster lacks, and a later restore "
+                                      "brings them back. To leave them out, restore onto empty "
+                                      "drives with `kofn site restore --at TIME --take-over`"));
+  if (ok) return ADMIN_CONTINUE;
   return admin_message(call.status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
                        call.words);
 }
@@ -211,7 +219,7 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   int err = backup_check(site, &found);
   if (err == 0) hosts_check(w, to.remote, problems);
   const bool refused = found.fatal || (json_array_size(problems) && !force);
-  if (err == 0 && !refused && !dry_run) reply = owner_check(site, take_over);
+  if (err == 0 && !refused && !dry_run) reply = owner_check(site, take_over, notes);
   if (reply.status) return reply;
   if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
   if (err < 0) return admin_error(503, err);

@@ -9,13 +9,14 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/replicate/shared.h"
 
-#define POINT_GRACE_MS 30000
+#define POINT_WAIT_MS 60000 /* Later writes can delay a point for ever. */
 #define LINE_EVERY_MS 10000
 #define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
 
 /* How far the copies are that `wait` waits for. */
 struct state {
   bool behind, failing;
+  bool awaits_point;
   const char *bucket;   /* the first of which something will not arrive, or NULL */
   const char *hopeless; /* why some will not arrive, or NULL */
   const char *cause;    /* what a target says that refuses many objects, or NULL */
@@ -75,42 +76,64 @@ static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
 
 /* The request for recovery points. */
 struct points {
-  json_t *answer;    /* It has a ticket for each remote. */
-  uint64_t until_ms; /* A short --timeout must not fail because of this request. */
+  json_t *answer; /* It has a ticket for each remote. */
+  uint64_t until_ms;
 };
 
 static void points_free(struct points *p) {
   json_decref(TAKE(p->answer));
 }
 
-/* A restore goes to the last recovery point, so that must have all that was waited for. The point
+static bool point_is_answered(const struct points *p, size_t remote, const json_t *point) {
+  const json_t *asked = json_array_get(json_object_get(p->answer, "remotes"), remote);
+  return asked &&
+         number_of(point, "answered") >= number_of(json_object_get(asked, "point"), "ticket");
+}
+
+static bool point_is_pending(const struct points *p, size_t remote, const json_t *point) {
+  return !point_is_answered(p, remote, point) ||
+         (!text_of(point, "error")[0] && number_of(point, "buckets_behind") &&
+          number_of(point, "outdated_ms") < number_of(p->answer, "asked_ms"));
+}
+
+/* A restore goes to the last recovery point, so that should have all that was waited for. The point
  * also proves that the remote still has the backup. If not, the targets fall behind again. */
-static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t ms, struct points *p,
-                         struct state *s) {
-  const json_t *asked = json_object_get(p->answer, "remotes"), *remote;
-  struct path path = {ROUTE "?point=true"};
+static int points_follow(const struct cmd_args *a, const json_t *remotes, uint64_t ms,
+                         struct points *p, struct state *s) {
+  const json_t *remote;
   size_t i;
   if (s->behind) {
     points_free(p);
     return CMD_OK;
   }
-  json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
+  json_array_foreach(remotes, i, remote) {
     const json_t *point = json_object_get(remote, "point");
     if (!point) continue;
-    if (!asked || number_of(point, "answered") <
-                      number_of(json_object_get(json_array_get(asked, i), "point"), "ticket")) {
-      s->behind = true;
-    } else if (text_of(point, "error")[0] && !s->hopeless) {
+    if (flag_of(point, "has_other_owner") && !s->hopeless) {
       s->hopeless = "the backup gets no recovery point";
       s->cause = text_of(point, "error");
-    } else if (number_of(point, "buckets_behind") && !a->word_count && !s->hopeless) {
-      s->behind |= number_of(point, "outdated_ms") < number_of(p->answer, "asked_ms");
     }
+    s->awaits_point |=
+        s->hopeless ? !point_is_answered(p, i, point) : point_is_pending(p, i, point);
   }
-  if (asked || !s->behind) return CMD_OK;
-  if (!p->until_ms) p->until_ms = ms + POINT_GRACE_MS;
-  path_add(&path, "bucket", a->word_count ? a->words[0] : NULL);
-  return replicate_ask(a, "GET", &path, &p->answer);
+  if (p->answer || !s->awaits_point) return CMD_OK;
+  p->until_ms = ms + POINT_WAIT_MS;
+  return replicate_ask(a, "GET", &(struct path){ROUTE "?point=true"}, &p->answer);
+}
+
+/* The exit status is about the writes, which are replicated even without a point. */
+static void points_warn(const json_t *remotes, const struct points *p) {
+  const json_t *remote;
+  size_t i;
+  json_array_foreach(remotes, i, remote) {
+    const json_t *point = json_object_get(remote, "point");
+    if (point && (text_of(point, "error")[0] || point_is_pending(p, i, point)))
+      fprintf(
+          stderr,
+          "kofn: warning: all writes were sent to %s, but no recovery point confirms them yet.\n"
+          "Until one does, `kofn site restore` needs --latest to include them.\n",
+          text_of(remote, "name"));
+  }
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
@@ -156,14 +179,15 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       }
       s.behind = rechecks < 0;
     }
-    if (points_follow(a, doc, ms, &points, &s) != CMD_OK) return CMD_FAILED;
-    const bool over = !s.behind || ms >= MAX(timeout_ms, points.until_ms);
+    if (points_follow(a, remotes, ms, &points, &s) != CMD_OK) return CMD_FAILED;
+    const bool over = ms >= timeout_ms || !(s.behind || (s.awaits_point && ms < points.until_ms));
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) replicate_target_print(item);
     json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
     print_uncopied(json_object_get(doc, "uncopied"));
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;
+    if (over && !s.behind && !s.hopeless) points_warn(remotes, &points);
     if (over) return standing_tell(&s);
   }
 }

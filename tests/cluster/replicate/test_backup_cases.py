@@ -98,6 +98,41 @@ def test_offline_refusing_and_killed():
         eventually("the verdict", lambda: summary(c.hosts[0])["verdict"] == "healthy")
 
 
+def erase(far, bucket):
+    s3 = sites.client_of(far)
+    for v in s3.list_object_versions(Bucket=bucket).get("Versions", []):
+        s3.delete_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"])
+
+
+def test_wait_and_recovery_points():
+    with connected() as (c, far, link, _):
+        fill(c, "idle", "busy")
+        kofn(c, "replicate", "add", "--all", "far")
+        assert "warning" not in wait(c)
+        for bucket in "idle", "busy":
+            erase(far, bucket)
+        expect(c.put("busy", "later", "x"), 200)
+        wait(c)
+        assert (far.list_keys("idle"), far.list_keys("busy")) == (["key"], ["key", "later"])
+
+        link.denied = b"/clock/"
+        expect(c.put("busy", "last", "x"), 200)
+        assert "warning" not in kofn(c, "replicate", "wait", "busy")
+        assert "needs --latest" in wait(c) and summary(c.hosts[0])["code"] == "copy_failing"
+        link.denied = None
+        assert "warning" not in wait(c)
+
+        claim, = (key for key in far.list_keys("main-catalogs") if key.endswith("/claim"))
+        sites.client_of(far).put_object(Bucket="main-catalogs", Key=claim, Body=b"a" * 32)
+        eventually("it is deposed", lambda: "add --all far --take-over" in str(summary(c.hosts[0])["problem"]))
+        assert "belongs to" in wait(c, ends=1)
+        expect(far.request("DELETE", f"/busy/last?versionId={far.head('busy', 'last').headers['x-amz-version-id']}"),
+               204)
+        assert "previous owner's objects" in kofn(c, "replicate", "add", "--all", "far", "--take-over")
+        wait(c)
+        assert far.list_keys("busy") == ["key", "last", "later"]
+
+
 def test_removed_key_is_one_warning():
     with connected() as (c, far, _, _):
         kofn(c, "replicate", "add", "--all", "far")
