@@ -206,7 +206,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     memcpy(other.cluster, claim.text, sizeof other.cluster);
     if (!owner_find(&other, call)) return false;
     *ret_taken = claim_write(&other, site->remote, call, own.cluster);
-    if (!*ret_taken && call->status != 404) return false; /* Without the bucket, nobody owns it. */
+    if (!*ret_taken && call->status != 404) return false; /* A missing bucket has no owner. */
     fiber_sleep(OWNER_POLL_MS);                           /* until the other cluster has stopped */
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
   }
