@@ -5,6 +5,7 @@
  *   otherwise: each copy of the key -> its stamp -> does the source have it? -> write or remove
  *
  * As in losses.c, absence alone proves no deletion: the bucket may be half restored or damaged. */
+#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 
 static bool has_one_copy(const struct plan_rules *r) {
@@ -28,6 +29,7 @@ static _waits_ enum outcome tombstone_send(struct transfer *t, enum remote_metho
   struct copy_store store = *t->target.store;
   REQUEST call = {.key = slice_str(tombstone.key)};
   char why[WHY_BYTES];
+  if (SITE_MUTANT(tombstone_not_sent)) return OUTCOME_OK;
   store.bucket = slice_str(t->copy->catalog_bucket);
   if (method == REMOTE_PUT) request_set_body(&call, SLICE_LIT(""));
   const bool ok = request_send(&store, method, &call);

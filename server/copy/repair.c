@@ -19,6 +19,7 @@ struct repair {
   struct plan plan;
   struct key_report report;
   const struct copy_version *current; /* at the target, after the changes so far; may be NULL */
+  bool stays;                         /* `current` is protected. */
 };
 
 static void transfer_free(struct transfer *t) {
@@ -89,6 +90,16 @@ static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_
   return true;
 }
 
+/* Returns true after a finding if the target's current object must stay current. */
+static _waits_ bool current_stays(struct repair *r, struct transfer *t) {
+  const struct copy_repair *options = r->copy->repair;
+  const bool is_own = object_or_null(r->current) && r->current == versions_newest(r->target);
+  const char *why = is_own && options->protects ? options->protects(r->copy, r->current) : NULL;
+  if (why) transfer_report(t, OUTCOME_CONFLICT, why);
+  r->stays = why != NULL;
+  return r->stays;
+}
+
 /* ---- versions that the target lacks ---- */
 
 static json_t *ids_of(const struct key_versions *side) {
@@ -118,6 +129,7 @@ static _waits_ void versions_put_back(struct repair *r) {
     if (ids_have(ids, v)) continue;
     while (above != top && version_of(above)->time_ms <= v->time_ms) above = above->prev;
     TRANSFER t = transfer_of(r, v, above == top ? object_or_null(r->current) : NULL);
+    if (above == top && current_stays(r, &t)) return;
     if (above != top) t.beneath = version_of(above)->id;
     if (change_make(r, &t, COPY_PUT_BACK) && above == top) r->current = v;
     if (r->report.unreachable || fiber_cancelled()) return;
@@ -154,12 +166,8 @@ static _waits_ void current_repair(struct repair *r) {
   TRANSFER t = transfer_of(r, wanted ? wanted : &marker, current);
   const enum outcome outcome = wanted && current ? objects_compare(&t) : OUTCOME_DIFFERS;
   t.as_new = true;
-  const char *stays = outcome == OUTCOME_DIFFERS && current && r->copy->repair->protects
-                          ? r->copy->repair->protects(r->copy, current)
-                          : NULL;
-  if (stays)
-    transfer_report(&t, OUTCOME_CONFLICT, stays);
-  else if (outcome == OUTCOME_DIFFERS && wanted)
+  if (outcome == OUTCOME_DIFFERS && (wanted || r->copy->deletes) && current_stays(r, &t)) return;
+  if (outcome == OUTCOME_DIFFERS && wanted)
     change_make(r, &t, current ? COPY_OVERWRITE : COPY_CREATE);
   else if (outcome == OUTCOME_DIFFERS)
     change_make(r, &t, r->copy->deletes ? COPY_DELETE : COPY_KEEP);
@@ -199,7 +207,7 @@ _waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_ve
   if (outcome) transfer_report(&whole_key, outcome, whole_key.why);
   r.current = versions_newest(&theirs);
   if (!outcome && s->source.traits.kofn && keeps_ids(&r.plan.rules)) versions_put_back(&r);
-  if (!outcome && !r.report.unreachable) current_repair(&r);
+  if (!outcome && !r.report.unreachable && !r.stays) current_repair(&r);
   copy->progress.keys += ours.count > 0;
   copy->progress.versions_done += ours.count;
   versions_free(&ours.newest);

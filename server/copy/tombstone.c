@@ -85,6 +85,7 @@ _waits_ enum outcome tombstones_load(struct tombstones *all, const struct copy_s
       const uint32_t bit = bit_of(version_of(it)->key);
       if (!all->filter) all->filter = xcalloc(FILTER_BITS / 8, 1);
       all->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+      all->later += version_of(it)->time_ms > all->cut_ms;
     }
   }
   all->loaded = !outcome;

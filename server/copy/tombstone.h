@@ -19,6 +19,7 @@ struct tombstones {
   const char *folder;  /* NULL, except for the records of records.c */
   bool loaded;
   uint8_t *filter; /* once loaded, a bit for each hash that may exist, or NULL if none does */
+  uint64_t cut_ms, later; /* The load counts those that are later than the caller's `cut_ms`. */
 };
 
 struct tombstone {

@@ -9,6 +9,7 @@
 #include "server/replicate/target.h"
 #include "storage/protocol/instance.h"
 
+#define VERSIONS_PER_HEAD 50  /* Stores charge for each request. */
 #define AUDIT_EVERY_CHECKS 60 /* times catalog_every, which makes an hour by default */
 #define AUDIT_MS_MAX 3600000
 #define AUDIT_MS_PER_VERSION 20
@@ -181,21 +182,22 @@ static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const j
   const char *bucket = catalog_text(entry, "target");
   REQUEST call = {0};
   char why[WHY_BYTES];
+  const struct point_place place = site_point_place(&s->site);
   struct tally t = {0};
   bool versioned, lacks;
   struct target *target = target_find(s, bucket);
   if (!summary || SITE_MUTANT(copies_not_audited)) return 0;
   if (!target || env_now_ms(fiber_env()) < target->audit_ms) return 0;
   if (site_probe(&s->site, &call, bucket, NULL, &versioned))
-    lacks = tally_copy(remote_of(s->site.remote), slice_str(bucket), point_get(summary, "cut_ms"),
-                       &t, why) &&
+    lacks = tally_copy(&place, slice_str(bucket), point_get(summary, "cut_ms"), &t, why) &&
             tally_missing(&t, summary);
   else
     lacks = call.status == 404;
   /* A store that shows only its present state rightly lacks what has been deleted since. */
   if (call.status != 404 && !point_can_cut(&t.traits)) lacks &= summary_is_current(s, hex, summary);
   target = target_find(s, bucket);
-  if (target) target->audit_ms = env_now_ms(fiber_env()) + AUDIT_MS_PER_VERSION * t.listed;
+  const uint64_t cost = t.listed + VERSIONS_PER_HEAD * t.heads;
+  if (target) target->audit_ms = env_now_ms(fiber_env()) + AUDIT_MS_PER_VERSION * cost;
   if (lacks) copy_refill(target);
   return t.listed;
 }

@@ -277,6 +277,7 @@ static _waits_ int summary_count(void *arg, size_t i) {
   point_set(summary, "versions", t.versions);
   if (!t.later) point_set(summary, "sizes", t.sizes);
   point_set(summary, "dates", t.dates);
+  tally_groups_store(&t, summary);
   json_object_set_new(entry, "summary", summary);
   return 0;
 }

@@ -14,7 +14,7 @@
 #define MISS_PAUSE_MS 250
 #define REFUSAL_PAUSE_MS_MAX 600000
 
-static struct point_key claim_key(const struct point_place *place) {
+struct point_key claim_key(const struct point_place *place) {
   struct point_key key;
   snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/claim", place->cluster);
   return key;
@@ -88,7 +88,8 @@ static bool is_silent(const struct remote_call *call) {
 }
 
 /* A trial cluster has no claim yet. The record of its restore names the owner instead. That holds
- * for the bucket that was restored, and wherever else the owner has a claim. */
+ * for the bucket that was restored, and wherever else the owner has a claim. After --trial it
+ * holds everywhere. */
 static _waits_ bool trial_read(struct site *site, struct remote_call *call, struct claim *ret) {
   json_auto_t *record = NULL;
   struct point_place owner = site_point_place(site);
@@ -99,7 +100,8 @@ static _waits_ bool trial_read(struct site *site, struct remote_call *call, stru
   if (!owner.cluster[0] || json_object_get(json_object_get(record, "taken"), site->config->name))
     return true;
   const char *copy = catalog_text(record, "copy");
-  if (!slice_eq(owner.bucket, slice_of(copy, strcspn(copy, "/")))) {
+  if (!json_object_get(record, "trial") &&
+      !slice_eq(owner.bucket, slice_of(copy, strcspn(copy, "/")))) {
     const bool known = claim_read(&owner, call, &claim);
     if (known ? !claim.text[0] : is_silent(call)) return known;
   }

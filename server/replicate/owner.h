@@ -20,6 +20,7 @@ struct site;
 struct claim {
   char text[ID128_HEX_LEN + 1];
 };
+struct point_key claim_key(const struct point_place *place);
 /* All of these return false after a failure, which `call` then describes. */
 _waits_ bool claim_read(const struct point_place *place, struct remote_call *call,
                         struct claim *ret);

@@ -240,7 +240,7 @@ def second_site(new_machine, backup, backup_address):
     backup.sh("apt install -y ./kofn.deb curl; sed -i s/127.0.0.1:9000/0.0.0.0:9000/ /etc/kofn/kofn.yaml\n"
               "systemctl start kofn")
     prepare, start = take("use/backup.md")
-    rebuild, after_theft, failover, failback = take("recover/site.md")
+    rebuild, after_theft, failover, failback, drill = take("recover/site.md")
     backup.sh(prepare)
     main.sh(start)
     assert "2 versions" in main.sh("kofn replicate wait; kofn replicate verify --deep")
@@ -254,6 +254,11 @@ def second_site(new_machine, backup, backup_address):
                 id=$({OBJECTS}/second -I | sed -n 's/x-amz-version-id: \\(\\w*\\).*/\\1/p')
                 {OBJECTS}/second?versionId=$id -X DELETE
                 kofn replicate wait; systemctl poweroff""")
+
+    spare = new_main()
+    spare.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
+    assert "This is a trial" in spare.sh(drill)
+    spare.sh(f"{OBJECTS}/first | cmp - /etc/passwd; systemctl poweroff")
 
     main = new_main()
     main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)

@@ -2,8 +2,9 @@
 # the linker takes them in the place of the libraries' own.
 set(mutated
   cmd/site/point.c
-    copy/check.c
+  copy/check.c
   copy/condition.c
+  copy/deletions.c
   copy/format/align.c
   copy/format/page.c
   copy/format/plan.c
@@ -18,9 +19,9 @@ set(mutated
   lifecycle/lifecycle.c
   lifecycle/scan.c
   replicate/audit.c
-    replicate/cut.c
-    replicate/draft.c
-    replicate/recheck.c
+  replicate/cut.c
+  replicate/draft.c
+  replicate/recheck.c
   replicate/report.c
   replicate/shipper.c
   replicate/target.c

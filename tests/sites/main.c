@@ -90,6 +90,7 @@ static const struct mutant {
     {"point_ignores_gap", "fire calm overflow narrow", "at the reported time"},
     {"summary_unchecked", "fire calm damage", "at the reported time"},
     {"deletion_overtakes", "fire calm narrow no_versioning", "has overtaken"},
+    {"tombstone_not_sent", "fire calm no_versioning", "at the reported time"},
     {"copies_not_audited", "fire calm audit", "a single loss"},
     {"generation_frozen", "idle calm", "not copied after a rest"},
     {"generation_unknown", "idle calm", "grow with the buckets"},

@@ -2,8 +2,9 @@
  *
  *   add --all -> changes under faults -> the line is cut -> empty drives -> restore -> compare
  *
- * There is no `wait`. Every key must come back as it was at the time that the restore prints. The
- * story backs up and destroys the whole site, so it runs alone, with the bias "fire". */
+ * There is no `wait`. Every key must come back as it was at the time that the restore prints, also
+ * with --at and after a second fire. The story backs up and destroys the whole site, so it runs
+ * alone, with the bias "fire". */
 #include "server/s3/history/history.h"
 #include "tests/sites/foreign.h"
 #include "tests/sites/story.h"
@@ -140,35 +141,65 @@ static bool was_replaced(struct bucket *b, const char *key, const struct write *
   return false;
 }
 
-/* Fails unless the key has a state that it may have had in this span. Returns whether it exists. */
-static _waits_ bool key_check(struct bucket *b, const char *key, uint64_t from_ms, uint64_t to_ms) {
-  ANSWER a = {0};
-  const bool exists =
-      request_repeat(&(struct request){SITE_MAIN, "GET", object_target(b, key, "").s}, &a) == 200;
+/* Returns the number that follows these words about a bucket, or 0. */
+static unsigned count_said(const struct bucket *b, const char *words) {
+  const struct text lead = text("%s: %s", b->name, words);
+  const char *line = said(lead.s);
+  return line ? (unsigned)strtoul(line + strlen(lead.s), NULL, 10) : 0;
+}
+
+static bool said_of(const struct bucket *b, const char *words) {
+  return said(text("%s: %s", b->name, words).s);
+}
+
+/* Returns whether the answer to a GET shows a state that the key may have had in this span. */
+static bool state_fits(struct bucket *b, const char *key, const struct answer *a, uint64_t from_ms,
+                       uint64_t to_ms) {
+  const bool exists = a->status == 200;
   bool right = !exists && !was_replaced(b, key, NULL, from_ms);
   FOR_WRITES(w, b) {
     if (strcmp(w->key, key) != 0 || w->timing.began_ms > to_ms || w->is_delete == exists) continue;
-    right |= (!exists || write_has_bytes(w, a.body)) && !was_replaced(b, key, w, from_ms);
+    right |= (!exists || write_has_bytes(w, a->body)) && !was_replaced(b, key, w, from_ms);
   }
-  if (!right)
-    run_fail("%s/%s %s, and is not as it was at the reported time, %llu ms", b->name, key,
-             exists ? "exists" : "is missing", (unsigned long long)(from_ms - SIM_WALL_START_MS));
-  return exists;
+  return right;
 }
 
+static bool has_versions(struct bucket *b, const char *key, const struct listing *l,
+                         uint64_t time_ms) {
+  unsigned written = 0, listed = 0;
+  FOR_WRITES(w, b) written += !strcmp(w->key, key) && !w->is_delete && w->timing.acked_ms < time_ms;
+  FOR_ENTRIES(e, l) listed += !strcmp(e->key, key) && !e->marker;
+  return listed >= written || !b->versioned || has_no_history();
+}
+
+/* Only as many keys may be later, or wrong, as the restore has admitted. */
 static _waits_ void keys_check(struct bucket *b, uint64_t point_ms) {
   const uint64_t time_ms = time_said(text("%s: it was behind", b->name).s) ?: point_ms;
-  const bool exact = !has_no_history() && !said(text("%s: keys that kept", b->name).s);
+  const unsigned ahead = count_said(b, "keys that kept changing may have a later state: at most");
+  const unsigned refused = count_said(b, "keys that could not be replicated:");
+  unsigned later = 0, wrong = 0;
   bool has_pack = false;
-  if (has_no_history() && !b->versioned) return;
+  LISTING(l);
+  listing_read(b, "versions", l);
   FOR_WRITES(w, b) {
     const struct write *first = b->writes;
     while (strcmp(first->key, w->key) != 0) first++;
-    if (first == w)
-      has_pack |= key_check(b, w->key, time_ms, exact ? time_ms : NEVER) && w->key[0] == 'p';
+    if (first != w) continue;
+    ANSWER a = {0};
+    request_repeat(&(struct request){SITE_MAIN, "GET", object_target(b, w->key, "").s}, &a);
+    has_pack |= a.status == 200 && w->key[0] == 'p';
+    if (!state_fits(b, w->key, &a, time_ms, NEVER) || !has_versions(b, w->key, l, time_ms))
+      wrong++;
+    else if (!state_fits(b, w->key, &a, time_ms, time_ms))
+      later++;
+    if (wrong > refused || (later > ahead && !has_no_history()))
+      run_fail("%s/%s %s, and is not as it was at the reported time, %llu ms", b->name, w->key,
+               a.status == 200 ? "exists" : "is missing",
+               (unsigned long long)(time_ms - SIM_WALL_START_MS));
   }
-  if (exact) COUNT(exact_restores);
-  if (!has_pack && exact) run_fail("%s has no pack", b->name);
+  if (later || wrong) return;
+  COUNT(exact_restores);
+  if (!has_pack && !has_no_history()) run_fail("%s has no pack", b->name);
 }
 
 static _waits_ void order_check(void) {
@@ -178,34 +209,63 @@ static _waits_ void order_check(void) {
   run_fail("a deletion has overtaken a write, and no pack is left");
 }
 
-static _waits_ void fire_finish(void) {
-  if (!biased("fire")) return;
+static _waits_ int site_rebuild(const char *options) {
   cluster_lose(SITE_MAIN);
   world.lines[far] = line_sound;
+  request_must(SITE_MAIN, "GET", "/", "");
+  if (biased("damage") && !has_no_history()) backup_damage();
+  return command_run(PROGRESS_MS,
+                     text("site restore --from http://%s.invalid:%d --config kofn.yaml%s%s",
+                          site_names[far], S3_PORT, options, chance(0.8) ? " --take-over" : "")
+                         .s);
+}
+
+/* Returns whether the restore has given a credible reason why the bucket is incomplete. */
+static _waits_ bool result_check(struct bucket *b, uint64_t point_ms) {
+  const bool is_damaged = damaged && b == &buckets[0];
+  const bool has_refusals = said_of(b, "keys that could not be replicated");
+  const bool lacks = said(text("/%s lacks at least", b->name).s);
+  if (said_of(b, "its first copy was unfinished") || said_of(b, "it has no replica")) return true;
+  if (has_no_history() && b->versioned && !has_refusals) order_check();
+  if (is_damaged && (lacks || said_of(b, "it was changing") || said_of(b, "it has no summary")))
+    return lacks;
+  if (lacks && !(has_no_history() && b->versioned))
+    run_fail("the restore fails: %.1500s", world.said);
+  keys_check(b, point_ms);
+  return has_refusals || lacks;
+}
+
+/* What the first restore has left out must not come back with the next one. */
+static _waits_ void second_fire_check(uint64_t point_ms) {
+  _cleanup_free_ char *first = xmemdup(world.said, sizeof world.said);
+  for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, "replicate wait") != 0;)
+    retry_pause(&waited_ms, "the backup of the restored site");
+  if (site_rebuild("") != 0) run_fail("the second restore fails: %.1500s", world.said);
+  memcpy(world.said, first, sizeof world.said);
+  for (size_t i = 0; i < ARRAY_LEN(buckets); i++) keys_check(&buckets[i], point_ms);
+}
+
+static _waits_ void fire_finish(void) {
+  if (!biased("fire")) return;
   /* The name of a key that the command makes for itself would have the id of the process. */
   setenv("KOFN_ROOT_ACCESS_KEY", ROOT_KEY, 1);
   setenv("KOFN_ROOT_SECRET_KEY", SECRET, 1);
-  request_must(SITE_MAIN, "GET", "/", "");
-  if (biased("damage") && !has_no_history()) backup_damage();
-  const struct text line =
-      text("site restore --from http://%s.invalid:%d --config kofn.yaml --take-over",
-           site_names[far], S3_PORT);
-  const int status = command_run(PROGRESS_MS, line.s);
+  const unsigned long long at_s =
+      !has_no_history() && chance(0.2) ? (fire_ms - below(fire_ms - began_ms + 1)) / SECOND_MS : 0;
+  const uint64_t wanted_ms = at_s ? at_s * SECOND_MS : fire_ms;
+  const int status = site_rebuild(at_s ? text(" --at @%llu", at_s).s : "");
   const uint64_t point_ms = time_said("The recovery point is");
-  const bool unfinished = said("has not reached") || said("no copy of a catalog") ||
-                          said("was unfinished") || said("it has no replica");
-  if (biased("calm") && fire_ms > MAX(point_ms, began_ms) + CALM_AGE_MS_MAX && !narrow)
+  const bool has_nothing =
+      said("not reached") || said("no copy of a catalog") || said("give a later --at");
+  bool incomplete = has_nothing;
+  if (biased("calm") && wanted_ms > MAX(point_ms, began_ms) + CALM_AGE_MS_MAX && !narrow)
     run_fail("the last recovery point is more than a minute old");
-  if (status == 0 && unfinished) run_fail("an unfinished backup restores with exit 0");
-  if (has_no_history() && point_ms && !unfinished && !said("could not be replicated"))
-    order_check();
-  if (damaged && (said("plain: it was changing") || said("plain: it has no summary"))) return;
-  if (status != 0) {
-    if (unfinished || said("could not be replicated")) return;
-    if (said("lacks at least") && (damaged || has_no_history())) return;
-    run_fail("the restore fails: %.1500s", world.said);
-  }
-  for (size_t i = 0; i < ARRAY_LEN(buckets); i++) keys_check(&buckets[i], point_ms ?: fire_ms);
+  if (at_s && point_ms > wanted_ms) run_fail("the recovery point is later than --at");
+  for (size_t i = 0; i < ARRAY_LEN(buckets) && !has_nothing; i++)
+    incomplete |= result_check(&buckets[i], point_ms ?: wanted_ms);
+  if (status == 0 && incomplete) run_fail("an incomplete backup restores with exit 0");
+  if (status != 0 && !incomplete) run_fail("the restore fails: %.1500s", world.said);
+  if (status == 0 && point_ms && !biased("damage") && chance(0.25)) second_fire_check(point_ms);
 }
 
 const struct story story_fire = {"fire", fire_prepare, fire_play, fire_finish};

@@ -248,7 +248,8 @@ const struct cmd cmd_rows_data[] = {
           "configuration as REMOTE."},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
-          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest), AT(take_over)},
+          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest), AT(take_over),
+          AT(trial)},
           "restores users, access keys, settings and objects into an empty cluster. With --bucket "
           "it repairs a bucket of a cluster that is in use. It uses the keys of the configured "
           "remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, KOFN_IMPORT_SECRET_KEY and "
@@ -269,6 +270,7 @@ const struct cmd cmd_rows_data[] = {
            {AT(plan), "--plan", NULL, "only shows what would be restored."},
            {AT(latest), "--latest", NULL, "also takes what arrived after the recovery point."},
            {AT(take_over), "--take-over", NULL, "takes the backup even from a running cluster."},
+           {AT(trial), "--trial", NULL, "tests the restore, and writes nothing to the backup."},
            {AT(new_secrets), "--new-secrets", "FILE",
             "replaces every restored secret key and password, and writes the new ones to FILE."},
            {AT(catalog), "--catalog", "NAME", "BUCKET[/CLUSTER[/COPY]] of the catalog to restore"},

@@ -11,7 +11,7 @@
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
-#include "server/replicate/state/point.h"
+#include "server/replicate/owner.h"
 
 #define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
@@ -198,6 +198,32 @@ static void predecessor_mark(struct search *s, const json_t *copy, const char *l
   }
 }
 
+static bool descends_from(const struct search *s, const json_t *copy, const char *cluster) {
+  for (size_t i = 0; copy && i < json_object_size(s->clusters); i++) {
+    copy = json_object_get(s->copies, text_of(copy, "restored"));
+    if (copy && strcmp(text_of(copy, "cluster"), cluster) == 0) return true;
+  }
+  return false;
+}
+
+/* Returns whether a cluster that this one was restored from has taken the backup back. */
+static _waits_ bool is_undone(struct search *s, const json_t *copy) {
+  const char *name = text_of(copy, "name");
+  struct point_place place = {s->r->run.source, slice_of(name, strcspn(name, "/"))};
+  struct claim claim;
+  CALL call = {0};
+  if (!text_of(copy, "restored")[0]) return false;
+  snprintf(place.cluster, sizeof place.cluster, "%.32s", text_of(copy, "cluster"));
+  for (size_t i = 0; i < json_object_size(s->clusters); i++) {
+    if (!claim_read(&place, &call, &claim) && call.status != 403)
+      snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
+    if (strlen(claim.text) != ID128_HEX_LEN) break;
+    if (descends_from(s, copy, claim.text)) return true;
+    memcpy(place.cluster, claim.text, sizeof place.cluster);
+  }
+  return false;
+}
+
 static _waits_ void clusters_gather(struct search *s) {
   _cleanup_free_ const char **names = alloc_checked(catalog_sorted_keys(s->copies));
   struct fiber_group heads = {0};
@@ -211,6 +237,10 @@ static _waits_ void clusters_gather(struct search *s) {
     json_array_append(cluster_of(s, copy), copy);
   }
   json_object_foreach(s->clusters, name, copies) {
+    if (is_undone(s, last_of(copies))) { /* At --at, either cluster may have been the owner. */
+      if (!s->r->at_ms) json_object_set(last_of(copies), "replaced", json_true());
+      continue;
+    }
     json_array_foreach(copies, i, copy) {
       predecessor_mark(s, copy, "previous");
       if (i == 0 || !text_of(json_array_get(copies, i - 1), "restored")[0])

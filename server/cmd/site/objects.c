@@ -26,12 +26,8 @@ static struct slice bucket_of(const json_t *source) {
   return slice_str(strchr(text_of(source, "target"), '/') + 1);
 }
 
-static bool is_filled(const struct restore *r, const json_t *source) {
-  return catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
-}
-
 static const json_t *entry_of(const struct restore *r, const json_t *source) {
-  return catalog_entry(is_filled(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS,
+  return catalog_entry(restore_fills(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS,
                        text_of(source, "bucket"));
 }
 
@@ -82,6 +78,11 @@ static void view_close(struct view *v) {
   tombstones_unload(&v->stamped.tombstones);
 }
 
+/* A repair without --at is a failback, and takes the latest state. */
+static bool uses_point(const struct restore *r, const json_t *source) {
+  return r->at_ms || restore_fills(r, source);
+}
+
 /* Returns false after a finding. */
 static _waits_ bool view_open(struct restore *r, const json_t *source, struct view *v,
                               struct copy *copy) {
@@ -105,12 +106,10 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      store.traits.versioned,
                      defaults_of(entry_of(r, source))};
   v->defaults.rights = flag_of(source, "complete");
-  const uint64_t cut_ms = point_can_cut(&store.traits) ? restore_point_cut(r, source) : 0;
-  if (cut_ms && is_filled(r, source)) {
+  const uint64_t cut_ms = uses_point(r, source) ? restore_point_cut(r, source) : 0;
+  if (cut_ms && point_can_cut(&store.traits)) {
     v->history.at_ms = cut_ms;
     v->history.clients_ms = r->at_ms ? r->at_ms : UINT64_MAX;
-  } else if (r->at_ms) {
-    v->history.at_ms = MAX(r->at_ms, cut_ms); /* Earlier changes may have arrived after --at. */
   }
   const char *catalog =
       r->copy ? text_of(r->copy, "name")
@@ -132,7 +131,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   v->defaults.catalog_bucket = v->stamped.tombstones.bucket;
   v->defaults.at_ms = v->history.at_ms;
   copy->restore = &v->defaults;
-  v->stamped.deleted_until_ms = v->history.at_ms;
+  v->stamped.deleted_until_ms = cut_ms ? cut_ms : r->at_ms;
   return true;
 }
 
@@ -173,7 +172,9 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
 static _waits_ int source_walk(struct restore *r, json_t *source, struct copy copy) {
   const char *bucket = text_of(source, "bucket");
   _cleanup_(view_close) struct view v = {0};
-  if (!view_open(r, source, &v, &copy) || (!copy.repair && !restore_point_check(r, source))) {
+  const bool reports = !copy.repair || copy.mode != COPY_WRITE;
+  if (!view_open(r, source, &v, &copy) ||
+      (reports && uses_point(r, source) && !restore_point_check(r, source))) {
     r->has_failures = true;
     return CMD_OK;
   }
@@ -191,7 +192,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   }
   if (status != CMD_OK) return status;
   json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
-  if (!copy.repair || copy.mode != COPY_WRITE) view_report(r, source, &v);
+  if (reports) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
     /* A time before the first copy must not empty the bucket. */
@@ -308,7 +309,7 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   size_t i;
   r->sum = (struct copy_progress){0};
   json_array_foreach(r->sources, i, source) {
-    if (status == CMD_OK && is_filled(r, source))
+    if (status == CMD_OK && restore_fills(r, source))
       status = source_walk(
           r, source,
           (struct copy){.mode = mode,
@@ -329,7 +330,7 @@ _waits_ int restore_backup_rewind(struct restore *r) {
   if (remote_open_writable(fiber_env(), &config, words, &backup) < 0) return FAIL(r, "%s", words);
   json_array_foreach(r->sources, i, source) {
     const json_t *remote = restore_remote_find(r, text_of(source, "target"));
-    if (status != CMD_OK || !is_filled(r, source) || !flag_of(source, "complete") ||
+    if (status != CMD_OK || !restore_fills(r, source) || !flag_of(source, "complete") ||
         !flag_of(source, "rewinds") || !remote)
       continue;
     if (!restore_is_source(r, remote)) {
@@ -403,7 +404,7 @@ static _waits_ const char *unreplicated_protect(struct copy *copy, const struct 
       return "it stays, because its versions in the backup cannot be listed";
     list_foreach(it, &page) if (is_copy_of(&store, version_of(it), own)) return NULL;
   }
-  return "it stays, because the backup has no copy of it; --force discards it";
+  return "it stays, because the backup has no copy of it; --force discards it if nothing fails";
 }
 
 _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_repair *repair) {
@@ -411,9 +412,10 @@ _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_r
   json_t *source;
   size_t i;
   *repair = (struct copy_repair){r->began_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
-  if (r->run.a->deletes && !r->at_ms && !r->run.a->force) repair->protects = unreplicated_protect;
+  /* A --force that gets past a failure is no consent to discard objects. */
+  if (!r->at_ms && (!r->run.a->force || r->has_failures)) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {
-    if (status != CMD_OK || is_filled(r, source)) continue;
+    if (status != CMD_OK || restore_fills(r, source)) continue;
     if (r->run.a->deletes && !flag_of(source, "complete"))
       return REFUSE(r, "--delete needs a complete replica, and the rule for %s leaves changes out",
                     text_of(source, "target"));

@@ -1,15 +1,17 @@
-/* point.c: chooses the recovery point of a restore, and checks each copy against it. It also finds
- * out whether the restored cluster may write to the backup. See docs/internals/points.md. */
+/* point.c: chooses the recovery point of a restore, and checks each copy against it.
+ * See docs/internals/points.md. */
 #include "config/config.h"
 #include "config/util/clock.h"
 #include "config/util/site_mutant.h"
 #include "server/cmd/site/restore.h"
+#include "server/copy/history.h"
+#include "server/copy/store/request.h"
 #include "server/replicate/owner.h"
 #include "server/s3/replication/rules.h"
 
-#define ANSWER_POLL_MS 500
+#define PAGE_VERSIONS 1000
 
-static struct point_place place_of(const struct restore *r, const char *cluster) {
+struct point_place restore_point_place(const struct restore *r, const char *cluster) {
   const char *name = text_of(r->copy, "name");
   struct point_place place = {r->run.source, slice_of(name, strcspn(name, "/"))};
   if (!r->copy && r->run.configured) place.bucket = slice_str(r->run.configured->catalog_bucket);
@@ -21,11 +23,13 @@ static struct point_place place_of(const struct restore *r, const char *cluster)
 
 /* The points of a backup that has been stopped say nothing about what other rules have copied. */
 static bool catalog_has_backup(const struct restore *r) {
-  json_auto_t *id = catalog_words(S3_BACKUP_RULE "%s:", text_of(r->copy, "remote"));
+  json_auto_t *id = catalog_words(S3_BACKUP_RULE "%s:",
+                                  r->copy ? text_of(r->copy, "remote") : r->run.configured->name);
+  const json_t *catalog = r->copy ? r->catalog : r->run.cluster;
   const char *name;
   json_t *entry, *rule;
   size_t i;
-  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
     json_array_foreach(json_object_get(entry, "replication"), i, rule) {
       if (slice_starts_with(slice_str(text_of(rule, "id")), slice_str(json_string_value(id))))
         return true;
@@ -34,56 +38,113 @@ static bool catalog_has_backup(const struct restore *r) {
   return false;
 }
 
-/* The catalog is copied after the cut, so it may have buckets that did not exist then. */
-static void later_buckets_drop(struct restore *r) {
+/* Returns the order in time of the chosen catalog and the point's own, like strcmp. */
+static int catalog_order(const struct restore *r) {
+  const char *key = strchr(text_of(r->copy, "name"), '/');
+  return strcmp(key ? key + 1 : "", text_of(r->point, "catalog"));
+}
+
+static bool catalog_is_named(const struct restore *r) {
+  return r->run.a->catalog && strcmp(r->run.a->catalog, text_of(r->copy, "name")) == 0;
+}
+
+/* The catalog is not copied at the moment of the cut, so the two may have different buckets. */
+static void buckets_match(struct restore *r) {
+  json_t *buckets = catalog_entries(r->catalog, CATALOG_BUCKETS), *entry;
   const char *hex;
-  json_t *entry;
   json_object_foreach(json_object_get(r->point, "buckets"), hex, entry) {
     const char *name = text_of(entry, "name");
-    if (json_object_get(entry, "cut_ms") ||
-        point_get(entry, "created_ms") <= point_get(r->point, "time_ms"))
-      continue;
-    if (json_object_del(catalog_entries(r->catalog, CATALOG_BUCKETS), name) == 0)
-      restore_report(r, "note", name, json_string("it was created after the recovery point"));
+    if (!json_object_get(entry, "cut_ms")) {
+      if (point_get(entry, "created_ms") > point_get(r->point, "time_ms") &&
+          (!catalog_is_named(r) || catalog_order(r) <= 0) && json_object_del(buckets, name) == 0)
+        restore_report(r, "note", name, json_string("it was created after the recovery point"));
+    } else if (!r->run.a->bucket && !json_object_get(buckets, name)) {
+      restore_report(r, catalog_is_named(r) ? "note" : "missing", name,
+                     json_string("the recovery point has it, but this catalog does not; restore it "
+                                 "with --bucket and another --at"));
+    }
   }
+}
+
+/* Changes to the point's catalog, unless that was copied after --at. */
+static _waits_ int catalog_follow(struct restore *r, struct slice bucket, struct slice secret) {
+  const int order = catalog_order(r);
+  if (!r->copy || !order || catalog_is_named(r) || restore_is_own(r, r->copy)) return CMD_OK;
+  if (r->at_ms && (order < 0 || r->run.a->new_secrets)) return CMD_OK;
+  json_auto_t *name =
+      catalog_words("%.*s/%s", (int)bucket.len, bucket.data, text_of(r->point, "catalog"));
+  if (order > 0)
+    restore_report(r, "note", "*",
+                   catalog_words("later changes of users, access keys and buckets are left out, "
+                                 "including revocations; --catalog %s takes them",
+                                 text_of(r->copy, "name")));
+  json_decref(TAKE(r->copy));
+  if (restore_catalog_find(r, json_string_value(name), secret) == CMD_OK) return CMD_OK;
+  return FAIL(r, "the recovery point's catalog is missing; --latest restores without it");
+}
+
+/* Sets r->lacks_point. A time before the first claim is one of a release without points. */
+static _waits_ bool absence_judge(struct restore *r, const struct point_place *place, char *why) {
+  r->lacks_point = r->has_claim && !r->at_ms;
+  if (!r->has_claim || !r->at_ms) return true;
+  const struct point_key key = claim_key(place);
+  struct copy_store store = {&copy_store_s3, place->remote, .bucket = place->bucket};
+  _cleanup_(lister_free) struct lister l = {&store, slice_str(key.text), .one_key = true};
+  json_auto_t *later = NULL;
+  if (store.ops->survey(&store, l.prefix, &store.traits, why)) return false;
+  /* Without versions, a later point has overwritten the one of that time. */
+  if (!store.traits.versioned && !point_find(place, (struct point_query){0}, &later, why))
+    return false;
+  while (!later && !l.ended) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    if (lister_fetch(&l, PAGE_VERSIONS, &page, why)) return false;
+    list_foreach(it, &page) r->lacks_point |= version_of(it)->time_ms <= r->at_ms;
+  }
+  return true;
 }
 
 _waits_ int restore_point_find(struct restore *r, const json_t *choice, struct slice secret) {
   const struct cmd_args *a = r->run.a;
-  struct point_place place =
-      place_of(r, r->copy ? text_of(r->copy, "cluster") : text_of(r->run.status, "cluster_id"));
+  struct point_place place = restore_point_place(
+      r, r->copy ? text_of(r->copy, "cluster") : text_of(r->run.status, "cluster_id"));
   /* A thief who has the catalog's key can backdate a point, but not its arrival. */
   const struct point_query query = {point_get(choice, "point"), r->at_ms,
                                     a->new_secrets ? r->at_ms : 0};
   CALL call = {0};
   struct claim claim;
   char why[WHY_BYTES];
-  if (!place.cluster[0] || (r->copy && !catalog_has_backup(r))) return CMD_OK;
+  if (!place.cluster[0] || !catalog_has_backup(r)) return CMD_OK;
   if (!claim_read(&place, &call, &claim))
     return FAIL(r, "cannot read who owns the backup: %s", call.words);
   r->has_claim = claim.text[0];
-  if (a->latest || (choice && !query.number)) return CMD_OK;
+  if (a->latest) return CMD_OK;
   struct catalog_key key;
   if (catalog_key_derive(secret, slice_str(place.cluster), &key) < 0)
     return FAIL(r, "out of memory");
   place.key = &key;
-  if (!point_find(&place, query, &r->point, why))
+  bool ok = (choice && !query.number) || point_find(&place, query, &r->point, why);
+  if (ok && !r->point) ok = absence_judge(r, &place, why);
+  explicit_bzero(&key, sizeof key);
+  if (!ok)
     return FAIL(r, "cannot read the recovery points: %s; --latest restores without them", why);
   if (choice && point_get(r->point, "number") != query.number)
     return FAIL(r, "the recovery point of the unfinished restore is gone; begin with empty drives");
+  const int status = r->point && !choice ? catalog_follow(r, place.bucket, secret) : CMD_OK;
+  if (status == CMD_OK && r->copy) buckets_match(r);
+  return status;
+}
 
-  json_auto_t *name = catalog_words("%.*s/%s", (int)place.bucket.len, place.bucket.data,
-                                    text_of(r->point, "catalog"));
-  const char *chosen = text_of(r->copy, "name");
-  const bool named = choice || (a->catalog && strcmp(a->catalog, chosen) == 0);
-  if (r->point && !r->at_ms && !named && !restore_is_own(r, r->copy) &&
-      strcmp(json_string_value(name), chosen) != 0) {
-    json_decref(TAKE(r->copy));
-    if (restore_catalog_find(r, json_string_value(name), secret) != CMD_OK)
-      return FAIL(r, "the recovery point's catalog is missing; --latest restores without it");
-  }
-  later_buckets_drop(r);
-  return CMD_OK;
+/* A cluster that is lost soon after its own restore still has the points of its predecessor. */
+static void unfinished_report(struct restore *r, const char *bucket, const char *cause) {
+  const char *earlier = text_of(r->copy, "restored");
+  restore_report(r, "missing", bucket,
+                 catalog_words("%s, so only what had arrived comes back", cause));
+  if (earlier[0])
+    restore_report(r, "note", bucket,
+                   catalog_words("the lost cluster was itself restored; to repeat that restore, "
+                                 "give --catalog %s and the same --at, if it had one",
+                                 earlier));
 }
 
 void restore_point_print(struct restore *r) {
@@ -92,15 +153,23 @@ void restore_point_print(struct restore *r) {
     printf("The recovery point is %s (@%lld.%03lld), %s.\n", moment_utc(time_ms).text,
            time_ms / 1000, time_ms % 1000, moment_age(time_ms, (int64_t)realtime_ms()).text);
     if (r->at_ms && point_get(r->point, "stored_ms") > r->at_ms)
-      printf("It arrived after --at, at %s. After a break-in, give --new-secrets.\n",
-             moment_utc(number_of(r->point, "stored_ms")).text);
-  } else if (r->has_claim && !r->at_ms && !r->run.a->latest) {
-    restore_report(r, "missing", "*",
-                   json_string("the backup has not reached its first recovery point, so only what "
-                               "had arrived comes back"));
+      printf("It arrived after --at, at %s. After a break-in, give %s.\n",
+             moment_utc(number_of(r->point, "stored_ms")).text,
+             r->rebuilds ? "--new-secrets" : "--latest");
+    if (number_of(r->point, "unreadable"))
+      restore_report(
+          r, "note", "*",
+          catalog_words("later recovery points that are damaged or have another key: %lld",
+                        number_of(r->point, "unreadable")));
+  } else if (r->lacks_point) {
+    unfinished_report(r, "*",
+                      r->at_ms ? "the backup had not reached a recovery point by --at"
+                               : "the backup has not reached its first recovery point");
   } else {
     printf("%s, so this restores whatever had arrived, unchecked.\n",
-           r->run.a->latest ? "--latest uses no recovery point" : "There is no recovery point");
+           r->run.a->latest ? "--latest uses no recovery point"
+           : r->lacks_key   ? "Recovery points need --key-file"
+                            : "There is no recovery point");
   }
 }
 
@@ -111,7 +180,7 @@ static const json_t *entry_find(const struct restore *r, const json_t *source) {
   json_t *entry;
   json_object_foreach(json_object_get(r->point, "buckets"), hex, entry) {
     if (strcmp(text_of(entry, "name"), text_of(source, "bucket")) == 0 &&
-        strcmp(text_of(entry, "target"), target) == 0)
+        (!json_object_get(entry, "target") || strcmp(text_of(entry, "target"), target) == 0))
       return entry;
   }
   return NULL;
@@ -141,109 +210,98 @@ static void entry_report(struct restore *r, const json_t *entry, const struct ta
     restore_report(
         r, "missing", bucket,
         catalog_words("keys that could not be replicated: %lld", number_of(entry, "refused")));
-  if (t->later)
+}
+
+/* The new owner rewinds the backup. After that, only an --at from before shows later changes. */
+static void later_report(struct restore *r, const json_t *source, const struct tally *t) {
+  const char *bucket = text_of(source, "bucket");
+  const unsigned long long count = t->later + t->later_tombstones;
+  const json_t *choice = r->rebuilds ? r->record : json_object_get(r->record, "deleted");
+  const long long ms = r->at_ms ? (long long)r->at_ms : number_of(choice, "began_ms");
+  const char *which = r->at_ms ? "those that had arrived by --at" : "them too";
+  struct sentence s = {""};
+  if (!count) return;
+  sentence_add(&s, "writes and deletions after the recovery point that are left out: %llu", count);
+  if (r->run.a->plan || !restore_fills(r, source))
+    sentence_add(&s, "; --latest takes %s", which);
+  else if (r->is_trial)
+    sentence_add(&s, "; --latest takes %s, on empty drives", which);
+  else if (point_can_cut(&t->traits))
+    sentence_add(&s, "; `--bucket %s --latest --at @%lld.%03lld --delete` takes %s", bucket,
+                 ms / 1000, ms % 1000, which);
+  restore_report(r, "note", bucket, json_string(s.text));
+}
+
+/* Reports a loss, or else what the summary cannot prove. */
+static void summary_report(struct restore *r, const json_t *source, const json_t *summary,
+                           const struct tally *t) {
+  const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
+  const uint64_t versions = point_get(summary, "versions");
+  uint64_t missing = tally_missing(t, summary);
+  if (!missing && t->traits.versioned) missing = tally_versions_missing(t, summary);
+  if (missing && !SITE_MUTANT(summary_unchecked)) {
+    restore_report(
+        r, "missing", bucket,
+        catalog_words("%s lacks at least %llu of the versions that the bucket had at %s", target,
+                      (unsigned long long)missing, moment_utc(number_of(summary, "time_ms")).text));
+    /* A repair must not delete what only the backup has lost. */
+    r->has_failures |= r->run.a->deletes && !restore_fills(r, source);
+    return;
+  }
+  if (!json_object_get(summary, "sizes"))
     restore_report(r, "note", bucket,
-                   catalog_words("writes and deletions after the recovery point that are left out: "
-                                 "%llu; --latest takes %s",
-                                 (unsigned long long)t->later,
-                                 r->at_ms ? "those that had arrived by --at" : "them too"));
+                   json_string("it was changing, so only a minimum number of objects is checked"));
+  else if (!tally_matches(t, summary))
+    restore_report(r, "note", bucket,
+                   catalog_words("%s has versions that the bucket did not have then, so only a "
+                                 "minimum number of objects is checked",
+                                 target));
+  if (!t->traits.history && versions > point_get(summary, "objects") && t->versions != versions)
+    restore_report(r, "note", bucket,
+                   catalog_words("%s %s", target,
+                                 t->traits.versioned
+                                     ? "also keeps deleted versions, so only a minimum number of "
+                                       "noncurrent ones is checked"
+                                     : "has no versioning, so no noncurrent version comes back"));
 }
 
 _waits_ bool restore_point_check(struct restore *r, json_t *source) {
+  if (!r->point) return true;
   const json_t *entry = entry_find(r, source), *summary = json_object_get(entry, "summary");
   const char *bucket = text_of(source, "bucket");
+  const struct point_place place = restore_point_place(r, "");
   const struct slice target = slice_str(text_of(entry, "target"));
   const bool is_older = summary && point_get(summary, "cut_ms") != point_get(entry, "cut_ms");
   char why[WHY_BYTES];
   struct tally now, then;
-  if (!r->point) return true;
-  if (!point_get(entry, "cut_ms")) {
-    restore_report(
-        r, "missing", bucket,
-        json_string("its first copy was unfinished, so only what had arrived comes back"));
+  if (entry ? !point_get(entry, "cut_ms") : catalog_order(r) == 0 && restore_fills(r, source)) {
+    unfinished_report(r, bucket, "its first copy was unfinished");
     return true;
   }
-  if (!tally_copy(r->run.source, target, point_get(entry, "cut_ms"), &now, why) ||
-      (is_older && !tally_copy(r->run.source, target, point_get(summary, "cut_ms"), &then, why))) {
+  if (!entry) {
+    restore_report(
+        r, "note", bucket,
+        json_string(
+            "it is not in the recovery point, so whatever had arrived comes back, unchecked"));
+    return true;
+  }
+  if (!tally_copy(&place, target, point_get(entry, "cut_ms"), &now, why) ||
+      (is_older && !tally_copy(&place, target, point_get(summary, "cut_ms"), &then, why))) {
     restore_report(r, "failed", bucket,
                    catalog_words("cannot read %s: %s", text_of(source, "target"), why));
     return false;
   }
   entry_report(r, entry, &now);
+  later_report(r, source, &now);
   json_object_set(source, "has_later", json_boolean(now.later));
   if (!summary || (is_older && !point_can_cut(&now.traits))) {
     restore_report(r, "note", bucket, json_string("it has no summary to be checked against"));
     return true;
   }
-  const uint64_t missing = tally_missing(is_older ? &then : &now, summary);
-  if (missing && !SITE_MUTANT(summary_unchecked))
-    restore_report(r, "missing", bucket,
-                   catalog_words("%s lacks at least %llu of the versions that the bucket had at %s",
-                                 text_of(source, "target"), (unsigned long long)missing,
-                                 moment_utc(number_of(summary, "time_ms")).text));
-  else if (!is_older && !json_object_get(summary, "sizes"))
+  summary_report(r, source, summary, is_older ? &then : &now);
+  if (is_older)
     restore_report(r, "note", bucket,
-                   json_string("it was changing, so only a minimum number of objects is checked"));
-  else if (is_older)
-    restore_report(r, "note", bucket,
-                   catalog_words("it is checked against its last summary, of %s",
+                   catalog_words("what was written after its last summary, of %s, is not checked",
                                  moment_utc(number_of(summary, "time_ms")).text));
   return true;
-}
-
-/* ---- the owner ---- */
-
-static _waits_ bool owner_ask(const struct point_place *place, struct remote_writable *backup,
-                              struct remote_call *call, bool *ret_alive) {
-  struct claim claim = {CLAIM_ASKED};
-  puts("Asking whether the cluster that owns the backup is still running.");
-  fflush(stdout);
-  if (!claim_write(place, backup, call, CLAIM_ASKED)) return false;
-  for (unsigned ms = 0; ms < OWNER_ANSWER_MS && !*ret_alive; ms += ANSWER_POLL_MS) {
-    if (fiber_sleep(ANSWER_POLL_MS) < 0 || !claim_read(place, call, &claim)) return false;
-    *ret_alive = strcmp(claim.text, CLAIM_ASKED) != 0;
-  }
-  return true;
-}
-
-static _waits_ bool owner_settle(struct restore *r, struct remote_writable *backup,
-                                 struct remote_call *call) {
-  const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
-  struct point_place place = place_of(r, known[0] ? known : text_of(r->copy, "cluster"));
-  bool alive = known[0] && !r->run.a->take_over;
-  if (!owner_find(&place, call)) return false;
-  if (strcmp(place.cluster, own) != 0) {
-    r->is_trial = true;
-    if (!r->rebuilds) return true;
-    json_object_set_new(r->record, "owner", json_string(place.cluster));
-    if (!restore_remote_find(r, text_of(r->copy, "remote"))) return true;
-    if (!alive && !r->run.a->take_over && !owner_ask(&place, backup, call, &alive)) return false;
-    if (alive || import_stopped) return true;
-    if (!claim_write(&place, backup, call, own)) return false;
-  }
-  r->is_trial = false;
-  if (r->rebuilds) json_object_del(r->record, "owner");
-  return true;
-}
-
-_waits_ int restore_owner_settle(struct restore *r) {
-  const struct remote_config config = import_source_config(&r->run);
-  const char *remote = text_of(r->copy, "remote");
-  struct remote_writable *backup;
-  CALL call = {0};
-  if (!r->has_claim) return CMD_OK;
-  if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)
-    return FAIL(r, "%s", call.words);
-  fiber_sleep(0); /* The loop's clock has stood still. */
-  const bool ok = owner_settle(r, backup, &call);
-  remote_close(remote_of(backup));
-  if (import_stopped) return FAIL(r, "interrupted");
-  if (!ok && !(r->is_trial && call.status == 403))
-    return FAIL(r, "cannot find out who owns the backup: %s", call.words);
-  if (r->is_trial && r->rebuilds && restore_remote_find(r, remote))
-    printf(
-        "%s, so this is a trial, and replicates nothing.\n"
-        "`kofn replicate add --all %s --take-over` hands the backup to this cluster.\n",
-        ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote);
-  return CMD_OK;
 }

@@ -8,7 +8,8 @@
  *
  *   copy, at, at_ms, new_secrets   what was chosen
  *   point, latest                  the number of the recovery point or 0, and --latest
- *   owner                          in a trial, the cluster that owns the backup
+ *   began_ms                       when the first run began
+ *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
@@ -68,6 +69,8 @@ static int record_begin(struct restore *r) {
       json_pack("{s:s, s:s, s:I, s:I, s:b}", "copy", text_of(r->copy, "name"), "at",
                 a->at ? a->at : "", "at_ms", (json_int_t)r->at_ms, "point",
                 (json_int_t)number_of(r->point, "number"), "latest", a->latest != NULL);
+  if (!r->rebuilds || !flag_of(r->record, "unfinished"))
+    json_object_set_new(choice, "began_ms", json_integer((json_int_t)r->began_ms));
   if (r->rebuilds) {
     json_object_update(r->record, choice);
     json_object_set(r->record, "unfinished", json_true());
@@ -214,6 +217,7 @@ static _waits_ int catalog_choose(struct restore *r, json_t *names) {
   if (choice) return choice_continue(r, choice, names);
   if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names)) {
     const char *secret = r->run.configured ? r->run.configured->catalog_key : NULL;
+    r->lacks_key = !secret;
     return r->at_ms && secret ? restore_point_find(r, NULL, slice_str(secret)) : CMD_OK;
   }
   int status = a->bucket ? CMD_OK : restore_empty_check(r);
@@ -386,6 +390,7 @@ static _waits_ int fill_run(struct restore *r) {
 /* Clients may have used the cluster since, so the same command changes nothing. */
 static int finished_report(struct restore *r) {
   const long long findings = number_of(r->record, "findings");
+  if (restore_owner_check(r) != CMD_OK) return CMD_REFUSED;
   if (!choice_is_repeated(r, r->record) ||
       (r->run.a->new_secrets && !flag_of(r->record, "new_secrets")))
     return REFUSE(r,
@@ -408,11 +413,13 @@ static _waits_ int restore_run(struct restore *r) {
   import_signals_catch();
   if (status == CMD_OK) status = import_target_open(&r->run);
   if (status == CMD_OK) status = catalog_choose(r, names);
+  if (status == CMD_OK) status = restore_owner_check(r);
   if (status == CMD_OK) status = work_choose(r, names);
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
-  if (status == CMD_OK && fills) restore_point_print(r);
+  if (status == CMD_OK && (fills || r->at_ms)) restore_point_print(r);
+  if (status == CMD_OK && fills) restore_owner_print(r);
   if (status == CMD_OK && fills) status = restore_settings_send(r, RESTORE_PLAN);
   if (status == CMD_OK && !r->rebuilds && json_array_size(r->sources) &&
       !set_has_all(buckets_of(r->wanted), names))
@@ -442,6 +449,7 @@ int cmd_site_restore(const struct cmd_args *a) {
   if (fault) return cmd_misused("site", "--at `%s` %s", a->at, fault);
   if (!a->bucket && (a->prefix || a->deletes))
     return cmd_misused("site", "%s needs --bucket", a->prefix ? "--prefix" : "--delete");
+  if (a->trial && a->take_over) return cmd_misused("site", "give --trial or --take-over, not both");
   json_auto_t *prefix = json_string(a->prefix ? a->prefix : "");
   if (!prefix) return cmd_misused("site", "--prefix is not UTF-8");
   _cleanup_(config_file_free) struct config_file f = {""};

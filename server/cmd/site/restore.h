@@ -11,6 +11,8 @@
 #define FAIL(r, ...) import_report_error(&(r)->run, CMD_FAILED, __VA_ARGS__)
 #define REFUSE(r, ...) import_report_error(&(r)->run, CMD_REFUSED, __VA_ARGS__)
 
+struct point_place;
+
 struct restore {
   struct import_run run; /* the two stores, the cluster's catalog and the report */
   uint64_t at_ms;        /* 0: the latest state */
@@ -18,13 +20,15 @@ struct restore {
   json_t *remotes;       /* of the cluster's configuration, as the admin port lists them */
   json_t *record;        /* see restore.c */
 
-  json_t *copy;    /* the chosen copy of the catalog, or NULL; see catalogs.c */
-  json_t *catalog; /* borrowed from `copy` */
-  json_t *point;   /* the recovery point, or NULL */
-  bool has_claim;  /* The lost cluster has written recovery points, or was about to. */
-  bool is_trial;   /* Another cluster owns the backup. */
-  bool rebuilds;   /* The cluster is new, and takes the place of the lost one. */
-  json_t *wanted;  /* a catalog of the entries that this run brings back */
+  json_t *copy;     /* the chosen copy of the catalog, or NULL; see catalogs.c */
+  json_t *catalog;  /* borrowed from `copy` */
+  json_t *point;    /* the recovery point, or NULL */
+  bool has_claim;   /* The lost cluster has written recovery points, or was about to. */
+  bool lacks_point; /* It had begun to by --at, but had not reached one. */
+  bool lacks_key;   /* A repair has no catalog_key, so it cannot read the points. */
+  bool is_trial;    /* Another cluster owns the backup. */
+  bool rebuilds;    /* The cluster is new, and takes the place of the lost one. */
+  json_t *wanted;   /* a catalog of the entries that this run brings back */
   /* The copies to read. Each is {"bucket", "target", "prefix", "complete"}. A bucket that
    * `wanted` has is filled, and any other is repaired. */
   json_t *sources;
@@ -41,12 +45,20 @@ _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *pla
  * run, or NULL. */
 _must_check_ _waits_ int restore_point_find(struct restore *r, const json_t *choice,
                                             struct slice secret);
+struct point_place restore_point_place(const struct restore *r, const char *cluster);
 void restore_point_print(struct restore *r);
 /* Returns when a copy was at the point, by its store's clock, or 0. */
 uint64_t restore_point_cut(const struct restore *r, const json_t *source);
 /* Reports how a copy differs from the point, and sets its "has_later". False is a failure. */
 _waits_ bool restore_point_check(struct restore *r, json_t *source);
-/* Takes the backup over unless its owner is running. It sets r->is_trial, and changes r->record. */
+
+/* owner.c: returns whether --trial holds, from this run or from the one that built the cluster. */
+bool restore_only_reads(const struct restore *r);
+/* Refuses a --trial or --take-over that this cluster cannot honour. */
+_must_check_ int restore_owner_check(struct restore *r);
+/* Says beforehand whether the cluster will write to the backup. */
+void restore_owner_print(const struct restore *r);
+/* Takes the backup over unless this is a trial. It sets r->is_trial, and changes r->record. */
 _must_check_ _waits_ int restore_owner_settle(struct restore *r);
 
 /* sources.c: returns whether one of r->remotes has the address of --from. */
@@ -83,6 +95,10 @@ static inline void restore_report(struct restore *r, const char *finding, const 
                                   json_t *why) {
   import_report_finding(&r->run, finding,
                         json_pack("{s:s, s:s, s:o}", "kind", "bucket", "name", bucket, "why", why));
+}
+
+static inline bool restore_fills(const struct restore *r, const json_t *source) {
+  return catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
 }
 
 static inline bool restore_is_own(const struct restore *r, const json_t *copy) {

@@ -123,6 +123,7 @@ static void stale_pool_drop(struct restore *r, const char *bucket, json_t *entry
 void restore_bucket_want(struct restore *r, const char *bucket) {
   json_t *entry = json_deep_copy(catalog_entry(r->catalog, CATALOG_BUCKETS, bucket));
   json_t *rules = json_object_get(entry, "replication");
+  if (restore_only_reads(r)) json_array_clear(rules);
   for (size_t i = json_array_size(rules); i-- > 0;) {
     const char *to = text_of(json_array_get(rules, i), "to");
     if (restore_remote_find(r, to)) continue;

@@ -5,11 +5,13 @@
 #include "server/copy/copy.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
+#include "server/copy/tombstone.h"
 #include "server/s3/replication/board.h"
 
 #define POINTS_PER_KEY 100 /* MinIO limits the versions of a key. */
 #define KEYS_MAX 9999999999ULL
 #define PAGE_VERSIONS 1000
+#define HEADS_AT_ONCE 32
 #define VERSIONS _cleanup_(versions_free) struct list
 
 /* ---- finding a point ---- */
@@ -45,6 +47,7 @@ struct search {
   struct copy_store store;
   struct point_query query;
   json_t *best;
+  uint64_t unreadable; /* above the best one */
   bool has_later;
   char *why;
 };
@@ -57,6 +60,7 @@ static bool point_fits(const struct point_query *q, const json_t *point) {
 /* Reads the versions of one key from the oldest up, so a key that is too new costs one request. A
  * delayed or replayed write may lie above a later point. */
 static _waits_ bool key_search(struct search *s, const struct list *versions) {
+  const uint64_t in_later_keys = s->unreadable;
   for (const struct list *it = versions->prev; it != versions; it = it->prev) {
     const struct copy_version *v = version_of(it);
     json_auto_t *point = NULL;
@@ -65,6 +69,7 @@ static _waits_ bool key_search(struct search *s, const struct list *versions) {
     s->has_later |= late;
     if (late) continue;
     if (!point_read(s->place, &s->store, v, &point, s->why)) return false;
+    s->unreadable += !point && (!s->query.time_ms || v->time_ms <= s->query.time_ms);
     if (point && !point_fits(&s->query, point)) {
       s->has_later = true;
       break;
@@ -72,6 +77,7 @@ static _waits_ bool key_search(struct search *s, const struct list *versions) {
     if (point_get(point, "number") <= point_get(s->best, "number")) continue;
     json_decref(s->best);
     s->best = TAKE(point);
+    s->unreadable = in_later_keys;
   }
   return true;
 }
@@ -101,26 +107,71 @@ _waits_ bool point_find(const struct point_place *place, struct point_query quer
   }
   /* Without versions, a later point may have overwritten the one that fits best. */
   if (!ok || (s.has_later && !s.store.traits.versioned)) json_decref(TAKE(s.best));
+  if (s.best && s.unreadable) point_set(s.best, "unreadable", s.unreadable);
   *ret_point = s.best;
   return ok;
 }
 
 /* ---- summaries ---- */
 
+static bool is_folder(const struct copy_version *v) {
+  return v->key.len && v->key.data[v->key.len - 1] == '/';
+}
+
+/* Some stores keep only one version of a folder, so its noncurrent ones count nowhere. */
 static void tally_add(struct tally *t, const struct copy_version *v, bool current, bool by_client) {
-  t->versions += !v->marker;
+  const uint64_t hash = s3_key_hash(v->key) | 1, group = (hash >> 1) % TALLY_GROUPS;
+  const bool counts = is_folder(v) ? current && (!v->marker || by_client) : !v->marker;
+  t->versions += counts;
+  t->version_groups[group] += counts;
   if (!current || (v->marker && !by_client)) return;
-  const uint64_t hash = s3_key_hash(v->key) | 1;
+  t->object_groups[group]++;
   t->has_client_writes |= by_client;
   t->objects++;
   t->sizes += hash * (v->size + 1);
   t->dates += hash * v->time_ms;
 }
 
+struct deletions {
+  struct copy_store *store;
+  struct tombstones tombstones;
+  struct list *next; /* for the fiber that is being spawned */
+  enum outcome outcome;
+  char *why;
+};
+
+static _waits_ void deletion_find(void *arg) {
+  struct deletions *d = arg;
+  struct copy_version *v = version_of(d->next);
+  struct tombstone tombstone;
+  uint64_t deleted_ms = 0;
+  char why[WHY_BYTES];
+  enum outcome outcome = original_read(d->store, v, why);
+  if (outcome != OUTCOME_UNREACHABLE) /* One unreadable object must not end the list. */
+    outcome = tombstones_find(&d->tombstones, d->store, v, original_parse(slice_str(v->stamp)),
+                              &tombstone, &deleted_ms, why);
+  if (outcome) d->outcome = explain(outcome, d->why, "%s", why);
+  v->lost = deleted_ms && deleted_ms <= d->tombstones.cut_ms;
+}
+
+/* Marks the copies as lost that look current, although a tombstone had deleted them by the cut. */
+static _waits_ bool deletions_mark(struct deletions *d, struct list *page, struct tally *t) {
+  struct fiber_group heads = {0};
+  if (!d->tombstones.filter) return true;
+  for (d->next = page->next; d->next != page && !d->outcome; d->next = d->next->next) {
+    const struct copy_version *v = version_of(d->next);
+    if (v->marker || (d->store->traits.versioned && !is_folder(v))) continue;
+    t->heads++;
+    fiber_spawn(&heads, HEADS_AT_ONCE, deletion_find, d);
+  }
+  fiber_join(&heads);
+  return !d->outcome;
+}
+
 /* At the source, a later version may have replaced the one that was current. So the one beneath it
  * counts as current only in a copy. */
-static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms, struct tally *t,
-                               char *why) {
+static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
+                               struct deletions *deletions, struct tally *t, char *why) {
   _cleanup_(lister_free) struct lister l = {store, SLICE_LIT("")};
   _cleanup_(place_free) struct place last = {0};
   const bool of_copy = store->ops != &copy_store_local;
@@ -129,10 +180,12 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms, stru
     VERSIONS page;
     list_init(&page);
     if (lister_fetch(&l, PAGE_VERSIONS, &page, why)) return false;
+    if (deletions && !deletions_mark(deletions, &page, t)) return false;
     list_foreach(it, &page) {
       const struct copy_version *v = version_of(it);
       const bool first = !slice_eq(v->key, slice_str(last.key)), later = v->time_ms > until_ms;
       t->listed++;
+      if (deletions && v->lost) continue;
       t->later += later;
       if (!later) tally_add(t, v, first, of_copy && store->traits.exact && !v->replica);
       if (first && !(later && of_copy)) place_set(&last, v->key, SLICE_LIT(""));
@@ -145,32 +198,83 @@ _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, s
                           char *why) {
   struct copy_store store = {&copy_store_local, s3, .bucket = slice_str(bucket)};
   return !store.ops->survey(&store, SLICE_LIT(""), &store.traits, why) &&
-         tally_list(&store, time_ms, ret, why);
+         tally_list(&store, time_ms, NULL, ret, why);
 }
 
-_waits_ bool tally_copy(struct remote *remote, struct slice bucket, uint64_t cut_ms,
+static _waits_ bool tally_without_history(struct copy_store *store, struct slice catalog_bucket,
+                                          uint64_t cut_ms, struct tally *ret, char *why) {
+  struct deletions d = {store, {catalog_bucket, .cut_ms = cut_ms}, .why = why};
+  const bool ok =
+      (store->traits.kofn || !tombstones_load(&d.tombstones, store, why)) &&
+      tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, ret, why);
+  ret->later_tombstones = d.tombstones.later;
+  tombstones_unload(&d.tombstones);
+  return ok;
+}
+
+_waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                         struct tally *ret, char *why) {
-  struct copy_store store = {&copy_store_s3, remote, .bucket = bucket, .marks_imports = true};
-  struct copy_history history = {remote, cut_ms};
+  struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket,
+                             .marks_imports = true};
+  struct copy_history history = {place->remote, cut_ms};
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
-  if (!store.traits.history)
-    return tally_list(&store, point_can_cut(&store.traits) ? cut_ms : UINT64_MAX, ret, why);
+  if (!store.traits.history) return tally_without_history(&store, place->bucket, cut_ms, ret, why);
   store.ops = &copy_store_history;
   store.arg = &history;
-  const bool ok = tally_list(&store, UINT64_MAX, ret, why);
+  const bool ok = tally_list(&store, UINT64_MAX, NULL, ret, why);
   ret->later = history.later_replicas;
   return ok;
 }
 
+static json_t *groups_json(const uint64_t *groups) {
+  json_t *list = alloc_checked(json_array());
+  for (size_t i = 0; i < TALLY_GROUPS; i++)
+    json_array_append_new(list, alloc_checked(json_integer((json_int_t)groups[i])));
+  return list;
+}
+
+void tally_groups_store(const struct tally *source, json_t *summary) {
+  if (source->objects)
+    json_object_set_new(summary, "object_groups", groups_json(source->object_groups));
+  if (source->versions > source->objects)
+    json_object_set_new(summary, "version_groups", groups_json(source->version_groups));
+}
+
+/* `total` is less than the sum of the `expected` groups if the source has doubted some keys. */
+static uint64_t groups_missing(const uint64_t *groups, const json_t *expected, uint64_t total) {
+  uint64_t found = 0;
+  for (size_t i = 0; i < TALLY_GROUPS; i++) {
+    const uint64_t count = (uint64_t)json_integer_value(json_array_get(expected, i));
+    found += expected ? MIN(groups[i], count) : groups[i];
+  }
+  return total - MIN(total, found);
+}
+
+uint64_t tally_versions_missing(const struct tally *copy, const json_t *summary) {
+  return groups_missing(copy->version_groups, json_object_get(summary, "version_groups"),
+                        point_get(summary, "versions"));
+}
+
+static bool has_surplus(const struct tally *copy, const json_t *summary) {
+  return copy->objects > point_get(summary, "objects") ||
+         (copy->traits.history && copy->versions > point_get(summary, "versions"));
+}
+
+bool tally_matches(const struct tally *copy, const json_t *summary) {
+  return !has_surplus(copy, summary) && json_object_get(summary, "sizes") &&
+         copy->sizes == point_get(summary, "sizes") &&
+         (!copy->traits.history || copy->dates == point_get(summary, "dates"));
+}
+
 /* A copy may rightly have more, such as objects that the source has lost by damage. */
 uint64_t tally_missing(const struct tally *copy, const json_t *summary) {
-  const uint64_t objects = point_get(summary, "objects"), versions = point_get(summary, "versions");
-  if (copy->traits.history && copy->versions < versions) return versions - copy->versions;
-  if (copy->objects < objects) return objects - copy->objects;
-  if (copy->traits.history && copy->versions > versions) return 0;
-  if (copy->objects > objects || copy->has_client_writes || !json_object_get(summary, "sizes") ||
+  const uint64_t versions = copy->traits.history ? tally_versions_missing(copy, summary) : 0;
+  const uint64_t objects =
+      groups_missing(copy->object_groups, json_object_get(summary, "object_groups"),
+                     point_get(summary, "objects"));
+  if (versions || objects) return MAX(versions, objects);
+  if (has_surplus(copy, summary) || copy->has_client_writes || !json_object_get(summary, "sizes") ||
       !point_can_cut(&copy->traits))
     return 0;
-  return copy->sizes != point_get(summary, "sizes") ||
-         (copy->traits.history && copy->dates != point_get(summary, "dates"));
+  return !tally_matches(copy, summary);
 }

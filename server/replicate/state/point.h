@@ -15,6 +15,7 @@ struct s3;
 
 #define POINT_BYTES_MAX (64u << 20)
 #define POINT_REQUEST_MS 20000
+#define TALLY_GROUPS 64
 
 /* Where the points of one cluster are. */
 struct point_place {
@@ -41,8 +42,8 @@ struct point_query {
   uint64_t number, time_ms;
   uint64_t stored_ms; /* by the remote's clock */
 };
-/* Finds the last point within the limits, or NULL, and adds its "stored_ms". Returns false if the
- * remote fails, and says why in WHY_BYTES. */
+/* Finds the last point within the limits, or NULL. It adds its "stored_ms", and the number of later
+ * ones that are "unreadable". Returns false if the remote fails, and says why in WHY_BYTES. */
 _waits_ bool point_find(const struct point_place *place, struct point_query query,
                         json_t **ret_point, char *why);
 
@@ -56,7 +57,10 @@ struct tally {
   uint64_t objects, versions; /* without delete markers; the objects are the current versions */
   uint64_t sizes, dates;      /* hashes of the objects' keys, with their sizes and their dates */
   uint64_t later;             /* versions that are left out as too new */
-  uint64_t listed;
+  uint64_t later_tombstones;
+  uint64_t listed, heads; /* its cost */
+  /* The counts by a hash of the key. A surplus can hide a loss only within its own group. */
+  uint64_t object_groups[TALLY_GROUPS], version_groups[TALLY_GROUPS];
   bool has_client_writes; /* at a copy, where they hide replicas */
   struct store_traits traits;
 };
@@ -64,9 +68,15 @@ struct tally {
 _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, struct tally *ret,
                           char *why);
 /* Counts what had arrived in a copy by `cut_ms`, or all of it if the store cannot tell. */
-_waits_ bool tally_copy(struct remote *remote, struct slice bucket, uint64_t cut_ms,
+_waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                         struct tally *ret, char *why);
-/* Returns a lower bound of how many of a summary's versions a copy lacks. */
+void tally_groups_store(const struct tally *source, json_t *summary);
+/* Returns a lower bound of how many of a summary's versions a copy lacks. Without a history, only
+ * current versions count, because a full scan cannot put others back. */
 uint64_t tally_missing(const struct tally *copy, const json_t *summary);
+/* Compares only the numbers of versions, including noncurrent ones. */
+uint64_t tally_versions_missing(const struct tally *copy, const json_t *summary);
+/* Returns whether a copy has the summary's objects and no others. */
+bool tally_matches(const struct tally *copy, const json_t *summary);
 
 #endif

@@ -6,7 +6,7 @@ import time
 import sites
 from cluster import Cluster
 from program import kofn
-from wire import CLUSTERS, eventually
+from wire import CLUSTERS, eventually, expect
 
 
 class Drill(contextlib.ExitStack):
@@ -41,8 +41,19 @@ class Drill(contextlib.ExitStack):
         kofn(self.far, "site", "prepare", "main", "--url", self.link.url, "--output", file, *words)
         self.connect(self.link.url, "backup-main", json.loads(file.read_text())["secret_key"], "main-catalogs")
 
-    def restore(self, c, *words, **options):
-        return kofn(c, *self.command, *words, env=self.env, **options)
+    def backed_up(self, *keys, **options):
+        """Starts a first site with these objects in the bucket `repo`, and starts its backup."""
+        c = self.cluster(**options)
+        c.make_bucket("repo")
+        for key in keys:
+            expect(c.put("repo", key, key), 200)
+        kofn(c, "replicate", "add", "--all", "backup")
+        return c
+
+    def restore(self, c, *words, asks=False, **options):
+        """Takes the backup over, because a restore that `asks` a lost owner waits for ten seconds."""
+        role = [] if asks or "--trial" in words else ["--take-over"]
+        return kofn(c, *self.command, *role, *words, env=self.env, **options)
 
 
 def copied(c):

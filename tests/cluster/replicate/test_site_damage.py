@@ -1,5 +1,6 @@
-"""test_site_damage.py: what the first site loses by damage is no deletion, so its backup keeps it and gives it back."""
+"""test_site_damage.py: losses at either site. A backup keeps what damage takes, and a restore names what it lacks."""
 import shutil
+import signal
 import time
 
 import pytest
@@ -136,3 +137,68 @@ def test_a_time_that_has_expired(d):
     assert "only for 30 days" in repair(31, "--delete", "--yes", ends=2)
     assert "only for 30 days" in repair(31, "--force", ends=1)
     expect(c.get("plain", "k"), 200)
+
+
+def erase(far, bucket, prefix="", most=None):
+    s3 = sites.client_of(far)
+    for v in s3.list_object_versions(Bucket=bucket, Prefix=prefix).get("Versions", [])[:most]:
+        s3.delete_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"])
+
+
+def test_losses_at_the_target_and_failback(d):
+    c = d.backed_up("one", "two")
+    copied(c)
+    for bucket in "repo", "main-catalogs":
+        erase(d.far, bucket)
+    copied(c)
+    assert d.far.list_keys("repo") == ["one", "two"]
+
+    d.link.denied = b"PUT /repo/"
+    for key in "two", "unsent":
+        expect(c.put("repo", key, "only here"), 200)
+    expect(d.far.delete("repo", "one"), 204)
+    assert "has no copy of it" in d.restore(c, "--bucket", "repo", "--delete", "--yes", ends=1)
+    assert d.restore(c, "--bucket", "repo", "--yes", ends=1).count("has no copy of it") == 1
+    sites.client_of(c).put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+    expect(d.far.delete("repo", "two"), 204)
+    assert "has no copy of it" in d.restore(c, "--bucket", "repo", "--prefix", "two", "--yes", ends=1)
+    assert [c.get("repo", key).body for key in c.list_keys("repo")] == [b"only here"] * 2
+
+
+def test_a_full_scan_resumes(work):
+    keys = [f"{n:02}" for n in range(24)]
+    with sites.linked(work, ["repo"], connections=2, bandwidth="20KiB") as (c, far, _):
+        for key in keys:
+            expect(c.put("repo", key, bytes(10_000)), 200)
+        kofn(c, "replicate", "add", "repo", "far")
+        eventually("its progress is stored", lambda: sites.targets(c.hosts[0], "repo")[0]["compared"] > 4)
+        c.stop(signal.SIGKILL)
+        erase(far, "repo", keys[0])  # A scan that starts over would bring it back.
+        c.start()
+        copied(c)
+        assert far.list_keys("repo") == keys[1:]
+
+
+def test_a_surplus_hides_no_loss(d):
+    c, new = d.backed_up("one", "two"), d.cluster(connected=False)
+    copied(c)
+    expect(c.put("repo", "two", "TWO"), 200)
+    exact = copied(c)
+    for key in "extra", "more":
+        expect(d.far.put("repo", key, "x"), 200)
+    expect(c.put("repo", "three", "x"), 200)
+    then = copied(c)
+    assert "only a minimum" in d.restore(new, "--plan")
+    erase(d.far, "repo", "two", 1)  # An older version of the same size takes its place.
+    assert "lacks at least 1" in d.restore(new, "--plan", "--at", exact, ends=1)
+    erase(d.far, "repo", "one")
+    assert "lacks at least 1" in d.restore(new, "--plan", ends=1)
+    assert "nothing is changed" in d.restore(c, "--bucket", "repo", "--at", then, "--delete", "--yes", ends=1)
+
+    c.stop()
+    points, = (key for key in d.far.list_keys("main-catalogs") if "/points/" in key)
+    expect(d.far.put("main-catalogs", points, "garbage"), 200)
+    assert "damaged or have another key: 1" in d.restore(new, "--plan", ends=1)
+    erase(d.far, "main-catalogs", points)
+    for words in (), ("--at", then):
+        assert "not reached" in d.restore(new, "--plan", *words, ends=1)

@@ -110,7 +110,8 @@ def live(c, s3):
 def kill_at(d, c, request, reached, *words):
     """Runs a restore that cannot get past a request to the second site, and kills it there."""
     d.link.dropped = request
-    with subprocess.Popen([c.binary, *d.command, *words, c.hosts[0].admin.removeprefix("http://")], env=d.env) as run:
+    command = [c.binary, *d.command, "--take-over", *words, c.hosts[0].admin.removeprefix("http://")]
+    with subprocess.Popen(command, env=d.env) as run:
         try:
             eventually("the restore gets that far", lambda: run.poll() is not None or reached())
             assert run.poll() is None

@@ -162,7 +162,7 @@ def test_all_of_the_site_comes_back(work):
         expect(d.far.put("www", "failover", "x", headers=forged | {SSE: "AES256"}), 200)
 
         new = d.cluster(keys=["one", "tenant"])
-        said = kofn(new, *d.command[:4], "--config", new.hosts[0].config)
+        said = kofn(new, *d.command[:4], "--take-over", "--config", new.hosts[0].config)
         assert "webhook hook is not configured" in said and "logs had been deleted" in said
         assert "the deleted user left" in said and "another rule also names backup/both-ways" in said
         policy = expect(new.request("GET", "/denies?policy"), 200).body
@@ -430,7 +430,12 @@ def test_deletions_at_a_store_without_versions(work):
         copied(c)
         last = identities(c)
         c.stop()
-        assert "deleted objects are left out" in d.restore(c := d.cluster())
+        c, plain = d.cluster(), odd.buckets["plain"]
+        plain.versions.remove(dropped := plain.of("other")[0])
+        assert "lacks at least 1" in d.restore(c, "--plan", ends=1)
+        plain.versions.append(dropped)
+        said = d.restore(c)
+        assert "deleted objects are left out" in said and "only a minimum" not in said
         assert (c.list_keys("plain"), c.list_keys("photos")) == (["other", "same"], [])
         assert identities(c) == last
         assert odd.buckets["plain"].of("gone"), "the only copy is not destroyed"

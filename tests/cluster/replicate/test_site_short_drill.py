@@ -1,33 +1,185 @@
-"""test_site_short_drill.py: the shortest way through a backup and a restore. test_site_drill.py has the whole drill."""
+"""test_site_short_drill.py: short restores, recovery points and trials. test_site_drill.py has the whole drill."""
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
 import time
 
+import pytest
+
 import sites
-from drill import Drill, catalog, contents, copied
+from drill import Drill, catalog, catalog_round, contents, copied
 from program import kofn
+from wire import eventually, expect
 
 CATALOG = "{users: {alice: {}}, buckets: {plain: {ownership: ObjectWriter}, vault: {object_lock: true}, gone: {}}}"
 
 
-def test_the_way_back(work):
+@pytest.fixture
+def d(work, request):
+    if request.node.get_closest_marker("unshare"):
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     with Drill(work) as d:
         d.prepare()
-        c = d.cluster()
-        s3 = sites.client_of(c)
-        kofn(c, "catalog", "apply", "-", text=CATALOG)
-        kofn(c, "replicate", "add", "--all", "backup")
-        s3.put_object(Bucket="plain", Key="k", Body="secret", ServerSideEncryption="AES256")
-        place = {"Bucket": "vault", "Key": "k"}
-        s3.put_object(**place, Body="kept", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=time.time() + 9000)
-        erased = s3.put_object(**place, Body="erased"), s3.delete_object(**place)
-        copied(c)
-        for version in erased:
-            s3.delete_object(**place, VersionId=version["VersionId"])
-        s3.delete_bucket(Bucket="gone")
-        copied(c)
-        lost = contents(c), catalog(c)
-        c.stop()
-        new = d.cluster()
-        said = d.restore(new)
-        assert (contents(new), catalog(new)) == lost
-        assert "plain: replicas have no object ACLs" in said and "gone: it is at the second site" in said
-        assert said.stdout.count("note") == 2
+        yield d
+
+
+def point(c):
+    return c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0].get("point", {})
+
+
+def test_the_way_back(d):
+    c = d.cluster()
+    s3 = sites.client_of(c)
+    kofn(c, "catalog", "apply", "-", text=CATALOG)
+    kofn(c, "replicate", "add", "--all", "backup")
+    s3.put_object(Bucket="plain", Key="k", Body="secret", ServerSideEncryption="AES256")
+    place = {"Bucket": "vault", "Key": "k"}
+    s3.put_object(**place, Body="kept", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=time.time() + 9000)
+    erased = s3.put_object(**place, Body="erased"), s3.delete_object(**place)
+    copied(c)
+    for version in erased:
+        s3.delete_object(**place, VersionId=version["VersionId"])
+    s3.delete_bucket(Bucket="gone")
+    copied(c)
+    lost = contents(c), catalog(c)
+    c.stop()
+    new = d.cluster()
+    said = d.restore(new)
+    assert (contents(new), catalog(new)) == lost
+    assert "plain: replicas have no object ACLs" in said and "gone: it is at the second site" in said
+    assert said.stdout.count("note") == 2
+
+
+def test_a_deletion_overtakes_a_write(d):
+    c = d.backed_up("old", "other")
+    copied(c)
+    assert "the recovery point is up to date" in kofn(c, "status")
+    d.link.dropped = b"/repo/new"
+    expect(c.put("repo", "new", "x"), 200)
+    expect(c.delete("repo", "old"), 204)
+    eventually("the deletion arrives", lambda: d.far.list_keys("repo") == ["other"])
+    eventually("the point ages", lambda: point(c)["age_seconds"])
+    c.make_bucket("late")
+    assert not catalog_round(c)
+    at = "--at", f"@{time.time() + 0.001:.3f}"
+    assert "create    repo/old" in d.restore(c, "--bucket", "repo", *at, "--plan")
+    c.stop(signal.SIGKILL)
+    d.link.dropped = None
+
+    new, latest = d.cluster(), d.cluster(connected=False)
+    for words in (), at:
+        said = d.restore(new, "--plan", *words)
+        assert "left out: 1; --latest" in said and "revocations; --catalog" in said and "create bucket late" not in said
+    assert "unchecked" in d.restore(latest, "--latest", "--bucket", "repo") and latest.list_keys("repo") == ["other"]
+    rest = re.search("left out: 1; `(.*)`", d.restore(new))[1]
+    assert new.list_keys("repo") == ["old", "other"]
+    copied(new)
+    d.restore(new, *rest.split(), "--yes")
+    assert new.list_keys("repo") == ["other"]
+
+
+def test_a_trial_and_a_hand_over(d):
+    c = d.backed_up("old")
+    then = copied(c)
+    expect(c.put("repo", "new", "x"), 200)
+    copied(c)
+    trial = d.cluster()
+    assert "this is a trial" in d.restore(trial, "--at", then, asks=True) and trial.list_keys("repo") == ["old"]
+    expect(trial.put("repo", "of the trial", "x"), 200)
+    assert "--take-over" in kofn(trial, "replicate", "wait", ends=1)
+    assert "belongs to" in kofn(trial, "replicate", "add", "--all", "backup", ends=2)
+    assert d.far.list_keys("repo") == ["new", "old"]
+
+    kofn(trial, "replicate", "add", "--all", "backup", "--take-over")
+    copied(trial)
+    assert "belongs to" in kofn(c, "replicate", "wait", ends=1)
+    expect(c.put("repo", "too late", "x"), 200)
+    kofn(c, "replicate", "wait", ends=1)
+    assert d.far.list_keys("repo") == ["new", "of the trial", "old"]
+
+
+@pytest.mark.parametrize("what", ["--all", "repo"])
+def test_a_trial_writes_nothing(d, what):
+    """The owner is silent, or there is none."""
+    if what == "repo":  # The prepared access key creates no bucket for a single rule.
+        d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+    c, trial = d.cluster(), d.cluster()
+    c.make_bucket("repo")
+    expect(c.put("repo", "old", "x"), 200)
+    kofn(c, "replicate", "add", what, "backup")
+    then = copied(c)
+    expect(c.put("repo", "new", "x"), 200)
+    copied(c)
+    assert "needs empty drives" in d.restore(c, "--trial", "--bucket", "repo", ends=2)
+    c.stop()
+    assert "not both" in d.restore(trial, "--trial", "--take-over", ends=2)
+    assert ("names no owner" if what == "repo" else "will take the backup") in d.restore(trial, "--plan", asks=True)
+    assert not catalog_round(trial)
+    before = contents(d.far)
+    d.restore(trial, "--trial", "--at", then)
+    assert trial.list_keys("repo") == ["old"] and "replication" not in catalog(trial)
+    assert "belongs to" in catalog_round(trial) and contents(d.far) == before
+    assert "is a trial" in d.restore(trial, "--at", then, ends=2)
+
+
+def test_a_take_over_is_undone(d):
+    c, new, third = d.backed_up("old"), d.cluster(), d.cluster(connected=False)
+    then = copied(c)
+    for key in "old", "new":
+        expect(c.put("repo", key, "later"), 200)
+    copied(c)
+    undo = re.search("`kofn (replicate add .*?)`", d.restore(new, "--at", then))[1]
+    copied(new)
+    new.stop()
+    kofn(c, *undo.split())
+    kofn(c, "replicate", "resync", "repo")
+    copied(c)
+    d.restore(third)
+    assert contents(third) == contents(c)
+
+
+def test_a_deleted_bucket_and_a_missing_key_and_pool(d):
+    c = d.backed_up("k", pools=[("default", "2+1", ""), ("cold", "2+1", "")])
+    kofn(c, "catalog", "apply", "-", text="buckets: {sealed: {encryption: AES256}, archive: {pool: cold}}")
+    expect(c.put("archive", "k", "cold"), 200)
+    copied(c)
+    with d.link.cut():
+        expect(c.delete("repo", "k"), 204)
+        expect(c.request("DELETE", "/repo"), 204)
+    copied(c)
+    eventually("the replica counts as deleted", lambda: not d.far.list_keys("repo"))
+    new = d.cluster(connected=False, keys=[])
+    said = d.restore(new, "--force", ends=1)
+    assert "default encryption is left out" in said and "not restored: 1;" in said
+    assert "there is no pool cold" in said and new.get("archive", "k").body == b"cold"
+    expect(new.put("sealed", "k", "x"), 200)
+
+
+@pytest.mark.skipif(not shutil.which("restic"), reason="restic is not installed")
+@pytest.mark.unshare("--net")
+def test_a_fire_during_a_prune(d):
+    def restic(cluster, *words):
+        env = {"PATH": os.environ["PATH"], "HOME": d.work, "RESTIC_PASSWORD": "secret",
+               "AWS_ACCESS_KEY_ID": cluster.access_key, "AWS_SECRET_ACCESS_KEY": cluster.secret_key}
+        subprocess.run(["restic", "--no-cache", "-r", f"s3:{cluster.hosts[0].s3}/repo", *words], env=env, check=True)
+
+    c, files = d.backed_up(), d.work / "files"
+    files.mkdir()
+    for name in "kept", "dropped":
+        (files / name).write_bytes(random.randbytes(100_000))
+    restic(c, "init")
+    restic(c, "backup", files)
+    (files / "dropped").unlink()
+    restic(c, "backup", files)
+    copied(c)
+    packs = {key for key in c.list_keys("repo") if key.startswith("data/")}
+    d.link.dropped = b"PUT /repo/data/"
+    restic(c, "forget", "--keep-last", "1", "--prune", "--max-unused", "0")
+    eventually("a deletion arrives", lambda: packs - set(d.far.list_keys("repo")))
+    c.stop(signal.SIGKILL)
+    new = d.cluster(connected=False)
+    d.restore(new)
+    restic(new, "check", "--read-data", "--no-lock")

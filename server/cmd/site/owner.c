@@ -1,0 +1,119 @@
+/* owner.c: decides whether the restored cluster may write to the backup (docs/internals/points.md).
+ *
+ * With --trial it never may, and with --take-over it does at once. Otherwise the restore asks the
+ * owner, and takes over after a silence, because scripts for 0.4.0 have neither option. */
+#include "server/replicate/owner.h"
+
+#include "server/cmd/site/restore.h"
+#include "server/replicate/site.h"
+
+#define ANSWER_POLL_MS 500
+#define UNKNOWN_CLUSTER "00000000000000000000000000000000" /* A catalog of 0.3.0 has no id. */
+
+/* The hosts record in "taken" that an operator has handed a backup to this cluster. */
+static bool was_trial(const struct restore *r) {
+  return json_object_get(r->record, "owner") && !json_object_get(r->record, "taken");
+}
+
+bool restore_only_reads(const struct restore *r) {
+  return r->run.a->trial || (flag_of(r->record, "trial") && was_trial(r));
+}
+
+int restore_owner_check(struct restore *r) {
+  const struct cmd_args *a = r->run.a;
+  const bool connected = json_array_size(r->remotes);
+  if (a->take_over && (restore_only_reads(r) || (was_trial(r) && connected && !r->rebuilds)))
+    return REFUSE(r, "this cluster is a trial; --take-over needs empty drives");
+  if (!a->trial || !connected || was_trial(r)) return CMD_OK;
+  if (!r->rebuilds || flag_of(r->record, "unfinished"))
+    return REFUSE(r, "this cluster may already write to the backup; --trial needs empty drives");
+  if (number_of(r->run.status, "level") < LEVEL_POINTS)
+    return REFUSE(r, "below level %d, --trial needs a cluster without `remotes`", LEVEL_POINTS);
+  return CMD_OK;
+}
+
+void restore_owner_print(const struct restore *r) {
+  bool connected = false;
+  const json_t *source;
+  size_t i;
+  json_array_foreach(r->sources, i, source) {
+    connected |= restore_remote_find(r, text_of(source, "target")) != NULL;
+  }
+  if (restore_only_reads(r))
+    puts("This is a trial: it restores no replication rules, and writes nothing to the backup.");
+  else if (connected && r->rebuilds && !r->has_claim)
+    puts(
+        "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
+        "still in use, stop this one, and test with --trial instead.");
+  else if (connected && r->rebuilds && r->run.a->plan)
+    printf("This cluster will take the backup over%s. --trial only tests the restore.\n",
+           r->run.a->take_over ? "" : " unless its owner answers");
+}
+
+static _waits_ bool owner_ask(const struct point_place *place, struct remote_writable *backup,
+                              struct remote_call *call, bool *ret_alive) {
+  struct claim claim = {CLAIM_ASKED};
+  puts("Asking whether the cluster that owns the backup is still running.");
+  fflush(stdout);
+  if (!claim_write(place, backup, call, CLAIM_ASKED)) return false;
+  for (unsigned ms = 0; ms < OWNER_ANSWER_MS && !*ret_alive; ms += ANSWER_POLL_MS) {
+    if (fiber_sleep(ANSWER_POLL_MS) < 0 || !claim_read(place, call, &claim)) return false;
+    *ret_alive = strcmp(claim.text, CLAIM_ASKED) != 0;
+  }
+  return true;
+}
+
+static _waits_ bool owner_settle(struct restore *r, struct remote_writable *backup,
+                                 struct remote_call *call) {
+  const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
+  struct point_place place = restore_point_place(r, known[0] ? known : text_of(r->copy, "cluster"));
+  bool alive = known[0] && !r->run.a->take_over;
+  if (!owner_find(&place, call)) return false;
+  if (strcmp(place.cluster, own) != 0) {
+    r->is_trial = true;
+    if (!r->rebuilds) return true;
+    json_object_set_new(r->record, "owner", json_string(place.cluster));
+    if (!restore_remote_find(r, text_of(r->copy, "remote"))) return true;
+    if (!alive && !r->run.a->take_over && !owner_ask(&place, backup, call, &alive)) return false;
+    if (alive || import_stopped) return true;
+    if (!claim_write(&place, backup, call, own)) return false;
+    printf(
+        "%s has taken the backup over from the cluster %s.\n"
+        "To undo that, stop this cluster. On the other one, run\n"
+        "`kofn replicate add --all %s --take-over`, and `kofn replicate resync` for each bucket.\n",
+        r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", place.cluster,
+        text_of(r->copy, "remote"));
+    fflush(stdout);
+  }
+  r->is_trial = false;
+  if (r->rebuilds) json_object_del(r->record, "owner");
+  return true;
+}
+
+_waits_ int restore_owner_settle(struct restore *r) {
+  const struct remote_config config = import_source_config(&r->run);
+  const char *remote = text_of(r->copy, "remote");
+  struct remote_writable *backup;
+  CALL call = {0};
+  r->is_trial = restore_only_reads(r);
+  if (r->is_trial && r->rebuilds) { /* The hosts then do not copy their catalog either. */
+    const char *owner = text_of(r->copy, "cluster");
+    json_object_set_new(r->record, "owner", json_string(owner[0] ? owner : UNKNOWN_CLUSTER));
+    json_object_set(r->record, "trial", json_true());
+  }
+  if (r->is_trial || !r->has_claim) return CMD_OK;
+  if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)
+    return FAIL(r, "%s", call.words);
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  const bool ok = owner_settle(r, backup, &call);
+  remote_close(remote_of(backup));
+  if (import_stopped) return FAIL(r, "interrupted");
+  if (!ok && (!r->is_trial || call.status != 403 || r->run.a->take_over))
+    return FAIL(r, "cannot claim the backup: %s; --trial only reads it", call.words);
+  if (r->is_trial && r->rebuilds && restore_remote_find(r, remote))
+    printf(
+        "%s, so this is a trial, and replicates nothing.\n"
+        "`kofn replicate add --all %s --take-over` hands the backup to this cluster.\n",
+        ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote);
+  return CMD_OK;
+}
