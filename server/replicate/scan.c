@@ -67,6 +67,17 @@ static void scan_passed(struct copy *copy, struct slice key) {
   if (!t->scan.aborted && slice_cmp(key, copy->after) > 0) tracker_advance_scan(&t->tracker, key);
 }
 
+/* A deleted object whose copy is still on its way is in neither list. It would arrive after the
+ * scan that stands in for its deletion, and stay. Returns false if the fiber is cancelled. */
+static _waits_ bool earlier_tasks_await(struct target *t) {
+  if (!t->tracker.record.scan_deletes) return true;
+  list_foreach(it, &t->copying) container_of(it, struct task, link)->precedes_scan = true;
+  while (!list_empty(&t->copying) &&
+         container_of(t->copying.next, struct task, link)->precedes_scan)
+    if (fiber_cond_wait(&t->key_released, FIBER_FOREVER) < 0) return false;
+  return true;
+}
+
 /* Lists the bucket on both sides, and copies what is missing. */
 _waits_ void target_scan(void *arg) {
   struct target *t = arg;
@@ -83,7 +94,8 @@ _waits_ void target_scan(void *arg) {
   t->copy.passed = scan_passed;
   t->copy.after = slice_of(after, tr->record.resume.len);
   t->site->bulk_jobs++;
-  if (tracker_sync(tr)) copy_walk(&t->copy); /* finding_record has seen every failure. */
+  if (earlier_tasks_await(t) && tracker_sync(tr))
+    copy_walk(&t->copy); /* finding_record has seen every failure. */
   if (!tr->closed) interrupted_keys_scan(t);
   t->site->bulk_jobs--;
   t->copy.prefix = t->copy.after = (struct slice){0};

@@ -16,7 +16,7 @@ struct task {
   const struct feed_change *change; /* NULL: it retries a failed key */
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
-  bool failed, failed_before;
+  bool failed, failed_before, precedes_scan;
   bool rechecks; /* It only undoes a late write, and replaces no object of a client. */
   struct failure failure;
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
