@@ -20,6 +20,7 @@ struct view {
   struct copy_history history;
   bool of_kofn, versioned;
   struct copy_restore defaults;
+  bool takes_folders; /* including later ones */
 };
 
 static struct slice bucket_of(const json_t *source) {
@@ -55,6 +56,7 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
                                       struct page *ret_page, char *why) {
   const uint64_t at_ms = container_of(s->ops, struct view, stamped.ops)->history.at_ms;
   const uint64_t clients_ms = container_of(s->ops, struct view, stamped.ops)->history.clients_ms;
+  const bool takes_folders = container_of(s->ops, struct view, stamped.ops)->takes_folders;
   const enum outcome outcome = copy_store_s3.list(s, prefix, from, count_max, ret_page, why);
   _cleanup_(versions_free) struct list later;
   list_init(&later);
@@ -62,7 +64,7 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
   list_foreach_safe(it, &ret_page->versions) {
     const struct copy_version *v = version_of(it);
     bool is_replica = true;
-    if (v->time_ms <= at_ms) continue;
+    if (v->time_ms <= at_ms || (takes_folders && point_may_have_folder(&s->traits, v))) continue;
     if (!v->marker && v->time_ms <= clients_ms && stamp_find(s, v, &is_replica, why)) {
       page_free(ret_page);
       return OUTCOME_FAILED;
@@ -178,6 +180,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
     r->has_failures = true;
     return CMD_OK;
   }
+  v.takes_folders = flag_of(source, "takes_folders");
   struct copy back = copy;
   const uint64_t deletions = copy.repair ? copy.repair->counts[COPY_DELETE] : 0;
   const uint64_t at_ms = v.history.at_ms, findings = r->run.report.findings;

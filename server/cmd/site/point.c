@@ -298,6 +298,13 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
     restore_report(r, "note", bucket, json_string("it has no summary to be checked against"));
     return true;
   }
+  if (tally_folders_take(is_older ? &then : &now, summary)) {
+    json_object_set(source, "takes_folders", json_true());
+    restore_report(
+        r, "note", bucket,
+        json_string(
+            "its copy keeps one version of each folder, so later empty folders come back too"));
+  }
   summary_report(r, source, summary, is_older ? &then : &now);
   if (is_older)
     restore_report(r, "note", bucket,

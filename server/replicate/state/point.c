@@ -114,13 +114,17 @@ _waits_ bool point_find(const struct point_place *place, struct point_query quer
 
 /* ---- summaries ---- */
 
+static size_t group_of(uint64_t key_hash) {
+  return (key_hash >> 1) % TALLY_GROUPS;
+}
+
 static bool is_folder(const struct copy_version *v) {
   return v->key.len && v->key.data[v->key.len - 1] == '/';
 }
 
 /* Some stores keep only one version of a folder, so its noncurrent ones count nowhere. */
 static void tally_add(struct tally *t, const struct copy_version *v, bool current, bool by_client) {
-  const uint64_t hash = s3_key_hash(v->key) | 1, group = (hash >> 1) % TALLY_GROUPS;
+  const uint64_t hash = s3_key_hash(v->key) | 1, group = group_of(hash);
   const bool counts = is_folder(v) ? current && (!v->marker || by_client) : !v->marker;
   t->versions += counts;
   t->version_groups[group] += counts;
@@ -187,6 +191,8 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
       t->listed++;
       if (deletions && v->lost) continue;
       t->later += later;
+      if (later && point_may_have_folder(&t->traits, v))
+        t->folder_groups[group_of(s3_key_hash(v->key))]++;
       if (!later) tally_add(t, v, first, of_copy && store->traits.exact && !v->replica);
       if (first && !(later && of_copy)) place_set(&last, v->key, SLICE_LIT(""));
     }
@@ -253,6 +259,21 @@ static uint64_t groups_missing(const uint64_t *groups, const json_t *expected, u
 uint64_t tally_versions_missing(const struct tally *copy, const json_t *summary) {
   return groups_missing(copy->version_groups, json_object_get(summary, "version_groups"),
                         point_get(summary, "versions"));
+}
+
+bool tally_folders_take(struct tally *copy, const json_t *summary) {
+  const json_t *expected = json_object_get(summary, "object_groups");
+  bool taken = false;
+  for (size_t i = 0; i < TALLY_GROUPS; i++) {
+    const uint64_t count = (uint64_t)json_integer_value(json_array_get(expected, i));
+    if (!copy->folder_groups[i] || copy->object_groups[i] >= count) continue;
+    copy->object_groups[i] += copy->folder_groups[i];
+    copy->version_groups[i] += copy->folder_groups[i];
+    copy->versions += copy->folder_groups[i];
+    taken = true;
+  }
+  copy->has_client_writes |= taken; /* The hashes prove nothing then either. */
+  return taken;
 }
 
 static bool has_surplus(const struct tally *copy, const json_t *summary) {

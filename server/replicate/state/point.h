@@ -52,6 +52,13 @@ static inline bool point_can_cut(const struct store_traits *traits) {
   return traits->versioned && (traits->history || !traits->kofn);
 }
 
+/* Some stores keep one version of a folder, so a later one may have replaced that of the point. */
+static inline bool point_may_have_folder(const struct store_traits *traits,
+                                         const struct copy_version *v) {
+  return (traits->minio || traits->seaweed) && !v->marker && !v->size && v->key.len &&
+         v->key.data[v->key.len - 1] == '/';
+}
+
 /* What a list of a bucket has shown. */
 struct tally {
   uint64_t objects, versions; /* without delete markers; the objects are the current versions */
@@ -61,7 +68,8 @@ struct tally {
   uint64_t listed, heads; /* its cost */
   /* The counts by a hash of the key. A surplus can hide a loss only within its own group. */
   uint64_t object_groups[TALLY_GROUPS], version_groups[TALLY_GROUPS];
-  bool has_client_writes; /* at a copy, where they hide replicas */
+  uint64_t folder_groups[TALLY_GROUPS]; /* later ones; see point_may_have_folder */
+  bool has_client_writes;               /* at a copy, where they hide replicas */
   struct store_traits traits;
 };
 /* Counts the versions up to a date in one of this host's buckets. */
@@ -74,6 +82,8 @@ void tally_groups_store(const struct tally *source, json_t *summary);
 /* Returns a lower bound of how many of a summary's versions a copy lacks. Without a history, only
  * current versions count, because a full scan cannot put others back. */
 uint64_t tally_missing(const struct tally *copy, const json_t *summary);
+/* Counts the later folders that fill gaps in a copy, and returns whether there are any. */
+bool tally_folders_take(struct tally *copy, const json_t *summary);
 /* Compares only the numbers of versions, including noncurrent ones. */
 uint64_t tally_versions_missing(const struct tally *copy, const json_t *summary);
 /* Returns whether a copy has the summary's objects and no others. */

@@ -397,6 +397,7 @@ def test_deletions_ids_and_dates_from_minio(work):
         assert minio.ask("GET", "/photos?versions=") == stored, "nothing is sent back"
         kofn(c, "replicate", "verify")
         c = restored("--at", then)
+        assert c.list_keys("plain") == ["back/", "gone/"]
         assert written[0].headers["x-amz-version-id"] in [v[2] for v in identities(c)]
         last = contents(c)["photos"]["k"]
         assert len(contents(c := restored())["photos"]["k"]) == len(last), "the scan has removed their tombstones"
