@@ -5,6 +5,7 @@
  *   otherwise: each copy of the key -> its stamp -> does the source have it? -> write or remove
  *
  * As in losses.c, absence alone proves no deletion: the bucket may be half restored or damaged. */
+#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 
 static bool has_one_copy(const struct plan_rules *r) {
@@ -28,6 +29,7 @@ static _waits_ enum outcome tombstone_send(struct transfer *t, enum remote_metho
   struct copy_store store = *t->target.store;
   REQUEST call = {.key = slice_str(tombstone.key)};
   char why[WHY_BYTES];
+  if (SITE_MUTANT(tombstone_not_sent)) return OUTCOME_OK;
   store.bucket = slice_str(t->copy->catalog_bucket);
   if (method == REMOTE_PUT) request_set_body(&call, SLICE_LIT(""));
   const bool ok = request_send(&store, method, &call);
@@ -69,7 +71,7 @@ _waits_ enum outcome deletions_revive(struct transfer *t) {
   return copy_revive(t, t->target.listed, original_parse(fact(&t->target, FACT_STAMP)));
 }
 
-enum presence { PRESENT, ABSENT, BEHIND_MARKER };
+enum presence { PRESENT, ABSENT, BEHIND_MARKER, REPLACED };
 
 /* The plan's lists may be old, so this asks the source again. */
 static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy_version *v,
@@ -77,8 +79,12 @@ static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy
   if (!has_one_copy(key->rules)) {
     bool held = false;
     enum outcome outcome = losses_source_has(key, o.id, &held);
-    if (!outcome && !held) outcome = losses_source_has(key, v->id, &held);
-    *ret = held ? PRESENT : ABSENT;
+    /* A later "null" version does not bring back an earlier one. */
+    const struct copy_version *same_id = versions_find(key->plan->source, o.id);
+    const bool replaced =
+        held && same_id && version_is_null(same_id) && !plan_is_copy(key->plan, same_id, v);
+    if (!outcome && (!held || replaced)) outcome = losses_source_has(key, v->id, &held);
+    *ret = held ? PRESENT : replaced ? REPLACED : ABSENT;
     return outcome;
   }
   _cleanup_(history_clear) struct key_history h = {0};
@@ -116,7 +122,8 @@ static _waits_ enum outcome copy_visit(struct transfer *key, struct copy_version
   enum presence presence = PRESENT;
   if (outcome || !o.time_ms) return outcome; /* Without a stamp, it may be a client's object. */
   outcome = presence_ask(key, v, o, &presence);
-  if (outcome || presence == PRESENT) return outcome ? outcome : copy_revive(key, v, o);
+  if (outcome || presence == REPLACED) return outcome;
+  if (presence == PRESENT) return copy_revive(key, v, o);
 
   struct tombstone tombstone;
   uint64_t deleted_ms = 0;

@@ -4,6 +4,7 @@
  *
  * The first step needs a kofn with versions on both sides. No version is deleted by its id. Both
  * histories of the key are in memory. */
+#include <inttypes.h>
 #include <jansson.h>
 
 #include "server/copy/transfer.h"
@@ -18,6 +19,7 @@ struct repair {
   struct plan plan;
   struct key_report report;
   const struct copy_version *current; /* at the target, after the changes so far; may be NULL */
+  bool stays;                         /* `current` is protected. */
 };
 
 static void transfer_free(struct transfer *t) {
@@ -46,6 +48,28 @@ static const struct copy_version *object_or_null(const struct copy_version *v) {
   return v && !v->marker ? v : NULL;
 }
 
+static struct copy_version null_renamed(struct copy_version v, char id[PLAN_ID_BYTES]) {
+  snprintf(id, PLAN_ID_BYTES, "was-null-%" PRIu64, v.time_ms);
+  if (!v.stored_id.len) v.stored_id = v.id;
+  v.id = slice_str(id);
+  return v;
+}
+
+/* A "null" version cannot go beneath the place of a later one, even if that has been deleted. */
+static _waits_ enum outcome version_write(struct repair *r, struct transfer *t) {
+  char id[PLAN_ID_BYTES];
+  enum outcome outcome = send_version(t);
+  if (!t->has_no_place || !version_is_null(t->source.listed)) return outcome;
+  const struct copy_version v = null_renamed(*t->source.listed, id);
+  TRANSFER renamed = transfer_of(r, &v, NULL);
+  renamed.beneath = t->beneath;
+  outcome = send_version(&renamed);
+  if (outcome) return explain(outcome, t->why, "%s", renamed.why);
+  transfer_report(&renamed, OUTCOME_NOTE,
+                  "it has this new id, because a later version had the id null");
+  return OUTCOME_OK;
+}
+
 /* Makes a change, unless the copy only compares, and counts it. Returns false after a finding. */
 static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_change change) {
   struct copy_repair *options = r->copy->repair;
@@ -56,7 +80,7 @@ static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_
     return false;
   }
   for (unsigned i = 0; change != COPY_KEEP && r->copy->mode == COPY_WRITE && i < ATTEMPTS_MAX; i++)
-    if ((outcome = send_version(t)) != OUTCOME_STALE) break;
+    if ((outcome = version_write(r, t)) != OUTCOME_STALE) break;
   if (outcome) {
     transfer_report(t, outcome, t->why);
     return false;
@@ -64,6 +88,16 @@ static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_
   options->counts[change]++;
   if (options->changed) options->changed(r->copy, change, t->source.listed, t->target.listed);
   return true;
+}
+
+/* Returns true after a finding if the target's current object must stay current. */
+static _waits_ bool current_stays(struct repair *r, struct transfer *t) {
+  const struct copy_repair *options = r->copy->repair;
+  const bool is_own = object_or_null(r->current) && r->current == versions_newest(r->target);
+  const char *why = is_own && options->protects ? options->protects(r->copy, r->current) : NULL;
+  if (why) transfer_report(t, OUTCOME_CONFLICT, why);
+  r->stays = why != NULL;
+  return r->stays;
 }
 
 /* ---- versions that the target lacks ---- */
@@ -79,7 +113,10 @@ static json_t *ids_of(const struct key_versions *side) {
 }
 
 static bool ids_have(const json_t *ids, const struct copy_version *v) {
-  return json_object_getn(ids, (const char *)v->id.data, v->id.len);
+  char id[PLAN_ID_BYTES];
+  const struct slice other = version_is_null(v) ? null_renamed(*v, id).id : v->id;
+  return json_object_getn(ids, (const char *)v->id.data, v->id.len) ||
+         json_object_getn(ids, (const char *)other.data, other.len);
 }
 
 /* Both sides are walked from the oldest version up. A missing version goes beneath the first one of
@@ -92,6 +129,7 @@ static _waits_ void versions_put_back(struct repair *r) {
     if (ids_have(ids, v)) continue;
     while (above != top && version_of(above)->time_ms <= v->time_ms) above = above->prev;
     TRANSFER t = transfer_of(r, v, above == top ? object_or_null(r->current) : NULL);
+    if (above == top && current_stays(r, &t)) return;
     if (above != top) t.beneath = version_of(above)->id;
     if (change_make(r, &t, COPY_PUT_BACK) && above == top) r->current = v;
     if (r->report.unreachable || fiber_cancelled()) return;
@@ -112,8 +150,10 @@ static _waits_ enum outcome objects_compare(struct transfer *t) {
   if (!same_etag) return OUTCOME_DIFFERS;
   outcome = transfer_describe(t, &t->target, DESCRIBE_HEAD | DESCRIBE_TAGS);
   if (outcome) return outcome;
+  /* A bucket in use keeps its ACLs. One that is being filled has no clients to wait for. */
+  const unsigned rights = t->copy->repair->began_ms == UINT64_MAX ? FACTS_RIGHTS : 0;
   return facts_differ(written(&t->source.facts), written(&t->target.facts),
-                      FACTS_HEADERS | FACTS_TAGS)
+                      FACTS_HEADERS | FACTS_TAGS | (send_groups(t) & rights))
              ? OUTCOME_DIFFERS
              : OUTCOME_OK;
 }
@@ -126,6 +166,7 @@ static _waits_ void current_repair(struct repair *r) {
   TRANSFER t = transfer_of(r, wanted ? wanted : &marker, current);
   const enum outcome outcome = wanted && current ? objects_compare(&t) : OUTCOME_DIFFERS;
   t.as_new = true;
+  if (outcome == OUTCOME_DIFFERS && (wanted || r->copy->deletes) && current_stays(r, &t)) return;
   if (outcome == OUTCOME_DIFFERS && wanted)
     change_make(r, &t, current ? COPY_OVERWRITE : COPY_CREATE);
   else if (outcome == OUTCOME_DIFFERS)
@@ -166,7 +207,7 @@ _waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_ve
   if (outcome) transfer_report(&whole_key, outcome, whole_key.why);
   r.current = versions_newest(&theirs);
   if (!outcome && s->source.traits.kofn && keeps_ids(&r.plan.rules)) versions_put_back(&r);
-  if (!outcome && !r.report.unreachable) current_repair(&r);
+  if (!outcome && !r.report.unreachable && !r.stays) current_repair(&r);
   copy->progress.keys += ours.count > 0;
   copy->progress.versions_done += ours.count;
   versions_free(&ours.newest);

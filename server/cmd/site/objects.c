@@ -10,6 +10,8 @@
 #include "server/copy/history.h"
 #include "server/copy/stamped.h"
 #include "server/copy/store/history.h"
+#include "server/copy/store/request.h"
+#include "server/replicate/state/point.h"
 #include "server/s3/format/lifecycle.h"
 
 /* One copy at the second site. It must not move while it is read. */
@@ -18,18 +20,15 @@ struct view {
   struct copy_history history;
   bool of_kofn, versioned;
   struct copy_restore defaults;
+  bool takes_folders; /* including later ones */
 };
 
 static struct slice bucket_of(const json_t *source) {
   return slice_str(strchr(text_of(source, "target"), '/') + 1);
 }
 
-static bool is_filled(const struct restore *r, const json_t *source) {
-  return catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
-}
-
 static const json_t *entry_of(const struct restore *r, const json_t *source) {
-  return catalog_entry(is_filled(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS,
+  return catalog_entry(restore_fills(r, source) ? r->wanted : r->run.cluster, CATALOG_BUCKETS,
                        text_of(source, "bucket"));
 }
 
@@ -43,16 +42,34 @@ static struct copy_restore defaults_of(const json_t *entry) {
 
 /* ---- the copy as of a time ---- */
 
+/* Only the stamp tells a replica from what a client has written after a failover. */
+static _waits_ enum outcome stamp_find(struct copy_store *s, const struct copy_version *v,
+                                       bool *ret_stamped, char *why) {
+  _cleanup_(copy_object_clear) struct copy_object o = {s, v->key, v->id, v->size, v};
+  const enum outcome outcome = copy_store_s3.describe(&o, DESCRIBE_HEAD, why);
+  *ret_stamped = fact(&o, FACT_STAMP).len;
+  return outcome == OUTCOME_UNSUPPORTED ? OUTCOME_OK : outcome;
+}
+
 static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
                                       const struct place *from, unsigned count_max,
                                       struct page *ret_page, char *why) {
   const uint64_t at_ms = container_of(s->ops, struct view, stamped.ops)->history.at_ms;
+  const uint64_t clients_ms = container_of(s->ops, struct view, stamped.ops)->history.clients_ms;
+  const bool takes_folders = container_of(s->ops, struct view, stamped.ops)->takes_folders;
   const enum outcome outcome = copy_store_s3.list(s, prefix, from, count_max, ret_page, why);
   _cleanup_(versions_free) struct list later;
   list_init(&later);
   if (outcome || !at_ms) return outcome;
   list_foreach_safe(it, &ret_page->versions) {
-    if (version_of(it)->time_ms <= at_ms) continue;
+    const struct copy_version *v = version_of(it);
+    bool is_replica = true;
+    if (v->time_ms <= at_ms || (takes_folders && point_may_have_folder(&s->traits, v))) continue;
+    if (!v->marker && v->time_ms <= clients_ms && stamp_find(s, v, &is_replica, why)) {
+      page_free(ret_page);
+      return OUTCOME_FAILED;
+    }
+    if (!is_replica) continue;
     list_remove(it);
     list_push_back(&later, it);
   }
@@ -61,6 +78,11 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
 
 static void view_close(struct view *v) {
   tombstones_unload(&v->stamped.tombstones);
+}
+
+/* A repair without --at is a failback, and takes the latest state. */
+static bool uses_point(const struct restore *r, const json_t *source) {
+  return r->at_ms || restore_fills(r, source);
 }
 
 /* Returns false after a finding. */
@@ -86,6 +108,11 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      store.traits.versioned,
                      defaults_of(entry_of(r, source))};
   v->defaults.rights = flag_of(source, "complete");
+  const uint64_t cut_ms = uses_point(r, source) ? restore_point_cut(r, source) : 0;
+  if (cut_ms && point_can_cut(&store.traits)) {
+    v->history.at_ms = cut_ms;
+    v->history.clients_ms = r->at_ms ? r->at_ms : UINT64_MAX;
+  }
   const char *catalog =
       r->copy ? text_of(r->copy, "name")
               : text_of(json_object_get(restore_remote_find(r, target), "catalog"), "bucket");
@@ -101,8 +128,12 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   copy->target = r->run.target;
   copy->target_bucket = slice_str(bucket);
   copy->fits_target = true;
+  /* At another store, a plain rule does not record that an ACL has been revoked. */
+  v->defaults.rights &= store.traits.kofn ? store.traits.history : flag_of(source, "only_backup");
+  v->defaults.catalog_bucket = v->stamped.tombstones.bucket;
+  v->defaults.at_ms = v->history.at_ms;
   copy->restore = &v->defaults;
-  v->stamped.deleted_until_ms = v->history.at_ms;
+  v->stamped.deleted_until_ms = cut_ms ? cut_ms : r->at_ms;
   return true;
 }
 
@@ -127,39 +158,44 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
         r, "note", bucket,
         catalog_words("replicas have no object ACLs or owners%s objects are "
                       "private and belong to the bucket's owner",
-                      v->history.recorded && v->defaults.rights ? " if they date from 0.4.0; such"
-                                                                : ", so restored"));
+                      v->defaults.rights ? " if they date from 0.4.0; such" : ", so restored"));
   if (!v->versioned && !has_tombstones && !json_object_get(entry, "versioning"))
     restore_report(r, "note", bucket,
                    catalog_words("%s has no versioning and no record of a deletion, so any deleted "
                                  "objects come back",
                                  text_of(source, "target")));
-  if (v->history.late_ms)
+  if (v->history.late_ms && !v->history.clients_ms)
     restore_report(r, "note", bucket,
                    catalog_words("versions with a date before --at are left out, because they "
                                  "arrived after it, the last one at %s",
                                  moment_utc((int64_t)v->history.late_ms).text));
 }
 
-static _waits_ int source_walk(struct restore *r, const json_t *source, struct copy copy) {
+static _waits_ int source_walk(struct restore *r, json_t *source, struct copy copy) {
   const char *bucket = text_of(source, "bucket");
   _cleanup_(view_close) struct view v = {0};
-  if (!view_open(r, source, &v, &copy)) {
+  const bool reports = !copy.repair || copy.mode != COPY_WRITE;
+  if (!view_open(r, source, &v, &copy) ||
+      (reports && uses_point(r, source) && !restore_point_check(r, source))) {
     r->has_failures = true;
     return CMD_OK;
   }
+  v.takes_folders = flag_of(source, "takes_folders");
   struct copy back = copy;
   const uint64_t deletions = copy.repair ? copy.repair->counts[COPY_DELETE] : 0;
-  const bool goes_back = r->at_ms && !v.history.recorded && !copy.repair;
+  const uint64_t at_ms = v.history.at_ms, findings = r->run.report.findings;
+  const bool has_later = r->at_ms || flag_of(source, "has_later");
+  const bool goes_back = has_later && !v.history.recorded && !copy.repair;
   if (goes_back) v.history.at_ms = 0;
   int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &r->has_failures);
   if (status == CMD_OK && goes_back && copy.mode == COPY_WRITE) {
-    v.history.at_ms = r->at_ms;
+    v.history.at_ms = at_ms;
     back.repair = &(struct copy_repair){UINT64_MAX};
     status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &r->has_failures);
   }
   if (status != CMD_OK) return status;
-  if (!copy.repair || copy.mode != COPY_WRITE) view_report(r, source, &v);
+  json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
+  if (reports) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
     /* A time before the first copy must not empty the bucket. */
@@ -272,11 +308,11 @@ static _waits_ int strays_report(struct restore *r) {
 /* A repeated run deletes what clients have deleted at the second site since the last one. */
 _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   int status = CMD_OK;
-  const json_t *source;
+  json_t *source;
   size_t i;
   r->sum = (struct copy_progress){0};
   json_array_foreach(r->sources, i, source) {
-    if (status == CMD_OK && is_filled(r, source))
+    if (status == CMD_OK && restore_fills(r, source))
       status = source_walk(
           r, source,
           (struct copy){.mode = mode,
@@ -297,15 +333,17 @@ _waits_ int restore_backup_rewind(struct restore *r) {
   if (remote_open_writable(fiber_env(), &config, words, &backup) < 0) return FAIL(r, "%s", words);
   json_array_foreach(r->sources, i, source) {
     const json_t *remote = restore_remote_find(r, text_of(source, "target"));
-    if (status != CMD_OK || !is_filled(r, source) || !flag_of(source, "complete") || !remote)
+    if (status != CMD_OK || !restore_fills(r, source) || !flag_of(source, "complete") ||
+        !flag_of(source, "rewinds") || !remote)
       continue;
     if (!restore_is_source(r, remote)) {
       restore_report(r, "note", text_of(source, "bucket"),
-                     catalog_words("its replica keeps the changes after --at, because the remote "
+                     catalog_words("its replica keeps the later changes, because the remote "
                                    "%s has another url than --from",
                                    text_of(remote, "name")));
       continue;
     }
+    const char *catalog = text_of(json_object_get(remote, "catalog"), "bucket");
     struct copy copy = {.source = copy_source_s3(remote_of(r->run.target)),
                         .target = backup,
                         .source_bucket = slice_str(text_of(source, "bucket")),
@@ -314,7 +352,8 @@ _waits_ int restore_backup_rewind(struct restore *r) {
                         .mode = COPY_WRITE,
                         .replica = true,
                         .deletes = true,
-                        .complete = true};
+                        .complete = true,
+                        .catalog_bucket = catalog[0] ? catalog : NULL};
     status = import_walk_one(&r->run, text_of(source, "bucket"), &copy, &sum, &r->has_failures);
   }
   remote_close(remote_of(backup));
@@ -344,13 +383,42 @@ static void change_print(struct copy *copy, enum copy_change change,
   putchar('\n');
 }
 
+static _waits_ bool is_copy_of(struct copy_store *s, const struct copy_version *v,
+                               const struct copy_version *original) {
+  _cleanup_(copy_object_clear) struct copy_object o = {s, v->key, v->id, v->size, v};
+  char why[WHY_BYTES];
+  if (v->marker || v->size != original->size) return false;
+  if (slice_eq(v->etag, original->etag)) return true;
+  return !copy_store_s3.describe(&o, DESCRIBE_HEAD, why) &&
+         slice_starts_with(fact(&o, FACT_STAMP), slice_str(align_stamp(original).text));
+}
+
+/* A failback deletes or replaces an object only if the backup has it as an older version. */
+static _waits_ const char *unreplicated_protect(struct copy *copy, const struct copy_version *own) {
+  const struct import_run *run = copy->repair->arg;
+  struct copy_store store = {&copy_store_s3, run->source, .bucket = copy->source_bucket,
+                             .traits = *copy_source_traits(copy)};
+  _cleanup_(lister_free) struct lister l = {&store, own->key, .one_key = true};
+  char why[WHY_BYTES];
+  while (!l.ended) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    if (lister_fetch(&l, PLAN_WINDOW, &page, why))
+      return "it stays, because its versions in the backup cannot be listed";
+    list_foreach(it, &page) if (is_copy_of(&store, version_of(it), own)) return NULL;
+  }
+  return "it stays, because the backup has no copy of it; --force discards it if nothing fails";
+}
+
 _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_repair *repair) {
   int status = CMD_OK;
-  const json_t *source;
+  json_t *source;
   size_t i;
   *repair = (struct copy_repair){r->began_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
+  /* A --force that gets past a failure is no consent to discard objects. */
+  if (!r->at_ms && (!r->run.a->force || r->has_failures)) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {
-    if (status != CMD_OK || is_filled(r, source)) continue;
+    if (status != CMD_OK || restore_fills(r, source)) continue;
     if (r->run.a->deletes && !flag_of(source, "complete"))
       return REFUSE(r, "--delete needs a complete replica, and the rule for %s leaves changes out",
                     text_of(source, "target"));
