@@ -87,7 +87,7 @@ static const struct mutant {
     {"cut_ignores_feed", "fire narrow", "at the reported time"},
     {"clock_not_awaited", "fire calm whole_seconds", "at the reported time"},
     {"point_ignores_scan", "fire overflow", "the restore fails"},
-    {"point_ignores_gap", "fire calm overflow narrow", "at the reported time"},
+    {"point_ignores_gap", "fire calm narrow long_upload", "at the reported time"},
     {"summary_unchecked", "fire calm damage", "at the reported time"},
     {"deletion_overtakes", "fire calm narrow no_versioning", "has overtaken"},
     {"tombstone_not_sent", "fire calm no_versioning", "at the reported time"},

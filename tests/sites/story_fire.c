@@ -84,6 +84,8 @@ static _waits_ void changes_make(void *arg) {
   static const char *const keys[] = {"a", "b", "c", "d"};
   struct bucket *b = arg;
   const unsigned pause_ms = chance(0.5) ? 1500 : 7000;
+  /* On a narrow line it outlasts a cut, and the point must leave this bucket behind. */
+  if (biased("long_upload") && b == &buckets[0]) change_make(b, "large", 3u << 20);
   for (unsigned pack = 0; now_ms() < fire_ms && b->count + 2 < WRITES_MAX;) {
     if (has_no_history() ? pack || now_ms() + 3 * SECOND_MS < fire_ms : chance(0.7))
       change_make(b, PICK(keys), chance(0.3) ? 0 : 9);
