@@ -5,6 +5,7 @@
 #include "config/cluster_members.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
@@ -213,4 +214,51 @@ bool cluster_map_follows(const struct cluster_map *later, const struct cluster_m
     same = profile_eq(&later->pools[p].profile, &earlier->pools[p].profile) &&
            later->pools[p].w_first == earlier->pools[p].w_first;
   return same;
+}
+
+/* What a file seems to do to the drives of one host. */
+struct exchange {
+  unsigned removed, added; /* Of the added drives, only those without a `name` count. */
+  const char *old_name, *new_path;
+};
+
+static struct exchange exchange_of(const struct cluster_map *running,
+                                   const struct cluster_map *merged, unsigned host) {
+  struct exchange x = {.old_name = "", .new_path = ""};
+  for (unsigned i = 0; i < merged->drive_count; i++) {
+    const struct map_drive *d = &merged->drives[i];
+    const bool was_member = i < running->drive_count && !running->drives[i].removed;
+    if (d->host != host) continue;
+    if (was_member && d->removed) {
+      x.removed++;
+      x.old_name = strchr(d->name, '/');
+    } else if (!was_member && !d->removed &&
+               cluster_map_match_drive(merged, host, d->path) == (int)i) {
+      x.added++;
+      x.new_path = d->path;
+    }
+  }
+  return x;
+}
+
+bool moved_drive_is_possible(const struct cluster_map *running, const struct cluster_map *merged,
+                             unsigned drive) {
+  const struct map_drive *d = &merged->drives[drive];
+  if (!d->removed || d->host == running->self) return false;
+  const struct exchange x = exchange_of(running, merged, d->host);
+  return x.added >= x.removed;
+}
+
+struct moved_advice moved_drives_advise(const struct cluster_map *running,
+                                        const struct cluster_map *merged, unsigned host) {
+  struct moved_advice advice = {""};
+  const struct exchange x = exchange_of(running, merged, host);
+  const bool is_clear = x.removed == 1 && x.added == 1;
+  if (x.removed && x.added)
+    snprintf(
+        advice.text, sizeof advice.text,
+        ". If a drive of host %.64s only has a new path, write it as {name: %.180s, path: %.180s}",
+        merged->hosts[host].id, is_clear ? x.old_name : "OLD_PATH",
+        is_clear ? x.new_path : "NEW_PATH");
+  return advice;
 }

@@ -39,4 +39,15 @@ _must_check_ int cluster_map_decode(struct slice bytes, struct cluster_map **ret
 /* Does the same for the cluster_map_canonical text of a first map. Addresses and paths are "". */
 _must_check_ int cluster_map_parse(const char *canonical, struct cluster_map **ret_map);
 
+/* Only its own host can recognise a drive at a new path. To the others, the file seems to replace
+ * it with one that has no `name`. Returns whether `merged` does that to this drive. */
+bool moved_drive_is_possible(const struct cluster_map *running, const struct cluster_map *merged,
+                             unsigned drive);
+struct moved_advice {
+  char text[512];
+};
+/* Returns a sentence to append, from its ". " on, about such drives of `host`, or "". */
+struct moved_advice moved_drives_advise(const struct cluster_map *running,
+                                        const struct cluster_map *merged, unsigned host);
+
 #endif

@@ -219,9 +219,10 @@ static _waits_ bool plan_survey(struct plan *p) {
     d->free_bytes[i] = found[i].free_bytes;
     all_heard = all_heard && found[i].heard;
     if (!found[i].usable)
-      map_refuse(&p->error, p->wanted, 0, "drive %s cannot be added: %s%s", d->map->drives[i].name,
-                 found[i].trouble,
-                 found[i].heard ? "" : "; start new hosts with the new configuration file first");
+      map_refuse(&p->error, p->wanted, 0, "drive %s cannot be added: %s%s%s",
+                 d->map->drives[i].name, found[i].trouble,
+                 found[i].heard ? "" : "; start new hosts with the new configuration file first",
+                 moved_drives_advise(d->poll->map, d->map, d->map->drives[i].host).text);
   }
   return all_heard;
 }

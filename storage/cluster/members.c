@@ -2,7 +2,8 @@
  * (docs/internals/members.md).
  *
  * The members of the newest layout hold. Without any, those of the first start hold, and the file
- * may only add to them. Any other file gets its own map, which check.c then refuses.
+ * may only add to them, or give the drives of other hosts new paths. Any other file gets its own
+ * map, which check.c then refuses.
  *
  * The first membership names each pool's W, and releases differ in the default. A file without
  * `write_quorum` therefore means the W that the host has stored, or that other hosts show it. */
@@ -119,6 +120,10 @@ static void say_file_difference(const struct cluster *c) {
   bool differs = file && runs && strcmp(file, runs) != 0;
   if (differs)
     canonical_difference(file, runs, "the file has", DIFFERENCE_LINES_MAX, words, sizeof words);
+  struct moved_advice advice = {""};
+  for (unsigned h = 0; differs && h < c->map->host_count && !advice.text[0]; h++)
+    advice = moved_drives_advise(c->map, wanted, h);
+  if (advice.text[0]) log_warn("cluster", "the configuration has an unknown drive%s", advice.text);
   if (differs || err < 0)
     log_warn(
         "cluster",
@@ -203,10 +208,10 @@ static bool file_only_adds(const struct cluster *c, const struct cluster_map *fi
     adds = strcmp(first->hosts[h].zone, wanted->hosts[h].zone) == 0 || wanted->hosts[h].first_id;
   for (unsigned i = 0; adds && i < first->pool_count; i++) {
     const struct map_pool *had = &first->pools[i], *has = &wanted->pools[i];
-    unsigned found = 0;
-    for (unsigned d = 0; d < has->drive_count && found < had->drive_count; d++)
-      found += has->drives[d] == had->drives[found];
-    adds = found == had->drive_count;
+    bool stays[MAP_DRIVES_MAX] = {0};
+    for (unsigned d = 0; d < has->drive_count; d++) stays[has->drives[d]] = true;
+    for (unsigned d = 0; adds && d < had->drive_count; d++)
+      adds = stays[had->drives[d]] || moved_drive_is_possible(first, wanted, had->drives[d]);
   }
   cluster_map_free(wanted);
   return adds;

@@ -387,5 +387,22 @@ def test_renamed_mount_points(work):
         reads(c.start())
 
 
+def test_renamed_mount_point_of_another_host(work):
+    with Cluster(work) as c:
+        n1, old, new = c.hosts[0], c.hosts[2].drives[0], work / "renamed"
+        for host in c.hosts:
+            host.config.write_text(host.config.read_text().replace(f"name: {old.name}, ", ""))
+        fill(c.start())
+        c.stop()
+        old.rename(new)
+        for host in c.hosts:
+            edit(host, (str(old), str(new)))
+        reads(c.start())
+        entry = f"name: {old}, path: {new}"
+        assert entry in n1.log_text() and entry in kofn(n1, "cluster", "plan", n1.config, ends=None)
+        edit(n1, (f"path: {new}", entry))
+        assert "Nothing moves" in kofn(n1, "cluster", "plan", n1.config)
+
+
 def test_device_as_drive(work):
     assert "is a device" in kofn("init", "n1", "/dev/sdb", "--dir", work, "--dry-run", ends=2)
